@@ -5,20 +5,20 @@ import { defineConfig, type Plugin, type TestProjectInlineConfiguration } from '
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
 /** The path at which `.ci/run` and `npm run test:long` expect a machine-readable report. */
-const report = process.env['CATENARY_TEST_REPORT']
+const reportPath = process.env['CATENARY_TEST_REPORT']
 
 // A developer's own cluster must not be used by a test, so hide the profile and the variables that name one.
 process.env['XDG_CONFIG_HOME'] = join(tmpdir(), `catenary-no-profile-${process.pid}`)
 for (const name of ['URL', 'SERVERS', 'COORDINATOR']) delete process.env[`CATENARY_${name}`]
 
-// Node.js loads all certificates of this file at startup, which doubles the time of a short command. Only the
-// long tests need them, to install packages.
+// At startup, Node.js loads all certificates in the file that this variable names. That doubles the time of a
+// short command. Only the long tests need these certificates, to install packages.
 const extraCertificates = process.env['NODE_EXTRA_CA_CERTS']
 delete process.env['NODE_EXTRA_CA_CERTS']
 
 /**
- * Returns the projects of a tier. A file's name chooses its tier, and its folder says what may run beside it
- * (docs/internals/TESTING.md).
+ * Returns the projects of a tier. A file's name chooses its tier, and its folder decides which files may run
+ * at the same time (docs/internals/TESTING.md).
  */
 function projectsOf(tier: 'quick' | 'full' | 'long'): TestProjectInlineConfiguration[] {
   const files = tier === 'quick' ? '**/*.test.ts' : `**/*.${tier}.test.ts`
@@ -71,7 +71,7 @@ const builtModules: Plugin = {
   },
 }
 
-/** Runs seeds.full.test.ts first. It takes longest, but it is small, and Vitest begins with large files. */
+/** Runs seeds.full.test.ts first, because it takes longest. Vitest would start it late, as it is small. */
 class SeedsFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const rank = ({ moduleId }: TestSpecification) => (moduleId.endsWith('/seeds.full.test.ts') ? 0 : 1)
@@ -82,12 +82,13 @@ class SeedsFirst extends BaseSequencer {
 export default defineConfig({
   plugins: process.env['CATENARY_TEST_BUILT'] === undefined ? [] : [builtModules],
   test: {
+    // Node.js loads the built modules itself, so that Vitest does not transform them.
     server: { deps: { external: [/\/dist\/.*\.js$/] } },
     pool: 'forks',
     sequence: { sequencer: SeedsFirst },
     setupFiles: ['test/support/equal-bytes.ts'],
     expect: { poll: { timeout: 60_000 } },
-    reporters: report ? ['default', ['json', { outputFile: report }]] : ['default'],
+    reporters: reportPath ? ['default', ['json', { outputFile: reportPath }]] : ['default'],
     projects: [...projectsOf('quick'), ...projectsOf('full'), ...projectsOf('long')],
   },
 })

@@ -26,8 +26,8 @@ import {
 } from './state.ts'
 
 /**
- * Whether the waiting reads need a barrier instead of a version query. A barrier is a message that passes
- * every member of the chain. It is slower, but is safe without a lease.
+ * Whether the waiting reads need a barrier instead of a version query. A barrier is slower, because it passes
+ * every member of the chain, but it is safe without a lease.
  */
 export const needsReadBarrier = (replica: Replica): boolean => replica.barrierNext || !isLeaseValid(replica)
 
@@ -65,8 +65,8 @@ export function resendVersionQueryOrBarrier(replica: Replica, out: ReplicaOutbox
 }
 
 /**
- * Handles a barrier. The head accepts it from any replica. Other members accept it only from their
- * predecessor, so that it stays in order with the entries.
+ * Handles a barrier. The first member (the head) accepts it from any replica. Other members accept it only
+ * from their predecessor, so that it stays in order with the entries.
  */
 export function onReadBarrier(
   replica: Replica,
@@ -115,6 +115,9 @@ export function answerQueuedReadBarriers(replica: Replica, out: ReplicaOutbox): 
   for (const [origin, id] of queued) moveBarrier(replica, id, origin, out)
 }
 
+/**
+ * Answers the reads that wait for this barrier. The reply is ignored if the barrier is no longer in flight.
+ */
 export function onReadBarrierReply(replica: Replica, id: number, commit: Seq, out: ReplicaOutbox): void {
   if (isQueryInFlight(replica, id, 'barrier'))
     answerReadsAwaitingQuery(replica, { id, kind: 'barrier' }, commit, out)

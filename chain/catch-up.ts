@@ -1,16 +1,18 @@
 /**
  * Paces a joiner that lacks committed entries. The joiner confirms entries only as fast as its disk stores
- * them, which bounds its memory. Its sender commits fewer bytes than the joiner confirms, so the joiner
- * catches up however much clients write. While two members serve, `join-pace.ts` limits the slowdown of
- * writes.
+ * them, which bounds its memory. Its *sender*, the member that sends it the entries, commits fewer bytes than
+ * the joiner confirms. So the joiner catches up however much clients write. While at least two members serve,
+ * `join-pace.ts` limits the slowdown of writes.
  */
 import { asSeq, type Seq } from '../protocol/ids.ts'
 import { unreachable } from '../protocol/invariants.ts'
 import { committedBytes, countConfirmedBytes, joinPaceOf } from './join-pace.ts'
 import { type DownstreamLink, isJoiner, type Replica } from './state.ts'
 
+type CatchUp = NonNullable<DownstreamLink['catchUp']>
+
 /** The sender may commit this many bytes for each byte that a lagging joiner confirms. */
-const WRITE_SHARE = 3 / 4
+const COMMIT_BYTES_PER_CONFIRMED_BYTE = 3 / 4
 /** No write waits for a joiner that has confirmed nothing for this many times `retryMs`. */
 const SILENT_AFTER_RETRIES = 4
 
@@ -23,8 +25,8 @@ export function trackCatchUp(replica: Replica, downstream: DownstreamLink): void
       committedBytesMax: committedBytes(replica) + replica.limits.retainedBytesMax,
       confirmedAt: replica.nowMs,
     }
-  // While a round of `join-pace.ts` sets the rate, commits may exceed the credit. Raise the limit to match,
-  // so that later writes need not make up for the excess.
+  // While a round of `join-pace.ts` sets the rate, commits may exceed `committedBytesMax`. Raise that limit
+  // to match, so that later writes need not make up for the excess.
   const { catchUp } = downstream
   if (catchUp !== null && bytesAllowedByRound(replica, downstream) !== null)
     catchUp.committedBytesMax = Math.max(catchUp.committedBytesMax, committedBytes(replica))
@@ -36,13 +38,13 @@ export function creditCatchUp(replica: Replica, downstream: DownstreamLink, byte
   const { catchUp } = downstream
   if (catchUp === null) return
   // Writes have ignored the limit while the joiner was silent. Later writes need not make up for that.
-  if (isSilent(replica, catchUp))
+  if (isJoinerSilent(replica, catchUp))
     catchUp.committedBytesMax = Math.max(catchUp.committedBytesMax, committedBytes(replica))
-  catchUp.committedBytesMax += WRITE_SHARE * bytes
+  catchUp.committedBytesMax += COMMIT_BYTES_PER_CONFIRMED_BYTE * bytes
   catchUp.confirmedAt = replica.nowMs
 }
 
-const isSilent = ({ nowMs, limits }: Replica, { confirmedAt }: { readonly confirmedAt: number }): boolean =>
+const isJoinerSilent = ({ nowMs, limits }: Replica, { confirmedAt }: CatchUp): boolean =>
   nowMs - confirmedAt >= SILENT_AFTER_RETRIES * limits.retryMs
 
 /**
@@ -52,17 +54,20 @@ const isSilent = ({ nowMs, limits }: Replica, { confirmedAt }: { readonly confir
 // Mutant: writes-outrun-joiner
 export function commitBoundForCatchUp(replica: Replica, durable: Seq): Seq {
   const { downstream } = replica
-  if (!downstream?.catchUp || isSilent(replica, downstream.catchUp)) return durable
+  if (!downstream?.catchUp || isJoinerSilent(replica, downstream.catchUp)) return durable
   const bytesMax = bytesAllowedByRound(replica, downstream) ?? downstream.catchUp.committedBytesMax
-  let bytes = bytesMax - committedBytes(replica)
+  let bytesLeft = bytesMax - committedBytes(replica)
   for (const entries of replica.log.batchesAfter(replica.log.commit.seq, durable)) {
-    if (entries.size > bytes) return asSeq(entries.firstSeq - 1 + entries.countToReach(bytes))
-    bytes -= entries.size
+    if (entries.size > bytesLeft) return asSeq(entries.firstSeq - 1 + entries.countToReach(bytesLeft))
+    bytesLeft -= entries.size
   }
   return durable
 }
 
-/** Returns the current round's limit of `committedBytes`, or null if the joiner's confirmations set it. */
+/**
+ * Returns the value that `committedBytes` may reach now, according to the current round of `join-pace.ts`.
+ * Returns null if no round sets a rate, so that `catchUp.committedBytesMax` applies.
+ */
 function bytesAllowedByRound(replica: Replica, downstream: DownstreamLink): number | null {
   const round = joinPaceOf(replica, downstream)?.round
   if (round === undefined) return null
@@ -70,7 +75,7 @@ function bytesAllowedByRound(replica: Replica, downstream: DownstreamLink): numb
     case 'free':
       return Number.POSITIVE_INFINITY
     case 'limited': {
-      // The limit runs a little ahead, because no event may wake the sender until its next heartbeat.
+      // The limit runs a little ahead, because the sender might get no event until its next heartbeat.
       const ms = replica.nowMs - round.beganAt + replica.limits.heartbeatMs / 2
       return round.committedBytes + round.rate.bytesPerMs * ms
     }

@@ -24,6 +24,7 @@ import {
 } from './state.ts'
 import { failWritesAwaitingCommit } from './write-path.ts'
 
+/** Adopts a configuration of this chain, unless the replica already has that epoch or a newer one. */
 export function onConfig(replica: Replica, config: ChainConfig, out: ReplicaOutbox): void {
   if (config.chain !== replica.chain) return
   if (replica.config !== null && config.epoch <= replica.config.epoch) return // outdated or already known
@@ -56,7 +57,8 @@ function takeRole(replica: Replica, previous: PreviousConfigAndRole, out: Replic
   // `serveOrStandBy` decides again at the end whether it must still stand by.
   replica.serving ||= standsBy
   replica.standsBy = false
-  // A replica that has missed an epoch may have been replaced in it, and chosen again since.
+  // Only the epoch just before counts. If this replica has missed an epoch, another replica may have been the
+  // head in that epoch.
   const wasHeadOfLastEpoch =
     replica.serving && previous.wasHead && previous.config?.epoch === (replica.config?.epoch ?? 0) - 1
   if (member === null) {
@@ -116,10 +118,10 @@ function beginServing(replica: Replica, out: ReplicaOutbox): void {
  * If its predecessor has changed or restarted, that predecessor may have lost entries. Then the replica stops
  * serving until it has caught up with the predecessor again.
  */
-function reportServingAgain(replica: Replica, before: ChainConfig | null, out: ReplicaOutbox): void {
+function reportServingAgain(replica: Replica, previous: ChainConfig | null, out: ReplicaOutbox): void {
   const source = upstreamServer(replica)
-  const known = before !== null && source !== null ? findMember(before, source.server) : null
-  if (known !== null && known.incarnation === source?.incarnation) {
+  const previousSource = previous !== null && source !== null ? findMember(previous, source.server) : null
+  if (previousSource !== null && previousSource.incarnation === source?.incarnation) {
     replica.reportState = 'serving'
     return
   }
@@ -127,12 +129,14 @@ function reportServingAgain(replica: Replica, before: ChainConfig | null, out: R
   failAllWaitingReads(replica, 'waits for its predecessor to hand off again', out)
 }
 
+/** Stops serving or standing by. The links to the neighbours are kept. */
 function leaveChain(replica: Replica, reason: string, out: ReplicaOutbox): void {
   replica.standsBy = false
   replica.upstreamDurable = NO_SEQ
   stopServing(replica, reason, out)
 }
 
+/** Stops serving, and fails all waiting reads and writes. Their error messages include `reason`. */
 function stopServing(replica: Replica, reason: string, out: ReplicaOutbox): void {
   replica.serving = false
   replica.hooks.onStopServing(replica, out)
@@ -185,7 +189,7 @@ export function onCoordinatorSessionLost(replica: Replica, out: ReplicaOutbox): 
   replica.alive = false
   replica.leaseUntil = asMillis(0)
   // Mutant: session-outlives-its-server
-  retire(replica, 'lost its coordinator session', out)
+  leaveChainAndDropLinks(replica, 'lost its coordinator session', out)
 }
 
 /**
@@ -194,10 +198,10 @@ export function onCoordinatorSessionLost(replica: Replica, out: ReplicaOutbox): 
 export function onStorageFailed(replica: Replica, reason: string, out: ReplicaOutbox): void {
   replica.storageFailed = true
   replica.alive = false
-  retire(replica, `has a failing disk: ${reason}`, out)
+  leaveChainAndDropLinks(replica, `has a failing disk: ${reason}`, out)
 }
 
-function retire(replica: Replica, reason: string, out: ReplicaOutbox): void {
+function leaveChainAndDropLinks(replica: Replica, reason: string, out: ReplicaOutbox): void {
   leaveChain(replica, reason, out)
   replica.upstream = null
   replica.downstream = null
@@ -205,8 +209,8 @@ function retire(replica: Replica, reason: string, out: ReplicaOutbox): void {
 }
 
 /**
- * Begins a new incarnation: a new run of this server, with a new coordinator session. The replica leaves the
- * chain and must join again, even if the change was too fast for the other members to notice
+ * Begins a new incarnation: the server has a new coordinator session. The replica leaves the chain and must
+ * join again, even if the change was too fast for the other members to notice
  * (docs/internals/PROTOCOL.md, trap 9).
  */
 export function beginOwnIncarnation(replica: Replica, incarnation: Incarnation, out: ReplicaOutbox): void {

@@ -56,10 +56,7 @@ export type ReplicaEvent =
   | { readonly type: 'message'; readonly from: ServerId; readonly message: ChainMessage }
   | ({ readonly type: 'write' } & ClientWrite)
   | ({ readonly type: 'read' } & ClientRead)
-  /**
-   * A strong read that has waited, and may now be answered from the clean store if the epoch is still
-   * `epoch`.
-   */
+  /** The scheduler resumes a strong read that has finished waiting (see `ReplicaOutbox.defer`). */
   | ({ readonly type: 'cleared-read' } & ClearedRead)
   /**
    * The write-ahead log is on the disk up to this position.
@@ -73,7 +70,7 @@ export type ReplicaEvent =
   /** The store has flushed everything that it held when `flushStore` was called. */
   | { readonly type: 'store-flushed' }
   | { readonly type: 'config'; readonly config: ChainConfig }
-  /** The server's lease now ends at this time, or is 0 if there is no lease (docs/internals/leases.md). */
+  /** The server's lease now ends at `untilMs`, which is 0 if it has no lease (docs/internals/leases.md). */
   | { readonly type: 'lease'; readonly untilMs: Millis }
   /** The server's session with the coordinators has expired. The replica must stop serving. */
   | { readonly type: 'session-lost' }
@@ -88,7 +85,7 @@ export type ReplicaEvent =
   | { readonly type: 'storage-failed'; readonly reason: string }
   /** The server has found this replica's store or log damaged. */
   | { readonly type: 'damaged'; readonly reason: string }
-  /** The store has met a row whose key is intact, and whose value is damaged. */
+  /** The store has found a row whose key is intact, and whose value is damaged. */
   | { readonly type: 'damaged-row'; readonly row: RowId; readonly reason: string }
   /**
    * The iteration of the event loop ends. The replica now sends the messages that its events have caused, in
@@ -143,6 +140,10 @@ export interface ClientWrite {
    * its owner.
    */
   readonly owner: string
+  /**
+   * Identifies the write in its client session, so that a retry is not applied twice. It is null for a write
+   * without a session.
+   */
   readonly identity: ExactlyOnceWriteId | null
   readonly command: WriteCommand
 }
@@ -171,8 +172,8 @@ export interface WaitingRead {
   readonly since: Millis
   readonly verdictAtWallMs?: ClientRead['verdictAtWallMs']
   /**
-   * The seq of the newest dirty version of the read's keys when it arrived. The read may be answered once
-   * that has committed. It is unset if the read arrived without a lease or in an earlier epoch.
+   * The seq of the newest dirty version of the read's keys when the read arrived. The read may be answered
+   * once that version has committed. It is unset if the read arrived without a lease or in an earlier epoch.
    */
   newestDirtySeq?: Seq | undefined
 }
@@ -180,10 +181,13 @@ export interface WaitingRead {
 /** A read that is about to be answered from the clean store. */
 export type CleanStoreRead = ClientRead & {
   /**
-   * Whether the tail has reported its commit point after the read began. If so, dirty keys need no further
-   * query.
+   * Whether a version query or barrier that was sent after the read began has been answered. If so, dirty
+   * keys need no further query.
    */
-  readonly isAsked?: boolean
+  readonly hasQueryReply?: boolean
+  /**
+   * See `WaitingRead`. If the read has found a dirty key, its reply may name a replica that needs no wait.
+   */
   readonly newestDirtySeq?: WaitingRead['newestDirtySeq']
   /**
    * Used only for keys that are moving to another chain. True if that chain has confirmed that it has not
@@ -192,6 +196,10 @@ export type CleanStoreRead = ClientRead & {
   readonly isConfirmed?: boolean
 }
 
+/**
+ * A strong read that has finished waiting, and may be answered from the clean store as long as the replica is
+ * still in `epoch`.
+ */
 export type ClearedRead = Omit<CleanStoreRead, 'holder'> & { readonly epoch: Epoch }
 
 /** A request that has waited in the replica, and may now continue. */
@@ -249,8 +257,9 @@ export interface ReplicaOutbox {
    */
   maySend?(to: ServerId): boolean
   /**
-   * Returns the time up to which the messages to and from a server have arrived, if later ones may be waiting
-   * behind a transfer that is still in progress. Default: null, which means that no such transfer is known.
+   * Tells whether a server may only seem silent, because messages to or from it wait behind a transfer that
+   * is still in progress. If so, it returns the time up to which the messages have arrived. Otherwise, and by
+   * default, it returns null.
    */
   deliveredUntilMs?(server: ServerId): number | null
   /**
@@ -264,9 +273,9 @@ export interface ReplicaOutbox {
    * Asks the server's scheduler to continue a request later. One event may release thousands of waiting
    * requests, and handling all at once would block the server.
    *
-   * The request comes back as `event` when its client has its next turn. Deferred requests keep their order,
-   * and run before that client's newer requests. If this method is absent, the core handles the request at
-   * once.
+   * The request comes back as `event` when the scheduler next serves its client. Deferred requests keep their
+   * order, and run before that client's newer requests. If this method is absent, the core handles the
+   * request at once.
    */
   defer?(event: ResumedRequestEvent): void
   /** Whether the client still waits for the reply to a request. Default: true. */
@@ -282,13 +291,16 @@ export interface ReplicaOutbox {
   flushStore(): void
   /**
    * Empties the store, and keeps its old content and `entries` aside for the operator. Returns false if the
-   * disk has no room for that. The content of a `damaged` store is then discarded, and a `diverged` store is
-   * left as it is. The content of an `unopenable` store is always kept.
+   * disk has no room for that. In that case, the content of a `damaged` store is discarded, and a `diverged`
+   * store is left as it is. The content of an `unopenable` store is always kept.
    */
   setStoreAside?(cause: 'damaged' | 'unopenable' | 'diverged', entries?: readonly Entry[]): boolean
-  /** Marks this replica's data as damaged. The event `damaged` follows, unless it is marked already. */
+  /** Marks this replica's data as damaged. A `damaged` event follows, unless the data was marked already. */
   reportDamage?(reason: string): void
-  /** Whether the operator has marked this replica as damaged, which gives up its rows. Default: false. */
+  /**
+   * Whether the operator has marked this replica as damaged, so that its rows may be discarded. Default:
+   * false.
+   */
   isMarkedByOperator?(): boolean
   /** Clears the damage mark, because a checked snapshot has durably replaced the data. */
   reportRepair?(): void

@@ -332,7 +332,7 @@ export function answerReadsAwaitingQuery(
     () => `${replica.chain} at ${replica.self}: answers ${reads.length} reads without a lease`,
   )
   if (!mayAnswerReads(replica)) return failReads(replica, reads, 'is leaving the chain', out)
-  for (const read of reads) scheduleReadAnswer(replica, { isAsked: true, ...read }, out)
+  for (const read of reads) scheduleReadAnswer(replica, { hasQueryReply: true, ...read }, out)
   answerReadsOfCommittedVersions(replica, out)
 }
 
@@ -346,7 +346,7 @@ export function scheduleReadAnswer(replica: Replica, read: CleanStoreRead, out: 
     request,
     command,
     options,
-    isAsked = false,
+    hasQueryReply = false,
     isConfirmed = false,
     verdictAtWallMs,
     newestDirtySeq,
@@ -355,8 +355,17 @@ export function scheduleReadAnswer(replica: Replica, read: CleanStoreRead, out: 
   if (out.isWanted?.(request) === false) return
   if (out.defer === undefined || replica.config === null) return answerFromCleanStore(replica, read, out)
   const { epoch } = replica.config
-  const type = 'cleared-read'
-  out.defer({ type, request, command, options, epoch, isAsked, isConfirmed, verdictAtWallMs, newestDirtySeq })
+  out.defer({
+    type: 'cleared-read',
+    request,
+    command,
+    options,
+    epoch,
+    hasQueryReply,
+    isConfirmed,
+    verdictAtWallMs,
+    newestDirtySeq,
+  })
 }
 
 export function onClearedRead(replica: Replica, read: ClearedRead, out: ReplicaOutbox): void {

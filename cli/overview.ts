@@ -1,4 +1,4 @@
-/** The first page of help: all commands, grouped by task. A command that is missing here does not compile. */
+/** The text of `catenary --help`: all commands, grouped by task. */
 
 /** Each row names one or a few related commands, and says what they are for. A row must fit 80 columns. */
 const TASKS = [
@@ -49,15 +49,16 @@ const TASKS = [
   },
 ] as const
 
+/** The name of a command. It is derived from `TASKS`, so a command that the help lacks does not compile. */
 export type CommandName = (typeof TASKS)[number]['rows'][number][0][number]
 
-const NAMES_WIDTH = 29
+const NAMES_COLUMN_WIDTH = 29
 
-/** Returns the text of `catenary --help`. */
 export function formatHelpOverview(): string {
-  const groups = TASKS.map(({ task, rows }) =>
-    [task, ...rows.map(([names, text]) => `  ${names.join(', ').padEnd(NAMES_WIDTH)} ${text}`)].join('\n'),
-  )
+  const groups = TASKS.map(({ task, rows }) => {
+    const lines = rows.map(([names, text]) => `  ${names.join(', ').padEnd(NAMES_COLUMN_WIDTH)} ${text}`)
+    return [task, ...lines].join('\n')
+  })
   return `Usage: catenary <command> [options]
 
 A key-value store replicated along a chain: linearizable reads at every replica.

@@ -3,8 +3,9 @@ import { exitDespiteWaitingOutput, serverOutput } from '../runtime/server-output
 
 /** The exit status for an internal error: EX_SOFTWARE of sysexits.h. */
 const EXIT_CODE_BUG = 70
+const STOP_SIGNALS = ['SIGTERM', 'SIGINT'] as const
 
-/** A server or another process that a command has started. */
+/** A server, coordinator or manager that a command has started inside this process. */
 interface Stoppable {
   stop(): Promise<void>
 }
@@ -13,6 +14,7 @@ interface Stoppable {
  * Runs a server process until SIGTERM or SIGINT, and then stops it cleanly. A second signal ends the
  * process immediately. So does an uncaught error, because it is better to stop than to give wrong answers.
  *
+ * @param level - the lowest level that is logged, as pino names it.
  * @param destination - gets the log as JSON lines. Default: standard output.
  */
 export async function runServerUntilSignal(
@@ -20,7 +22,7 @@ export async function runServerUntilSignal(
   start: (logger: Logger) => Promise<Stoppable>,
   destination: DestinationStream = serverOutput().stdout,
 ): Promise<void> {
-  // Commands such as `node list` load this file too, and need no logger.
+  // pino is imported only now, because commands such as `node list` load this file too, and need no logger.
   const { pino } = await import('pino')
   const logger = pino({ level, base: null, timestamp: pino.stdTimeFunctions.isoTime }, destination)
   const exitOnBug = (error: unknown) => {
@@ -32,8 +34,8 @@ export async function runServerUntilSignal(
 
   // This resolves with the reason to stop, such as a signal's name. The log shows it in the field `signal`.
   const stopRequest = new Promise<string>((resolve) => {
-    for (const signal of ['SIGTERM', 'SIGINT'] as const) process.once(signal, () => resolve(signal))
-    // If the demo or a test has started this process, stop when that parent process exits.
+    for (const signal of STOP_SIGNALS) process.once(signal, () => resolve(signal))
+    // If a parent such as the demo or a test has forked this process, stop when that parent exits.
     process.once('disconnect', () => resolve('the parent process has ended'))
     if (process.connected === false) resolve('the parent process has ended')
     process.channel?.unref() // the IPC channel must not keep a stopped process alive
@@ -49,7 +51,7 @@ export async function runServerUntilSignal(
   }
 
   const reason = await stopRequest
-  for (const secondSignal of ['SIGTERM', 'SIGINT'] as const) process.once(secondSignal, () => process.exit(1))
+  for (const secondSignal of STOP_SIGNALS) process.once(secondSignal, () => process.exit(1))
   logger.info({ signal: reason }, 'stopping')
   await outcome.server.stop()
   exitDespiteWaitingOutput()

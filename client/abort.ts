@@ -2,12 +2,13 @@
 
 type Callback = (signal: AbortSignal) => void
 
-interface Listening {
+/** The one event listener that a signal has from us, and the callbacks that it calls. */
+interface SharedListener {
   readonly callbacks: Set<Callback>
   readonly listener: () => void
 }
 
-const listening = new WeakMap<AbortSignal, Listening>()
+const sharedListeners = new WeakMap<AbortSignal, SharedListener>()
 
 /**
  * Calls `callback` when a signal aborts. The signal must not have aborted yet.
@@ -19,21 +20,21 @@ const listening = new WeakMap<AbortSignal, Listening>()
  */
 export function onAbort(signal: AbortSignal | undefined, callback: Callback): () => void {
   if (signal === undefined) return () => {}
-  const { callbacks, listener } = listening.get(signal) ?? listen(signal)
+  const { callbacks, listener } = sharedListeners.get(signal) ?? addSharedListener(signal)
   callbacks.add(callback)
   return () => {
     if (!callbacks.delete(callback) || callbacks.size > 0) return
-    listening.delete(signal)
+    sharedListeners.delete(signal)
     signal.removeEventListener('abort', listener)
   }
 }
 
-function listen(signal: AbortSignal): Listening {
+function addSharedListener(signal: AbortSignal): SharedListener {
   const callbacks = new Set<Callback>()
   const listener = () => {
     for (const callback of callbacks) callback(signal)
   }
-  listening.set(signal, { callbacks, listener })
+  sharedListeners.set(signal, { callbacks, listener })
   signal.addEventListener('abort', listener)
   return { callbacks, listener }
 }
@@ -41,21 +42,22 @@ function listen(signal: AbortSignal): Listening {
 /**
  * Waits for `work`, but rejects as soon as the signal has aborted. The work itself is not stopped.
  *
- * @param errorOf - makes the error to reject with. Default: the signal's reason.
+ * @param createError - makes the error to reject with. Default: the signal's reason.
  */
 export function awaitUnlessAborted<Result>(
   work: Promise<Result>,
   signal: AbortSignal | undefined,
-  errorOf = (aborted: AbortSignal): unknown => aborted.reason,
+  createError = (aborted: AbortSignal): unknown => aborted.reason,
 ): Promise<Result> {
   if (signal === undefined) return work
   return new Promise((resolve, reject) => {
-    const abort = () => reject(errorOf(signal))
-    if (signal.aborted) abort()
-    const stop = onAbort(signal.aborted ? undefined : signal, () => {
-      stop()
-      abort()
+    const rejectAsAborted = () => reject(createError(signal))
+    if (signal.aborted) rejectAsAborted()
+    // Go on even after an abort: `work` needs a handler, or its failure would be an unhandled rejection.
+    const removeCallback = onAbort(signal.aborted ? undefined : signal, () => {
+      removeCallback()
+      rejectAsAborted()
     })
-    work.finally(stop).then(resolve, reject)
+    work.finally(removeCallback).then(resolve, reject)
   })
 }

@@ -48,7 +48,8 @@ export interface ConditionOptions {
   readonly ifVersion?: number
 }
 
-const SCAN_PAGE_SIZE_MAX = 10_000
+/** The largest `pageSize` of a scan, or of a listing of a collection's members. */
+const PAGE_SIZE_MAX = 10_000
 /**
  * The longest timeout that a caller may give. A longer one could make retries unsafe: a chain recognises a
  * retried write only while it remembers the client's session, and it forgets idle sessions.
@@ -57,9 +58,13 @@ export const TIMEOUT_MS_MAX = 30 * 60_000
 
 const ASCII = /^[\0-\x7f]*$/
 
+/** Creates a `BAD_ARGUMENT` error. If the message quotes a URL, the login in that URL is hidden. */
 export const badArgumentError = (message: string) => new StoreError('BAD_ARGUMENT', withoutUrlLogin(message))
 
-/** Returns a key as a byte string. @throws {StoreError} `BAD_ARGUMENT`, `TOO_LARGE`. */
+/**
+ * Returns a key as a byte string.
+ * @throws {StoreError} `BAD_ARGUMENT`, `TOO_LARGE`.
+ */
 export function parseKeyArgument(key: Bytes): Key {
   const bytes = toByteString(key, 'a key')
   if (bytes.length === 0) throw badArgumentError(`the key is empty; a key has 1 to ${KEY_BYTES_MAX} bytes`)
@@ -69,16 +74,19 @@ export function parseKeyArgument(key: Bytes): Key {
   return asKey(bytes)
 }
 
+/** Returns a prefix as a byte string. Unlike a key, it may be empty. */
 export function parsePrefixArgument(prefix: Bytes): Key {
   const bytes = toByteString(prefix, 'a prefix')
   if (bytes.length <= KEY_BYTES_MAX) return asKey(bytes)
   throw new StoreError('TOO_LARGE', `the prefix has ${bytes.length} bytes; the limit is ${KEY_BYTES_MAX}`)
 }
 
-function toByteString(text: Bytes, what: string): string {
-  if (typeof text === 'string') return ASCII.test(text) ? text : Buffer.from(text, 'utf8').toString('latin1')
-  if (isBytes(text)) return Buffer.from(text.buffer, text.byteOffset, text.byteLength).toString('latin1')
-  throw badArgumentError(`${what} must be a string or a Uint8Array, not ${typeof text}`)
+/** Returns a byte string, which has one character for each byte. ASCII text is one already. */
+function toByteString(given: Bytes, argumentName: string): string {
+  if (typeof given === 'string')
+    return ASCII.test(given) ? given : Buffer.from(given, 'utf8').toString('latin1')
+  if (isBytes(given)) return Buffer.from(given.buffer, given.byteOffset, given.byteLength).toString('latin1')
+  throw badArgumentError(`${argumentName} must be a string or a Uint8Array, not ${typeof given}`)
 }
 
 /** @throws {StoreError} `BAD_ARGUMENT`, `TOO_LARGE`. */
@@ -112,11 +120,11 @@ const EVENTUAL: Consistency = { type: 'eventual' }
 export function parseReadConsistencyOption(option: ConsistencyOption | undefined): Consistency {
   if (option === undefined || option === 'strong') return STRONG
   if (option === 'eventual') return EVENTUAL
-  if (hasOnly(option, 'maxAgeMs', ['number'])) {
-    return { type: 'bounded-age', maxAgeMs: asMillis(checkPositiveMillis('maxAgeMs', option.maxAgeMs)) }
+  if (hasOnlyField(option, 'maxAgeMs', ['number'])) {
+    return { type: 'bounded-age', maxAgeMs: asMillis(requirePositiveMillis('maxAgeMs', option.maxAgeMs)) }
   }
   if (
-    hasOnly(option, 'maxVersions', ['number']) &&
+    hasOnlyField(option, 'maxVersions', ['number']) &&
     Number.isSafeInteger(option.maxVersions) &&
     option.maxVersions >= 0
   ) {
@@ -137,24 +145,25 @@ export function parseTimeoutOption(timeoutMs: number): number {
   throw badArgumentError(`timeoutMs ${timeoutMs}: use a number above 0 and up to ${TIMEOUT_MS_MAX}`)
 }
 
+/** The time of expiry that stands for "never" in the protocol. */
 const NO_EXPIRY_MS = asMillis(0)
-const NEVER: Expiry = { type: 'set', atWallMs: NO_EXPIRY_MS }
-const KEEP: Expiry = { type: 'keep' }
+const NEVER_EXPIRE: Expiry = { type: 'set', atWallMs: NO_EXPIRY_MS }
+const KEEP_EXPIRY: Expiry = { type: 'keep' }
 
 export function parseExpiryOptions(options: ExpiryOptions): Expiry {
   const { expiresInMs, expiresAt, keepExpiry = false } = options
-  if (expiresInMs === undefined && expiresAt === undefined) return keepExpiry ? KEEP : NEVER
+  if (expiresInMs === undefined && expiresAt === undefined) return keepExpiry ? KEEP_EXPIRY : NEVER_EXPIRE
   if (keepExpiry || (expiresInMs !== undefined && expiresAt !== undefined)) {
     throw badArgumentError('use only one of expiresInMs, expiresAt and keepExpiry')
   }
   if (expiresInMs !== undefined)
-    return { type: 'span', ms: asMillis(checkPositiveMillis('expiresInMs', expiresInMs)) }
+    return { type: 'span', ms: asMillis(requirePositiveMillis('expiresInMs', expiresInMs)) }
   // Clamp a time that is too far in the future to the largest supported time.
-  const at = Math.min(Math.ceil(Number(expiresAt)), MILLIS_MAX)
-  return { type: 'set', atWallMs: asMillis(checkPositiveMillis('expiresAt', at)) }
+  const atWallMs = Math.min(Math.ceil(Number(expiresAt)), MILLIS_MAX)
+  return { type: 'set', atWallMs: asMillis(requirePositiveMillis('expiresAt', atWallMs)) }
 }
 
-/** @param when - when the key expires, or null for never. */
+/** Builds the command that sets the expiry of a key. If `when` is null, the key never expires. */
 export function toExpireCommand(key: Key, when: ExpiryTime | null): WriteCommand {
   const expiry = parseExpiryTime(when)
   if (expiry.type === 'span') return { type: 'expire-in', key, ms: expiry.ms }
@@ -162,14 +171,14 @@ export function toExpireCommand(key: Key, when: ExpiryTime | null): WriteCommand
 }
 
 function parseExpiryTime(when: ExpiryTime | null): Expiry {
-  if (when === null) return NEVER
-  if (hasOnly(when, 'inMs', ['number'])) return parseExpiryOptions({ expiresInMs: when.inMs })
-  if (hasOnly(when, 'at', ['date', 'number'])) return parseExpiryOptions({ expiresAt: when.at })
+  if (when === null) return NEVER_EXPIRE
+  if (hasOnlyField(when, 'inMs', ['number'])) return parseExpiryOptions({ expiresInMs: when.inMs })
+  if (hasOnlyField(when, 'at', ['date', 'number'])) return parseExpiryOptions({ expiresAt: when.at })
   throw badArgumentError('expire: use { inMs }, { at }, or null for never')
 }
 
-/** Whether an object has this field, with a value of one of these kinds, and no other field. */
-function hasOnly<Given, Name extends string>(
+/** Whether `given` is an object whose only field is `name`, with a value of one of these kinds. */
+function hasOnlyField<Given, Name extends string>(
   given: Given,
   name: Name,
   kinds: readonly OptionKind[],
@@ -186,18 +195,18 @@ export function parseConditionOptions(options: ConditionOptions): WriteCondition
   if (Number(ifAbsent) + Number(ifPresent) + Number(ifVersion !== undefined) > 1) {
     throw badArgumentError('use only one of ifAbsent, ifPresent and ifVersion')
   }
-  if (ifVersion !== undefined) return { type: 'version', version: toVersion(ifVersion) }
+  if (ifVersion !== undefined) return { type: 'version', version: parseVersion(ifVersion) }
   return { type: ifAbsent ? 'absent' : 'present' }
 }
 
 /** Builds the condition of a compare-and-set from a version, a value, or null for an absent key. */
 export function buildCompareAndSetCondition(expected: number | Bytes | null): WriteCondition {
   if (expected === null) return { type: 'absent' }
-  if (typeof expected === 'number') return { type: 'version', version: toVersion(expected) }
+  if (typeof expected === 'number') return { type: 'version', version: parseVersion(expected) }
   return { type: 'value', value: parseValueArgument(expected) }
 }
 
-function toVersion(version: number) {
+function parseVersion(version: number) {
   if (Number.isSafeInteger(version) && version >= 0) return asSeq(version)
   throw badArgumentError(`version ${version}: use the version that a read returned`)
 }
@@ -221,8 +230,8 @@ export function toWatchStartSeq(
 }
 
 export function checkPageSize(pageSize: number): void {
-  if (Number.isInteger(pageSize) && pageSize >= 1 && pageSize <= SCAN_PAGE_SIZE_MAX) return
-  throw badArgumentError(`pageSize ${pageSize}: use a whole number from 1 to ${SCAN_PAGE_SIZE_MAX}`)
+  if (Number.isInteger(pageSize) && pageSize >= 1 && pageSize <= PAGE_SIZE_MAX) return
+  throw badArgumentError(`pageSize ${pageSize}: use a whole number from 1 to ${PAGE_SIZE_MAX}`)
 }
 
 export function parseIncrementAmount(by: number): number {
@@ -230,7 +239,7 @@ export function parseIncrementAmount(by: number): number {
   throw badArgumentError(`increment by ${by}: use a whole number between -(2^53 - 1) and 2^53 - 1`)
 }
 
-function checkPositiveMillis(name: string, value: number): number {
+function requirePositiveMillis(name: string, value: number): number {
   if (value > 0 && value <= MILLIS_MAX) return value
   throw badArgumentError(`${name} ${value}: use a number above 0 and up to ${MILLIS_MAX}`)
 }

@@ -32,21 +32,21 @@ import type { ValueType } from './stored-value.ts'
 /**
  * A change as a watch reports it. Each member of a collection, such as a field of a hash, arrives under an
  * internal key. Here that key is split into the collection's `key` and the member's name, `field`. `field` is
- * null if the key itself changed.
+ * null if the key itself changed. `type` is the type of the key, or null if the key was deleted.
  */
 export type DecodedChange = ChangeRecord & { readonly field: string | null; readonly type: ValueType | null }
 
 function decodeChange(record: ChangeRecord): DecodedChange {
   const part = decodeCollectionPartKey(record.key)
   if (part !== null) return { field: part.member, type: part.type, ...record, key: part.key }
-  return { field: null, type: typeOf(record.value), ...record }
+  return { field: null, type: decodeValueType(record.value), ...record }
 }
 
 type CollectionChange = DecodedChange & { readonly type: CollectionType }
 const isCollection = (change: DecodedChange): change is CollectionChange =>
   change.type !== null && change.type !== 'string'
 
-const typeOf = (value: Uint8Array | null): ValueType | null =>
+const decodeValueType = (value: Uint8Array | null): ValueType | null =>
   value === null ? null : (decodeCollectionRoot(value)?.type ?? 'string')
 
 export interface ChangeFeedItem {
@@ -60,22 +60,25 @@ export interface ChangeFeedItem {
 }
 
 /**
- * The functions with which a changefeed reads from the chains. The client library and the Redis listener each
- * implement them.
+ * The prefix that a changefeed watches, and the functions with which it reads from the chains. The client
+ * library and the Redis listener each provide them.
  */
 export interface ChangeFeedReadFunctions {
   readonly prefix: Key
   /** Returns how long a server may hold a request while its chain has no changes. */
   waitMs(): Millis
   askChanges(chain: ChainId, command: ChangefeedCommand): Promise<ChangefeedPage>
+  /** Reads one page of a scan of the prefix, for the initial snapshot. */
   readonly readPage: ScanPageReader
+  /** Reads the members of a collection, for the initial snapshot. */
   readMembers(key: Key, type: CollectionType): AsyncIterator<Member, void>
   /** The current map of the chains. */
   readonly map: ClusterMapForScans
-  /** Waits before a failed request to a chain is retried. */
+  /** Waits briefly, before a failed request is retried or a condition is checked again. */
   pause(): Promise<void>
 }
 
+/** Adds the functions with which the feed of one chain cooperates with the feeds of the other chains. */
 export interface ChainFeedSource extends ChangeFeedReadFunctions {
   /**
    * Called when slots (groups of keys) have moved from chain `from` to chain `to`. Later changes of their
@@ -90,28 +93,30 @@ export interface ChainFeedStartPosition {
   readonly chain: ChainId
   /** The first seq to deliver, or null to start with the next change. */
   readonly fromSeq: number | null
-  /** Log entries that an earlier watch has seen. The feed fails if the log now has different entries there. */
+  /** Log entries that an earlier watch has seen. The feed fails if the log now has other entries there. */
   readonly seen?: readonly LogPosition[]
+  /** Whether to deliver the existing keys first, as the initial snapshot. */
   readonly snapshot: boolean
 }
 
 const RESTART_ADVICE = 'discard your copy, and watch again with snapshot: true'
-const PAGE_CHANGES = 1_000
+/** The number of changes that one request asks for. */
+const CHANGES_PER_PAGE = 1_000
 const NO_WAIT_MS = asMillis(0)
 /**
  * How many members of a collection, such as fields of a hash, are buffered at a time while the snapshot is
  * read.
  */
-const PAGE_MEMBERS = 256
+const MEMBERS_PER_PAGE = 256
 
 /**
  * A range of keys that was read as one page of a watch's initial snapshot. That page shows the chain's state
- * at seq `at`. So the changefeed skips changes of these keys up to `at`: the page already includes them.
+ * at `readAtSeq`. So the feed skips changes of these keys up to that seq: the page already includes them.
  */
 interface SnapshotRange {
   /** The last key of the range, or null if the range includes all remaining keys. */
-  readonly last: Key | null
-  readonly at: number
+  readonly lastKey: Key | null
+  readonly readAtSeq: number
 }
 
 /**
@@ -121,16 +126,19 @@ interface SnapshotRange {
 export class ChainFeed {
   readonly chain: ChainId
   readonly #source: ChainFeedSource
-  #items: readonly ChangeFeedItem[] = []
-  #taken = 0
+  #buffer: readonly ChangeFeedItem[] = []
+  /** The number of items in the buffer that the caller has taken. */
+  #takenCount = 0
   /** The next request asks for the changes after this position. Null until the feed knows where it starts. */
   #after: LogPosition | null
+  /** The next page of the snapshot begins after this key. Null before the first page. */
   #snapshotCursor: Key | null = null
+  /** The range of each page of the snapshot, in key order. Emptied once the feed is past all their seqs. */
   #snapshotRanges: SnapshotRange[] = []
   /** The seq at which the latest page of the initial snapshot was read, or null before the first page. */
-  #lastPageSeq: number | null = null
+  #lastSnapshotPageSeq: number | null = null
   /** Whether more pages of the snapshot have to be read. */
-  #hasSnapshotPages: boolean
+  #hasMoreSnapshotPages: boolean
   /**
    * The collections, such as hashes, that still have members to deliver. They come from the latest page of
    * the watch's initial snapshot.
@@ -161,9 +169,10 @@ export class ChainFeed {
     this.position = fromSeq
     this.seen = new SeenPositions(seen)
     this.#after = fromSeq === null ? null : { epoch: NO_EPOCH, seq: asSeq(fromSeq - 1) }
-    this.#hasSnapshotPages = snapshot
+    this.#hasMoreSnapshotPages = snapshot
   }
 
+  /** Whether the feed knows its position in the log. */
   get hasBegun(): boolean {
     return this.#after !== null
   }
@@ -177,26 +186,28 @@ export class ChainFeed {
   }
 
   get #isReadingSnapshot(): boolean {
-    return this.#hasSnapshotPages || this.#collections.length > 0
+    return this.#hasMoreSnapshotPages || this.#collections.length > 0
   }
 
+  /** Whether the caller has taken every buffered item. */
   get isEmpty(): boolean {
-    return this.#taken >= this.#items.length
+    return this.#takenCount >= this.#buffer.length
   }
 
   /** Records that the caller has handled all changes that it has taken. */
   markHandled(): void {
-    if (this.isEmpty && this.#after !== null && !this.#isReadingSnapshot)
-      // A later watch normally resumes after the last entry that was read. There is one exception: that entry
-      // moved keys here from another chain, and we still wait for that chain's older changes (`#awaitedMove`).
-      // Then the later watch must read the entry again, so that it also waits for those changes.
-      this.position = this.#after.seq + (this.#awaitedMove === null ? 1 : 0)
+    if (!this.isEmpty || this.#after === null || this.#isReadingSnapshot) return
+    // A later watch normally resumes after the last entry that was read. There is one exception: that entry
+    // moved keys here from another chain, and we still wait for that chain's older changes (`#awaitedMove`).
+    // Then the later watch must read the entry again, so that it also waits for those changes.
+    this.position = this.#after.seq + (this.#awaitedMove === null ? 1 : 0)
   }
 
+  /** Returns the next buffered item, or null. Until it is handled, a later watch would deliver it again. */
   take(): ChangeFeedItem | null {
-    const item = this.#items[this.#taken]
+    const item = this.#buffer[this.#takenCount]
     if (item === undefined) return null
-    this.#taken++
+    this.#takenCount++
     if (!item.snapshot) this.position = item.change.seq
     return item
   }
@@ -205,11 +216,11 @@ export class ChainFeed {
    * Whether the caller has taken all changes up to seq `upTo`, at which keys moved from this chain to another
    * one. The other chain's feed waits until this is true, so that each key's changes stay in order.
    *
-   * @throws {StoreError} if a page of the initial snapshot was read after the move, and so lacked the moved
-   * keys.
+   * @throws {StoreError} `POSITION_LOST`: a page of the initial snapshot was read after the move, and so
+   * lacked the moved keys.
    */
   hasDelivered(upTo: number): boolean {
-    if (this.#lastPageSeq !== null && this.#lastPageSeq >= upTo)
+    if (this.#lastSnapshotPageSeq !== null && this.#lastSnapshotPageSeq >= upTo)
       throw new StoreError(
         'POSITION_LOST',
         `watch: slots left ${this.chain} while its snapshot was read; ${RESTART_ADVICE}`,
@@ -224,10 +235,10 @@ export class ChainFeed {
     if (move !== null && move.upTo !== null && !this.#source.hasDelivered(move.chain, move.upTo))
       return this.#source.pause()
     this.#awaitedMove = null
-    if (this.#collections.length > 0) return this.#nextMembers()
+    if (this.#collections.length > 0) return this.#readMembers()
     const end = this.#source.map.endOf(this.chain)
     if (end !== null) return this.#endAt(end)
-    return this.#hasSnapshotPages ? this.#nextSnapshotPage() : this.#nextChanges()
+    return this.#hasMoreSnapshotPages ? this.#readSnapshotPage() : this.#readChanges()
   }
 
   /**
@@ -242,13 +253,14 @@ export class ChainFeed {
         'POSITION_LOST',
         `watch: ${this.chain} was removed before its changes from seq ${this.#after.seq + 1} on were read; ${RESTART_ADVICE}`,
       )
-    if (this.#hasSnapshotPages) this.#lastPageSeq = end
-    this.#hasSnapshotPages = false
+    // The pages that were not read count as empty pages at the end of the log, so that `hasDelivered` throws.
+    if (this.#hasMoreSnapshotPages) this.#lastSnapshotPageSeq = end
+    this.#hasMoreSnapshotPages = false
     this.hasEnded = true
     this.markHandled()
   }
 
-  /** Returns the seq up to which the chain has committed now. */
+  /** Returns the chain's current commit point. */
   async commitPoint(): Promise<number> {
     return this.#source.map.endOf(this.chain) ?? (await this.#askChanges(null, NO_WAIT_MS)).next.seq
   }
@@ -257,7 +269,8 @@ export class ChainFeed {
   async isCaughtUpTo(upTo: number): Promise<boolean> {
     if (!this.isEmpty || !this.isFollowing || this.#after === null) return false
     if (this.hasEnded || this.#after.seq >= upTo) return true
-    // The pending request returns only when there is a change. So ask again, without waiting, if any is left.
+    // The server holds the pending request while no key of the prefix changes, so `#after` may lag. Send a
+    // second request that does not wait, to learn whether any change is left.
     const { changes, next, move } = await this.#askChanges(this.#after, NO_WAIT_MS)
     return changes.length === 0 && move === undefined && next.seq >= upTo
   }
@@ -268,20 +281,20 @@ export class ChainFeed {
       type: 'changes',
       prefix,
       after,
-      limit: PAGE_CHANGES,
+      limit: CHANGES_PER_PAGE,
       waitMs,
       ...this.seen.toRequestField(after),
     })
   }
 
-  async #nextChanges(): Promise<void> {
+  async #readChanges(): Promise<void> {
     const { changes, next, move } = await this.#askChanges(this.#after, this.#source.waitMs())
-    const fresh = changes.map(decodeChange).filter((change) => !this.#isInSnapshot(change))
-    this.#setBuffer(fresh.map((change) => ({ chain: this.chain, change, snapshot: false })))
+    const newChanges = changes.map(decodeChange).filter((change) => !this.#isInSnapshot(change))
+    this.#setBuffer(newChanges.map((change) => ({ chain: this.chain, change, snapshot: false })))
     if (this.#after === null) this.position = next.seq + 1
     this.#after = next
     this.seen.advanceTo(next)
-    if (this.#snapshotRanges.every(({ at }) => at <= next.seq)) this.#snapshotRanges = []
+    if (this.#snapshotRanges.every(({ readAtSeq }) => readAtSeq <= next.seq)) this.#snapshotRanges = []
     if (move === undefined) return
     // A move without `upTo` has taken keys away from this chain. Otherwise keys have arrived.
     if (move.upTo === null) this.#source.onSlotsLeft(this.chain, move.chain)
@@ -289,14 +302,15 @@ export class ChainFeed {
   }
 
   #setBuffer(items: readonly ChangeFeedItem[]): void {
-    this.#items = items
-    this.#taken = 0
+    this.#buffer = items
+    this.#takenCount = 0
   }
 
+  /** Whether the page of the snapshot that covers this key already includes this change. */
   #isInSnapshot({ key, seq }: ChangeRecord): boolean {
     if (this.#snapshotRanges.length === 0) return false
-    const range = this.#snapshotRanges.find(({ last }) => last === null || key <= last)
-    return range !== undefined && seq <= range.at
+    const range = this.#snapshotRanges.find(({ lastKey }) => lastKey === null || key <= lastKey)
+    return range !== undefined && seq <= range.readAtSeq
   }
 
   /**
@@ -304,17 +318,17 @@ export class ChainFeed {
    * state at a different seq. Afterwards the feed reads the changes from the lowest of these seqs, and skips
    * those that a page already includes.
    */
-  async #nextSnapshotPage(): Promise<void> {
+  async #readSnapshotPage(): Promise<void> {
     const page = await this.#source.readPage(this.chain, this.#snapshotCursor)
-    const last = page.type === 'page' ? nextPageCursor(page) : null
-    if (page.type !== 'page' || (page.more && last === null))
-      throw new Error(`a page of a scan of ${this.chain} does not advance it`)
-    this.#snapshotRanges.push({ last: page.more ? last : null, at: page.at })
+    const cursor = page.type === 'page' ? nextPageCursor(page) : null
+    if (page.type !== 'page' || (page.more && cursor === null))
+      throw new Error(`watch: ${this.chain} gave no page with which the snapshot can continue`)
+    this.#snapshotRanges.push({ lastKey: page.more ? cursor : null, readAtSeq: page.at })
     this.#after = { epoch: NO_EPOCH, seq: asSeq(Math.min(this.#after?.seq ?? page.at, page.at)) }
     this.seen.add({ epoch: page.stamp ?? NO_EPOCH, seq: page.at })
-    this.#snapshotCursor = last
-    this.#lastPageSeq = page.at
-    this.#hasSnapshotPages = page.more
+    this.#snapshotCursor = cursor
+    this.#lastSnapshotPageSeq = page.at
+    this.#hasMoreSnapshotPages = page.more
     const plainItems: ChangeFeedItem[] = []
     for (const [i, key] of page.keys.entries()) {
       const versioned = page.values[i]
@@ -322,7 +336,7 @@ export class ChainFeed {
       const { version: seq, value, expiresAtWallMs } = versioned
       const change: DecodedChange = {
         field: null,
-        type: typeOf(value),
+        type: decodeValueType(value),
         key,
         seq,
         epoch: NO_EPOCH,
@@ -342,13 +356,13 @@ export class ChainFeed {
    * that page. That is harmless: the feed afterwards delivers all changes since the page, so the caller ends
    * with the right state.
    */
-  async #nextMembers(): Promise<void> {
+  async #readMembers(): Promise<void> {
     const [collection] = this.#collections
     if (collection === undefined) return
     const items: ChangeFeedItem[] = []
     try {
       this.#members ??= this.#source.readMembers(collection.key, collection.type)
-      while (items.length < PAGE_MEMBERS) {
+      while (items.length < MEMBERS_PER_PAGE) {
         const next = await this.#members.next()
         if (next.done === true) break
         const { fieldBytes, value } = next.value
@@ -361,7 +375,7 @@ export class ChainFeed {
       // because the feed will deliver the replacement as a change.
       if (!(error instanceof StoreError && error.code === 'WRONG_TYPE')) throw error
     }
-    if (items.length < PAGE_MEMBERS) {
+    if (items.length < MEMBERS_PER_PAGE) {
       this.#collections.shift()
       this.#members = null
     }

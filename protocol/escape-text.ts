@@ -8,7 +8,8 @@ const NAMED_ESCAPES: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\
 
 const hex = (char: string, digits: number) => char.charCodeAt(0).toString(16).padStart(digits, '0')
 const unicodeEscape = (char: string) => `\\u${hex(char, 4)}`
-const shortEscape = (char: string) =>
+/** Returns the shortest escape of one character: `\n`, `\x1b` or `\u202e`. */
+export const shortEscape = (char: string): string =>
   NAMED_ESCAPES[char] ?? (char > '\xff' ? unicodeEscape(char) : `\\x${hex(char, 2)}`)
 const isLineFeedOrTab = (char: string) => char === '\n' || char === '\t'
 

@@ -21,13 +21,13 @@ export const droppedLineCount = (): number => droppedCount
  */
 export class LossyOutput {
   readonly #stream: NodeJS.WriteStream
-  /** The lines that were dropped since the last note about that. */
+  /** The number of lines that were dropped since `#reportDropped` last wrote its warning. */
   #unreportedCount = 0
 
   constructor(stream: NodeJS.WriteStream) {
     this.#stream = stream
-    // Remove the listener that ends a command when its reader is gone. The callback of `write` handles
-    // errors.
+    // The CLI listens for errors, to end the process when the reader is gone. A server must keep running, so
+    // remove that listener. The callback of `write` handles errors instead.
     stream.removeAllListeners('error').on('error', () => {})
     // Node.js writes to a terminal synchronously, so Ctrl-S would block the server. Only a private method can
     // change that.
@@ -46,6 +46,7 @@ export class LossyOutput {
     this.#unreportedCount += count
   }
 
+  /** Writes a warning with the number of dropped lines, once no other output waits. */
   #reportDropped(): void {
     const count = this.#unreportedCount
     if (count === 0 || this.#stream.writableLength > 0) return

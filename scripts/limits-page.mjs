@@ -169,7 +169,7 @@ const SECTIONS = {
     ],
   ],
   'The coordinators': [
-    ['coordinator', 'SESSIONS_MAX', 'sessions of the ensemble'],
+    ['coordinator', 'DEFAULT_SESSIONS_MAX', 'sessions of the ensemble'],
     ['protocol', 'CONFIGURABLE_PACKET_BYTES_MAX', 'the largest value of `jute.maxbuffer`'],
     ['coordinator', 'multiReadBytesMax', 'the answer to one `multiRead`'],
     ['coordinator', 'watchMemoryMax', 'the memory for the watches of all connections'],
@@ -188,7 +188,7 @@ const SECTIONS = {
     ['runtime', 'GRANTS_PER_USER_MAX', 'grants of one user'],
     ['runtime', 'PENDING_PER_NETWORK_MAX', 'logins of one network that wait for their answer'],
     ['coordinator', 'DIGESTS_PER_NETWORK_MAX', 'distinct ZooKeeper logins of one network in a second'],
-    ['cli/nats-gateway', 'AT_WORK_MAX', 'requests that a gateway works on'],
+    ['cli/nats-gateway', 'REQUESTS_IN_PROGRESS_MAX', 'requests that a gateway works on'],
   ],
 }
 

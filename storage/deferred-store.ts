@@ -184,7 +184,7 @@ export class DeferredStore implements DurableStore {
   }
 
   /** Checks the sessions in the store's file. The deferred entries are not there, and are not applied. */
-  checkStoredSessions(range: { after: SessionId; upTo: SessionId | null }): void {
+  checkStoredSessions(range: { from: SessionId; upTo: SessionId | null }): void {
     this.#store.checkStoredSessions?.(range)
   }
 

@@ -13,7 +13,7 @@ import { signingClusterCaOf } from './ca-fingerprint.ts'
 import { isDeno, requireIssuerInCa } from './deno-certificates.ts'
 import { lookupForSocket as lookup } from './name-lookup.ts'
 import { sharedReadOptions } from './receive-buffers.ts'
-import { LACKS_UNIT, WrongCaError } from './tls-mistakes.ts'
+import { MISSING_UNIT_PREFIX, WrongCaError } from './tls-mistakes.ts'
 import { MEMBER_ALPN_PROTOCOL, type TlsOptions, type TlsSource } from './tls-options.ts'
 
 /**
@@ -104,7 +104,7 @@ const createServerIdentityChecker =
     const mismatch = checkServerIdentity(name, certificate)
     if (mismatch !== undefined || unit === undefined) return mismatch
     if (organizationalUnits(certificate.subject).includes(unit)) return undefined
-    return new Error(`${LACKS_UNIT}${unit}`)
+    return new Error(`${MISSING_UNIT_PREFIX}${unit}`)
   }
 
 /** Returns the OUs of a certificate's subject, which may have several. */

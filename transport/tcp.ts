@@ -21,22 +21,22 @@ export interface TcpServerTransportOptions extends TcpTransportOptions {
   readonly host: string
   /** Port 0 selects a free port. The transport's `address` reports it. */
   readonly port: number
-  /** The name of this port in the metrics. Default: `native`. */
+  /** The name of this listener in the metrics. Default: `native`. */
   readonly listener?: ListenerName
-  /** A peer must send its hello within this time. Default: 10,000. */
+  /** A peer must send its hello within this time after it has connected. Default: 10,000. */
   readonly helloTimeoutMs?: number
   /** A frame must be complete this long after its first byte. Default: 60,000. */
   readonly frameTimeoutMs?: number
   /**
-   * The most incoming connections. If a login is required, the cluster's own processes are not
-   * counted, and `UserQuotas` divides the connections among the users. Default: 10,000.
+   * The maximum number of incoming connections. If a login is required, the cluster's own processes are
+   * not counted, and `UserQuotas` divides the connections among the users. Default: 10,000.
    */
   readonly connectionsMax?: number
-  /** The most connections from one address. Default: nine tenths of `connectionsMax`. */
+  /** The maximum number of connections from one IP address. Default: nine tenths of `connectionsMax`. */
   readonly connectionsPerAddressMax?: number
   /**
-   * The most connections that have not finished their hello and login. When another one arrives, the oldest
-   * is closed. Default: 1000.
+   * The maximum number of connections that have not finished their hello and login. When another one
+   * arrives, the oldest is closed. Default: 1000, but at most a sixteenth of the file descriptors.
    */
   readonly unauthenticatedMax?: number
   /**
@@ -65,7 +65,8 @@ const HELLO_TIMEOUT_MS = 10_000
 const CONNECTIONS_MAX = 10_000
 const UNAUTHENTICATED_MAX = 1000
 const HELD_BYTES_MAX = 256 * 1024 * 1024
-const ADDRESS_LIMIT_REASON = 'its address has too many connections'
+/** The reason for a refusal because of `connectionsPerAddressMax`, and also because of `connectionsMax`. */
+const CONNECTION_LIMIT_REASON = 'its address has too many connections'
 
 /**
  * The tcp transport of a server. A server sends to another server only on the connection that it opened
@@ -80,8 +81,9 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
   readonly #stopWatchingUsers: (() => void) | undefined
   /** The newest accepted connection of each peer. */
   readonly #inbound = new Map<string, InboundConnection>()
+  /** The connections that have not finished their hello and login, oldest first. */
   readonly #unauthenticated = new Set<InboundConnection>()
-  readonly #addresses: PerAddressConnectionLimiter
+  readonly #addressLimiter: PerAddressConnectionLimiter
   readonly #userQuotas: UserQuotas
   /** Whether every peer must log in, with a password or a certificate. */
   readonly #requiresLogin: boolean
@@ -101,11 +103,11 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
       // If a login is required, do not apply the connection limit yet. Connections that have not
       // logged in have their own limit, and a user's connections are counted after the login. So clients
       // cannot use up the connections that the cluster's servers need.
-      admits: (socket) => this.#requiresLogin || this.#admits(socket),
+      admits: (socket) => this.#requiresLogin || this.#admitWithoutLogin(socket),
       onSocket: (socket) => this.#onConnection(socket),
     })
     const { connectionsPerAddressMax = Math.ceil(MAIN_CONNECTION_SHARE * connectionsMax) } = options
-    this.#addresses = new PerAddressConnectionLimiter(connectionsPerAddressMax, connectionsMax)
+    this.#addressLimiter = new PerAddressConnectionLimiter(connectionsPerAddressMax, connectionsMax)
     this.#userQuotas = new UserQuotas(connectionsMax, MAIN_CONNECTION_SHARE)
     this.#memoryLimit = new BufferMemoryLimit(options.heldBytesMax ?? HELD_BYTES_MAX)
     this.#authenticator = authenticator === undefined ? null : new ScramAuthenticator(authenticator)
@@ -157,17 +159,18 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
     this.#inbound.get(peer)?.connection.refuse(reason)
   }
 
-  #admits(socket: Socket): boolean {
-    const admits = this.#addresses.admits(socket)
-    if (!admits) this.#options.events.onProtocolError?.(formatRemoteAddress(socket), ADDRESS_LIMIT_REASON)
-    return admits
+  /** Counts a connection against the limit of its address and the total limit. Reports a refusal. */
+  #admitWithoutLogin(socket: Socket): boolean {
+    if (this.#addressLimiter.admits(socket)) return true
+    this.#options.events.onProtocolError?.(formatRemoteAddress(socket), CONNECTION_LIMIT_REASON)
+    return false
   }
 
   #onConnection(socket: Socket): void {
     const remote = formatRemoteAddress(socket)
     const { cluster, events, frameTimeoutMs, helloTimeoutMs = HELLO_TIMEOUT_MS } = this.#options
     const { certificates = null } = this.#options
-    const incoming = new InboundConnection({
+    const newInbound = new InboundConnection({
       socket,
       self: this.self,
       cluster,
@@ -188,7 +191,7 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
         onClosed: (inbound, reason) => this.#onClosed(inbound, reason),
       },
     })
-    this.#unauthenticated.add(incoming)
+    this.#unauthenticated.add(newInbound)
     const [oldest] = this.#unauthenticated
     const limit = this.#options.unauthenticatedMax ?? unidentifiedConnectionsMax(UNAUTHENTICATED_MAX)
     if (this.#unauthenticated.size > limit && oldest !== undefined)
@@ -201,6 +204,7 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
     return reason
   }
 
+  /** Returns why a hello is refused, or null if it is accepted. An empty `hello.to` accepts any server. */
   #refusalOf(hello: Hello): string | null {
     const { self, cluster } = this.#options
     if (hello.cluster !== cluster) return `belongs to cluster "${hello.cluster}", not "${cluster}"`
@@ -219,7 +223,8 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
    * announces the name of a server or of another user's client.
    */
   #admitOrRefuse({ peer, listens, principal, socket }: InboundConnection): string | null {
-    // Without logins, every peer has the rights of a member. Then only `listens` marks a peer as a server.
+    // `principal.member` grants the rights of the cluster's own processes. Without logins every peer has
+    // them, so only `listens` tells a server from a client.
     const isClusterProcess = principal.member && (this.#requiresLogin || listens)
     if (!isClusterProcess && !takeClientDescriptor(socket))
       return this.#countRefusal(
@@ -232,11 +237,11 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
     if (older !== undefined && older.principal.name !== principal.name)
       return `user "${principal.name}" uses the client id of another user's connection`
     if (!this.#requiresLogin) return null
-    if (!this.#addresses.admits(socket)) return this.#countRefusal(ADDRESS_LIMIT_REASON)
+    if (!this.#addressLimiter.admits(socket)) return this.#countRefusal(CONNECTION_LIMIT_REASON)
     const owner = sessionOwnerName(principal)
     if (!this.#userQuotas.take(owner))
       return this.#countRefusal(`user "${principal.name}" has too many connections`)
-    socket.once('close', () => this.#userQuotas.leave(owner))
+    socket.once('close', () => this.#userQuotas.release(owner))
     return null
   }
 
@@ -274,9 +279,9 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
     const stopped = new Promise<void>((resolve) => this.#server.close(() => resolve()))
     this.#stopWatchingUsers?.()
     for (const { connection } of this.#unauthenticated) connection.drop()
-    const inbound = [...this.#inbound.values()]
+    const accepted = [...this.#inbound.values()]
     this.#inbound.clear()
-    await Promise.all(inbound.map(({ connection }) => connection.close(CLOSE_GRACE_MS)))
+    await Promise.all(accepted.map(({ connection }) => connection.close(CLOSE_GRACE_MS)))
     await super.close()
     await stopped
   }

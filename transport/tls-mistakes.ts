@@ -8,8 +8,8 @@ export const TLS_ALERT = 0x15
 export const TLS_HANDSHAKE = 0x16
 
 /**
- * Every TLS record begins with its type and the byte 3. Our own protocols never do: they begin with a small
- * length or with the name of a command.
+ * Whether a chunk begins like a TLS record: with the record's type and the major version, 3. Our own
+ * protocols never begin like that, but with a small length or with the name of a command.
  */
 const beginsTlsRecord = (chunk: Uint8Array, type: number) => chunk[0] === type && chunk[1] === 3
 
@@ -27,14 +27,17 @@ export function adviceIfPeerUsesTls(firstChunk: Uint8Array): string | null {
 
 // A transport reports why a link is down only as text. The code that writes such a text, and the code that
 // recognises it, share these constants.
-export const LACKS_UNIT = 'the server’s certificate has no OU='
+/** This text is followed by the organizational unit (`TlsOptions.unit`) that the certificate lacks. */
+export const MISSING_UNIT_PREFIX = 'the server’s certificate has no OU='
 export const UNTRUSTED_CA = 'the server’s certificate is not signed by a trusted CA'
 export const WRONG_CA_FINGERPRINT = 'the server’s certificate is not signed by the pinned CA'
 
+// Messages of a `WrongCaError` under Deno.
 export const DENO_NEEDS_CA = 'under Deno, the server’s CA must be given: ?fingerprint=HEX or ?ca=FILE'
 export const DENO_NEEDS_ISSUER =
   'under Deno, the server’s certificate must be valid, have a subjectAltName, and be signed directly by a certificate in ?ca=FILE'
 
+/** The server's certificate could not be verified with the expected CA. A retry would fail too. */
 export class WrongCaError extends Error {
   constructor(message = WRONG_CA_FINGERPRINT) {
     super(message)
@@ -74,11 +77,12 @@ export function inboundTlsFailureText(
 
 const codeAndMessage = ({ code = '', message }: SocketError) => `${code} ${message}`
 
-function withAdvice(error: SocketError, table: readonly TlsMistake[]): string {
-  const found = table.find(({ pattern }) => pattern.test(codeAndMessage(error)))
+function withAdvice(error: SocketError, mistakes: readonly TlsMistake[]): string {
+  const found = mistakes.find(({ pattern }) => pattern.test(codeAndMessage(error)))
   return found === undefined ? error.message : `${found.advice} (${error.code ?? error.message})`
 }
 
+/** The first match counts. `isPermanent` says that a retry would fail too. */
 const OUTBOUND_MISTAKES: readonly (TlsMistake & { readonly isPermanent: boolean })[] = [
   {
     pattern: /WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG/,
@@ -107,7 +111,7 @@ const OUTBOUND_MISTAKES: readonly (TlsMistake & { readonly isPermanent: boolean 
     isPermanent: true,
   },
   {
-    pattern: new RegExp(LACKS_UNIT),
+    pattern: new RegExp(MISSING_UNIT_PREFIX),
     advice: 'the server’s certificate is not that of a process of the cluster',
     isPermanent: true,
   },
@@ -124,6 +128,7 @@ const OUTBOUND_MISTAKES: readonly (TlsMistake & { readonly isPermanent: boolean 
   { pattern: /ALERT_CERTIFICATE_EXPIRED/, advice: 'our certificate has expired', isPermanent: true },
 ]
 
+/** The first match counts. In the advice, "it" is the peer that has connected to us. */
 const INBOUND_MISTAKES: readonly TlsMistake[] = [
   {
     pattern: /WRONG_VERSION_NUMBER|HTTP_REQUEST|PACKET_LENGTH_TOO_LONG|UNSUPPORTED_PROTOCOL/,

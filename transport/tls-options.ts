@@ -8,7 +8,7 @@ export interface TlsOptions {
   readonly ca?: string | Uint8Array
   /**
    * The fingerprint of the cluster's own CA, which `catenary login` prints. It replaces `ca`. Nothing is sent
-   * to a server unless that CA has signed its certificate. The name in it is not checked. Default: none.
+   * to a server unless that CA has signed its certificate. The server's name is not checked. Default: none.
    */
   readonly fingerprint?: string
   /** Our own certificate, for servers that ask for one. It needs `key`. */
@@ -23,15 +23,16 @@ export interface TlsOptions {
    */
   readonly unit?: string
   /**
-   * True if these options come from a saved login profile. This has two effects:
+   * True if the CAs to trust are pinned: they come from a saved login profile or from the cluster's secret,
+   * and not from the user's options. This has two effects:
    * 1. The server's certificate is always verified. Without `ca`, the CAs that Node.js trusts are used.
-   * 2. With `ca`, the SCRAM login is still bound to the TLS connection (RFC 9266). The profile has learnt
-   * that CA from a server during a password login, so it is trusted less than a CA that the user has named.
+   * 2. With `ca`, the SCRAM login is still bound to the TLS connection (RFC 9266). A profile has learnt
+   *    that CA from a server during a password login, so we trust it less than a CA that the user has named.
    * @internal
    */
   readonly isPinned?: boolean
   /**
-   * True if a process of the cluster dials. It then offers `MEMBER_ALPN_PROTOCOL`.
+   * True if the dialling process is one of the cluster's own. It then offers `MEMBER_ALPN_PROTOCOL`.
    * @internal
    */
   readonly isMember?: boolean
@@ -39,8 +40,8 @@ export interface TlsOptions {
 
 /**
  * A process of the cluster offers this protocol name (ALPN, RFC 7301), which a listener can read before any
- * cryptography. The name only moves the handshake forward in the queue, and grants no rights. No listener
- * selects it.
+ * cryptography. A listener that queues TLS handshakes gives such a connection priority. The name grants no
+ * rights, and no listener selects it as the protocol.
  * @internal
  */
 export const MEMBER_ALPN_PROTOCOL = 'catenary-member'

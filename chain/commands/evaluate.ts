@@ -48,29 +48,32 @@ export interface EvaluationContext {
 }
 
 /**
- * Runs one command at the head against the newest versions (CRAQ §4.1). Departs: a condition may see a dirty
- * version, where the paper rejects the write. That is safe, because this entry commits after that version.
+ * Runs one command at the head against the newest versions (CRAQ §4.1).
+ *
+ * Departs: a condition may see a dirty version, where the paper rejects the write. That is safe, because this
+ * entry commits after that version.
  */
 export function evaluateWriteCommand(command: WriteCommand, context: EvaluationContext): CommandOutcome {
   switch (command.type) {
     case 'open-session':
       return { writes: [], result: written(context.session ?? context.seq) }
     case 'settle':
+      // A `settle` is evaluated only if the write that it asks about has no stored result.
       return refused('WRONG_CHAIN', 'this request never took effect here, and never will')
     case 'put':
     case 'delete':
       return evaluateMutation(command, command.condition, context)
     case 'append':
     case 'prepend':
-      return refuseCollection(command, context) ?? evaluateConcatenation(command, context)
+      return refuseIfCollection(command, context) ?? evaluateConcatenation(command, context)
     case 'increment':
-      return refuseCollection(command, context) ?? evaluateIncrement(command.key, command.by, context)
+      return refuseIfCollection(command, context) ?? evaluateIncrement(command.key, command.by, context)
     case 'get-and-set': {
-      const refusal = refuseCollection(command, context)
+      const refusal = refuseIfCollection(command, context)
       if (refusal !== null) return refusal
       const old = context.newest(command.key)
       return {
-        writes: [writeOfValue(command, command.expiry, old, context)],
+        writes: [valueToWrite(command, command.expiry, old, context)],
         result: { type: 'read-back', applied: true, version: context.seq, reads: [old] },
       }
     }
@@ -82,7 +85,7 @@ export function evaluateWriteCommand(command: WriteCommand, context: EvaluationC
         command.type === 'expire'
           ? { type: 'set', atWallMs: command.atWallMs }
           : { type: 'span', ms: command.ms }
-      const write = writeOfValue({ key: command.key, value: old.value }, expiry, old, context)
+      const write = valueToWrite({ key: command.key, value: old.value }, expiry, old, context)
       return { writes: [write], result: written(context.seq) }
     }
     case 'transaction':
@@ -100,7 +103,7 @@ const refused = (code: (WriteResult & { type: 'refused' })['code'], message: str
 })
 
 /** Refuses a command if its key holds a collection. It is called for commands that need a plain value. */
-function refuseCollection(
+function refuseIfCollection(
   { type, key }: { type: string; key: Key },
   context: EvaluationContext,
 ): CommandOutcome | null {
@@ -109,6 +112,10 @@ function refuseCollection(
   return root === null ? null : refused('WRONG_TYPE', `${type}: the key holds a ${root.type}`)
 }
 
+/**
+ * Returns the result of a successful write. `number` is the sum of an increment, or the new length of a value
+ * after an append or prepend.
+ */
 const written = (version: Seq, number: number | null = null): WriteResult => ({
   type: 'written',
   version,
@@ -128,33 +135,34 @@ function evaluateMutation(
   // which confirms that the key was really absent.
   if (command.type === 'delete' && context.newest(command.key) === null)
     return { writes: [], result: written(NO_SEQ) }
-  return { writes: [writeOf(command, context)], result: written(context.seq) }
+  return { writes: [mutationToWrite(command, context)], result: written(context.seq) }
 }
 
-function writeOf(mutation: Mutation, context: EvaluationContext): KeyWrite {
+function mutationToWrite(mutation: Mutation, context: EvaluationContext): KeyWrite {
   if (mutation.type === 'delete') return { key: mutation.key, value: null, expiresAtWallMs: NEVER_EXPIRES }
   const old = mutation.expiry.type === 'keep' ? context.newest(mutation.key) : null
-  return writeOfValue(mutation, mutation.expiry, old, context)
+  return valueToWrite(mutation, mutation.expiry, old, context)
 }
 
 /**
  * Returns the write that stores a value. It is a deletion if the value is null or has already expired, so
  * that no replica returns it.
  */
-function writeOfValue(
+function valueToWrite(
   { key, value }: Pick<KeyWrite, 'key' | 'value'>,
   expiry: Expiry,
   old: VersionedValue | null,
   { wallMs }: EvaluationContext,
 ): KeyWrite {
-  const expiresAtWallMs = expiryOf(expiry, old, wallMs)
+  const expiresAtWallMs = resolveExpiryTime(expiry, old, wallMs)
   const isPast = expiresAtWallMs !== NEVER_EXPIRES && expiresAtWallMs <= wallMs
   return value === null || isPast
     ? { key, value: null, expiresAtWallMs: NEVER_EXPIRES }
     : { key, value, expiresAtWallMs }
 }
 
-function expiryOf(expiry: Expiry, old: VersionedValue | null, wallMs: Millis): Millis {
+/** Returns the wall-clock time at which a written key expires. The type `keep` takes it from `old`. */
+function resolveExpiryTime(expiry: Expiry, old: VersionedValue | null, wallMs: Millis): Millis {
   if (expiry.type === 'span') return asMillis(Math.min(Math.ceil(wallMs + expiry.ms), MILLIS_MAX))
   return expiry.type === 'set' ? expiry.atWallMs : (old?.expiresAtWallMs ?? NEVER_EXPIRES)
 }
@@ -256,7 +264,7 @@ function evaluateTransaction(
   const applied = command.compares.every(({ key, condition }) =>
     conditionHolds(condition, context.newest(key)),
   )
-  const writes = applied && command.writes.length > 0 ? writesOf(command.writes, context) : []
+  const writes = applied && command.writes.length > 0 ? mutationsToWrites(command.writes, context) : []
   return { writes, result: { type: 'read-back', applied, version: context.seq, reads } }
 }
 
@@ -264,9 +272,10 @@ function evaluateTransaction(
  * Converts mutations to writes. If several name the same key, the last one wins, because an entry has each
  * key once.
  */
-function writesOf(mutations: readonly Mutation[], context: EvaluationContext): KeyWrite[] {
-  if (mutations.length === 1) return mutations.map((mutation) => writeOf(mutation, context))
-  return [...new Map(mutations.map((mutation) => [mutation.key, writeOf(mutation, context)])).values()]
+function mutationsToWrites(mutations: readonly Mutation[], context: EvaluationContext): KeyWrite[] {
+  if (mutations.length === 1) return mutations.map((mutation) => mutationToWrite(mutation, context))
+  const byKey = new Map(mutations.map((mutation) => [mutation.key, mutationToWrite(mutation, context)]))
+  return [...byKey.values()]
 }
 
 /**
@@ -291,7 +300,7 @@ function evaluateProgram(call: ProgramCall, context: EvaluationContext): Command
   }
   const answer = { value: reply, version: context.seq, expiresAtWallMs: NEVER_EXPIRES }
   return {
-    writes: writesOf(writes, context),
+    writes: mutationsToWrites(writes, context),
     result: { type: 'read-back', applied: true, version: context.seq, reads: [answer] },
     events,
   }

@@ -30,13 +30,13 @@ export function validateWriteFields(command: WriteCommand, limits: ChainLimits):
     case 'transaction':
       return (
         validateKeys(command, limits) ??
-        validatePuts(command.writes) ??
+        validateNoReservedValues(command.writes) ??
         validateMutationLimits(command.writes, limits)
       )
     case 'expire':
-      return validateKey(command.key, limits.keyBytesMax) ?? validateTime(command.atWallMs)
+      return validateKey(command.key, limits.keyBytesMax) ?? validateExpiryMs(command.atWallMs)
     case 'expire-in':
-      return validateKey(command.key, limits.keyBytesMax) ?? validateTime(command.ms)
+      return validateKey(command.key, limits.keyBytesMax) ?? validateExpiryMs(command.ms)
     default:
       return (
         validateKey(command.key, limits.keyBytesMax) ??
@@ -46,19 +46,19 @@ export function validateWriteFields(command: WriteCommand, limits: ChainLimits):
   }
 }
 
-function validatePuts(writes: readonly Mutation[]): Failure | null {
+function validateNoReservedValues(writes: readonly Mutation[]): Failure | null {
   const hasReservedValue = writes.some((write) => write.type === 'put' && isCollectionRoot(write.value))
-  return hasReservedValue ? RESERVED_VALUE : null
+  return hasReservedValue ? RESERVED_VALUE_FAILURE : null
 }
 
-const RESERVED_VALUE = newFailure(
+const RESERVED_VALUE_FAILURE = newFailure(
   'BAD_ARGUMENT',
-  'the value begins with eight bytes that are reserved for the roots of hashes',
+  'the value begins with eight bytes that are reserved for the roots of collections, such as hashes',
 )
 
 function validateValue(value: Uint8Array | null, bytesMax: number): Failure | null {
   if (value === null) return null
-  if (isCollectionRoot(value)) return RESERVED_VALUE
+  if (isCollectionRoot(value)) return RESERVED_VALUE_FAILURE
   return value.length > bytesMax
     ? newFailure('TOO_LARGE', overLimitMessage(`the value has ${value.length} bytes`, bytesMax))
     : null
@@ -80,11 +80,14 @@ export function validateReadFields(command: ReadCommand, limits: ChainLimits): F
 const LAYOUT_BYTES_MAX = 16 * 1024 * 1024
 
 /**
- * Refuses the changes of a transaction or program if they do not fit into one entry. Changefeed hints repeat
- * what the other writes store, so their number is counted separately.
+ * Refuses the changes of a transaction or program if they do not fit into one entry, or if a key's length or
+ * an expiry is invalid. Changefeed hints repeat what the other writes store, so their number is counted
+ * separately.
  */
 export function validateMutationLimits(writes: readonly Mutation[], limits: ChainLimits): Failure | null {
-  let [hintCount, bytes, keyBytes] = [0, 0, 0]
+  let hintCount = 0
+  let storedBytes = 0
+  let keyBytes = 0
   for (const write of writes) {
     const isHint = isChangefeedHintKey(write.key)
     const refusal =
@@ -93,7 +96,7 @@ export function validateMutationLimits(writes: readonly Mutation[], limits: Chai
     if (refusal !== null) return refusal
     if (isHint) hintCount++
     keyBytes += write.key.length
-    bytes += write.type === 'put' ? write.value.length : 0
+    storedBytes += write.type === 'put' ? write.value.length : 0
   }
   const count = Math.max(hintCount, writes.length - hintCount)
   if (count > limits.writesPerEntryMax)
@@ -101,23 +104,29 @@ export function validateMutationLimits(writes: readonly Mutation[], limits: Chai
   const keyBytesMax = limits.commandKeyBytesMax
   if (keyBytes > keyBytesMax)
     return newFailure('TOO_LARGE', overLimitMessage(`the keys to change have ${keyBytes} bytes`, keyBytesMax))
-  return bytes <= limits.valueBytesMax ? null : validateLargeEntry(writes, bytes, limits.valueBytesMax)
+  if (storedBytes <= limits.valueBytesMax) return null
+  return validateLargeEntry(writes, storedBytes, limits)
 }
 
 /**
- * Checks writes whose stored size, `bytes`, is above the limit for values. They may still fit, because the
+ * Checks writes whose stored size is above the limit for values. They may still fit, because the
  * layout of collections has a limit of its own.
  */
-function validateLargeEntry(writes: readonly Mutation[], bytes: number, bytesMax: number): Failure | null {
+function validateLargeEntry(
+  writes: readonly Mutation[],
+  storedBytes: number,
+  limits: ChainLimits,
+): Failure | null {
   const valueBytes = valueBytesIn(writes)
-  if (valueBytes > bytesMax)
+  if (valueBytes > limits.valueBytesMax)
     return newFailure(
       'TOO_LARGE',
-      overLimitMessage(`transaction: its values have ${valueBytes} bytes`, bytesMax),
+      overLimitMessage(`transaction: its values have ${valueBytes} bytes`, limits.valueBytesMax),
     )
-  if (bytes - valueBytes <= LAYOUT_BYTES_MAX) return null
+  const layoutBytes = storedBytes - valueBytes
+  if (layoutBytes <= LAYOUT_BYTES_MAX) return null
   const message = overLimitMessage(
-    `transaction: it rewrites ${bytes - valueBytes} bytes of collections`,
+    `transaction: it rewrites ${layoutBytes} bytes of collections`,
     LAYOUT_BYTES_MAX,
   )
   return newFailure('TOO_LARGE', message)
@@ -135,6 +144,7 @@ function valueBytesIn(writes: readonly Mutation[]): number {
   for (const write of writes) {
     if (write.type === 'delete' || hinted.has(write.key)) continue
     const { key, value } = write
+    // A part without a `type` belongs to the layout, and is not a member.
     const isMemberOrPlainValue = isReservedKey(key)
       ? isChangefeedHintKey(key) || decodeCollectionPartKey(key)?.type != null
       : !isCollectionRoot(value)
@@ -167,10 +177,10 @@ function validateKeyLength({ length }: Key, bytesMax: number): Failure | null {
 
 function validateExpiry(expiry: Expiry): Failure | null {
   if (expiry.type === 'keep') return null
-  return validateTime(expiry.type === 'set' ? expiry.atWallMs : expiry.ms)
+  return validateExpiryMs(expiry.type === 'set' ? expiry.atWallMs : expiry.ms)
 }
 
-const validateTime = (ms: Millis): Failure | null =>
+const validateExpiryMs = (ms: Millis): Failure | null =>
   isValidMillis(ms)
     ? null
-    : newFailure('BAD_ARGUMENT', `a key cannot expire at or after ${ms} ms; use 0 to ${MILLIS_MAX}`)
+    : newFailure('BAD_ARGUMENT', `${ms} ms is not a valid expiry or time to live; use 0 to ${MILLIS_MAX}`)

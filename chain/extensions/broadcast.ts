@@ -3,15 +3,17 @@
  * It is chain replication of a short log in memory, along the members of the first chain.
  *
  * 1. A server submits a batch to the head, which gives it the next seq.
- * 2. The entry passes each member, and commits at the tail. Members in different epochs pass nothing on.
+ * 2. The entry passes each member, and commits at the tail. Messages of an older epoch are refused.
  * 3. The tail tells the other members, and sends the entry to the servers outside the chain.
  * 4. Each server delivers the committed entries in order. The sender of a batch then answers its clients.
  *
- * A *route* names the members in one epoch. With each new route, a server sends `follow` to its upstream
- * server, and gets the entries that it lacks. It is then *linked*.
+ * A *route* names the members in one epoch. With each new route, a server sends `follow` to its *upstream*
+ * server, and gets the entries that it lacks. It is then *linked*. The upstream server of a member is its
+ * predecessor, and that of any other server is the tail.
  *
- * A server whose log cannot be continued reports a *gap*, and begins anew. Nothing is sent until the first
- * batch is submitted. This core knows no client, and does not read the messages.
+ * If the upstream server cannot continue a server's log, that server reports a *gap* and starts a new log.
+ * Nothing is sent until the first batch is submitted. This core knows nothing about clients, and does not
+ * read the published messages.
  */
 import type {
   BroadcastBatch,
@@ -24,14 +26,14 @@ import type {
 import type { Incarnation, ServerId } from '../../protocol/ids.ts'
 import { invariant, unreachable } from '../../protocol/invariants.ts'
 
-/** Committed entries are kept within both limits, for a server that has missed them. */
+/** The log keeps committed entries for servers that have missed them, until it exceeds either limit. */
 const KEPT_ENTRIES_MAX = 4096
 const KEPT_BYTES_MAX = 16 * 1024 * 1024
 /** The delay before an unanswered request is repeated. It doubles with each retry. */
 const RETRY_MS_MIN = 250
 const RETRY_MS_MAX = 2000
 /** The assumed speed of a link. A large batch gets the time for its transfer before it is repeated. */
-const BYTES_PER_MS = 4000
+const LINK_BYTES_PER_MS = 4000
 /** The estimated memory of a message, in addition to its bytes. */
 const MESSAGE_OVERHEAD_BYTES = 100
 
@@ -51,13 +53,21 @@ export class BroadcastChain {
   readonly #out: BroadcastOutbox
   #incarnation: Incarnation
   #route: BroadcastRoute | null = null
-  /** Consecutive entries. The first one is committed, and only its position is used. */
+  /**
+   * Consecutive entries. The first one has been delivered or is a placeholder, and only its position is used.
+   */
   #log: BroadcastEntry[] = []
   #committedSeq = 0
   #logBytes = 0
-  /** Whether anybody has needed this server's log. Until then, a new route causes no message. */
-  #isWanted = false
-  /** Whether the whole log is known to be a prefix of the head's in this epoch, with all earlier commits. */
+  /**
+   * Whether this server has submitted a batch, or has received a `follow` or an `append`. Until then, it does
+   * not link when it gets a new route.
+   */
+  #isActive = false
+  /**
+   * Whether this log is known to be a prefix of the head's log in this epoch, and to include every entry that
+   * committed in an earlier epoch.
+   */
   #isLinked = false
   /** Whether this server was linked as a member, and has stayed a member. It then has every commit. */
   #hasAllCommits = false
@@ -65,6 +75,7 @@ export class BroadcastChain {
   #isFollowPending = false
   /** This server's own batch, from its submission until its delivery. */
   #pending: { readonly batch: BroadcastBatch; isSent: boolean } | null = null
+  /** The time since the last retry, or since the timer was restarted. */
   #waitedMs = 0
   #retryMs = RETRY_MS_MIN
 
@@ -109,7 +120,7 @@ export class BroadcastChain {
     this.#isLinked = false
     this.#isFollowPending = false
     this.#restartTimer()
-    if (this.#isWanted) this.#link()
+    if (this.#isActive) this.#link()
   }
 
   onMessage(from: ServerId, { route, message }: RoutedBroadcastMessage): void {
@@ -129,22 +140,23 @@ export class BroadcastChain {
       case 'gap':
         return this.#onGap(message)
       case 'route':
+        // This message only carries its route, which `onRoute` has adopted above.
         return
       default:
         return unreachable(message)
     }
   }
 
-  /** Repeats what may have been lost. A repeated batch also makes each link of the chain check its log. */
+  /** Repeats what may have been lost. A repeated batch also makes each member check for missing entries. */
   onTick(stepMs: number): void {
     this.#waitedMs += stepMs
     const sentBytes = this.#isLinked ? bytesOfMessages(this.#pending?.batch.messages ?? []) : 0
-    if (this.#waitedMs < this.#retryMs + sentBytes / BYTES_PER_MS) return
+    if (this.#waitedMs < this.#retryMs + sentBytes / LINK_BYTES_PER_MS) return
     this.#waitedMs = 0
     this.#retryMs = Math.min(2 * this.#retryMs, RETRY_MS_MAX)
     this.#isFollowPending = false
     if (!this.#isLinked) {
-      if (this.#isWanted) this.#link()
+      if (this.#isActive) this.#link()
       return
     }
     // The tail does not push entries to a server that it considers dead, so ask for them.
@@ -159,10 +171,11 @@ export class BroadcastChain {
 
   /** Begins to match this log with the upstream server's. The head has no upstream, and links at once. */
   #link(): void {
-    this.#isWanted = true
+    this.#isActive = true
     if (this.#route === null || this.#isLinked) return
     if (this.#memberIndex !== 0) return this.#sendFollow()
-    // The other servers find this position in none of their logs, so all of them report a gap.
+    // A head that may lack commits starts a new log. No other log has its first position, so every server
+    // reports a gap.
     if (!this.#hasAllCommits) this.#beginAt({ epoch: this.#route.epoch, seq: 0 })
     this.#becomeLinked()
   }
@@ -210,7 +223,7 @@ export class BroadcastChain {
   #onAppend(from: ServerId, message: Message<'append'>): void {
     const { previous, entry, lastSeq, committedSeq } = message
     if (from !== this.#upstream) return
-    this.#isWanted = true
+    this.#isActive = true
     if (!this.#has(previous)) return this.#sendFollow()
     this.#isFollowPending = false
     const isNew = entry !== null && !this.#has(entry)
@@ -247,6 +260,7 @@ export class BroadcastChain {
     this.#beginAt(at)
   }
 
+  /** Replaces the log with an empty one that continues after this position, and reports the gap. */
   #beginAt({ epoch, seq }: BroadcastPosition): void {
     this.#log = [{ epoch, seq, id: '', messages: [] }]
     this.#committedSeq = seq
@@ -257,7 +271,10 @@ export class BroadcastChain {
     this.#out.gap(hasLostOwn)
   }
 
-  /** Sends the newest entry down the chain, or only the log's last position. The tail also commits. */
+  /**
+   * Sends the newest entry down the chain. With null, it sends only the log's last position. The tail also
+   * commits, and tells the other servers.
+   */
   #forward(entry: BroadcastEntry | null): void {
     const members = this.#route?.members.map(({ server }) => server) ?? []
     const memberIndex = this.#memberIndex
@@ -274,6 +291,7 @@ export class BroadcastChain {
     this.#commit(this.#lastSeq)
   }
 
+  /** Returns the `append` of an entry of this log. Call it only if the log has the entry before it. */
   #appendOf(entry: BroadcastEntry | null): BroadcastMessage {
     const previous = this.#positionAt(entry === null ? this.#lastSeq : entry.seq - 1) as BroadcastPosition
     return { type: 'append', previous, entry, lastSeq: this.#lastSeq, committedSeq: this.#committedSeq }
@@ -288,7 +306,7 @@ export class BroadcastChain {
       this.#out.deliver(entry, isOwn)
     }
     while (this.#firstSeq < this.#committedSeq && this.#isLogFull)
-      this.#logBytes -= bytesOf(this.#log.shift())
+      this.#logBytes -= bytesOfEntry(this.#log.shift())
   }
 
   get #isLogFull(): boolean {
@@ -297,16 +315,16 @@ export class BroadcastChain {
 
   #push(entry: BroadcastEntry): void {
     this.#log.push(entry)
-    this.#logBytes += bytesOf(entry)
+    this.#logBytes += bytesOfEntry(entry)
   }
 
   #dropAfter(seq: number): void {
     invariant(
       'MessageOrder',
       seq >= this.#committedSeq,
-      () => `${this.#server} has delivered ${this.#committedSeq}, and another entry follows ${seq}`,
+      () => `${this.#server} has delivered seq ${this.#committedSeq}, but must drop the entries after ${seq}`,
     )
-    while (this.#lastSeq > seq) this.#logBytes -= bytesOf(this.#log.pop())
+    while (this.#lastSeq > seq) this.#logBytes -= bytesOfEntry(this.#log.pop())
   }
 
   #send(to: readonly ServerId[] | 'outside', message: BroadcastMessage): void {
@@ -350,7 +368,7 @@ export class BroadcastChain {
 
 const compareRoutes = (a: BroadcastRoute, b: BroadcastRoute): number => a.chain - b.chain || a.epoch - b.epoch
 
-const bytesOf = (entry: BroadcastEntry | undefined): number => bytesOfMessages(entry?.messages ?? [])
+const bytesOfEntry = (entry: BroadcastEntry | undefined): number => bytesOfMessages(entry?.messages ?? [])
 
 /** Estimates the memory that messages take. */
 export const bytesOfMessages = (messages: readonly Uint8Array[]): number =>

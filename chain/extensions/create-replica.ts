@@ -226,7 +226,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     replica.clientSessions.dirty.clear()
     refreshCleanShift(replica)
     flagIfLogHasDirtyCollectionParts(replica)
-    replica.expiry.hasExpiringKeys = null
+    replica.expiry.hasExpiringKeys = null // unknown until the store is checked again
     replica.deletions.clear()
     replica.largeEntries.length = 0
     replica.longReads.clear()
@@ -290,7 +290,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
   onEvent(replica, event, out) {
     switch (event.type) {
       case 'lease':
-        // A lease that ends at 0 means that the server wants to return it.
+        // The server has no lease, or is about to return it. No delegation may outlast the lease.
         if (event.untilMs === 0) recallAllCacheDelegations(replica, out)
         return wakeMirrorsWithNews(replica)
       case 'changes':
@@ -311,7 +311,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
         refreshCleanShift(replica) // a snapshot may have replaced the row that has the shift
         return markSlotMoveDurableIfFlushed(replica)
       case 'log-read':
-        replica.changefeed.requests.isDue = true
+        replica.changefeed.requests.isDue = true // a request may have waited for these entries
         return
       case 'space':
         return setOwnSpaceLimit(replica, event.limit)

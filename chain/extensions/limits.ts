@@ -2,11 +2,11 @@
 import { type ChainLimits, CORE_LIMITS } from '../limits.ts'
 
 interface ExtensionLimits {
-  /** Most long reads that are paused at a time. Further ones run in one piece. */
+  /** Most long reads (`long-reads.ts`) that are paused at a time. Further ones run without a pause. */
   readonly longReadsMax: number
   /** Most bytes of old values kept for paused reads. The same limit applies to their partial replies. */
   readonly longReadBytesMax: number
-  /** A page of a scan ends once its values have this many bytes. */
+  /** A page of a scan ends once its keys and values have this many bytes. */
   readonly pageBytesMax: number
 
   /** Most delegations (keys in client caches) that one replica grants at a time. */
@@ -22,13 +22,13 @@ interface ExtensionLimits {
 
   /** The size of a page of the changefeed. The entry that reaches this size is the last one in the page. */
   readonly changesPageBytes: number
-  /** A changefeed request gets an empty reply after this long without a change. */
+  /** The longest time that a changefeed request waits for a change. It then gets an empty reply. */
   readonly changesWaitMsMax: number
 
   /** A head that copies slots from another chain reports its progress to the manager at this interval. */
   readonly moveReportMs: number
 
-  /** The head of a busy chain collects writes for at most this long (`group-commit.ts`); 0 for never. */
+  /** The head of a busy chain collects writes for at most this long (`group-commit.ts`). 0 turns it off. */
   readonly batchIntervalMsMax: number
   /** The rate of reads, of all members together, at which the head collects writes for the longest time. */
   readonly busyReadsPerSecond: number
@@ -40,13 +40,13 @@ interface ExtensionLimits {
 
   /** A scrub begins this long after the last one has ended, and paces itself to end within this time. */
   readonly scrubIntervalMs: number
-  /** A replica neither begins nor continues a scrub for this long after its start, unless one is ordered. */
+  /** A replica that has just started waits this long before it scrubs, unless a scrub is ordered. */
   readonly scrubDelayMs: number
   /** The pause between two steps of a background scrub. A large store needs extra steps (`pace.ts`). */
   readonly scrubPauseMs: number
   /** Most rows that a member reads in one step of a scrub. An extra step may read four times as many. */
   readonly scrubRowsMax: number
-  /** A step of a scrub ends with the row that reaches this many bytes. */
+  /** A step of a scrub ends once the rows that it has read have this many bytes. */
   readonly scrubBytesMax: number
 
   /** Most client sessions of one chain. */
@@ -56,6 +56,7 @@ interface ExtensionLimits {
    * the client confirms that it has arrived. At the limit, the session's writes are refused with OVERLOADED.
    */
   readonly sessionResultsMax: number
+  /** Most bytes of values in the stored results of one client session. At the limit, writes are refused. */
   readonly sessionResultBytesMax: number
   /** Limit on the approximate size of the write results that are kept for all client sessions together. */
   readonly resultBytesMax: number
@@ -97,7 +98,11 @@ export const CHAIN_LIMITS: ChainLimits = {
 /** The limits for which 0 turns a feature off. */
 const OFF_AT_ZERO: ReadonlySet<string> = new Set<keyof ChainLimits>(['batchIntervalMsMax', 'delegationMs'])
 
-/** Returns the limits after checking them. @throws {RangeError} one is invalid, or two contradict. */
+/**
+ * Returns the limits after checking them.
+ *
+ * @throws {RangeError} if a limit is invalid, or if two limits contradict each other.
+ */
 export function checkChainLimits(limits: ChainLimits): ChainLimits {
   const problems: string[] = []
   if (limits.heartbeatMs >= limits.retryMs) problems.push('heartbeatMs must be below retryMs')

@@ -1,6 +1,7 @@
 /**
  * The hooks of a replica that has no extensions. With them, the core is CRAQ and nothing more. Servers use
- * the hooks in `create-replica.ts`. The scenarios in test/chain/scenarios/core give the same output on both.
+ * the hooks in `create-replica.ts`. The scenarios in test/chain/scenarios/core give the same output with
+ * either set of hooks.
  */
 import { asSeq } from '../../protocol/ids.ts'
 import type { ReplicaExtensionHooks } from '../hooks.ts'

@@ -179,12 +179,12 @@ export interface CleanStore {
   /** Returns up to `limit` sessions whose ids are greater than `after`, in ascending order. */
   sessionsAfter(after: SessionId, limit: number): ClientSessionRecord[]
   /**
-   * Checks the file's rows of the sessions from `after` to `upTo`. Other methods read sessions and
+   * Checks the file's rows of the sessions from `from` to `upTo`. Other methods read sessions and
    * `meta.applied` from memory. If `upTo` is null, this checks all further sessions, and `meta.applied`.
    *
    * @throws {DamagedRowError} if it finds damage. A session whose value alone is damaged is only reported.
    */
-  checkStoredSessions?(range: { after: SessionId; upTo: SessionId | null }): void
+  checkStoredSessions?(range: { from: SessionId; upTo: SessionId | null }): void
   /** Number of keys that clients see. */
   readonly keyCount: number
   /**

@@ -155,7 +155,7 @@ function openStream(path: string): Destination {
   if (isatty(out)) throw new UsageError('a backup is not text: send it into a file or a pipe')
   const draft = {
     content: CONTENT,
-    location: `a temporary file in ${tmpdir()} (TMPDIR names another directory)`,
+    location: `a temporary file in ${tmpdir()} (set TMPDIR to use another directory)`,
   }
   const fd = tryWrite(draft, openTempFile)
   return {

@@ -48,8 +48,7 @@ export function formatVerdictLines(
     )
   if (failedOrUnknown.length > PARTS_MAX)
     lines.push('', `  and ${failedOrUnknown.length - PARTS_MAX} more like these`)
-  if (skippedCount > 0)
-    lines.push('', `  ${formatCount(skippedCount, 'other part')}: ${SKIPPED_PART_REASON}`)
+  if (skippedCount > 0) lines.push('', `  ${formatCount(skippedCount, 'other part')}: ${SKIPPED_PART_REASON}`)
   return lines
 }
 

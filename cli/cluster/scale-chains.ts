@@ -15,29 +15,32 @@ import { DEFAULT_PACKET_BYTES_MAX } from '../../protocol/zookeeper/packet-splitt
 import { encodeRequest } from '../../protocol/zookeeper/packets.ts'
 import type { Acl } from '../../protocol/zookeeper/records.ts'
 import { slotMoveOrderPath, slotMoveOrderToJson } from '../../runtime/cluster-znodes.ts'
-import { type ClusterMetadata, readClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
+import type { ClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
 import { buildManagerView } from './manager-view.ts'
 
-/**
- * Asks the chain manager to change the number of chains to `count`.
- *
- * @param acl - the access list that this session gives to new znodes.
- * @returns the names of the chains.
- * @throws if the cluster cannot have that many chains, or cannot add them all at once. The message names the
- * limit.
- */
-export async function requestChainCount(
-  client: CoordinatorClient,
-  count: number,
-  acl: readonly Acl[] = OPEN_ACL,
-): Promise<ChainId[]> {
-  const metadata = await readClusterMetadata(client)
+/** @throws if the number of chains cannot be changed to `count` now. The message says why. */
+export function checkChainCount(metadata: ClusterMetadata, count: number): void {
   checkSlotsMayMove(metadata)
   const countMax = SLOT_COUNT - metadata.removed.length
   if (count > countMax)
     throw new Error(
       `a cluster has ${SLOT_COUNT} chain names, and the names of removed chains are not reused, so this one can have at most ${countMax} chains: nothing was changed`,
     )
+}
+
+/**
+ * Asks the chain manager to change the number of chains to `count`. Call `checkChainCount` first.
+ *
+ * @param acl - the access list that this session gives to new znodes.
+ * @returns the names of the chains.
+ * @throws if the cluster cannot add that many chains at once. The message names the limit.
+ */
+export async function requestChainCount(
+  client: CoordinatorClient,
+  metadata: ClusterMetadata,
+  count: number,
+  acl: readonly Acl[] = OPEN_ACL,
+): Promise<ChainId[]> {
   try {
     return await submitChainCountOrder(client, count)
   } catch (error) {

@@ -12,7 +12,11 @@ import {
   requireChainByName,
 } from '../../server/node/cluster/cluster-metadata.ts'
 import { readClusterNodes } from '../../server/node/cluster/nodes.ts'
-import { createPendingSlotMovesDescriber, requestChainCount } from '../cluster/scale-chains.ts'
+import {
+  checkChainCount,
+  createPendingSlotMovesDescriber,
+  requestChainCount,
+} from '../cluster/scale-chains.ts'
 import { waitForClusterState } from '../cluster/wait-for.ts'
 import { defineCommand } from '../command.ts'
 import {
@@ -47,6 +51,9 @@ const options = {
 } as const
 
 type Arguments = InferredOptionTypes<typeof options>
+
+/** Waits until a change that the coordinators have stored is complete, and prints the result. */
+type WaitForChange = () => Promise<void>
 
 const COMMON_TAG_WARNING =
   'warning: keys that share a chain now may be in different chains afterwards. Commands, transactions and scripts over several keys will then need a common {tag} in their keys, as in {user:1}.name and {user:1}.mail. A script also has to name one of its keys in KEYS.'
@@ -85,67 +92,87 @@ export const scaleCommand = defineCommand({
       )
     const placementChange = args.placement === undefined ? {} : { placement: parsePlacement(args.placement) }
     await withDiscoveredCoordinatorSession({ ...args, endless: args.wait }, async (client, target) => {
-      if (coordinators !== undefined) await scaleCoordinators(client, coordinators, args.wait)
-      if (replicas !== undefined) await scaleReplicas(client, { ...args, replicas }, placementChange)
-      if (chains !== undefined) await scaleChains(client, target, { ...args, chains })
+      // Run every check before the first write, because a refusal says that nothing was changed.
+      const nodeCount = coordinators === undefined ? 0 : await requireNodeCount(client)
+      if (chains !== undefined) checkChainCount(await readClusterMetadata(client), chains)
+      if (replicas !== undefined)
+        checkReplicaCount(await readClusterMetadata(client), { ...args, replicas }, placementChange)
+
+      // Store every change before the first wait, so that all of them continue if this command ends.
+      const waits: WaitForChange[] = []
+      if (coordinators !== undefined)
+        waits.push(await scaleCoordinators(client, coordinators, nodeCount, args.wait))
+      if (replicas !== undefined)
+        waits.push(await scaleReplicas(client, { ...args, replicas }, placementChange))
+      // The wait for the chains comes first: it can notice `slots cancel` only if it has seen the orders.
+      if (chains !== undefined) waits.unshift(await scaleChains(client, target, { ...args, chains }))
+      if (args.wait) for (const waitForChange of waits) await waitForChange()
     })
   },
 })
 
-async function scaleCoordinators(
-  client: CoordinatorClient,
-  coordinators: (typeof COORDINATOR_COUNTS)[number],
-  wait: boolean,
-): Promise<void> {
+/** Returns the number of nodes. @throws if the cluster was not started with `catenary node`. */
+async function requireNodeCount(client: CoordinatorClient): Promise<number> {
   const nodes = (await readClusterNodes(client)).filter(({ isRemoved }) => !isRemoved)
   if (nodes.length === 0)
     throw new Error(
       '--coordinators works only in a cluster that was started with `catenary node`. If the coordinators are separate processes, see `catenary coordinator add`',
     )
+  return nodes.length
+}
+
+async function scaleCoordinators(
+  client: CoordinatorClient,
+  coordinators: (typeof COORDINATOR_COUNTS)[number],
+  nodeCount: number,
+  wait: boolean,
+): Promise<WaitForChange> {
   await changeClusterOptions(client, () => ({ coordinators }))
   printToStdout(`${coordinators} nodes will run a coordinator`)
-  if (nodes.length < coordinators)
+  if (nodeCount < coordinators)
     printToStderr(
-      `the cluster has only ${formatCount(nodes.length, 'node')}: the change continues when you add more`,
+      `the cluster has only ${formatCount(nodeCount, 'node')}: the change continues when you add more`,
     )
-  if (!wait)
-    return printToStdout('the nodes continue in the background; `catenary node list` shows the progress')
+  if (!wait) printToStdout('the nodes continue in the background; `catenary node list` shows the progress')
   const describePendingVoters = async () => {
     const { rows } = await readEnsembleConfig(client)
     const voterCount = rows.filter(({ role }) => role === 'participant').length
     return voterCount === coordinators ? null : `the number of voting coordinators is ${voterCount}`
   }
-  await waitForClusterState(client, describePendingVoters, 'The nodes continue in the background')
-  printToStdout(`the cluster has ${coordinators} voting coordinators`)
+  return async () => {
+    await waitForClusterState(client, describePendingVoters, 'The nodes continue in the background')
+    printToStdout(`the cluster has ${coordinators} voting coordinators`)
+  }
 }
 
 async function scaleChains(
   client: CoordinatorClient,
   target: DiscoveredClusterTarget,
   args: Arguments & { readonly chains: number },
-): Promise<void> {
+): Promise<WaitForChange> {
   const { chains, wait } = args
   const before = await readClusterMetadata(client)
-  const chainNames = await requestChainCount(client, chains, chooseCoordinatorLoginAndAcl(target).acl)
+  const chainNames = await requestChainCount(client, before, chains, chooseCoordinatorLoginAndAcl(target).acl)
   const countText = formatCount(chains, 'chain')
   printToStdout(`the cluster will have ${countText}: the slots are divided among ${chainNames.join(', ')}`)
   if (chains > 1 && chains !== before.chains.length) printToStderr(COMMON_TAG_WARNING)
   if (!wait)
-    return printToStdout('the manager continues in the background; `catenary slots list` shows the progress')
-  await waitForClusterState(
-    client,
-    createPendingSlotMovesDescriber(),
-    'The manager continues in the background',
-  )
-  printToStdout(`the cluster has ${countText}`)
+    printToStdout('the manager continues in the background; `catenary slots list` shows the progress')
+  return async () => {
+    await waitForClusterState(
+      client,
+      createPendingSlotMovesDescriber(),
+      'The manager continues in the background',
+    )
+    printToStdout(`the cluster has ${countText}`)
+  }
 }
 
-async function scaleReplicas(
-  client: CoordinatorClient,
-  { replicas, chain, wait, yes }: Arguments & { readonly replicas: number },
+function checkReplicaCount(
+  metadata: ClusterMetadata,
+  { replicas, chain, yes }: Arguments & { readonly replicas: number },
   placementChange: Pick<ClusterOptions, 'placement'>,
-): Promise<void> {
-  const metadata = await readClusterMetadata(client)
+): void {
   if (hasFixedMembers(metadata.options.replication))
     throw new Error(
       `the members of a quorum (--replication ${metadata.options.replication}) are fixed when the cluster is created: nothing was changed`,
@@ -158,6 +185,14 @@ async function scaleReplicas(
   }
   checkPlacementFitsReplicaCount(newOptions)
   refuseUnconfirmedWeakerDurability(metadata.options, newOptions, yes)
+}
+
+async function scaleReplicas(
+  client: CoordinatorClient,
+  { replicas, chain, wait }: Arguments & { readonly replicas: number },
+  placementChange: Pick<ClusterOptions, 'placement'>,
+): Promise<WaitForChange> {
+  const metadata = await readClusterMetadata(client)
   await changeClusterOptions(client, (current) => ({
     ...replicaCountChange(current, replicas, chain),
     ...placementChange,
@@ -168,14 +203,15 @@ async function scaleReplicas(
     printToStderr(
       `the chains can use only ${formatCount(usableServers.length, 'server')}: the manager continues when you start more`,
     )
-  if (!wait)
-    return printToStdout('the manager continues in the background; `catenary status` shows the progress')
-  await waitForClusterState(
-    client,
-    (current) => describePendingReplicaScaling(current, chain),
-    'The manager continues in the background',
-  )
-  printToStdout(`${chain ?? 'every chain'} has ${formatCount(replicas, 'member')}`)
+  if (!wait) printToStdout('the manager continues in the background; `catenary status` shows the progress')
+  return async () => {
+    await waitForClusterState(
+      client,
+      (current) => describePendingReplicaScaling(current, chain),
+      'The manager continues in the background',
+    )
+    printToStdout(`${chain ?? 'every chain'} has ${formatCount(replicas, 'member')}`)
+  }
 }
 
 /**

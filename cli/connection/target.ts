@@ -31,10 +31,14 @@ export interface ClusterTarget extends Omit<ConnectionSettings, 'user' | 'passwo
    * never trusted on a connection that carries the cluster's secret.
    */
   readonly learnsCa: boolean
+  /** The value of `--timeout`. */
   readonly timeoutMs: number
 }
 
-/** @throws if the options contradict each other, or a file cannot be read. */
+/**
+ * Reads the files that the settings name, and decides how the cluster's certificates are checked.
+ * @throws if the options contradict each other, or a file cannot be read.
+ */
 export function resolveClusterTarget(
   args: ClusterTargetArguments,
   settings = resolveConnectionSettings(args),
@@ -69,7 +73,7 @@ type TlsChoice = Pick<ClusterTarget, 'tls' | 'nativeTls' | 'learnsCa'>
 function chooseTls(given: TlsOptions | null, target: Omit<ClusterTarget, keyof TlsChoice>): TlsChoice {
   if (given === null) return { tls: null, nativeTls: null, learnsCa: false }
   const { user, secret, profile, isSavedLogin, pinnedBy = null, transport } = target
-  // The profile's CA was learned with the saved login, so it vouches for servers only to that login.
+  // The profile's CA was learned with the saved login, so it is trusted only when that login is used.
   const savedCa = isSavedLogin ? profile?.ca : undefined
   const ca = given.fingerprint === undefined ? (secret?.tls?.ca ?? savedCa) : undefined
   const isCaGiven = given.ca !== undefined || given.fingerprint !== undefined
@@ -95,7 +99,7 @@ function pinnedTlsOptions(secret: ClusterSecret | null, pinnedBy: LoginProfile |
   return fingerprint === null ? { ca, isPinned: true } : { fingerprint }
 }
 
-/** Returns the login for the native port. Over nats the secret is not used, because the broker decides. */
+/** Returns the login for the native port. NATS needs no secret, because its broker controls the access. */
 export const nativePortCredentials = ({
   user,
   secret,
@@ -118,12 +122,15 @@ export class RefusedError extends Error {
   }
 }
 
-/** Whether a connection has failed because the server's certificate is not signed by our CA. */
-export const isOtherCa = (reason: string): boolean =>
+/**
+ * Whether a connection has failed because the server's certificate is not signed by our CA. The client
+ * reports a refusal only as text, so this looks for the two phrases that the transport puts into that text.
+ */
+export const isCaMismatch = (reason: string): boolean =>
   reason.includes(WRONG_CA_FINGERPRINT) || reason.includes(UNTRUSTED_CA)
 
 function adviceFor({ profile, pinnedBy = null, tls }: ClusterTarget, reason: string): string {
-  if (isOtherCa(reason) && pinnedBy !== null)
+  if (isCaMismatch(reason) && pinnedBy !== null)
     return 'This may be an impostor. If the CA was replaced, `catenary login URL --tls-ca FILE` replaces the pin, with the ca.pem of a node. `catenary logout` deletes it'
   if (reason.includes(WRONG_CA_FINGERPRINT)) return 'This may be an impostor, or the secret was replaced'
   if (profile !== null) return '`catenary login URL` replaces the profile, and `catenary logout` deletes it'
@@ -131,12 +138,13 @@ function adviceFor({ profile, pinnedBy = null, tls }: ClusterTarget, reason: str
   // the hint.
   if (/TLS|certificate/.test(reason))
     return 'A URL with TLS has the form catenarys://USER@HOST, or catenarys://HOST?ca=FILE'
-  if (/cluster "|clusters|version/.test(reason)) return ''
+  const isWrongClusterOrVersion = /cluster "|clusters|version/.test(reason)
+  if (isWrongClusterOrVersion) return '' // another login would not help
   return `Log in with \`catenary login catenary${tls ? 's' : ''}://USER@HOST\`, with --user NAME --password-file FILE, or with --secret-file FILE`
 }
 
-/** Connecting may take this long or half of `--timeout`, whichever is more, but at most `--timeout`. */
-const CONNECT_TIMEOUT_MS = 5_000
+/** Connecting may take half of `--timeout`, but at least this long, unless `--timeout` itself is shorter. */
+const CONNECT_TIMEOUT_MS_MIN = 5_000
 
 /** Returns the options for the client's `connect`. */
 export function toConnectOptions(target: ClusterTarget) {
@@ -149,6 +157,6 @@ export function toConnectOptions(target: ClusterTarget) {
     ...nativePortCredentials(target),
     ...(tls && transport === 'tcp' && { tls }),
     timeoutMs,
-    connectTimeoutMs: Math.max(Math.min(timeoutMs, CONNECT_TIMEOUT_MS), Math.floor(timeoutMs / 2)),
+    connectTimeoutMs: Math.max(Math.min(timeoutMs, CONNECT_TIMEOUT_MS_MIN), Math.floor(timeoutMs / 2)),
   }
 }

@@ -4,7 +4,7 @@ import { ACL_PERMISSION_BITS } from '../../protocol/zookeeper/ops.ts'
 import type { Acl } from '../../protocol/zookeeper/records.ts'
 import { UsageError } from '../options/parse-values.ts'
 
-const LETTERS = [
+const PERMISSION_LETTERS = [
   ['c', ACL_PERMISSION_BITS.create],
   ['d', ACL_PERMISSION_BITS.delete],
   ['r', ACL_PERMISSION_BITS.read],
@@ -14,7 +14,7 @@ const LETTERS = [
 
 /** Formats permissions as letters, such as `cdrwa`, or `none`. */
 export const formatPermissions = (perms: number): string =>
-  LETTERS.flatMap(([letter, bit]) => ((perms & bit) === 0 ? [] : [letter])).join('') || 'none'
+  PERMISSION_LETTERS.flatMap(([letter, bit]) => ((perms & bit) === 0 ? [] : [letter])).join('') || 'none'
 
 export const formatAcl = (acl: readonly Acl[]): string =>
   acl.map(({ perms, id }) => escapeLine(`${id.scheme}:${id.id}:${formatPermissions(perms)}`)).join(',')
@@ -33,7 +33,7 @@ function parseAclEntry(text: string): Acl {
     throw new UsageError(`ACL ${JSON.stringify(text)}: use scheme:id:permissions, such as world:anyone:r`)
   let perms = 0
   for (const letter of letters) {
-    const [, bit] = LETTERS.find(([known]) => known === letter) ?? []
+    const [, bit] = PERMISSION_LETTERS.find(([known]) => known === letter) ?? []
     if (bit === undefined)
       throw new UsageError(`ACL ${JSON.stringify(text)}: "${letter}" is not one of c, d, r, w and a`)
     perms |= bit

@@ -24,22 +24,25 @@ export const ensembleCommandOptions = {
   timeout: { ...coordinatorConnectionOptions.timeout, default: '60s' },
 } as const
 
-/** Reads `id=host:peerPort:clientPort`, comma-separated. */
-export function parseEnsembleMembers(text: string, what: string): EnsembleMember[] {
+/**
+ * Parses a comma-separated list of `id=host:peerPort:clientPort`.
+ * @param argumentName - the option or argument that holds the list, for error messages.
+ */
+export function parseEnsembleMembers(text: string, argumentName: string): EnsembleMember[] {
   return splitCommaList(text).map((part) => {
     const match = /^([A-Za-z0-9_-]+)=(.+):(\d{1,5}):(\d{1,5})$/.exec(part)
-    const [, id, host, peer, client] = match ?? []
+    const [, id, host, peerPort, clientPort] = match ?? []
     if (id === undefined || host === undefined) {
       throw new UsageError(
-        `${what}: "${part}" is not id=host:peerPort:clientPort, for example coordinator-1=127.0.0.1:2881:2181`,
+        `${argumentName}: "${part}" is not id=host:peerPort:clientPort, for example coordinator-1=127.0.0.1:2881:2181`,
       )
     }
-    const address = parseAddress(`${host}:${peer}`, what)
+    const address = parseAddress(`${host}:${peerPort}`, argumentName)
     return {
       id,
       host: address.host,
       peerPort: address.port,
-      clientPort: parseAddress(`${host}:${client}`, what).port,
+      clientPort: parseAddress(`${host}:${clientPort}`, argumentName).port,
     }
   })
 }
@@ -50,7 +53,7 @@ export function parseCoordinatorNumber(text: string): number {
   if (number >= 1 && number <= MEMBER_NUMBER_MAX) return number
   if (/^n\d+$/.test(text))
     throw new UsageError(
-      `"${text}" is a node: \`catenary node remove ${text}\` retires it. For only its coordinator, give the number ${text.slice(1)}`,
+      `"${text}" is a node: \`catenary node remove ${text}\` retires it. To name only its coordinator, give the number ${text.slice(1)}`,
     )
   throw new UsageError(
     `"${text}" is not a coordinator: give its id, as in coordinator-4, or its number alone`,
@@ -73,6 +76,7 @@ export function formatMemberForReconfig(text: string, role: EnsembleRow['role'])
   })
 }
 
+/** Reads the current member list. It syncs first, because a follower may hold an old one. */
 export async function readEnsembleConfig(client: CoordinatorClient): Promise<EnsembleConfig> {
   await client.sync(CONFIG_PATH)
   const { data } = await client.getData(CONFIG_PATH)
@@ -102,8 +106,8 @@ export const ensembleConfigToJson = ({ rows, version }: EnsembleConfig) => ({
  */
 export function formatEnsembleConfig(
   config: EnsembleConfig,
-  stateOf?: (client: string) => string,
-  nameOf?: (client: string) => string | undefined,
+  stateOf?: (clientAddress: string) => string,
+  nameOf?: (clientAddress: string) => string | undefined,
 ): string {
   const rows = ensembleConfigToJson(config).members.map(({ number, role, peer, client }) => [
     nameOf?.(client) ?? String(number),

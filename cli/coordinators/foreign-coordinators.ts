@@ -1,10 +1,11 @@
-/** Tells the members of an ensemble from other coordinators that listen at their addresses. */
+/** Finds foreign coordinators: those of another cluster that listen at the address of one of our members. */
 import type { EnsembleConfig } from '../../coordinator/znodes/ensemble-rows.ts'
 import type { CoordinatorProbeResult } from '../../server/node/cluster/coordinator-probe.ts'
 import { withCoordinatorSession } from '../connection/connect-coordinators.ts'
 import type { DiscoveredClusterTarget } from '../connection/discover-cluster.ts'
 import { ensembleConfigToJson, readEnsembleConfig } from './ensemble-members.ts'
 
+/** The `state` that `markForeignCoordinators` gives to the probe of a foreign coordinator. */
 export const FOREIGN_STATE = 'belongs to another cluster'
 
 const ANSWER_TIMEOUT_MS = 3000
@@ -18,10 +19,10 @@ export async function findForeignCoordinators<Probe extends CoordinatorProbeResu
 ): Promise<Probe[]> {
   const serving = probes.filter(({ serves }) => serves)
   // Leave out the cluster's id, so that a coordinator of another cluster can be asked, too.
-  const { clusterId: _, ...anyCluster } = target
+  const { clusterId: _, ...targetWithoutId } = target
   const fetchConfig = ({ client }: CoordinatorProbeResult) =>
     withCoordinatorSession(
-      { ...anyCluster, ticket: null, coordinators: [client], timeoutMs: ANSWER_TIMEOUT_MS },
+      { ...targetWithoutId, ticket: null, coordinators: [client], timeoutMs: ANSWER_TIMEOUT_MS },
       {},
       readEnsembleConfig,
     ).catch(() => null)
@@ -36,7 +37,7 @@ export async function findForeignCoordinators<Probe extends CoordinatorProbeResu
   return agreeing === undefined || differs(await fetchConfig(agreeing)) ? [] : foreign
 }
 
-/** Returns `probes`, in which a foreign coordinator counts as a member that does not answer. */
+/** Returns a copy of `probes` in which each foreign coordinator counts as a member that does not answer. */
 export async function markForeignCoordinators<Probe extends CoordinatorProbeResult>(
   target: DiscoveredClusterTarget,
   config: EnsembleConfig,

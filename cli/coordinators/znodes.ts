@@ -30,7 +30,7 @@ export const znodePathPositional = {
   path: requiredStringOption('Path of the znode, such as /catenary/chains/c0'),
 } as const
 
-/** Reads a path. `/a/b/` means `/a/b`. */
+/** Parses the path of a znode. Slashes at its end are dropped, so `/a/b/` means `/a/b`. */
 export function parseZnodePath(text: string): string {
   const path = text.replace(/\/+$/, '')
   if (text.startsWith('/') && !path.includes('//')) return path === '' ? '/' : path
@@ -70,11 +70,14 @@ export const znodeToJson = (path: string, { data, stat }: Znode) => ({
   stat: statToJson(stat),
 })
 
-/** Reads the option `--version`. */
+/** Parses the option `--version`. Without that option, any `dataVersion` matches. */
 export const parseDataVersionOption = (text: string | undefined): number =>
   text === undefined ? ANY_VERSION : parseWholeNumber(text, '--version', 0)
 
-/** Lists all znodes below a path, parents before children. Those that are deleted meanwhile are left out. */
+/**
+ * Lists all znodes below a path, parents before children. A znode that is deleted during the walk causes no
+ * error, and may still be listed.
+ */
 export async function* listDescendants(
   client: CoordinatorClient,
   path: string,
@@ -97,22 +100,23 @@ export async function* listDescendants(
 export const countChildrenEverCreated = ({ cversion, numChildren }: Stat): number =>
   Math.ceil((cversion + numChildren) / 2)
 
-const CREATES_AT_ONCE = 500
+/** Maximum number of create-and-delete pairs in one `multi` request. */
+const PAIRS_PER_MULTI_MAX = 500
 
 /** Creates and deletes a child `count` times, to advance the parent's sequence counter. */
 export async function advanceSequenceCounter(
   client: CoordinatorClient,
-  child: string,
+  temporaryChildPath: string,
   count: number,
 ): Promise<void> {
   const pair: readonly MultiStep[] = [
-    { type: 'create', path: child, data: null },
-    { type: 'delete', path: child },
+    { type: 'create', path: temporaryChildPath, data: null },
+    { type: 'delete', path: temporaryChildPath },
   ]
-  for (let left = count; left > 0; left -= CREATES_AT_ONCE)
-    await client.multi(Array.from({ length: Math.min(left, CREATES_AT_ONCE) }, () => pair).flat())
+  for (let left = count; left > 0; left -= PAIRS_PER_MULTI_MAX)
+    await client.multi(Array.from({ length: Math.min(left, PAIRS_PER_MULTI_MAX) }, () => pair).flat())
 }
 
-/** ZooKeeper shows `user:x` in place of a digest to users who may not change the access list. */
+/** Whether a digest is hidden. ZooKeeper shows it as `user:x` to users who may not change the access list. */
 export const aclHasRedactedDigests = (acl: readonly Acl[]): boolean =>
   acl.some(({ id }) => id.scheme === 'digest' && id.id.endsWith(':x'))

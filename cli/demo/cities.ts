@@ -8,18 +8,21 @@ export interface CityRecord {
   readonly value: string
 }
 
-/** Keys are `city/<country>/<admin1>/<name>#<n>`, where n tells cities of one name apart. Values are JSON. */
+/**
+ * Loads all cities. A key is `city/<country>/<region>/<name>#<n>`, where n numbers the cities that share the
+ * rest of the key. A value is JSON with the city's latitude and longitude.
+ */
 export async function loadCities(): Promise<CityRecord[]> {
-  // scripts/extract-cities.mjs writes this file. It has one line for each field.
+  // scripts/extract-cities.mjs writes this file. Each line holds one field of all cities, separated by tabs.
   const text = brotliDecompressSync(await readFile(resolvePackageFilePath('dist/cities.tsv.br'))).toString()
-  const [country = [], admin1 = [], names = [], lat = [], lng = []] = text
+  const [countries = [], regions = [], names = [], latitudes = [], longitudes = []] = text
     .split('\n')
     .map((line) => line.split('\t'))
   const countsByPath = new Map<string, number>()
   return names.map((name, i) => {
-    const path = `city/${country[i]}/${admin1[i]}/${name}`
+    const path = `city/${countries[i]}/${regions[i]}/${name}`
     const n = (countsByPath.get(path) ?? 0) + 1
     countsByPath.set(path, n)
-    return { key: `${path}#${n}`, value: JSON.stringify({ lat: lat[i], lng: lng[i] }) }
+    return { key: `${path}#${n}`, value: JSON.stringify({ lat: latitudes[i], lng: longitudes[i] }) }
   })
 }

@@ -40,19 +40,21 @@ interface DemoOptions {
   readonly cities: number
 }
 
-const CLIENTS = 4
+const NODE_COUNT = 3
+const CLIENT_COUNT = 4
 const READER_WRITER_PAIRS_PER_CLIENT = 8
-const OUTSTANDING_PER_CLIENT = 128
+/** Number of writes that each client has in flight while the cities are imported. */
+const IMPORT_WORKERS_PER_CLIENT = 128
 /** The workload runs for this long before each fault. */
 const PAUSE_BEFORE_FAULT_MS = 1000
 const CITIES_PER_PROGRESS_UPDATE = 1000
-const AMSTERDAM = 'city/NL/07/Amsterdam#1'
+const AMSTERDAM_KEY = 'city/NL/07/Amsterdam#1'
 
-/** Runs the demo. @returns the exit status: 0 if nothing was lost, done twice or read wrongly. */
+/** Runs the demo. @returns the exit status: 0 if nothing was lost, applied twice or read wrongly. */
 export async function runDemo(options: DemoOptions): Promise<number> {
   if (options.data !== null && existsSync(options.data) && readdirSync(options.data).length > 0)
     throw new UsageError(
-      `--data: ${options.data} is not empty, and the demo needs a new cluster for its count`,
+      `--data: ${options.data} is not empty, and the demo needs a new cluster to count lost writes`,
     )
   const directory = options.data ?? mkdtempSync(join(tmpdir(), 'catenary-demo-'))
   let cluster: LocalNodes | null = null
@@ -66,7 +68,8 @@ export async function runDemo(options: DemoOptions): Promise<number> {
     printToStdout(`Data and logs: ${directory}${options.data === null ? ' (removed at the end)' : ''}`)
     const entry = resolvePackageFilePath('dist/cli/main.js')
     const moreOptionsOf = () => ['--log-level=info']
-    cluster = await startLocalNodes({ directory, entry, count: 3, moreOptionsOf, signal: stop.signal })
+    const { signal } = stop
+    cluster = await startLocalNodes({ directory, entry, count: NODE_COUNT, moreOptionsOf, signal })
     const cities = (await loadCities()).slice(0, options.cities)
     await cluster.untilWhole()
     page = await serveDemoWebPage(cluster, () => busyReason)
@@ -80,7 +83,7 @@ export async function runDemo(options: DemoOptions): Promise<number> {
     printToStdout(`${formatDemoVerdict(verdict)}\n`)
 
     if (!options.exit)
-      printToStdout(formatDemoSuggestions(cluster, { page: page.url, key: chooseExampleKey(cities) }))
+      printToStdout(formatDemoSuggestions(cluster, { pageUrl: page.url, key: chooseExampleKey(cities) }))
     printToStdout(DEMO_NEXT_STEPS_TEXT)
     busyReason = null
     if (!options.exit) await interrupted
@@ -97,25 +100,31 @@ export async function runDemo(options: DemoOptions): Promise<number> {
 
 /** Chooses the city that the user is invited to read. With `--cities`, Amsterdam may be missing. */
 function chooseExampleKey(cities: readonly CityRecord[]): string {
-  const city = cities.find(({ key }) => key === AMSTERDAM) ?? cities[0]
-  return city?.key ?? AMSTERDAM
+  const city = cities.find(({ key }) => key === AMSTERDAM_KEY) ?? cities[0]
+  return city?.key ?? AMSTERDAM_KEY
 }
 
 async function runScenario(cluster: LocalNodes, cities: readonly CityRecord[]): Promise<DemoVerdict> {
   const members = (await cluster.members()).map(({ name }) => name)
-  printToStdout(`Started 3 nodes with TLS. They form the chain ${members.join(' -> ')}, and repair it.`)
+  printToStdout(
+    `Started ${NODE_COUNT} nodes with TLS. They form the chain ${members.join(' -> ')}, and repair it.`,
+  )
   const connectClient = () =>
     connect({ ...cluster.connectOptions, timeoutMs: 20_000, connectTimeoutMs: 60_000 })
-  const clients = await Promise.all([connectClient(), ...Array.from({ length: CLIENTS - 1 }, connectClient)])
+  // The first client is listed separately, so that the compiler knows that `clients[0]` exists.
+  const clients = await Promise.all([
+    connectClient(),
+    ...Array.from({ length: CLIENT_COUNT - 1 }, connectClient),
+  ])
   try {
     await importCities(clients, cities)
     printToStdout(
-      `Stored ${formatCount(cities.length)} cities from GeoNames, each on the disks of all 3 nodes.`,
+      `Stored ${formatCount(cities.length)} cities from GeoNames, each on the disks of all ${NODE_COUNT} nodes.`,
     )
     const workload = new DemoWorkload(clients, cities)
     await workload.start(READER_WRITER_PAIRS_PER_CLIENT)
     printToStdout('Each reader first checks a changing permission in a mirror, its local copy.')
-    printToStdout(`${CLIENTS} clients now read and write all the time, while we:`)
+    printToStdout(`${CLIENT_COUNT} clients now read and write all the time, while we:`)
     for await (const { label, injectAndRepair } of generateDemoFaults(cluster, clients[0])) {
       await sleep(PAUSE_BEFORE_FAULT_MS)
       process.stdout.write(formatFaultLabel(label))
@@ -145,6 +154,7 @@ async function importCities(clients: readonly Client[], cities: readonly CityRec
       if (done % CITIES_PER_PROGRESS_UPDATE === 0) bar.update(done)
     }
   }
-  const workersOf = (client: Client) => Array.from({ length: OUTSTANDING_PER_CLIENT }, () => worker(client))
-  await Promise.all(clients.flatMap(workersOf)).finally(() => bar.stop())
+  const startWorkers = (client: Client) =>
+    Array.from({ length: IMPORT_WORKERS_PER_CLIENT }, () => worker(client))
+  await Promise.all(clients.flatMap(startWorkers)).finally(() => bar.stop())
 }

@@ -1,4 +1,4 @@
-/** The faults of the demo. Each one ends when the cluster is complete again. */
+/** The faults of the demo. Each one ends when the cluster has fully recovered. */
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from '../../client/index.ts'
@@ -20,17 +20,19 @@ const MIDDLE = 1
 const TAIL = -1
 
 const NODE_DOWN_MS = 1000
-/** This is longer than leases and sessions last, so the servers really go on without coordinators. */
-const COORDINATORS_DOWN_MS = 4000
+/** The freeze outlasts leases and sessions, so that the servers really go on without coordinators. */
+const COORDINATORS_FROZEN_MS = 4000
 const SLOWDOWN_FACTOR = 20
+/** The slow member runs for this long between two of its pauses. */
 const THROTTLED_RUN_MS = 10
 /** The demo goes on after this time, even if the slow member is still in the chain. */
 const REMOVED_WITHIN_MS = 20_000
 /** A repair takes seconds. This limit only ends a demo that is stuck. */
 const REPAIRED_WITHIN_MS = 600_000
-/** A value reaches the store's file some time after it was acknowledged. */
+/** Longest wait for a value to reach the store's file, which happens some time after it is acknowledged. */
 const STORED_WITHIN_MS = 60_000
 const POLL_EVERY_MS = 50
+/** The value in which a bit flips. The demo searches the store's file for this text. */
 const BALANCE = 'balance=1000'
 /**
  * The value in which a bit flips is padded to this size. LMDB then gives it pages of its own, which other
@@ -48,7 +50,7 @@ export async function* generateDemoFaults(cluster: LocalNodes, client: Client): 
   }
   for (const [role, position] of Object.entries({ tail: TAIL, head: HEAD })) {
     const node = await memberAt(position)
-    yield { label: `kill -9 the ${role}, ${node.name}`, injectAndRepair: () => kill(cluster, node) }
+    yield { label: `kill -9 the ${role}, ${node.name}`, injectAndRepair: () => killAndRestart(cluster, node) }
   }
   yield { label: 'freeze all coordinators', injectAndRepair: () => freezeCoordinators(cluster) }
   const head = await memberAt(HEAD)
@@ -66,7 +68,7 @@ export async function* generateDemoFaults(cluster: LocalNodes, client: Client): 
 
 /** Flips a bit of a value in a member's file, and reads that key until the member has repaired it. */
 async function flipBit(cluster: LocalNodes, node: LocalNode, client: Client): Promise<string> {
-  const store = join(node.directory.serverPath, 'chains', 'c0')
+  const storePath = join(node.directory.serverPath, 'chains', 'c0') // the demo has only this chain
   await client.put('balance', BALANCE.padEnd(BALANCE_BYTES))
   const isRepaired = async () => {
     const read = (await client.get('balance'))?.text().trimEnd()
@@ -74,7 +76,7 @@ async function flipBit(cluster: LocalNodes, node: LocalNode, client: Client): Pr
     return ((await node.status())?.damage?.repairs ?? 0) > 0
   }
   const wasFlipped = await becomesTrue(
-    async () => flipBitInStore(store, BALANCE, BALANCE.indexOf('1')),
+    async () => flipBitInStore(storePath, BALANCE, BALANCE.indexOf('1')),
     STORED_WITHIN_MS,
   )
   if (!wasFlipped || !(await becomesTrue(isRepaired, REPAIRED_WITHIN_MS)))
@@ -83,15 +85,15 @@ async function flipBit(cluster: LocalNodes, node: LocalNode, client: Client): Pr
   return `Its ${BALANCE} became 9000, which nobody read. ${node.name} got that row from another node.`
 }
 
-/** Kills the data server and the coordinator of a node. */
-async function kill(cluster: LocalNodes, node: LocalNode): Promise<undefined> {
+/** Kills the data server and the coordinator of a node, and starts the node again a moment later. */
+async function killAndRestart(cluster: LocalNodes, node: LocalNode): Promise<undefined> {
   await node.kill()
   await sleep(NODE_DOWN_MS)
   node.start()
   await cluster.untilWhole()
 }
 
-/** Freezes all coordinators for a while. A killed coordinator would be started again by its node at once. */
+/** Freezes all coordinators for a while. If they were killed, their nodes would restart them at once. */
 async function freezeCoordinators(cluster: LocalNodes): Promise<undefined> {
   const pids = cluster.nodes.flatMap(({ coordinatorPid }) => coordinatorPid ?? [])
   const thaw = () => {
@@ -99,7 +101,7 @@ async function freezeCoordinators(cluster: LocalNodes): Promise<undefined> {
   }
   process.once('exit', thaw) // a frozen coordinator would not notice that its node has ended
   for (const pid of pids) signalIfAlive(pid, 'SIGSTOP')
-  await sleep(COORDINATORS_DOWN_MS)
+  await sleep(COORDINATORS_FROZEN_MS)
   thaw()
   process.off('exit', thaw)
   const hasManager = async () =>
@@ -129,6 +131,7 @@ async function throttle(
     : `The coordinators kept ${name} for all ${seconds} s. They do that if the others are slow, too.`
 }
 
+/** Polls `condition`, and returns whether it became true within `timeoutMs`. */
 async function becomesTrue(condition: () => Promise<boolean>, timeoutMs: number): Promise<boolean> {
   const endMs = performance.now() + timeoutMs
   while (performance.now() < endMs) {

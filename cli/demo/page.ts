@@ -1,4 +1,4 @@
-/** The demo's page: its nodes, live, with buttons that kill them. */
+/** The web page of the demo. It shows the nodes live, and has buttons that kill and restart them. */
 
 import type { LocalNodes } from '../../server/node/local/local-nodes.ts'
 import {
@@ -11,6 +11,7 @@ import { connectStore } from '../connection/connect-store.ts'
 import { toHttpCredentials } from '../connection/discover-cluster.ts'
 import { nativePortCredentials, resolveClusterTarget } from '../connection/target.ts'
 
+/** If this port is taken, the page is served on a free one. */
 const PREFERRED_PORT = 8300
 
 /** @param busyReason - returns why the user may not kill a process now, or null if that is allowed. */
@@ -18,7 +19,7 @@ export async function serveDemoWebPage(
   cluster: LocalNodes,
   busyReason: () => string | null,
 ): Promise<RunningLabServer> {
-  const names = new Map(
+  const namesByAddress = new Map(
     cluster.nodes.flatMap((node) =>
       (['coordinator-http-port', 'http-port'] as const).map((port) => [node.addressOf(port), node.name]),
     ),
@@ -31,8 +32,8 @@ export async function serveDemoWebPage(
   const httpCredentials = toHttpCredentials({ ...target, ticket: null, whyNoServerAnswered: null })
   const options: Omit<LabServerOptions, 'port'> = {
     watch: {
-      addresses: [...names.keys()],
-      names,
+      addresses: [...namesByAddress.keys()],
+      names: namesByAddress,
       credentials: nativePortCredentials(target) ?? {},
       ...httpCredentials,
     },
@@ -48,7 +49,8 @@ export async function serveDemoWebPage(
   try {
     return await startLabServer({ port: PREFERRED_PORT, ...options })
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
+    const isPortTaken = error instanceof Error && 'code' in error && error.code === 'EADDRINUSE'
+    if (!isPortTaken) throw error
     return startLabServer({ port: 0, ...options })
   }
 }

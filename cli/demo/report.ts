@@ -11,14 +11,15 @@ export const DEMO_INTRODUCTION_TEXT = `Catenary keeps each key on a chain of ser
 is acknowledged when the tail has it. Every server answers reads. This demo
 takes about a minute. It breaks such a chain, and counts what was lost.`
 
-const LABEL_COLUMNS = 26
+/** A fault's indented label is padded to this width, so that the times behind the labels line up. */
+const LABEL_COLUMNS = 28
 
 export const formatCount = (count: number): string => count.toLocaleString('en-US')
 
 /**
  * Returns the beginning of a fault's line. `formatFaultImpact` completes that line when the fault is over.
  */
-export const formatFaultLabel = (label: string): string => `  ${label}`.padEnd(LABEL_COLUMNS + 2)
+export const formatFaultLabel = (label: string): string => `  ${label}`.padEnd(LABEL_COLUMNS)
 
 export const formatFaultImpact = ({ slowestReadMs, slowestWriteMs, errors }: FaultImpact): string =>
   `slowest read ${formatShortDuration(slowestReadMs).padStart(6)}, write ${formatShortDuration(slowestWriteMs).padStart(6)}, ${errors} failed`
@@ -30,15 +31,15 @@ export function formatDemoVerdict({
   reads,
   readsFromMemory,
   wrongReads,
-  unknown,
+  unknownIncrements,
 }: DemoVerdict): string {
   const lines = [
     `Of ${formatCount(writes)} acknowledged writes, ${lost} were lost and ${duplicated} were applied twice.`,
     `Of ${formatCount(reads)} reads, ${wrongReads} returned a wrong or stale value.`,
     `${formatCount(readsFromMemory)} of them were permission checks that a mirror answered from memory.`,
   ]
-  if (unknown > 0)
-    lines.push(`${unknown} increments got no answer, so they may or may not have been applied.`)
+  if (unknownIncrements > 0)
+    lines.push(`${unknownIncrements} increments got no answer, so they may or may not have been applied.`)
   return `${lines.join('\n')}
 
 Each killed node was started again, and caught up before the next fault. All
@@ -48,12 +49,12 @@ nodes shared this machine (CPU cores: ${availableParallelism()}), so the times a
 /** Lists what to try with the demo's cluster while it runs. */
 export function formatDemoSuggestions(
   cluster: LocalNodes,
-  { page, key }: { page: string; key: string },
+  { pageUrl, key }: { pageUrl: string; key: string },
 ): string {
   const { app: password } = cluster.logins
   const url = formatStoreUrl({ servers: cluster.connectOptions.servers, user: 'app', password, tls: {} })
   return `The cluster runs until you press Ctrl-C. Watch it, and kill nodes yourself:
-  ${page}
+  ${pageUrl}
 Read a city, in another terminal:
   npx catenary get '${key}' --url ${url}
   redis-cli -u redis://app:${password}@${cluster.node('n1').addressOf('redis-port')} get '${key}'`

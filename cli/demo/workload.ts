@@ -23,18 +23,19 @@ interface Counter {
 const INTERVAL_MS = { read: 16, write: 32, 'change-permission': 100 } as const
 
 /**
- * The prefix of the permissions. A user's key counts how often the permission has changed, so a stale value
- * is too low. An odd count means that the permission is revoked.
+ * Each user has one key with this prefix. Its value counts how often the user's permission has changed, so a
+ * stale value is too low. An odd count means that the permission is revoked.
  */
-const PERMISSIONS = 'demo/permission/'
-const USERS = 20
+const PERMISSION_PREFIX = 'demo/permission/'
+const USER_COUNT = 20
 
 export class DemoWorkload {
   /** Acknowledged values by key. Each of these keys is written only once. */
-  readonly acknowledged = new Map<string, string>()
+  readonly acknowledgedPuts = new Map<string, string>()
   readonly counters = new Map<string, Counter>()
   /** Number of answered reads, of cities and of permissions. */
   reads = 0
+  /** Number of reads that returned a wrong or stale value. */
   wrongReads = 0
   #stopped = false
   readonly #workers: Promise<void>[] = []
@@ -54,7 +55,7 @@ export class DemoWorkload {
   /** Starts readers and writers. They are separate, so that reads go on while writes have to wait. */
   async start(pairsPerClient: number): Promise<void> {
     for (const [clientIndex, client] of this.#clients.entries()) {
-      const permissions = await client.view<number>(PERMISSIONS).mirror()
+      const permissions = await client.view<number>(PERMISSION_PREFIX).mirror()
       this.#mirrors.push(permissions)
       for (let pairIndex = 0; pairIndex < pairsPerClient; pairIndex++)
         this.#workers.push(
@@ -101,8 +102,8 @@ export class DemoWorkload {
 
   /** Checks a user's permission in the mirror, and reads a city unless the permission is revoked. */
   async #read(client: Client, permissions: Mirror<number>): Promise<void> {
-    const user = `${Math.floor(Math.random() * USERS)}`
-    const acknowledged = this.counters.get(PERMISSIONS + user)?.acknowledged ?? 0
+    const user = `${Math.floor(Math.random() * USER_COUNT)}`
+    const acknowledged = this.counters.get(PERMISSION_PREFIX + user)?.acknowledged ?? 0
     const changeCount = (await permissions.get(user)) ?? 0
     this.reads++
     if (changeCount < acknowledged) this.wrongReads++
@@ -124,16 +125,16 @@ export class DemoWorkload {
       const key = `demo/write/${writeNumber}`
       const value = `written by worker ${workerName}`
       await client.put(key, value)
-      this.acknowledged.set(key, value)
+      this.acknowledgedPuts.set(key, value)
       return
     }
     await this.#increment(client, `demo/counter/${workerName}`)
   }
 
-  /** Revokes the permission of one user after the other. Every second call gives it back. */
+  /** Revokes a user's permission, and gives it back at the next call. Then it goes on to the next user. */
   #changePermission(client: Client): Promise<void> {
-    const user = Math.floor(this.#permissionChangeCount++ / 2) % USERS
-    return this.#increment(client, PERMISSIONS + user)
+    const user = Math.floor(this.#permissionChangeCount++ / 2) % USER_COUNT
+    return this.#increment(client, PERMISSION_PREFIX + user)
   }
 
   async #increment(client: Client, key: string): Promise<void> {

@@ -6,7 +6,10 @@ import type { DevStore } from '../../server/node/local/dev-store.ts'
 import { LOOPBACK_ADDRESS, openPortForwarder } from '../../server/node/local/forwarder.ts'
 import type * as DevPage from './page.ts'
 
-/** @throws if the port is taken. */
+/**
+ * Listens on `port`, and forwards each connection to the page's own server, which it starts when needed.
+ * @throws if the port is taken.
+ */
 export async function serveDevPageOnDemand(
   { port, secretFile }: { readonly port: number; readonly secretFile: string | undefined },
   store: DevStore,
@@ -19,13 +22,13 @@ export async function serveDevPageOnDemand(
     )
     return loaded.serveDevWebPage(store, secretFile)
   }
-  // The page of a store with logins is loaded at once, because its URL holds a secret.
+  // The page of a store with logins is loaded at once, because we must print the token in its URL.
   if (secretFile !== undefined) page = load()
   const fragment = page === null ? '' : new URL((await page).url).hash
   const forwarder = await openPortForwarder(port, async () => {
     page ??= load().catch((err) => {
       logger.error({ err }, 'the page cannot be served')
-      page = null
+      page = null // the next visit tries again
       throw err
     })
     return [(await page).port]

@@ -10,12 +10,15 @@ import { createLiveReports } from '../commands/lab/live-reports.ts'
 import { resolveClusterTarget } from '../connection/target.ts'
 import { readSecretOption } from '../options/secret-option.ts'
 
-/** Serves the page on a free port. If the store needs a login, keys are shown only with the URL's secret. */
+/**
+ * Serves the page on a free port. If the store needs a login, the returned URL holds a random token, and only
+ * a visitor who has that token sees the keys.
+ */
 export function serveDevWebPage(
   { host, ports, httpPorts }: DevStore,
   secretFile: string | undefined,
 ): Promise<RunningLabServer> {
-  const names = new Map([...httpPorts].map(([name, port]) => [formatAddress({ host, port }), name]))
+  const namesByAddress = new Map([...httpPorts].map(([name, port]) => [formatAddress({ host, port }), name]))
   const url = `catenary://${formatAddress({ host, port: ports.native })}`
   const args = { url, timeout: '3s', 'secret-file': secretFile }
   const secret = readSecretOption(args)
@@ -23,8 +26,8 @@ export function serveDevWebPage(
   return startLabServer({
     port: 0,
     watch: {
-      addresses: [...names.keys()],
-      names,
+      addresses: [...namesByAddress.keys()],
+      names: namesByAddress,
       authorization: secret && buildClusterMemberAuthHeader(secret),
     },
     keys: { connect: () => connect(url, login), areOpen: secret === null },

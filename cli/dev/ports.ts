@@ -35,38 +35,39 @@ export async function chooseDevPorts(
     throw new UsageError(`--host "${host}" is not an address of this machine. 0.0.0.0 stands for all of them`)
   const options = Object.keys(DEFAULT_DEV_PORTS) as PortOption[]
   const ports: Record<PortOption, number> = { ...defaults }
-  const chosen = new Map<number, PortOption>()
+  const optionsByPort = new Map<number, PortOption>()
   for (const option of options) {
     const port = given[option]
     if (port === undefined) continue
     ports[option] = requireIntegerInRange(port, `--${option}`, 0, PORT_MAX)
     if (port === 0) continue
-    if (chosen.has(port)) throw new UsageError(`--${chosen.get(port)} and --${option} are both ${port}`)
+    if (optionsByPort.has(port))
+      throw new UsageError(`--${optionsByPort.get(port)} and --${option} are both ${port}`)
     if (!(await isUnused(port, host)))
       throw new Error(`--${option} ${port} is in use or not permitted: name another, or 0 for a free one`)
-    chosen.set(port, option)
+    optionsByPort.set(port, option)
   }
   for (const option of options.filter((option) => given[option] === undefined)) {
-    ports[option] = await firstUnused(defaults[option], host, chosen)
-    chosen.set(ports[option], option)
+    ports[option] = await findUnusedPort(defaults[option], host, optionsByPort)
+    optionsByPort.set(ports[option], option)
   }
   return ports
 }
 
 /** Returns the first unused port from `first` on, or 0, which lets the operating system choose one. */
-async function firstUnused(
+async function findUnusedPort(
   first: number,
   host: string,
-  chosen: ReadonlyMap<number, unknown>,
+  optionsByPort: ReadonlyMap<number, unknown>,
 ): Promise<number> {
   for (let port = first; port < first + TRIED_PORTS_MAX; port++)
-    if (!chosen.has(port) && (await isUnused(port, host))) return port
+    if (!optionsByPort.has(port) && (await isUnused(port, host))) return port
   return 0
 }
 
 /**
- * Whether nobody answers at a port, and we can listen on it. The second check is not enough: on macOS we can
- * listen beside a program that listens on all addresses, and would then take its clients away.
+ * Whether nobody answers at a port, and we can listen on it. Both checks are needed: on macOS we can listen
+ * beside a program that listens on all addresses, and would then take its clients away.
  */
 async function isUnused(port: number, host: string): Promise<boolean> {
   const socket = await dialLoopback(port)

@@ -15,10 +15,11 @@ export interface DetailedCoordinatorProbeResult extends CoordinatorProbeResult {
   readonly version: string | null
   /** The newest protocol version that it speaks. Read it with `protocolVersionOf`. */
   readonly protocolVersion?: number
+  /** The free space on its disk, or null if it does not report that. */
   readonly freeMiB: number | null
   /** Whether its last check of its files has found damage. */
   readonly isDamaged?: boolean
-  /** Whether the ensemble's configuration gives it no vote. A coordinator that is down cannot say that. */
+  /** Whether the ensemble's member list gives it no vote. That is known even if the coordinator is down. */
   readonly isLearner?: boolean
 }
 
@@ -32,11 +33,17 @@ export interface CollectedClusterState {
   readonly coordinators: readonly DetailedCoordinatorProbeResult[]
   /** Whether the processes were asked with TLS. */
   readonly usesTls?: boolean
-  /** Days until the certificate of each process expires. Processes without TLS are left out. */
+  /**
+   * Days until the certificate of each process expires. The key is the name of a data server, or
+   * `coordinator HOST:PORT`. Processes without TLS are left out.
+   */
   readonly certificates: ReadonlyMap<string, number>
   /** The machines that run `catenary node`. Absent if they could not be read from the coordinators. */
   readonly nodes?: readonly ClusterNode[]
-  /** The refused copies of a running server. Absent if they could not be read from the coordinators. */
+  /**
+   * The processes that were refused because they started from a copy of a running server's directory. Absent
+   * if they could not be read from the coordinators.
+   */
   readonly clones?: readonly RefusedClone[]
   /** The restores that have not ended. Absent if they could not be read from the coordinators. */
   readonly restores?: readonly UnfinishedRestore[]

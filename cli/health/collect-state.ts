@@ -28,14 +28,15 @@ import { collectReportedChains, statusesOfAnsweringServers } from '../cluster/cl
 import { fetchServerStatuses, isWrongUsage } from '../cluster/server-statuses.ts'
 import { withCoordinatorSession } from '../connection/connect-coordinators.ts'
 import { type DiscoveredClusterTarget, discoverCluster } from '../connection/discover-cluster.ts'
-import { type ClusterTarget, isOtherCa, RefusedError, toConnectOptions } from '../connection/target.ts'
+import { type ClusterTarget, isCaMismatch, RefusedError, toConnectOptions } from '../connection/target.ts'
 import { readEnsembleConfig } from '../coordinators/ensemble-members.ts'
 import { markForeignCoordinators } from '../coordinators/foreign-coordinators.ts'
 import { type CollectedClusterState, DAY_MS, type DetailedCoordinatorProbeResult } from './cluster-state.ts'
 
 interface Ensemble {
+  /** The client addresses of the coordinators. If `config` is known, they are in the order of its rows. */
   readonly addresses: Address[]
-  /** Null if it could not be read. */
+  /** The member list, or null if it could not be read. */
   readonly config: EnsembleConfig | null
 }
 
@@ -132,24 +133,25 @@ async function findForeignAddresses(target: DiscoveredClusterTarget): Promise<st
   const ourMaps = mapsOfOneCluster(maps, target.clusterId)
   return [
     ...[...maps].flatMap(([address, map]) => (ourMaps.includes(map) ? [] : address)),
-    ...[...refusals.byPeer].flatMap(([peer, { reason }]) => (isOtherCa(reason) ? describePeer(peer) : [])),
+    ...[...refusals.byPeer].flatMap(([peer, { reason }]) => (isCaMismatch(reason) ? describePeer(peer) : [])),
   ].sort()
 }
 
 /** Asks all data servers. It does not throw if none answers, so that the coordinators are still checked. */
 async function askServers(target: DiscoveredClusterTarget): Promise<ServerAnswers> {
-  // Without coordinators, a second try could find no other server.
+  // Discovery has already asked the given servers in vain. Only the coordinators could name other servers.
   if (target.whyNoServerAnswered !== null && target.coordinators.length === 0)
-    return noServerAnswers(target, new Error(target.whyNoServerAnswered))
+    return toFailedAnswers(target, new Error(target.whyNoServerAnswered))
   try {
     return { servers: await fetchServerStatuses(target), whyNoServerAnswered: null }
   } catch (error) {
     if (!(error instanceof Error) || isWrongUsage(error) || error instanceof RefusedError) throw error
-    return noServerAnswers(target, error)
+    return toFailedAnswers(target, error)
   }
 }
 
-const noServerAnswers = ({ servers }: ClusterTarget, error: Error): ServerAnswers => ({
+/** Returns the result for the case that no data server has answered: each server gets the same `error`. */
+const toFailedAnswers = ({ servers }: ClusterTarget, error: Error): ServerAnswers => ({
   servers: servers.map((server) => ({ server, status: null, error })),
   whyNoServerAnswered: error.message,
 })
@@ -194,6 +196,7 @@ async function probeCoordinatorInDetail(
   }
 }
 
+/** Returns the name of a server with the address of its http listener, or nothing if it has no listener. */
 function httpListenerOf({ server, address, httpPort }: DataServerStatus): [string, Address][] {
   return address && httpPort ? [[server, { host: address.host, port: httpPort }]] : []
 }

@@ -7,17 +7,21 @@ import type { CollectedClusterState, DetailedCoordinatorProbeResult } from './cl
 
 /** A coordinator with less free disk space than this is reported, because its next snapshots need room. */
 const COORDINATOR_FREE_MIB_MIN = 64
-/** Fewer voting coordinators do not survive the loss of one. */
+/** The smallest number of voting coordinators that survives the loss of one of them. */
 const VOTERS_MIN = 3
 const NO_LEADER_PROBLEM =
   'the coordinators have no leader: start a majority of them. If they are lost for good, see `catenary coordinator recover --help`'
+/** The advice for a process that runs, but has not answered this command in time. */
 export const TIMEOUT_ADVICE = 'repeat it with a longer --timeout, and check the network from here'
 
 /** Names a coordinator by its node, or else by its address. */
-export const coordinatorText = (nodes: readonly ClusterNode[], client: string): string =>
-  `coordinator ${nodeNameOfCoordinator(nodes, client) ?? client}`
+export const coordinatorLabel = (nodes: readonly ClusterNode[], address: string): string =>
+  `coordinator ${nodeNameOfCoordinator(nodes, address) ?? address}`
 
-/** @param down - the nodes that are reported as down already. Their coordinators are not reported again. */
+/**
+ * Returns one sentence per problem, with its remedy.
+ * @param down - the nodes that are reported as down already. Their coordinators are not reported again.
+ */
 export function coordinatorProblems(cluster: CollectedClusterState, down: readonly ClusterNode[]): string[] {
   const { coordinators, servers, nodes = [] } = cluster
   if (coordinators.length === 0)
@@ -41,13 +45,13 @@ export function coordinatorProblems(cluster: CollectedClusterState, down: readon
   const shortOfDisk = coordinators.filter(
     ({ freeMiB }) => freeMiB !== null && freeMiB < COORDINATOR_FREE_MIB_MIN,
   )
-  const name = (client: string) => coordinatorText(nodes, client)
+  const name = (client: string) => coordinatorLabel(nodes, client)
   return [
     ...(hasLeader ? [] : [NO_LEADER_PROBLEM]),
     ...missingVoterProblems(cluster, down),
     ...damaged.map(
       ({ client }) =>
-        `${name(client)} has damaged files, and could not start again. Take a backup, and ${REPLACE_COORDINATOR_ADVICE}`,
+        `${name(client)} has damaged files, and would fail at its next start. Take a backup, and ${REPLACE_COORDINATOR_ADVICE}`,
     ),
     ...coordinators.flatMap(({ client, admission }) =>
       admission === undefined ? [] : `${name(client)} ${describeAdmissionProblem(admission)}`,
@@ -69,8 +73,9 @@ function describeSilentCoordinator(
 ): string {
   if (nodeNameOfCoordinator(nodes, client) === undefined)
     return `coordinator ${client} ${state}: start it. If it is lost for good, see \`catenary coordinator replace --help\`, or for a node \`catenary node remove --help\``
+  // A state may end in a colon and the error of the connection. That error is left out here.
   const stateWithoutDetails = state.replace(/: .*/, '')
-  return `${coordinatorText(nodes, client)} ${stateWithoutDetails}, although its node runs: if this lasts, see the node’s log, and restart it`
+  return `${coordinatorLabel(nodes, client)} ${stateWithoutDetails}, although its node runs: if this lasts, see the node’s log, and restart it`
 }
 
 function missingVoterProblems(
@@ -82,13 +87,13 @@ function missingVoterProblems(
   )
   const wanted = metadata?.options.coordinators ?? VOTERS_MIN
   // `observer` is ZooKeeper's word for a learner. A coordinator reports it even if `isLearner` is unknown.
-  const voters = coordinators.filter(({ state, isLearner }) => !isLearner && state !== 'observer').length
+  const voterCount = coordinators.filter(({ state, isLearner }) => !isLearner && state !== 'observer').length
   // A single coordinator without further nodes is intended, for example in a trial, so it is no problem.
-  if (coordinators.length + nodesWithoutCoordinator.length <= 1 || voters >= wanted) return []
+  if (coordinators.length + nodesWithoutCoordinator.length <= 1 || voterCount >= wanted) return []
   return [
-    voters < VOTERS_MIN
-      ? `the coordinators are not redundant: that needs ${VOTERS_MIN} voting members, not ${voters}. Add a node or a coordinator`
-      : `only ${voters} of ${wanted} coordinators vote: if this lasts, add a node, or run \`catenary scale --coordinators 3\``,
+    voterCount < VOTERS_MIN
+      ? `the coordinators are not redundant: that needs ${VOTERS_MIN} voting members, not ${voterCount}. Add a node or a coordinator`
+      : `only ${voterCount} of ${wanted} coordinators vote: if this lasts, add a node, or run \`catenary scale --coordinators ${VOTERS_MIN}\``,
     ...(coordinators.length < wanted ? nodesWithoutCoordinator : []).map(
       ({ name }) => `${name} runs no coordinator: it starts one unless it is drained`,
     ),

@@ -16,7 +16,7 @@ interface ReportedCluster {
   readonly servers: readonly ServerStatus[]
 }
 
-/** deploy/prometheus-rules.yaml has the same limit. */
+/** A longer time without a scrub is a problem. deploy/prometheus-rules.yaml has the same limit. */
 const DAYS_WITHOUT_SCRUB_MAX = 7
 const SCRUB_GUIDE = '"Scrubs" in docs/operating/DAMAGED-FILES.md'
 const DAMAGE_GUIDE = '"Damaged data" in docs/operating/DAMAGED-FILES.md'
@@ -27,7 +27,7 @@ export function describeDamageProblems(cluster: ReportedCluster, wallMs: number)
     ...statusesOfAnsweringServers(cluster.servers).flatMap((status) => [
       ...(status.damage?.marks ?? []).map((mark) => describeDamageMark(status, mark, cluster)),
       ...describeDamagedRows(status),
-      ...(status.damage?.aside ?? []).map((files) => describeFilesAside(status, files)),
+      ...(status.damage?.aside ?? []).map((files) => describeFilesSetAside(status, files)),
     ]),
     ...cluster.chains.flatMap(describeDifferences),
     ...cluster.chains.flatMap((chain) => describeOverdueScrub(chain, cluster.servers, wallMs)),
@@ -38,8 +38,8 @@ export function describeDamageProblems(cluster: ReportedCluster, wallMs: number)
 export function describeRepairsAndScrubs({ chains, servers }: ReportedCluster): string[] {
   const repairs = statusesOfAnsweringServers(servers).flatMap(({ server, damage }) => {
     if (!damage?.lastRepair) return []
-    const others = damage.repairs > 1 ? `. It has had ${damage.repairs} repairs since its start` : ''
-    return describeRepair(server, damage.lastRepair) + others
+    const total = damage.repairs > 1 ? `. It has had ${damage.repairs} repairs since its start` : ''
+    return describeRepair(server, damage.lastRepair) + total
   })
   const running = chains.flatMap((reportedChain) => {
     const scrub = scrubsOfMembers(reportedChain)[0]
@@ -74,7 +74,7 @@ export function describeDamageMark(
     (report) => report.server !== server && report.replica.serving && report.replica.refusedKeys,
   )
   return othersRefuseKeys
-    ? `${problem}. It is rebuilt once the keys that differ are decided. Do not empty its directory: see ${SCRUB_GUIDE}`
+    ? `${problem}. It is rebuilt once it is known which values are right for the keys that differ. Do not empty its directory: see ${SCRUB_GUIDE}`
     : `${problem}. It is being rebuilt from another member: check its disk`
 }
 
@@ -85,16 +85,18 @@ export function describeDamagedRows({ server, replicas, damage }: DataServerStat
     const problem = `${server} has ${damagedRows} damaged ${damagedRows === 1 ? 'row' : 'rows'} of ${chain}`
     return lostRows === 0
       ? `${problem}. It is being repaired from another member: check its disk`
-      : `${problem}. No member has a sound copy of ${lostRows}. Its log names the keys: write them again, or see ${DAMAGE_GUIDE}`
+      : `${problem}. No member has a sound copy of ${lostRows} of them. Its log names the keys: write them again, or see ${DAMAGE_GUIDE}`
   })
 }
 
 export const describeRepair = (
   server: string,
   { chain, reason, atWallMs }: NonNullable<DamageStatus['lastRepair']>,
-): string => `${server} had damaged data of ${chain}, and was repaired at ${timeText(atWallMs)}: ${reason}`
+): string =>
+  `${server} had damaged data of ${chain}, and was repaired at ${formatUtcTime(atWallMs)}: ${reason}`
 
-function describeFilesAside(
+/** Describes files that a server has set aside instead of deleting them, and says who removes them. */
+function describeFilesSetAside(
   { server, damage, configurations }: DataServerStatus,
   { path, cause, chain, bytes }: FilesSetAside,
 ): string {
@@ -105,6 +107,7 @@ function describeFilesAside(
   // An operator may have deleted the mark, and then no rebuild follows.
   const isMarked = damage?.marks.some((mark) => chain === null || mark.chain === chain)
   if (isMarked) return `${server} keeps ${what} ${where}: it deletes that folder once it is rebuilt`
+  // If a chain went on without some acknowledged writes, the damaged log may hold their only copy.
   const next =
     cause === 'log' && configurations.every(({ wentOnAlone }) => wentOnAlone === undefined)
       ? 'it deletes that folder once other servers serve all chains'
@@ -135,17 +138,17 @@ function describeOverdueScrub(
   reportedChain: ReportedChain,
   servers: readonly ServerStatus[],
   wallMs: number,
-) {
+): string[] {
   const agesMs = reportsOfMembers(reportedChain).map(({ server, replica }) => {
     const uptimeMs = servers.find((other) => other.server === server)?.status?.uptimeMs ?? 0
     return msWithoutScrub(replica, { uptimeMs, wallMs })
   })
   const days = Math.min(...agesMs) / DAY_MS
   if (agesMs.length === 0 || days <= DAYS_WITHOUT_SCRUB_MAX) return []
-  return `no scrub of ${reportedChain.chain} has ended for ${Math.floor(days)} days: run \`catenary scrub\``
+  return [`no scrub of ${reportedChain.chain} has ended for ${Math.floor(days)} days: run \`catenary scrub\``]
 }
 
-/** Describes all chains in one sentence, which names the chain that has waited longest. */
+/** Describes all chains in one sentence, which names the chain whose last scrub is the oldest. */
 function describeLastScrub(chains: readonly ReportedChain[]): string[] {
   const [oldest] = chains
     .filter((reportedChain) => reportsOfMembers(reportedChain).length > 0)
@@ -157,7 +160,7 @@ function describeLastScrub(chains: readonly ReportedChain[]): string[] {
   if (oldest === undefined) return []
   if (oldest.atWallMs === 0) return [`no scrub of ${oldest.chain} has ended yet`]
   const others = chains.length > 1 ? ', and those of the other chains later' : ''
-  return [`the last scrub of ${oldest.chain} ended at ${timeText(oldest.atWallMs)}${others}`]
+  return [`the last scrub of ${oldest.chain} ended at ${formatUtcTime(oldest.atWallMs)}${others}`]
 }
 
 const reportsOfMembers = ({ rows, members }: ReportedChain) =>
@@ -167,4 +170,4 @@ const reportsOfMembers = ({ rows, members }: ReportedChain) =>
 const scrubsOfMembers = (reportedChain: ReportedChain) =>
   reportsOfMembers(reportedChain).flatMap(({ replica }) => replica.scrub ?? [])
 
-const timeText = (wallMs: number): string => `${new Date(wallMs).toISOString().slice(0, 19)}Z`
+const formatUtcTime = (wallMs: number): string => `${new Date(wallMs).toISOString().slice(0, 19)}Z`

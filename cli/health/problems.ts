@@ -16,9 +16,10 @@ import {
 } from '../cluster/cluster-status.ts'
 import { FOREIGN_STATE } from '../coordinators/foreign-coordinators.ts'
 import { type CollectedClusterState, DAY_MS } from './cluster-state.ts'
-import { coordinatorProblems, coordinatorText, TIMEOUT_ADVICE } from './coordinator-problems.ts'
+import { coordinatorLabel, coordinatorProblems, TIMEOUT_ADVICE } from './coordinator-problems.ts'
 import { describeDamageProblems } from './damage.ts'
 
+/** A certificate that expires in fewer days than this is reported. */
 const CERTIFICATE_DAYS_MIN = 14
 /** A replica that is more than this many entries behind counts as lagging. */
 const LAG_ENTRIES_MAX = 10_000
@@ -28,11 +29,12 @@ export function describeHealthProblems(cluster: CollectedClusterState): string[]
   const { chains, servers, coordinators } = cluster
   const down = nodesThatAreDown(cluster)
   const drained = drainedServersThatAreNeeded(cluster)
-  const cutOff = statusesOfAnsweringServers(servers).flatMap((status) => status.cutOff ?? [])
+  const cutOffAlarms = statusesOfAnsweringServers(servers).flatMap((status) => status.cutOff ?? [])
   return [
-    // Seen from a machine that is cut off, all others seem lost. A repair for that would split the cluster.
-    ...cutOff,
-    ...(cutOff.length > 0 && !coordinators.some(({ serves }) => serves)
+    // These come first. On a machine that is cut off, all other machines seem lost, and an operator who
+    // replaced them would split the cluster.
+    ...cutOffAlarms,
+    ...(cutOffAlarms.length > 0 && !coordinators.some(({ serves }) => serves)
       ? ['the others may be healthy: check the network, and run `catenary health` on another machine']
       : []),
     ...down.map((node) => describeDownNode(node, cluster)),
@@ -41,11 +43,11 @@ export function describeHealthProblems(cluster: CollectedClusterState): string[]
     ...silentServerProblems(cluster, down),
     ...foreignClusterProblems(cluster),
     ...chainProblems(cluster, down.length + drained.length),
-    ...(isOnOneMachine(cluster) ? [] : describeSharedMachines(cluster)),
+    ...(isOnOneMachine(cluster) ? [] : sharedMachineProblems(cluster)),
     ...describeUnfinishedRestores(cluster.restores ?? []),
     ...cloneProblems(cluster),
     ...clockProblems(cluster),
-    ...listClusterAlarms(chains, servers).filter((alarm) => !cutOff.includes(alarm)),
+    ...listClusterAlarms(chains, servers).filter((alarm) => !cutOffAlarms.includes(alarm)),
     ...describeDamageProblems(cluster, Date.now()),
     ...versionProblems(cluster),
     ...chains.flatMap(lagProblems),
@@ -84,7 +86,10 @@ function foreignClusterProblems({ coordinators, foreignAddresses = [] }: Collect
     : [`another cluster answers at ${foreign.join(' and ')}: stop it, or correct the addresses`]
 }
 
-/** Reports the manager's notes, and the chains that lack members. */
+/**
+ * Reports the manager's notes, and the chains that lack members.
+ * @param absentCount - the number of nodes and servers that are already reported as down or drained.
+ */
 function chainProblems({ chains, servers }: CollectedClusterState, absentCount: number): string[] {
   // A node that is down or drained is one problem. The short chains that it causes are not reported
   // separately, unless only one copy remains.
@@ -93,6 +98,7 @@ function chainProblems({ chains, servers }: CollectedClusterState, absentCount: 
   const notes = newestChainStatusNotes(servers).filter(({ isProgress }) => !isProgress)
   const shortageNoteOf = (chain: ReportedChain) =>
     notes.find((note) => note.chain === chain.chain && isShortageNote(note.reason))
+  // Such a note is either part of `shortageProblem` or explained already, so it is not reported by itself.
   const shortageNotes = chains
     .filter((chain) => lacksMembers(chain) || isExplained(chain))
     .map(shortageNoteOf)
@@ -119,6 +125,7 @@ function lateClientProblems({ servers }: CollectedClusterState): string[] {
   ]
 }
 
+/** Reports the users who may not cache for now, because their clients have kept writes waiting. */
 function slowCacheProblems({ servers }: CollectedClusterState): string[] {
   const users = statusesOfAnsweringServers(servers).flatMap((status) => status.usersWithoutCache ?? [])
   return [...new Set(users)].map(
@@ -151,11 +158,11 @@ function nodesThatAreDown({
   return nodes.filter((node) => !node.isRemoved && !runs(node))
 }
 
-/** Whether all servers have the same host. That is a trial, in which shared machines are not a problem. */
+/** Whether all servers have the same host. Such a cluster is a trial, so sharing a machine is no problem. */
 const isOnOneMachine = ({ metadata }: CollectedClusterState): boolean =>
   new Set(Array.from(metadata?.servers.values() ?? [], ({ host }) => host)).size === 1
 
-function describeSharedMachines({ chains, metadata }: CollectedClusterState): string[] {
+function sharedMachineProblems({ chains, metadata }: CollectedClusterState): string[] {
   return chains.flatMap(({ chain, members }) => {
     const hosts = members.flatMap(({ server }) => metadata?.servers.get(server)?.host ?? [])
     const shared = hosts.find((host, i) => hosts.indexOf(host) !== i)
@@ -165,9 +172,9 @@ function describeSharedMachines({ chains, metadata }: CollectedClusterState): st
   })
 }
 
-/** Says that a cluster of several nodes has only one machine. The operator has chosen that. */
+/** Returns a remark if all nodes of a cluster share one machine. That is the operator's choice. */
 export const describeSingleMachine = (cluster: CollectedClusterState): string[] =>
-  cluster.nodes?.length && isOnOneMachine(cluster) && describeSharedMachines(cluster).length > 0
+  cluster.nodes?.length && isOnOneMachine(cluster) && sharedMachineProblems(cluster).length > 0
     ? ['All copies of the data are on one machine.']
     : []
 
@@ -181,8 +188,12 @@ function drainedServersThatAreNeeded({ chains, metadata, nodes = [] }: Collected
   )
 }
 
-/** A refused clone has stopped, so nothing shows when it is gone. It is reported for this long. */
-const CLONE_REPORT_MS = 10 * 60_000
+/**
+ * A clone is reported for this long after it was refused. Its process stops then, so we cannot see whether
+ * its directory has been emptied since.
+ */
+const CLONE_REPORT_MINUTES = 10
+const CLONE_REPORT_MS = CLONE_REPORT_MINUTES * 60_000
 
 function cloneProblems({ clones = [], metadata, nodes = [] }: CollectedClusterState): string[] {
   // The server may since have moved to the clone's machine. The directory there is then the real one.
@@ -195,7 +206,7 @@ function cloneProblems({ clones = [], metadata, nodes = [] }: CollectedClusterSt
     .filter((clone) => Date.now() - clone.atWallMs < CLONE_REPORT_MS && !hasMovedThere(clone))
     .map(
       ({ server, host }) =>
-        `a clone of ${server} at ${host} was refused in the last 10 minutes: empty its directory`,
+        `a clone of ${server} at ${host} was refused in the last ${CLONE_REPORT_MINUTES} minutes: empty its directory`,
     )
 }
 
@@ -224,8 +235,8 @@ export const describeOngoingClusterChanges = ({ servers }: CollectedClusterState
   newestChainStatusNotes(servers).flatMap(({ reason, isProgress }) => (isProgress ? reason : []))
 
 /**
- * Reports servers that do not answer, if they are members of a chain, or if a chain lacks members. A server
- * that was replaced is not reported, even if other servers still remember it.
+ * Reports a server that does not answer if it still has its session, if it is a member of a chain, or if a
+ * chain lacks members. So a server that was replaced is not reported, even if others still remember it.
  */
 function silentServerProblems(
   { chains, servers, whyNoServerAnswered, metadata, nodes = [] }: CollectedClusterState,
@@ -235,14 +246,14 @@ function silentServerProblems(
     return [`no data server was asked, because none was found: ${whyNoServerAnswered}`]
   if (servers.every(({ error }) => error !== null))
     return [`no data server answers: ${whyNoServerAnswered ?? 'are they running?'}`]
-  const members = new Set(chains.flatMap((chain) => chain.members.map(({ server }) => server as string)))
-  const areAllNeeded = chains.some(lacksMembers)
+  const members = new Set<string>(chains.flatMap((chain) => chain.members.map(({ server }) => server)))
+  const isAnyChainShort = chains.some(lacksMembers)
   const ignored = [...down, ...nodes.filter(({ isRemoved }) => isRemoved)].map(({ name }) => name)
   return servers.flatMap(({ server, error }) => {
     if (error === null || ignored.includes(server)) return []
     if (metadata?.servers.has(server))
       return `${server} does not answer this command, but still has its session: ${TIMEOUT_ADVICE}`
-    return areAllNeeded || members.has(server)
+    return isAnyChainShort || members.has(server)
       ? `${server} does not answer: start it. If it is lost for good, start a new server`
       : []
   })
@@ -261,7 +272,7 @@ function versionProblems({ coordinators, servers, nodes = [] }: CollectedCluster
   const [version] = reportedVersions
   const others = coordinators.filter((one) => one.version !== null && one.version !== version)
   if (serverVersions.size !== 1 || others.length === 0) return []
-  const names = others.map((one) => `${coordinatorText(nodes, one.client)} ${one.version}`).join(', ')
+  const names = others.map((one) => `${coordinatorLabel(nodes, one.client)} ${one.version}`).join(', ')
   return [`several versions are running: the data servers have ${version}, ${names}. Upgrade the others`]
 }
 
@@ -301,7 +312,9 @@ function certificateProblems({ certificates, nodes = [] }: CollectedClusterState
   const [first] = expiring.sort(([, a], [, b]) => a - b)
   if (first === undefined) return []
   const [processName, daysLeft] = first
-  const name = processName.replace(/^coordinator (.*)/, (_, client: string) => coordinatorText(nodes, client))
+  // `certificates` names a coordinator by its address. Prefer the name of its node.
+  const address = /^coordinator (.*)/.exec(processName)?.[1]
+  const name = address === undefined ? processName : coordinatorLabel(nodes, address)
   const whose = expiring.length === 1 ? name : `${expiring.length} processes`
   return [`the certificate or the CA of ${whose} expires in ${daysLeft} days: replace it, then send SIGHUP`]
 }

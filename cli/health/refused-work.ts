@@ -1,7 +1,10 @@
 import { statusesOfAnsweringServers } from '../cluster/cluster-status.ts'
 import type { CollectedClusterState } from './cluster-state.ts'
 
-/** Names the users whose Redis requests were too large within the last hour. That is not a health problem. */
+/**
+ * Returns one sentence for each user who had a Redis request refused as too large within the last hour. Its
+ * total also counts the user's older refusals. These sentences are remarks, and not health problems.
+ */
 export function describeRefusedWork({ servers }: Pick<CollectedClusterState, 'servers'>): string[] {
   const refusals = statusesOfAnsweringServers(servers).flatMap(({ refusedWork = [] }) => refusedWork)
   const recentUsers = new Set(refusals.filter(({ isRecent }) => isRecent).map(({ user }) => user))

@@ -2,14 +2,14 @@
 
 import { protocolVersionOf, toServerIds } from '../../protocol/chain-config.ts'
 import type { CollectedClusterState } from './cluster-state.ts'
-import { coordinatorText } from './coordinator-problems.ts'
+import { coordinatorLabel } from './coordinator-problems.ts'
 
 export interface UpgradeProgress {
   /** The newest protocol version that any process of the cluster speaks. */
   readonly newest: number
-  /** The processes that run an earlier release. */
+  /** The names of the processes that speak only an older protocol version. */
   readonly older: readonly string[]
-  /** The processes whose release is unknown, because they do not run. */
+  /** The names of the processes whose protocol version is unknown, because they do not run. */
   readonly absent: readonly string[]
 }
 
@@ -31,7 +31,7 @@ export function assessUpgrade({
   const processes = [
     ...[...servers].map((name) => ({ name, report: metadata?.servers.get(name) })),
     ...(areCatenaryCoordinators ? coordinators : []).map((probe) => ({
-      name: coordinatorText(nodes, probe.client),
+      name: coordinatorLabel(nodes, probe.client),
       report: probe.version === null ? undefined : probe,
     })),
   ]
@@ -55,6 +55,6 @@ export function describeUnfinishedUpgrade(cluster: CollectedClusterState): strin
   const next =
     older.length === 0 ? 'When the new release has proved itself' : `Upgrade ${older.join(', ')}. Then`
   return [
-    `The upgrade is not finished: every node can still go back, and what needs a new format waits. ${next}, run \`catenary upgrade finish\`.`,
+    `The upgrade is not finished: every node can still go back, and features that need a new format are off. ${next}, run \`catenary upgrade finish\`.`,
   ]
 }

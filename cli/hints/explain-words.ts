@@ -8,7 +8,7 @@ import { FOREIGN_WORDS, hintForRedisCommand } from './foreign-words.ts'
 interface ParsedWords {
   /** The command and its subcommands. It is empty if the command is unknown. */
   readonly path: readonly Command[]
-  /** The words beyond the command's arguments, and an unknown command with all its words. */
+  /** The words after the command's last argument. If the command is unknown, all words from its name on. */
   readonly unknownWords: readonly string[]
   /** The options that the command does not have, as they were typed, but without their values. */
   readonly unknownOptions: readonly string[]
@@ -58,7 +58,8 @@ function parseWords(words: readonly string[], commands: readonly Command[]): Par
     next = findCommand(rest[0], next.subcommands)
   }
   const command = commandThatRuns(path)
-  const known = ['config', 'help', 'version', ...(command?.optionNames ?? [])]
+  const knownOptions = ['config', 'help', 'version', ...(command?.optionNames ?? [])]
+  const isKnownOption = (option: string) => knownOptions.includes(option.replace(/^--?(no-)?/, ''))
   const surplus = rest.slice(command?.argumentsMax ?? 0)
   // `backup FILE` is valid, but the first word of `backup save FILE` was meant as a subcommand.
   const isSubcommandUnknown = surplus.length > 0 && command !== path.at(-1)
@@ -69,7 +70,7 @@ function parseWords(words: readonly string[], commands: readonly Command[]): Par
     unknownOptions: words
       .filter(isOption)
       .map((word) => word.replace(/=.*/s, ''))
-      .filter((option) => isLongWithOneDash(option) || !known.includes(option.replace(/^--?(no-)?/, ''))),
+      .filter((option) => isLongWithOneDash(option) || !isKnownOption(option)),
   }
 }
 
@@ -77,12 +78,13 @@ function parseWords(words: readonly string[], commands: readonly Command[]): Par
 function findHints({ path, unknownWords, unknownOptions }: ParsedWords) {
   const words = [...path.map(({ names }) => names[0]), ...unknownWords.map((word) => word.toLowerCase())]
   const options = unknownOptions.map(withTwoDashes)
-  // The hints for options alone are about clients. They would mislead the user of `catenary server`.
-  const isClient = commandThatRuns(path)?.optionNames.includes('url') ?? true
+  // A hint that matches an option alone is meant for client commands, which all have `--url`. It would
+  // mislead the user of `catenary server`.
+  const isClientCommand = commandThatRuns(path)?.optionNames.includes('url') ?? true
   const matches = FOREIGN_WORDS.flatMap(({ typed, hint }) =>
     typed.map((entry) => ({ parts: entry.split(' '), hint })),
   ).filter(({ parts: [first = '', ...others] }) => {
-    const hasFirst = isOption(first) ? isClient && options.includes(first) : first === words[0]
+    const hasFirst = isOption(first) ? isClientCommand && options.includes(first) : first === words[0]
     return hasFirst && others.every((part) => options.includes(part) || words.includes(part, 1))
   })
   // The most specific match wins: `snapshot restore` replaces `snapshot`.
@@ -98,6 +100,7 @@ function findHints({ path, unknownWords, unknownOptions }: ParsedWords) {
   }
 }
 
+/** Returns a hint for an unknown command, such as a command with a similar name, or no hint. */
 async function guessCommand(
   typed: string,
   parent: Command | undefined,
@@ -116,8 +119,8 @@ async function guessCommand(
 }
 
 /**
- * Whether one wrong, missing or extra letter, or two swapped ones, turn `name` into `word`. The first letter
- * must be right, because a different first letter usually makes a different word, as in `stop` and `top`.
+ * Whether one wrong, missing or extra letter, or two swapped ones, turn `name` into `word`. Except in a swap,
+ * the first letter must be right, because another one usually makes another word, as in `stop` and `top`.
  */
 function isTypingError(word: string, name: string): boolean {
   const firstDifference = [...word].findIndex((letter, i) => letter !== name[i])

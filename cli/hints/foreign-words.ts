@@ -2,12 +2,12 @@
 
 export interface ForeignWords {
   /**
-   * Each entry is a command, an option, or a command with further words that may come in any order. An option
-   * of Consul, such as `-recurse`, is written with two dashes. Another name of our command, such as `set`, is
-   * written as its main name.
+   * What a user may type to get this hint. Each entry is a command, an option, or a command with further
+   * words that may come in any order. Write an option of Consul with two dashes: `--recurse` for `-recurse`.
+   * Write an alias of one of our commands as the command's main name: `put` for `set`.
    */
   readonly typed: readonly string[]
-  /** Whole sentences. A test checks that each command line between backticks is valid. */
+  /** The advice, in whole sentences. A test checks that each command line between backticks is valid. */
   readonly hint: string
 }
 
@@ -177,6 +177,6 @@ export const FOREIGN_WORDS: readonly ForeignWords[] = [
   },
 ]
 
-/** The hint for a command of the Redis port that has no row above, such as `hset`. */
+/** Returns the hint for a command of the Redis port that has no row above, such as `hset`. */
 export const hintForRedisCommand = (name: string): string =>
   `Send this Redis command to the Redis port, as in \`redis-cli -h HOST -p 6379 ${name}\`.`

@@ -1,7 +1,7 @@
 /**
  * Calls `work` for every item, for up to `concurrency` of them at a time.
  *
- * @throws the first error. Calls that have already started keep running.
+ * @throws the first error of `work`. That does not stop the other workers: they go on with further items.
  */
 export async function forEachConcurrently<Item>(
   items: Iterator<Item> | AsyncIterator<Item>,

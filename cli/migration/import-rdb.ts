@@ -9,6 +9,7 @@ import { type RdbKeyDecision, type RdbKeyFilter, RdbRecordReader } from './rdb-r
 interface RdbImportOptions {
   /** The name of the input, for messages. */
   readonly name: string
+  /** Maximum number of writes in flight. */
   readonly outstandingMax: number
   /** Whether the import succeeds even though it leaves something out. */
   readonly skipBad: boolean
@@ -58,7 +59,7 @@ export async function importRdb(
   reader: RdbRecordReader,
   { name, outstandingMax, skipBad }: RdbImportOptions,
 ): Promise<void> {
-  const file = reader.open()
+  const file = reader.openFile()
   const importer = new RecordImporter(createImportDestination(client), { outstandingMax, unit: 'key' })
   let signal: NodeJS.Signals | null = null
   void waitForInterrupt().then((received) => {
@@ -69,7 +70,7 @@ export async function importRdb(
   const progress = new ProgressIndicator('importing', file.left)
   let bytesLeft = file.left
   let leftOutCount = 0
-  let problem: string | null = null
+  let readFailure: string | null = null
   try {
     for (const step of reader.steps(file)) {
       importer.advanceTo(step.keyNumber)
@@ -84,7 +85,8 @@ export async function importRdb(
       progress.setRecordCount(importer.stored)
     }
   } catch (error) {
-    problem = `the file has changed since it was checked, or cannot be read: ${(error as Error).message}`
+    const reason = error instanceof Error ? error.message : String(error)
+    readFailure = `the file has changed since it was checked, or cannot be read: ${reason}`
   }
 
   await importer.drain()
@@ -92,7 +94,7 @@ export async function importRdb(
   progress.stop()
   printToStderr(`imported ${progress.summary}${leftOutCount === 0 ? '' : `; left out: ${leftOutCount}`}`)
 
-  if (problem !== null) throw new Error(`${name}: ${problem}\nImport all of it again`)
+  if (readFailure !== null) throw new Error(`${name}: ${readFailure}\nImport all of it again`)
   const { storedBelow } = importer
   const resumeAdvice = `All keys before number ${storedBelow} are done; continue with --from-line ${storedBelow}`
   if (importer.error !== null) throw new Error(`${name}: ${importer.error.message}\n${resumeAdvice}`)

@@ -5,10 +5,10 @@ import { escapeLine } from '../../protocol/escape-text.ts'
 const LISTED_MAX = 100
 
 /** Formats the items that the import could not store, one line for each. */
-function formatItems(leftOut: readonly string[]): string {
+function formatItemLines(leftOut: readonly string[]): string {
   const lines = leftOut.slice(0, LISTED_MAX)
   if (leftOut.length > LISTED_MAX) lines.push(`and ${leftOut.length - LISTED_MAX} more`)
-  return `this cannot be stored here:\n${lines.map((line) => `  ${escapeLine(line)}`).join('\n')}`
+  return lines.map((line) => `  ${escapeLine(line)}`).join('\n')
 }
 
 /**
@@ -16,5 +16,6 @@ function formatItems(leftOut: readonly string[]): string {
  * @throws if any item was left out.
  */
 export function throwIfItemsLeftOut(leftOut: readonly string[]): void {
-  if (leftOut.length > 0) throw new Error(`everything else is stored, but ${formatItems(leftOut)}`)
+  if (leftOut.length > 0)
+    throw new Error(`everything else is stored, but this cannot be stored here:\n${formatItemLines(leftOut)}`)
 }

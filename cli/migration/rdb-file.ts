@@ -8,8 +8,8 @@ const CHUNK_BYTES = 256 * 1024
 /**
  * Reads an open RDB file from its beginning, piece by piece. The caller may keep the returned bytes.
  *
- * An import reads the file twice: to check it, and to store its keys. It takes a file descriptor instead of a
- * path, because Redis may replace the file at that path between the two passes.
+ * An import reads the file twice: to check it, and to store its keys. This class takes a file descriptor
+ * instead of a path, because Redis may replace the file at that path between the two passes.
  */
 export class RdbFileReader implements RdbSource {
   readonly #fd: number
@@ -27,6 +27,7 @@ export class RdbFileReader implements RdbSource {
     this.#fileBytes = fstatSync(fd).size
   }
 
+  /** Number of bytes of the file that have not been taken yet. */
   get left(): number {
     return this.#fileBytes - this.#chunkAt - this.#taken
   }
@@ -49,6 +50,7 @@ export class RdbFileReader implements RdbSource {
     this.#taken = 0
   }
 
+  /** Replaces `#chunk` by a new buffer with at least the next `count` bytes, if the file has that many. */
   #fill(count: number): void {
     this.#dropTaken()
     const next = Buffer.allocUnsafeSlow(Math.min(this.left, Math.max(count, CHUNK_BYTES)))

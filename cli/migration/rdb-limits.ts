@@ -14,11 +14,15 @@ import { DATABASE_COUNT, databaseKeyPrefix, splitDatabaseKey } from '../../serve
 import type { RdbKeyWithValue } from '../../server/redis/rdb/items.ts'
 import { HASH_FIELD_EXPIRY_ERROR_TEXT, type RdbMember } from '../../server/redis/rdb/value-reader.ts'
 
+/** In a member's key, a type tag of this length follows the collection's prefix. */
+const TYPE_TAG_BYTES = 1
+/** The length of the number that identifies an item of a list. */
+const LIST_ITEM_NUMBER_BYTES = 7
 /**
  * Each member of a collection is stored under its own key. That key begins with a prefix that is this many
  * bytes longer than the collection's key.
  */
-const MEMBER_PREFIX_EXTRA_BYTES = collectionPartKeyPrefix(asKey(''), NO_SEQ).length + 1
+const MEMBER_PREFIX_EXTRA_BYTES = collectionPartKeyPrefix(asKey(''), NO_SEQ).length + TYPE_TAG_BYTES
 /**
  * For each collection type, the extra bytes in a member's storage key besides the prefix and the member's
  * name. They hold the hash of the name, or the item's number in a list.
@@ -27,7 +31,7 @@ const ID_BYTES: Readonly<Record<CollectionType, number>> = {
   hash: MEMBER_NAME_HASH_BYTES,
   set: MEMBER_NAME_HASH_BYTES,
   zset: MEMBER_NAME_HASH_BYTES,
-  list: 7,
+  list: LIST_ITEM_NUMBER_BYTES,
 }
 
 /** Returns the name of a key in this store, which begins with the prefix of its database. */

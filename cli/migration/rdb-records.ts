@@ -24,7 +24,10 @@ export interface RdbKeyFilter {
  */
 export type RdbKeyDecision = 'to-store' | 'expired' | 'refused' | 'unwanted'
 
-/** One step of the import. A key takes several steps, all with the same `keyNumber`. */
+/**
+ * One step of the import. Each key begins with a `key-reached` step. Its `record` or `left-out` steps follow,
+ * with the same `keyNumber`.
+ */
 type Step = {
   /** The position of the key in the RDB file, counted from 1. */
   readonly keyNumber: number
@@ -58,17 +61,18 @@ export class RdbRecordReader {
     this.#fd = fd
     this.#filter = filter
     let keyNumber = 0
-    for (const item of readRdbItems(this.open())) {
+    for (const item of readRdbItems(this.openFile())) {
       if (item.type !== 'key') continue
       const counts = this.counts.get(item.database) ?? { 'to-store': 0, expired: 0, refused: 0, unwanted: 0 }
       keyNumber++
-      const decision = this.#check(item, keyNumber)
+      const decision = this.#decide(item, keyNumber)
       counts[decision]++
       this.counts.set(item.database, counts)
     }
   }
 
-  open(): RdbFileReader {
+  /** Returns a new reader that starts at the beginning of the file. */
+  openFile(): RdbFileReader {
     return new RdbFileReader(this.#fd)
   }
 
@@ -83,7 +87,7 @@ export class RdbRecordReader {
       }
       keyNumber++
       yield { type: 'key-reached', keyNumber }
-      if (this.#whyNotNeeded(item, keyNumber) !== null) continue
+      if (this.#whySkipped(item, keyNumber) !== null) continue
       const refusal = whyKeyCannotBeStored(item) ?? this.#refusedCollections.get(keyNumber)
       if (refusal === undefined) {
         for (const record of this.#recordsOf(item)) yield { type: 'record', keyNumber, record }
@@ -94,15 +98,15 @@ export class RdbRecordReader {
     }
   }
 
-  #whyNotNeeded({ database, expiresAt }: RdbKeyWithValue, keyNumber: number): 'unwanted' | 'expired' | null {
+  #whySkipped({ database, expiresAt }: RdbKeyWithValue, keyNumber: number): 'unwanted' | 'expired' | null {
     const { database: wanted, fromKey } = this.#filter
     if (keyNumber < fromKey || (wanted !== null && database !== wanted)) return 'unwanted'
     return expiresAt !== null && expiresAt <= this.#nowMs ? 'expired' : null
   }
 
-  #check(item: RdbKeyWithValue, keyNumber: number): RdbKeyDecision {
-    const notNeeded = this.#whyNotNeeded(item, keyNumber)
-    if (notNeeded !== null) return notNeeded
+  #decide(item: RdbKeyWithValue, keyNumber: number): RdbKeyDecision {
+    const skipReason = this.#whySkipped(item, keyNumber)
+    if (skipReason !== null) return skipReason
     if (whyKeyCannotBeStored(item) !== null) return 'refused'
     const { value } = item
     if (!('members' in value)) return 'to-store'
@@ -115,6 +119,7 @@ export class RdbRecordReader {
       refusal ??= whyMemberCannotBeStored(key, value.type, member)
       count++
     }
+    // A hash whose fields have all expired has expired as a whole.
     if (refusal === null) return count === 0 ? 'expired' : 'to-store'
     this.#refusedCollections.set(keyNumber, refusal)
     return 'refused'

@@ -16,36 +16,36 @@ import { forEachConcurrently } from './for-each-concurrently.ts'
 const COPIES_IN_FLIGHT_MAX = 32
 /** Subtrees that are not copied, because each ensemble has its own. */
 const EXCLUDED_PATHS: readonly string[] = ['/zookeeper', CLUSTER_ROOT_PATH]
-/** These errors concern one znode. Its subtree is left out, and the copy goes on. */
+/** These errors concern one znode. Its subtree or its sequence counter is left out, and the copy goes on. */
 const SKIPPABLE_ERROR_CODES = new Set(['NO_AUTH', 'INVALID_ACL', 'QUOTA_EXCEEDED', 'BAD_ARGUMENTS'])
-/** Maximum number of children that are created and deleted to restore a parent's sequence counter. */
-const CREATES_MAX = 100_000
+/** A parent's sequence counter is not restored if that would take more than this many temporary children. */
+const TEMPORARY_CHILDREN_MAX = 100_000
 
 /**
- * Apache ZooKeeper also marks containers and znodes with a TTL in `ephemeralOwner`. The TTL in milliseconds
- * is in the lowest `TTL_BITS` bits, and `TTL_MARK` is above them.
+ * Apache ZooKeeper uses `ephemeralOwner` for more than session ids. A container has `CONTAINER_OWNER` there.
+ * A znode with a TTL has the TTL in milliseconds in the lowest `TTL_BITS` bits, and `TTL_MARK` above them.
  */
 const CONTAINER_OWNER = 0x8000_0000_0000_0000n
 const TTL_MARK = 0xff_0000n
 const TTL_BITS = 40n
 
 export class ZnodeCopier {
-  readonly #from: CoordinatorClient
-  readonly #to: CoordinatorClient
+  readonly #source: CoordinatorClient
+  readonly #destination: CoordinatorClient
   readonly #onCopied: () => void
   /**
    * Number of children that were ever created, by parent. It gives the number of the next sequential child.
    */
   readonly #createdChildCounts = new Map<string, number>()
   /** Number of ephemeral znodes that were skipped. */
-  ephemerals = 0
+  skippedEphemeralCount = 0
   /** Paths and reasons of what could not be copied. */
   readonly leftOut: string[] = []
 
   /** @param onCopied - called for each znode that is copied. */
-  constructor(from: CoordinatorClient, to: CoordinatorClient, onCopied: () => void) {
-    this.#from = from
-    this.#to = to
+  constructor(source: CoordinatorClient, destination: CoordinatorClient, onCopied: () => void) {
+    this.#source = source
+    this.#destination = destination
     this.#onCopied = onCopied
   }
 
@@ -55,9 +55,9 @@ export class ZnodeCopier {
    * @throws if the source has no znode at `path`.
    */
   async copyTree(path: string): Promise<void> {
-    await this.#from.sync(path)
-    if ((await this.#from.exists(path)) === null) throw new Error(`the source has no znode ${path}`)
-    await this.#to.ensurePath(path.slice(0, path.lastIndexOf('/')))
+    await this.#source.sync(path)
+    if ((await this.#source.exists(path)) === null) throw new Error(`the source has no znode ${path}`)
+    await this.#destination.ensurePath(path.slice(0, path.lastIndexOf('/')))
     for (let level = [path]; level.length > 0; ) {
       const nextLevel: string[] = []
       await forEachConcurrently(level.values(), COPIES_IN_FLIGHT_MAX, async (znodePath) => {
@@ -65,8 +65,8 @@ export class ZnodeCopier {
       })
       level = nextLevel
     }
-    await forEachConcurrently(this.#createdChildCounts.entries(), COPIES_IN_FLIGHT_MAX, ([parent, creates]) =>
-      this.#restoreSequenceCounter(parent, creates),
+    await forEachConcurrently(this.#createdChildCounts.entries(), COPIES_IN_FLIGHT_MAX, ([parent, count]) =>
+      this.#restoreSequenceCounter(parent, count),
     )
   }
 
@@ -74,12 +74,12 @@ export class ZnodeCopier {
   async #copyZnode(path: string): Promise<readonly string[]> {
     try {
       const [{ data, stat }, { acl }, names] = await Promise.all([
-        this.#from.getData(path),
-        this.#from.getAcl(path),
-        this.#from.getChildren(path),
+        this.#source.getData(path),
+        this.#source.getAcl(path),
+        this.#source.getChildren(path),
       ])
       if (isEphemeral(stat)) {
-        this.ephemerals++
+        this.skippedEphemeralCount++
         return []
       }
       if (path !== '/') {
@@ -91,7 +91,7 @@ export class ZnodeCopier {
       return names.map((name) => childPath(path, name)).filter((child) => !EXCLUDED_PATHS.includes(child))
     } catch (error) {
       if (isCoordinatorError(error, 'NO_NODE') && path !== '/') return [] // deleted meanwhile
-      if (!(error instanceof CoordinatorError && SKIPPABLE_ERROR_CODES.has(error.code))) throw error
+      if (!isSkippable(error)) throw error
       this.leftOut.push(`${path} and all below it: ${error.message}`)
       return []
     }
@@ -106,27 +106,35 @@ export class ZnodeCopier {
     if (aclHasRedactedDigests(acl))
       throw new CoordinatorError('NO_AUTH', 'its access list is hidden; log in as its admin with --auth')
     try {
-      await this.#to.create(path, data, options)
+      await this.#destination.create(path, data, options)
     } catch (error) {
       if (!isCoordinatorError(error, 'NODE_EXISTS')) throw error
-      await this.#to.setData(path, data)
-      await this.#to.setAcl(path, acl)
+      await this.#destination.setData(path, data)
+      await this.#destination.setAcl(path, acl)
     }
   }
 
   /** Creates and deletes children until the parent's sequence counter equals that of the source ensemble. */
   async #restoreSequenceCounter(parent: string, wanted: number): Promise<void> {
-    const stat = await this.#to.exists(parent)
-    const missing = stat === null ? 0 : wanted - countChildrenEverCreated(stat)
-    if (missing > CREATES_MAX) {
-      this.leftOut.push(
-        `${parent}: its next sequential child has number ${wanted} in the source, but a lower one in the copy`,
-      )
-      return
+    try {
+      const stat = await this.#destination.exists(parent)
+      const missing = stat === null ? 0 : wanted - countChildrenEverCreated(stat)
+      if (missing > TEMPORARY_CHILDREN_MAX) {
+        this.leftOut.push(
+          `${parent}: its next sequential child has number ${wanted} in the source, but a lower one in the copy`,
+        )
+        return
+      }
+      await advanceSequenceCounter(this.#destination, childPath(parent, 'catenary-copy'), missing)
+    } catch (error) {
+      if (!isSkippable(error)) throw error
+      this.leftOut.push(`the sequence counter of ${parent}: ${error.message}`)
     }
-    await advanceSequenceCounter(this.#to, childPath(parent, 'catenary-copy'), missing)
   }
 }
+
+const isSkippable = (error: unknown): error is CoordinatorError =>
+  error instanceof CoordinatorError && SKIPPABLE_ERROR_CODES.has(error.code)
 
 const ownerBits = ({ ephemeralOwner }: Stat): bigint => BigInt.asUintN(64, ephemeralOwner)
 

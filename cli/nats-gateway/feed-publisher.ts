@@ -11,6 +11,7 @@ interface FeedPublisherOptions {
   readonly logger: Record<'info' | 'warn', (fields: object, text: string) => void>
 }
 
+/** The pause after a failure, before the feed starts again. */
 const FEED_RETRY_MS = 1_000
 /** The part of the broker's payload limit that a feed message leaves for its headers. */
 const HEADER_RESERVE_BYTES = 1024
@@ -38,15 +39,16 @@ export class FeedPublisher {
      * the feed starts with the next new change.
      */
     let sentPositions: Readonly<Record<string, number>> | null = null
-    let hasGap = false
+    /** Whether changes were missed, and the subscribers have not been told yet. */
+    let hasUnreportedGap = false
     while (!this.#closed) {
       const watch: Watch = client.watch('', sentPositions === null ? {} : { fromSeq: sentPositions })
       this.#watch = watch
       try {
         await watch.ready()
         sentPositions = watch.positions
-        if (hasGap) await this.#publishGap(sentPositions)
-        hasGap = false
+        if (hasUnreportedGap) await this.#publishGap(sentPositions)
+        hasUnreportedGap = false
         logger.info({ positions: sentPositions }, 'publishing changes from this position')
         for (;;) {
           const page = await watch.nextPage()
@@ -58,12 +60,12 @@ export class FeedPublisher {
       } catch (error) {
         if (this.#closed) return
         watch.close()
-        const isLost = error instanceof StoreError && error.code === 'POSITION_LOST'
-        if (isLost) sentPositions = null
-        hasGap ||= isLost
+        const isPositionLost = error instanceof StoreError && error.code === 'POSITION_LOST'
+        if (isPositionLost) sentPositions = null
+        hasUnreportedGap ||= isPositionLost
         logger.warn(
           { err: error },
-          isLost
+          isPositionLost
             ? 'the feed has a gap, and starts again'
             : 'the feed is interrupted, and will continue at the same position',
         )
@@ -84,6 +86,7 @@ export class FeedPublisher {
 
   #publish(changes: readonly Change[]): void {
     const { client, cluster } = this.#options
+    // One log entry may hold several changes. They are numbered, so that each gets its own message id.
     const changeCounts = new Map<string, number>()
     for (const change of changes) {
       const { chain, epoch, seq } = change

@@ -9,7 +9,7 @@ import {
 } from '../../runtime/metrics/metric-page.ts'
 import type { NatsGateway, NatsGatewayStatus } from './gateway.ts'
 
-const FAMILIES: readonly MetricFamily<NatsGatewayStatus>[] = [
+const METRIC_FAMILIES: readonly MetricFamily<NatsGatewayStatus>[] = [
   defineGauge('catenary_ready', '1 if /readyz answers 200', ({ connected }) => (connected ? 1 : 0)),
   defineGauge('catenary_gateway_pending', 'Requests that are not answered yet', ({ atWork }) => atWork),
   defineCounter('catenary_gateway_answered_total', 'Answered requests', ({ answered }) => answered),
@@ -17,7 +17,7 @@ const FAMILIES: readonly MetricFamily<NatsGatewayStatus>[] = [
 ]
 
 export const createGatewayMetricsPage = (readStatus: () => NatsGatewayStatus) =>
-  new PrometheusMetricsPage(FAMILIES, readStatus)
+  new PrometheusMetricsPage(METRIC_FAMILIES, readStatus)
 
 /** @throws if the port is in use. */
 export function openGatewayHttpListener(

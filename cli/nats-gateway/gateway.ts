@@ -14,7 +14,8 @@ import { connectNats } from '../../transport/nats-connect.ts'
 import { FeedPublisher } from './feed-publisher.ts'
 import { payloadBytesMax, withoutLongestValues } from './payload-limit.ts'
 import {
-  type GatewayReply,
+  type GatewayAnswer,
+  type JsonObject,
   NATS_GATEWAY_ENDPOINTS,
   type NatsGatewayEndpoint,
   parseGatewayRequest,
@@ -26,6 +27,7 @@ interface NatsGatewayOptions {
   /** The URL of the NATS broker, in the format that `parseNatsUrl` reads. */
   readonly url: string
   readonly cluster: string
+  /** The version of Catenary, which `nats micro ls` shows. */
   readonly version: string
   /** Whether to publish every change. Enable this on only one gateway of a cluster. */
   readonly feed: boolean
@@ -38,8 +40,9 @@ interface NatsGatewayOptions {
 export interface NatsGatewayStatus {
   /** Whether the gateway has a connection to the broker. */
   readonly connected: boolean
-  /** Number of requests in progress. */
+  /** Number of requests in progress. The name is a key in the JSON of `/status`, so it must not change. */
   readonly atWork: number
+  /** Number of requests that have succeeded. */
   readonly answered: number
   /** Number of requests that were answered with an error. */
   readonly failed: number
@@ -52,12 +55,12 @@ export interface NatsGateway {
 }
 
 /** Maximum number of requests in progress. Further requests are answered with OVERLOADED. */
-const AT_WORK_MAX = 1024
+const REQUESTS_IN_PROGRESS_MAX = 1024
 /**
  * Maximum number of `changes` requests that may wait for a change at the same time. It is below
- * `AT_WORK_MAX`, to leave room for other requests.
+ * `REQUESTS_IN_PROGRESS_MAX`, to leave room for other requests.
  */
-const WAITING_MAX = AT_WORK_MAX / 2
+const WAITING_REQUESTS_MAX = REQUESTS_IN_PROGRESS_MAX / 2
 
 /**
  * Serves `catenary.<cluster>.kv.get`, `put`, `delete`, `cas`, `incr` and `changes`. With `feed`, it also
@@ -77,7 +80,7 @@ export async function openNatsGateway(options: NatsGatewayOptions): Promise<Nats
   const requestHandler = new RequestHandler(connection, options)
   for (const [name, endpoint] of Object.entries(NATS_GATEWAY_ENDPOINTS)) {
     group.addEndpoint(name, {
-      metadata: { format: endpoint.describe },
+      metadata: { format: endpoint.format },
       handler: (error, message) => {
         if (error === null) void requestHandler.onRequest(name, endpoint, message)
       },
@@ -91,7 +94,7 @@ export async function openNatsGateway(options: NatsGatewayOptions): Promise<Nats
     warn: (fields, text) => logger.warn(fields, text),
   })
   let connected = true
-  void reportConnection(connection, options, (isConnected) => {
+  void followConnectionStatus(connection, options, (isConnected) => {
     connected = isConnected
   })
   return {
@@ -110,7 +113,8 @@ export async function openNatsGateway(options: NatsGatewayOptions): Promise<Nats
 /** Stops the service. Errors are ignored, because without the broker there is no service to stop. */
 const stopService = (service: Service) => service.stop().catch(() => null)
 
-async function reportConnection(
+/** Logs each loss and each return of the connection to the broker, and passes it on to `onChange`. */
+async function followConnectionStatus(
   connection: NatsConnection,
   { logger, url }: NatsGatewayOptions,
   onChange: (connected: boolean) => void,
@@ -128,7 +132,7 @@ class RequestHandler {
   readonly #connection: NatsConnection
   readonly #client: Client
   readonly #logger: NatsGatewayOptions['logger']
-  #atWork = 0
+  #inProgress = 0
   /** Number of `changes` requests in progress. */
   #waiting = 0
   #answered = 0
@@ -141,26 +145,28 @@ class RequestHandler {
   }
 
   get counts() {
-    return { atWork: this.#atWork, answered: this.#answered, failed: this.#failed }
+    return { atWork: this.#inProgress, answered: this.#answered, failed: this.#failed }
   }
 
   #whyOverloaded(waitsForChanges: boolean): string | null {
-    if (waitsForChanges && this.#waiting >= WAITING_MAX) return `${WAITING_MAX} requests wait for changes`
-    return this.#atWork >= AT_WORK_MAX ? `${AT_WORK_MAX} requests are in progress` : null
+    if (waitsForChanges && this.#waiting >= WAITING_REQUESTS_MAX)
+      return `${WAITING_REQUESTS_MAX} requests wait for changes`
+    if (this.#inProgress < REQUESTS_IN_PROGRESS_MAX) return null
+    return `${REQUESTS_IN_PROGRESS_MAX} requests are in progress`
   }
 
   async onRequest(name: string, endpoint: NatsGatewayEndpoint, message: ServiceMsg): Promise<void> {
-    const waitsForChanges = name === 'changes'
+    const { waitsForChanges = false } = endpoint
     const refusal = this.#whyOverloaded(waitsForChanges)
     if (refusal !== null) {
       this.#failed++
       return respondError(message, new StoreError('OVERLOADED', `${refusal}; try again later`))
     }
-    this.#atWork++
+    this.#inProgress++
     if (waitsForChanges) this.#waiting++
     try {
-      const reply = await endpoint.answer(this.#client, parseGatewayRequest(endpoint, message.data))
-      message.respond(encodeReply(reply, this.#connection))
+      const answer = await endpoint.answer(this.#client, parseGatewayRequest(endpoint, message.data))
+      message.respond(encodeAnswer(answer, this.#connection))
       this.#answered++
     } catch (error) {
       this.#failed++
@@ -168,7 +174,7 @@ class RequestHandler {
       this.#logger.warn({ err: error, endpoint: name }, 'a request failed with an unexpected error')
       message.respondError(500, 'the request failed; the log of the gateway says why')
     } finally {
-      this.#atWork--
+      this.#inProgress--
       if (waitsForChanges) this.#waiting--
     }
   }
@@ -180,26 +186,27 @@ function respondError(message: ServiceMsg, error: StoreError): void {
 }
 
 /**
- * Encodes a reply. In a list of changes, values that are too long are left out.
- * @throws {StoreError} `TOO_LARGE` if the reply exceeds the broker's limit.
+ * Encodes an answer. In a list of changes, values that are too long are left out.
+ * @throws {StoreError} `TOO_LARGE` if the answer exceeds the broker's limit.
  */
-function encodeReply(reply: GatewayReply, connection: NatsConnection): Uint8Array {
-  const replyBytesMax = payloadBytesMax(connection)
-  const whole = Buffer.from(JSON.stringify(reply))
-  if (whole.length <= replyBytesMax) return whole
-  const { changes } = reply
+function encodeAnswer(answer: GatewayAnswer, connection: NatsConnection): Uint8Array {
+  const bytesMax = payloadBytesMax(connection)
+  const whole = Buffer.from(JSON.stringify(answer))
+  if (whole.length <= bytesMax) return whole
+  const { changes } = answer
   if (Array.isArray(changes)) {
+    // The cast holds because only `readChanges` sets this field, to a list of objects.
     // Aim at half the limit, to leave room for the positions and for the changes that remain without values.
     const shorter = Buffer.from(
       JSON.stringify({
-        ...reply,
-        changes: withoutLongestValues(changes as GatewayReply[], replyBytesMax / 2),
+        ...answer,
+        changes: withoutLongestValues(changes as JsonObject[], bytesMax / 2),
       }),
     )
-    if (shorter.length <= replyBytesMax) return shorter
+    if (shorter.length <= bytesMax) return shorter
   }
   throw new StoreError(
     'TOO_LARGE',
-    `the answer has ${whole.length} bytes; the broker allows ${replyBytesMax}: raise its max_payload, or use a native client`,
+    `the answer has ${whole.length} bytes; the broker allows ${bytesMax}: raise its max_payload, or use a native client`,
   )
 }

@@ -10,18 +10,21 @@ import {
   writeOutcomeToJson,
 } from '../../runtime/json-records.ts'
 
-type Json = Readonly<Record<string, unknown>>
-export type GatewayReply = Record<string, unknown>
+export type JsonObject = Readonly<Record<string, unknown>>
+export type GatewayAnswer = Record<string, unknown>
 
 /** Default and longest time for which `readChanges` waits for a change. */
 const DEFAULT_WAIT_MS = 1_000
 const WAIT_MS_MAX = 30_000
 
 export interface NatsGatewayEndpoint {
-  readonly describe: string
+  /** A summary of the request and its answer, which `nats micro info` shows. */
+  readonly format: string
+  /** Whether a request may wait for a change. The gateway has a separate limit for such requests. */
+  readonly waitsForChanges?: boolean
   /** The fields that a request may have. The fields in an inner list exclude each other. */
   readonly fields: readonly (string | readonly string[])[]
-  answer(client: Client, request: Json): Promise<GatewayReply>
+  answer(client: Client, request: JsonObject): Promise<GatewayAnswer>
 }
 
 const KEY_FIELDS = ['key', 'keyBase64']
@@ -30,12 +33,13 @@ const VALUE_FIELDS = ['value', 'valueBase64']
 /** The endpoints, by the last word of their subjects. */
 export const NATS_GATEWAY_ENDPOINTS: Readonly<Record<string, NatsGatewayEndpoint>> = {
   get: {
-    describe: '{key, consistency?} -> {found, value, version, committed}; {keys} -> {values}',
+    format: '{key, consistency?} -> {found, value, version, committed}; {keys} -> {values}',
     fields: [[...KEY_FIELDS, 'keys'], 'consistency', 'timeoutMs'],
     answer: async (client, request) => {
       const options = { ...timeoutOption(request), ...consistencyOption(request) }
-      if (Array.isArray(request['keys'])) {
-        const keys = request['keys'].map((key: unknown) => requireString(key, 'keys'))
+      const keys = request['keys']
+      if (keys !== undefined) {
+        if (!isStringList(keys)) throw badArgument('keys must be a list of strings')
         const values = await client.getMany(keys, options)
         return { values: values.map((value, i) => ({ key: keys[i], ...storedValueToJson(value) })) }
       }
@@ -43,7 +47,7 @@ export const NATS_GATEWAY_ENDPOINTS: Readonly<Record<string, NatsGatewayEndpoint
     },
   },
   put: {
-    describe:
+    format:
       '{key, value, ifAbsent?, ifPresent?, ifVersion?, expiresInMs?, keepExpiry?} -> {applied, version}',
     fields: [
       KEY_FIELDS,
@@ -65,7 +69,7 @@ export const NATS_GATEWAY_ENDPOINTS: Readonly<Record<string, NatsGatewayEndpoint
       ),
   },
   delete: {
-    describe: '{key, ifVersion?} -> {applied, version}',
+    format: '{key, ifVersion?} -> {applied, version}',
     fields: [KEY_FIELDS, 'ifVersion', 'timeoutMs'],
     answer: async (client, request) =>
       writeOutcomeToJson(
@@ -76,7 +80,7 @@ export const NATS_GATEWAY_ENDPOINTS: Readonly<Record<string, NatsGatewayEndpoint
       ),
   },
   cas: {
-    describe:
+    format:
       '{key, expected: value or null, or expectedVersion, value or null: delete} -> {applied, version, current}',
     fields: [
       KEY_FIELDS,
@@ -87,8 +91,8 @@ export const NATS_GATEWAY_ENDPOINTS: Readonly<Record<string, NatsGatewayEndpoint
       'timeoutMs',
     ],
     answer: async (client, request) => {
-      const version = request['expectedVersion']
-      const expected = typeof version === 'number' ? version : nullableBytesField(request, 'expected')
+      const { expectedVersion } = optionalFields(request, { expectedVersion: 'number' })
+      const expected = expectedVersion ?? nullableBytesField(request, 'expected')
       const options = {
         ...timeoutOption(request),
         ...optionalFields(request, { expiresInMs: 'number', keepExpiry: 'boolean' }),
@@ -104,7 +108,7 @@ export const NATS_GATEWAY_ENDPOINTS: Readonly<Record<string, NatsGatewayEndpoint
     },
   },
   incr: {
-    describe: '{key, by?} -> {value}',
+    format: '{key, by?} -> {value}',
     fields: [KEY_FIELDS, 'by', 'timeoutMs'],
     answer: async (client, request) => {
       const { by = 1 } = optionalFields(request, { by: 'number' })
@@ -112,22 +116,24 @@ export const NATS_GATEWAY_ENDPOINTS: Readonly<Record<string, NatsGatewayEndpoint
     },
   },
   changes: {
-    describe: '{prefix?, from?: seq or positions of the last answer, waitMs?} -> {changes, positions}',
+    format: '{prefix?, from?: seq or positions of the last answer, waitMs?} -> {changes, positions}',
     fields: [['prefix', 'prefixBase64'], 'from', 'waitMs'],
+    waitsForChanges: true,
     answer: readChanges,
   },
 }
 
 /**
- * Reads one page of the change feed. If the reply is lost, the client can repeat the request with the same
+ * Reads one page of the change feed. If the answer is lost, the client can repeat the request with the same
  * log positions.
  */
-async function readChanges(client: Client, request: Json): Promise<GatewayReply> {
+async function readChanges(client: Client, request: JsonObject): Promise<GatewayAnswer> {
   const from = request['from']
   if (from !== undefined && typeof from !== 'number' && (typeof from !== 'object' || from === null))
     throw badArgument('from must be a seq, or the positions of an earlier answer')
   const { waitMs = DEFAULT_WAIT_MS } = optionalFields(request, { waitMs: 'number' })
   const prefix = 'prefix' in request || 'prefixBase64' in request ? bytesField(request, 'prefix') : ''
+  // The cast is safe, because the client refuses an invalid position with `BAD_ARGUMENT`.
   const watch = client.watch(
     prefix,
     from === undefined ? {} : { fromSeq: from as number | Record<string, number> },
@@ -151,7 +157,8 @@ async function readChanges(client: Client, request: Json): Promise<GatewayReply>
   }
 }
 
-function bytesField(request: Json, name: string): Bytes {
+/** Returns a required field, which is given as text under `name`, or as base64 under `<name>Base64`. */
+function bytesField(request: JsonObject, name: string): Bytes {
   const base64 = request[`${name}Base64`]
   if (base64 === undefined) return requireString(request[name], name)
   const decoded = typeof base64 === 'string' ? fromBase64(base64) : null
@@ -159,12 +166,15 @@ function bytesField(request: Json, name: string): Bytes {
   return decoded
 }
 
-const nullableBytesField = (request: Json, name: string): Bytes | null =>
+const nullableBytesField = (request: JsonObject, name: string): Bytes | null =>
   request[name] === null ? null : bytesField(request, name)
+
+const isStringList = (value: unknown): value is string[] =>
+  Array.isArray(value) && value.every((item) => typeof item === 'string')
 
 function requireString(value: unknown, name: string): string {
   if (typeof value === 'string') return value
-  throw badArgument(`${name} is missing: give text as ${name}, or any bytes as ${name}Base64`)
+  throw badArgument(`${name} is missing or not a string: give text as ${name}, or any bytes as ${name}Base64`)
 }
 
 type FieldTypes = Readonly<Record<string, 'number' | 'boolean'>>
@@ -176,23 +186,26 @@ type FieldValues<Types extends FieldTypes> = {
  * Returns those of the optional fields in `types` that the request has.
  * @throws {StoreError} `BAD_ARGUMENT` if a field has the wrong type.
  */
-function optionalFields<const Types extends FieldTypes>(request: Json, types: Types): FieldValues<Types> {
+function optionalFields<const Types extends FieldTypes>(
+  request: JsonObject,
+  types: Types,
+): FieldValues<Types> {
   const found: Record<string, unknown> = {}
   for (const [name, type] of Object.entries(types)) {
     const value = request[name]
     if (value === undefined) continue
     const fits = type === 'number' ? typeof value === 'number' : typeof value === 'boolean'
-    if (!fits) throw badArgument(`${name} is a ${type}`)
+    if (!fits) throw badArgument(`${name} must be a ${type}`)
     found[name] = value
   }
   return found as FieldValues<Types>
 }
 
-const timeoutOption = (request: Json): { timeoutMs?: number } =>
+const timeoutOption = (request: JsonObject): { timeoutMs?: number } =>
   optionalFields(request, { timeoutMs: 'number' })
 
 /** Passes `consistency` on unchecked, because the client refuses a wrong value with `BAD_ARGUMENT`. */
-const consistencyOption = (request: Json): { consistency?: ConsistencyOption } =>
+const consistencyOption = (request: JsonObject): { consistency?: ConsistencyOption } =>
   request['consistency'] === undefined ? {} : { consistency: request['consistency'] as ConsistencyOption }
 
 const badArgument = (message: string) => new StoreError('BAD_ARGUMENT', message)
@@ -203,7 +216,7 @@ const badArgument = (message: string) => new StoreError('BAD_ARGUMENT', message)
  *
  * @throws {StoreError} `BAD_ARGUMENT`.
  */
-export function parseGatewayRequest({ fields }: NatsGatewayEndpoint, data: Uint8Array): Json {
+export function parseGatewayRequest({ fields }: NatsGatewayEndpoint, data: Uint8Array): JsonObject {
   const request = parseObject(data)
   const known = fields.flat()
   const unknown = Object.keys(request).find((name) => !known.includes(name))
@@ -219,13 +232,14 @@ export function parseGatewayRequest({ fields }: NatsGatewayEndpoint, data: Uint8
 }
 
 /** Parses a JSON object. An empty message counts as an empty object. */
-function parseObject(data: Uint8Array): Json {
+function parseObject(data: Uint8Array): JsonObject {
   if (data.length === 0) return {}
   if (!isUtf8(data))
     throw badArgument('the request is not UTF-8; give other bytes as keyBase64 and valueBase64')
   try {
     const request: unknown = JSON.parse(asBuffer(data).toString('utf8'))
-    if (typeof request === 'object' && request !== null && !Array.isArray(request)) return request as Json
+    if (typeof request === 'object' && request !== null && !Array.isArray(request))
+      return request as JsonObject
   } catch {
     // The error is thrown below.
   }

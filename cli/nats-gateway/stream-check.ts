@@ -2,7 +2,7 @@
 import { type NatsConnection, NatsError } from 'nats'
 
 const CHECK_EVERY_MS = 60_000
-const TIMEOUT_MS = 2_000
+const REQUEST_TIMEOUT_MS = 2_000
 
 interface StreamCheckOptions {
   readonly connection: NatsConnection
@@ -32,15 +32,15 @@ export class StreamCheck {
 
   async #checkStreams(): Promise<void> {
     const { cluster } = this.#options
-    const base = `catenary.${cluster}`
+    const subjectPrefix = `catenary.${cluster}`
     try {
-      const streams = await this.#findStreamsCapturing(`${base}.kv.*`)
-      const advice = `limit its subjects to ${base}.feed.>`
+      const streams = await this.#findStreamsCapturing(`${subjectPrefix}.kv.*`)
+      const advice = `limit its subjects to ${subjectPrefix}.feed.>`
       for (const stream of streams)
         this.#warnOnce(stream, `a stream answers requests in place of the gateway: ${advice}`)
     } catch (error) {
-      // The request also fails without JetStream, or while the broker is down. Stop checking only if
-      // permission is denied.
+      // Stop checking if we may not list the streams. Any other failure may pass: JetStream may be turned on
+      // later, or the broker may come back.
       if (error instanceof NatsError && error.isPermissionError()) this.close()
     }
   }
@@ -54,7 +54,7 @@ export class StreamCheck {
   async #findStreamsCapturing(subject: string): Promise<readonly string[]> {
     const { connection } = this.#options
     const query = JSON.stringify({ subject })
-    const answer = await connection.request('$JS.API.STREAM.NAMES', query, { timeout: TIMEOUT_MS })
+    const answer = await connection.request('$JS.API.STREAM.NAMES', query, { timeout: REQUEST_TIMEOUT_MS })
     const { streams } = answer.json<{ streams?: readonly string[] | null }>()
     return streams ?? []
   }

@@ -1,4 +1,4 @@
-/** The options of a process that listens at another address than the one that it advertises. */
+/** The options of a process that listens on an address other than the one that it advertises. */
 import { PORT_MAX, unbracketedHost } from '../../protocol/address.ts'
 import type { Binding } from '../../runtime/binding.ts'
 import { stringOption } from './option-kinds.ts'

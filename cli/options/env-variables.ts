@@ -1,7 +1,7 @@
 import type { Arguments, Argv } from 'yargs'
 import { optionsOnCommandLine } from './unused-options.ts'
 
-const PREFIX = 'CATENARY_'
+const VARIABLE_PREFIX = 'CATENARY_'
 
 /**
  * Ignores `CATENARY_...` variables that are not options of this command, because they may be meant for
@@ -16,9 +16,10 @@ export function ignoreUnrelatedEnvVariables(argv: Arguments, yargs: Argv): void 
   ).getOptions()
   const onCommandLine = optionsOnCommandLine()
   for (const variable of Object.keys(process.env)) {
-    if (!variable.startsWith(PREFIX)) continue
-    const name = variable.slice(PREFIX.length).toLowerCase().replaceAll('_', '-')
+    if (!variable.startsWith(VARIABLE_PREFIX)) continue
+    const name = variable.slice(VARIABLE_PREFIX.length).toLowerCase().replaceAll('_', '-')
     if (name in declared || onCommandLine.includes(name)) continue
+    // yargs also stores each option in camel case. The name of `CATENARY__X` begins with a dash.
     for (const spelling of [name, camelCase(name), camelCase(name.replace(/^-+/, ''))]) delete argv[spelling]
   }
 }

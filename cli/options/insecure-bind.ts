@@ -8,7 +8,7 @@ import { UsageError } from './parse-values.ts'
 
 export const allowInsecureBindOption = {
   insecure: flagOption(
-    'Listen on other addresses than loopback, although everybody may do everything without --secret-file',
+    'Listen on addresses other than loopback, although everybody may do everything without --secret-file',
   ),
 } as const
 
@@ -26,14 +26,14 @@ LOOPBACK.addAddress('::1', 'ipv6')
 /**
  * Refuses to listen on an address that other machines can reach, unless clients must log in.
  * @param host - an address or a host name. All addresses of a name are checked.
- * @param option - the option that named it, for the message.
+ * @param option - the option that gave `host`, for the error message.
  * @throws {UsageError} if other machines would get full access.
  * @example
  * await refuseInsecureBind(args, args.host, '--host')
  */
 export async function refuseInsecureBind(args: BindArguments, host: string, option: string): Promise<void> {
   if (args.insecure || args['secret-file'] !== undefined || args['tls-mutual'] === true) return
-  // Both addresses count, because a tunnel may forward a public `host` to a loopback `--bind` address.
+  // A loopback `--bind` address is not enough, because a tunnel may forward a public `host` to it.
   const isBindPublic = args.bind !== undefined && !(await isLoopback(unbracketedHost(args.bind)))
   if (!isBindPublic && (await isLoopback(host))) return
   throw new UsageError(
@@ -43,7 +43,8 @@ export async function refuseInsecureBind(args: BindArguments, host: string, opti
 }
 
 async function isLoopback(host: string): Promise<boolean> {
-  // Ignore an unknown host name here, because `listen` later reports it with a better message.
+  if (host === '') return false // Node.js listens on all addresses if the host is empty
+  // An unknown host name passes as loopback, because `listen` later refuses it with a better message.
   const addresses = await lookup(host, { all: true }).catch(() => [])
   return addresses.every(({ address, family }) => LOOPBACK.check(address, family === 6 ? 'ipv6' : 'ipv4'))
 }

@@ -1,7 +1,7 @@
 import type { Arguments } from 'yargs'
 
-/** Names of the options in the query of a nats URL. */
-const QUERY_NAMES_BY_OPTION = {
+/** The query parameter of a `nats://` URL that stands for each command-line option. */
+const QUERY_PARAMETER_BY_OPTION = {
   'nats-user': 'user',
   'nats-password-file': 'password',
   'nats-token-file': 'token',
@@ -13,21 +13,24 @@ const QUERY_NAMES_BY_OPTION = {
 } as const
 
 const givenNatsOptions = (argv: Arguments) =>
-  Object.entries(QUERY_NAMES_BY_OPTION).flatMap(([option, name]) =>
-    typeof argv[option] === 'string' ? [{ option, name, value: argv[option] }] : [],
+  Object.entries(QUERY_PARAMETER_BY_OPTION).flatMap(([option, parameter]) =>
+    typeof argv[option] === 'string' ? [{ option, parameter, value: argv[option] }] : [],
   )
 
-/** Adds the `--nats-...` options to the transport's URL. Secrets appear there only as names of files. */
+/**
+ * Moves the `--nats-...` options into the URL of `--transport`, if the transport is NATS. The URL then holds
+ * the names of the files with the secrets, and never a secret itself.
+ */
 export function addNatsOptionsToTransportUrl(argv: Arguments): void {
   const given = givenNatsOptions(argv)
   const transport = String(argv['transport'] ?? 'tcp')
   if (given.length === 0 || !transport.startsWith('nats:')) return
-  const query = new URLSearchParams(given.map(({ name, value }): [string, string] => [name, value]))
+  const query = new URLSearchParams(given.map(({ parameter, value }): [string, string] => [parameter, value]))
   argv['transport'] = `${transport}${transport.includes('?') ? '&' : '?'}${query}`
   for (const { option } of given) delete argv[option]
 }
 
-/** Refuses `--nats-...` options that were not moved into the URL, because the transport is not nats. */
+/** Refuses `--nats-...` options that were not moved into the URL, because the transport is not NATS. */
 export function refuseUnusedNatsOptions(argv: Arguments): true {
   const [first] = givenNatsOptions(argv)
   if (first === undefined) return true

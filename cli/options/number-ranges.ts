@@ -5,8 +5,8 @@ import { SLOT_COUNT } from '../../protocol/slots.ts'
 import { UsageError } from './parse-values.ts'
 
 /**
- * The least and greatest allowed value of each numeric option. The check matters, because some of these
- * values are stored as settings of the whole cluster.
+ * The least and greatest allowed value of options that take a whole number, in every command that has them.
+ * A numeric option that is not listed here is checked by its own command.
  */
 const RANGES: Readonly<Record<string, readonly [min: number, max: number]>> = {
   port: [0, PORT_MAX],
@@ -24,7 +24,7 @@ const RANGES: Readonly<Record<string, readonly [min: number, max: number]>> = {
   cities: [1, Number.POSITIVE_INFINITY],
 }
 
-/** Validates all numeric options, because yargs reads `--port abc` as NaN. */
+/** Checks the options that `RANGES` lists. yargs checks nothing: it even reads `--port abc` as NaN. */
 export function validateNumericOptions(argv: Arguments): true {
   for (const [name, [min, max]] of Object.entries(RANGES)) {
     const value = argv[name]
@@ -34,7 +34,7 @@ export function validateNumericOptions(argv: Arguments): true {
   return true
 }
 
-/** @throws {UsageError} if the number is not in the range, or not whole. */
+/** @throws {UsageError} if the number is not in the range, or is not a whole number. */
 export const requireIntegerInRange = (value: number, option: string, min: number, max: number): number =>
   requireInRange(value, option, [min, max], 'whole number')
 

@@ -27,5 +27,5 @@ export function inHelpGroup<const Table extends Readonly<Record<string, Options>
   table: Table,
 ): Table {
   const entries = Object.entries(table).map(([name, option]) => [name, { group, ...option }])
-  return Object.fromEntries(entries) as Table
+  return Object.fromEntries(entries) as Table // each option keeps its name and its fields
 }

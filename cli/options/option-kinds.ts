@@ -14,15 +14,17 @@ export const stringOption = (describe: string) => ({ type: 'string', requiresArg
 export const stringOptionWithDefault = (value: string, describe: string) =>
   ({ type: 'string', default: value, describe }) as const
 
-/** An option with a number; `undefined` if it is not given. */
+/** A number option. It is `undefined` if it is not given. */
 export const numberOption = (describe: string) => ({ type: 'number', describe }) as const
 
+/** A number option with a default. */
 export const numberOptionWithDefault = (value: number, describe: string) =>
   ({ type: 'number', default: value, describe }) as const
 
+/** A string that must be given. */
 export const requiredStringOption = (describe: string) =>
   ({ type: 'string', demandOption: true, describe }) as const
 
-/** One or more strings. */
+/** A list of strings, of which at least one must be given. */
 export const requiredStringListOption = (describe: string) =>
   ({ type: 'string', array: true, demandOption: true, describe }) as const

@@ -12,13 +12,16 @@ export class UsageError extends Error {
   }
 }
 
-/** Returns the message if this is a usage error, otherwise null. */
+/**
+ * Returns the message of an error that a wrong command line has caused, and null for any other error. An
+ * argument that a client library refuses counts too, because it came from the command line.
+ */
 export function usageErrorMessage(error: unknown): string | null {
   const isUsage =
     error instanceof UsageError ||
     (error instanceof StoreError && error.code === 'BAD_ARGUMENT') ||
     isCoordinatorError(error, 'BAD_ARGUMENTS')
-  return isUsage ? (error as Error).message : null
+  return isUsage && error instanceof Error ? error.message : null
 }
 
 const MS_PER_UNIT: Readonly<Record<string, number>> = {
@@ -43,8 +46,8 @@ export function parseDurationMs(text: string, option: string): number {
 export function parseWholeNumber(text: string, option: string, min = Number.MIN_SAFE_INTEGER): number {
   const number = /^[+-]?\d+$/.test(text) ? Number(text) : Number.NaN
   if (Number.isSafeInteger(number) && number >= min) return number
-  const from = min === Number.MIN_SAFE_INTEGER ? '' : ` from ${min} on`
-  throw new UsageError(`${option} ${JSON.stringify(text)}: use a whole number${from}`)
+  const lowerBound = min === Number.MIN_SAFE_INTEGER ? '' : ` from ${min} on`
+  throw new UsageError(`${option} ${JSON.stringify(text)}: use a whole number${lowerBound}`)
 }
 
 /** Reads `strong`, `eventual`, `age:MS` or `versions:N` (CRAQ §2.4). */
@@ -59,7 +62,10 @@ export function parseConsistencyOption(text: string): ConsistencyOption {
   )
 }
 
-/** Reads the file that an option names. */
+/**
+ * Reads the file that an option names, as UTF-8.
+ * @throws {UsageError} if it cannot be read.
+ */
 export function readFileNamedByOption(option: string, path: string): string {
   try {
     return readFileSync(path, 'utf8')

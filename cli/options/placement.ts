@@ -15,11 +15,11 @@ export function parsePlacement(text: string): SitePlacement {
   const placement = placementFromText(text)
   if (placement !== null) return placement
   throw new UsageError(
-    `--placement: name each site once, with at least 1 member, as in a:2,b:1, or give none; "${text}" is not valid`,
+    `--placement: name each site once, with at least 1 member, as in a:2,b:1, or give the word none; "${text}" is not valid`,
   )
 }
 
-/** @throws if the placement and the number of replicas contradict each other. */
+/** @throws if there is a placement, and its total differs from the number of replicas of any chain. */
 export function checkPlacementFitsReplicaCount({
   placement = [],
   replicationFactor,

@@ -2,10 +2,16 @@
 import { Parser } from 'yargs/helpers'
 import { UsageError } from './parse-values.ts'
 
-/** @throws {UsageError} if the prefix was given in both ways. yargs would silently drop the option. */
+/**
+ * Refuses a `--prefix` that differs from the positional argument. yargs silently drops the option in that
+ * case, so this function parses the command line again.
+ * @param prefix - the prefix that yargs has passed to the command.
+ * @throws {UsageError} if the two prefixes differ.
+ */
 export function refuseSecondPrefix(prefix: string): void {
-  const { prefix: option } = Parser(process.argv.slice(2), { string: ['prefix'] })
-  if (option && option !== prefix) throw new UsageError('the prefix is given 2 times: give it only once')
+  const { prefix: optionValue } = Parser(process.argv.slice(2), { string: ['prefix'] })
+  if (optionValue && optionValue !== prefix)
+    throw new UsageError('the prefix is given 2 times: give it only once')
 }
 
 /** Returns a hint if a prefix looks like the pattern or the cursor of Redis's SCAN, and otherwise null. */

@@ -17,7 +17,10 @@ export const passwordFileOption = {
 
 const PASSWORD_CHARACTERS_MAX = 256
 
-/** @param options.file - the file with the password, or null to prompt for it twice. */
+/**
+ * Reads the password that a user is to get, and checks that it is valid.
+ * @param options.file - the file with the password, `-` for standard input, or null to prompt for it twice.
+ */
 export async function readNewPassword(options: {
   readonly user: string
   readonly file: string | null
@@ -40,7 +43,8 @@ function requireValidPassword(password: string, source: string): string {
   return password
 }
 
-export const withoutLineEnd = (written: string): string => written.replace(/\r?\n$/, '')
+/** Removes the one line break with which an editor or `echo` ends a file. */
+export const withoutLineEnd = (content: string): string => content.replace(/\r?\n$/, '')
 
 /**
  * Asks for a user's password on the terminal.
@@ -67,9 +71,9 @@ const BACKSPACE = '\b'
 const DELETE = '\x7f'
 
 /** Asks for a password and does not show what is typed. */
-function promptWithoutEcho(question: string): Promise<string> {
+function promptWithoutEcho(prompt: string): Promise<string> {
   const { stdin, stderr } = process
-  stderr.write(question)
+  stderr.write(prompt)
   stdin.setRawMode(true)
   stdin.setEncoding('utf8')
   return new Promise((resolve, reject) => {

@@ -5,11 +5,9 @@ import { ADVANCED_OPTION_GROUP, CONNECTION_OPTION_GROUP, inHelpGroup } from './o
 import { stringOption } from './option-kinds.ts'
 
 export const secretFileOption = inHelpGroup(CONNECTION_OPTION_GROUP, {
-  'secret-file': {
-    type: 'string',
-    requiresArg: true,
-    describe: 'File with the secret of the cluster. A cluster without one lets everybody do everything',
-  },
+  'secret-file': stringOption(
+    'File with the secret of the cluster. A cluster without one lets everybody do everything',
+  ),
 })
 
 /** The option for replacing the cluster's secret. Only commands that may run the chain manager accept it. */
@@ -24,10 +22,16 @@ export interface SecretArguments {
   readonly 'former-secret-file'?: string | undefined
 }
 
-/** @throws if the file cannot be read, or holds no secret. */
+/**
+ * Returns the secret in `--secret-file`, or null if that option is not given.
+ * @throws if the file cannot be read, or holds no secret.
+ */
 export const readSecretOption = (args: SecretArguments): ClusterSecret | null =>
   args['secret-file'] === undefined ? null : readSecretFile(args['secret-file'])
 
-/** @throws if the file cannot be read, or holds no secret. */
+/**
+ * Returns the secret in `--former-secret-file`, or null if that option is not given.
+ * @throws if the file cannot be read, or holds no secret.
+ */
 export const readFormerSecretOption = (args: SecretArguments): ClusterSecret | null =>
   args['former-secret-file'] === undefined ? null : readSecretFile(args['former-secret-file'])

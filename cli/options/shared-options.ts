@@ -16,14 +16,21 @@ import { numberOptionWithDefault, stringOption, stringOptionWithDefault } from '
 import { UsageError } from './parse-values.ts'
 import { checkPlacementFitsReplicaCount, parsePlacement } from './placement.ts'
 
-/** Reads `host:port`. */
-export function parseAddress(text: string, what: string): Address {
+/**
+ * Reads `host:port`.
+ * @param argumentName - the option or argument that gave the text, for the error message.
+ */
+export function parseAddress(text: string, argumentName: string): Address {
   const address = parseHostPort(text)
   if (address !== null) return address
-  throw new Error(`${what}: "${text}" is not host:port, for example 127.0.0.1:7001 or [::1]:7001`)
+  throw new Error(`${argumentName}: "${text}" is not host:port, for example 127.0.0.1:7001 or [::1]:7001`)
 }
 
-/** @throws {UsageError} for a URL, because a later error would quote a piece of its password. */
+/**
+ * Splits a comma-separated list, or the lists of a repeated option, and drops empty items.
+ * @throws {UsageError} if the text holds a URL or a login. Splitting could cut its password into pieces,
+ * which a later error message would show.
+ */
 export function splitCommaList(text: string | readonly string[]): string[] {
   const joined = [text].flat().join(',')
   if (/:\/\/|:[^/]*@/.test(joined))
@@ -74,6 +81,7 @@ export const keyPrefixOption = {
   prefix: { type: 'string', default: '', requiresArg: true, describe: 'Only keys with this prefix' },
 } as const
 
+/** The option of `import` and `restore` that limits how many records are being written at a time. */
 export const outstandingOption = inHelpGroup(ADVANCED_OPTION_GROUP, {
   outstanding: stringOptionWithDefault('2048', 'Number of records that may wait for an answer'),
 })
@@ -87,8 +95,8 @@ export const logLevelOption = {
 } as const
 
 /**
- * Options that apply only when a cluster is created. Its first chain manager stores them at the coordinators,
- * and later managers use the stored values.
+ * The settings of a new cluster. Its first chain manager stores them at the coordinators, and later managers
+ * use the stored values. Only `--session-timeout` also has an effect later: on the manager's own session.
  */
 export const newClusterOptions = {
   chains: numberOptionWithDefault(1, 'For a new cluster: number of chains'),
@@ -113,7 +121,7 @@ export const newClusterOptions = {
   ...inHelpGroup(ADVANCED_OPTION_GROUP, {
     'session-timeout': numberOptionWithDefault(
       2000,
-      'Milliseconds after which the session of a silent manager ends. For a new cluster, also those of data servers; `catenary settings` changes them later',
+      'Milliseconds after which the session of a silent manager ends. For a new cluster, this also applies to data servers; `catenary settings` changes that later',
     ),
     'silence-timeout': numberOptionWithDefault(
       DEFAULT_SERVER_SILENCE_TIMEOUT_MS,
@@ -122,7 +130,10 @@ export const newClusterOptions = {
   }),
 } as const
 
-/** @throws if the options contradict each other. */
+/**
+ * Converts `newClusterOptions` to the fields of `ClusterOptions`.
+ * @throws if `--placement` is invalid, or contradicts `--replicas`.
+ */
 export function parseNewClusterOptions(args: InferredOptionTypes<typeof newClusterOptions>) {
   const options = {
     chainCount: args.chains,

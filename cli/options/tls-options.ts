@@ -35,8 +35,8 @@ export interface TlsArguments {
 }
 
 /**
- * Returns the TLS files, or null if TLS is off.
- * @throws {UsageError} if an option is missing.
+ * Returns the paths of a server's TLS files, or null if TLS is off.
+ * @throws {UsageError} if a TLS option is given without both `--tls-cert` and `--tls-key`.
  */
 export function parseServerTlsOptions(
   args: TlsArguments & { readonly 'tls-mutual': boolean },
@@ -52,8 +52,9 @@ export function parseServerTlsOptions(
 }
 
 /**
- * Reads the TLS files of a command. Without a CA, it trusts the authorities that Node.js trusts.
- * @throws {UsageError} if an option is missing, or a file cannot be read.
+ * Reads the TLS files of a command. Without `ca`, the command trusts the authorities that Node.js trusts.
+ * @param options.hasSecret - whether the command has the cluster's secret.
+ * @throws {UsageError} if only one of `cert` and `key` is given, or a file cannot be read.
  */
 export function loadClientTls(
   { ca, cert, key, servername, fingerprint }: UrlTlsOptions,
@@ -66,7 +67,7 @@ export function loadClientTls(
       : { cert: readFileNamedByOption('--tls-cert', cert), key: readFileNamedByOption('--tls-key', key) }
   // Instead of the cluster's secret, a command can use a certificate that was issued for a process of the
   // cluster. It then connects only to processes that also have such a certificate.
-  const actsAsMember = certAndKey !== null && !hasSecret && isMemberCertificate('--tls-cert', certAndKey.cert)
+  const actsAsMember = certAndKey !== null && !hasSecret && isMemberCertificate(certAndKey.cert)
   return {
     ...(ca !== undefined && { ca: readFileNamedByOption('--tls-ca', ca) }),
     ...certAndKey,
@@ -81,10 +82,11 @@ export function checkCertAndKeyGivenTogether({ 'tls-cert': cert, 'tls-key': key 
     throw new UsageError('--tls-cert and --tls-key must be given together')
 }
 
-function isMemberCertificate(option: string, pem: string): boolean {
+/** Whether the content of `--tls-cert` is a certificate that was issued for a process of the cluster. */
+function isMemberCertificate(pem: string): boolean {
   try {
     return isClusterMemberCertificate(pem)
   } catch (error) {
-    throw new UsageError(`${option} holds no certificate: ${(error as Error).message}`)
+    throw new UsageError(`--tls-cert holds no certificate: ${(error as Error).message}`)
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Rejects options that a command knows, but that have no effect in combination with its other options. Only
+ * Refuses options that a command knows, but that have no effect in combination with its other options. Only
  * the command line is checked, because environment variables and an options file may be meant for several
  * calls.
  */
@@ -15,7 +15,7 @@ export function refuseOptionsIfGiven(names: readonly string[], reason: string): 
   if (unused !== undefined) throw new UsageError(`--${unused} ${reason}`)
 }
 
-/** @throws {UsageError} if an option other than these is on the command line. */
+/** @throws {UsageError} if the command line has an option other than these and `--config`. */
 export function refuseOptionsExcept(names: readonly string[], reason: string): void {
   refuseOptionsIfGiven(
     optionsOnCommandLine().filter((name) => name !== 'config' && !names.includes(name)),
@@ -23,7 +23,10 @@ export function refuseOptionsExcept(names: readonly string[], reason: string): v
   )
 }
 
-/** Lists the options on the command line. yargs also takes `--no-name`, `--name=value` and `--camelCase`. */
+/**
+ * Returns the names of the long options on the command line. It understands the same spellings as yargs:
+ * `--no-dry-run`, `--dry-run=true` and `--dryRun` all give `dry-run`.
+ */
 export function optionsOnCommandLine(): string[] {
   return wordsBeforeDashes(process.argv.slice(2))
     .flatMap((word) => /^--(?:no-)?([^=]+)/.exec(word)?.[1] ?? [])

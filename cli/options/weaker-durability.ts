@@ -7,8 +7,8 @@ export const confirmWeakerDurabilityOption = {
 } as const
 
 /**
- * Returns a warning if the new options make it more likely that acknowledged writes are lost, for example
- * because a chain gets only one replica. Otherwise returns null.
+ * Returns a warning if the new options make it more likely that acknowledged writes are lost: the durability
+ * mode is weaker, or a chain has one replica where all chains had more. Otherwise returns null.
  */
 export function describeWeakerDurability(before: ClusterOptions, after: ClusterOptions): string | null {
   // `DURABILITY_MODES` lists the safest mode first.
@@ -21,7 +21,10 @@ export function describeWeakerDurability(before: ClusterOptions, after: ClusterO
   return null
 }
 
-/** @throws if the change makes acknowledged writes less safe and the operator has not confirmed it. */
+/**
+ * Prints a warning if the change makes acknowledged writes less safe, and the operator has confirmed it.
+ * @throws if the operator has not confirmed such a change.
+ */
 export function refuseUnconfirmedWeakerDurability(
   before: ClusterOptions,
   after: ClusterOptions,

@@ -2,32 +2,24 @@
 
 import { isUtf8 } from 'node:buffer'
 import { asBuffer } from '../../client/value-formats.ts'
-import { escapeLine, escapeLines } from '../../protocol/escape-text.ts'
+import { escapeLine, escapeLines, shortEscape } from '../../protocol/escape-text.ts'
 
 /** Decodes bytes as UTF-8, or returns null if they are not valid UTF-8. */
-const textOf = (bytes: Uint8Array): string | null => (isUtf8(bytes) ? asBuffer(bytes).toString('utf8') : null)
-
-const NAMED_ESCAPES: Readonly<Record<string, string>> = {
-  '\n': '\\n',
-  '\r': '\\r',
-  '\t': '\\t',
-  '\\': '\\\\',
-}
-const hex = (code: number) => `\\x${code.toString(16).padStart(2, '0')}`
-const escapeCharacter = (char: string) => NAMED_ESCAPES[char] ?? hex(char.charCodeAt(0))
+const decodeUtf8 = (bytes: Uint8Array): string | null =>
+  isUtf8(bytes) ? asBuffer(bytes).toString('utf8') : null
 
 /**
- * Shows text as it is, and other bytes escaped. Control characters are always escaped, because stored data
- * must not control the reader's terminal.
+ * Returns UTF-8 as text, and any other bytes escaped. In text, control characters other than line feeds and
+ * tabs are escaped too, because stored data must not control the reader's terminal.
  */
 export function escapeForTerminal(bytes: Uint8Array): string {
-  const text = textOf(bytes)
+  const text = decodeUtf8(bytes)
   return text === null ? escapeBinary(bytes) : escapeLines(text)
 }
 
-/** Shows bytes in one line, for tables and lists. */
+/** Works like `escapeForTerminal`, but also escapes line feeds and tabs, for tables and lists. */
 export function escapeToOneLine(bytes: Uint8Array): string {
-  const text = textOf(bytes)
+  const text = decodeUtf8(bytes)
   return text === null ? escapeBinary(bytes) : escapeLine(text)
 }
 
@@ -35,12 +27,13 @@ export function escapeToOneLine(bytes: Uint8Array): string {
 const escapeBinary = (bytes: Uint8Array): string =>
   asBuffer(bytes)
     .toString('latin1')
-    .replace(/[^\x20-\x5b\x5d-\x7e]/g, escapeCharacter)
+    .replace(/[^\x20-\x5b\x5d-\x7e]/g, (char) => (char === '\\' ? '\\\\' : shortEscape(char)))
 
-const SHOWN_LENGTH_MAX = 60
+/** A message quotes at most this many characters of a key or name. */
+const QUOTED_LENGTH_MAX = 60
 
 /** Formats a key or name for a message: quoted, and shortened if it is long. */
 export function quoteForMessage(bytes: Uint8Array | string): string {
   const line = escapeToOneLine(typeof bytes === 'string' ? Buffer.from(bytes) : bytes)
-  return `"${line.length > SHOWN_LENGTH_MAX ? `${line.slice(0, SHOWN_LENGTH_MAX)}...` : line}"`
+  return `"${line.length > QUOTED_LENGTH_MAX ? `${line.slice(0, QUOTED_LENGTH_MAX)}...` : line}"`
 }

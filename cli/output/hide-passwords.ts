@@ -1,14 +1,14 @@
 /** Captures the login of `scheme://user:password@host`. */
 const LOGIN_IN_URL = /:\/\/([^:]*:.+)@/s
-/** Also captures the login of `--option=user:password@host`, and of `user:password@host`. */
+/** Captures the login of a URL, of `--option=user:password@host`, or of a bare `user:password@host`. */
 const LOGIN_IN_ANY_ARGUMENT = /^(?:.*?:\/\/|--[^=]*=)?([^:]*:.+)@/s
 
 /**
  * Replaces each `user:password` in a message with `***`. The logins are taken from the URLs on the command
  * line and in `CATENARY_` variables. They are matched literally, because a password may have any character.
  *
- * @param options.isUsageError - whether the message may quote a wrong argument. Then `user:password@host`
- * counts as a URL, too. Elsewhere such a word is more likely a key.
+ * @param options.isUsageError - whether the message may quote a wrong argument. If so, a bare
+ * `user:password@host` is hidden too. In other messages such a word is more likely a key, and stays visible.
  */
 export function withoutPasswords(message: string, { isUsageError = false } = {}): string {
   const variables = Object.keys(process.env).filter((name) => name.startsWith('CATENARY_'))

@@ -22,13 +22,15 @@ import { hasErrorCode } from '../../storage/files/storage-environment.ts'
 
 export const STDOUT_FD = 1
 
-/** Names an output in messages, such as `the backup` and `monday.backup`. */
+/** The words with which messages name an output. */
 export interface OutputName {
+  /** Says what is written, such as `the backup`. */
   readonly content: string
+  /** Says where it is written, such as `monday.backup` or `the standard output`. */
   readonly location: string
 }
 
-/** An output cannot be written on this machine. */
+/** An output could not be opened or written. The message names the output and the system's reason. */
 export class OutputError extends Error {
   constructor({ content, location }: OutputName, cause: unknown) {
     const { errno = 0, code, message } = cause as NodeJS.ErrnoException
@@ -42,7 +44,7 @@ export interface OutputFile extends OutputName {
   readonly fd: number
   /** Whether `fd` is a draft beside the path. A pipe or a device is written directly. */
   readonly hasDraft: boolean
-  /** Syncs the draft, and gives it its name. */
+  /** Syncs the file. A draft then gets its final name. */
   finish(): void
   /** Closes the file, and removes an incomplete draft. Call it after success and after failure. */
   close(): void
@@ -69,7 +71,10 @@ export function writeOutputFile(path: string, text: string, options: OutputFileO
   }
 }
 
-/** @throws if the file exists and may not be replaced, or if its draft cannot be created. */
+/**
+ * Opens a draft beside `path`. If `path` is a pipe, a device or the standard output, opens it directly.
+ * @throws if the file exists and may not be replaced, or if it cannot be opened.
+ */
 export function openOutputFile(path: string, { content, refuseExisting }: OutputFileOptions): OutputFile {
   const name = { content, location: path }
   const existing = tryWrite(name, () => statOf(path))
@@ -105,7 +110,7 @@ export function openOutputFile(path: string, { content, refuseExisting }: Output
       process.off('exit', removeDraft)
       try {
         if (isOpen) closeSync(fd)
-      } catch {} // report the earlier error that has ended the command, not this one
+      } catch {} // the file is still open only after an earlier error, and this one must not hide it
       if (!isComplete) removeDraft()
     },
   }
@@ -134,9 +139,10 @@ export function isStandardOutput(path: string): boolean {
   return named?.dev === stdout.dev && named.ino === stdout.ino
 }
 
+/** Returns the metadata of a file, or undefined if it does not exist. */
 export const statOf = (path: string) => statSync(path, { throwIfNoEntry: false })
 
-/** @throws {OutputError} if `work` fails. */
+/** Runs an operation on an output, and turns any error of it into an `OutputError`. */
 export function tryWrite<Result>(name: OutputName, work: () => Result): Result {
   try {
     return work()
@@ -149,7 +155,7 @@ function renameWithoutReplacing(from: string, to: string): void {
   try {
     linkSync(from, to) // unlike a rename, a link never replaces a file
   } catch {
-    // Object stores, SMB shares and FAT have no hard links, and each reports that with another code.
+    // Object stores, SMB shares and FAT have no hard links, and each reports that with a different code.
     if (existsSync(to)) throw new Error(`${to} was created by another program in the meantime`)
     renameSync(from, to)
   }
@@ -171,7 +177,7 @@ function syncDirectory(path: string): void {
   try {
     fd = openSync(path, 'r')
   } catch (error) {
-    if (hasErrorCode(error, 'EACCES')) return // a directory for backups may allow nothing but adding files
+    if (hasErrorCode(error, 'EACCES')) return // a directory for backups may be writable but not readable
     throw error
   }
   try {

@@ -1,6 +1,7 @@
 /**
  * Output of commands: data on standard output, everything else on standard error. Terminal controls are
- * escaped in all lines. A caller that puts foreign text into a line also escapes its line breaks.
+ * escaped in all lines, but line breaks are kept. So a caller that prints untrusted text must escape those.
+ * The functions at the end of this file handle the signals that interrupt a command.
  */
 
 import { once } from 'node:events'
@@ -15,11 +16,12 @@ import { OutputError, STDOUT_FD } from './output-file.ts'
 
 /** The exit status after SIGPIPE. We use it for a closed pipe, so that a script with `pipefail` notices. */
 const EXIT_CODE_BROKEN_PIPE = 141
+/** A `BufferedLineWriter` writes as soon as it has collected this many characters. */
 const BUFFERED_CHARS_MAX = 64 * 1024
 
 /**
- * Ends the command with a failing status as soon as its output cannot be written. A full disk also gets a
- * message. A closed pipe gets none, because a reader such as `head` closes it on purpose.
+ * Ends the command with a failing status as soon as its output cannot be written. It also prints the reason,
+ * such as a full disk, but not for a closed pipe: a reader such as `head` closes the pipe on purpose.
  */
 export function exitOnOutputError(): void {
   const exit = ({ code }: NodeJS.ErrnoException) => process.exit(code === 'EPIPE' ? EXIT_CODE_BROKEN_PIPE : 1)
@@ -51,13 +53,14 @@ export class BufferedLineWriter {
   readonly #stream: Writable
   readonly #encoding: BufferEncoding
   #buffer: string[] = []
-  #length = 0
+  #bufferedChars = 0
   #scheduledWrite: NodeJS.Immediate | null = null
   #error: Error | null = null
 
   constructor(stream: Writable = process.stdout, encoding: BufferEncoding = 'utf8') {
     this.#stream = stream
     this.#encoding = encoding
+    // `exitOnOutputError` handles the errors of standard output.
     if (stream !== process.stdout) {
       stream.on('error', (error) => {
         this.#error = error
@@ -70,12 +73,12 @@ export class BufferedLineWriter {
     return this.write(`${escapeOutput(text)}\n`)
   }
 
-  /** Adds a text that has its own line ends. */
+  /** Adds a text as it is, without escaping it or adding a line break. */
   async write(text: string): Promise<void> {
     if (this.#error !== null) throw this.#error
     this.#buffer.push(text)
-    this.#length += text.length
-    if (this.#length >= BUFFERED_CHARS_MAX) await this.flush()
+    this.#bufferedChars += text.length
+    if (this.#bufferedChars >= BUFFERED_CHARS_MAX || this.#stream.writableNeedDrain) await this.flush()
     else this.#scheduledWrite ??= setImmediate(() => this.#writeBuffer())
   }
 
@@ -84,13 +87,14 @@ export class BufferedLineWriter {
     if (this.#error !== null) throw this.#error
   }
 
+  /** Passes the buffer to the stream. Returns false if the stream then asks us to wait for `drain`. */
   #writeBuffer(): boolean {
     if (this.#scheduledWrite !== null) clearImmediate(this.#scheduledWrite)
     this.#scheduledWrite = null
     if (this.#buffer.length === 0) return true
     const text = this.#buffer.join('')
     this.#buffer = []
-    this.#length = 0
+    this.#bufferedChars = 0
     return this.#stream.write(text, this.#encoding)
   }
 }
@@ -102,8 +106,10 @@ export const printToStdout = (text: string): void => {
 /** Writes to standard output without escaping, and resolves when this and all earlier output is written. */
 export const writeToStdout = (chunk: Uint8Array | string): Promise<void> =>
   new Promise((resolve) => {
-    // After an error, `exitOnOutputError` ends the process.
-    process.stdout.write(chunk, (error) => error ?? resolve())
+    // After an error the promise stays pending, because `exitOnOutputError` ends the process.
+    process.stdout.write(chunk, (error) => {
+      if (!error) resolve()
+    })
   })
 
 /** Moves the cursor to the top left corner, and erases the screen. */
@@ -130,7 +136,7 @@ const cellText = (cell: Cell): string => [cell].flat().map(String).map(escapeLin
 
 /**
  * Formats a table. A cell that is a list gets one line for each item. Any other cell gets one line.
- * @param isRightAligned - whether each column is right-aligned. Default: columns that hold only numbers are.
+ * @param isRightAligned - tells whether a column is right-aligned. By default, columns of numbers are.
  */
 export function formatTable(
   head: readonly string[],
@@ -148,7 +154,7 @@ export function formatTable(
 export const formatShortDuration = (ms: number): string =>
   ms < 1000 ? `${Math.round(ms)} ms` : `${(ms / 1000).toFixed(1)} s`
 
-/** Resolves at Ctrl-C or SIGTERM. The next signal ends the process at once. */
+/** Resolves at Ctrl-C or SIGTERM. If the same signal arrives again, it ends the process at once. */
 export function waitForInterrupt(): Promise<NodeJS.Signals> {
   return new Promise((resolve) => {
     for (const signal of ['SIGINT', 'SIGTERM'] as const) {
@@ -178,17 +184,17 @@ export function runUntilInterrupt<Result>(
 export const exitWithSignalStatus = (signal: NodeJS.Signals): never =>
   process.exit(128 + constants.signals[signal])
 
-/** Exit status of a long run that was asked to stop. */
+/** The exit status after Ctrl-C. A long run also uses it when another signal has stopped it. */
 export const EXIT_CODE_INTERRUPTED = 130
 
 /** Aborts at Ctrl-C, SIGTERM or SIGHUP, so that a long run can clean up. The next signal ends the process. */
 export function createInterruptAbortSignal(): AbortSignal {
-  const stopping = new AbortController()
+  const controller = new AbortController()
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
     process.on(signal, () =>
-      stopping.signal.aborted
+      controller.signal.aborted
         ? process.exit(EXIT_CODE_INTERRUPTED)
-        : stopping.abort(new Error('interrupted')),
+        : controller.abort(new Error('interrupted')),
     )
-  return stopping.signal
+  return controller.signal
 }

@@ -1,7 +1,8 @@
 import type { CollectionRecord } from './record.ts'
 
-/** The maximum number of collection members in one record, and their maximum total size. */
+/** Most members of a collection in one record. */
 const MEMBERS_MAX = 1000
+/** Largest total size of the members in one record. A single larger member gets a record of its own. */
 const BYTES_MAX = 1024 * 1024
 
 /** Collects the members of one collection into records of a bounded size. */
@@ -15,9 +16,7 @@ export class CollectionRecordBatcher {
     this.#collection = collection
   }
 
-  /**
-   * Adds a member. If the batch was full, returns a record with the earlier members. Otherwise returns null.
-   */
+  /** Adds a member. If it does not fit into the current record, returns that record and begins a new one. */
   add(name: Buffer, value: Buffer): CollectionRecord | null {
     // Count the collection's key once per member. A write includes that key in each member's internal key,
     // and the total size of its keys is limited.
@@ -29,7 +28,7 @@ export class CollectionRecordBatcher {
     return fullRecord
   }
 
-  /** Returns a record with the remaining members, or null if there are none. */
+  /** Ends the current record and returns it, or returns null if it has no members. */
   end(): CollectionRecord | null {
     if (this.#members.length === 0) return null
     const record = { ...this.#collection, members: this.#members, more: this.#hasEarlierRecord }

@@ -17,7 +17,8 @@ export async function* readKeyAsExportRecords(
       if (record !== null) yield record
     }
   } catch (error) {
-    // Ignore WRONG_TYPE: the key was overwritten with another type meanwhile.
+    // WRONG_TYPE means that the key was overwritten with another type after the scan listed it. That does not
+    // fail the export, which keeps the members that it has read so far.
     if (!(error instanceof StoreError && error.code === 'WRONG_TYPE')) throw error
   }
   const lastRecord = batcher.end()

@@ -1,6 +1,9 @@
 /**
  * Stores many records concurrently, and tracks the line up to which all records are stored. If the cluster is
  * slow, overloaded or down, the importer sends less at a time, and waits.
+ *
+ * A record is *outstanding* from the moment that `put` accepts it until its write has succeeded or failed. A
+ * *line* is the position of a record in the input. In an RDB file or a backup, it counts keys or records.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { TIMEOUT_MS_MAX } from '../../client/arguments.ts'
@@ -15,14 +18,14 @@ import type { CollectionRecord, ImportExportRecord } from './record.ts'
 import { recordToRedisCommands } from './redis-commands.ts'
 
 interface ImporterOptions {
-  /** Number of records that may wait for an answer. */
+  /** Maximum number of outstanding records. */
   readonly outstandingMax: number
   /**
    * Maximum total size of the outstanding keys and values. It is below the client library's own limit.
    * Default: 16 MiB.
    */
   readonly outstandingBytesMax?: number
-  /** The word for one record in messages. Default: line. */
+  /** The word that error messages put before the number of a line, such as `key`. Default: `line`. */
   readonly unit?: string
 }
 
@@ -47,31 +50,32 @@ export const createImportDestination = (client: Client): ImportDestination => ({
     Client.commandsOn(client, record.key).write(recordToRedisCommands(record), { timeoutMs: TIMEOUT_MS_MAX }),
 })
 
-const OUTSTANDING_BYTES_MAX = 16 * 1024 * 1024
+const DEFAULT_OUTSTANDING_BYTES_MAX = 16 * 1024 * 1024
 /**
- * The send window, which limits the outstanding bytes, shrinks so that answers come well within this time.
- * If none comes for this long, the user is told.
+ * If no write is answered for this long, the importer prints a warning. The send window also takes this time
+ * as the timeout of a write, and shrinks until the answers come well within it.
  */
 const SLOW_ANSWER_MS = 10_000
 /** Added to each record's size in the send window, so that the window also limits many small records. */
 const RECORD_COST_BYTES = 256
-const PAUSE_FIRST_MS = 50
-const PAUSE_MAX_MS = 2000
+/** The pause before the first retry of a write. It doubles with each retry, up to `RETRY_PAUSE_MAX_MS`. */
+const RETRY_PAUSE_FIRST_MS = 50
+const RETRY_PAUSE_MAX_MS = 2000
 /** How long the importer still waits for outstanding writes after `stop`. */
 const STOP_GRACE_MS = 3000
 
 /**
- * Maximum number of small values of one chain that share a transaction. That is cheaper than one put per
- * value.
+ * Most records in a group. A group holds small plain values of one chain. They are written in one
+ * transaction, which is cheaper than one put for each.
  */
-const GROUP_MAX = 256
+const GROUP_RECORDS_MAX = 256
 /**
  * Only records up to this size are grouped into transactions. It equals the key size limit, so a grouped
  * record never has a key that is too long.
  */
-const GROUPED_BYTES_MAX = KEY_BYTES_MAX
+const GROUPED_RECORD_BYTES_MAX = KEY_BYTES_MAX
 
-interface AcceptedRecord {
+interface OutstandingRecord {
   readonly line: number
   /**
    * The input line at which an import must resume if this record fails. For a collection that spans several
@@ -79,17 +83,19 @@ interface AcceptedRecord {
    */
   readonly firstLine: number
   readonly record: ImportExportRecord
+  /** The key as a string with one character for each byte. */
   readonly keyText: string
+  /** The total size of the record's key, and of its value or members. */
   readonly bytes: number
 }
 
 export class RecordImporter {
   readonly #destination: ImportDestination
   readonly #options: ImporterOptions
-  /** The `firstLine` of each record with an outstanding write, by its key. The oldest comes first. */
+  /** The `firstLine` of each outstanding record, by its key. The oldest comes first. */
   readonly #outstandingKeys = new ShortLivedMap<string, number>()
   /** Small values that wait to share a transaction, by chain. */
-  readonly #unsentGroups = new Map<string, AcceptedRecord[]>()
+  readonly #unsentGroups = new Map<string, OutstandingRecord[]>()
   /**
    * The key and input line of the latest record that began a new value. The following records may add more
    * members to that collection.
@@ -97,11 +103,13 @@ export class RecordImporter {
   #currentValue = { keyText: '', line: 0 }
   #outstandingBytes = 0
   readonly #window = new SendWindow()
-  /** Whether outstanding writes are no longer awaited. */
+  /** Whether the grace period after `stop` has ended. The importer then no longer waits or retries. */
   #isStopped = false
+  /** The first line that has been neither accepted nor skipped. */
   #nextLine = 1
   /** The calls of `put` and `drain` that wait for the next answer. */
   #waiting: (() => void)[] = []
+  /** The lowest `firstLine` of the records that have failed, or null if none has. */
   #failedLine: number | null = null
   #error: Error | null = null
   /** Number of records that the store has acknowledged. */
@@ -119,8 +127,8 @@ export class RecordImporter {
 
   /** The line at which an import can resume. Every earlier line is stored or was skipped. */
   get storedBelow(): number {
-    const [first = this.#nextLine] = this.#outstandingKeys.values()
-    return Math.min(first, this.#failedLine ?? first)
+    const [firstUnfinishedLine = this.#nextLine] = this.#outstandingKeys.values()
+    return Math.min(firstUnfinishedLine, this.#failedLine ?? firstUnfinishedLine)
   }
 
   /** Tells the importer that all lines before `line` have been given to it or skipped. */
@@ -130,10 +138,11 @@ export class RecordImporter {
 
   /**
    * Accepts a record as soon as the limits on outstanding records allow it. The record is sent at the end of
-   * the current event loop iteration at the latest.
+   * the current event loop iteration at the latest. It is dropped if a write has failed (see `error`), or if
+   * the importer has stopped.
    */
   async put(line: number, record: ImportExportRecord): Promise<void> {
-    const bytes = bytesOf(record)
+    const bytes = recordBytes(record)
     const keyText = record.key.toString('latin1')
     // Wait until earlier writes of this key have finished. Otherwise a retry of an earlier write could
     // overwrite the value from a later input line.
@@ -141,18 +150,18 @@ export class RecordImporter {
       await this.#nextAnswer()
     if (this.#error !== null || this.#isStopped) return
 
-    // A record with an empty key is not grouped, because `chainOf` would throw. Its own write reports it.
-    const canBeGrouped = 'value' in record && bytes <= GROUPED_BYTES_MAX && keyText.length > 0
+    // A record with an empty key is not grouped, because `chainOf` would throw. Its put reports the error.
+    const canBeGrouped = 'value' in record && bytes <= GROUPED_RECORD_BYTES_MAX && keyText.length > 0
     const chain = canBeGrouped ? this.#destination.chainOf(record.key) : null
     const continuesCollection = 'more' in record && record.more && this.#currentValue.keyText === keyText
     if (!continuesCollection) this.#currentValue = { keyText, line }
-    const accepted = { line, firstLine: this.#currentValue.line, record, keyText, bytes }
+    const outstanding = { line, firstLine: this.#currentValue.line, record, keyText, bytes }
     this.#outstandingKeys.set(keyText, this.#currentValue.line)
     this.#window.usedBytes += bytes + RECORD_COST_BYTES
     this.#outstandingBytes += bytes
     this.#nextLine = line + 1
-    if (chain === null) void this.#send([accepted])
-    else this.#addToGroup(chain, accepted)
+    if (chain === null) void this.#send([outstanding])
+    else this.#addToGroup(chain, outstanding)
   }
 
   /** Resolves when no record is outstanding, or soon after `stop`. */
@@ -181,8 +190,9 @@ export class RecordImporter {
     for (const resume of this.#waiting.splice(0)) resume()
   }
 
+  /** Whether a record of this size must wait. If nothing is outstanding, a record of any size may be sent. */
   #isFull(bytes: number): boolean {
-    const { outstandingMax, outstandingBytesMax = OUTSTANDING_BYTES_MAX } = this.#options
+    const { outstandingMax, outstandingBytesMax = DEFAULT_OUTSTANDING_BYTES_MAX } = this.#options
     if (this.#outstandingKeys.size === 0) return false
     return (
       this.#window.isFull ||
@@ -191,14 +201,14 @@ export class RecordImporter {
     )
   }
 
-  #addToGroup(chain: string, accepted: AcceptedRecord): void {
+  #addToGroup(chain: string, outstanding: OutstandingRecord): void {
     const group = this.#unsentGroups.get(chain) ?? this.#newGroup(chain)
-    group.push(accepted)
-    if (group.length >= GROUP_MAX) this.#flushGroup(chain)
+    group.push(outstanding)
+    if (group.length >= GROUP_RECORDS_MAX) this.#flushGroup(chain)
   }
 
-  #newGroup(chain: string): AcceptedRecord[] {
-    const group: AcceptedRecord[] = []
+  #newGroup(chain: string): OutstandingRecord[] {
+    const group: OutstandingRecord[] = []
     this.#unsentGroups.set(chain, group)
     setImmediate(() => this.#flushGroup(chain))
     return group
@@ -211,18 +221,18 @@ export class RecordImporter {
     void this.#send(group)
   }
 
-  async #send(group: readonly AcceptedRecord[]): Promise<void> {
+  async #send(group: readonly OutstandingRecord[]): Promise<void> {
     const sentMs = performance.now()
     // If the transaction is refused, store each record alone, so that only the invalid ones fail.
     if (group.length === 1 || (await this.#storeGroup(group)) === 'refused')
-      await Promise.all(group.map((accepted) => this.#store(accepted)))
+      await Promise.all(group.map((outstanding) => this.#storeRecord(outstanding)))
     const latencyMs = performance.now() - sentMs
     for (const { keyText, bytes } of group) {
       this.#outstandingKeys.delete(keyText)
       this.#outstandingBytes -= bytes
       this.#window.adapt({ bytes: bytes + RECORD_COST_BYTES, timeoutMs: SLOW_ANSWER_MS }, latencyMs)
     }
-    // Release the bytes only now, because `adapt` lets the window grow only while it is in use.
+    // Release the bytes after all calls of `adapt`, which grows the window only if it is at least half full.
     for (const { bytes } of group) this.#window.usedBytes -= bytes + RECORD_COST_BYTES
     this.#wake()
   }
@@ -232,7 +242,7 @@ export class RecordImporter {
    * @param options.isIdempotent - whether the write may be retried although it may have happened.
    */
   async #writeWithRetries(write: () => Promise<unknown>, { isIdempotent = true } = {}): Promise<void> {
-    for (let pauseMs = PAUSE_FIRST_MS; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MAX_MS)) {
+    for (let pauseMs = RETRY_PAUSE_FIRST_MS; ; pauseMs = Math.min(2 * pauseMs, RETRY_PAUSE_MAX_MS)) {
       try {
         await write()
         return
@@ -248,9 +258,9 @@ export class RecordImporter {
 
   /**
    * Stores a group in one transaction. Returns `refused` if nothing was written, for example because slots
-   * have moved or one record is invalid.
+   * have moved or one record is invalid. Returns `finished` if the records are stored, or marked as failed.
    */
-  async #storeGroup(group: readonly AcceptedRecord[]): Promise<'finished' | 'refused'> {
+  async #storeGroup(group: readonly OutstandingRecord[]): Promise<'finished' | 'refused'> {
     const write = group.flatMap(({ record }) => {
       if (!('value' in record)) return []
       const { key, value, expiresAt } = record
@@ -261,13 +271,13 @@ export class RecordImporter {
       this.stored += group.length
     } catch (error) {
       if (error instanceof StoreError && error.outcome === 'definite') return 'refused'
-      for (const accepted of group) this.#fail(accepted, error)
+      for (const outstanding of group) this.#fail(outstanding, error)
     }
     return 'finished'
   }
 
-  async #store(accepted: AcceptedRecord): Promise<void> {
-    const { record } = accepted
+  async #storeRecord(outstanding: OutstandingRecord): Promise<void> {
+    const { record } = outstanding
     const { key, expiresAt } = record
     try {
       if ('members' in record) await this.#storeMembers(record)
@@ -277,7 +287,7 @@ export class RecordImporter {
         )
       this.stored++
     } catch (error) {
-      this.#fail(accepted, error)
+      this.#fail(outstanding, error)
     }
   }
 
@@ -302,7 +312,7 @@ export class RecordImporter {
     }
   }
 
-  #fail({ line, firstLine, record }: AcceptedRecord, cause: unknown): void {
+  #fail({ line, firstLine, record }: OutstandingRecord, cause: unknown): void {
     const { unit = 'line' } = this.#options
     // Resume at the collection's first line. The failed write may have been applied, and repeating only that
     // write would add its items to a list twice.
@@ -312,7 +322,7 @@ export class RecordImporter {
   }
 }
 
-function bytesOf(record: ImportExportRecord): number {
+function recordBytes(record: ImportExportRecord): number {
   if ('value' in record) return record.key.length + record.value.length
   return record.members.reduce((sum, [name, value]) => sum + name.length + value.length, record.key.length)
 }

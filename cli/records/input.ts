@@ -3,6 +3,7 @@ import { createReadStream, fstatSync, openSync } from 'node:fs'
 import type { Readable } from 'node:stream'
 
 export interface ImportInputStream {
+  /** Names the input in messages: its path, or `standard input`. */
   readonly name: string
   /** The open file and its size, or null if the input is a stream that can be read only once. */
   readonly file: { readonly fd: number; readonly bytes: number } | null
@@ -11,7 +12,7 @@ export interface ImportInputStream {
    * shorter.
    */
   readonly first: Buffer
-  /** All bytes, from the first one on. */
+  /** The whole input, including the bytes of `first`. */
   readonly chunks: AsyncIterable<Buffer>
   /** Stops reading. `chunks` then fails. */
   close(): void
@@ -19,7 +20,7 @@ export interface ImportInputStream {
 
 /** Opens a file, or standard input if `path` is `-`, and reads at least `peekBytes` bytes into `first`. */
 export async function openImportInput(path: string, peekBytes: number): Promise<ImportInputStream> {
-  // /dev/stdin cannot be opened if it is a socket, as it is in a child of Node.js or of sshd.
+  // /dev/stdin cannot be opened if it is a socket, as in a process that Node.js or sshd has started.
   if (path === '-' || path === '/dev/stdin')
     return { name: 'standard input', file: null, ...(await peek(process.stdin, peekBytes)) }
   const fd = openSync(path, 'r')
@@ -29,6 +30,7 @@ export async function openImportInput(path: string, peekBytes: number): Promise<
   return { name: path, file, ...(await peek(createReadStream(path, { fd, autoClose: false }), peekBytes)) }
 }
 
+/** Reads at least `peekBytes` bytes of a stream, and keeps them, so that `chunks` still yields all of it. */
 async function peek(
   stream: Readable,
   peekBytes: number,

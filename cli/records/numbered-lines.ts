@@ -3,14 +3,17 @@
 export interface NumberedLine {
   /** The line number, counted from 1. */
   readonly number: number
-  /** The line without its line ending, or null if it is longer than any valid record. */
+  /** The line without its line ending, or null if it is longer than `lineBytesMax`. */
   readonly bytes: Buffer | null
 }
 
 const LINE_FEED = 0x0a
 const CARRIAGE_RETURN = 0x0d
 
-/** @param onBytes - called with the number of bytes that were read. */
+/**
+ * Yields the lines of a stream. A line ends with LF or CR LF, or with the end of the stream.
+ * @param onBytes - called with the size of each chunk, after the lines that end in it were yielded.
+ */
 export async function* readNumberedLines(
   stream: AsyncIterable<Buffer>,
   lineBytesMax: number,
@@ -18,19 +21,20 @@ export async function* readNumberedLines(
 ): AsyncGenerator<NumberedLine, void, void> {
   let number = 1
   let parts: Buffer[] = []
-  let length = 0
+  let lineBytes = 0
   const addPart = (part: Buffer) => {
-    length += part.length
-    if (length > lineBytesMax) parts = []
+    lineBytes += part.length
+    if (lineBytes > lineBytesMax) parts = []
     else parts.push(part)
   }
   const takeLine = (): NumberedLine => {
+    // Most lines lie within one chunk, and need no copy.
     const [first] = parts
     const whole = parts.length === 1 && first !== undefined ? first : Buffer.concat(parts)
     const bytes = whole.at(-1) === CARRIAGE_RETURN ? whole.subarray(0, -1) : whole
-    const line = { number: number++, bytes: length > lineBytesMax ? null : bytes }
+    const line = { number: number++, bytes: lineBytes > lineBytesMax ? null : bytes }
     parts = []
-    length = 0
+    lineBytes = 0
     return line
   }
   for await (const chunk of stream) {
@@ -43,5 +47,5 @@ export async function* readNumberedLines(
     if (from < chunk.length) addPart(chunk.subarray(from))
     onBytes(chunk.length)
   }
-  if (length > 0) yield takeLine()
+  if (lineBytes > 0) yield takeLine()
 }

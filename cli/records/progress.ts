@@ -1,6 +1,8 @@
 import cliProgress from 'cli-progress'
 
 const REDRAW_INTERVAL_MS = 100
+/** The time that is left is estimated from this many of the latest redraws. */
+const ETA_SAMPLE_COUNT = 50
 
 /** Shows the progress of a long command on standard error, if that is a terminal. */
 export class ProgressIndicator {
@@ -11,7 +13,10 @@ export class ProgressIndicator {
   #bytes = 0
   #redrawnAtMs = 0
 
-  /** @param totalBytes - size of the whole input; null if it is unknown. */
+  /**
+   * @param verb - the first word of the progress line, such as `importing`.
+   * @param totalBytes - the size of the whole input, or null if it is unknown. Only a known size gets a bar.
+   */
   constructor(verb: string, totalBytes: number | null) {
     this.#totalBytes = totalBytes
     const formatWithTotal = `${verb} |{bar}| {percentage}%  {count} records  {rate}/s  {eta_formatted} left`
@@ -23,7 +28,7 @@ export class ProgressIndicator {
         hideCursor: true,
         clearOnComplete: true,
         stopOnComplete: false,
-        etaBuffer: 50,
+        etaBuffer: ETA_SAMPLE_COUNT,
       },
       cliProgress.Presets.shades_classic,
     )
@@ -45,9 +50,9 @@ export class ProgressIndicator {
 
   setRecordCount(count: number): void {
     this.#recordCount = count
-    const now = performance.now()
-    if (now - this.#redrawnAtMs < REDRAW_INTERVAL_MS) return
-    this.#redrawnAtMs = now
+    const nowMs = performance.now()
+    if (nowMs - this.#redrawnAtMs < REDRAW_INTERVAL_MS) return
+    this.#redrawnAtMs = nowMs
     this.#redraw()
   }
 
@@ -58,18 +63,18 @@ export class ProgressIndicator {
     this.#bar.stop()
   }
 
-  /** Number of records, time and rate: `1000 records in 1.5 s (667/s)`. */
+  /** The number of records, the time and the rate, such as `1000 records in 1.5 s (667/s)`. */
   get summary(): string {
     const seconds = (performance.now() - this.#startMs) / 1000
-    return `${this.#recordCount} records in ${seconds.toFixed(1)} s (${this.#rate}/s)`
+    return `${this.#recordCount} records in ${seconds.toFixed(1)} s (${this.#recordsPerSecond}/s)`
   }
 
-  get #rate(): number {
+  get #recordsPerSecond(): number {
     return Math.round((this.#recordCount * 1000) / (performance.now() - this.#startMs))
   }
 
   #redraw(): void {
     const value = this.#totalBytes === null ? 0 : Math.min(this.#bytes, this.#totalBytes)
-    this.#bar.update(value, { count: this.#recordCount, rate: this.#rate })
+    this.#bar.update(value, { count: this.#recordCount, rate: this.#recordsPerSecond })
   }
 }

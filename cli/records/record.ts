@@ -10,9 +10,10 @@ import { COLLECTION_TYPES, type CollectionType } from '../../protocol/collection
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 import { bytesToJsonField, fromBase64 } from '../../runtime/json-records.ts'
 
+/** The fields that every record has. */
 interface KeyRecord {
   readonly key: Buffer
-  /** When the key expires. A number means milliseconds since 1970. */
+  /** When the key expires, or null for never. A number means milliseconds since 1970. */
   readonly expiresAt: Date | number | null
 }
 
@@ -20,11 +21,16 @@ interface ValueRecord extends KeyRecord {
   readonly value: Buffer
 }
 
-/** Members of a collection, which may be too large for one record. */
+/**
+ * The name and the value of one member of a collection. A member of a set has an empty value, and the value
+ * in a sorted set is the score. The name of a list's item is not used.
+ */
+type Member = readonly [name: Buffer, value: Buffer]
+
+/** Some or all members of a collection. A large collection is split into several records. */
 export interface CollectionRecord extends KeyRecord {
   readonly type: CollectionType
-  /** The name and the stored value of each member. */
-  readonly members: readonly (readonly [Buffer, Buffer])[]
+  readonly members: readonly Member[]
   /** Whether the members are added to the existing collection. Otherwise they replace the key's value. */
   readonly more: boolean
 }
@@ -37,7 +43,6 @@ export type ImportExportRecord = ValueRecord | CollectionRecord
  */
 export const RECORD_BYTES_MAX = 6 * (2 * KEY_BYTES_MAX + VALUE_BYTES_MAX) + 1024
 
-type Member = readonly [Buffer, Buffer]
 type Encoding = 'utf8' | 'base64'
 
 /**
@@ -57,7 +62,7 @@ export const INCOMPLETE_EXPORT_LINE = '{"error":"this export is incomplete"}'
 /** The input is not a record. The message says what is wrong with it. */
 export class InvalidRecordError extends Error {}
 
-/** @throws {InvalidRecordError} the bytes are not a valid record. */
+/** @throws {InvalidRecordError} if the bytes are not a valid record. */
 export function parseImportRecord(bytes: Buffer): ImportExportRecord {
   if (!isUtf8(bytes))
     throw new InvalidRecordError('not UTF-8; give such keys and values as keyBase64 and valueBase64')
@@ -65,9 +70,11 @@ export function parseImportRecord(bytes: Buffer): ImportExportRecord {
   if (line === INCOMPLETE_EXPORT_LINE)
     throw new InvalidRecordError('the export that wrote this input has failed, so keys are missing')
   const data = parseObject(line)
-  const unknown = Object.keys(data).find((name) => !FIELD_NAMES.has(name))
-  if (unknown !== undefined)
-    throw new InvalidRecordError(`unknown field "${unknown}"; the fields are ${[...FIELD_NAMES].join(', ')}`)
+  const unknownField = Object.keys(data).find((name) => !FIELD_NAMES.has(name))
+  if (unknownField !== undefined)
+    throw new InvalidRecordError(
+      `unknown field "${unknownField}"; the fields are ${[...FIELD_NAMES].join(', ')}`,
+    )
   const key = parseBytes(data, 'key', KEY_BYTES_MAX)
   if (key.length === 0) throw new InvalidRecordError('the key is empty')
   const expiresAt = parseExpiry(data['expiresAt'])
@@ -90,7 +97,7 @@ function parseCollection(data: Record<string, unknown>, keyRecord: KeyRecord): C
   const base64 = data[`${name}Base64`]
   const members = parseMembers(type, base64 ?? data[name], base64 === undefined ? 'utf8' : 'base64')
   if (members === null || members.length === 0)
-    throw new InvalidRecordError(`a ${type} has "${name}", such as ${example}`)
+    throw new InvalidRecordError(`a ${type} needs "${name}", such as ${example}`)
   const used = base64 === undefined ? name : `${name}Base64`
   const other = ['value', 'valueBase64', ...MEMBER_FIELD_NAMES].find((each) => each !== used && each in data)
   if (other !== undefined) throw new InvalidRecordError(`has both "${used}" and "${other}"`)
@@ -100,17 +107,20 @@ function parseCollection(data: Record<string, unknown>, keyRecord: KeyRecord): C
 /** Parses the members of a collection. Returns null if they do not have the form of this type. */
 function parseMembers(type: CollectionType, given: unknown, encoding: Encoding): Member[] | null {
   if (typeof given !== 'object' || given === null) return null
-  const hasNames = type === 'hash' || type === 'zset'
-  if (Array.isArray(given) === hasNames) return null
+  const expectsArray = hasMembersInArray(type)
+  if (Array.isArray(given) !== expectsArray) return null
   const members: Member[] = []
   for (const [name, text] of Object.entries(given)) {
     const value = typeof text === 'string' ? decodeText(text, encoding) : null
-    const nameBytes = hasNames ? decodeText(name, encoding) : NO_BYTES
+    const nameBytes = expectsArray ? NO_BYTES : decodeText(name, encoding)
     if (value === null || nameBytes === null) return null
     members.push(type === 'set' ? [value, NO_BYTES] : [nameBytes, value])
   }
   return members
 }
+
+/** Whether the members of this type are written as a JSON array. Those of other types are a JSON object. */
+const hasMembersInArray = (type: CollectionType): boolean => type === 'set' || type === 'list'
 
 const NO_BYTES = Buffer.alloc(0)
 const decodeText = (text: string, encoding: Encoding): Buffer | null =>
@@ -147,6 +157,7 @@ function parseObject(text: string): Record<string, unknown> {
   throw new InvalidRecordError('not a JSON object such as {"key": "a", "value": "b"}')
 }
 
+/** Reads the key or the value, from the field `name` or from its base64 form. Exactly one must be given. */
 function parseBytes(data: Record<string, unknown>, name: 'key' | 'value', bytesMax: number): Buffer {
   const text = data[name]
   const base64 = data[`${name}Base64`]
@@ -200,22 +211,21 @@ function parseIsoTime(text: string): Date | null {
   return doesDayExist && !Number.isNaN(date.getTime()) ? date : null
 }
 
-/** Writes a record as a line of JSON. */
+/** Returns a record as one line of JSON, without a line break. */
 export function recordToJsonLine(record: ImportExportRecord): string {
   const { key, expiresAt } = record
   return JSON.stringify({
     ...bytesToJsonField('key', key),
-    ...('value' in record ? bytesToJsonField('value', record.value) : jsonMembers(record)),
+    ...('value' in record ? bytesToJsonField('value', record.value) : membersToJsonFields(record)),
     ...(expiresAt === null ? {} : { expiresAt: new Date(expiresAt).toISOString() }),
   })
 }
 
-function jsonMembers({ type, members, more }: CollectionRecord): Record<string, unknown> {
+function membersToJsonFields({ type, members, more }: CollectionRecord): Record<string, unknown> {
   const isText = members.every((member) => member.every(isUtf8))
   const texts = members.map((member) => member.map((bytes) => bytes.toString(isText ? 'utf8' : 'base64')))
-  const json =
-    type === 'hash' || type === 'zset'
-      ? Object.fromEntries(texts)
-      : texts.map(([name, value]) => (type === 'set' ? name : value))
+  const json = hasMembersInArray(type)
+    ? texts.map(([name, value]) => (type === 'set' ? name : value))
+    : Object.fromEntries(texts)
   return { type, [`${MEMBER_FIELDS[type].name}${isText ? '' : 'Base64'}`]: json, ...(more ? { more } : {}) }
 }

@@ -5,7 +5,7 @@ import type { CollectionRecord, ImportExportRecord } from './record.ts'
 type RecordCommand = readonly [command: string, ...args: (string | Buffer)[]]
 type RecordMember = CollectionRecord['members'][number]
 
-/** For each type: the Redis command that adds members, and its arguments for one member. */
+/** The Redis command that adds members to each type of collection, and its arguments for one member. */
 const ADD_COMMANDS: Readonly<
   Record<CollectionType, { command: string; argumentsOf: (member: RecordMember) => readonly Buffer[] }>
 > = {
@@ -16,7 +16,7 @@ const ADD_COMMANDS: Readonly<
 }
 
 /**
- * Builds the Redis commands that store one import record, whatever its key held before.
+ * Builds the Redis commands that store one record. Unless `more` is set, they replace the key's old value.
  *
  * A large collection is split into several records, and each of them sets the expiry time again. If only the
  * first did, the key could expire between two records, and the next record would create a partial collection

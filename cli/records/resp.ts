@@ -7,17 +7,17 @@ import { recordToRedisCommands } from './redis-commands.ts'
 /** Converts records to Redis commands, one record at a time. It remembers which database is selected. */
 export class RespRecordEncoder {
   /**
-   * The selected database. The output always begins with SELECT, because the connection that replays it may
-   * not start in database 0.
+   * The selected database, or null before the first record. So the output always begins with SELECT, because
+   * the connection that replays it may not start in database 0.
    */
   #selectedDatabase: string | null = null
 
   encode(record: ImportExportRecord): string {
-    const { database, name } = splitDatabaseKey(asKey(record.key.toString('latin1')))
+    const { database, name: redisKey } = splitDatabaseKey(asKey(record.key.toString('latin1')))
     const select = database === this.#selectedDatabase ? '' : encodeCommand(['SELECT', database])
     this.#selectedDatabase = database
     const commands = recordToRedisCommands(record).map(([command, ...args]) =>
-      encodeCommand([command, name, ...args]),
+      encodeCommand([command, redisKey, ...args]),
     )
     return select + commands.join('')
   }
@@ -29,6 +29,7 @@ export class RespRecordEncoder {
  */
 export const INCOMPLETE_EXPORT_RESP_MARKER = encodeCommand(['CATENARY-EXPORT-IS-INCOMPLETE'])
 
+/** Encodes a command in RESP, the protocol of Redis. A string must have one character for each byte. */
 function encodeCommand(words: readonly (string | Buffer)[]): string {
   let text = `*${words.length}\r\n`
   for (const word of words)

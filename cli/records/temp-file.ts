@@ -2,7 +2,10 @@ import { mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-/** Opens a new file that has no name, so that no copy of the data stays on disk, even after a kill. */
+/**
+ * Creates a temporary file, and returns its descriptor. The file is unlinked at once, so that no copy of the
+ * data stays on disk, even if the process is killed.
+ */
 export function openTempFile(): number {
   const directory = mkdtempSync(join(tmpdir(), 'catenary-'))
   try {
@@ -12,7 +15,7 @@ export function openTempFile(): number {
   }
 }
 
-/** Copies a stream into a temporary file, so that it can be read twice. Returns the open file. */
+/** Copies a stream into a temporary file, so that it can be read twice. Returns the file's descriptor. */
 export async function spoolToTempFile(chunks: AsyncIterable<Buffer>): Promise<number> {
   const fd = withTempDirAdvice(openTempFile)
   for await (const chunk of chunks) withTempDirAdvice(() => writeFileSync(fd, chunk))
@@ -22,8 +25,8 @@ export async function spoolToTempFile(chunks: AsyncIterable<Buffer>): Promise<nu
 function withTempDirAdvice<Result>(work: () => Result): Result {
   try {
     return work()
-  } catch (error) {
-    const advice = 'TMPDIR names another directory; nothing was stored'
-    throw new Error(`the input cannot be kept in ${tmpdir()}: ${(error as Error).message}; ${advice}`)
+  } catch (cause) {
+    const problem = `the input cannot be copied to ${tmpdir()}: ${(cause as Error).message}`
+    throw new Error(`${problem}. Nothing was stored; set TMPDIR to use another directory`, { cause })
   }
 }

@@ -1,9 +1,9 @@
 import fs from 'node:fs'
 
 /**
- * Lets root work as the account that owns a directory. Otherwise that account could not read the files that
- * root writes, because they have mode 0600. Nothing changes if we are not root, or if root owns the
- * directory.
+ * Switches the effective user and group of this process from root to the owner of a directory. Otherwise the
+ * owner could not read the files that we write, because they have mode 0600. Nothing changes if we are not
+ * root, if root owns the directory, or if the directory does not exist.
  *
  * @returns a function that switches back to root.
  */

@@ -16,7 +16,9 @@ import { type ClusterTarget, toConnectOptions } from '../connection/target.ts'
 import { printToStderr } from '../output/print.ts'
 
 export interface ServerStatusSurvey {
+  /** Every server that was asked, with its status or its error. */
   readonly asked: readonly SurveyedServer[]
+  /** The statuses of the servers that answered. */
   readonly statuses: readonly DataServerStatus[]
 }
 
@@ -26,8 +28,11 @@ export async function surveyServerStatuses(target: ClusterTarget): Promise<Serve
 }
 
 const RETRY_EVERY_MS = 500
-/** The shortest time that the servers get to notice that their coordinators have stopped. */
-const DETECTION_MS = 3000
+/**
+ * A server gets this long to notice that its coordinators have stopped, or its session timeout if that is
+ * longer.
+ */
+const DETECTION_MIN_MS = 3000
 
 /**
  * Asks the data servers for their status, repeatedly, until no server is connected to the old coordinators
@@ -37,13 +42,13 @@ const DETECTION_MS = 3000
 export async function waitUntilServersLoseCoordinators(target: ClusterTarget): Promise<ServerStatusSurvey> {
   const startMs = performance.now()
   for (;;) {
-    const askedAfterMs = performance.now() - startMs
+    const elapsedMs = performance.now() - startMs
     const survey = await surveyServerStatuses(target)
     const stillConnected = survey.statuses.find(({ hearsCoordinators }) => hearsCoordinators)
     if (stillConnected === undefined && survey.statuses.every(({ leaseMs }) => leaseMs === 0)) return survey
     if (
       stillConnected !== undefined &&
-      askedAfterMs > Math.max(DETECTION_MS, stillConnected.cluster?.sessionTimeoutMs ?? 0)
+      elapsedMs > Math.max(DETECTION_MIN_MS, stillConnected.cluster?.sessionTimeoutMs ?? 0)
     )
       throw new Error(
         `${stillConnected.server} still has its session: coordinators of this cluster are alive. To replace them, stop them first`,
@@ -54,8 +59,10 @@ export async function waitUntilServersLoseCoordinators(target: ClusterTarget): P
 
 /**
  * Chooses the cluster's options and the newest configuration of each chain, from the servers' reports and
- * from the state of a surviving coordinator, if there is one.
- * @throws if acknowledged writes might be lost and `force` is not set. The message says what to do.
+ * from the state of a surviving coordinator, if there is one. The options get a higher generation than any
+ * known one, so that the servers ignore the old coordinators if those return.
+ * @param force - whether to go on, with a warning, although acknowledged writes might be lost.
+ * @throws if the reports are not enough for a safe choice. The message says what to do.
  */
 export function chooseNewestClusterState(
   { asked, statuses }: ServerStatusSurvey,
@@ -83,7 +90,7 @@ export function chooseNewestClusterState(
       `acknowledged writes might be lost:\n${recovered.doubts.map((doubt) => `  ${doubt}\n`).join('')}Start those servers with their data directories, and repeat. If they are lost for good, add --force\n${formatAnswers(asked)}`,
     )
   for (const doubt of recovered.doubts) printToStderr(`catenary: forced: ${doubt}`)
-  const generations = [options, ...statuses.map(({ cluster }) => cluster)].map((one) => one?.generation ?? 0)
+  const generations = [options.generation ?? 0, ...statuses.map(({ cluster }) => cluster?.generation ?? 0)]
   return {
     options: { ...options, generation: Math.max(...generations) + 1 },
     configurations: recovered.configurations,
@@ -100,10 +107,13 @@ function chooseNewestOptions(
   const newest = newestClusterOptions(known)
   if (newest === null) throw new Error(`no server reported its cluster\n${formatAnswers(asked)}`)
   if (known.some(({ clusterId }) => clusterId !== newest.clusterId))
-    throw new Error(`these are servers of several clusters: name those of one\n${formatAnswers(asked)}`)
+    throw new Error(
+      `these are servers of several clusters: name only the servers of one cluster\n${formatAnswers(asked)}`,
+    )
   return newest
 }
 
+/** Lists what each server has answered, one line for each, for the end of an error message. */
 const formatAnswers = (asked: readonly SurveyedServer[]): string =>
   asked
     .map(({ address, status, error }) => {

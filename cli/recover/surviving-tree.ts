@@ -21,8 +21,8 @@ import { chooseNewestClusterState, waitUntilServersLoseCoordinators } from './fr
 /**
  * Writes the data servers' newer chain configurations into the surviving coordinator's znodes, before that
  * coordinator starts again. The lost coordinators may have committed configurations that the survivor lacks,
- * and the chain manager must not reuse their epoch numbers. If the znodes describe no cluster, nothing is
- * changed.
+ * and the chain manager must not reuse their epoch numbers. The cluster's options are updated too. If the
+ * znodes describe no cluster, nothing is changed.
  * @param force - whether to go on even if a server that did not answer may know a newer configuration.
  */
 export async function updateSurvivingCoordinatorZnodes(
@@ -32,32 +32,34 @@ export async function updateSurvivingCoordinatorZnodes(
 ): Promise<void> {
   const options = clusterOptionsFromJson(tree.read(CLUSTER_ZNODE_PATHS.cluster) ?? '')
   if (options === null) return
-  const configurations = tree
+  const survivorConfigs = tree
     .childrenOf(CLUSTER_ZNODE_PATHS.chains)
     .map((chain) => chainConfigFromJson(asChainId(chain), tree.read(chainConfigPath(chain)) ?? ''))
     .filter((config) => config !== null)
-  const registered = tree
+  const registrations = tree
     .childrenOf(CLUSTER_ZNODE_PATHS.servers)
     .map((server) => serverRegistrationFromJson(tree.read(serverRegistrationPath(server)) ?? ''))
     .filter((registration) => registration !== null)
+  // A server is dialled by its address over TCP, and by its id over NATS.
   const isTcp = target.transport === 'tcp'
-  const registeredAddresses = registered.map(({ server, host, port }) =>
+  const registeredServers = registrations.map(({ server, host, port }) =>
     isTcp ? formatAddress({ host, port }) : server,
   )
-  const servers = [...new Set([...registeredAddresses, ...target.servers])]
+  const servers = [...new Set([...registeredServers, ...target.servers])]
   const recovered = chooseNewestClusterState(
     await waitUntilServersLoseCoordinators({ ...target, servers }),
-    { options, configurations },
+    { options, configurations: survivorConfigs },
     force,
   )
   for (const config of recovered.configurations) {
-    const survivorConfig = configurations.find(({ chain }) => chain === config.chain)
+    const survivorConfig = survivorConfigs.find(({ chain }) => chain === config.chain)
     if (survivorConfig !== undefined && survivorConfig.epoch >= config.epoch) continue
     const reason = 'recovered from the data servers'
     tree.write(
       chainConfigPath(config.chain),
       JSON.stringify({ ...config, clusterId: options.clusterId, reason }),
     )
+    // A chain that is new to the survivor also needs the znode under which its replicas report.
     if (survivorConfig === undefined) tree.write(replicaReportsParentPath(config.chain), '')
   }
   tree.write(CLUSTER_ZNODE_PATHS.cluster, JSON.stringify(recovered.options))

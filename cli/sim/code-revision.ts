@@ -14,7 +14,8 @@ export function describeCodeRevision(directory = packageDirectory()): string {
       stdio: ['ignore', 'pipe', 'ignore'],
     }).trim()
   try {
-    // A repository that begins above the package belongs to the application that has installed it.
+    // The prefix is the package's path within the repository. If there is one, the repository belongs to the
+    // application that has installed the package.
     if (git('rev-parse', '--show-prefix') !== '') return version
     return git('rev-parse', '--short', 'HEAD') + (git('status', '--porcelain') === '' ? '' : ' and changes')
   } catch {

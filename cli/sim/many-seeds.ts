@@ -6,11 +6,18 @@ import { describeCodeRevision } from './code-revision.ts'
 import type { SimCommandOptions } from './one-seed.ts'
 import { formatSimulationFailure, replayCommandLine } from './replay-command.ts'
 
-/** Time between progress lines on a terminal, and in a log. */
+/** The time between updates of the progress line on a terminal. */
 const TERMINAL_PROGRESS_EVERY_MS = 500
+/** The time between progress lines if standard error is a file or a pipe. */
 const LOG_PROGRESS_EVERY_MS = 10_000
 const ERASE_LINE = '\r\x1b[K'
 
+/**
+ * Simulates consecutive seeds, and prints the failures and the totals. It stops after `range.seeds` seeds or
+ * `range.minutes` minutes, at Ctrl-C, or at the first failure unless `command.goOn` is set.
+ * @param range.from - the first seed.
+ * @param range.minutes - Infinity if there is no time limit.
+ */
 export async function simulateManySeeds(
   range: { readonly from: number; readonly seeds: number; readonly minutes: number },
   command: SimCommandOptions,
@@ -77,19 +84,19 @@ function reportTotals(totals: SoakTotals, elapsedMs: number, command: SimCommand
     `${totals.seeds} seeds in ${(elapsedMs / 1000).toFixed(0)} s (${perSecond} a second): ${verdict}`,
   )
   printToStdout(
-    `${totals.virtualSeconds.toFixed(0)} virtual seconds, ${totals.speed.toFixed(0)} virtual seconds a second of one core, ${totals.events} events`,
+    `${totals.virtualSeconds.toFixed(0)} virtual seconds, ${totals.speed.toFixed(0)} virtual seconds per second on one core, ${totals.events} events`,
   )
   printToStdout(
     `${totals.ok} operations done, ${totals.failed} refused, ${totals.unknown} with an unknown outcome; ${totals.faults} faults`,
   )
   printToStdout(describeSuspendedRuns(totals))
   if (totals.undecided > 0)
-    printToStdout(`${totals.undecided} histories of keys were not decided by the checker`)
+    printToStdout(`the checker could not decide the histories of ${totals.undecided} keys`)
 }
 
-/** Counts the runs whose faults went beyond what the store's guarantees assume. They are not failures. */
+/** Says how many runs had faults beyond what the store's guarantees assume. Such a run is not a failure. */
 function describeSuspendedRuns({ suspendedSeeds, seeds }: SoakTotals): string {
   const percent = ((100 * suspendedSeeds.length) / Math.max(seeds, 1)).toFixed(1)
   const example = suspendedSeeds.length === 0 ? '' : `, for example seed ${suspendedSeeds[0]}`
-  return `${suspendedSeeds.length} runs (${percent} %) ended early because a promise was suspended${example}`
+  return `${suspendedSeeds.length} runs (${percent} %) ended early because their faults suspended the guarantees${example}`
 }

@@ -13,20 +13,28 @@ import { printJson, printToStderr, printToStdout } from '../output/print.ts'
 import { describeCodeRevision } from './code-revision.ts'
 import { formatSimulationFailure, replayCommandLine } from './replay-command.ts'
 
+/** The parsed command line of `catenary sim`. */
 export interface SimCommandOptions {
+  /** Describes the simulated cluster and its faults. */
   readonly options: Omit<SimulationOptions, 'seed' | 'trace'>
-  /** The file from which the faults were read. */
+  /** The file from which the fault plan was read, or null if the seed chooses the faults. */
   readonly planFile: string | null
+  /** Whether to print every event of the run. */
   readonly trace: boolean
+  /** Whether to search for the fewest faults with which a failing run still fails. */
   readonly shrink: boolean
   /** Whether to continue with further seeds after a failure. */
   readonly goOn: boolean
+  /** The number of threads that simulate seeds, if there are many seeds. */
   readonly workers: number
-  /** The directory into which the files of a failed run are written. */
+  /** The directory for the files that explain the failure of a single seed, or null to write no files. */
   readonly out: string | null
   readonly json: boolean
 }
 
+const PLAN_FILE_NAME = 'plan.json'
+
+/** Simulates one seed, and prints the result. If the run fails, the exit status is 1. */
 export async function simulateOneSeed(seed: number, command: SimCommandOptions): Promise<void> {
   const startMs = performance.now()
   const printTraceLine = (atUs: number, who: string, what: string) =>
@@ -39,7 +47,7 @@ export async function simulateOneSeed(seed: number, command: SimCommandOptions):
   if (result.failure !== null && command.shrink) result = await shrinkFailingRun(result, command)
   const seconds = (performance.now() - startMs) / 1000
   if (result.failure !== null) process.exitCode = 1
-  if (command.out !== null && result.failure !== null) writeFailure(command.out, result)
+  if (command.out !== null && result.failure !== null) writeFailureFiles(command.out, result)
 
   if (command.json)
     return printJson({
@@ -58,15 +66,15 @@ export async function simulateOneSeed(seed: number, command: SimCommandOptions):
 }
 
 /**
- * Returns the command line that repeats this simulation run. If its list of faults was shrunk but not saved,
- * the command shrinks the list again and saves it.
+ * Returns the command line that repeats this simulation run. If its fault plan was shrunk but not saved, the
+ * command shrinks the plan again and saves it.
  */
 export function replayCommandLineForRun(
   seed: number,
   { options, planFile, shrink, out }: Pick<SimCommandOptions, 'options' | 'planFile' | 'shrink' | 'out'>,
 ): string {
   if (!shrink) return replayCommandLine(seed, options, planFile)
-  if (out !== null) return replayCommandLine(seed, options, join(out, 'plan.json'))
+  if (out !== null) return replayCommandLine(seed, options, join(out, PLAN_FILE_NAME))
   return `${replayCommandLine(seed, options, planFile)} --shrink --out failure`
 }
 
@@ -93,9 +101,9 @@ export function formatInjectedFaults({
   faultsDone,
   faultsFromSeconds,
 }: Pick<SimulationResult, 'plan' | 'faultsDone' | 'faultsFromSeconds'>): readonly string[] {
-  const later = actions.length - faultsDone
+  const laterCount = actions.length - faultsDone
   return [
-    `  faults: ${faultsDone}${later === 0 ? '' : ` (${later} more were planned for after the failure)`}`,
+    `  faults: ${faultsDone}${laterCount === 0 ? '' : ` (${laterCount} more were planned for after the failure)`}`,
     ...actions
       .slice(0, faultsDone)
       .map(
@@ -105,17 +113,17 @@ export function formatInjectedFaults({
   ]
 }
 
-/** Shrinks a failing run: removes faults as long as the run still fails in the same way. */
+/** Shrinks a failing run: removes faults as long as the run still has a failure of the same kind. */
 async function shrinkFailingRun(
   result: SimulationResult,
   command: SimCommandOptions,
 ): Promise<SimulationResult> {
-  const kind = result.failure?.kind
+  const failureKind = result.failure?.kind
   let smallestRun = result
   let tries = 0
   await shrinkFaultPlan(result.plan, async (plan: FaultPlan) => {
     const rerun = await simulate({ ...command.options, seed: result.seed, plan })
-    const failsAlike = rerun.failure?.kind === kind
+    const failsAlike = rerun.failure?.kind === failureKind
     if (failsAlike && rerun.plan.actions.length <= smallestRun.plan.actions.length) smallestRun = rerun
     tries++
     printToStderr(`shrinking: ${tries} tries, ${smallestRun.plan.actions.length} faults left`)
@@ -124,13 +132,13 @@ async function shrinkFailingRun(
   return smallestRun
 }
 
-function writeFailure(directory: string, result: SimulationResult): void {
+function writeFailureFiles(directory: string, result: SimulationResult): void {
   mkdirSync(directory, { recursive: true })
   const { failure, history, znodeHistory, plan, seed } = result
   const write = (file: string, text: string) =>
     writeOutputFile(join(directory, file), text, { content: 'the failed run' })
   write('history.ndjson', formatHistoryFile(history, { seed }))
   write('znodes.ndjson', formatHistoryFile(znodeHistory, { seed }, 'znodes'))
-  write('plan.json', planToJson(plan))
+  write(PLAN_FILE_NAME, planToJson(plan))
   if (failure?.verdict) write('history.html', renderVerdictPage(failure.verdict, { title: `Seed ${seed}` }))
 }

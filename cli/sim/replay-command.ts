@@ -27,16 +27,17 @@ export function replayCommandLine(
 }
 
 /**
- * Returns the shell command that starts this program again. A build in another directory, such as one with a
- * deliberate bug for mutation testing, must be started by its path.
+ * Returns the shell command that starts this program again. If it was started as a `.js` file, the command
+ * names that file, because it may be another build than the one that `npx` finds, for example a mutant.
+ * @param script - the path with which this program was started.
  */
 export function cliInvocationCommand(script = 'catenary'): string {
   if (!script.endsWith('.js')) return 'npx catenary'
-  const path = relative('', script)
-  return `node ${quoteForShell(path.startsWith('..') ? script : path)}`
+  const relativePath = relative(process.cwd(), script)
+  return `node ${quoteForShell(relativePath.startsWith('..') ? script : relativePath)}`
 }
 
-/** Formats a simulation failure for the terminal: what failed, at which simulated time, and its details. */
+/** Formats a simulation failure for the terminal: what failed, at which virtual time, and its details. */
 export function formatSimulationFailure({
   kind,
   what,

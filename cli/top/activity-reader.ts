@@ -5,23 +5,29 @@ import type { ClusterTarget } from '../connection/target.ts'
 import { fetchReport, findReportSources, type ReportSource } from './fetch-reports.ts'
 import { type ClusterActivity, mergeReports } from './merge-reports.ts'
 
-interface Cluster {
+/** The result of the latest search for the processes of a cluster. */
+interface DiscoveredCluster {
   readonly target: DiscoveredClusterTarget
   readonly sources: readonly ReportSource[]
-  readonly foundAtMs: number
+  /** The time of the latest search, even if it failed, by `performance.now()`. */
+  readonly searchedAtMs: number
 }
 
 export class ActivityReader {
   readonly #searchEveryMs: number
-  #cluster: Cluster | null = null
+  #cluster: DiscoveredCluster | null = null
 
-  /** @param searchEveryMs - how often to look for new processes. A search costs a login at each server. */
+  /**
+   * @param searchEveryMs - the time between searches for new processes. A search costs a login at each
+   * server. Default: only the first `read` searches.
+   */
   constructor(searchEveryMs = Number.POSITIVE_INFINITY) {
     this.#searchEveryMs = searchEveryMs
   }
 
   /**
-   * Asks all processes for their reports. Each process samples its requests for two seconds first.
+   * Asks all processes for their reports. Each process first samples its requests for
+   * `ACTIVITY_LIMITS.windowMs`.
    * @throws if the user is not an admin, or if no data server has ever answered.
    */
   async read(given: ClusterTarget): Promise<ClusterActivity> {
@@ -34,16 +40,17 @@ export class ActivityReader {
     return mergeReports(answers)
   }
 
-  async #findCluster(given: ClusterTarget): Promise<Cluster> {
+  /** Returns the known processes, or searches again if it is time for that. */
+  async #findCluster(given: ClusterTarget): Promise<DiscoveredCluster> {
     const known = this.#cluster
-    if (known !== null && performance.now() < known.foundAtMs + this.#searchEveryMs) return known
+    if (known !== null && performance.now() < known.searchedAtMs + this.#searchEveryMs) return known
     try {
       const target = await discoverCluster(given)
-      return { target, sources: await findReportSources(target), foundAtMs: performance.now() }
+      return { target, sources: await findReportSources(target), searchedAtMs: performance.now() }
     } catch (error) {
       if (known === null) throw error
       // Keep the known processes. If the cluster is down, each of them is then reported as unanswered.
-      return { ...known, foundAtMs: performance.now() }
+      return { ...known, searchedAtMs: performance.now() }
     }
   }
 }

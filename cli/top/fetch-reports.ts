@@ -14,30 +14,36 @@ import { fetchServerStatuses, withoutRemovedNodes } from '../cluster/server-stat
 import { withCoordinatorSession } from '../connection/connect-coordinators.ts'
 import { type DiscoveredClusterTarget, toHttpCredentials } from '../connection/discover-cluster.ts'
 
-interface Process {
+interface ProcessIdentity {
   readonly kind: 'server' | 'coordinator'
   /** The id of a data server, or the address of a coordinator. */
   readonly name: string
 }
 
-export type Unanswered = Process & { readonly type: 'unanswered' | 'forbidden'; readonly reason: string }
-export type ReportSource = Unanswered | (Process & { readonly type: 'found'; readonly http: Address })
+/** A process that has given no report. `forbidden` means that it has refused the user. */
+export type Unanswered = ProcessIdentity & {
+  readonly type: 'unanswered' | 'forbidden'
+  readonly reason: string
+}
+/** The address at which a process serves its report, or the reason why that address is unknown. */
+export type ReportSource = Unanswered | (ProcessIdentity & { readonly type: 'found'; readonly http: Address })
+/** The report of a process, or the reason why there is none. */
 export type ProcessAnswer =
   | Unanswered
-  | (Process & { readonly type: 'answered'; readonly report: ActivityReport })
+  | (ProcessIdentity & { readonly type: 'answered'; readonly report: ActivityReport })
 
 /**
- * Finds the http listener of each process. Over tcp, this works even if the coordinators have no majority.
+ * Finds the HTTP listener of each process. Over TCP, this works even if the coordinators have no majority.
  * @throws if no data server answers.
  */
 export async function findReportSources(target: DiscoveredClusterTarget): Promise<ReportSource[]> {
   const coordinators =
     target.coordinators.length === 0 ? [] : parseCoordinatorAddresses(target.coordinators).addresses
-  const found = await Promise.all([
+  const sources = await Promise.all([
     findServers(target),
     ...coordinators.map((address) => findCoordinator(target, address)),
   ])
-  return found.flat()
+  return sources.flat()
 }
 
 async function findServers(target: DiscoveredClusterTarget): Promise<ReportSource[]> {
@@ -59,7 +65,7 @@ async function findCoordinator({ tls }: DiscoveredClusterTarget, address: Addres
   const name = formatAddress(address)
   const port = Number((await fetchCoordinatorEnvironment(address, tls)).get('catenary.http.port'))
   if (port > 0) return { type: 'found', kind: 'coordinator', name, http: { host: address.host, port } }
-  return { type: 'unanswered', kind: 'coordinator', name, reason: 'it is down, or names no http port' }
+  return { type: 'unanswered', kind: 'coordinator', name, reason: 'it is down, or reports no http port' }
 }
 
 /** Asks one process for its report, which takes at least `ACTIVITY_LIMITS.windowMs`. It never rejects. */

@@ -3,8 +3,10 @@ import { escapeLine } from '../../protocol/escape-text.ts'
 import { formatShortDuration } from '../output/print.ts'
 import type { ClusterActivity } from './merge-reports.ts'
 
+/** One table of the output. */
 interface Section {
   readonly title: string
+  /** The names of the columns. */
   readonly head: readonly string[]
   readonly rows: readonly (readonly string[])[]
 }
@@ -13,8 +15,12 @@ const WIDTH_MAX = 100
 const SECTION_ROWS_MAX = 10
 /** A section has an empty line, a title and the column names above its rows. */
 const SECTION_HEADING_LINES = 3
-/** These columns keep more of their width than others. An address is of little use unless it is whole. */
+/**
+ * If a table must shrink, a column with a higher weight keeps more of its width. The default weight is 1. A
+ * port or an address is of little use unless it is whole.
+ */
 const COLUMN_WEIGHTS: Readonly<Record<string, number>> = { key: 2, request: 2, port: 8, address: 8 }
+/** The columns that `clientCells` fills. `port` shows the client's listener, such as `redis`. */
 const CLIENT_HEAD = ['port', 'address', 'user', 'name']
 
 /** Formats the activity as tables that fit a screen of this size, and are at most `WIDTH_MAX` wide. */
@@ -26,9 +32,9 @@ export function formatActivity(
   const widthMax = Math.min(WIDTH_MAX, screen.columns)
   const summary = [
     `${answered.length} of ${answered.length + unanswered.length} data servers and coordinators answered.`,
-    ...unanswered.map((process) => `! ${describeUnanswered(process)}`),
+    ...unanswered.map((each) => `! ${describeUnanswered(each)}`),
   ]
-  const sections = [clientSection(activity), keySection(activity), slowSection(activity)]
+  const sections = [clientSection(activity), keySection(activity), slowRequestSection(activity)]
   if (activity.holders.length > 0) sections.push(holderSection(activity))
   if (oldPasswordClients.length > 0) sections.push(oldPasswordSection(activity))
   else if (unanswered.some(({ kind }) => kind === 'server'))
@@ -70,7 +76,7 @@ const keySection = ({ keys }: ClusterActivity): Section => ({
   }),
 })
 
-const slowSection = ({ slowRequests }: ClusterActivity): Section => ({
+const slowRequestSection = ({ slowRequests }: ClusterActivity): Section => ({
   title: `Latest requests of ${ACTIVITY_LIMITS.slowMs} ms or more`,
   head: ['ago', 'took', 'server', 'request', ...CLIENT_HEAD],
   rows: slowRequests.map(({ endedAtWallMs, durationMs, server, operation, key, client }) => [
@@ -96,9 +102,9 @@ export const holderSection = ({ holders }: ClusterActivity): Section => ({
 })
 
 function oldPasswordSection({ oldPasswordClients: clients }: ClusterActivity): Section {
-  const open = clients.reduce((sum, { openConnections }) => sum + openConnections, 0)
+  const openCount = clients.reduce((sum, { openConnections }) => sum + openConnections, 0)
   return {
-    title: `Clients with an old password: ${clients.length}. Open connections: ${open}. --json lists all.`,
+    title: `Clients with an old password: ${clients.length}. Open connections: ${openCount}. --json lists all.`,
     head: [...CLIENT_HEAD, 'connections', 'last seen'],
     rows: clients.map(({ client, openConnections, lastSeenMsAgo }) => [
       ...clientCells(client),
@@ -115,6 +121,7 @@ const clientCells = ({ listener, address, user, name }: ClientIdentity): string[
   name || '-',
 ]
 
+/** Formats a rate, with one decimal if it is small. A rate that is not counted (null) is shown as `-`. */
 const formatRate = (rate: number | null): string => rate?.toFixed(rate > 0 && rate < 10 ? 1 : 0) ?? '-'
 
 const formatShare = (share: number): string => `${Math.round(100 * share)}%`
@@ -125,7 +132,7 @@ function formatAge(ms: number): string {
   return seconds < 3600 ? `${Math.round(seconds / 60)} min` : `${Math.round(seconds / 3600)} h`
 }
 
-/** Aligns a table whose first row names its columns. If the table is too wide, the widest columns shrink. */
+/** Aligns a table whose first row names its columns. If the table is too wide, its columns shrink. */
 function alignColumns(table: Section['rows'], widthMax: number): string[] {
   const rows = table.map((row) => row.map(escapeLine))
   const [head = []] = rows
@@ -133,9 +140,10 @@ function alignColumns(table: Section['rows'], widthMax: number): string[] {
   const tableWidth = (gap: string) => widths.reduce((sum, width) => sum + gap.length + width)
   const gap = tableWidth('  ') <= widthMax ? '  ' : ' '
   for (let excess = tableWidth(gap) - widthMax; excess > 0; excess--) {
-    const weighted = head.map((name, i) => ((widths[i] ?? 0) - name.length) / (COLUMN_WEIGHTS[name] ?? 1))
-    const widest = weighted.indexOf(Math.max(...weighted))
-    widths[widest] = Math.max(1, (widths[widest] ?? 0) - 1)
+    // Shrink the column with the most slack: its width beyond its name, divided by its weight.
+    const slacks = head.map((name, i) => ((widths[i] ?? 0) - name.length) / (COLUMN_WEIGHTS[name] ?? 1))
+    const column = slacks.indexOf(Math.max(...slacks))
+    widths[column] = Math.max(1, (widths[column] ?? 0) - 1)
   }
   return rows.map((row) =>
     widths
@@ -147,7 +155,7 @@ function alignColumns(table: Section['rows'], widthMax: number): string[] {
 
 const pad = (text: string, width: number): string => text + ' '.repeat(width - displayWidth(text))
 
-/** Cuts out the middle of a long text, because keys and names often differ only at their end. */
+/** Replaces the middle of a long text with `~`, because keys and names often differ only at their end. */
 function shorten(text: string, width: number): string {
   if (displayWidth(text) <= width) return text
   const characters = [...text]

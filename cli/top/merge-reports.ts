@@ -17,9 +17,11 @@ export interface ClusterActivity {
   readonly answered: readonly Pick<ProcessAnswer, 'kind' | 'name'>[]
   readonly unanswered: readonly Omit<Unanswered, 'type'>[]
   readonly clients: readonly BusyClient[]
+  /** The hottest keys. `dirtyShare` is the share of a key's reads that found it dirty, from 0 to 1. */
   readonly keys: readonly (HotKey & { readonly dirtyShare: number })[]
   readonly slowRequests: readonly (SlowRequest & { readonly server: string })[]
   readonly oldPasswordClients: readonly OldPasswordClient[]
+  /** The clients that hold delegations for a cache or a mirror. */
   readonly holders: readonly DelegationHolder[]
 }
 
@@ -35,14 +37,14 @@ export function mergeReports(answers: readonly ProcessAnswer[]): ClusterActivity
     keys: mergeKeys(answered.flatMap(({ report }) => report.keys)),
     slowRequests: answered
       .flatMap(({ name, report }) => report.slowRequests.map((request) => ({ server: name, ...request })))
-      .map((request) => ({ ...withNameAsText(request), key: request.key && asText(request.key) }))
+      .map((request) => ({ ...withEscapedName(request), key: request.key && escapeBytes(request.key) }))
       .sort((a, b) => b.endedAtWallMs - a.endedAtWallMs),
     oldPasswordClients: mergeOldPasswordClients(answered.flatMap(({ report }) => report.oldPasswordClients)),
     holders: mergeHolders(answered.flatMap(({ report }) => report.holders ?? [])),
   }
 }
 
-/** The rows are sorted before they are merged, so that a client keeps the address of its busiest row. */
+/** Adds up the rows of each client. Sorting first lets a client keep the address of its busiest row. */
 const mergeClients = (rows: BusyClient[]): BusyClient[] =>
   mergeByClient(rows.sort(busiestFirst), (a, b) => ({
     client: a.client,
@@ -64,7 +66,7 @@ const mergeOldPasswordClients = (rows: readonly OldPasswordClient[]): OldPasswor
     lastSeenMsAgo: Math.min(a.lastSeenMsAgo, b.lastSeenMsAgo),
   })).sort((a, b) => a.lastSeenMsAgo - b.lastSeenMsAgo)
 
-/** Merges holders by id, so that a client that delays writes is told apart from others on the same host. */
+/** Merges holders by id and user, so that one that delays writes is told apart from others on its host. */
 function mergeHolders(rows: DelegationHolder[]): DelegationHolder[] {
   const add = (a: DelegationHolder, b: DelegationHolder): DelegationHolder => ({
     id: a.id,
@@ -79,7 +81,11 @@ function mergeHolders(rows: DelegationHolder[]): DelegationHolder[] {
   return mergeRows(rows.sort(worstHolderFirst), ({ id, client }) => `${id} ${client.user}`, add)
     .sort(worstHolderFirst)
     .slice(0, ACTIVITY_LIMITS.rowsMax)
-    .map((row) => ({ ...withNameAsText(row), id: asText(row.id), prefixes: row.prefixes.map(asText) }))
+    .map((row) => ({
+      ...withEscapedName(row),
+      id: escapeBytes(row.id),
+      prefixes: row.prefixes.map(escapeBytes),
+    }))
 }
 
 function mergeKeys(rows: readonly HotKey[]): ClusterActivity['keys'] {
@@ -93,7 +99,7 @@ function mergeKeys(rows: readonly HotKey[]): ClusterActivity['keys'] {
   return mergeRows(rows, ({ key }) => key, add)
     .map((row) => ({
       ...row,
-      key: asText(row.key),
+      key: escapeBytes(row.key),
       // The two rates are separate estimates, so their ratio can exceed 1.
       dirtyShare: row.readsPerSecond === 0 ? 0 : Math.min(1, row.dirtyReadsPerSecond / row.readsPerSecond),
       clients: mergeClientsOfKey(row.clients),
@@ -101,11 +107,13 @@ function mergeKeys(rows: readonly HotKey[]): ClusterActivity['keys'] {
     .sort((a, b) => b.readsPerSecond + b.writesPerSecond - (a.readsPerSecond + a.writesPerSecond))
 }
 
+/** Merges the rows of each client (see `clientGroupId`), and escapes the clients' names. */
 const mergeByClient = <Row extends { client: ClientIdentity }>(
   rows: readonly Row[],
   add: (a: Row, b: Row) => Row,
-): Row[] => mergeRows(rows, ({ client }) => clientGroupId(client), add).map(withNameAsText)
+): Row[] => mergeRows(rows, ({ client }) => clientGroupId(client), add).map(withEscapedName)
 
+/** Combines all rows for which `identify` returns the same text into one row, with `add`. */
 function mergeRows<Row>(
   rows: readonly Row[],
   identify: (row: Row) => string,
@@ -122,9 +130,10 @@ function mergeRows<Row>(
 const busiestFirst = (a: { requestsPerSecond: number }, b: { requestsPerSecond: number }): number =>
   b.requestsPerSecond - a.requestsPerSecond
 
-const asText = (bytes: string): string => escapeToOneLine(Buffer.from(bytes, 'latin1'))
+/** Escapes a key or a name of a report, which has one character for each byte. */
+const escapeBytes = (bytes: string): string => escapeToOneLine(Buffer.from(bytes, 'latin1'))
 
-const withNameAsText = <Row extends { client: ClientIdentity }>(row: Row): Row => ({
+const withEscapedName = <Row extends { client: ClientIdentity }>(row: Row): Row => ({
   ...row,
-  client: { ...row.client, name: asText(row.client.name) },
+  client: { ...row.client, name: escapeBytes(row.client.name) },
 })

@@ -147,21 +147,15 @@ class SessionClient implements CoordinatorClient {
     return this.close()
   }
 
-  /**
-   * Creates a znode. Invalid arguments reject the promise, but the method is deliberately not `async`: its
-   * promise would then settle after those of later requests. They must settle in the order of the requests.
-   */
   create(path: string, data: ZnodeData, options: CreateOptions & CallOptions = {}): Promise<string> {
-    try {
+    return rejectIfThrows(() => {
       const call = checkCall(`create ${path}`, options, {
         ...ZNODE_CREATE_OPTION_FIELDS,
         ...ZNODE_CALL_OPTION_FIELDS,
       })
       const { type, ...request } = this.#createOperation(path, data, options)
       return this.#session.request(type, request, call, (response) => this.#clientPath(response.path))
-    } catch (error) {
-      return Promise.reject(error)
-    }
+    })
   }
 
   async ensurePath(path: string, options: CallOptions = {}): Promise<void> {
@@ -181,42 +175,48 @@ class SessionClient implements CoordinatorClient {
   }
 
   delete(path: string, version = ANY_VERSION, options: CallOptions = {}): Promise<void> {
-    const request = { path: this.#serverPath(path), version: checkVersion(version) }
-    return this.#session.request('delete', request, checkCall(`delete ${path}`, options), () => undefined)
+    return rejectIfThrows(() => {
+      const request = { path: this.#serverPath(path), version: checkVersion(version) }
+      return this.#session.request('delete', request, checkCall(`delete ${path}`, options), () => undefined)
+    })
   }
 
   exists(path: string, options: WatchOption = {}): Promise<Stat | null> {
-    const serverPath = this.#serverPath(path)
-    const oneShot = this.#prepareWatch(serverPath, options)
-    return this.#session.request<'exists', Stat | null>(
-      'exists',
-      { path: serverPath, watch: oneShot.needsServerWatch },
-      { what: `exists ${path}`, signal: options.signal },
-      ({ stat }) => {
-        oneShot.addToTable('data')
-        return stat
-      },
-      (error) => {
-        if (error.code !== 'NO_NODE') throw error
-        oneShot.addToTable('exist')
-        return null
-      },
-    )
+    return rejectIfThrows(() => {
+      const serverPath = this.#serverPath(path)
+      const oneShot = this.#prepareWatch(path, options)
+      return this.#session.request<'exists', Stat | null>(
+        'exists',
+        { path: serverPath, watch: oneShot.needsServerWatch },
+        { what: `exists ${path}`, signal: options.signal },
+        ({ stat }) => {
+          oneShot.addToTable('data')
+          return stat
+        },
+        (error) => {
+          if (error.code !== 'NO_NODE') throw error
+          oneShot.addToTable('exist')
+          return null
+        },
+      )
+    })
   }
 
   getData(path: string, options: WatchOption = {}): Promise<Znode> {
-    const serverPath = this.#serverPath(path)
-    const oneShot = this.#prepareWatch(serverPath, options)
-    const request = { path: serverPath, watch: oneShot.needsServerWatch }
-    return this.#session.request(
-      'getData',
-      request,
-      { what: `getData ${path}`, signal: options.signal },
-      ({ data, stat }) => {
-        oneShot.addToTable('data')
-        return { data: data ?? NO_DATA, stat }
-      },
-    )
+    return rejectIfThrows(() => {
+      const serverPath = this.#serverPath(path)
+      const oneShot = this.#prepareWatch(path, options)
+      const request = { path: serverPath, watch: oneShot.needsServerWatch }
+      return this.#session.request(
+        'getData',
+        request,
+        { what: `getData ${path}`, signal: options.signal },
+        ({ data, stat }) => {
+          oneShot.addToTable('data')
+          return { data: data ?? NO_DATA, stat }
+        },
+      )
+    })
   }
 
   /**
@@ -226,8 +226,9 @@ class SessionClient implements CoordinatorClient {
    *
    * @returns whether the read must set a watch at the server, and a function to call when its reply arrives.
    */
-  #prepareWatch(serverPath: string, options: WatchOption) {
-    checkCoordinatorOptionFields(`reading ${serverPath}`, options, ZNODE_WATCH_OPTION_FIELDS)
+  #prepareWatch(path: string, options: WatchOption) {
+    checkCoordinatorOptionFields(`reading ${path}`, options, ZNODE_WATCH_OPTION_FIELDS)
+    const serverPath = this.#serverPath(path)
     const { watch, signal } = options
     const { watches } = this.#session
     const needsServerWatch = watch !== undefined && !watches.isCovered(serverPath)
@@ -243,43 +244,51 @@ class SessionClient implements CoordinatorClient {
   }
 
   setData(path: string, data: ZnodeData, version = ANY_VERSION, options: CallOptions = {}): Promise<Stat> {
-    const request = { path: this.#serverPath(path), data: encodeData(data), version: checkVersion(version) }
-    return this.#session.request(
-      'setData',
-      request,
-      checkCall(`setData ${path}`, options),
-      ({ stat }) => stat,
-    )
+    return rejectIfThrows(() => {
+      const request = { path: this.#serverPath(path), data: encodeData(data), version: checkVersion(version) }
+      return this.#session.request(
+        'setData',
+        request,
+        checkCall(`setData ${path}`, options),
+        ({ stat }) => stat,
+      )
+    })
   }
 
   getChildren(path: string, options: WatchOption = {}): Promise<readonly string[]> {
-    const serverPath = this.#serverPath(path)
-    const oneShot = this.#prepareWatch(serverPath, options)
-    const request = { path: serverPath, watch: oneShot.needsServerWatch }
-    return this.#session.request(
-      'getChildren',
-      request,
-      { what: `getChildren ${path}`, signal: options.signal },
-      ({ children }) => {
-        oneShot.addToTable('child')
-        return children
-      },
-    )
+    return rejectIfThrows(() => {
+      const serverPath = this.#serverPath(path)
+      const oneShot = this.#prepareWatch(path, options)
+      const request = { path: serverPath, watch: oneShot.needsServerWatch }
+      return this.#session.request(
+        'getChildren',
+        request,
+        { what: `getChildren ${path}`, signal: options.signal },
+        ({ children }) => {
+          oneShot.addToTable('child')
+          return children
+        },
+      )
+    })
   }
 
   reconfig(change: Reconfiguration, options: CallOptions = {}): Promise<Znode> {
-    checkCoordinatorOptionFields('reconfig', change, RECONFIG_FIELDS)
-    const { joining = '', leaving = '', version = ANY_VERSION } = change
-    const request = { joining, leaving, newMembers: '', currentConfigId: version }
-    return this.#session.request('reconfig', request, checkCall('reconfig', options), ({ data, stat }) => ({
-      data: data ?? NO_DATA,
-      stat,
-    }))
+    return rejectIfThrows(() => {
+      checkCoordinatorOptionFields('reconfig', change, RECONFIG_FIELDS)
+      const { joining = '', leaving = '', version = ANY_VERSION } = change
+      const request = { joining, leaving, newMembers: '', currentConfigId: version }
+      return this.#session.request('reconfig', request, checkCall('reconfig', options), ({ data, stat }) => ({
+        data: data ?? NO_DATA,
+        stat,
+      }))
+    })
   }
 
   sync(path = '/', options: CallOptions = {}): Promise<void> {
-    const request = { path: this.#serverPath(path) }
-    return this.#session.request('sync', request, checkCall(`sync ${path}`, options), () => undefined)
+    return rejectIfThrows(() => {
+      const request = { path: this.#serverPath(path) }
+      return this.#session.request('sync', request, checkCall(`sync ${path}`, options), () => undefined)
+    })
   }
 
   tryLinearizableSync(): Promise<boolean> {
@@ -288,12 +297,14 @@ class SessionClient implements CoordinatorClient {
   }
 
   multi(steps: readonly MultiStep[], options: CallOptions = {}): Promise<readonly MultiStepResult[]> {
-    const ops = steps.map((step) => this.#multiOp(step))
-    const named = steps.slice(0, NAMED_STEPS_MAX).map(({ type, path }) => `${type} ${path}`)
-    const what = `multi of ${named.join(', ')}${steps.length > NAMED_STEPS_MAX ? ' and more' : ''}`
-    return this.#session.request('multi', { ops }, checkCall(what, options), ({ results }) => {
-      throwIfMultiFailed(results, what)
-      return results.map((result) => this.#stepResult(result))
+    return rejectIfThrows(() => {
+      const ops = steps.map((step) => this.#multiOp(step))
+      const named = steps.slice(0, NAMED_STEPS_MAX).map(({ type, path }) => `${type} ${path}`)
+      const what = `multi of ${named.join(', ')}${steps.length > NAMED_STEPS_MAX ? ' and more' : ''}`
+      return this.#session.request('multi', { ops }, checkCall(what, options), ({ results }) => {
+        throwIfMultiFailed(results, what)
+        return results.map((result) => this.#stepResult(result))
+      })
     })
   }
 
@@ -368,42 +379,56 @@ class SessionClient implements CoordinatorClient {
   }
 
   getAcl(path: string, options: CallOptions = {}): Promise<ZnodeAcl> {
-    const request = { path: this.#serverPath(path) }
-    const call = checkCall(`getAcl ${path}`, options)
-    return this.#session.request('getACL', request, call, ({ acl, stat }) => ({ acl, stat }))
+    return rejectIfThrows(() => {
+      const request = { path: this.#serverPath(path) }
+      const call = checkCall(`getAcl ${path}`, options)
+      return this.#session.request('getACL', request, call, ({ acl, stat }) => ({ acl, stat }))
+    })
   }
 
   setAcl(path: string, acl: readonly Acl[], version = ANY_VERSION, options: CallOptions = {}): Promise<Stat> {
-    const request = { path: this.#serverPath(path), acl, version: checkVersion(version) }
-    return this.#session.request('setACL', request, checkCall(`setAcl ${path}`, options), ({ stat }) => stat)
+    return rejectIfThrows(() => {
+      const request = { path: this.#serverPath(path), acl, version: checkVersion(version) }
+      const call = checkCall(`setAcl ${path}`, options)
+      return this.#session.request('setACL', request, call, ({ stat }) => stat)
+    })
   }
 
   addAuth(scheme: string, auth: string | Uint8Array): Promise<void> {
-    return this.#session.addAuth(scheme, typeof auth === 'string' ? encoder.encode(auth) : auth)
+    return rejectIfThrows(() => {
+      return this.#session.addAuth(scheme, typeof auth === 'string' ? encoder.encode(auth) : auth)
+    })
   }
 
   whoAmI(options: CallOptions = {}): Promise<readonly Identity[]> {
-    return this.#session.request('whoAmI', {}, checkCall('whoAmI', options), ({ identities }) => identities)
+    return rejectIfThrows(() => {
+      const call = checkCall('whoAmI', options)
+      return this.#session.request('whoAmI', {}, call, ({ identities }) => identities)
+    })
   }
 
   getEphemerals(prefix = '/', options: CallOptions = {}): Promise<readonly string[]> {
-    const request = { prefix: this.#serverPath(prefix) }
-    return this.#session.request(
-      'getEphemerals',
-      request,
-      checkCall(`getEphemerals ${prefix}`, options),
-      ({ paths }) => paths.map((path) => this.#clientPath(path)),
-    )
+    return rejectIfThrows(() => {
+      const request = { prefix: this.#serverPath(prefix) }
+      return this.#session.request(
+        'getEphemerals',
+        request,
+        checkCall(`getEphemerals ${prefix}`, options),
+        ({ paths }) => paths.map((path) => this.#clientPath(path)),
+      )
+    })
   }
 
   getAllChildrenNumber(path: string, options: CallOptions = {}): Promise<number> {
-    const request = { path: this.#serverPath(path) }
-    return this.#session.request(
-      'getAllChildrenNumber',
-      request,
-      checkCall(`getAllChildrenNumber ${path}`, options),
-      ({ total }) => total,
-    )
+    return rejectIfThrows(() => {
+      const request = { path: this.#serverPath(path) }
+      return this.#session.request(
+        'getAllChildrenNumber',
+        request,
+        checkCall(`getAllChildrenNumber ${path}`, options),
+        ({ total }) => total,
+      )
+    })
   }
 
   watchData(path: string, deliver: (znode: Znode | null) => void): Stop {
@@ -486,6 +511,19 @@ class SessionClient implements CoordinatorClient {
   #stepResult(result: MultiResult): MultiStepResult {
     if ('path' in result) return { path: this.#clientPath(result.path) }
     return result.type === 'setData' ? { stat: result.stat } : null
+  }
+}
+
+/**
+ * Runs `send` at once and returns its promise. If `send` throws, as it does for invalid arguments, returns a
+ * rejected promise. An `async` method would do that too, but its promise would settle after those of later
+ * requests. They must settle in the order of the requests.
+ */
+function rejectIfThrows<Result>(send: () => Promise<Result>): Promise<Result> {
+  try {
+    return send()
+  } catch (error) {
+    return Promise.reject(error)
   }
 }
 

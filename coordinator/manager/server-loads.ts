@@ -3,16 +3,16 @@ import type { ChainId, ServerId } from '../../protocol/ids.ts'
 import type { ManagerClusterView } from './view.ts'
 
 /** If the chains are smaller than this on average, their sizes are ignored in balancing. */
-const WEIGHED_BYTES_MIN = 16 * 1024 * 1024
+const MEAN_CHAIN_BYTES_MIN = 16 * 1024 * 1024
 
 /** The number of chains in which a server has each role, and how much data it stores. */
 interface ServerLoad {
-  /** The chains of which it is a member, or which it joins. */
+  /** The number of chains of which it is a member, or which it joins. */
   replicas: number
   joins: number
   heads: number
   tails: number
-  /** The sum of the weights of the chains of which it is a member. */
+  /** The sum of the weights (see `weightsOf`) of the chains of which it is a member. */
   stored: number
 }
 
@@ -67,6 +67,6 @@ function weightsOf({ chains, servers }: ManagerClusterView): Map<ChainId, number
     return reportedBytes.length === 0 ? [] : [{ chain, bytes: Math.max(...reportedBytes) }]
   })
   const mean = sizes.reduce((sum, { bytes }) => sum + bytes, 0) / sizes.length
-  if (mean < WEIGHED_BYTES_MIN) return new Map()
+  if (mean < MEAN_CHAIN_BYTES_MIN) return new Map()
   return new Map(sizes.map(({ chain, bytes }) => [chain, Math.round((2 * bytes) / mean)]))
 }

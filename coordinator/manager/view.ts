@@ -35,7 +35,7 @@ export const MISSING_ZNODE_VERSION = -1
 export interface ChainView {
   /** The configuration, or null if there is none yet or the znode's content is invalid. */
   readonly config: ChainConfig | null
-  /** The cluster id stored in the znode, if there is one. */
+  /** The id of the cluster that the configuration belongs to, if its znode names one. */
   readonly owner?: string | null
   /** dataVersion of the configuration's znode, or `MISSING_ZNODE_VERSION`. */
   readonly dataVersion: number
@@ -61,7 +61,8 @@ export interface ManagerClusterView {
   readonly electedAtMs: Millis
   /**
    * When this manager began to follow the znode tree: at its start, in a new session, or after a long outage.
-   * Absent: the manager has followed the tree since before the first chain was created.
+   * Absent: the manager has followed the tree since before the first chain was created. See
+   * `mayZnodesBeStale`.
    */
   readonly foundAtMs?: Millis
   readonly options: ClusterOptions
@@ -151,7 +152,7 @@ export interface ClusterChangePlan {
   readonly waiting: readonly ChainStatusNote[]
   /** The joins that are under way, each with the aim that has decided it. */
   readonly joins: readonly ChainStatusNote[]
-  /** Chains that lack members in a site, or are spread over fewer failure zones than are available. */
+  /** Chains that lack members in a site, or are spread over fewer zones than are available. */
   readonly misplaced: readonly ChainStatusNote[]
   /** The running servers that are on probation, each with the evidence for its demotion. */
   readonly demoted: readonly ChainStatusNote[]
@@ -166,7 +167,7 @@ export interface ClusterChangePlan {
   readonly refusedResets: readonly ChainStatusNote[]
   /** The present slot move, if there is one. A stalled move is also among `waiting`. */
   readonly move: SlotMoveStatusNote | null
-  /** Orders to move slots that have been carried out: their znodes are to be deleted. */
+  /** Orders to move slots that are done, or whose target is being removed: their znodes are to be deleted. */
   readonly doneSlotOrders: readonly SlotMoveOrder[]
   /**
    * Chains for which an operator's order to change the head is done, or is impossible. The znodes of these
@@ -177,6 +178,7 @@ export interface ClusterChangePlan {
   readonly isBalanced: boolean
 }
 
+/** Whether an operator has ordered the server to leave its chains, or the server has asked to leave them. */
 export const isServerDraining = (view: ManagerClusterView, server: ServerId) =>
   view.drains.has(server) || view.servers.get(server)?.draining === true
 
@@ -203,9 +205,9 @@ export const isInManagerElectionGracePeriod = (
 ): boolean => view.nowMs - view.electedAtMs < (limits.graceMs ?? longestSessionTimeoutMs(view))
 
 /**
- * Whether the tree may be an old copy: the manager found it so recently that no server has had the time to
- * report a newer epoch. The registrations in such a copy are old, too, so `isStoredEpochStale` cannot tell.
- * No chain may change yet, or this could happen:
+ * Whether the znode tree may be an old copy: the manager has followed it for such a short time that no server
+ * could report a newer epoch yet. The registrations in such a copy are old, too, so `isStoredEpochStale`
+ * cannot tell. No chain may change yet, or this could happen:
  * 1. The copy has epoch 17, in which n3 serves. Epoch 19 has dropped n3, and writes have committed since.
  * 2. The manager writes epochs 18 and 19 of its own, for example for a server that joins.
  * 3. The servers register. None has seen an epoch above 19, so n3 may restore the chain without those writes.
@@ -226,7 +228,10 @@ export function mayZnodesBeStale(
 export const isMemberAlive = (view: ManagerClusterView, who: ServerIncarnation) =>
   view.servers.get(who.server)?.incarnation === who.incarnation
 
-/** Whether all members of a chain serve and stay, no server joins it, and no slots move to or from it. */
+/**
+ * Whether all members of a chain are alive, serve and stay, no server joins it, and no slots move to or from
+ * it.
+ */
 export const isChainSettled = (
   view: ManagerClusterView,
   { members, joining, moving }: ChainConfig,

@@ -4,7 +4,7 @@ import { hex } from '../zookeeper/admin-output.ts'
 import type { ClientConnectionInfo } from '../zookeeper/server-view.ts'
 
 /**
- * Reports the busiest connections of the ZooKeeper port, by reading their counters before and after a window.
+ * Reports the busiest connections of the ZooKeeper port, by reading their counters twice, `windowMs` apart.
  * A connection is named by its session. `keys` stays empty, because requests are not counted per znode.
  */
 export async function reportCoordinatorActivity(

@@ -15,10 +15,13 @@ import type { RaftNodeState } from '../raft/state.ts'
 import type { CoordinatorMessage, CoordinatorMessageBatch } from './peer-messages.ts'
 import { type AdmissionProblem, describeAdmissionProblem } from './status.ts'
 
-/** A message without effect. It is sent for the sake of its payload's header, or to make a transport dial. */
+/** A message without effect. It is sent only to deliver its payload's header, or to open a connection. */
 export const GREETING: CoordinatorMessage = { type: 'heard', sessions: [] }
 
-/** Message kinds: `election` and `replication` are requests, and `vote` and `ack` are their replies. */
+/**
+ * The kind of each Raft message. `election` and `replication` are requests, and `vote` and `ack` are their
+ * replies. A `read` message is handled whichever directories the two members have.
+ */
 const RAFT_MESSAGE_KINDS = {
   'pre-vote-request': 'election',
   'vote-request': 'election',
@@ -48,6 +51,7 @@ interface ScreenedBatch {
 export class AdmissionGuard {
   readonly #raft: RaftNodeState
   readonly #logger: Logger
+  /** Whether any payload has carried the id of an ensemble. */
   #hasMetEnsemble = false
   #problem: AdmissionProblem | null = null
   readonly #loggedProblems = new Set<AdmissionProblem>()
@@ -64,8 +68,8 @@ export class AdmissionGuard {
     return this.#raft.leader === null ? this.#problem : null
   }
 
-  /** Whether this member has no log, and knows of no ensemble. Only then does it help to found one. */
-  get mayFound(): boolean {
+  /** Whether this member has no log, and knows of no ensemble. Only then may it take part in founding one. */
+  get mayFoundEnsemble(): boolean {
     return this.#raft.log.last === 0 && !this.#hasMetEnsemble
   }
 
@@ -86,7 +90,7 @@ export class AdmissionGuard {
     if (ensembleId !== '') this.#hasMetEnsemble = true
     const isSenderAdmitted = this.#isAdmitted(from, batch)
     const isSenderUnawareOfEnsemble = own.ensembleId !== '' && ensembleId === ''
-    // Emptied members may be founding another ensemble, whose entries must not get into our log.
+    // Members with emptied disks may be founding another ensemble, whose entries must not get into our log.
     if (isSenderUnawareOfEnsemble && !(isSenderAdmitted && own.isSenderMember))
       return { messages: [], isOwnDirectoryRejected: false, needsGreeting: true }
 
@@ -97,7 +101,7 @@ export class AdmissionGuard {
     // A member with an empty log skips the elections of an existing ensemble if the sender admits no
     // directories. That sender cannot tell whether this is our first start, or we have lost our disk.
     // Mutant: empty-log-votes
-    const skipsElections = admittedForUs === null && raft.log.last === 0 && !this.mayFound
+    const skipsElections = admittedForUs === null && raft.log.last === 0 && !this.mayFoundEnsemble
     if (isOwnDirectoryRejected || skipsElections) this.#noteProblem(batch, admittedForUs)
     else this.#problem = null
 
@@ -114,7 +118,7 @@ export class AdmissionGuard {
     return { messages, isOwnDirectoryRejected, needsGreeting }
   }
 
-  /** Whether our log admits the sender's directory. A wrong directory is logged once. */
+  /** Whether our log admits the sender's directory, or names none. A wrong directory is logged once. */
   #isAdmitted(from: RaftMemberId, { directories }: CoordinatorMessageBatch): boolean {
     const admitted = admittedDirectory(this.#raft, from)
     // Mutant: emptied-member-counts
@@ -135,6 +139,7 @@ export class AdmissionGuard {
     // If we have a log, only a leader's message shows a problem, because any other sender may be behind.
     const isFromLeader = messages.some((message) => kindOf(message) === 'replication')
     if (!isFromLeader && (this.#raft.log.last > 0 || ensembleId === '')) return
+    // We are waiting if the sender admits no directory for us yet, and refused if it admits another one.
     const problem = admittedForUs === null || admittedForUs === NO_DIRECTORY ? 'waiting' : 'refused'
     // Only a leader can withdraw a refusal.
     if (problem === 'waiting' && this.#problem === 'refused' && !isFromLeader) return

@@ -18,6 +18,7 @@ import type { DescribeChanges } from '../zookeeper/zookeeper-listener.ts'
 interface Change {
   readonly kind: 'create' | 'set' | 'delete' | 'set-acl'
   readonly path: string
+  /** The new content as text. It is empty if the change has none. */
   readonly data: string
 }
 
@@ -61,6 +62,7 @@ const PHRASES: readonly { readonly pattern: RegExp; readonly written: string; re
   { pattern: new RegExp(`^${PATHS.scrubOrder}$`), written: 'scrub the data', deleted: 'end the scrub' },
 ]
 
+/** Each phrase begins with a verb in its base form, as in "drain the server ...". */
 export const describeChanges: DescribeChanges = (request, { stored, isOperator }) => {
   if (!isWriteRequest(request)) return []
   if (request.type === 'reconfig') {
@@ -70,11 +72,11 @@ export const describeChanges: DescribeChanges = (request, { stored, isOperator }
     return isOperator ? [`change the coordinators: ${clauses.join(', ')}`] : []
   }
   const changes = (request.type === 'multi' ? request.ops : [request]).flatMap((op): Change[] => {
-    if (!('path' in op) || op.type === 'check' || !(isOperator || isAboutUsers(op.path))) return []
+    if (!('path' in op) || op.type === 'check' || !(isOperator || isUserPath(op.path))) return []
     const { path } = op
     if (op.type === 'setACL') return [{ kind: 'set-acl', path, data: '' }]
     if (!('data' in op)) return [{ kind: 'delete', path, data: '' }]
-    return [{ kind: op.type === 'setData' ? 'set' : 'create', path, data: textOf(op.data) }]
+    return [{ kind: op.type === 'setData' ? 'set' : 'create', path, data: decodeText(op.data) }]
   })
   return describeZnodeChanges(changes, stored)
 }
@@ -86,7 +88,9 @@ function describeZnodeChanges(
   const clusterChanges = changes.filter(
     (change) => isClusterOwnedZnodePath(change.path) && !createsFolder(change),
   )
-  const phrases = clusterChanges.map((change) => describeClusterChange(change, textOf(stored(change.path))))
+  const phrases = clusterChanges.map((change) =>
+    describeClusterChange(change, decodeText(stored(change.path))),
+  )
   // A restore or a copy writes the znodes of applications in large batches. Each batch gets one phrase.
   const [first, ...more] = changes.filter(({ path }) => !isClusterOwnedZnodePath(path))
   if (first === undefined) return phrases
@@ -94,7 +98,7 @@ function describeZnodeChanges(
   return [...phrases, `${VERBS[first.kind]} ${formatValue(first.path)}${rest}`]
 }
 
-const isAboutUsers = (path: string) => `${path}/`.startsWith(`${PATHS.users}/`)
+const isUserPath = (path: string) => `${path}/`.startsWith(`${PATHS.users}/`)
 
 /** Whether a change only creates an empty parent znode. Commands do that routinely, so it is not logged. */
 const createsFolder = ({ kind, path, data }: Change) =>
@@ -127,7 +131,7 @@ function describeClusterChange(change: Change, before: string): string {
 }
 
 const settingsSchema = v.record(v.string(), v.unknown())
-const rosterSchema = v.array(v.object({ number: v.number(), isRemoved: v.optional(v.boolean()) }))
+const nodeListSchema = v.array(v.object({ number: v.number(), isRemoved: v.optional(v.boolean()) }))
 
 /** Describes what has changed in the settings or the list of nodes, which are too long to show whole. */
 function describeNewContent({ path, data }: Change, before: string): string | null {
@@ -150,7 +154,7 @@ function describeSettingsChange(before: string, after: string): string | null {
 
 function describeNodeRemoval(before: string, after: string): string | null {
   const removedIn = (json: string) =>
-    (parseJsonWithSchema(rosterSchema, json) ?? []).flatMap((node) =>
+    (parseJsonWithSchema(nodeListSchema, json) ?? []).flatMap((node) =>
       node.isRemoved ? `n${node.number}` : [],
     )
   const old = removedIn(before)
@@ -158,6 +162,7 @@ function describeNodeRemoval(before: string, after: string): string | null {
   return removed.length === 0 ? null : `remove the node ${removed.map(formatValue).join(', ')}`
 }
 
+/** Says which of a user's grants and passwords a write sets, without showing a password record. */
 function describeUserChange({ kind, path, data }: Change, storedJson: string): string {
   const user = `the user ${formatValue(path.slice(PATHS.users.length + 1))}`
   if (kind === 'delete') return `remove ${user}`
@@ -174,8 +179,9 @@ function describeUserChange({ kind, path, data }: Change, storedJson: string): s
   return `give ${user} a new password, and ${grants}`
 }
 
+/** Serialises a password record, only so that two records can be compared. */
 const passwordRecordText = (record?: StoredPassword) => record && userToJson({ grants: [], record })
-const textOf = (data: Uint8Array | null) => new TextDecoder().decode(data ?? undefined)
+const decodeText = (data: Uint8Array | null) => new TextDecoder().decode(data ?? undefined)
 const truncate = (text: string) =>
   text.length > SHOWN_LENGTH_MAX ? `${text.slice(0, SHOWN_LENGTH_MAX)}...` : text
 const formatValue = (value: unknown): string =>

@@ -11,18 +11,19 @@ const NUMBERS_PER_BLOCK = 1000
  * a durable counter in the data directory (`nextIncarnation`).
  */
 export class ConnectionNumberAllocator {
-  readonly #data: Pick<DataDirectory, 'nextIncarnation'>
+  readonly #directory: Pick<DataDirectory, 'nextIncarnation'>
   #next = 0
-  #end = 0
+  /** The first number after the reserved block. */
+  #blockEnd = 0
 
-  constructor(data: Pick<DataDirectory, 'nextIncarnation'>) {
-    this.#data = data
+  constructor(directory: Pick<DataDirectory, 'nextIncarnation'>) {
+    this.#directory = directory
   }
 
   next(): number {
-    if (this.#next === this.#end) {
-      this.#next = this.#data.nextIncarnation() * NUMBERS_PER_BLOCK
-      this.#end = this.#next + NUMBERS_PER_BLOCK
+    if (this.#next === this.#blockEnd) {
+      this.#next = this.#directory.nextIncarnation() * NUMBERS_PER_BLOCK
+      this.#blockEnd = this.#next + NUMBERS_PER_BLOCK
     }
     const number = this.#next
     this.#next += 1

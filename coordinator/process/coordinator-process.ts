@@ -80,7 +80,7 @@ interface CoordinatorProcessOptions {
   readonly formerSecret?: ClusterSecret | null
   /** TLS files for all listeners and links. Default: null, no encryption unless the secret asks for it. */
   readonly tls?: TlsFilePaths | null
-  /** Further names for a certificate of the cluster's own CA. Default: none. */
+  /** Further host names for this process's certificate, if the cluster's own CA issues it. Default: none. */
   readonly tlsNames?: readonly string[]
   readonly logger: Logger
   /** Called when the coordinator has stopped taking part, for example because its disk has failed. */
@@ -90,15 +90,20 @@ interface CoordinatorProcessOptions {
 export interface CoordinatorProcess {
   /** The advertised ports. `peer` is null if the transport needs none. */
   readonly ports: { readonly client: number; readonly peer: number | null; readonly http: number }
-  /** The settings with which a process of this cluster opens a session. */
+  /** The credentials and TLS settings with which a process of this cluster opens a session. */
   readonly access: CoordinatorSecurityOptions
   /** Starts the manager of a process that was started without one. Call it at most once. */
   manage(settings: Pick<ManagerOptions, 'options' | 'limits'>): Manager
+  /** Says whether this coordinator is in sync with its ensemble, and whether its data is lost or damaged. */
   report(): CoordinatorReport
   stop(): Promise<void>
 }
 
-/** @throws if the directory belongs to another process, a port is in use, or the log is corrupt. */
+/**
+ * Opens the data directory, and starts all parts of the process. Resolves once they listen.
+ *
+ * @throws if the directory belongs to another process, a port is in use, or the log is corrupt.
+ */
 export async function startCoordinatorProcess(
   options: CoordinatorProcessOptions,
 ): Promise<CoordinatorProcess> {
@@ -127,6 +132,7 @@ export async function startCoordinatorProcess(
     // Only processes of the cluster may connect to the peer port, not users of the store.
     ...(secret !== null && { proof: createLinkAuthentication(secret, null) }),
     tls,
+    // On a small disk, take snapshots early, so that the log stays small.
     snapshotBytes: reserveShares(diskSpaceAt(data.path).reserveBytes).segmentBytes,
     ...options.limits,
     ...(accessControl.tree.acl && { trusted: accessControl.tree.acl.map((entry) => entry.id) }),
@@ -147,7 +153,7 @@ export async function startCoordinatorProcess(
   })
 
   const addresses = coordinatorAddresses(coordinator, members, join)
-  const source = ownEnsembleAt(addresses, coordinator)
+  const source = createOwnEnsembleSource(addresses, coordinator)
   const manage: CoordinatorProcess['manage'] = (settings) => {
     manager = startManager({ coordinator: addresses, name: id, ...settings, access, source, logger })
     manager.onHostLeads(leadsInTerm)
@@ -224,6 +230,7 @@ function coordinatorAddresses(
 ): string[] {
   const addressesInLog = coordinator.memberAddresses.map(formatAddress)
   if (addressesInLog.length > 0) return addressesInLog
+  // Port 0 lets the system pick a port. Only a sole coordinator may do that, so the entry is our own.
   const addressesInOptions = configured.map(({ host, clientPort }) =>
     formatAddress({ host, port: clientPort || coordinator.clientAddress.port }),
   )
@@ -243,11 +250,14 @@ function buildReport(coordinator: Coordinator, dataPath: string): CoordinatorRep
  * Keeps this process's sessions from using another ensemble that listens at the address of a member. Another
  * coordinator is used only if its tree names the same cluster as ours.
  */
-const ownEnsembleAt = (addresses: readonly string[], coordinator: Coordinator): CoordinatorSource => ({
+const createOwnEnsembleSource = (
+  addresses: readonly string[],
+  coordinator: Coordinator,
+): CoordinatorSource => ({
   addresses: () => addresses,
-  refusalOf(theirs, address) {
-    const own = clusterIdInZnodeData(coordinator.localZnodeData(CLUSTER_ZNODE_PATHS.cluster))
-    const isOurs = theirs === own || address === formatAddress(coordinator.clientAddress)
+  refusalOf(theirClusterId, address) {
+    const ownClusterId = clusterIdInZnodeData(coordinator.localZnodeData(CLUSTER_ZNODE_PATHS.cluster))
+    const isOurs = theirClusterId === ownClusterId || address === formatAddress(coordinator.clientAddress)
     return isOurs ? null : 'its tree belongs to a different cluster than this coordinator'
   },
 })

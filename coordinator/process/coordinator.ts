@@ -4,7 +4,6 @@
  */
 
 import { existsSync, readdirSync } from 'node:fs'
-import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { FrameError } from '../../protocol/frame.ts'
 import type { Address, Transport } from '../../protocol/transport.ts'
@@ -31,9 +30,9 @@ import type { CoordinatorMemberEnvironment, CoordinatorMessageSender } from './m
 import { type CoordinatorOptions, checkEnsemblePortsAreNonZero, findOwnMember } from './options.ts'
 import { CoordinatorPeerLinks } from './peer-links.ts'
 import { decodeCoordinatorMessageBatch } from './peer-messages.ts'
-import { collectProcessDiagnostics } from './process-diagnostics.ts'
+import { createProcessFacts } from './process-diagnostics.ts'
 import { openRaftWal } from './raft-wal.ts'
-import { SnapshotFiles } from './snapshot-files.ts'
+import { SnapshotFiles, snapshotsDirectoryIn } from './snapshot-files.ts'
 import { type CoordinatorMemberStatus, REPLACE_COORDINATOR_ADVICE } from './status.ts'
 
 export interface Coordinator {
@@ -76,7 +75,8 @@ const SOLE_ELECTION_MS_MAX = 1000
  *
  * @example
  * const data = openDataDirectory({ path: 'data/coordinator-1', kind: 'coordinator', id: 'coordinator-1' })
- * const member = await startCoordinator({ id: 'coordinator-1', members, clusterName: 'main', data, logger })
+ * const options = { id: 'coordinator-1', members, clusterName: 'main', data, logger }
+ * const coordinator = await startCoordinator(options)
  */
 export async function startCoordinator(options: CoordinatorOptions): Promise<Coordinator> {
   findOwnMember(options) // validate the member list before creating anything
@@ -102,6 +102,7 @@ function checkLogIsNotDeleted({ path, clusterId, wal }: DataDirectory): void {
   )
 }
 
+/** Runs a `CoordinatorMember`, and owns the files and sockets that it uses. */
 class MemberHost implements Coordinator {
   readonly syncTimes = new LatencyHistogram()
   readonly #options: CoordinatorOptions
@@ -111,10 +112,10 @@ class MemberHost implements Coordinator {
   #checker: CoordinatorFileChecker | null = null
   #transport: Transport | null = null
   #links: CoordinatorPeerLinks | null = null
-  #listener: ZookeeperSocketServer | null = null
+  #socketServer: ZookeeperSocketServer | null = null
   #clientAddress: Address | null = null
   #peerAddress: Address | null = null
-  /** The snapshot that is being written. */
+  /** Settles when the newest write of a snapshot has ended. It is null until the first write begins. */
   #snapshotting: Promise<void> | null = null
   /** The members as the log had them at the start, if the options have newer addresses. */
   #membersWithOldAddresses: readonly RaftMember[] = []
@@ -123,7 +124,7 @@ class MemberHost implements Coordinator {
 
   constructor(options: CoordinatorOptions) {
     this.#options = options
-    this.#snapshots = new SnapshotFiles(join(options.data.path, 'snapshots'))
+    this.#snapshots = new SnapshotFiles(snapshotsDirectoryIn(options.data.path))
   }
 
   localZnodeData(path: string): Uint8Array | null {
@@ -135,7 +136,7 @@ class MemberHost implements Coordinator {
   }
 
   get clientAddress(): Address {
-    if (this.#clientAddress === null) throw new Error('the coordinator does not listen')
+    if (this.#clientAddress === null) throw new Error('the coordinator does not listen yet')
     return this.#clientAddress
   }
 
@@ -152,6 +153,7 @@ class MemberHost implements Coordinator {
     )
   }
 
+  /** Returns a member's addresses from the log, or from the options if those are newer. */
   #addressesOf(member: RaftMember): ReturnType<typeof parseMemberAddresses> {
     const isOutdated = this.#membersWithOldAddresses.some(
       ({ id, address }) => id === member.id && address === member.address,
@@ -183,16 +185,17 @@ class MemberHost implements Coordinator {
     const own = findOwnMember(this.#options)
     const member = this.#options.data.openAndRecordRelease(() => this.#recover())
     this.#member = member
-    const stored = newestMembership(member.raft.memberships).members
-    checkEnsemblePortsAreNonZero(this.#options, stored.length)
-    if (this.#options.haveMembersMoved) this.#membersWithOldAddresses = stored
+    const storedMembers = newestMembership(member.raft.memberships).members
+    checkEnsemblePortsAreNonZero(this.#options, storedMembers.length)
+    if (this.#options.haveMembersMoved) this.#membersWithOldAddresses = storedMembers
     await this.#openPeers(member)
-    const listener = new ZookeeperSocketServer(member.listener, logger, tls)
-    this.#listener = listener
+    const socketServer = new ZookeeperSocketServer(member.listener, logger, tls)
+    this.#socketServer = socketServer
     const address = boundAddress(binding, { host: own.host, port: own.clientPort })
     // A sole member opens its port after its election, because it would drop a client that came earlier.
-    const listensLater = stored.length === 1 && address.port !== 0
-    const bound = listensLater ? address : await listener.listen(address)
+    // Port 0 must be opened first, because the member stores the chosen port in its log.
+    const listensLater = storedMembers.length === 1 && address.port !== 0
+    const bound = listensLater ? address : await socketServer.listen(address)
     this.#clientAddress = { host: own.host, port: advertisedPort(binding, bound.port) }
     member.start()
     const { lastIndex } = member.applied
@@ -202,7 +205,7 @@ class MemberHost implements Coordinator {
       const untilMs = performance.now() + SOLE_ELECTION_MS_MAX // the election takes a few syncs
       while (!member.isServing && performance.now() < untilMs) await sleep(1)
     }
-    if (listensLater) await listener.listen(address)
+    if (listensLater) await socketServer.listen(address)
   }
 
   #recover(): CoordinatorMember {
@@ -274,15 +277,15 @@ class MemberHost implements Coordinator {
       wallMs: () => Date.now(),
       atIterationEnd: (run) => void setImmediate(run),
       rng: { next: () => Math.random() },
-      secrets: NODEJS_ENSEMBLE_CRYPTO,
+      crypto: NODEJS_ENSEMBLE_CRYPTO,
       identity: data,
       peers: this.#peers,
       snapshots: this.#snapshots,
-      writeSnapshot: (meta, parts, done) => {
-        this.#snapshotting = this.#snapshots.write(meta, parts).then(() => done(null), done)
+      writeSnapshot: (meta, slices, done) => {
+        this.#snapshotting = this.#snapshots.write(meta, slices).then(() => done(null), done)
       },
       logger,
-      processFacts: collectProcessDiagnostics(this.#options, {
+      processFacts: createProcessFacts(this.#options, {
         clientPort: () => this.#clientAddress?.port ?? 0,
         isDamaged: () => this.damage !== null,
       }),
@@ -291,9 +294,9 @@ class MemberHost implements Coordinator {
     }
   }
 
-  /** The member's link to its peers. Messages are dropped until the transport is open. */
+  /** Sends the member's messages to its peers. They are dropped until the transport is open. */
   readonly #peers: CoordinatorMessageSender = {
-    learn: (members) => {
+    setAddresses: (members) => {
       for (const member of members) {
         const addresses = this.#addressesOf(member)
         if (addresses !== null && member.id !== this.#options.id)
@@ -308,7 +311,7 @@ class MemberHost implements Coordinator {
   #onFailure(error: Error): void {
     this.#failed = true
     void this.#transport?.close()
-    void this.#listener?.close()
+    void this.#socketServer?.close()
     this.#options.onFailure?.(error)
   }
 
@@ -318,7 +321,7 @@ class MemberHost implements Coordinator {
     if (handOver && member !== null) await new Promise<void>((resolve) => member.handOver(resolve))
     this.#stopped = true
     this.#checker?.stop()
-    const closed = this.#listener?.close()
+    const closed = this.#socketServer?.close()
     member?.stop()
     await closed
     await this.#transport?.close()

@@ -2,6 +2,7 @@ import { createHmac, randomBytes, randomUUID, timingSafeEqual } from 'node:crypt
 import type { EnsembleCrypto, EnsembleIdentity } from './ensemble.ts'
 
 const SECRET_BYTES = 32
+/** The length of a session password in ZooKeeper's protocol. */
 const PASSWORD_BYTES = 16
 
 export const NODEJS_ENSEMBLE_CRYPTO: EnsembleCrypto = {
@@ -12,7 +13,7 @@ export const NODEJS_ENSEMBLE_CRYPTO: EnsembleCrypto = {
 }
 
 function passwordOf({ secret }: EnsembleIdentity, session: bigint): Uint8Array {
-  const id = Buffer.alloc(8)
-  id.writeBigInt64BE(session)
-  return createHmac('sha256', secret).update(id).digest().subarray(0, PASSWORD_BYTES)
+  const sessionBytes = Buffer.alloc(8)
+  sessionBytes.writeBigInt64BE(session)
+  return createHmac('sha256', secret).update(sessionBytes).digest().subarray(0, PASSWORD_BYTES)
 }

@@ -23,7 +23,7 @@ export interface EnsembleIdentity {
   readonly secret: Uint8Array
 }
 
-/** Functions that need true random numbers and a keyed hash. */
+/** Creates an ensemble's identity and its session passwords. The simulator has a seeded replacement. */
 export interface EnsembleCrypto {
   newEnsemble(): EnsembleIdentity
   /** The password of a session: the same on every member, so that a client may resume anywhere. */

@@ -16,28 +16,31 @@ const RETRY_PAUSE_MS = 100
 /**
  * Returns the members of a running ensemble, from `/zookeeper/config`.
  *
+ * @param addresses - the client addresses of running coordinators.
  * @param access - the TLS settings and credentials for the connection.
  * @param ownId - this coordinator's id. The znode lists only numbers, so each member's id is built by
  * replacing the number at the end of `ownId`.
- * @throws if no server answers within ten seconds, or the znode lists no members.
+ * @throws if no coordinator answers within `ANSWER_TIMEOUT_MS`, or the znode lists no members.
  */
 export async function fetchEnsembleMembers(
-  servers: readonly string[],
+  addresses: readonly string[],
   access: CoordinatorSecurityOptions,
   ownId: string,
 ): Promise<readonly EnsembleMember[]> {
-  const client = coordinator({ servers: servers.join(','), sessionTimeoutMs: SESSION_TIMEOUT_MS, ...access })
+  const servers = addresses.join(',')
+  const client = coordinator({ servers, sessionTimeoutMs: SESSION_TIMEOUT_MS, ...access })
   let timer: NodeJS.Timeout | undefined
   const timeout = new Promise<never>((_, reject) => {
     const error = new Error(
-      `--join: none of ${servers.join(', ')} has answered in ${ANSWER_TIMEOUT_MS / 1000} s. Give the client addresses of running members`,
+      `--join: none of ${addresses.join(', ')} has answered in ${ANSWER_TIMEOUT_MS / 1000} s. Give the client addresses of running members`,
     )
     timer = setTimeout(() => reject(error), ANSWER_TIMEOUT_MS)
   })
   try {
     const { data } = await Promise.race([readConfigWithRetries(client), timeout])
     const config = parseEnsembleConfig(new TextDecoder().decode(data))
-    if (config === null) throw new Error(`--join: ${servers.join(', ')} list no members in /zookeeper/config`)
+    if (config === null)
+      throw new Error(`--join: ${addresses.join(', ')} list no members in /zookeeper/config`)
     return config.rows.map((row) => ({
       ...rowToEnsembleMember(row),
       id: ownId.replace(/\d+$/, String(row.number)),
@@ -48,7 +51,7 @@ export async function fetchEnsembleMembers(
   }
 }
 
-/** Returns the coordinator of the node that has this row's number. */
+/** Converts a row of `/zookeeper/config` to a member. Its id is the name of a node, such as `n1`. */
 export const rowToEnsembleMember = ({ number, host, peerPort, clientPort }: EnsembleRow): EnsembleMember => ({
   id: `n${number}`,
   host: unbracketedHost(host),
@@ -60,7 +63,7 @@ export const rowToEnsembleMember = ({ number, host, peerPort, clientPort }: Ense
 export const ensembleClientAddresses = ({ rows }: EnsembleConfig) =>
   rows.map(({ clientHost, clientPort }) => ({ host: unbracketedHost(clientHost), port: clientPort }))
 
-/** Retries after every error until the client has ended. The caller ends it when the time is over. */
+/** Retries after every error until the client is closed or expired. The caller closes it on a timeout. */
 async function readConfigWithRetries(client: ReturnType<typeof coordinator>) {
   for (;;) {
     try {

@@ -27,10 +27,8 @@ export interface CommandForwarderServices {
   sendCommand(leader: RaftMemberId, command: Uint8Array): void
   /** Tells the coordinator that forwarded a command that we did not add it to the Raft log. */
   sendRejected(member: RaftMemberId, connection: number): void
-  /**
-   * Reports that the leader has received a request of this session, so that the session's timeout restarts.
-   */
-  heard(session: bigint): void
+  /** Restarts a session's timeout, because the leader has received a request of that session. */
+  renewSession(session: bigint): void
   /** Closes a client's connection, because the outcome of its command is unknown. */
   closeClient(connection: number): void
   /** Asks the member to propose and send the queued commands at the end of this event loop iteration. */
@@ -45,7 +43,7 @@ interface QueuedProposal {
   readonly from: RaftMemberId | null
   /** The connection that waits for the command, or `NO_CONNECTION`. */
   readonly connection: number
-  /** Called if Raft rejects a proposal of the ensemble itself. Absent if the proposal is repeated anyway. */
+  /** Called if Raft rejects a proposal that the leader made itself. Absent if it is repeated anyway. */
   readonly onRejected?: (() => void) | undefined
 }
 
@@ -124,7 +122,7 @@ export class CommandForwarder {
    * Resends the create-session and resume-session commands that may have been lost on the way to the leader.
    * Call it often, because the link to the leader may recover at any time.
    */
-  repeatOpenings(): void {
+  resendLostOpenings(): void {
     if (this.#lostOpenings.size === 0 || this.#leaderless || this.#leadership === null) return
     const lost = [...this.#lostOpenings]
     this.#lostOpenings.clear()
@@ -134,7 +132,10 @@ export class CommandForwarder {
     }
   }
 
-  /** Handles a connection whose last command did not reach a leader, or may not have. */
+  /**
+   * Handles a connection with a command that may not have reached the leader's log. An opening will be
+   * resent. For any other command, the connection is closed.
+   */
   onLost(connection: number): void {
     if (this.#openings.has(connection)) this.#lostOpenings.add(connection)
     else this.#services.closeClient(connection)
@@ -153,7 +154,7 @@ export class CommandForwarder {
   }
 
   #queueProposal(session: bigint, proposal: QueuedProposal): void {
-    if (session !== NO_SESSION) this.#services.heard(session)
+    if (session !== NO_SESSION) this.#services.renewSession(session)
     this.#queuedProposals.push(proposal)
   }
 
@@ -176,12 +177,12 @@ export class CommandForwarder {
     this.#proposeOwn({ type: 'abandon-reconfig' }, { onRejected })
   }
 
-  /** Proposes that the zxid goes on from at least `floor` (zxid-floor.ts). */
+  /** Proposes to raise the zxid to at least `floor` (zxid-floor.ts). */
   raiseZxid(floor: number): void {
     this.#proposeOwn({ type: 'raise-zxid', floor })
   }
 
-  /** Proposes a command of the ensemble itself, for which no client waits. */
+  /** Proposes a command that the leader makes itself, and for which no client waits. */
   #proposeOwn(
     op: ZnodeCommand['op'],
     { timeWallMs = 0, session = NO_SESSION, onRejected }: OwnProposalOptions = {},
@@ -194,7 +195,7 @@ export class CommandForwarder {
    * Proposes the founding entry, which gives a new ensemble its id and secret. Calls `onRejected` if Raft
    * does not append it.
    */
-  found(ensemble: EnsembleIdentity, onRejected: () => void): void {
+  foundEnsemble(ensemble: EnsembleIdentity, onRejected: () => void): void {
     this.#queuedProposals.push({
       bytes: encodeFoundingEntry(ensemble),
       from: null,
@@ -212,6 +213,7 @@ export class CommandForwarder {
     this.#queuedProposals = []
     const wallMs = this.#services.wallMs()
     return this.#proposing.map(({ bytes, connection }, position) => {
+      // A client's command gets the leader's time. The leader's own commands have any time that they need.
       if (connection !== NO_CONNECTION) stampCommandWithWallTime(bytes, wallMs)
       return { id: asProposalId(position), command: bytes }
     })
@@ -241,7 +243,7 @@ export class CommandForwarder {
    * Handles a change of leader. `leader` is null while there is none. Commands sent to the previous leader
    * may still be committed and applied.
    */
-  onRole(leader: RaftMemberId | null, term: Term): void {
+  onLeaderChange(leader: RaftMemberId | null, term: Term): void {
     this.#isLeader = leader === this.#self
     this.#leaderless = leader === null
     if (leader === null) return
@@ -250,7 +252,7 @@ export class CommandForwarder {
       this.#leadership = { leader, term }
       this.#treatPendingAsLost()
     }
-    this.repeatOpenings()
+    this.resendLostOpenings()
     for (const command of this.#unsent.splice(0)) this.forward(command)
   }
 
@@ -267,7 +269,7 @@ export class CommandForwarder {
   }
 
   /** Forgets a closed connection. Commands that it has sent may still be applied. */
-  drop(connection: number): void {
+  forgetConnection(connection: number): void {
     this.#pending.delete(connection)
     this.#openings.delete(connection)
     this.#lostOpenings.delete(connection)

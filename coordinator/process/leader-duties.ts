@@ -1,5 +1,5 @@
 /**
- * The work that the ensemble's leader starts itself. It initialises a new ensemble, stores the list of
+ * The work that the ensemble's leader starts itself. It founds a new ensemble, stores the list of
  * members, admits their directories, carries out a `reconfig`, expires sessions and znodes, and raises the
  * zxid. All of this goes through the log.
  */
@@ -19,9 +19,10 @@ import type { LeaderSessionExpirer } from './session-expirer.ts'
 import type { CoordinatorStateMachine } from './state-machine.ts'
 import { dueZxidFloor } from './zxid-floor.ts'
 
-const CONTAINER_CHECK_MS = 60_000
-const RECONFIG_TIMEOUT_MS = 30_000
-/** A follower that lacks the newest membership is told the leader's address every so many ticks. */
+/** How often the leader looks for expired container and TTL znodes. */
+const DEFAULT_CONTAINER_CHECK_MS = 60_000
+const DEFAULT_RECONFIG_TIMEOUT_MS = 30_000
+/** A follower that lacks the newest membership is told the leader's address at this interval. */
 const ADDRESS_INTERVAL_TICKS = 10
 
 interface LeaderParts {
@@ -39,7 +40,7 @@ export class LeaderDuties {
   #reapedAtMs = 0
   #ticks = 0
   /** Whether a tick has passed since the last check for expired sessions. */
-  #expiryDue = false
+  #isExpiryCheckDue = false
   /**
    * The Raft term in which this coordinator last proposed the founding entry, which gives a new ensemble its
    * id and secret. It is null again if Raft has rejected that entry.
@@ -50,7 +51,8 @@ export class LeaderDuties {
 
   constructor(parts: LeaderParts) {
     this.#parts = parts
-    this.#reconfigurer = new EnsembleReconfigurer(parts.settings.reconfigTimeoutMs ?? RECONFIG_TIMEOUT_MS)
+    const { reconfigTimeoutMs = DEFAULT_RECONFIG_TIMEOUT_MS } = parts.settings
+    this.#reconfigurer = new EnsembleReconfigurer(reconfigTimeoutMs)
   }
 
   /**
@@ -66,12 +68,12 @@ export class LeaderDuties {
   }
 
   onTick(nowMs: number): void {
-    this.#expiryDue = true
+    this.#isExpiryCheckDue = true
     this.#ticks += 1
     if (this.#ticks % ADDRESS_INTERVAL_TICKS === 0) this.#sendAddress()
     this.#raiseZxid()
     const { settings, environment, machine, forwarder, raftHost } = this.#parts
-    const { containerCheckMs = CONTAINER_CHECK_MS } = settings
+    const { containerCheckMs = DEFAULT_CONTAINER_CHECK_MS } = settings
     if (raftHost.raft.role.type !== 'leader' || nowMs - this.#reapedAtMs < containerCheckMs) return
     this.#reapedAtMs = nowMs
     forwarder.reap(
@@ -106,8 +108,8 @@ export class LeaderDuties {
    * has just arrived is not expired by mistake.
    */
   onIterationEnd(nowMs: number): void {
-    if (this.#expiryDue) {
-      this.#expiryDue = false
+    if (this.#isExpiryCheckDue) {
+      this.#isExpiryCheckDue = false
       this.#parts.forwarder.expire(this.#parts.sessionExpirer.takeExpired(nowMs))
     }
     this.#foundEnsemble()
@@ -123,7 +125,7 @@ export class LeaderDuties {
     // and know that no earlier leader has already chosen the ensemble's id and secret.
     if (commit < role.noopIndex || this.#foundedInTerm === term) return
     this.#foundedInTerm = term
-    forwarder.found(environment.secrets.newEnsemble(), () => {
+    forwarder.foundEnsemble(environment.crypto.newEnsemble(), () => {
       this.#foundedInTerm = null
     })
   }
@@ -134,15 +136,16 @@ export class LeaderDuties {
     const { role, commit, memberships } = raftHost.raft
     if (role.type !== 'leader') return
     const { index, members } = newestMembership(memberships)
-    const isSettled = commit >= Math.max(index, role.noopIndex)
+    // A leader may change the members only after it has also committed an entry of its own term.
+    const isMembershipCommitted = commit >= Math.max(index, role.noopIndex)
     if (index === NO_LOG_INDEX) {
       // The log has no membership yet, so store the one from the settings.
-      if (!isSettled) return
+      if (!isMembershipCommitted) return
       const founders = settings.members.map(initialRaftMember)
       return raftHost.changeMembership(this.#takeOwnPorts(founders) ?? founders)
     }
-    const moved = isSettled ? this.#takeOwnPorts(members) : null
-    if (moved !== null) return raftHost.changeMembership(moved)
+    const withNewPorts = isMembershipCommitted ? this.#takeOwnPorts(members) : null
+    if (withNewPorts !== null) return raftHost.changeMembership(withNewPorts)
     const admitting = mayChangeMembers(raftHost.raft, role) ? this.#nextAdmission(members) : null
     if (admitting !== null) return raftHost.changeMembership(admitting)
     const step = this.#reconfigurer.next(raftHost.raft, machine.tree.reconfig, nowMs)
@@ -168,7 +171,7 @@ export class LeaderDuties {
     this.#ownPorts = null
     const [sole] = members
     if (ports === null || sole === undefined || members.length > 1) return null
-    const moved = raftMemberWithPorts(sole, ports)
-    return moved === sole ? null : [moved]
+    const updated = raftMemberWithPorts(sole, ports)
+    return updated === sole ? null : [updated]
   }
 }

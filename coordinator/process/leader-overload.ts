@@ -5,14 +5,14 @@ const LATE_INTERVALS = 5
 const OVERLOAD_TICKS = 5
 const OVERLOAD_MS = 3000
 /**
- * The shortest time between two hand-overs by one member. If the load is too high for every member, frequent
- * hand-overs would not help.
+ * The shortest time after which a member hands its leadership over again. If the load is too high for every
+ * member, frequent changes of leader would not help.
  */
 const HAND_OVER_INTERVAL_MS_MIN = 60_000
 
 /**
  * Notices that a leader's process has too little CPU time. Its heartbeats may still be just frequent enough
- * to prevent an election, while each request waits for seconds, and a failover takes a minute.
+ * to prevent an election, while each request waits for seconds, and the failover of a chain takes a minute.
  */
 export class LeaderOverloadDetector {
   readonly #lateThresholdMs: number

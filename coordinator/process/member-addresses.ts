@@ -72,7 +72,7 @@ export function withDistinctElectionPorts(members: readonly RaftMember[]): reado
       address: formatStoredAddress({ ...row, electionPort: placeholderElectionPort(row.peerPort) }),
     }
   })
-  return corrected.some((member, n) => member !== members[n]) ? corrected : null
+  return corrected.some((member, index) => member !== members[index]) ? corrected : null
 }
 
 /** The ports at which a coordinator listens. `peerPort` is null if the transport needs none. */
@@ -83,7 +83,10 @@ export interface CoordinatorPorts {
   readonly clientPort: number
 }
 
-/** Returns a member with these ports in its address. If it has them already, returns the same object. */
+/**
+ * Returns a member with these ports, and any new host, in its address. Returns the same object if it has them
+ * already, or if its address cannot be parsed.
+ */
 export function raftMemberWithPorts(member: RaftMember, ports: CoordinatorPorts): RaftMember {
   const row = parseStoredAddress(member)
   if (row === null) return member

@@ -13,7 +13,7 @@ import type { RaftMember } from '../raft/membership.ts'
 import type { ProcessFacts } from '../zookeeper/server-view.ts'
 import type { EnsembleCrypto } from './ensemble.ts'
 import type { CoordinatorMessage } from './peer-messages.ts'
-import type { SnapshotStore } from './raft-host.ts'
+import type { SnapshotStore, StoredSnapshot } from './raft-host.ts'
 import type { RaftStorage, StoredRaftState } from './raft-storage.ts'
 
 /**
@@ -27,7 +27,8 @@ export interface CoordinatorMemberEnvironment {
   /** Calls `run` once, when everything that has arrived by now has been handled. */
   atIterationEnd(run: () => void): void
   readonly rng: Rng
-  readonly secrets: EnsembleCrypto
+  readonly crypto: EnsembleCrypto
+  /** The durable facts about the data directory: its id, its ensemble, its format and its counter. */
   readonly identity: Pick<
     DataDirectory,
     'dataId' | 'clusterId' | 'adoptCluster' | 'raiseFormatFor' | 'nextIncarnation'
@@ -36,9 +37,9 @@ export interface CoordinatorMemberEnvironment {
   readonly snapshots: SnapshotStore
   /**
    * Writes a snapshot, and calls `done` once it would survive a power cut. The caller must not modify the
-   * parts until then, and must write only one snapshot at a time.
+   * slices until then, and must write only one snapshot at a time.
    */
-  writeSnapshot(meta: SnapshotMeta, parts: readonly Uint8Array[], done: (error: Error | null) => void): void
+  writeSnapshot(meta: SnapshotMeta, slices: readonly Uint8Array[], done: (error: Error | null) => void): void
   readonly logger: Logger
   /** Facts about the process, for ZooKeeper's admin commands such as `envi` and `conf`. Default: none. */
   readonly processFacts?: ProcessFacts
@@ -50,7 +51,7 @@ export interface CoordinatorMemberEnvironment {
 
 export interface CoordinatorMessageSender {
   /** Sets the addresses of the ensemble's members. Absent if the transport needs only their ids. */
-  learn?(members: readonly RaftMember[]): void
+  setAddresses?(members: readonly RaftMember[]): void
   /** Sends a message. It may be lost. */
   send(to: RaftMemberId, message: CoordinatorMessage): void
   /**
@@ -65,5 +66,5 @@ export interface OpenedRaftStorageAndSnapshot {
   readonly storage: RaftStorage
   readonly stored: StoredRaftState
   /** The newest snapshot; null if there is none. */
-  readonly snapshot: { readonly meta: SnapshotMeta; readonly payload: Uint8Array } | null
+  readonly snapshot: StoredSnapshot | null
 }

@@ -16,6 +16,7 @@ export interface MemberStatusSource {
   readonly elections: number
   readonly upMs: number
   readonly serving: boolean
+  /** Why the member takes no part in Raft, or null if it does. */
   readonly admission: AdmissionProblem | null
   readonly failure: Error | null
 }
@@ -54,7 +55,7 @@ export function buildMemberStatus(source: MemberStatusSource): CoordinatorMember
   }
 }
 
-/** How many of the newest log entries the status lists. The console draws them. */
+/** The status lists the index and term of at most this many of the newest log entries. */
 const RECENT_TERMS_MAX = 9
 
 function recentTerms({ log }: RaftNodeState): CoordinatorMemberStatus['recentTerms'] {
@@ -116,6 +117,7 @@ export function collectZookeeperServerFacts({
   }
 }
 
+/** Returns ZooKeeper's name for this member's role. */
 function modeOf(raft: RaftNodeState): 'leader' | 'follower' | 'observer' | 'standalone' {
   if (raft.role.type !== 'leader' && !raft.voters.includes(raft.self)) return 'observer'
   if (raft.voters.length === 1) return 'standalone'

@@ -22,7 +22,6 @@ import {
   type RaftMemberId,
   type ReadIndexRequestId,
 } from '../raft/ids.ts'
-import { DEFAULT_RAFT_LIMITS } from '../raft/limits.ts'
 import { newestMembership } from '../raft/membership.ts'
 import { otherVoters, type RaftNodeState } from '../raft/state.ts'
 import type { ZnodeCommand } from '../znodes/command.ts'
@@ -50,14 +49,15 @@ import type {
   CoordinatorMessageBatch,
   CoordinatorPayloadHeader,
 } from './peer-messages.ts'
-import { RaftHost, type RaftHostCallbacks } from './raft-host.ts'
+import { RaftHost, type RaftHostCallbacks, type StoredSnapshot } from './raft-host.ts'
 import { LeaderSessionExpirer } from './session-expirer.ts'
 import { SnapshotTaker } from './snapshot-taker.ts'
 import { CoordinatorStateMachine } from './state-machine.ts'
 import type { CoordinatorMemberStatus } from './status.ts'
 
-const TICK_MS = 50
-const TREE_BYTES_MAX = 512 * 1024 * 1024
+// `CoordinatorMemberSettings` describes the settings that these two defaults belong to.
+const DEFAULT_TICK_MS = 50
+const DEFAULT_TREE_BYTES_MAX = 512 * 1024 * 1024
 /** How often a coordinator tells the leader which client sessions were active, so that they do not expire. */
 const SESSION_REPORT_INTERVAL_MS = 100
 /**
@@ -72,6 +72,7 @@ export class CoordinatorMember {
   readonly #settings: CoordinatorMemberSettings
   readonly #environment: CoordinatorMemberEnvironment
   readonly #self: RaftMemberId
+  readonly #tickMs: number
   readonly #machine = new CoordinatorStateMachine()
   readonly #watches = new ConnectionWatchRegistry()
   readonly #sessionExpirer = new LeaderSessionExpirer(() => this.#machine.tree.sessions.values())
@@ -82,12 +83,13 @@ export class CoordinatorMember {
   readonly #admission: AdmissionGuard
   readonly #duties: LeaderDuties
   readonly #snapshotTaker: SnapshotTaker
-  readonly #overload: LeaderOverloadDetector
+  readonly #overloadDetector: LeaderOverloadDetector
   #membershipsGivenToTransport: RaftNodeState['memberships'] | null = null
   #ticker: TimerHandle | null = null
-  /** Whether the tree was at its memory limit at the last check, so that the error is logged once. */
-  #wasFull = false
+  /** Whether the tree was at its memory limit at the last check. Only reaching the limit is logged. */
+  #wasTreeFull = false
   readonly #startedMs: number
+  /** How many times this member has learned of a new leader, itself included. */
   #elections = 0
   #isIterationEndScheduled = false
   /**
@@ -95,26 +97,27 @@ export class CoordinatorMember {
    * queues a message meanwhile need not schedule another `#endIteration`.
    */
   #isEndingIteration = false
+  /** The leader that Raft last reported with `roleChanged`. */
   #leader: RaftMemberId | null = null
   /**
-   * The time at which this coordinator lost its leader. It is `null` while there is a leader. It is also
-   * reset to `null` when the coordinator gives up waiting and disconnects its clients.
+   * The time at which this member started, or lost its leader. It is `null` while there is a leader. It is
+   * also reset to `null` when this member gives up waiting and disconnects its clients.
    */
   #leaderlessSinceMs: number | null = null
   #sessionsReportedAtMs = 0
   /** How many times we have dialled the leader again since its last payload. */
   #redials = 0
   /**
-   * Requests for a linearizable read that failed because no Raft leader confirmed them. They are retried at
-   * the next tick.
+   * Requests for a linearizable read that Raft has refused, for example because there was no leader. They are
+   * retried at the next tick.
    */
   #refusedReads: ReadIndexRequestId[] = []
   #failure: Error | null = null
-  #stopped = false
+  #isStopped = false
 
   /**
-   * @throws {JuteError} if the snapshot cannot be read. Also throws the error of `adoptCluster` if the data
-   * belongs to another ensemble.
+   * @throws {JuteError} if the snapshot cannot be decoded.
+   * @throws if the snapshot and the data directory belong to different ensembles.
    */
   constructor(
     settings: CoordinatorMemberSettings,
@@ -124,19 +127,20 @@ export class CoordinatorMember {
     this.#settings = settings
     this.#environment = environment
     this.#startedMs = environment.timers.nowMs()
-    this.#overload = new LeaderOverloadDetector(settings.tickMs ?? TICK_MS)
+    this.#tickMs = settings.tickMs ?? DEFAULT_TICK_MS
+    this.#overloadDetector = new LeaderOverloadDetector(this.#tickMs)
     this.#self = asRaftMemberId(settings.id)
-    const number = parseMemberNumber(settings.id)
+    const memberNumber = parseMemberNumber(settings.id)
     if (recovered.snapshot !== null) this.#machine.restore(recovered.snapshot)
     if (this.#machine.ensemble !== null) environment.identity.adoptCluster(this.#machine.ensemble.id)
     this.#connectionNumbers = new ConnectionNumberAllocator(environment.identity)
     this.#forwarder = new CommandForwarder({
       self: this.#self,
-      number,
+      number: memberNumber,
       services: this.#forwarderServices,
     })
     this.#queue = new RequestQueue({
-      member: number,
+      member: memberNumber,
       tree: this.#machine.tree,
       out: this.#queueOutbox,
       watches: this.#watches,
@@ -174,32 +178,33 @@ export class CoordinatorMember {
       settings,
       environment,
       machine: this.#machine,
-      taken: (meta) => this.#raftHost.onCompacted(meta),
-      failed: (error) => this.fail(error),
+      onTaken: (meta) => this.#raftHost.onSnapshotTaken(meta),
+      onFailure: (error) => this.fail(error),
     })
   }
 
   /**
-   * Starts Raft's timer ticks, so that this coordinator can start elections. It handles messages from peers
+   * Starts Raft's timer ticks, so that this member can start elections. It handles messages from peers
    * even before this call.
    */
   start(): void {
     this.#leaderlessSinceMs = this.#nowMs
     this.#updatePeerAddresses()
-    this.#ticker = this.#environment.timers.every(this.#settings.tickMs ?? TICK_MS, () => this.#onTick())
+    this.#ticker = this.#environment.timers.every(this.#tickMs, () => this.#onTick())
   }
 
   /**
-   * Starts an election at once if this member is the only voter. The election timeout gives another leader
-   * time to be heard, and there can be no other.
+   * Starts an election at once if this member is the only voter. No other member can be the leader then, so
+   * there is no reason to wait for the election timeout.
    *
-   * @param ports - where this member listens.
+   * @param ports - where this member listens. Once elected, it stores them in its log.
    * @returns whether it is the only voter.
    */
   electSelfIfAlone(ports: CoordinatorPorts): boolean {
     const { voters, limits } = this.raft
     if (voters.length !== 1 || voters[0] !== this.#self) return false
     this.#duties.storePorts(ports)
+    // Raft has no event that starts an election, so we let its election timer run out.
     for (let ticks = 0; ticks < limits.electionTicksMax && this.raft.role.type === 'follower'; ticks++)
       this.#raftHost.step({ type: 'tick' })
     this.#scheduleIterationEnd()
@@ -214,7 +219,7 @@ export class CoordinatorMember {
 
   /** @throws {FrameError} if the payload is malformed, or its sender is not a member of this ensemble. */
   onPayload(from: RaftMemberId, batch: CoordinatorMessageBatch): void {
-    if (this.#stopped) return
+    if (this.#isStopped) return
     const isMember = this.#isMember(from)
     const ownEnsembleId = this.#environment.identity.clusterId ?? ''
     this.#checkSender(from, { ensembleId: batch.ensembleId, ownEnsembleId, isMember })
@@ -222,7 +227,7 @@ export class CoordinatorMember {
       ensembleId: ownEnsembleId,
       isSenderMember: isMember,
     })
-    // A sender that our log does not list may be a new leader. Only its address and Raft's messages count.
+    // A sender that our log does not list may be a new leader, so we take its address and its Raft messages.
     for (const message of screened.messages)
       if (isMember || message.type === 'raft' || message.type === 'address')
         this.#onPeerMessage(from, message, screened.isOwnDirectoryRejected)
@@ -237,9 +242,8 @@ export class CoordinatorMember {
    */
   #checkSender(
     from: RaftMemberId,
-    known: { ensembleId: string; ownEnsembleId: string; isMember: boolean },
+    { ensembleId, ownEnsembleId, isMember }: { ensembleId: string; ownEnsembleId: string; isMember: boolean },
   ): void {
-    const { ensembleId, ownEnsembleId, isMember } = known
     // Reject members of another ensemble: one of them could win an election here, with its foreign log.
     if (ensembleId !== '' && ownEnsembleId !== '' && ensembleId !== ownEnsembleId)
       throw new FrameError(`it belongs to ensemble ${ensembleId}, not ${ownEnsembleId}`)
@@ -247,9 +251,10 @@ export class CoordinatorMember {
     // have not received yet. A coordinator that is joining has no ensemble id yet, so it accepts any sender.
     const mayBeUnknownMember =
       ownEnsembleId === '' ? this.#settings.joins === true : ensembleId === ownEnsembleId
-    // Accept a removed founder. If it has lost its data, our greeting stops it from founding a new ensemble.
-    const isFormerMember = ownEnsembleId !== '' && this.#settings.members.some(({ id }) => id === from)
-    if (!isMember && !mayBeUnknownMember && !isFormerMember)
+    // Accept a coordinator that our settings list, even if it has been removed. If it has lost its data, our
+    // greeting stops it from founding a new ensemble.
+    const isInSettings = ownEnsembleId !== '' && this.#settings.members.some(({ id }) => id === from)
+    if (!isMember && !mayBeUnknownMember && !isInSettings)
       throw new FrameError('it is not a member of this ensemble')
   }
 
@@ -276,14 +281,15 @@ export class CoordinatorMember {
         this.#forwarder.onLost(message.connection)
         break
       case 'heard':
-        for (const session of message.sessions) this.#sessionExpirer.heard(session, this.#nowMs)
+        for (const session of message.sessions) this.#sessionExpirer.recordActivity(session, this.#nowMs)
         break
       case 'address':
-        // Accept an address only from the leader. A copy of a member that runs at another address cannot
-        // become the leader, because the votes go to the original. There is one exception: a new member
-        // follows no leader until it is admitted, but needs the address to report its directory.
+        // Accept an address only from the leader. So a second process with a member's id cannot redirect that
+        // member's messages to itself: it cannot be elected, because the votes go to the known address.
+        // There is one exception: a new member follows no leader until it is admitted, but it needs the
+        // leader's address to report its directory.
         if (from === this.raft.leader || (isOwnDirectoryRejected && this.raft.log.last === 0))
-          this.#environment.peers.learn?.([{ id: from, voter: true, address: message.address }])
+          this.#environment.peers.setAddresses?.([{ id: from, voter: true, address: message.address }])
         break
       default:
         unreachable(message)
@@ -294,10 +300,10 @@ export class CoordinatorMember {
    * Called when messages to this peer, or from it, may have been lost. If the peer is the leader, we dial it
    * again, to find out whether its process has ended.
    *
-   * @param isRefused - whether nobody listens at the peer's address.
+   * @param isRefused - whether the connection was refused, which means that the peer's process has ended.
    */
   onLinkLost(peer: RaftMemberId, isRefused = false): void {
-    if (this.#stopped) return
+    if (this.#isStopped) return
     this.#forwarder.onLinkLost(peer)
     if (peer !== this.#leader) return
     if (isRefused) this.#raftHost.step({ type: 'member-gone', member: peer })
@@ -317,18 +323,19 @@ export class CoordinatorMember {
   #onTick(): void {
     this.#raftHost.step({ type: 'tick' })
     for (const id of this.#refusedReads.splice(0)) this.#raftHost.askRead(id)
-    this.#forwarder.repeatOpenings()
+    this.#forwarder.resendLostOpenings()
     const nowMs = this.#nowMs
     if (nowMs - this.#sessionsReportedAtMs >= SESSION_REPORT_INTERVAL_MS) {
       this.#sessionsReportedAtMs = nowMs
       this.#reportActiveSessions(nowMs)
-      // Ask whether an ensemble exists already, so that two members with lost data do not found another one.
-      if (this.#admission.mayFound)
+      // A member of an existing ensemble answers a greeting with the ensemble's id. So two members that have
+      // lost their data do not found a second ensemble.
+      if (this.#admission.mayFoundEnsemble)
         for (const peer of otherVoters(this.raft)) this.#environment.peers.send(peer, GREETING)
     }
     this.#disconnectClientsIfLeaderless(nowMs)
     this.#duties.onTick(nowMs)
-    if (this.#overload.onTick(nowMs, this.leads)) this.#handOverBecauseOverloaded()
+    if (this.#overloadDetector.onTick(nowMs, this.leads)) this.#handOverBecauseOverloaded()
     this.#scheduleIterationEnd()
   }
 
@@ -346,18 +353,17 @@ export class CoordinatorMember {
     const sessions = this.#queue.takeActiveSessions()
     if (sessions.length === 0 || this.#leader === null) return
     if (this.#leader !== this.#self) this.#environment.peers.send(this.#leader, { type: 'heard', sessions })
-    else for (const session of sessions) this.#sessionExpirer.heard(session, nowMs)
+    else for (const session of sessions) this.#sessionExpirer.recordActivity(session, nowMs)
   }
 
   /**
-   * Disconnects the clients if this coordinator has had no leader for too long, so that they try another one.
-   * It may be cut off from the majority. It waits for two election timeouts, because the first election may
-   * end in a split vote.
+   * Disconnects the clients if this member has had no leader for too long. It may be cut off from the
+   * majority, so the clients should try another coordinator. It waits for two election timeouts, because the
+   * first election may end in a split vote.
    */
   #disconnectClientsIfLeaderless(nowMs: number): void {
     if (this.#leaderlessSinceMs === null) return
-    const { electionTicksMax } = { ...DEFAULT_RAFT_LIMITS, ...this.#settings.raftLimits }
-    const timeoutMs = 2 * electionTicksMax * (this.#settings.tickMs ?? TICK_MS)
+    const timeoutMs = 2 * this.raft.limits.electionTicksMax * this.#tickMs
     if (nowMs - this.#leaderlessSinceMs < timeoutMs) return
     this.#leaderlessSinceMs = null
     this.#queue.step({ type: 'stop-serving' })
@@ -377,7 +383,7 @@ export class CoordinatorMember {
   }
 
   #endIteration(): void {
-    if (this.#stopped) return
+    if (this.#isStopped) return
     this.#isEndingIteration = true
     this.#duties.onIterationEnd(this.#nowMs)
     this.#raftHost.propose(this.#forwarder.takeProposals())
@@ -397,10 +403,10 @@ export class CoordinatorMember {
     const { memberships } = this.raft
     if (memberships === this.#membershipsGivenToTransport) return
     this.#membershipsGivenToTransport = memberships
-    this.#environment.peers.learn?.(newestMembership(memberships).members)
+    this.#environment.peers.setAddresses?.(newestMembership(memberships).members)
   }
 
-  // Callbacks that carry out the effects of Raft and of the request queue.
+  // The callbacks of Raft, the forwarder, the request queue and the listener, and their helpers.
 
   readonly #raftCallbacks: RaftHostCallbacks = {
     send: (to, message) => {
@@ -424,7 +430,7 @@ export class CoordinatorMember {
       else this.#sessionExpirer.stopLeading()
       if (leader !== null && leader !== this.#leader) this.#elections += 1
       this.#leader = leader
-      this.#forwarder.onRole(leader, term)
+      this.#forwarder.onLeaderChange(leader, term)
       this.#environment.onLeading?.(role === 'leader' ? term : null)
     },
     scheduleIterationEnd: () => this.#scheduleIterationEnd(),
@@ -433,17 +439,18 @@ export class CoordinatorMember {
 
   /**
    * Runs `apply`, which decodes and applies a log entry or a snapshot. If the data cannot be decoded, this
-   * coordinator stops. It must not skip the data, because its znodes would then differ from those of the
-   * other coordinators.
+   * member fails. It must not skip the data, because its znodes would then differ from those of the other
+   * members.
    */
-  #applyOrFail(what: string, apply: () => void): void {
+  #applyOrFail(description: string, apply: () => void): void {
     if (this.#failure !== null) return
     try {
       apply()
     } catch (cause) {
       if (!(cause instanceof JuteError)) throw cause
+      const problem = `${description} of the log cannot be read (${cause.message})`
       const advice = 'a newer version of this program may have written it: start that one'
-      this.fail(new Error(`${what} of the log cannot be read (${cause.message}); ${advice}`, { cause }))
+      this.fail(new Error(`${problem}; ${advice}`, { cause }))
     }
   }
 
@@ -460,7 +467,7 @@ export class CoordinatorMember {
     this.#queue.step({ type: 'applied', command, result })
   }
 
-  #restore(snapshot: Parameters<CoordinatorStateMachine['restore']>[0]): void {
+  #restore(snapshot: StoredSnapshot): void {
     this.#machine.restore(snapshot)
     this.#updateIdentity()
     this.#queue.step({ type: 'restored', tree: this.#machine.tree })
@@ -469,7 +476,7 @@ export class CoordinatorMember {
   /**
    * Lets a client on this machine change the set of coordinators (`reconfig`) without an ACL check, if no
    * administrator is configured. Otherwise nobody could do it, because the ACL of `/zookeeper/config` allows
-   * only administrators.
+   * only administrators. A command with `identities: null` skips the ACL check.
    */
   #withOperatorRights(command: ZnodeCommand): ZnodeCommand {
     const { op, owner } = command
@@ -481,8 +488,8 @@ export class CoordinatorMember {
   }
 
   /**
-   * Binds the data directory to this ensemble, and raises its format as the cluster's options require. Fails
-   * if the directory belongs to another ensemble, because the data of two ensembles must never mix.
+   * Binds the data directory to this ensemble, and raises its format as the cluster's options require. This
+   * member fails if the directory belongs to another ensemble: the data of two ensembles must never mix.
    */
   #updateIdentity(): void {
     const { identity } = this.#environment
@@ -499,7 +506,7 @@ export class CoordinatorMember {
     sendCommand: (leader, command) => this.#environment.peers.send(leader, { type: 'forward', command }),
     sendRejected: (member, connection) =>
       this.#environment.peers.send(member, { type: 'rejected', connection }),
-    heard: (session) => this.#sessionExpirer.heard(session, this.#nowMs),
+    renewSession: (session) => this.#sessionExpirer.recordActivity(session, this.#nowMs),
     closeClient: (connection) => this.listener.drop(connection),
     scheduleIterationEnd: () => this.#scheduleIterationEnd(),
     wallMs: () => this.#environment.wallMs(),
@@ -516,28 +523,29 @@ export class CoordinatorMember {
     pause: (connection) => this.listener.pause(connection),
     resume: (connection) => this.listener.resume(connection),
     close: (connection) => {
-      this.#forwarder.drop(connection)
+      this.#forwarder.forgetConnection(connection)
       this.listener.close(connection)
     },
   }
 
   readonly #listenerServices: ZookeeperListenerServices = {
     step: (event: RequestQueueEvent) => {
-      if (event.type === 'connection-lost') this.#forwarder.drop(event.connection)
+      if (event.type === 'connection-lost') this.#forwarder.forgetConnection(event.connection)
       this.#queue.step(event)
     },
     // Accept new clients even during an election, because the other coordinators have no leader either.
-    // Refuse them only when we have had no leader for too long, and have disconnected all clients.
+    // Refuse them before the ensemble is founded, after a failure, and once we have had no leader for so long
+    // that we have disconnected all clients.
     takesClients: () =>
       this.isServing ||
       (this.#leaderlessSinceMs !== null && this.#machine.ensemble !== null && this.#failure === null),
-    isFull: () => this.#isFull(),
+    isFull: () => this.#isTreeFull(),
     sessionCount: () => this.#machine.tree.sessions.size,
     znodeData: (path) => this.#machine.tree.nodes.get(path)?.data ?? null,
-    nextConnection: () => this.#nextConnection(),
-    passwordOf: (session) => this.#environment.secrets.passwordOf(this.#ensemble, session),
+    nextConnection: () => this.#nextConnectionNumber(),
+    passwordOf: (session) => this.#environment.crypto.passwordOf(this.#ensemble, session),
     isPasswordOf: (session, password) =>
-      this.#environment.secrets.isPasswordOf(this.#ensemble, session, password),
+      this.#environment.crypto.isPasswordOf(this.#ensemble, session, password),
     view: () => ({
       facts: collectZookeeperServerFacts(this.#statusSource),
       processFacts: this.#environment.processFacts ?? EMPTY_PROCESS_FACTS,
@@ -548,19 +556,20 @@ export class CoordinatorMember {
     scheduleIterationEnd: () => this.#scheduleIterationEnd(),
   }
 
-  #isFull(): boolean {
-    const { treeBytesMax = TREE_BYTES_MAX } = this.#settings
+  #isTreeFull(): boolean {
+    const { treeBytesMax = DEFAULT_TREE_BYTES_MAX } = this.#settings
     const isFull = treeMemoryBytes(this.#machine.tree) >= treeBytesMax
-    if (isFull && !this.#wasFull)
+    if (isFull && !this.#wasTreeFull)
       this.#environment.logger.error(
         { treeBytesMax, znodes: this.#machine.tree.nodes.size },
         'the tree has reached its memory limit: only the cluster itself can add to it. Delete znodes, or raise --max-tree-bytes at all members',
       )
-    this.#wasFull = isFull
+    this.#wasTreeFull = isFull
     return isFull
   }
 
-  #nextConnection(): number | null {
+  /** Returns the number for a new client connection, or null if reserving it on disk has failed. */
+  #nextConnectionNumber(): number | null {
     try {
       return this.#connectionNumbers.next()
     } catch (error) {
@@ -571,7 +580,7 @@ export class CoordinatorMember {
 
   get #ensemble(): EnsembleIdentity {
     const { ensemble } = this.#machine
-    if (ensemble === null) throw new Error('a session before the ensemble was founded')
+    if (ensemble === null) throw new Error('a session needs a password, but the ensemble is not founded yet')
     return ensemble
   }
 
@@ -590,6 +599,7 @@ export class CoordinatorMember {
     return this.#watches
   }
 
+  /** The index and term of the last applied entry. */
   get applied(): SnapshotMeta {
     return this.#machine.applied
   }
@@ -598,7 +608,7 @@ export class CoordinatorMember {
     return this.#leader === this.#self
   }
 
-  /** Whether clients can open sessions at this member. */
+  /** Whether this member can open sessions now. During an election it cannot, but lets new clients wait. */
   get isServing(): boolean {
     return this.#leader !== null && this.#machine.ensemble !== null && this.#failure === null
   }
@@ -625,7 +635,7 @@ export class CoordinatorMember {
 
   /** Stops this member after an error that makes it unreliable. The process stays up to report the error. */
   fail(error: Error): void {
-    if (this.#failure !== null || this.#stopped) return
+    if (this.#failure !== null || this.#isStopped) return
     this.#failure = error
     this.#environment.logger.error({ err: error }, 'this member no longer takes part')
     this.#stopParts()
@@ -633,18 +643,18 @@ export class CoordinatorMember {
   }
 
   /**
-   * If this member leads, transfers the leadership. `done` is called when it no longer leads, or after one
-   * second.
+   * If this member leads, transfers the leadership. `done` is called when it no longer leads, or when the
+   * transfer has timed out.
    */
   handOver(done: () => void): void {
     handOverLeadership(this.#raftHost, this.#environment.timers, done)
     this.#scheduleIterationEnd()
   }
 
-  /** Ends this member, and closes its clients' connections. Idempotent. */
+  /** Stops this member, and closes its clients' connections. Idempotent. */
   stop(): void {
-    if (this.#stopped) return
-    this.#stopped = true
+    if (this.#isStopped) return
+    this.#isStopped = true
     this.#stopParts()
   }
 

@@ -21,7 +21,9 @@ export interface CoordinatorMetricsSource extends CertificateMetricsSource, Logi
   readonly status: CoordinatorStatus
   /** Latencies by operation, from the arrival of the packet to the reply. */
   readonly operationTimes: ReadonlyMap<string, LatencyHistogram>
+  /** The number of replies with each of ZooKeeper's errors. */
   readonly errorsByCode: ReadonlyMap<string, number>
+  /** Durations of the log's fdatasync calls. */
   readonly syncTimes: LatencyHistogram
 }
 
@@ -75,7 +77,7 @@ const MEMBER_METRICS: readonly MetricFamily<CoordinatorMetricsSource>[] = [
   defineGauge('catenary_coordinator_connections', 'Clients connected here', statusField('connections')),
   defineGauge('catenary_coordinator_sessions', 'Sessions of the ensemble', statusField('sessions')),
   defineGauge('catenary_coordinator_watches', 'Watches of clients connected here', statusField('watches')),
-  defineGauge('catenary_coordinator_znodes', 'Znodes of the tree', statusField('znodes')),
+  defineGauge('catenary_coordinator_znodes', 'Znodes in the tree', statusField('znodes')),
   defineGauge('catenary_coordinator_ephemerals', 'Ephemeral znodes', statusField('ephemerals')),
   defineGauge('catenary_coordinator_data_bytes', 'Size of all paths and data', statusField('dataBytes')),
 ]
@@ -84,18 +86,18 @@ const RAFT_METRICS: readonly MetricFamily<CoordinatorMetricsSource>[] = [
   defineGauge('catenary_raft_term', 'Raft’s term', statusField('term')),
   defineGauge(
     'catenary_raft_role',
-    '1 for the role of this member: leader, follower, candidate, pre-candidate, learner',
+    '1 for the role of this member: leader, follower, candidate, pre-candidate',
     ({ status }): MetricSample[] => [[{ role: status.role }, 1]],
   ),
   defineGauge('catenary_raft_has_leader', '1 if a leader is known', ({ status }) =>
     status.leader === null ? 0 : 1,
   ),
-  defineCounter('catenary_raft_elections_total', 'Leaders since the start', statusField('elections')),
+  defineCounter('catenary_raft_elections_total', 'Leaders seen since the start', statusField('elections')),
   defineCounter('catenary_raft_commit_index', 'Newest entry known to be committed', statusField('commit')),
-  defineCounter('catenary_raft_applied_index', 'Newest entry in the tree here', statusField('applied')),
+  defineCounter('catenary_raft_applied_index', 'Newest entry applied here', statusField('applied')),
   defineCounter('catenary_raft_last_index', 'Newest entry in the log here', statusField('lastIndex')),
-  defineCounter('catenary_raft_snapshot_index', 'End of the last snapshot', statusField('snapshotIndex')),
-  defineGauge('catenary_raft_log_bytes', 'Commands that a restart has to apply', statusField('logBytes')),
+  defineCounter('catenary_raft_snapshot_index', 'Newest entry in the snapshot', statusField('snapshotIndex')),
+  defineGauge('catenary_raft_log_bytes', 'Size of the log after the snapshot', statusField('logBytes')),
   defineGauge('catenary_raft_peer_lag_entries', 'At the leader: entries that a member lacks', ({ status }) =>
     status.peers.map(({ member, lag }): MetricSample => [{ member }, lag]),
   ),

@@ -7,8 +7,8 @@ import { FrameError } from '../../protocol/frame.ts'
 import { PAYLOAD_LIST_ITEMS_MAX } from '../../protocol/limits.ts'
 
 /**
- * Maximum nesting of arrays. Our payloads need four levels (messages, fields, entries and their parts), and
- * we allow one more.
+ * Maximum nesting of arrays. A snapshot chunk needs all five levels: the payload, the message, its
+ * membership, the list of members, and one member.
  */
 const DEPTH_MAX = 5
 
@@ -16,13 +16,13 @@ const DEPTH_MAX = 5
  * How many bytes follow the first byte of a msgpack value that is not an array. Either the number is fixed
  * (`bytes`), or a length prefix of `lengthBytes` bytes gives it.
  */
-type ValueSize = { readonly bytes: number } | { readonly lengthBytes: number }
+type ScalarSize = { readonly bytes: number } | { readonly lengthBytes: number }
 
 /**
  * The msgpack types that coordinators send, by first byte: numbers, strings, bytes, booleans and null. Maps
- * and extensions are not allowed.
+ * and extensions are not allowed. `bytesToSkip` handles fixint and fixstr, which have a range of first bytes.
  */
-const SCALAR_SIZES: ReadonlyMap<number, ValueSize> = new Map<number, ValueSize>([
+const SCALAR_SIZES: ReadonlyMap<number, ScalarSize> = new Map<number, ScalarSize>([
   [0xc0, { bytes: 0 }], // nil
   [0xc2, { bytes: 0 }], // false
   [0xc3, { bytes: 0 }], // true
@@ -45,14 +45,14 @@ const SCALAR_SIZES: ReadonlyMap<number, ValueSize> = new Map<number, ValueSize>(
 ])
 
 /**
- * @throws {FrameError} if the payload is not exactly one msgpack value of the allowed types, or if an array
- * has fewer items than its header claims.
+ * @throws {FrameError} if the payload is not exactly one msgpack value of the allowed types, if an array has
+ * fewer items than its header claims, or if the arrays have too many items or are nested too deeply.
  */
 export function checkMsgpackShape(payload: Uint8Array): void {
   const view = new DataView(payload.buffer, payload.byteOffset, payload.byteLength)
   /** Number of items still to come, for each open array. */
   const remainingItems: number[] = []
-  let items = 0
+  let totalItems = 0
   let offset = 0
   const readUint = (bytes: number): number => {
     if (offset + bytes > payload.length) throw truncatedPayloadError()
@@ -65,14 +65,15 @@ export function checkMsgpackShape(payload: Uint8Array): void {
     if (remainingItems.length > 0)
       remainingItems[remainingItems.length - 1] = (remainingItems.at(-1) ?? 0) - 1
     const typeByte = readUint(1)
-    const count = arrayLength(typeByte, readUint)
+    const count = readArrayLength(typeByte, readUint)
     if (count === null) {
       // These are two statements, because `bytesToSkip` itself advances `offset` past a length prefix.
       const bytes = bytesToSkip(typeByte, readUint)
       offset += bytes
     } else {
-      items += count
-      if (count > payload.length - offset || items > PAYLOAD_LIST_ITEMS_MAX)
+      totalItems += count
+      // Each item takes at least one byte.
+      if (count > payload.length - offset || totalItems > PAYLOAD_LIST_ITEMS_MAX)
         throw new FrameError('an array is too long')
       remainingItems.push(count)
       if (remainingItems.length > DEPTH_MAX) throw new FrameError('arrays are nested too deeply')
@@ -88,13 +89,14 @@ function uintAt(view: DataView, offset: number, bytes: number): number {
   return bytes === 2 ? view.getUint16(offset) : view.getUint32(offset)
 }
 
-/** Returns the length of an array, or null if the value is not an array. */
-function arrayLength(typeByte: number, readUint: (bytes: number) => number): number | null {
+/** Reads the length of an array. Returns null if the value is not an array. */
+function readArrayLength(typeByte: number, readUint: (bytes: number) => number): number | null {
   if (typeByte >= 0x90 && typeByte <= 0x9f) return typeByte & 0x0f // fixarray
   if (typeByte === 0xdc) return readUint(2) // array 16
   return typeByte === 0xdd ? readUint(4) : null // array 32
 }
 
+/** Reads the length prefix of a value, if it has one, and returns how many bytes of the value are left. */
 function bytesToSkip(typeByte: number, readUint: (bytes: number) => number): number {
   if (typeByte <= 0x7f || typeByte >= 0xe0) return 0 // positive or negative fixint
   if (typeByte >= 0xa0 && typeByte <= 0xbf) return typeByte & 0x1f // fixstr

@@ -22,35 +22,40 @@ import { parentPath } from '../znodes/paths.ts'
 import { znodeAt } from '../znodes/tree.ts'
 import { NODEJS_ENSEMBLE_CRYPTO } from './ensemble-crypto.ts'
 import { parseMemberNumber } from './options.ts'
+import type { StoredSnapshot } from './raft-host.ts'
 import { openRaftWal } from './raft-wal.ts'
-import { SnapshotFiles, type StoredSnapshot } from './snapshot-files.ts'
+import { SnapshotFiles, snapshotsDirectoryIn } from './snapshot-files.ts'
 import { CoordinatorStateMachine } from './state-machine.ts'
 
-/** Any value would do, because no session expires while the coordinator is stopped. */
+/** The timeout of the session in which the tree is edited. Any value would do: nothing expires it. */
 const EDIT_SESSION_TIMEOUT_MS = 1000
 
 /** Reads and writes the znodes in the data directory of a coordinator that is not running. */
 export interface OfflineZnodeTree {
   /** Returns a znode's data, or null if the znode does not exist or has no data. */
   read(path: string): string | null
+  /** Returns the names of a znode's children, or no names if the znode does not exist. */
   childrenOf(path: string): readonly string[]
   /** Writes a znode. A missing znode is created with its parent's ACL. */
   write(path: string, data: string): void
 }
 
+/** The result of a recovery. `--json` prints it, so the field names must not change. */
 interface NewEnsemble {
+  /** The only member of the new ensemble. */
   readonly member: RaftMember
-  /** The other members of the old ensemble. Their messages are ignored from now on. */
+  /** The ids of the old ensemble's other members. Their messages are ignored from now on. */
   readonly left: readonly string[]
   /** The number of znodes in the tree. */
   readonly znodes: number
 }
 
 interface NewEnsembleOptions {
+  /** The id of the surviving coordinator. */
   readonly id: string
   readonly dataPath: string
   /** May change the tree before anything is written. If it throws, the directory is left unchanged. */
-  readonly revise: (tree: OfflineZnodeTree) => Promise<void>
+  readonly editTree: (tree: OfflineZnodeTree) => Promise<void>
 }
 
 /**
@@ -62,15 +67,15 @@ interface NewEnsembleOptions {
 export async function createEnsembleFromDataDirectory(options: NewEnsembleOptions): Promise<NewEnsemble> {
   const { id, dataPath } = options
   if (!existsSync(join(dataPath, IDENTITY_FILE)))
-    throw new Error(`${dataPath} is not a data directory: name that of a coordinator that was not lost`)
-  const data = openDataDirectory({ path: dataPath, kind: 'coordinator', id })
+    throw new Error(`${dataPath} is not a data directory: name the directory of a surviving coordinator`)
+  const directory = openDataDirectory({ path: dataPath, kind: 'coordinator', id })
   try {
-    const snapshots = new SnapshotFiles(join(dataPath, 'snapshots'))
+    const snapshots = new SnapshotFiles(snapshotsDirectoryIn(dataPath))
     const snapshot = snapshots.load()
     let failure: Error | null = null
     const { storage, stored, wal } = openRaftWal(
       {
-        ...data.wal,
+        ...directory.wal,
         fsync: 'sync',
         onDurable: () => {},
         onFailure: (error) => {
@@ -82,17 +87,17 @@ export async function createEnsembleFromDataDirectory(options: NewEnsembleOption
     try {
       const state = new OfflineState({ memberNumber: parseMemberNumber(id), term: stored.hardState.term + 1 })
       state.replay(snapshot, stored.entries)
-      const { member, left, ensemble } = await makeSoleMember(state, { ...options, dataId: data.dataId })
+      const { member, left, ensemble } = await makeSoleMember(state, { ...options, dataId: directory.dataId })
 
-      const { meta, parts } = state.snapshot()
-      await snapshots.write(meta, parts)
+      const { meta, slices } = state.encodeSnapshot()
+      await snapshots.write(meta, slices)
       // If this function crashes after this point, a coordinator will refuse to start with the half-changed
       // directory. The operator can then run the command again.
       storage.persist({ write: asDiskWriteId(1), hardState: { term: meta.lastTerm, votedFor: null } })
-      storage.installed(asDiskWriteId(2), meta)
+      storage.persistSnapshotInstalled(asDiskWriteId(2), meta)
       await wal.flush()
       if (failure !== null) throw failure
-      data.moveToCluster(ensemble.id)
+      directory.moveToCluster(ensemble.id)
 
       return { member, left, znodes: state.machine.tree.nodes.size }
     } finally {
@@ -100,21 +105,24 @@ export async function createEnsembleFromDataDirectory(options: NewEnsembleOption
       await wal.close()
     }
   } finally {
-    data.close()
+    directory.close()
   }
 }
 
-/** Revises the tree, and gives it a new ensemble and one member. It changes only the state in memory. */
+/**
+ * Lets `editTree` change the tree, makes this coordinator the only member, and gives the ensemble a new id
+ * and secret. It changes only the state in memory.
+ */
 async function makeSoleMember(
   state: OfflineState,
-  { id, dataPath, dataId, revise }: NewEnsembleOptions & { readonly dataId: string },
+  { id, dataPath, dataId, editTree }: NewEnsembleOptions & { readonly dataId: string },
 ) {
   const oldMembers = state.machine.membership?.members ?? []
   const own = oldMembers.find((member) => member.id === id)
   if (own === undefined || state.machine.ensemble === null)
     throw new Error(`${dataPath} has never belonged to an ensemble: name the directory of another member`)
 
-  await state.edit(revise)
+  await state.editTree(editTree)
   const member: RaftMember = {
     ...own,
     id: asRaftMemberId(id),
@@ -123,8 +131,8 @@ async function makeSoleMember(
   }
   state.append(encodeMembership([member]))
   const ensemble = NODEJS_ENSEMBLE_CRYPTO.newEnsemble()
-  state.machine.refound(ensemble)
-  const left = oldMembers.filter((one) => one !== own).map((one) => one.id)
+  state.machine.replaceEnsemble(ensemble)
+  const left = oldMembers.filter((other) => other !== own).map((other) => other.id)
   return { member, left, ensemble }
 }
 
@@ -132,6 +140,7 @@ async function makeSoleMember(
 class OfflineState {
   readonly machine = new CoordinatorStateMachine()
   readonly #memberNumber: number
+  /** The term of the entries that `append` adds. */
   readonly #term: number
 
   constructor({ memberNumber, term }: { memberNumber: number; term: number }) {
@@ -145,13 +154,14 @@ class OfflineState {
     for (const entry of entries) if (entry.index > this.machine.applied.lastIndex) this.machine.apply(entry)
   }
 
+  /** Applies a command as if it were the next log entry. */
   append(command: Uint8Array): ReturnType<CoordinatorStateMachine['apply']> {
     const index = asLogIndex(this.machine.applied.lastIndex + 1)
     return this.machine.apply({ index, term: asTerm(this.#term), command })
   }
 
-  /** Runs `work` in a temporary session, because every change of the tree needs a session. */
-  async edit(work: (tree: OfflineZnodeTree) => Promise<void>): Promise<void> {
+  /** Runs `edit` in a temporary session, because every change of the tree needs a session. */
+  async editTree(edit: (tree: OfflineZnodeTree) => Promise<void>): Promise<void> {
     const { machine } = this
     // No real connection has this number.
     const owner = { member: this.#memberNumber, connection: Number.MAX_SAFE_INTEGER }
@@ -162,9 +172,9 @@ class OfflineState {
         encodeZnodeCommand({ timeWallMs: Date.now(), session, owner, order: order++, identities: null, op }),
       )
     session = run({ type: 'create-session', timeoutMs: EDIT_SESSION_TIMEOUT_MS }).result.opened
-    await work({
+    await edit({
       read: (path) => {
-        const { data = null } = znodeAt(machine.tree, path) ?? {}
+        const data = znodeAt(machine.tree, path)?.data ?? null
         return data === null ? null : new TextDecoder().decode(data)
       },
       childrenOf: (path) => [...(znodeAt(machine.tree, path)?.children ?? [])],
@@ -177,7 +187,7 @@ class OfflineState {
             ? { type: 'setData', path, data, version: ANY_VERSION }
             : { type: 'create', path, data, acl, flags: CREATE_FLAGS.persistent },
         ).result
-        if (err !== ZK_ERRORS.Ok) throw new Error(`${path} could not be written: ZooKeeper's error ${err}`)
+        if (err !== ZK_ERRORS.Ok) throw new Error(`${path} could not be written: ZooKeeper error ${err}`)
       },
     })
     run({ type: 'closeSession' })
@@ -185,10 +195,11 @@ class OfflineState {
     run({ type: 'abandon-reconfig' }) // a `reconfig` of the old ensemble must not go on in the new one
   }
 
-  snapshot() {
+  /** Encodes a whole snapshot at once. */
+  encodeSnapshot() {
     const { meta, next } = this.machine.beginSnapshot()
-    const parts: Uint8Array[] = []
-    for (let step = next(); step.type === 'slice'; step = next()) parts.push(step.bytes)
-    return { meta, parts }
+    const slices: Uint8Array[] = []
+    for (let step = next(); step.type === 'slice'; step = next()) slices.push(step.bytes)
+    return { meta, slices }
   }
 }

@@ -14,12 +14,14 @@ import type { DescribeChanges } from '../zookeeper/zookeeper-listener.ts'
 /** One coordinator of the ensemble. Every coordinator is started with a list of these. */
 export interface EnsembleMember {
   /**
-   * The id ends in the member's number, from 1 to 127, as in `coordinator-1`. The number must never change,
-   * because it is part of session ids and identifies the member's connections.
+   * The id ends in the member's number, from 1 to 127, as in `coordinator-1` or `n1`. The number must never
+   * change, because it is part of session ids and identifies the member's connections.
    */
   readonly id: string
   readonly host: string
+  /** The port for the other coordinators. */
   readonly peerPort: number
+  /** The port for ZooKeeper clients. */
   readonly clientPort: number
 }
 
@@ -27,8 +29,8 @@ export interface EnsembleMember {
 export interface CoordinatorMemberSettings {
   readonly id: string
   /**
-   * All members, including this one. Every member must be given the same list. The list is used only until
-   * the new ensemble has stored its members in the Raft log.
+   * The members that found the ensemble, including this one. Each of them must be given the same list. Once
+   * the Raft log has a membership, the log decides who is a member.
    */
   readonly members: readonly Pick<EnsembleMember, 'id'>[]
   /**
@@ -36,10 +38,11 @@ export interface CoordinatorMemberSettings {
    * needs to list only this member. Default: false.
    */
   readonly joins?: boolean
-  /** Length of a Raft tick: elections begin after 10 to 20 of them. Default: 50. */
+  /** Length of a Raft tick. By default, the election timeout is 10 to 20 ticks. Default: 50. */
   readonly tickMs?: number
+  /** Overrides some of `DEFAULT_RAFT_LIMITS`. */
   readonly raftLimits?: Partial<RaftLimits>
-  /** ZooKeeper's `tickTime`. Default: 500. */
+  /** ZooKeeper's `tickTime`, from which the next two settings take their defaults. Default: 500. */
   readonly zookeeperTickMs?: number
   /** The shortest session timeout that a client is granted. Default: 2 ZooKeeper ticks. */
   readonly minSessionTimeoutMs?: number
@@ -47,10 +50,9 @@ export interface CoordinatorMemberSettings {
    * The longest session timeout that a client is granted. Default: 20 ZooKeeper ticks, and at least 40,000.
    */
   readonly maxSessionTimeoutMs?: number
-  /**
-   * A snapshot is taken after this many entries, or this many bytes of commands. Default: 25,000 and 64 MiB.
-   */
+  /** A snapshot is taken after this many entries. Default: 25,000. */
   readonly snapshotEntries?: number
+  /** A snapshot is also taken after this many bytes of commands. Default: 64 MiB. */
   readonly snapshotBytes?: number
   /**
    * ZooKeeper's `maxClientCnxns`: the maximum number of connections per address. Further ones are closed at
@@ -78,13 +80,16 @@ export interface CoordinatorMemberSettings {
    * bypasses all ACLs, and does not count towards `maxClientConnections`. Default: none.
    */
   readonly trusted?: readonly AclIdentity[]
-  /** Checks a user's ticket, which gives an admin the `trusted` identities. Default: all are refused. */
+  /**
+   * Checks the ticket with which a user logs in. The ticket of an administrator grants the `trusted`
+   * identities. Default: every ticket is refused.
+   */
   readonly checkTicket?: (login: string) => TicketVerdict
   /** Called with the verdict of each login with a ticket, for the metrics. */
   readonly onTicketLogin?: (verdict: TicketVerdict) => void
   /**
-   * Whether only `trusted` clients get a session, unless the cluster's settings admit applications. Default:
-   * false.
+   * Whether only `trusted` clients get a session, unless the cluster's option `zookeeperApps` allows other
+   * applications. Default: false.
    */
   readonly isClosed?: boolean
   /** Describes a write for the audit log. Default: no audit lines are logged. */
@@ -96,16 +101,19 @@ export interface CoordinatorMemberSettings {
    * znodes. Default: 60,000.
    */
   readonly containerCheckMs?: number
-  /** A `reconfig` is aborted if the new members have not caught up within this time. Default: 30,000. */
+  /**
+   * A `reconfig` is abandoned if after this time a new member has not caught up, or too few of the remaining
+   * voters reply. Default: 30,000.
+   */
   readonly reconfigTimeoutMs?: number
-  /** A client that does not read its replies for this long is closed. Default: 30,000. */
+  /** A client that does not read its replies for this long is disconnected. Default: 30,000. */
   readonly slowClientMs?: number
   /**
    * Once this many sessions exist, only clients with a `trusted` identity can open more. Default: 200,000.
    */
   readonly sessionsMax?: number
   /**
-   * Memory limit for all znodes. Beyond it, only the cluster's own processes may add data. Default: 512 MiB.
+   * Memory limit for all znodes. Beyond it, only `trusted` clients may add data. Default: 512 MiB.
    */
   readonly treeBytesMax?: number
   /**
@@ -115,7 +123,7 @@ export interface CoordinatorMemberSettings {
   readonly heldBytesMax?: number
 }
 
-/** The settings that concern the ZooKeeper listener. */
+/** The settings of the ZooKeeper service that an operator can give on the command line. */
 export type ZookeeperListenerSettings = Pick<
   CoordinatorMemberSettings,
   | 'zookeeperTickMs'
@@ -131,6 +139,7 @@ export type ZookeeperListenerSettings = Pick<
   | 'isClosed'
 >
 
+/** The options of a coordinator that runs in a real process. */
 export interface CoordinatorOptions extends CoordinatorMemberSettings {
   readonly members: readonly EnsembleMember[]
   readonly clusterName: string
@@ -139,8 +148,8 @@ export interface CoordinatorOptions extends CoordinatorMemberSettings {
   /** Where this member listens. Default: at its host and ports in `members`. Port 0 picks a free port. */
   readonly binding?: Binding
   /**
-   * Whether the addresses in `members` are newer than those in the log. Each is then used until the log
-   * changes that member's address. This is safe, because every link checks the peer's id.
+   * Whether the addresses in `members` are newer than those in the log. If so, each is used until the log
+   * changes that member's address. This is safe, because every link checks the peer's id. Default: false.
    */
   readonly haveMembersMoved?: boolean
   /** Returns the port of this process's http listener, which `envi` reports. Default: none is reported. */
@@ -157,15 +166,13 @@ export interface CoordinatorOptions extends CoordinatorMemberSettings {
    * or lead to two leaders in one term.
    */
   readonly fsync?: FsyncPolicy
-  /**
-   * Called once, when this member stops taking part because its disk has failed or cannot be trusted.
-   */
+  /** Called once, when this member stops taking part because its disk has failed or its data is unusable. */
   readonly onFailure?: (error: Error) => void
   /** Called when the role changes, with the Raft term in which this member leads, or null if it does not. */
   readonly onLeading?: (term: number | null) => void
 }
 
-/** The coordinator of a node has that node's name, such as `n1`. */
+/** Matches the number in an id such as `coordinator-1`, or `n1`: a node's coordinator has the node's name. */
 const MEMBER_NUMBER_PATTERN = /(?:-|^n)(\d{1,3})$/
 
 /**
@@ -183,20 +190,20 @@ export function parseMemberNumber(id: string): number {
 
 /**
  * Returns this member's entry in `members`.
- * @throws {RangeError} if it is not in the list, or a member number is used twice.
+ * @throws {RangeError} if it is not in the list, an id has no valid number, or a number is used twice.
  */
-export function findOwnMember<Row extends Pick<EnsembleMember, 'id'>>({
+export function findOwnMember<Member extends Pick<EnsembleMember, 'id'>>({
   id,
   members,
 }: {
   readonly id: string
-  readonly members: readonly Row[]
-}): Row {
+  readonly members: readonly Member[]
+}): Member {
   const numbers = new Set(members.map((member) => parseMemberNumber(member.id)))
   if (numbers.size !== members.length)
     throw new RangeError('members: two coordinators have the same number at the end of their ids')
   const own = members.find((member) => member.id === id)
-  if (own === undefined) throw new RangeError(`members: "${id}" itself is not among them`)
+  if (own === undefined) throw new RangeError(`members: the list must include "${id}" itself`)
   return own
 }
 
@@ -204,15 +211,15 @@ export function findOwnMember<Row extends Pick<EnsembleMember, 'id'>>({
  * Refuses port 0 where other coordinators must know the port. Only a coordinator that is alone may take free
  * ports.
  *
- * @param storedCount - the number of members in this coordinator's log.
- * @throws {RangeError} that names the port.
+ * @param storedMemberCount - the number of members in this coordinator's log.
+ * @throws {RangeError} if such a port is 0.
  */
 export function checkEnsemblePortsAreNonZero(
   options: Pick<CoordinatorOptions, 'members' | 'joins' | 'transport'>,
-  storedCount = 0,
+  storedMemberCount = 0,
 ): void {
   const { members, joins = false, transport = 'tcp' } = options
-  if (members.length === 1 && storedCount <= 1 && !joins) return
+  if (members.length === 1 && storedMemberCount <= 1 && !joins) return
   for (const { id, peerPort, clientPort } of members) {
     if (peerPort === 0 && transport === 'tcp') throw zeroPortError('peer', id)
     if (clientPort === 0) throw zeroPortError('client', id)

@@ -14,19 +14,21 @@ import {
 } from './peer-messages.ts'
 
 /**
- * A batch is sent when it reaches this size. Even with one more maximum-size message, it stays far below the
- * transport's limit.
+ * A batch is sent at once when it reaches this size. Its last message may take it beyond this size, but even
+ * the largest message leaves it below the transport's limit.
  */
-const PAYLOAD_BYTES = 4 * 1024 * 1024
+const FULL_BATCH_BYTES = 4 * 1024 * 1024
 
 // Rough sizes of the fields around a command or a chunk. They only decide when a batch is full.
 const MESSAGE_OVERHEAD_BYTES = 64
 const FORWARD_OVERHEAD_BYTES = 16
 const ENTRY_OVERHEAD_BYTES = 24
 
+/** The messages that are queued for one peer. */
 interface Batch {
+  /** Each message, as `coordinatorMessageToArray` encodes it. */
   arrays: unknown[][]
-  bytes: number
+  estimatedBytes: number
 }
 
 export class CoordinatorPeerLinks {
@@ -41,15 +43,16 @@ export class CoordinatorPeerLinks {
     this.#headerFor = headerFor
   }
 
+  /** Queues a message. It is sent by the next `flush`, or earlier if its batch is full. */
   send(to: RaftMemberId, message: CoordinatorMessage): void {
     let batch = this.#batches.get(to)
     if (batch === undefined) {
-      batch = { arrays: [], bytes: 0 }
+      batch = { arrays: [], estimatedBytes: 0 }
       this.#batches.set(to, batch)
     }
     batch.arrays.push(coordinatorMessageToArray(message))
-    batch.bytes += estimateMessageBytes(message)
-    if (batch.bytes >= PAYLOAD_BYTES) this.#sendBatch(to, batch)
+    batch.estimatedBytes += estimateMessageBytes(message)
+    if (batch.estimatedBytes >= FULL_BATCH_BYTES) this.#sendBatch(to, batch)
   }
 
   /**
@@ -69,7 +72,7 @@ export class CoordinatorPeerLinks {
     if (!this.#transport.send(to, encodeCoordinatorMessageBatch(ensembleId, batch.arrays, directories)))
       this.#unreachedPeers.add(to)
     batch.arrays = []
-    batch.bytes = 0
+    batch.estimatedBytes = 0
   }
 }
 

@@ -18,7 +18,7 @@ export type CoordinatorMessage =
    * of the client connection on which the follower received the command.
    */
   | { readonly type: 'rejected'; readonly connection: number }
-  /** Tells the leader which sessions were active since the last such message. */
+  /** Tells the leader which client sessions the sender has heard from since its last such message. */
   | { readonly type: 'heard'; readonly sessions: readonly bigint[] }
   /** Tells a follower the leader's address, as the leader's newest membership has it. */
   | { readonly type: 'address'; readonly address: string }
@@ -52,7 +52,10 @@ export function coordinatorMessageToArray(message: CoordinatorMessage): unknown[
 /** The ids of the data directories at both ends of a payload (admission.ts). */
 export interface PayloadDirectories {
   readonly sender: string
-  /** The directory that the sender's log admits for the receiver, as `admittedDirectory` returns it. */
+  /**
+   * The directory that the sender's log admits for the receiver. It is `NO_DIRECTORY` if the receiver is not
+   * admitted yet, and null if that log admits no directories at all.
+   */
   readonly receiver: string | null
 }
 
@@ -63,7 +66,7 @@ export interface CoordinatorPayloadHeader {
    * ensemble must be ignored.
    */
   readonly ensembleId: string
-  /** A sender that leaves this out is not admitted. */
+  /** Absent if the sender names no directories. If our log admits directories, its replies do not count. */
   readonly directories?: PayloadDirectories
 }
 
@@ -74,7 +77,9 @@ export interface CoordinatorMessageBatch extends CoordinatorPayloadHeader {
 
 /**
  * Encodes a payload as `[ensembleId, ...messages]`. The directory ids travel as two extra items of a first
- * `heard` message that lists no sessions. A receiver that does not know these items ignores them.
+ * `heard` message that lists no sessions. This is the wire format of 0.4.0, so they cannot move to the front.
+ *
+ * @param arrays - the messages, as `coordinatorMessageToArray` encodes them.
  */
 export function encodeCoordinatorMessageBatch(
   ensembleId: string,
@@ -92,20 +97,21 @@ export function decodeCoordinatorMessageBatch(payload: Uint8Array): CoordinatorM
   // Buffer.
   const source = new Uint8Array(payload.buffer, payload.byteOffset, payload.byteLength)
   checkMsgpackShape(source)
-  let arrays: unknown
+  let unpacked: unknown
   try {
-    arrays = unpackr.unpack(source)
+    unpacked = unpackr.unpack(source)
   } catch (cause) {
     throw new FrameError('not a msgpack payload', { cause })
   }
-  const [ensembleId, ...rest] = Array.isArray(arrays) ? arrays : []
+  const [ensembleId, ...items] = Array.isArray(unpacked) ? unpacked : []
   if (typeof ensembleId !== 'string')
-    throw new FrameError('a payload must be an array that begins with a name')
-  const directories = directoriesIn(rest[0])
-  if (directories === null) return { ensembleId, messages: rest.map(messageFromArray) }
-  return { ensembleId, directories, messages: rest.slice(1).map(messageFromArray) }
+    throw new FrameError('a payload must be an array that begins with an ensemble id')
+  const directories = directoriesIn(items[0])
+  if (directories === null) return { ensembleId, messages: items.map(messageFromArray) }
+  return { ensembleId, directories, messages: items.slice(1).map(messageFromArray) }
 }
 
+/** Returns the directory ids that a payload's first message carries, or null if it is an ordinary message. */
 function directoriesIn(array: unknown): PayloadDirectories | null {
   const [code, sessions, sender, receiver] = Array.isArray(array) ? array : []
   const isEmptyHeard = code === CODES.heard && sessions instanceof Uint8Array && sessions.length === 0
@@ -120,6 +126,7 @@ function messageFromArray(array: unknown): CoordinatorMessage {
   if (code === CODES.forward && value instanceof Uint8Array) return { type: 'forward', command: value }
   if (code === CODES.rejected && Number.isSafeInteger(value)) return { type: 'rejected', connection: value }
   if (code === CODES.heard && value instanceof Uint8Array && value.length % SESSION_ID_BYTES === 0) {
+    // Copy the bytes, because a `BigInt64Array` must begin at a multiple of 8 in its buffer.
     return { type: 'heard', sessions: [...new BigInt64Array(value.slice().buffer)] }
   }
   const message = raftMessageFromArray(array)

@@ -13,16 +13,18 @@ import { placeholderElectionPort } from '../znodes/ensemble-rows.ts'
 import type { NameValuePairs, ProcessFacts } from '../zookeeper/server-view.ts'
 import { zookeeperListenerLimits } from './listener-limits.ts'
 import { type CoordinatorOptions, type EnsembleMember, findOwnMember, parseMemberNumber } from './options.ts'
+import { snapshotsDirectoryIn } from './snapshot-files.ts'
 
-const walPath = ({ data }: CoordinatorOptions) => join(data.path, 'wal')
-const snapshotsPath = ({ data }: CoordinatorOptions) => join(data.path, 'snapshots')
+const walPath = ({ data }: CoordinatorOptions) => data.wal.directory
+const snapshotsPath = ({ data }: CoordinatorOptions) => snapshotsDirectoryIn(data.path)
 
-export function collectProcessDiagnostics(
+/** Returns the functions that read the facts. They run each time that an admin command needs them. */
+export function createProcessFacts(
   options: CoordinatorOptions,
   { clientPort, isDamaged }: { readonly clientPort: () => number; readonly isDamaged: () => boolean },
 ): ProcessFacts {
   return {
-    configuration: () => configurationOf(options, clientPort()),
+    configuration: () => configurationLines(options, clientPort()),
     environment: () => [
       ['host.name', os.hostname()],
       ['node.version', process.version],
@@ -39,26 +41,27 @@ export function collectProcessDiagnostics(
       ['os.memory.max', `${megabytes(os.totalmem())}MB`],
       ['process.memory', `${megabytes(residentBytes())}MB`],
     ],
-    dataBytes: () => bytesIn(snapshotsPath(options)),
-    logBytes: () => bytesIn(walPath(options)),
+    dataBytes: () => directoryBytes(snapshotsPath(options)),
+    logBytes: () => directoryBytes(walPath(options)),
     fileDescriptors,
   }
 }
 
-/** The number of open file descriptors and their limit, or null on a system without `/proc`. */
+/** Returns the number of open file descriptors and their limit (0 if unknown), or null without `/proc`. */
 function fileDescriptors(): { readonly open: number; readonly max: number } | null {
-  const open = namesIn('/proc/self/fd').length
+  const open = fileNamesIn('/proc/self/fd').length
   return open === 0 ? null : { open, max: DESCRIPTORS_MAX ?? 0 }
 }
 
-function configurationOf(options: CoordinatorOptions, clientPort: number): NameValuePairs {
+/** Returns the lines of `conf`. The members are those of the options, so a later `reconfig` does not show. */
+function configurationLines(options: CoordinatorOptions, clientPort: number): NameValuePairs {
   const { sessionTimeout, maxClientConnections, packetBytesMax, tickMs } = zookeeperListenerLimits(options)
   return [
     ['clientPort', clientPort],
     ['dataDir', snapshotsPath(options)],
-    ['dataDirSize', bytesIn(snapshotsPath(options))],
+    ['dataDirSize', directoryBytes(snapshotsPath(options))],
     ['dataLogDir', walPath(options)],
-    ['dataLogSize', bytesIn(walPath(options))],
+    ['dataLogSize', directoryBytes(walPath(options))],
     ['tickTime', tickMs],
     ['maxClientCnxns', maxClientConnections],
     ['minSessionTimeout', sessionTimeout.minMs],
@@ -79,18 +82,18 @@ function serverLine({ id, host, peerPort, clientPort }: EnsembleMember): NameVal
 const megabytes = (bytes: number) => Math.round(bytes / (1024 * 1024))
 
 /**
- * Total size of the files in a directory, without subdirectories. A file that is deleted meanwhile counts as
- * 0.
+ * Returns the total size of the files in a directory, without the files in its subdirectories. A file that is
+ * deleted meanwhile counts as 0.
  */
-function bytesIn(directory: string): number {
+function directoryBytes(directory: string): number {
   let bytes = 0
-  for (const name of namesIn(directory)) {
+  for (const name of fileNamesIn(directory)) {
     bytes += fs.statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0
   }
   return bytes
 }
 
-function namesIn(directory: string): readonly string[] {
+function fileNamesIn(directory: string): readonly string[] {
   try {
     return fs.readdirSync(directory)
   } catch {

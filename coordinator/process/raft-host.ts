@@ -5,12 +5,14 @@ import type { LogEntry, SnapshotMeta } from '../raft/entry.ts'
 import type {
   HardState,
   ProposalRejectReason,
+  RaftDiskWrite,
   RaftEvent,
   RaftOutbox,
   RaftProposal,
   RaftRoleName,
   Rng,
-  SnapshotChunkFromDisk,
+  SnapshotChunkData,
+  SnapshotChunkRequest,
 } from '../raft/events.ts'
 import type {
   DiskWriteId,
@@ -29,50 +31,52 @@ import { step } from '../raft/step.ts'
 import type { RaftStorage } from './raft-storage.ts'
 import { WaitingMessages } from './waiting-messages.ts'
 
+/** A whole snapshot. Its `payload` is the encoded content of the state machine. */
+export interface StoredSnapshot {
+  readonly meta: SnapshotMeta
+  readonly payload: Uint8Array
+}
+
 /** The snapshots on disk. An error from these methods means that the disk cannot be trusted. */
 export interface SnapshotStore {
   /** Last index and term of the newest snapshot. Both are 0 if there is no snapshot. */
   readonly newest: SnapshotMeta
   /**
-   * Reads a chunk of the snapshot `meta`. If that snapshot no longer exists, reads the first chunk of the
-   * newest one.
+   * Reads a chunk of a snapshot. If the requested snapshot no longer exists, reads the first chunk of the
+   * newest one. Returns null if there is no snapshot to read.
    */
-  read(wanted: {
-    readonly meta: SnapshotMeta | null
-    readonly offset: number
-    readonly bytesMax: number
-  }): SnapshotChunkFromDisk | null
+  read(request: SnapshotChunkRequest): SnapshotChunkData | null
   /** Whether a chunk for this follower is worth reading now. If not, Raft asks again later. Default: true. */
   isWantedBy?(follower: RaftMemberId): boolean
-  /** Stores a chunk of the leader's snapshot. Offset 0 begins a new snapshot. */
-  stage(chunk: SnapshotChunkFromDisk): void
-  /**
-   * Completes the received snapshot, and makes it durable before returning. Returns the state machine's
-   * bytes.
-   */
+  /** Stores a chunk of the leader's snapshot until `finishStaged`. Offset 0 begins a new snapshot. */
+  stage(chunk: SnapshotChunkData): void
+  /** Turns the staged chunks into a durable snapshot, and returns its payload. */
   finishStaged(meta: SnapshotMeta): Uint8Array
 }
 
 /**
- * Callbacks from `RaftHost` to the coordinator that owns it. Most run inside a step of Raft, so they must not
- * start another step. They may call `askRead`, which only queues the read, and `stop`.
+ * Callbacks from `RaftHost` to its owner. Most run inside a step of Raft, so they must not start another
+ * step. They may call `askRead`, which only queues the read, and `stop`.
  */
 export interface RaftHostCallbacks {
   /** Queues a message to another coordinator. It is sent at the end of this event loop iteration. */
   send(to: RaftMemberId, message: RaftMessage): void
+  /** Applies newly committed entries to the state machine. */
   commit(entries: readonly LogEntry[]): void
   /** Replaces the state machine's content with a snapshot from the leader. */
-  restore(snapshot: { readonly meta: SnapshotMeta; readonly payload: Uint8Array }): void
-  /** This member is the leader, and has appended the proposal to its log. */
+  restore(snapshot: StoredSnapshot): void
+  /** Reports that this member, as the leader, has appended the proposal to its log. */
   proposed(id: ProposalId, at: { readonly index: LogIndex; readonly term: Term }): void
+  /** Reports that the proposal was not appended. */
   rejected(id: ProposalId, reason: ProposalRejectReason): void
   /**
    * Reports that a linearizable read may now be served. Every entry that was committed when the read was
    * requested has been passed to `commit`.
    */
   readReady(id: ReadIndexRequestId): void
-  /** No leader has confirmed the read. It may be retried at the next tick. */
+  /** Reports that Raft has refused the read (see `RaftOutbox`). It may be retried at the next tick. */
   readRefused(id: ReadIndexRequestId): void
+  /** Reports that the role, the term or the leader has changed. */
   roleChanged(role: RaftRoleName, term: Term, leader: RaftMemberId | null): void
   /**
    * Asks the owner to call `endIteration` at the end of this event loop iteration, because work is pending.
@@ -84,6 +88,7 @@ export interface RaftHostCallbacks {
 
 interface RaftHostOptions {
   readonly self: RaftMemberId
+  /** The voters of a new ensemble, or empty if this member joins an existing one. */
   readonly voters: readonly RaftMemberId[]
   /** The id of our data directory. Without it, a new ensemble admits no directories (raft/directories.ts). */
   readonly directory?: string
@@ -91,6 +96,7 @@ interface RaftHostOptions {
   readonly founders?: readonly RaftMember[]
   /** The membership that was stored with the snapshot, or null if there is none. */
   readonly membership: Membership | null
+  /** Overrides some of `DEFAULT_RAFT_LIMITS`. */
   readonly limits: Partial<RaftLimits>
   /** Whether the leader sends each new commit index at once. Default: true. */
   readonly hasEagerFollowers?: boolean
@@ -112,24 +118,21 @@ export class RaftHost implements RaftOutbox {
   readonly #storage: RaftStorage
   readonly #snapshots: SnapshotStore
   readonly #callbacks: RaftHostCallbacks
-  readonly #messages: WaitingMessages
+  readonly #waitingMessages: WaitingMessages
   /** Snapshot chunks that followers need. They are read from disk at the end of this event loop iteration. */
-  #snapshotReads: {
-    readonly to: RaftMemberId
-    readonly chunk: { readonly meta: SnapshotMeta | null; readonly offset: number; readonly bytesMax: number }
-  }[] = []
+  #chunkRequests: { readonly to: RaftMemberId; readonly request: SnapshotChunkRequest }[] = []
   /**
    * Requests for linearizable reads. They are passed to Raft together, at the end of this event loop
    * iteration.
    */
-  #reads: ReadIndexRequestId[] = []
+  #readRequests: ReadIndexRequestId[] = []
   #isStopped = false
 
   constructor(options: RaftHostOptions) {
     this.#storage = options.storage
     this.#snapshots = options.snapshots
     this.#callbacks = options.callbacks
-    this.#messages = new WaitingMessages((to, message) => this.#callbacks.send(to, message))
+    this.#waitingMessages = new WaitingMessages((to, message) => this.#callbacks.send(to, message))
     this.raft = createRaftNodeState({
       self: options.self,
       voters: options.voters,
@@ -172,13 +175,13 @@ export class RaftHost implements RaftOutbox {
    * iteration are batched.
    */
   askRead(id: ReadIndexRequestId): void {
-    this.#reads.push(id)
+    this.#readRequests.push(id)
     this.#callbacks.scheduleIterationEnd()
   }
 
   onDurable(write: DiskWriteId): void {
     if (this.#isStopped) return
-    this.#messages.onDurable(write)
+    this.#waitingMessages.onDurable(write)
     this.step({ type: 'durable', write })
     this.#callbacks.scheduleIterationEnd()
   }
@@ -188,20 +191,29 @@ export class RaftHost implements RaftOutbox {
    * snapshot chunks for followers.
    */
   endIteration(): void {
-    for (const id of this.#reads.splice(0)) this.step({ type: 'read-index', id })
-    for (const { to, chunk } of this.#snapshotReads.splice(0)) {
+    for (const id of this.#readRequests.splice(0)) this.step({ type: 'read-index', id })
+    for (const { to, request } of this.#chunkRequests.splice(0)) {
       if (this.#snapshots.isWantedBy?.(to) === false) continue
-      const chunkFromDisk = this.#stopOnDiskError(() => this.#snapshots.read(chunk))
-      if (chunkFromDisk !== null) this.step({ type: 'snapshot-chunk-read', to, ...chunkFromDisk })
+      const chunk = this.#stopOnDiskError(() => this.#snapshots.read(request))
+      if (chunk !== null) this.step({ type: 'snapshot-chunk-read', to, ...chunk })
     }
   }
 
-  persist(record: Parameters<RaftOutbox['persist']>[0]): void {
-    this.#storage.persist(record)
+  /** Compacts the log, after this member's own snapshot has become durable. */
+  onSnapshotTaken(meta: SnapshotMeta): void {
+    if (this.#isStopped) return
+    this.#storage.persistLogCompacted(meta)
+    this.step({ type: 'compacted', meta })
   }
 
-  send(to: RaftMemberId, message: RaftMessage, after: DiskWriteId): void {
-    this.#messages.send(to, message, after)
+  // The effects of Raft (`RaftOutbox`), and their helpers. Only the core calls these methods.
+
+  persist(diskWrite: RaftDiskWrite): void {
+    this.#storage.persist(diskWrite)
+  }
+
+  send(to: RaftMemberId, message: RaftMessage, afterWrite: DiskWriteId): void {
+    this.#waitingMessages.send(to, message, afterWrite)
   }
 
   commit(entries: readonly LogEntry[]): void {
@@ -224,8 +236,8 @@ export class RaftHost implements RaftOutbox {
     this.#callbacks.readRefused(id)
   }
 
-  readSnapshot(to: RaftMemberId, chunk: Parameters<RaftOutbox['readSnapshot']>[1]): void {
-    this.#snapshotReads.push({ to, chunk })
+  readSnapshot(to: RaftMemberId, request: SnapshotChunkRequest): void {
+    this.#chunkRequests.push({ to, request })
     this.#callbacks.scheduleIterationEnd()
   }
 
@@ -233,15 +245,15 @@ export class RaftHost implements RaftOutbox {
    * Stores the leader's snapshot on disk first, and only then deletes the log that it replaces. A crash
    * between the two steps is harmless.
    */
-  installSnapshot(chunk: SnapshotChunkFromDisk, write: DiskWriteId): void {
+  installSnapshot(chunk: SnapshotChunkData, write: DiskWriteId): void {
     const payload = this.#stage(chunk)
     if (payload === null) return
     this.#callbacks.restore({ meta: chunk.meta, payload })
-    this.#storage.installed(write, chunk.meta)
+    this.#storage.persistSnapshotInstalled(write, chunk.meta)
   }
 
   /** Stores a chunk. Returns the snapshot's payload if this chunk was the last one, and otherwise null. */
-  #stage(chunk: SnapshotChunkFromDisk): Uint8Array | null {
+  #stage(chunk: SnapshotChunkData): Uint8Array | null {
     return this.#stopOnDiskError(() => {
       this.#snapshots.stage(chunk)
       return chunk.done ? this.#snapshots.finishStaged(chunk.meta) : null
@@ -249,26 +261,19 @@ export class RaftHost implements RaftOutbox {
   }
 
   /**
-   * Runs a disk operation, and stops Raft if it fails. Raft's state in memory may then assume data that was
-   * not stored. That is safe, because no further write is reported as durable, so that data is never
+   * Runs a disk operation. If it fails, stops Raft and returns null. Raft's state in memory may then assume
+   * data that was not stored. That is safe: no further write is reported as durable, so the data is never
    * acknowledged.
    */
-  #stopOnDiskError<Result>(access: () => Result | null): Result | null {
+  #stopOnDiskError<Result>(operation: () => Result | null): Result | null {
     if (this.#isStopped) return null
     try {
-      return access()
+      return operation()
     } catch (error) {
       this.#isStopped = true
       this.#callbacks.failed(asError(error))
       return null
     }
-  }
-
-  /** Compacts the log, after this member's own snapshot has become durable. */
-  onCompacted(meta: SnapshotMeta): void {
-    if (this.#isStopped) return
-    this.#storage.compacted(meta)
-    this.step({ type: 'compacted', meta })
   }
 
   roleChanged(role: RaftRoleName, term: Term, leader: RaftMemberId | null): void {

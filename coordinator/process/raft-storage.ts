@@ -2,6 +2,7 @@
  * Stores a member's persistent Raft state (Raft, Figure 2) in one write-ahead log: term, vote and entries.
  */
 
+import { unreachable } from '../../protocol/invariants.ts'
 import { WalCorruptError } from '../../storage/wal/errors.ts'
 import type { WalRecord } from '../../storage/wal/replay.ts'
 import type { LogEntry, SnapshotMeta } from '../raft/entry.ts'
@@ -15,11 +16,11 @@ import {
   type RaftRecord,
 } from './raft-records.ts'
 
-/** The write-ahead log, as the storage uses it. Positions are consecutive. */
+/** The write-ahead log, as the storage uses it. A position is the consecutive number of a record. */
 export interface RaftRecordLog {
   readonly lastPosition: number
   /**
-   * Appends a record and returns its position. The record becomes durable only after this call has returned.
+   * Appends a record and returns its position. The record must not be reported durable during this call.
    */
   append(type: number, payload: Uint8Array): number
   /**
@@ -27,7 +28,7 @@ export interface RaftRecordLog {
    * one `entry` record for each of them. These records may share a position.
    */
   appendEntries?(entries: readonly LogEntry[]): void
-  /** Records below this position are no longer needed. */
+  /** Allows the log to delete the records below this position. */
   dropBefore(position: number): void
 }
 
@@ -37,14 +38,12 @@ export interface StoredRaftState {
   readonly entries: readonly LogEntry[]
 }
 
-/**
- * Maps a range of consecutive Raft entries to the position in the write-ahead log where the first of them is
- * stored.
- */
+/** A range of consecutive Raft entries. */
 interface EntryRange {
+  /** The position of the record that holds the first entry. */
   readonly position: number
-  readonly first: LogIndex
-  last: number
+  readonly firstIndex: LogIndex
+  lastIndex: number
 }
 
 export class RaftStorage {
@@ -56,9 +55,9 @@ export class RaftStorage {
    * records can be dropped after a snapshot: those before the first range that is still needed.
    */
   #ranges: EntryRange[] = []
-  /** Writes that are not reported durable yet. */
-  #writes: { readonly write: DiskWriteId; readonly position: number }[] = []
-  /** The entries up to `upTo` are dropped once the record at `afterPosition` is durable. */
+  /** Raft's writes that are not reported durable yet, each with the position of its last record. */
+  #pendingWrites: { readonly write: DiskWriteId; readonly position: number }[] = []
+  /** The entries up to the index `upTo` are dropped once the record at `afterPosition` is durable. */
   #pendingDrop: { readonly afterPosition: number; readonly upTo: LogIndex } | null = null
 
   private constructor(log: RaftRecordLog, logName: string) {
@@ -69,28 +68,30 @@ export class RaftStorage {
   /**
    * Replays the write-ahead log, and returns a storage that appends to it.
    *
-   * @param options.where - the log's name, for error messages.
+   * @param options.logName - the log's name, for error messages.
    * @param options.records - all records of the log, in order.
    * @param options.snapshot - the newest snapshot on disk, which the log is checked against.
-   * @throws {WalCorruptError} if there is a gap between the snapshot and the log. Also throws any error of
-   * `records`.
+   * @throws {WalCorruptError} if a record cannot be decoded, an entry is missing, or the log needs a newer
+   * snapshot. Also throws any error of `records`.
    */
   static recover(options: {
     readonly log: RaftRecordLog
-    readonly where: string
+    readonly logName: string
     readonly records: Iterable<WalRecord>
     readonly snapshot: SnapshotMeta
   }): { storage: RaftStorage; stored: StoredRaftState } {
-    const storage = new RaftStorage(options.log, options.where)
+    const storage = new RaftStorage(options.log, options.logName)
     return { storage, stored: storage.#recover(options.records, options.snapshot) }
   }
 
   #recover(records: Iterable<WalRecord>, snapshot: SnapshotMeta): StoredRaftState {
     const entries: LogEntry[] = []
+    // The newest snapshot that a record names. The entries that it covers may have been dropped.
     let requiredSnapshot = EMPTY_SNAPSHOT_META
     for (const { type, payload, position } of records) {
       const record = decodeRaftRecord(type, payload)
-      if (record === null) throw this.#corrupt(position, `record ${position} has unknown type ${type}`)
+      if (record === null)
+        throw this.#corruptError(position, `record ${position} of type ${type} cannot be decoded`)
       switch (record.type) {
         case 'hard-state':
           this.#hardState = record.hardState
@@ -110,26 +111,28 @@ export class RaftStorage {
         case 'compacted':
           requiredSnapshot = newerSnapshot(requiredSnapshot, record.meta)
           break
+        default:
+          unreachable(record)
       }
     }
     if (requiredSnapshot.lastIndex > snapshot.lastIndex)
-      throw this.#corrupt(0, `it continues a snapshot at ${requiredSnapshot.lastIndex}, which is not there`)
-    const first = entries[0]?.index ?? 0
-    if (first > snapshot.lastIndex + 1)
-      throw this.#corrupt(0, `it begins at entry ${first}, the snapshot ends at ${snapshot.lastIndex}`)
+      throw this.#corruptError(0, `the snapshot of entry ${requiredSnapshot.lastIndex} is missing`)
+    const firstIndex = entries[0]?.index ?? 0
+    if (firstIndex > snapshot.lastIndex + 1)
+      throw this.#corruptError(0, `entry ${firstIndex} follows the snapshot of entry ${snapshot.lastIndex}`)
     return { hardState: this.#hardState, entries }
   }
 
   #recoverEntry(entries: LogEntry[], entry: LogEntry, position: number): void {
     const last = entries.at(-1)
     if (last !== undefined && entry.index !== last.index + 1)
-      throw this.#corrupt(position, `entry ${entry.index} follows ${last.index}`)
+      throw this.#corruptError(position, `entry ${entry.index} follows entry ${last.index}`)
     entries.push(entry)
-    this.#ranges.push({ position, first: entry.index, last: entry.index })
+    this.#ranges.push({ position, firstIndex: entry.index, lastIndex: entry.index })
   }
 
-  #corrupt(position: number, what: string): WalCorruptError {
-    return new WalCorruptError(this.#logName, position, what)
+  #corruptError(position: number, problem: string): WalCorruptError {
+    return new WalCorruptError(this.#logName, position, problem)
   }
 
   /**
@@ -146,38 +149,38 @@ export class RaftStorage {
       this.#append({ type: 'truncate', from: truncateFrom })
     }
     this.#appendEntries(entries)
-    this.#writes.push({ write, position: this.#log.lastPosition })
+    this.#pendingWrites.push({ write, position: this.#log.lastPosition })
   }
 
   #appendEntries(entries: readonly LogEntry[]): void {
     const [first] = entries
     if (first !== undefined) {
-      const last = first.index + entries.length - 1
-      this.#ranges.push({ position: this.#log.lastPosition + 1, first: first.index, last })
+      const lastIndex = first.index + entries.length - 1
+      this.#ranges.push({ position: this.#log.lastPosition + 1, firstIndex: first.index, lastIndex })
     }
     if (this.#log.appendEntries !== undefined) this.#log.appendEntries(entries)
     else for (const entry of entries) this.#append({ type: 'entry', entry })
   }
 
   /** Records that the leader's snapshot, which is already on disk, has replaced the log. */
-  installed(write: DiskWriteId, meta: SnapshotMeta): void {
+  persistSnapshotInstalled(write: DiskWriteId, meta: SnapshotMeta): void {
     this.#ranges = []
     this.#append({ type: 'installed', meta })
-    this.#writes.push({ write, position: this.#log.lastPosition })
+    this.#pendingWrites.push({ write, position: this.#log.lastPosition })
     this.#scheduleDrop(meta)
   }
 
   /** Records that this member's own snapshot, which is already on disk, covers the log up to its index. */
-  compacted(meta: SnapshotMeta): void {
+  persistLogCompacted(meta: SnapshotMeta): void {
     this.#append({ type: 'compacted', meta })
     this.#scheduleDrop(meta)
   }
 
   /**
-   * Appends the whole state again: the snapshot's position, term and vote, and the entries after the
-   * snapshot. The log must replace all earlier records with these, in one atomic step.
+   * Appends the whole state again: the snapshot's last index and term, the hard state, and the entries after
+   * the snapshot. The write-ahead log must replace all earlier records with these, in one atomic step.
    */
-  restate(meta: SnapshotMeta, entries: readonly LogEntry[]): void {
+  appendWholeState(meta: SnapshotMeta, entries: readonly LogEntry[]): void {
     this.#ranges = []
     this.#append({ type: 'compacted', meta })
     this.#append({ type: 'hard-state', hardState: this.#hardState })
@@ -200,19 +203,20 @@ export class RaftStorage {
   }
 
   #truncateRanges(from: LogIndex): void {
-    while ((this.#ranges.at(-1)?.first ?? 0) >= from) this.#ranges.pop()
+    while ((this.#ranges.at(-1)?.firstIndex ?? 0) >= from) this.#ranges.pop()
     const range = this.#ranges.at(-1)
-    if (range !== undefined && range.last >= from) range.last = from - 1
+    if (range !== undefined && range.lastIndex >= from) range.lastIndex = from - 1
   }
 
   /**
-   * Called when all records up to this position are durable. Calls `report` with the newest write among them.
+   * Handles the news that all records up to this position are durable. Calls `report` with the newest of
+   * Raft's writes that has become durable, if any has.
    */
   onDurable(position: number, report: (write: DiskWriteId) => void): void {
     let count = 0
-    while ((this.#writes[count]?.position ?? Infinity) <= position) count += 1
-    const newest = this.#writes[count - 1]
-    this.#writes = this.#writes.slice(count)
+    while ((this.#pendingWrites[count]?.position ?? Infinity) <= position) count += 1
+    const newest = this.#pendingWrites[count - 1]
+    this.#pendingWrites = this.#pendingWrites.slice(count)
     if (newest !== undefined) report(newest.write)
     if (this.#pendingDrop !== null && this.#pendingDrop.afterPosition <= position)
       this.#dropNow(this.#pendingDrop)
@@ -220,7 +224,7 @@ export class RaftStorage {
 
   #dropNow({ afterPosition, upTo }: { readonly afterPosition: number; readonly upTo: LogIndex }): void {
     this.#pendingDrop = null
-    this.#ranges = this.#ranges.filter((range) => range.last > upTo)
+    this.#ranges = this.#ranges.filter((range) => range.lastIndex > upTo)
     this.#log.dropBefore(Math.min(this.#ranges[0]?.position ?? afterPosition, afterPosition))
   }
 }

@@ -37,7 +37,7 @@ export function openRaftWal(
   })
   const recovered = RaftStorage.recover({
     log: wal,
-    where: options.directory,
+    logName: options.directory,
     records: replay(),
     snapshot: newestSnapshot,
   })

@@ -11,6 +11,7 @@ import { parseEnsembleRows } from '../znodes/ensemble-rows.ts'
 import { rowToRaftMember, withDistinctElectionPorts } from './member-addresses.ts'
 
 type ReconfigStep =
+  /** Propose these members as the next membership. */
   | { readonly type: 'change'; readonly members: readonly RaftMember[] }
   /** Abandon the `reconfig`, because the requested members are not available. */
   | { readonly type: 'abandon' }
@@ -29,8 +30,8 @@ const CATCH_UP_MS = 500
 
 export class EnsembleReconfigurer {
   /**
-   * A `reconfig` is abandoned after this time. That happens if a new member does not catch up, or if too few
-   * voters would be reachable after a removal.
+   * A `reconfig` is abandoned if after this time a new member has not caught up, or too few of the voters
+   * that would remain after a removal reply.
    */
   readonly #timeoutMs: number
   /** The members that the running `reconfig` requests, as rows of `/zookeeper/config`. */
@@ -38,6 +39,7 @@ export class EnsembleReconfigurer {
   /** The term in which this leader began to work on the goal. Its proposals of earlier terms may be lost. */
   #goalTerm = 0
   #goalSinceMs = 0
+  /** Whether `next` has returned `abandon` for this goal, so that the leader proposes that only once. */
   #isAbandoned = false
   /**
    * The voter that is to be removed next, and the leader's heartbeat round at the time of that decision.
@@ -46,6 +48,7 @@ export class EnsembleReconfigurer {
   #pendingRemoval: { readonly id: RaftMemberId; readonly term: number; readonly round: number } | null = null
   /** The last membership in which `#correctElectionPorts` found nothing to correct. */
   #checkedMembership: Membership | null = null
+  /** The running test of each learner: the log index that it must reach, and when the test began. */
   readonly #catchUpTests = new Map<
     RaftMemberId,
     { readonly targetIndex: LogIndex; readonly sinceMs: number }
@@ -56,7 +59,7 @@ export class EnsembleReconfigurer {
   }
 
   /**
-   * Returns what the leader should do now, if anything. Call it often.
+   * Returns what the leader should do now, if anything. It is called in every iteration of the event loop.
    *
    * @param goalText - the members that the running `reconfig` requests. If it is null, no `reconfig` is
    * running, and the only possible step is to correct election ports.
@@ -78,6 +81,7 @@ export class EnsembleReconfigurer {
     }
     if (this.#isAbandoned) return null
     if (!mayChangeMembers(raft, role)) return null
+    // The text always parses, because the state machine has formatted it from validated rows.
     const goal = (parseEnsembleRows(goalText) ?? []).map((row) => rowToRaftMember(row, membership.members))
     const step = this.#stepTowardsGoal(raft, role, { goal, current: membership.members }, nowMs)
     this.#isAbandoned = step?.type === 'abandon'
@@ -104,8 +108,9 @@ export class EnsembleReconfigurer {
   }
 
   /**
-   * A `reconfig` may give a member an election port equal to its peer port. This method proposes corrected
-   * addresses. They go through the Raft log, so that all coordinators report the same addresses.
+   * Returns the step that corrects a member whose election port equals its peer port. A `reconfig` may
+   * request such an address, but ZooKeeper's clients reject it. The correction goes through the Raft log, so
+   * that all coordinators report the same addresses.
    */
   #correctElectionPorts(membership: Membership): ReconfigStep | null {
     if (membership === this.#checkedMembership) return null
@@ -133,8 +138,8 @@ export class EnsembleReconfigurer {
   }
 
   /**
-   * Removes one voter; the leader is removed last. A majority of the remaining voters must have replied since
-   * the removal was decided.
+   * Returns the step that removes one voter, or makes it a learner if the goal keeps it as one. The leader is
+   * removed last. A majority of the remaining voters must have replied since the removal was decided.
    */
   #removeVoter(
     raft: RaftNodeState,
@@ -148,15 +153,16 @@ export class EnsembleReconfigurer {
     if (this.#pendingRemoval?.id !== removed.id || this.#pendingRemoval.term !== raft.term)
       this.#pendingRemoval = { id: removed.id, term: raft.term, round: leader.round }
     const { round } = this.#pendingRemoval
-    const voters = raft.voters.filter((id) => id !== removed.id)
-    const responsive = voters.filter(
+    const remaining = raft.voters.filter((id) => id !== removed.id)
+    const responsive = remaining.filter(
       (id) => id === raft.self || (leader.progress.get(id)?.round ?? 0) > round,
     )
-    if (responsive.length * 2 <= voters.length) return this.#abandonIfOverdue(nowMs) // too few voters replied
+    const hasMajorityReplied = responsive.length * 2 > remaining.length
+    if (!hasMajorityReplied) return this.#abandonIfOverdue(nowMs)
     this.#pendingRemoval = null
-    const inGoal = goal.find(({ id }) => id === removed.id)
+    const asLearner = goal.find(({ id }) => id === removed.id)
     const others = current.filter(({ id }) => id !== removed.id)
-    return { type: 'change', members: inGoal === undefined ? others : [...others, inGoal] }
+    return { type: 'change', members: asLearner === undefined ? others : [...others, asLearner] }
   }
 
   #abandonIfOverdue(nowMs: number): ReconfigStep | null {
@@ -173,11 +179,14 @@ export class EnsembleReconfigurer {
     const test = this.#catchUpTests.get(id)
     if (test !== undefined && progress.match < test.targetIndex) return false
     this.#catchUpTests.set(id, { targetIndex: raft.log.last, sinceMs: nowMs })
-    return test !== undefined && progress.match > 0 && nowMs - test.sinceMs <= CATCH_UP_MS
+    return test !== undefined && nowMs - test.sinceMs <= CATCH_UP_MS
   }
 }
 
-/** Whether the last change is committed, so that the next one may begin. */
+/**
+ * Whether Raft would accept a change of the members now. The last change and the leader's first entry must be
+ * committed, and no transfer of the leadership may be running.
+ */
 export const mayChangeMembers = (
   { commit, memberships }: RaftNodeState,
   { noopIndex, transfer }: LeaderState,
@@ -203,6 +212,7 @@ const isVoterIn = (members: readonly RaftMember[], id: RaftMemberId): boolean =>
 const replaceMember = (members: readonly RaftMember[], replacement: RaftMember): readonly RaftMember[] =>
   members.map((member) => (member.id === replacement.id ? replacement : member))
 
+/** Compares the ids, addresses and voting rights. It ignores the order and the directories. */
 const areSameMembers = (a: readonly RaftMember[], b: readonly RaftMember[]): boolean =>
   a.length === b.length &&
   a.every((member) =>

@@ -3,7 +3,7 @@
  * leader. Times come from this process's monotonic clock.
  */
 import type { ZnodeCommandResult } from '../znodes/apply.ts'
-import type { ZnodeCommand } from '../znodes/command.ts'
+import { NO_SESSION, type ZnodeCommand } from '../znodes/command.ts'
 import { SessionClock } from '../znodes/session-clock.ts'
 import type { Session } from '../znodes/tree.ts'
 
@@ -17,32 +17,35 @@ const STALL_MS = 500
 
 export class LeaderSessionExpirer {
   readonly #clock = new SessionClock()
-  readonly #sessions: () => Iterable<Session>
+  readonly #listSessions: () => Iterable<Session>
   #isLeader = false
   #checkedAtMs = 0
 
-  constructor(sessions: () => Iterable<Session>) {
-    this.#sessions = sessions
+  constructor(listSessions: () => Iterable<Session>) {
+    this.#listSessions = listSessions
   }
 
+  /** Restarts every session's timeout, because a new leader does not know when each was last active. */
   becomeLeader(nowMs: number): void {
     this.#isLeader = true
     this.#checkedAtMs = nowMs
     // Mutant: new-leader-keeps-no-clocks
-    this.#clock.restartAll(this.#sessions(), nowMs)
+    this.#clock.restartAll(this.#listSessions(), nowMs)
   }
 
   stopLeading(): void {
     this.#isLeader = false
   }
 
-  heard(session: bigint, nowMs: number): void {
+  /** Restarts the timeout of a session whose client has sent a packet to some member. */
+  recordActivity(session: bigint, nowMs: number): void {
     if (this.#isLeader) this.#clock.recordActivity(session, nowMs)
   }
 
+  /** Starts the timeout of a session that the command has created or resumed, and forgets closed sessions. */
   onApplied({ op }: ZnodeCommand, { opened, closed }: ZnodeCommandResult, nowMs: number): void {
     if (!this.#isLeader) return
-    if (opened !== 0n && 'timeoutMs' in op) this.#clock.open(opened, op.timeoutMs, nowMs)
+    if (opened !== NO_SESSION && 'timeoutMs' in op) this.#clock.open(opened, op.timeoutMs, nowMs)
     for (const session of closed) this.#clock.close(session)
   }
 

@@ -1,6 +1,8 @@
-// Snapshots on disk, one per file: a header, then the state machine's bytes. A file gets its final name only
-// when it is complete and durable. A follower that needs a snapshot receives the same bytes, header included,
-// and verifies them like its own files.
+/**
+ * Snapshots on disk, one per file: a header, then the payload, which is the encoded state machine. A file
+ * gets its final name only when it is complete and durable. A follower that needs a snapshot receives the
+ * same bytes, header included, and verifies them like its own files.
+ */
 
 import { createHash, type Hash } from 'node:crypto'
 import fs from 'node:fs'
@@ -10,10 +12,12 @@ import { syncPath } from '../../storage/files/directories.ts'
 import { FormatError } from '../../storage/files/format-error.ts'
 import { createDirectoryDurably, nodeFiles } from '../../storage/files/node-storage.ts'
 import type { SnapshotMeta } from '../raft/entry.ts'
-import type { SnapshotChunkFromDisk } from '../raft/events.ts'
+import type { SnapshotChunkData, SnapshotChunkRequest } from '../raft/events.ts'
 import { asLogIndex, asTerm } from '../raft/ids.ts'
 import { EMPTY_SNAPSHOT_META } from '../raft/state.ts'
+import type { SnapshotStore, StoredSnapshot } from './raft-host.ts'
 
+// These constants describe the header (see `encodeHeader`).
 const MAGIC = Buffer.from('CATENSNP', 'latin1')
 const FORMAT = 1
 const CHECKSUM_BYTES = 32
@@ -23,19 +27,21 @@ const LAST_TERM_OFFSET = 20
 const PAYLOAD_BYTES_OFFSET = 28
 const CHECKSUM_OFFSET = 36
 const HEADER_BYTES = CHECKSUM_OFFSET + CHECKSUM_BYTES
+
 /**
  * Number of snapshot files that are kept: the newest one, and the previous one, which a follower may still be
  * receiving.
  */
 const KEPT_SNAPSHOTS = 2
+/** Matches a name that `#pathOf` makes: the last index, padded to 16 digits, and then the last term. */
 const FILE_NAME_PATTERN = /^(\d{16})-(\d+)\.snapshot$/
 const STAGED_FILE_NAME = 'incoming.tmp'
 
 /** A snapshot file is corrupt. */
 export class SnapshotCorruptError extends DamagedFilesError {
-  constructor(path: string, what: string) {
+  constructor(path: string, problem: string) {
     super(
-      `snapshot ${path} ${what}`,
+      `snapshot ${path} ${problem}`,
       'The entries that it replaced are no longer in the log, so this member cannot continue. ' +
         'Keep its directory: it may hold the last copy. ' +
         '"Corrupt log" in docs/operating/DAMAGED-FILES.md says how to replace it.',
@@ -44,16 +50,14 @@ export class SnapshotCorruptError extends DamagedFilesError {
   }
 }
 
-export interface StoredSnapshot {
-  readonly meta: SnapshotMeta
-  readonly payload: Uint8Array
-}
+/** Returns the directory for the snapshots of the coordinator with this data directory. */
+export const snapshotsDirectoryIn = (dataPath: string): string => join(dataPath, 'snapshots')
 
-export class SnapshotFiles {
+export class SnapshotFiles implements SnapshotStore {
   readonly #directory: string
   #newest: SnapshotMeta = EMPTY_SNAPSHOT_META
   /** The temporary file for a snapshot that is being received from the leader. */
-  #staged: { readonly fd: number; bytes: number } | null = null
+  #staged: { readonly fd: number; writtenBytes: number } | null = null
 
   constructor(directory: string) {
     this.#directory = directory
@@ -66,8 +70,8 @@ export class SnapshotFiles {
   }
 
   /**
-   * Loads the newest snapshot, and deletes half-written files that a crash has left.
-   * @throws {SnapshotCorruptError}
+   * Deletes the half-written files that a crash has left, and loads the newest snapshot, if there is one.
+   * @throws {SnapshotCorruptError}, or {@link FormatError} if the snapshot has another release's format.
    */
   load(): StoredSnapshot | null {
     for (const name of fs.readdirSync(this.#directory)) {
@@ -75,13 +79,13 @@ export class SnapshotFiles {
     }
     const newest = this.#list()[0]
     if (newest === undefined) return null
-    const payload = verify(this.#pathOf(newest), fs.readFileSync(this.#pathOf(newest)), newest)
+    const payload = verifiedPayload(this.#pathOf(newest), fs.readFileSync(this.#pathOf(newest)), newest)
     this.#newest = newest
     return { meta: newest, payload }
   }
 
   /**
-   * Compares the newest snapshot with its checksum. The file is streamed, so it is never in memory whole.
+   * Compares the newest snapshot with its checksum. The file is streamed, so it needs little memory.
    * @throws {SnapshotCorruptError}, or any error of the file system.
    */
   async checkNewest(): Promise<void> {
@@ -101,33 +105,35 @@ export class SnapshotFiles {
   }
 
   /**
-   * Writes a snapshot, and resolves once it would survive a power cut. The caller must not modify the parts
+   * Writes a snapshot, and resolves once it would survive a power cut. The caller must not modify the slices
    * until then.
    */
-  async write(meta: SnapshotMeta, parts: readonly Uint8Array[]): Promise<void> {
-    const temporary = `${this.#pathOf(meta)}.tmp`
-    const file = await fs.promises.open(temporary, 'w')
+  async write(meta: SnapshotMeta, slices: readonly Uint8Array[]): Promise<void> {
+    const temporaryPath = `${this.#pathOf(meta)}.tmp`
+    const file = await fs.promises.open(temporaryPath, 'w')
     try {
-      const header = headerOf(meta, bytesIn(parts))
+      const header = encodeHeader(meta, totalBytes(slices))
       const hash = beginChecksum(header)
-      // A disk that fills can cut a `write` short without an error. `writeFile` appends all bytes, or throws.
+      // On a full disk, `write` may silently store only some bytes. `writeFile` appends all, or throws.
       await file.writeFile(header)
-      // Hash the parts one by one, so that hashing does not block the event loop for long.
-      for (const part of parts) {
-        hash.update(part)
-        await file.writeFile(part)
+      // Hash the slices one by one, so that hashing does not block the event loop for long.
+      for (const slice of slices) {
+        hash.update(slice)
+        await file.writeFile(slice)
       }
+      // The checksum is known only now, so the header is written again.
       hash.digest().copy(header, CHECKSUM_OFFSET)
       await file.write(header, 0, header.length, 0)
       await file.sync()
     } finally {
       await file.close()
     }
-    this.#publish(temporary, meta)
+    this.#publish(temporaryPath, meta)
   }
 
-  #publish(temporary: string, meta: SnapshotMeta): void {
-    fs.renameSync(temporary, this.#pathOf(meta))
+  /** Gives a complete and synced file its final name, and deletes the snapshots that are no longer kept. */
+  #publish(temporaryPath: string, meta: SnapshotMeta): void {
+    fs.renameSync(temporaryPath, this.#pathOf(meta))
     syncPath(nodeFiles, this.#directory)
     if (meta.lastIndex > this.#newest.lastIndex) this.#newest = meta
     for (const old of this.#list().slice(KEPT_SNAPSHOTS)) fs.unlinkSync(this.#pathOf(old))
@@ -135,22 +141,18 @@ export class SnapshotFiles {
 
   /**
    * Reads a snapshot chunk to send to a follower. If the requested snapshot has been deleted, reads the first
-   * chunk of the newest snapshot instead.
+   * chunk of the newest snapshot instead. Returns null if there is no snapshot.
    */
-  read(wanted: {
-    readonly meta: SnapshotMeta | null
-    readonly offset: number
-    readonly bytesMax: number
-  }): SnapshotChunkFromDisk | null {
+  read(request: SnapshotChunkRequest): SnapshotChunkData | null {
     const { meta, offset } =
-      wanted.meta !== null && fs.existsSync(this.#pathOf(wanted.meta))
-        ? { meta: wanted.meta, offset: wanted.offset }
+      request.meta !== null && fs.existsSync(this.#pathOf(request.meta))
+        ? { meta: request.meta, offset: request.offset }
         : { meta: this.#newest, offset: 0 }
     if (meta.lastIndex === 0) return null
     const fd = fs.openSync(this.#pathOf(meta), 'r')
     try {
       const size = fs.fstatSync(fd).size
-      const bytes = new Uint8Array(Math.max(0, Math.min(wanted.bytesMax, size - offset)))
+      const bytes = new Uint8Array(Math.max(0, Math.min(request.bytesMax, size - offset)))
       fs.readSync(fd, bytes, 0, bytes.length, offset)
       return { meta, offset, bytes, done: offset + bytes.length >= size }
     } finally {
@@ -159,45 +161,45 @@ export class SnapshotFiles {
   }
 
   /** Stores a chunk of the leader's snapshot. Each chunk is synced, so that no single sync takes long. */
-  stage({ offset, bytes }: SnapshotChunkFromDisk): void {
+  stage({ offset, bytes }: SnapshotChunkData): void {
     if (offset === 0) {
-      this.#dropStaged()
-      this.#staged = { fd: fs.openSync(join(this.#directory, STAGED_FILE_NAME), 'w'), bytes: 0 }
+      this.#closeStaged()
+      this.#staged = { fd: fs.openSync(join(this.#directory, STAGED_FILE_NAME), 'w'), writtenBytes: 0 }
     }
     const staged = this.#staged
-    if (staged === null || staged.bytes !== offset)
-      throw new RangeError(`part of a snapshot at ${offset}, staged ${staged?.bytes ?? 'nothing'}`)
+    if (staged === null || staged.writtenBytes !== offset)
+      throw new RangeError(`a snapshot chunk begins at byte ${offset}, expected ${staged?.writtenBytes ?? 0}`)
     fs.writeFileSync(staged.fd, bytes)
     fs.fdatasyncSync(staged.fd)
-    staged.bytes += bytes.length
+    staged.writtenBytes += bytes.length
   }
 
   /**
-   * Verifies the received snapshot and gives it its final name.
+   * Verifies the received snapshot, gives it its final name, and returns its payload.
    * @throws {SnapshotCorruptError}
    */
   finishStaged(meta: SnapshotMeta): Uint8Array {
     const path = join(this.#directory, STAGED_FILE_NAME)
-    const payload = verify(path, fs.readFileSync(path), meta)
-    this.#dropStaged()
+    const payload = verifiedPayload(path, fs.readFileSync(path), meta)
+    this.#closeStaged()
     this.#publish(path, meta)
     return payload
   }
 
-  #dropStaged(): void {
+  #closeStaged(): void {
     if (this.#staged !== null) fs.closeSync(this.#staged.fd)
     this.#staged = null
   }
 
   close(): void {
-    this.#dropStaged()
+    this.#closeStaged()
   }
 
   #pathOf({ lastIndex, lastTerm }: SnapshotMeta): string {
     return join(this.#directory, `${String(lastIndex).padStart(16, '0')}-${lastTerm}.snapshot`)
   }
 
-  /** The snapshots, newest first. */
+  /** Returns the snapshots on disk, newest first. */
   #list(): SnapshotMeta[] {
     const found: SnapshotMeta[] = []
     for (const name of fs.readdirSync(this.#directory)) {
@@ -213,7 +215,7 @@ export class SnapshotFiles {
  * Builds the header: magic(8) format(u32) lastIndex(f64) lastTerm(f64) payloadBytes(f64) checksum(32). The
  * checksum is the SHA-256 of the other header fields and the payload. The caller fills it in.
  */
-function headerOf({ lastIndex, lastTerm }: SnapshotMeta, payloadBytes: number): Buffer {
+function encodeHeader({ lastIndex, lastTerm }: SnapshotMeta, payloadBytes: number): Buffer {
   const header = Buffer.alloc(HEADER_BYTES)
   MAGIC.copy(header, 0)
   header.writeUInt32BE(FORMAT, FORMAT_OFFSET)
@@ -223,18 +225,18 @@ function headerOf({ lastIndex, lastTerm }: SnapshotMeta, payloadBytes: number): 
   return header
 }
 
-const bytesIn = (parts: readonly Uint8Array[]): number =>
-  parts.reduce((bytes, part) => bytes + part.length, 0)
+const totalBytes = (slices: readonly Uint8Array[]): number =>
+  slices.reduce((bytes, slice) => bytes + slice.length, 0)
 
-/** Begins the checksum with the header. The payload follows. */
+/** Begins a checksum with the header's other fields. The caller adds the payload. */
 const beginChecksum = (header: Uint8Array): Hash =>
   createHash('sha256').update(header.subarray(0, CHECKSUM_OFFSET))
 
 /**
  * Checks a whole snapshot file, and returns its payload.
- * @throws {SnapshotCorruptError}, or {@link FormatError} if another release wrote it.
+ * @throws {SnapshotCorruptError}, or {@link FormatError} if the file has another release's format.
  */
-function verify(path: string, bytes: Buffer, meta: SnapshotMeta): Uint8Array {
+function verifiedPayload(path: string, bytes: Buffer, meta: SnapshotMeta): Uint8Array {
   if (bytes.length < HEADER_BYTES || !bytes.subarray(0, MAGIC.length).equals(MAGIC))
     throw new SnapshotCorruptError(path, 'is not a snapshot')
   const format = bytes.readUInt32BE(FORMAT_OFFSET)

@@ -3,22 +3,24 @@ import type { CoordinatorMemberEnvironment } from './member-environment.ts'
 import type { CoordinatorMemberSettings } from './options.ts'
 import type { CoordinatorStateMachine, StateMachineSnapshot } from './state-machine.ts'
 
-// By default, a snapshot is due after this many entries or bytes have been applied.
-const SNAPSHOT_ENTRIES = 25_000
-const SNAPSHOT_BYTES = 64 * 1024 * 1024
+// By default, a snapshot is due after this many entries, or this many bytes of commands.
+const DEFAULT_SNAPSHOT_ENTRIES = 25_000
+const DEFAULT_SNAPSHOT_BYTES = 64 * 1024 * 1024
 
 interface SnapshotTakerOptions {
   readonly settings: CoordinatorMemberSettings
   readonly environment: CoordinatorMemberEnvironment
   readonly machine: CoordinatorStateMachine
   /** Called when the snapshot is durable, so that the entries that it covers may be deleted. */
-  readonly taken: (meta: SnapshotMeta) => void
-  readonly failed: (error: Error) => void
+  readonly onTaken: (meta: SnapshotMeta) => void
+  /** Called if the snapshot could not be written. */
+  readonly onFailure: (error: Error) => void
 }
 
 /** Writes snapshots of the state machine, so that the log does not grow for ever (Raft §7). */
 export class SnapshotTaker {
   readonly #options: SnapshotTakerOptions
+  /** Whether a snapshot is being encoded or written. */
   #isBusy = false
   #isStopped = false
 
@@ -26,6 +28,7 @@ export class SnapshotTaker {
     this.#options = options
   }
 
+  /** Stops encoding. A snapshot that is already being written is still finished. */
   stop(): void {
     this.#isStopped = true
   }
@@ -33,7 +36,7 @@ export class SnapshotTaker {
   /** Starts a snapshot if enough entries or bytes were applied since the last one. */
   takeIfDue(): void {
     const { machine, settings } = this.#options
-    const { snapshotEntries = SNAPSHOT_ENTRIES, snapshotBytes = SNAPSHOT_BYTES } = settings
+    const { snapshotEntries = DEFAULT_SNAPSHOT_ENTRIES, snapshotBytes = DEFAULT_SNAPSHOT_BYTES } = settings
     const { entries, bytes } = machine.sinceSnapshot
     if (this.#isBusy || (entries < snapshotEntries && bytes < snapshotBytes)) return
     this.#isBusy = true
@@ -56,11 +59,11 @@ export class SnapshotTaker {
   }
 
   #write(meta: SnapshotMeta, slices: readonly Uint8Array[]): void {
-    const { environment, taken, failed } = this.#options
+    const { environment, onTaken, onFailure } = this.#options
     environment.writeSnapshot(meta, slices, (error) => {
       this.#isBusy = false
-      if (error === null) taken(meta)
-      else failed(error)
+      if (error === null) onTaken(meta)
+      else onFailure(error)
     })
   }
 }

@@ -5,7 +5,7 @@ import type { RaftMessage } from '../raft/messages.ts'
 interface WaitingMessage {
   readonly to: RaftMemberId
   readonly message: RaftMessage
-  readonly after: DiskWriteId
+  readonly afterWrite: DiskWriteId
 }
 
 /**
@@ -14,27 +14,28 @@ interface WaitingMessage {
  */
 export class WaitingMessages {
   readonly #send: (to: RaftMemberId, message: RaftMessage) => void
-  #durable = NO_DISK_WRITE
-  /** Messages that wait for a disk write, oldest first. */
+  /** The newest write that is durable. All earlier writes are durable too. */
+  #durableWrite = NO_DISK_WRITE
+  /** Messages that wait for a disk write, oldest first. This is also the order of their writes. */
   #waiting: WaitingMessage[] = []
 
   constructor(send: (to: RaftMemberId, message: RaftMessage) => void) {
     this.#send = send
   }
 
-  send(to: RaftMemberId, message: RaftMessage, after: DiskWriteId): void {
-    if (after <= this.#durable) this.#send(to, message)
-    else this.#waiting.push({ to, message, after })
+  send(to: RaftMemberId, message: RaftMessage, afterWrite: DiskWriteId): void {
+    if (afterWrite <= this.#durableWrite) this.#send(to, message)
+    else this.#waiting.push({ to, message, afterWrite })
   }
 
   onDurable(write: DiskWriteId): void {
-    this.#durable = write
-    let count = 0
-    for (const { to, message, after } of this.#waiting) {
-      if (after > write) break
+    this.#durableWrite = write
+    let sentCount = 0
+    for (const { to, message, afterWrite } of this.#waiting) {
+      if (afterWrite > write) break
       this.#send(to, message)
-      count += 1
+      sentCount += 1
     }
-    if (count > 0) this.#waiting = this.#waiting.slice(count)
+    if (sentCount > 0) this.#waiting = this.#waiting.slice(sentCount)
   }
 }

@@ -18,7 +18,7 @@ export function onAppendEntries(
   message: AppendEntries,
   out: RaftOutbox,
 ): void {
-  const outcome = conflictOf(raft, message) ?? accept(raft, message, out)
+  const outcome = findConflict(raft, message) ?? accept(raft, message, out)
   // The reply waits for all pending disk writes, not only for those that this message caused. It also
   // acknowledges entries from earlier messages, and those must be durable too.
   // Mutant: acks-before-the-disk
@@ -27,31 +27,33 @@ export function onAppendEntries(
 }
 
 /** Returns the conflict with the leader's log at `prevIndex`, or `null` if the logs agree there. */
-function conflictOf(
+function findConflict(
   { log, commit }: RaftNodeState,
   { prevIndex, prevTerm }: AppendEntries,
 ): AppendConflict | null {
   // `prevIndex` lies inside our snapshot, so there is no conflict. A snapshot holds only committed entries,
   // and every leader has all of those (LeaderCompleteness).
   if (prevIndex < log.base.lastIndex) return null
-  const ours = log.termAt(prevIndex)
-  if (ours === prevTerm) return null
+  const ourTerm = log.termAt(prevIndex)
+  if (ourTerm === prevTerm) return null
   invariant(
     'LeaderCompleteness',
     prevIndex > commit,
-    () => `the leader has term ${prevTerm} at ${prevIndex}, where term ${ours} was committed`,
+    () => `the leader has term ${prevTerm} at ${prevIndex}, where term ${ourTerm} was committed`,
   )
-  if (ours === null) return { type: 'conflict', prevIndex, xTerm: null, xIndex: null, xLen: log.last }
-  return { type: 'conflict', prevIndex, xTerm: ours, xIndex: log.firstOfTermAt(prevIndex), xLen: log.last }
+  // `xTerm`, `xIndex` and `xLen` let the leader skip many entries in its search for the last shared one.
+  if (ourTerm === null) return { type: 'conflict', prevIndex, xTerm: null, xIndex: null, xLen: log.last }
+  return { type: 'conflict', prevIndex, xTerm: ourTerm, xIndex: log.firstOfTermAt(prevIndex), xLen: log.last }
 }
 
+/** Appends the entries that we lack, and advances the commit index. The logs agree up to `prevIndex`. */
 function accept(
   raft: RaftNodeState,
   { prevIndex, entries, commit }: AppendEntries,
   out: RaftOutbox,
 ): AppendMatched {
   const matchIndex = asLogIndex(prevIndex + entries.length)
-  const newEntries = entries.slice(countHeld(raft.log, entries))
+  const newEntries = entries.slice(countKnownEntries(raft.log, entries))
   if (newEntries.length > 0) appendNewEntries(raft, newEntries, out)
   // Commit only up to the last entry that this message confirms. Beyond it, our log may hold entries that the
   // leader does not have (Raft Figure 2).
@@ -60,25 +62,26 @@ function accept(
 }
 
 /**
- * Counts how many of the message's entries are already in our log. These are skipped, not written again.
- * Otherwise a delayed message with old entries would truncate the newer entries that follow them.
+ * Counts how many of the message's first entries are already in our log or snapshot. They are not written
+ * again. Otherwise a delayed message with old entries would truncate the newer entries that follow them.
  */
 // Mutant: truncates-what-matches
-function countHeld(log: RaftLog, entries: readonly LogEntry[]): number {
-  let held = 0
+function countKnownEntries(log: RaftLog, entries: readonly LogEntry[]): number {
+  let count = 0
   for (const entry of entries) {
     if (entry.index > log.base.lastIndex) {
       if (log.termAt(entry.index) !== entry.term) break
-      const [ours] = log.slice(entry.index, entry.index)
+      const [ourEntry] = log.slice(entry.index, entry.index)
+      // Only the sizes are compared, to keep this check cheap.
       invariant(
         'LogMatching',
-        ours !== undefined && raftEntryBytes(ours) === raftEntryBytes(entry),
+        ourEntry !== undefined && raftEntryBytes(ourEntry) === raftEntryBytes(entry),
         () => `entry ${entry.index} of term ${entry.term} differs from ours`,
       )
     }
-    held += 1
+    count += 1
   }
-  return held
+  return count
 }
 
 /**
@@ -86,22 +89,22 @@ function countHeld(log: RaftLog, entries: readonly LogEntry[]): number {
  * deleted first.
  */
 function appendNewEntries(raft: RaftNodeState, entries: readonly LogEntry[], out: RaftOutbox): void {
-  const from = entries[0]?.index ?? NO_LOG_INDEX
-  const truncates = from <= raft.log.last
-  if (truncates) truncate(raft, from)
-  appendToLog(raft, entries, out, truncates ? from : null)
+  const firstIndex = entries[0]?.index ?? NO_LOG_INDEX
+  const hasConflict = firstIndex <= raft.log.last
+  if (hasConflict) dropConflictingEntries(raft, firstIndex)
+  appendToLog(raft, entries, out, hasConflict ? firstIndex : null)
 }
 
-function truncate(raft: RaftNodeState, from: LogIndex): void {
+function dropConflictingEntries(raft: RaftNodeState, firstIndex: LogIndex): void {
   invariant(
     'LeaderAppendOnly',
     raft.role.type !== 'leader',
-    () => `asked to drop ${from} while leading term ${raft.term}`,
+    () => `asked to drop entry ${firstIndex} while leading term ${raft.term}`,
   )
   invariant(
     'StateMachineSafety',
-    from > raft.commit,
-    () => `asked to drop ${from}, committed up to ${raft.commit}`,
+    firstIndex > raft.commit,
+    () => `asked to drop entry ${firstIndex}, but the log is committed up to ${raft.commit}`,
   )
-  truncateLog(raft, from)
+  truncateLog(raft, firstIndex)
 }

@@ -3,11 +3,11 @@
  * ensemble has *admitted*, and only that directory counts towards a majority. Otherwise:
  * 1. A and B commit an entry while C is down.
  * 2. B starts again with an empty directory, and A stops.
- * 3. B elects C, which lacks the entry.
+ * 3. C returns, and B votes for it. C becomes the leader, although it lacks the committed entry.
  *
- * An admission is a change of one member (thesis §4.1): the old majorities remain majorities, so old and new
- * ones overlap. An admitted directory is never replaced; its member must be removed first. This file does
- * not decide which messages are dropped (see process/admission.ts).
+ * An admission is as safe as a change of one member (thesis §4.1): every majority before it is still a
+ * majority after it. An admitted directory is never replaced; its member must be removed first. This file
+ * does not decide which messages are dropped (see process/admission.ts).
  *
  * Departs: Raft assumes that a member never loses its disk.
  */
@@ -22,19 +22,23 @@ export const NO_DIRECTORY = ''
 export const admitsDirectories = (members: readonly RaftMember[]): boolean =>
   members.some(({ directory }) => directory !== undefined)
 
-/** Returns a member's admitted directory, or `NO_DIRECTORY`. Returns null if our log admits none at all. */
+/**
+ * Returns a member's admitted directory, or `NO_DIRECTORY` if it has none. Returns null if our newest
+ * membership admits no directories at all.
+ */
 export function admittedDirectory({ memberships }: RaftNodeState, id: RaftMemberId): string | null {
   const { members } = newestMembership(memberships)
   if (!admitsDirectories(members)) return null
   // A member that is being removed is only in the previous membership, and must still learn of its removal.
-  const member =
-    members.find((one) => one.id === id) ?? memberships.at(-2)?.members.find((one) => one.id === id)
+  const hasId = (member: RaftMember) => member.id === id
+  const member = members.find(hasId) ?? memberships.at(-2)?.members.find(hasId)
   return member?.directory ?? NO_DIRECTORY
 }
 
 /**
- * Whether our own log admits our directory. A member that was added again replays old memberships, in
- * which its id still has the lost directory. It must not become a candidate under those memberships.
+ * Whether our own log admits our directory, or admits no directories at all. A member that has lost its
+ * directory and was added again receives the old memberships first. They still name the lost directory, and
+ * the member must not become a candidate under them.
  */
 // Mutant: stands-for-lost-directory
 export function isSelfAdmitted(raft: RaftNodeState): boolean {
@@ -49,20 +53,24 @@ export function notePeerDirectory(raft: RaftNodeState, peer: RaftMemberId, direc
 }
 
 /**
- * Returns the first membership that admits directories: ours, and those that the others have named.
- * Returns null unless a majority of the voters has one, because that membership could never be committed.
+ * Returns the members for the first membership that admits directories. Each gets its directory, if we know
+ * it. Returns null unless we know the directories of a majority of the voters, because with fewer the
+ * membership could never be committed.
  */
 export function withKnownDirectories(
   raft: RaftNodeState,
   members: readonly RaftMember[],
 ): readonly RaftMember[] | null {
-  const admitted = members.map((member) => withKnownDirectory(raft, member))
-  const voters = admitted.filter(({ voter }) => voter)
-  const count = voters.filter(({ directory }) => directory !== undefined).length
-  return count * 2 > voters.length ? admitted : null
+  const updated = members.map((member) => withKnownDirectory(raft, member))
+  const voters = updated.filter(({ voter }) => voter)
+  const admittedCount = voters.filter(({ directory }) => directory !== undefined).length
+  return admittedCount * 2 > voters.length ? updated : null
 }
 
-/** Returns the membership that admits one more member at its first start, or null if no member waits. */
+/**
+ * Returns the members with one more directory admitted: that of a member which has none yet, and has named
+ * one. Returns null if there is no such member.
+ */
 export function withNextDirectory(raft: RaftNodeState): readonly RaftMember[] | null {
   const { members } = newestMembership(raft.memberships)
   const next = members.find(({ id, directory }) => directory === undefined && raft.peerDirectories.has(id))
@@ -76,7 +84,7 @@ function withKnownDirectory(raft: RaftNodeState, member: RaftMember): RaftMember
 }
 
 /** Gives each of `members` the directory that it has in `current`, so that no change replaces one. */
-export function keepingDirectories(
+export function withCurrentDirectories(
   current: readonly RaftMember[],
   members: readonly RaftMember[],
 ): readonly RaftMember[] {

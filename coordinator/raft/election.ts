@@ -28,15 +28,15 @@ import {
 } from './state.ts'
 
 /**
- * Ticks between the pre-votes of two members whose leader is gone. Members tick at different moments, so two
- * ticks leave at least one tick for a pre-vote to finish before the next one begins.
+ * When the leader's process has ended, the voters start their pre-votes one after another, this many ticks
+ * apart. Members tick at different moments, so two ticks leave each pre-vote at least one tick to finish.
  */
-const TURN_TICKS = 2
+const PRE_VOTE_TURN_TICKS = 2
 
 /**
  * The election restriction (Raft §5.4.1): the candidate's last entry must have a higher term than ours, or
- * the same term and at least the same index. "The longest log wins" would be wrong: a log with the terms 5 6
- * 7 is longer than one with 5 8, but the entry of term 8 may be committed.
+ * the same term and at least the same index. "The longest log wins" would be wrong: a log with the terms
+ * [5, 6, 7] is longer than one with [5, 8], but the entry of term 8 may be committed.
  */
 export function isCandidateLogUpToDate(
   candidate: { readonly lastTerm: Term; readonly lastIndex: LogIndex },
@@ -53,6 +53,7 @@ export function hasLiveLeader(raft: RaftNodeState): boolean {
   return raft.leader !== null && raft.electionElapsed < raft.limits.electionTicksMin
 }
 
+/** Handles a tick at a member that does not lead. It starts a pre-vote when the election timeout is over. */
 export function onElectionTick(raft: RaftNodeState, out: RaftOutbox): void {
   raft.electionElapsed += 1
   if (raft.vacancy !== null) {
@@ -61,7 +62,7 @@ export function onElectionTick(raft: RaftNodeState, out: RaftOutbox): void {
   }
   if (raft.electionElapsed < raft.electionTimeout) return
   if (mayBecomeCandidate(raft)) return startPreVote(raft, out)
-  // A learner or a removed member cannot become leader, so it starts no election.
+  // A learner, a removed member or one that is not admitted starts no election. It only forgets the leader.
   restartElectionTimer(raft)
   raft.leader = null
 }
@@ -94,26 +95,26 @@ function startPreVoteInTurn(raft: RaftNodeState, out: RaftOutbox): void {
     raft.vacancy = null
     return
   }
-  if (vacancy.ticks % TURN_TICKS !== 0) return
+  if (vacancy.ticks % PRE_VOTE_TURN_TICKS !== 0) return
   const remainingVoters = raft.voters.filter((voter) => voter !== vacancy.leader)
-  const turn = vacancy.ticks / TURN_TICKS
+  const turn = vacancy.ticks / PRE_VOTE_TURN_TICKS
   const isOurTurn = remainingVoters[turn % remainingVoters.length] === raft.self
   if (isOurTurn && mayBecomeCandidate(raft)) startPreVote(raft, out)
 }
 
 /**
- * Whether this member may become a candidate. A voter may. A voter that is being removed also may, until its
- * removal is committed. The reason: the remaining voters may all have shorter logs, and then only this member
- * can be elected (thesis §4.2.2).
+ * Whether this member may become a candidate. Its directory must be admitted, and it must be a voter. A voter
+ * that is being removed still counts until its removal is committed. The reason: the remaining voters may all
+ * have shorter logs, and then only this member can be elected (thesis §4.2.2).
  */
 function mayBecomeCandidate(raft: RaftNodeState): boolean {
   if (!isSelfAdmitted(raft)) return false
   if (isSelfVoter(raft)) return true
-  const before = raft.memberships.at(-2)
+  const previous = raft.memberships.at(-2)
   return (
-    before !== undefined &&
+    previous !== undefined &&
     newestMembership(raft.memberships).index > raft.commit &&
-    votersIn(before).includes(raft.self)
+    votersIn(previous).includes(raft.self)
   )
 }
 
@@ -150,6 +151,7 @@ function startPreVote(raft: RaftNodeState, out: RaftOutbox): void {
       newestPendingDiskWrite(raft),
     )
   }
+  // The only voter of an ensemble needs no replies.
   if (raft.role.grants.size >= quorumSize(raft)) startElection(raft, { transfer: false }, out)
 }
 
@@ -159,6 +161,7 @@ export function onPreVoteRequest(
   request: PreVoteRequest,
   out: RaftOutbox,
 ): void {
+  // The request shows that its sender does not hear the leader (see `onCommitWaitTick` in slow-disk.ts).
   raft.commitWait?.leaderless.add(from)
   const granted =
     request.term >= raft.term && !hasLiveLeader(raft) && isCandidateLogUpToDate(request, raft.log)
@@ -175,12 +178,12 @@ export function onPreVoteReply(
   reply: PreVoteReply,
   out: RaftOutbox,
 ): void {
-  // Ignore a refusal or a stale reply.
+  // Ignore a stale reply, a refusal, and a reply from a non-voter.
   if (raft.role.type !== 'pre-candidate' || !reply.granted || reply.forTerm !== raft.term) return
   if (!raft.voters.includes(from)) return
   raft.role.grants.add(from)
   if (raft.role.grants.size < quorumSize(raft)) return
-  const extraTicks = slowRoundTripTicks(raft)
+  const extraTicks = slowRoundTripTicks(raft) // read this first, because `startElection` restarts the timer
   startElection(raft, { transfer: false }, out)
   raft.electionTimeout += extraTicks
 }
@@ -196,6 +199,10 @@ function slowRoundTripTicks({ electionElapsed, limits }: RaftNodeState): number 
   return electionElapsed > limits.electionTicksMin / 2 ? electionElapsed : 0
 }
 
+/**
+ * Becomes a candidate in the next term, and asks for votes (Raft §5.2). `transfer` tells the voters that the
+ * leader has asked for this election.
+ */
 function startElection(
   raft: RaftNodeState,
   { transfer }: { readonly transfer: boolean },
@@ -219,7 +226,7 @@ function startElection(
   }
 }
 
-/** Handles a vote request of our own term. */
+/** Handles a vote request of our own term. If we know this term's leader, the election is over: we refuse. */
 export function onVoteRequest(
   raft: RaftNodeState,
   from: RaftMemberId,
@@ -249,7 +256,7 @@ export function onVoteReply(
   if (raft.role.grants.size >= quorumSize(raft)) becomeLeader(raft, out)
 }
 
-/** Counts a candidate's vote for itself, now that the vote is on disk. */
+/** Counts a candidate's vote for itself, if that vote is on disk now. It is called after every disk write. */
 export function onOwnVoteDurable(raft: RaftNodeState, out: RaftOutbox): void {
   if (raft.role.type !== 'candidate' || !raft.writes.isDurable(raft.role.voteWrite)) return
   if (isSelfVoter(raft)) raft.role.grants.add(raft.self)
@@ -265,7 +272,8 @@ function becomeLeader(raft: RaftNodeState, out: RaftOutbox): void {
     round: 1,
     snapshotSerial: 0,
     heartbeatElapsed: 0,
-    quorumElapsed: 0 - slowRoundTripTicks(raft), // a distant majority gets more time before the first check
+    // A distant majority gets more time before the first check. A plain minus sign would turn 0 into -0.
+    quorumElapsed: 0 - slowRoundTripTicks(raft),
     transfer: null,
     requiredFollowers: [],
     reads: { waiting: [], confirming: [] },
@@ -274,7 +282,7 @@ function becomeLeader(raft: RaftNodeState, out: RaftOutbox): void {
   raft.leader = raft.self
   raft.incoming = null
   // Append a no-op. A leader can commit entries of earlier terms only together with an entry of its own term
-  // (Raft §5.4.2, §8). The first entry of a new ensemble also admits the directories of its founders.
+  // (Raft §5.4.2, §8). In a new ensemble, the entry is instead a membership that admits the founders.
   const founders = noopIndex === 1 ? withKnownDirectories(raft, raft.founders) : null
   const command = founders === null ? null : encodeMembership(founders)
   appendToLog(raft, [{ term: raft.term, index: noopIndex, command }], out)
@@ -283,8 +291,8 @@ function becomeLeader(raft: RaftNodeState, out: RaftOutbox): void {
 }
 
 /**
- * A leader steps down if no majority has answered within an election timeout, so that its clients try another
- * member (thesis §6.2).
+ * Counts a tick at the leader. Once per minimum election timeout, it checks that a majority has answered. If
+ * not, the leader steps down, so that its clients try another member (thesis §6.2).
  */
 export function stepDownIfQuorumLost(raft: RaftNodeState, leader: LeaderState, out: RaftOutbox): void {
   leader.quorumElapsed += 1
@@ -298,7 +306,7 @@ export function stepDownIfQuorumLost(raft: RaftNodeState, leader: LeaderState, o
   if (heardCount < quorumSize(raft)) stepDown(raft, out)
 }
 
-/** Resigns as leader, and stays in the same term. */
+/** Turns the leader into a follower of the same term. */
 export const stepDown = (raft: RaftNodeState, out: RaftOutbox): void =>
   becomeFollower(raft, raft.term, null, out)
 
@@ -319,7 +327,7 @@ export function restartElectionTimer(raft: RaftNodeState): void {
 }
 
 /**
- * Changes the timeouts of a running member. The ticks that have passed still count.
+ * Changes the timeouts of a running member. The election timer is not restarted.
  *
  * @throws {RangeError} if the timeouts contradict each other.
  */
@@ -333,7 +341,8 @@ export function setRaftTimeouts(
     timeouts.electionTicksMax === electionTicksMax &&
     timeouts.heartbeatTicks === heartbeatTicks
   if (isSame) return
-  raft.limits = { ...raft.limits, ...timeouts }
-  checkRaftLimits(raft.limits)
+  const limits = { ...raft.limits, ...timeouts }
+  checkRaftLimits(limits)
+  raft.limits = limits
   raft.electionTimeout = randomElectionTimeout(raft.rng, raft.limits)
 }

@@ -1,7 +1,7 @@
 import type { LogEntry } from './entry.ts'
 import { asLogIndex, type LogIndex, type Term } from './ids.ts'
 
-/** Number of consecutive log entries whose commands are stored together in one buffer, to save memory. */
+/** Older entries are grouped into *runs* of this many. The commands of a run share one buffer. */
 export const ENTRIES_PER_RUN = 256
 /**
  * A run of log entries with more bytes than this is not packed into one buffer. Packing saves only the
@@ -9,10 +9,8 @@ export const ENTRIES_PER_RUN = 256
  */
 const PACKED_BYTES_MAX = ENTRIES_PER_RUN * 4096
 
-/**
- * At least this many of the newest entries stay objects, because they are still being sent and applied.
- */
-const UNPACKED_MIN = 2 * ENTRIES_PER_RUN
+/** Packing leaves this many of the newest entries as objects, because they are still sent and applied. */
+const UNPACKED_ENTRIES_MIN = 2 * ENTRIES_PER_RUN
 
 /** A run of consecutive entries whose commands are stored in one buffer. */
 interface PackedRun {
@@ -26,31 +24,33 @@ interface PackedRun {
 type Run = PackedRun | readonly LogEntry[]
 
 /**
- * Consecutive log entries, accessed by position. The newest entries are objects. Older entries are rarely
- * read, and are packed into buffers. As objects they would take three times the memory, and cause most of the
- * garbage collector's work on a busy member.
+ * Consecutive log entries. They are accessed by *position*, which is 0 for the first entry of the list. The
+ * newest entries are objects. Older entries are rarely read, and are packed into buffers. As objects they
+ * would take three times the memory, and cause most of the garbage collector's work on a busy member.
  *
  * An entry that the list has returned is never modified.
  */
 export class PackedLogEntryList {
-  /**
-   * The older entries, in runs of `ENTRIES_PER_RUN`. The first `#skipped` entries of the first
-   * run have been deleted.
-   */
+  /** The older entries. */
   #runs: Run[] = []
-  #skipped = 0
+  /**
+   * How many entries at the start of the first run are dropped, but still stored. An entry's *raw position*
+   * counts them too: it is the entry's position plus this number.
+   */
+  #droppedInFirstRun = 0
   /** The newest entries, as plain objects. */
   #newest: LogEntry[] = []
+  /** The log index of the entry at position 0. */
   #firstIndex = asLogIndex(0)
 
   get length(): number {
-    return this.#runs.length * ENTRIES_PER_RUN - this.#skipped + this.#newest.length
+    return this.#runs.length * ENTRIES_PER_RUN - this.#droppedInFirstRun + this.#newest.length
   }
 
   push(entry: LogEntry): void {
     if (this.length === 0) this.#firstIndex = entry.index
     this.#newest.push(entry)
-    if (this.#newest.length < UNPACKED_MIN + ENTRIES_PER_RUN) return
+    if (this.#newest.length < UNPACKED_ENTRIES_MIN + ENTRIES_PER_RUN) return
     this.#runs.push(packRun(this.#newest.slice(0, ENTRIES_PER_RUN)))
     this.#newest = this.#newest.slice(ENTRIES_PER_RUN)
   }
@@ -58,20 +58,21 @@ export class PackedLogEntryList {
   /** Returns the entry at a position, or `null` if the position is outside the list. */
   at(position: number): LogEntry | null {
     if (position < 0) return null
-    const offset = position + this.#skipped
-    const run = this.#runs[Math.floor(offset / ENTRIES_PER_RUN)]
-    if (run === undefined) return this.#newest[offset - this.#runs.length * ENTRIES_PER_RUN] ?? null
-    return entryIn(run, offset % ENTRIES_PER_RUN, asLogIndex(this.#firstIndex + position))
+    const rawPosition = position + this.#droppedInFirstRun
+    const run = this.#runs[Math.floor(rawPosition / ENTRIES_PER_RUN)]
+    if (run === undefined) return this.#newest[rawPosition - this.#runs.length * ENTRIES_PER_RUN] ?? null
+    return entryInRun(run, rawPosition % ENTRIES_PER_RUN, asLogIndex(this.#firstIndex + position))
   }
 
-  /** Returns the term at a position. Cheaper than `at`. */
+  /** Returns the term at a position, or `null` outside the list. Unlike `at`, it creates no object. */
   termAt(position: number): Term | null {
     if (position < 0) return null
-    const offset = position + this.#skipped
-    const run = this.#runs[Math.floor(offset / ENTRIES_PER_RUN)]
-    if (run === undefined) return this.#newest[offset - this.#runs.length * ENTRIES_PER_RUN]?.term ?? null
-    const at = offset % ENTRIES_PER_RUN
-    return ('terms' in run ? run.terms[at] : run[at]?.term) ?? null
+    const rawPosition = position + this.#droppedInFirstRun
+    const run = this.#runs[Math.floor(rawPosition / ENTRIES_PER_RUN)]
+    if (run === undefined)
+      return this.#newest[rawPosition - this.#runs.length * ENTRIES_PER_RUN]?.term ?? null
+    const indexInRun = rawPosition % ENTRIES_PER_RUN
+    return ('terms' in run ? run.terms[indexInRun] : run[indexInRun]?.term) ?? null
   }
 
   /** Returns the entries at the positions [from, to), as far as the list holds them. */
@@ -89,41 +90,42 @@ export class PackedLogEntryList {
 
   /** Keeps the first `length` entries. */
   truncate(length: number): void {
-    const offset = Math.max(0, length) + this.#skipped
-    const keptRuns = Math.floor(offset / ENTRIES_PER_RUN)
+    const rawPosition = Math.max(0, length) + this.#droppedInFirstRun
+    const keptRuns = Math.floor(rawPosition / ENTRIES_PER_RUN)
     if (keptRuns < this.#runs.length) {
-      // The list now ends inside a packed run of entries. Turn the kept entries of that run back into
-      // objects.
-      this.#newest = this.slice(keptRuns * ENTRIES_PER_RUN - this.#skipped, length)
+      // The list now ends inside a run. The kept entries of that run become the newest entries.
+      this.#newest = this.slice(keptRuns * ENTRIES_PER_RUN - this.#droppedInFirstRun, length)
       this.#runs.length = keptRuns
-      if (keptRuns === 0) this.#skipped = 0
-    } else this.#newest.length = Math.min(this.#newest.length, offset - this.#runs.length * ENTRIES_PER_RUN)
+      if (keptRuns === 0) this.#droppedInFirstRun = 0
+    } else {
+      this.#newest.length = Math.min(this.#newest.length, rawPosition - this.#runs.length * ENTRIES_PER_RUN)
+    }
   }
 
   /** Drops the first `count` entries. */
   dropFirst(count: number): void {
     const dropped = Math.min(count, this.length)
-    const offset = dropped + this.#skipped
-    const droppedRuns = Math.min(Math.floor(offset / ENTRIES_PER_RUN), this.#runs.length)
+    const rawPosition = dropped + this.#droppedInFirstRun
+    const droppedRuns = Math.min(Math.floor(rawPosition / ENTRIES_PER_RUN), this.#runs.length)
     this.#firstIndex = asLogIndex(this.#firstIndex + dropped)
     this.#runs = this.#runs.slice(droppedRuns)
-    if (this.#runs.length > 0) this.#skipped = offset - droppedRuns * ENTRIES_PER_RUN
+    if (this.#runs.length > 0) this.#droppedInFirstRun = rawPosition - droppedRuns * ENTRIES_PER_RUN
     else {
-      this.#newest = this.#newest.slice(offset - droppedRuns * ENTRIES_PER_RUN)
-      this.#skipped = 0
+      this.#newest = this.#newest.slice(rawPosition - droppedRuns * ENTRIES_PER_RUN)
+      this.#droppedInFirstRun = 0
     }
   }
 }
 
 function packRun(entries: readonly LogEntry[]): Run {
-  let length = 0
+  let totalBytes = 0
   const ends = entries.map(({ command }) => {
     if (command === null) return null
-    length += command.length
-    return length
+    totalBytes += command.length
+    return totalBytes
   })
-  if (length > PACKED_BYTES_MAX) return entries
-  const bytes = new Uint8Array(length)
+  if (totalBytes > PACKED_BYTES_MAX) return entries
+  const bytes = new Uint8Array(totalBytes)
   let end = 0
   for (const { command } of entries) {
     if (command === null) continue
@@ -133,21 +135,22 @@ function packRun(entries: readonly LogEntry[]): Run {
   return { terms: entries.map(({ term }) => term), ends, bytes }
 }
 
-function entryIn(run: Run, at: number, index: LogIndex): LogEntry | null {
-  if (!('terms' in run)) return run[at] ?? null
-  const term = run.terms[at]
+function entryInRun(run: Run, indexInRun: number, logIndex: LogIndex): LogEntry | null {
+  if (!('terms' in run)) return run[indexInRun] ?? null
+  const term = run.terms[indexInRun]
   if (term === undefined) return null
-  const end = run.ends[at] ?? null
-  return { term, index, command: end === null ? null : run.bytes.subarray(startOf(run, at), end) }
+  const end = run.ends[indexInRun] ?? null
+  const command = end === null ? null : run.bytes.subarray(commandStart(run, indexInRun), end)
+  return { term, index: logIndex, command }
 }
 
 /**
  * Returns the offset at which an entry's command starts in the packed buffer. That is where the previous
  * command ends; no-op entries are skipped.
  */
-function startOf({ ends }: PackedRun, at: number): number {
-  for (let before = at - 1; before >= 0; before--) {
-    const end = ends[before] ?? null
+function commandStart({ ends }: PackedRun, indexInRun: number): number {
+  for (let earlier = indexInRun - 1; earlier >= 0; earlier--) {
+    const end = ends[earlier] ?? null
     if (end !== null) return end
   }
   return 0

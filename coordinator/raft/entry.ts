@@ -1,17 +1,18 @@
 import type { LogIndex, Term } from './ids.ts'
 
+/** One entry of the Raft log. */
 export interface LogEntry {
   readonly term: Term
   readonly index: LogIndex
-  /** `null` is a no-op: the entry that each leader begins its term with (Raft §8). */
+  /** The encoded command, or `null` for the no-op with which a leader begins its term (Raft §8). */
   readonly command: Uint8Array | null
 }
 
-/** Identifies a snapshot: the state after the entry of this index and term. */
+/** The index and term of the last entry that a snapshot, or a state machine, has applied. */
 export interface SnapshotMeta {
   readonly lastIndex: LogIndex
   readonly lastTerm: Term
 }
 
-/** Size of an entry for all byte limits: the length of its command. */
+/** Returns the size with which an entry counts towards Raft's byte limits: the length of its command. */
 export const raftEntryBytes = (entry: LogEntry): number => (entry.command === null ? 0 : entry.command.length)

@@ -12,12 +12,13 @@ export interface Rng {
   next(): number
 }
 
-/** The state that must survive a restart (Raft, Figure 2). */
+/** The state, besides the log, that must survive a restart (Raft, Figure 2). */
 export interface HardState {
   readonly term: Term
   readonly votedFor: RaftMemberId | null
 }
 
+/** A command for the log. The answer, `proposed` or `rejectProposal`, repeats its `id`. */
 export interface RaftProposal {
   readonly id: ProposalId
   readonly command: Uint8Array
@@ -42,29 +43,29 @@ export type RaftEvent =
    */
   | { readonly type: 'read-index'; readonly id: ReadIndexRequestId }
   /**
-   * The state machine has a durable snapshot at this index, so the log before it may be deleted. A stale
-   * index is ignored. The caller must not delete those entries from disk until every earlier truncation is
-   * durable. Otherwise a restart could find truncated entries after the snapshot.
+   * The state machine has a durable snapshot, so the entries up to `meta.lastIndex` may be deleted. A stale
+   * snapshot is ignored. The runtime must not delete those entries from disk until every earlier truncation
+   * is durable. Otherwise a restart could find truncated entries after the snapshot.
    */
   | { readonly type: 'compacted'; readonly meta: SnapshotMeta }
   /**
-   * Delivers the chunk that `readSnapshot` asked for. If that snapshot no longer exists, deliver the first
-   * chunk (offset 0) of a newer one. Not answering is allowed: the leader asks again after
+   * Delivers the chunk that `readSnapshot` asked for. If that snapshot no longer exists, the runtime delivers
+   * the first chunk (offset 0) of a newer one. It may also not answer at all: the leader asks again after
    * `snapshotRetryTicks`.
    */
-  | ({ readonly type: 'snapshot-chunk-read'; readonly to: RaftMemberId } & SnapshotChunkFromDisk)
+  | ({ readonly type: 'snapshot-chunk-read'; readonly to: RaftMemberId } & SnapshotChunkData)
   /**
-   * Hands leadership to another member. Only a leader acts on this. It aborts the transfer after
-   * `electionTicksMax`.
+   * Hands leadership to another member. Only a leader acts on this. It aborts the transfer if it still
+   * leads after `electionTicksMax` ticks.
    */
   | { readonly type: 'transfer-leadership'; readonly to: RaftMemberId }
   /**
    * Names the followers that must also have an entry before the leader commits it. The list replaces the
-   * previous one, and is valid until the term ends. Only the workbench's quorum leases use this event.
+   * previous one, and holds until the leader steps down. Only the workbench's quorum leases use this event.
    */
   | { readonly type: 'require-followers'; readonly followers: readonly RaftMemberId[] }
   /**
-   * A connection to this member was refused, so its process has ended. If it was the leader, the election
+   * A connection to `member` was refused, so its process has ended. If it was the leader, the election
    * begins without waiting for the election timeout. A false report is safe, unless the leader serves reads
    * under a lease that relies on the election timeout.
    */
@@ -75,7 +76,16 @@ export type RaftEvent =
    */
   | { readonly type: 'change-membership'; readonly id: ProposalId; readonly members: readonly RaftMember[] }
 
-export interface SnapshotChunkFromDisk {
+/** Asks for at most `bytesMax` bytes of a snapshot, beginning at `offset`. */
+export interface SnapshotChunkRequest {
+  /** The snapshot to read, or null for the newest one. */
+  readonly meta: SnapshotMeta | null
+  readonly offset: number
+  readonly bytesMax: number
+}
+
+/** A chunk of a snapshot, which the leader has read from its disk, or a follower has to store. */
+export interface SnapshotChunkData {
   readonly meta: SnapshotMeta
   readonly offset: number
   readonly bytes: Uint8Array
@@ -96,14 +106,18 @@ export interface RaftDiskWrite {
 }
 
 export type RaftRoleName = 'follower' | 'pre-candidate' | 'candidate' | 'leader'
+
 export type ProposalRejectReason =
   | 'not-leader'
+  /** The leader is handing its leadership to another member. */
   | 'transferring'
+  /** The leader's uncommitted entries have reached `uncommittedEntriesMax` or `uncommittedBytesMax`. */
   | 'overloaded'
+  /** The command is larger than `commandBytesMax`. */
   | 'too-large'
   /** The previous membership change, or this leader's first entry, is not committed yet. */
   | 'change-pending'
-  /** The change would add or remove more than one voter, or would leave no voter. */
+  /** The change would add or remove more than one voter, would leave no voter, or names a member twice. */
   | 'not-one-change'
 
 /**
@@ -111,13 +125,13 @@ export type ProposalRejectReason =
  */
 export interface RaftOutbox {
   /**
-   * Write this record to disk. Once it is there, send Raft a `durable` event with its write id, or with a
+   * Carry out this disk write. Once it is durable, send Raft a `durable` event with its write id, or with a
    * later one. Write ids are consecutive from 1.
    */
-  persist(record: RaftDiskWrite): void
+  persist(diskWrite: RaftDiskWrite): void
   /**
    * Send a message, but only after the disk write `afterWrite` and all earlier writes are durable. If
-   * `afterWrite` is 0, send it immediately.
+   * `afterWrite` is `NO_DISK_WRITE`, send it immediately.
    */
   send(to: RaftMemberId, message: RaftMessage, afterWrite: DiskWriteId): void
   /**
@@ -139,23 +153,20 @@ export interface RaftOutbox {
    * passed to `commit`.
    */
   readReady(id: ReadIndexRequestId, index: LogIndex): void
-  /** No leader confirmed the read in time. A read has no effect, so it is safe to retry. */
-  readRefused(id: ReadIndexRequestId): void
   /**
-   * Read at most `bytesMax` bytes from `offset` of the snapshot `meta`, or of the newest snapshot if `meta`
-   * is null.
+   * The read `id` is refused: no leader confirmed it in time, our log did not catch up in time, or too many
+   * reads are waiting. A read has no effect, so it is safe to retry.
    */
-  readSnapshot(
-    to: RaftMemberId,
-    chunk: { readonly meta: SnapshotMeta | null; readonly offset: number; readonly bytesMax: number },
-  ): void
+  readRefused(id: ReadIndexRequestId): void
+  /** Read a chunk of a snapshot for the follower `to`, and deliver it in a `snapshot-chunk-read` event. */
+  readSnapshot(to: RaftMemberId, request: SnapshotChunkRequest): void
   /**
    * Store a chunk of the leader's snapshot. Offset 0 begins a new snapshot: discard the chunks stored so far.
    * If `done` is set, load the snapshot into the state machine, and then delete the whole stored log. `write`
    * is durable when both steps are finished. The snapshot must be durable before the log is deleted. A crash
    * between the two steps is harmless.
    */
-  installSnapshot(chunk: SnapshotChunkFromDisk, write: DiskWriteId): void
-  /** Called at the end of a step in which the role, the term or the leader changed. */
+  installSnapshot(chunk: SnapshotChunkData, write: DiskWriteId): void
+  /** The role, the term or the leader has changed. This is the last effect of its step. */
   roleChanged(role: RaftRoleName, term: Term, leader: RaftMemberId | null): void
 }

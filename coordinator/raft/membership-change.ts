@@ -3,7 +3,7 @@
  * overlaps any majority of the new voters, so two leaders can never be elected at once. The caller must check
  * that a new member has caught up before it becomes a voter, and that the remaining members are alive.
  */
-import { keepingDirectories } from './directories.ts'
+import { withCurrentDirectories } from './directories.ts'
 import { restartElectionTimer, stepDown } from './election.ts'
 import type { ProposalRejectReason, RaftOutbox } from './events.ts'
 import type { ProposalId, RaftMemberId } from './ids.ts'
@@ -28,7 +28,8 @@ export function onChangeMembership(
     return out.rejectProposal(id, raft.leader, reason ?? 'not-leader')
   const { term } = raft
   const index = asLogIndex(raft.log.last + 1)
-  const command = encodeMembership(keepingDirectories(newestMembership(raft.memberships).members, members))
+  const current = newestMembership(raft.memberships).members
+  const command = encodeMembership(withCurrentDirectories(current, members))
   appendToLog(raft, [{ term, index, command }], out)
   out.proposed(id, { index, term })
   replicateToAll(raft, raft.role, out)

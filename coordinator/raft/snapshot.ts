@@ -5,7 +5,7 @@
  */
 import { invariant } from '../../protocol/invariants.ts'
 import type { SnapshotMeta } from './entry.ts'
-import type { RaftOutbox, SnapshotChunkFromDisk } from './events.ts'
+import type { RaftOutbox, SnapshotChunkData } from './events.ts'
 import type { LogIndex, RaftMemberId } from './ids.ts'
 import { NO_DISK_WRITE } from './ids.ts'
 import { membershipAt, newestMembership } from './membership.ts'
@@ -86,7 +86,7 @@ function readChunk(raft: RaftNodeState, to: RaftMemberId, transfer: SnapshotTran
 export function onSnapshotChunkRead(
   raft: RaftNodeState,
   to: RaftMemberId,
-  chunk: SnapshotChunkFromDisk,
+  chunk: SnapshotChunkData,
   out: RaftOutbox,
 ): void {
   if (raft.role.type !== 'leader') return

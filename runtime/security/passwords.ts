@@ -11,10 +11,11 @@ import {
 import { NODE_SCRAM_CRYPTO } from '../../transport/node-scram.ts'
 
 /** Runs PBKDF2 in a pool thread, so that it does not block the event loop. */
-const derive = promisify(pbkdf2)
+const pbkdf2Async = promisify(pbkdf2)
 
 const SALT_BYTES = 16
-const KEY_BYTES = 32
+/** The size of each SCRAM key, which is that of a SHA-256 hash. */
+const SCRAM_KEY_BYTES = 32
 
 /** Returns what is stored for a new password: a SCRAM record with a new random salt. */
 export function newPasswordRecord(
@@ -28,8 +29,8 @@ export function newPasswordRecord(
 export const DUMMY_PASSWORD_RECORD: ScramPasswordRecord = {
   salt: randomBytes(SALT_BYTES),
   iterations: DEFAULT_PBKDF2_ITERATIONS,
-  storedKey: randomBytes(KEY_BYTES),
-  serverKey: randomBytes(KEY_BYTES),
+  storedKey: randomBytes(SCRAM_KEY_BYTES),
+  serverKey: randomBytes(SCRAM_KEY_BYTES),
 }
 
 /** Whether two records were made from the same password, salt and iterations. */
@@ -41,7 +42,7 @@ export async function hashPassword(
   password: string,
   { salt, iterations }: Pick<ScramPasswordRecord, 'salt' | 'iterations'>,
 ): Promise<ScramPasswordRecord> {
-  const salted = await derive(password, salt, iterations, KEY_BYTES, 'sha256')
+  const salted = await pbkdf2Async(password, salt, iterations, SCRAM_KEY_BYTES, 'sha256')
   const record = createScramPasswordRecord(NODE_SCRAM_CRYPTO, { salted, salt, iterations })
   return hasGeneratedForm(password) ? { ...record, isGenerated: true } : record
 }

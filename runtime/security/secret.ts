@@ -7,12 +7,14 @@ import { createHmac, randomBytes, X509Certificate } from 'node:crypto'
 import { readFileSync, statSync } from 'node:fs'
 import { inspect } from 'node:util'
 import { hasFormOfGeneratedSecret } from '../../protocol/generated-password.ts'
+import { asError } from '../as-error.ts'
 import { isWindows } from '../supported-systems.ts'
 
-const BYTES_MIN = 16
-const BYTES_MAX = 4096
+const SECRET_BYTES_MIN = 16
+const SECRET_BYTES_MAX = 4096
 /** The file mode bits that let the group or other accounts read or write. */
 const OPEN_TO_OTHERS = 0o066
+/** The file mode bit that lets the group read. */
 const GROUP_READS = 0o040
 const REDACTED = '[secret]'
 /**
@@ -21,8 +23,8 @@ const REDACTED = '[secret]'
  */
 export const TLS_SECRET_PREFIX = 'tls.'
 /**
- * A node writes this line below the secret, followed by the certificate of the cluster's own CA if it uses
- * one.
+ * The line below the secret that marks a cluster with TLS. If the cluster has its own CA, the certificate of
+ * that CA follows.
  */
 const TLS_LINE = '\n# This cluster uses TLS. Programs that use this file never connect without it.'
 
@@ -45,7 +47,8 @@ const isGeneratedSecret = (secretText: string): boolean =>
 export type RequiredTls = { readonly ca: string | null } | null
 
 /**
- * Splits the text of a secret's file. A damaged certificate counts as missing, because a node makes it again.
+ * Splits the text of a secret's file into the secret and the TLS that it demands. A damaged certificate
+ * counts as missing, because a node can derive the certificate from the secret again.
  */
 export function parseSecretFileText(text: string): {
   readonly secretText: string
@@ -103,13 +106,17 @@ export class ClusterSecret {
   readonly caSeed: Uint8Array
   /** Null unless the secret may only be used with TLS. */
   readonly tls: RequiredTls
-  /** Whether a person seems to have chosen the secret. One recorded handshake allows offline guessing. */
+  /**
+   * Whether a person seems to have chosen the secret. An attacker who has recorded one handshake can guess
+   * such a secret offline.
+   */
   readonly isGuessable: boolean
 
   constructor(secret: Uint8Array, tls: RequiredTls = null) {
     const derive = (label: string) => createHmac('sha256', secret).update(label).digest()
     this.linkKey = derive('link')
     this.joinKey = derive('join')
+    // A new label would give another key, and so other fake salts than those of release 0.4.0.
     this.unknownUsersKey = derive('strangers')
     this.coordinatorPassword = derive('coordinator').toString('base64url')
     this.httpPassword = derive('http').toString('base64url')
@@ -130,8 +137,8 @@ export class ClusterSecret {
 
 /**
  * Reads `--secret-file`, without white space around the secret.
- * @throws if the file is missing, its content is too short, or other accounts may read it. The message says
- * what to do.
+ * @throws if the file is missing, the secret is too short or too long, or other accounts may read or write
+ * the file. The message says what to do.
  * @example
  * const secret = readSecretFile('cluster.secret')
  */
@@ -145,12 +152,14 @@ export function readSecretFile(path: string): ClusterSecret {
     throw new Error(`--secret-file ${path}: other users of this machine can read it: run chmod 600 ${path}`)
   const { secretText, tls } = parseSecretFileText(text)
   const secret = Buffer.from(secretText, 'utf8')
-  if (secret.length < BYTES_MIN)
+  if (secret.length < SECRET_BYTES_MIN)
     throw new Error(
-      `--secret-file ${path}: the file has ${secret.length} bytes, but a secret needs at least ${BYTES_MIN}; \`catenary secret FILE\` makes one`,
+      `--secret-file ${path}: the file has ${secret.length} bytes, but a secret needs at least ${SECRET_BYTES_MIN}; \`catenary secret FILE\` makes one`,
     )
-  if (secret.length > BYTES_MAX)
-    throw new Error(`--secret-file ${path}: the file has more than ${BYTES_MAX} bytes: is it the right file?`)
+  if (secret.length > SECRET_BYTES_MAX)
+    throw new Error(
+      `--secret-file ${path}: the file has more than ${SECRET_BYTES_MAX} bytes: is it the right file?`,
+    )
   return new ClusterSecret(secret, tls)
 }
 
@@ -163,6 +172,6 @@ function readWithPermissions(path: string): {
     const { mode, uid } = statSync(path)
     return { mode, uid, text: readFileSync(path, 'utf8') }
   } catch (error) {
-    throw new Error(`--secret-file ${path} cannot be read: ${(error as Error).message}`, { cause: error })
+    throw new Error(`--secret-file ${path} cannot be read: ${asError(error).message}`, { cause: error })
   }
 }

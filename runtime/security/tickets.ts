@@ -26,14 +26,14 @@ export class LoginTickets {
   }
 
   /**
-   * Returns the ticket of a user. A client that counts as a process of the cluster gets none, because over
-   * NATS a client counts as one without any login.
+   * Returns the ticket of a user, or null for a process of the cluster. Over NATS, every client counts as
+   * such a process without any login, so it must not get a ticket.
    */
   issue(principal: Principal): UserTicket | null {
     if (principal.member) return null
     return {
       user: principal.name,
-      password: this.#passwordOf(principal),
+      password: this.#ticketHashOf(principal),
       treeId: isAdmin(principal) ? clusterDigestAclId(this.#secret) : null,
     }
   }
@@ -44,7 +44,7 @@ export class LoginTickets {
     const presented = Buffer.from(password)
     // A wrong ticket always costs two hashes, so that the timing does not reveal which names exist.
     const holder = [found?.principal, found?.old?.principal].find((principal) => {
-      const expected = Buffer.from(this.#passwordOf(principal ?? { name: user }))
+      const expected = Buffer.from(this.#ticketHashOf(principal ?? { name: user }))
       return presented.length === expected.length && timingSafeEqual(presented, expected)
     })
     return holder ?? null
@@ -58,7 +58,8 @@ export class LoginTickets {
     return this.#users.isComplete?.() === false && this.#users.find(user) === null ? 'busy' : 'refused'
   }
 
-  #passwordOf({
+  /** Returns the keyed hash that a ticket has in its field `password`. */
+  #ticketHashOf({
     name,
     generation = '',
     passwordId = '',

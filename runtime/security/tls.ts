@@ -12,6 +12,7 @@ import { isClusterMemberCertificate, MEMBER_CERTIFICATE_OU } from '../../transpo
 import { cachedTlsContext } from '../../transport/dial-socket.ts'
 import { inboundTlsFailureText } from '../../transport/tls-mistakes.ts'
 import type { ListenerTlsCertificates, TlsOptions } from '../../transport/tls-options.ts'
+import { asError } from '../as-error.ts'
 import { createClosedConnectionLogger } from '../closed-connection-logger.ts'
 import type { Logger } from '../logger.ts'
 import { firstToExpire } from './certificate-chain.ts'
@@ -32,6 +33,7 @@ export interface TlsFilePaths {
 /** A handshake that takes longer is cut off. */
 const HANDSHAKE_TIMEOUT_MS = 10_000
 const DAY_MS = 86_400_000
+/** A warning is logged each day once a certificate has fewer days left than this. */
 const EXPIRY_WARNING_DAYS = 14
 /** How often to check whether a renewal is due. One timer per day would miss a jump of the wall clock. */
 const RENEWAL_CHECK_MS = 5000
@@ -40,9 +42,9 @@ const RENEWAL_CHECK_MS = 5000
 type IssueCertificate = () => TlsOptions
 
 /**
- * Returns the certificates of a process that others reach at `host`: the operator's, or else those of the CA
- * that comes with the secret. Returns null if the process does not use TLS.
- * @param names - further names or addresses for a certificate of that CA.
+ * Returns the certificates of a process that others reach at `host`: the operator's, or else those of the
+ * cluster's own CA. Returns null if the process does not use TLS.
+ * @param names - further names or addresses for a certificate from the cluster's own CA.
  * @throws if a file is invalid, or the secret needs TLS and there is no certificate.
  */
 export async function openProcessTls(
@@ -63,7 +65,9 @@ export async function openProcessTls(
   return certificatesOfClusterCa(secret, host, logger, names)
 }
 
-/** Returns certificates for `host` and `names` from the CA that is derived from the secret. */
+/**
+ * Returns certificates for `host` and `names` from the cluster's own CA, which is derived from the secret.
+ */
 export async function certificatesOfClusterCa(
   secret: ClusterSecret,
   host: string,
@@ -75,8 +79,8 @@ export async function certificatesOfClusterCa(
 }
 
 /**
- * The TLS certificates and key of this process. If this object is logged or turned into JSON, a placeholder
- * appears instead of them.
+ * The TLS certificates and key of this process. They do not appear if this object is logged or turned into
+ * JSON.
  */
 export class ProcessTlsCertificates implements ListenerTlsCertificates {
   readonly mutual: boolean
@@ -89,7 +93,7 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
   #pem: TlsOptions
 
   /**
-   * Loads the operator's files, or has a certificate issued. `reload` repeats that.
+   * Loads the operator's files, or calls `source` to issue a certificate. `reload` repeats that.
    * @throws if a file cannot be read, the key belongs to another certificate, or a certificate has expired.
    * The message says what to do.
    */
@@ -113,7 +117,7 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
     return tls
   }
 
-  /** The operator's files, or null if the cluster's own CA signs. */
+  /** The operator's files, or null if the certificate comes from the cluster's own CA. */
   get files(): TlsFilePaths | null {
     return typeof this.#source === 'function' ? null : this.#source
   }
@@ -176,7 +180,7 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
     this.#servers.add(server)
     const logRefusal = createClosedConnectionLogger(this.#logger, 'connection closed: no TLS')
     server.on('tlsClientError', (error: Error & { code?: string }, socket: TLSSocket) => {
-      // A peer that merely hangs up has made no mistake. It may have found another server sooner.
+      // A peer that merely hangs up has made no mistake. It may have reached another server first.
       if (error.code !== 'ECONNRESET' || socket.authorizationError)
         logRefusal(formatRemoteAddress(socket), inboundTlsFailureText(error, socket.authorizationError))
       socket.destroy()
@@ -197,7 +201,7 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
       this.#logger.info({ cert, until: this.#validTo }, 'certificates reloaded')
       this.#warnOfExpiry()
     } catch (error) {
-      const { message: reason } = error as Error
+      const reason = asError(error).message
       this.#logger.error({ reason }, 'certificates could not be reloaded: the previous ones stay in use')
     }
   }
@@ -228,11 +232,11 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
   }
 
   get #validTo(): string {
-    return firstToExpire(chainOf(this.#pem)).validTo
+    return firstToExpire(certificatesOf(this.#pem)).validTo
   }
 
   #warnOfExpiry(): void {
-    const { subject, validTo } = firstToExpire(chainOf(this.#pem))
+    const { subject, validTo } = firstToExpire(certificatesOf(this.#pem))
     const days = Math.floor((Date.parse(validTo) - Date.now()) / DAY_MS)
     if (days >= EXPIRY_WARNING_DAYS) return
     this.#logger.warn(
@@ -243,7 +247,8 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
 }
 
 const bufferOf = (pem: string | Uint8Array | undefined): Buffer => Buffer.from(pem ?? '')
-const chainOf = ({ cert, ca }: TlsOptions): string => `${bufferOf(cert)}\n${bufferOf(ca)}`
+/** Returns the certificate of a process, followed by those of its CAs, in PEM. */
+const certificatesOf = ({ cert, ca }: TlsOptions): string => `${bufferOf(cert)}\n${bufferOf(ca)}`
 
 /** @throws if a file is invalid. The message names the file, and never contains its content. */
 function loadPemFiles({ cert, key, ca, mutual }: TlsFilePaths): TlsOptions {
@@ -264,7 +269,7 @@ function loadPemFiles({ cert, key, ca, mutual }: TlsFilePaths): TlsOptions {
   if (Date.parse(certificate.validTo) < Date.now())
     throw new Error(`--tls-cert ${cert} has expired on ${certificate.validTo}: get a new one`)
   parseOrThrow('--tls-cert', cert, () => cachedTlsContext(pem))
-  const { subject, validTo } = parseOrThrow('--tls-ca', ca ?? cert, () => firstToExpire(chainOf(pem)))
+  const { subject, validTo } = parseOrThrow('--tls-ca', ca ?? cert, () => firstToExpire(certificatesOf(pem)))
   if (Date.parse(validTo) < Date.now())
     throw new Error(`the CA ${subject}, which signed --tls-cert ${cert}, has expired on ${validTo}: renew it`)
   return pem
@@ -274,7 +279,7 @@ function readPemFile(option: string, path: string): string {
   try {
     return readFileSync(path, 'utf8')
   } catch (error) {
-    throw new Error(`${option} ${path} cannot be read: ${(error as Error).message}`, { cause: error })
+    throw new Error(`${option} ${path} cannot be read: ${asError(error).message}`, { cause: error })
   }
 }
 
@@ -283,7 +288,8 @@ function parseOrThrow<Result>(option: string, path: string, parse: () => Result)
     return parse()
   } catch (error) {
     throw new Error(
-      `${option} ${path} is not a valid PEM file of the expected kind: ${(error as Error).message}`,
+      `${option} ${path} is not a valid PEM file of the expected kind: ${asError(error).message}`,
+      { cause: error },
     )
   }
 }

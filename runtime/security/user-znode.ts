@@ -19,7 +19,10 @@ import {
 } from '../../protocol/scram.ts'
 
 export interface StoredPassword extends ScramPasswordRecord {
-  /** A random id. Only a password that has taken over the salt of an earlier one has it. */
+  /**
+   * A random id, which only a password from `user passwd --keep-old` has. Such a password reuses the salt of
+   * the previous one, so the id tells their tickets apart.
+   */
   readonly id?: string | undefined
 }
 
@@ -34,21 +37,22 @@ export interface UserZnode {
 export const GRANTS_PER_USER_MAX = 64
 const SALT_BYTES_MIN = 8
 const SALT_BYTES_MAX = 64
-const KEY_BYTES = 32
+/** The size of each SCRAM key, which is that of a SHA-256 hash. */
+const SCRAM_KEY_BYTES = 32
 /** Bounds the text before it is decoded. It is well above the base64 of the longest salt or key. */
 const BASE64_LENGTH_MAX = 199
 
-const NAME = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$/
+const USER_NAME_PATTERN = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$/
 
 /** Returns the reason why a user name is not allowed, or null if it is allowed. */
 export function whyInvalidUserName(name: string): string | null {
   if (name === CLUSTER_MEMBER_PRINCIPAL.name) return `${name} is reserved for the servers of the cluster`
-  return NAME.test(name)
+  return USER_NAME_PATTERN.test(name)
     ? null
     : 'a name has 1 to 64 letters, digits, dots, dashes, underscores or @, and begins with a letter or a digit'
 }
 
-const grant = v.pipe(
+const grantSchema = v.pipe(
   v.string(),
   v.maxLength(KEY_BYTES_MAX),
   v.rawTransform(({ dataset, addIssue, NEVER }) => {
@@ -57,7 +61,7 @@ const grant = v.pipe(
     return parsed ?? NEVER
   }),
 )
-const bytes = v.pipe(
+const base64Schema = v.pipe(
   v.string(),
   v.maxLength(BASE64_LENGTH_MAX),
   v.regex(/^[A-Za-z0-9+/]+={0,2}$/),
@@ -65,20 +69,24 @@ const bytes = v.pipe(
 )
 const userFields = {
   // If one grant is invalid, the whole user is rejected.
-  grants: v.pipe(v.array(grant), v.maxLength(GRANTS_PER_USER_MAX)),
-  salt: v.pipe(bytes, v.minLength(SALT_BYTES_MIN), v.maxLength(SALT_BYTES_MAX)),
+  grants: v.pipe(v.array(grantSchema), v.maxLength(GRANTS_PER_USER_MAX)),
+  salt: v.pipe(base64Schema, v.minLength(SALT_BYTES_MIN), v.maxLength(SALT_BYTES_MAX)),
   iterations: v.pipe(countSchema, v.minValue(PBKDF2_ITERATIONS_MIN), v.maxValue(PBKDF2_ITERATIONS_MAX)),
 }
 const passwordFields = {
-  storedKey: v.pipe(bytes, v.length(KEY_BYTES)),
-  serverKey: v.pipe(bytes, v.length(KEY_BYTES)),
+  storedKey: v.pipe(base64Schema, v.length(SCRAM_KEY_BYTES)),
+  serverKey: v.pipe(base64Schema, v.length(SCRAM_KEY_BYTES)),
   isGenerated: v.optional(v.boolean()),
 }
-const passwordWithId = v.object({ ...passwordFields, id: v.optional(v.string()) })
+const rotatedPasswordSchema = v.object({ ...passwordFields, id: v.optional(v.string()) })
 // The fields of rotated passwords are nested, so that a command of 0.4.0 refuses the znode. Otherwise its
 // `user grant` would write the user back without the old password, and without the id that revokes tickets.
 const userSchema = v.union([
-  v.object({ ...userFields, password: passwordWithId, oldPassword: v.optional(passwordWithId) }),
+  v.object({
+    ...userFields,
+    password: rotatedPasswordSchema,
+    oldPassword: v.optional(rotatedPasswordSchema),
+  }),
   v.object({ ...userFields, ...passwordFields }),
 ])
 

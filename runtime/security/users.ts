@@ -21,6 +21,7 @@ class UserPrincipal implements Principal {
   readonly name: string
   readonly member = false
   readonly record: StoredPassword
+  /** The salt as text. A new password gets a new salt, unless the old password is kept. */
   readonly generation: string
   readonly passwordId: string | undefined
   grants: readonly AccessGrant[] = []
@@ -29,7 +30,6 @@ class UserPrincipal implements Principal {
   constructor(name: string, record: StoredPassword) {
     this.name = name
     this.record = record
-    // A new password gets a new salt, and so begins a new generation, unless the old password is kept.
     this.generation = Buffer.from(record.salt).toString('base64url')
     this.passwordId = record.id
   }
@@ -49,17 +49,20 @@ class UserPrincipal implements Principal {
 }
 
 /**
- * A change that affects a user's connections: new grants, or `gone`, which means that they must log in again.
+ * A change that affects a user's connections.
+ * - `grants`: the user's znode was read again, so the grants may have changed.
+ * - `gone`: the user was removed, or the password is no longer valid. The connections must log in again.
  */
 type UserChange = 'grants' | 'gone'
 
 export class ClusterUserCache implements UserDirectory {
   readonly #logger: Logger
-  /** The principals of each name: that of the password, and then that of the old one if it is kept. */
+  /** Each user has one principal for the current password, and a second one while an old password is kept. */
   readonly #users = new Map<string, readonly UserPrincipal[]>()
   readonly #stopWatchByName = new Map<string, Stop>()
   /** Names of the users whose znodes have not been read yet. */
   readonly #unreadNames = new Set<string>()
+  /** Whether the list of user names has been read in the current session. */
   #hasNames = false
   #hasLoaded = false
   readonly #listeners = new Set<(principal: Principal, change: UserChange) => void>()
@@ -71,8 +74,8 @@ export class ClusterUserCache implements UserDirectory {
 
   /** Finds the records that check a user's passwords, and the grants of that user. */
   find(name: string): UserPasswords | null {
-    const [user, old] = this.#users.get(name) ?? []
-    return user === undefined ? null : { old: old?.password, ...user.password }
+    const [current, old] = this.#users.get(name) ?? []
+    return current === undefined ? null : { old: old?.password, ...current.password }
   }
 
   /** Whether all users have been read from the coordinators. */
@@ -88,11 +91,11 @@ export class ClusterUserCache implements UserDirectory {
   /** Returns all users, sorted by name. */
   list(): readonly Principal[] {
     return [...this.#users.values()]
-      .flatMap(([user]) => user ?? [])
+      .flatMap(([current]) => current ?? [])
       .sort((a, b) => (a.name < b.name ? -1 : 1))
   }
 
-  /** Calls back when the grants of a user have changed, and when a user has lost access. */
+  /** Calls back when the grants of a user may have changed, and when a user has lost access. */
   onChange(listener: (principal: Principal, change: UserChange) => void): Stop {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)
@@ -155,31 +158,31 @@ export class ClusterUserCache implements UserDirectory {
     const known = this.#users.get(name) ?? []
     const records = znode.oldRecord === undefined ? [znode.record] : [znode.record, znode.oldRecord]
     const principals = records.map((record) => {
-      const user = known.find((one) => one.hasPassword(record)) ?? new UserPrincipal(name, record)
-      user.grants = znode.grants
-      user.usesOldPassword = record === znode.oldRecord
-      return user
+      const principal = known.find((one) => one.hasPassword(record)) ?? new UserPrincipal(name, record)
+      principal.grants = znode.grants
+      principal.usesOldPassword = record === znode.oldRecord
+      return principal
     })
     this.#users.set(name, principals)
-    for (const user of known) {
-      if (principals.includes(user)) this.#notifyListeners(user, 'grants')
-      else this.#revoke(user)
+    for (const principal of known) {
+      if (principals.includes(principal)) this.#notifyListeners(principal, 'grants')
+      else this.#revoke(principal)
     }
   }
 
   #forget(name: string): void {
     const known = this.#users.get(name) ?? []
     this.#users.delete(name)
-    for (const user of known) this.#revoke(user)
+    for (const principal of known) this.#revoke(principal)
   }
 
-  #revoke(user: UserPrincipal): void {
-    user.grants = []
-    user.usesOldPassword = false
-    this.#notifyListeners(user, 'gone')
+  #revoke(principal: UserPrincipal): void {
+    principal.grants = []
+    principal.usesOldPassword = false
+    this.#notifyListeners(principal, 'gone')
   }
 
-  #notifyListeners(user: UserPrincipal, change: UserChange): void {
-    for (const listener of [...this.#listeners]) listener(user, change)
+  #notifyListeners(principal: UserPrincipal, change: UserChange): void {
+    for (const listener of [...this.#listeners]) listener(principal, change)
   }
 }

@@ -9,14 +9,14 @@ import { aclDigestId } from '../../protocol/zookeeper/digest.ts'
 import { ACL_PERMISSION_BITS } from '../../protocol/zookeeper/ops.ts'
 import type { Acl, AclIdentity } from '../../protocol/zookeeper/records.ts'
 
-/** The part of the cluster's secret that gives access to the tree. */
+/** The part of the cluster's secret that gives access to the cluster's znodes. */
 export interface ZnodeAccessSecret {
   readonly coordinatorPassword: string
 }
 
 /**
- * Logins and ACL for the sessions of the cluster's processes and the operator's tools. Empty means no
- * protection.
+ * Logins and ACL for the sessions of the cluster's processes and the operator's tools. An empty object
+ * means that the znodes are not protected.
  */
 export type ZnodeAuthAndAcl = Pick<CoordinatorOptions, 'auth' | 'acl'>
 
@@ -44,7 +44,7 @@ export function deriveZnodeAuthAndAcl(
 /** The `digest` id of the cluster. It is a hash, and not enough to log in. */
 export const clusterDigestAclId = (secret: ZnodeAccessSecret): string => aclDigestId(digestLogin(secret))
 
-/** The ACL that opens a znode only to the cluster with this `digest` id. */
+/** Returns an ACL that gives all permissions to the cluster with this `digest` id, and none to others. */
 export const clusterOnlyAcl = (id: string): Acl[] => [
   { perms: ACL_PERMISSION_BITS.all, id: { scheme: 'digest', id } },
 ]

@@ -25,7 +25,7 @@ interface RedisListener extends Address {
 export class ClusterView {
   /**
    * Callbacks that get the keys of every request, to count the load of each slot. They are in this class
-   * because the requests of all client protocols pass through its `refusalOf`.
+   * because the requests of all client protocols pass through `refusalOf`. The fast path calls them itself.
    */
   readonly keyCounters = new Set<(keys: readonly Key[]) => void>()
   /** Addresses of the http listeners. */
@@ -43,11 +43,12 @@ export class ClusterView {
   /** Addresses of the Redis listeners. */
   readonly #redisListeners = new Map<ServerId, RedisListener>()
   #registered: readonly string[] = []
+  /** The cached value of `map`, or null if it must be built again. */
   #map: ClusterMap | null = null
   /** The configurations that the map for clients contains. */
   readonly #configsInMap = new Map<ChainId, ChainConfig>()
   /** Callbacks that wait until the new configurations of both chains of a slot move are known. */
-  #waitingForMove: (() => void)[] = []
+  readonly #waitingForMove: (() => void)[] = []
 
   constructor(
     protocol: ReplicationProtocolTraits,
@@ -106,8 +107,8 @@ export class ClusterView {
   }
 
   /**
-   * Calls `run` when the cluster map is up to date with every finished slot move, which means that it has the
-   * new configurations of both chains.
+   * Calls `run` once the new configurations of both chains of every finished slot move have arrived. Call it
+   * only while `isBetweenMaps` is true, because `run` always waits for a further configuration.
    */
   afterMove(run: () => void): void {
     this.#waitingForMove.push(run)
@@ -115,8 +116,7 @@ export class ClusterView {
 
   /**
    * Records a server's addresses, and returns whether they have changed. The addresses are kept even after
-   * that server's registration has expired. They stay valid, because no server moves while the coordinators
-   * are down.
+   * that server's registration has expired, so that it can still be reached while the coordinators are down.
    */
   learnServer(registration: ServerRegistration): boolean {
     const { server, host, port, zone, site } = registration
@@ -219,6 +219,7 @@ export class ClusterView {
     )
   }
 
+  /** The map that clients get. It stays the same object until something in it may have changed. */
   get map(): ClusterMap {
     const generation = this.#savedState?.options?.generation
     if (this.#map?.generation !== generation) this.#map = null
@@ -259,7 +260,7 @@ export class ClusterView {
  */
 function ownsOrReceivesKeys({ chain, slots, moving }: ChainConfig, keys: readonly Key[]): boolean {
   const ranges = moving?.to === chain ? [...slots, ...moving.slots] : slots
-  // A chain that has all slots needs no hash of any key.
+  // If the chain has all slots, no key has to be hashed.
   const [first] = ranges
   if (ranges.length === 1 && first?.[0] === 0 && first[1] === SLOT_COUNT - 1) return true
   return keys.every((key) => rangesContainSlot(ranges, slotOfKey(key)))

@@ -38,7 +38,7 @@ export interface ServerSettings {
   readonly limits?: Partial<ChainLimits>
   /** Runs programs, such as batches of Redis commands. Default: none. */
   readonly programRunner?: ProgramRunner
-  /** Interval of retries, heartbeats and expiry. Default: that of the protocol. */
+  /** The interval of the ticks, which drive retries, heartbeats and expiry. Default: that of the protocol. */
   readonly tickMs?: number
   /**
    * The shared log may grow by this much after a chain's oldest record. Then that chain's old records are
@@ -76,6 +76,7 @@ export interface ServerSettings {
    * absent, the server sends no such signs.
    */
   readonly onWorkSign?: (() => void) | undefined
+  /** Sends the signs of life from a second thread. Default: only the usual links carry them. */
   readonly workSignCarrier?: WorkSignCarrier | undefined
   /** Whether the coordinators are connected, and have stored the newest health report. Default: true. */
   readonly isHealthReported?: () => boolean
@@ -83,7 +84,7 @@ export interface ServerSettings {
   readonly noticesCutOff?: boolean
   /**
    * Whether a client without a login is refused delegations for a while after it has returned them late. The
-   * simulator turns this off, so that caches stay in use under faults and in slow motion. Default: true.
+   * simulator turns this off, so that caches stay in use under faults and with long delays. Default: true.
    */
   readonly pausesHoldersWithoutLogin?: boolean
   /**

@@ -13,20 +13,21 @@ export class CurrentIteration {
   #isScheduled = false
   #flushingSinceMs = 0
 
+  /** @param end - does the collected work at the end of an iteration. */
   constructor(environment: DataServerEnvironment, end: () => void) {
     this.#environment = environment
     this.#end = end
   }
 
   /** Schedules a replica's `flush` for the end of this iteration. Call it only once before that flush. */
-  scheduleFlush(hosted: ReplicaHost): void {
-    this.#toFlush.push(hosted)
+  scheduleFlush(host: ReplicaHost): void {
+    this.#toFlush.push(host)
     this.schedule()
   }
 
   /**
    * Whether this event loop iteration still has time for background work, such as deleting expired keys. If
-   * not, the replica that asks goes first in the next iteration.
+   * not, the replica postpones that work to the next iteration (`BaseHost.mayWork`).
    *
    * Background work has this time limit of its own, and does not use the fair scheduler. Among a
    * thousand connections, the scheduler would give it a thousandth of the time. Clients could then write
@@ -36,7 +37,7 @@ export class CurrentIteration {
     return this.#environment.clock.nowMs() - this.#flushingSinceMs < BACKGROUND_MS
   }
 
-  /** Makes sure that `end` runs at the end of this event loop iteration, even if no replica had an event. */
+  /** Makes sure that the driver runs at the end of this iteration, even if no replica had an event. */
   schedule(): void {
     if (this.#isScheduled) return
     this.#isScheduled = true

@@ -11,8 +11,7 @@ import { asMillis, asServerId, type ChainId, type Incarnation, type ServerId } f
 import type { ChainStatusNote } from '../../protocol/orders.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import type { Address } from '../../protocol/transport.ts'
-import type { ServerWal } from '../../storage/chain-log/chain-log.ts'
-import { ChainLog } from '../../storage/chain-log/chain-log.ts'
+import { ChainLog, type ServerWal } from '../../storage/chain-log/chain-log.ts'
 import { WalDurabilitySetting } from '../../storage/chain-log/durability-setting.ts'
 import { isOutOfSpaceError } from '../../storage/directory/reserve.ts'
 import { ClientActivity } from './activity/activity.ts'
@@ -50,7 +49,7 @@ export interface DataServerOptions extends ServerSettings {
   readonly protocol: ReplicationProtocol
 }
 
-/** Holds the parts of a server. A part uses those above it directly, and those below it by callbacks. */
+/** Holds the parts of a server. A part uses earlier parts directly, and later ones only by callbacks. */
 export class DataServer {
   readonly id: ServerId
   readonly options: DataServerOptions
@@ -67,7 +66,7 @@ export class DataServer {
   readonly sendQuotas: ChainSendQuotas
   /** The replicas here, by chain. */
   readonly replicas: HostedReplicas
-  /** Knows which replicas here are damaged. Any code that finds damage reports it there. */
+  /** Knows which replicas here are damaged. Any code that finds damage reports it to this part. */
   readonly damage: DamageTracker
   /** Watches the room on the disk, so that the chains stop growing before it is full. */
   readonly space: SpaceMonitor
@@ -96,6 +95,7 @@ export class DataServer {
   readonly scrubs: ScrubDriver
   /** The write-ahead log that all replicas share. */
   readonly log: ChainLog
+  /** Decides when the log is synced. */
   readonly durability: WalDurabilitySetting
   /** Opens and removes the replicas. */
   readonly lifecycle: ReplicaLifecycle
@@ -291,6 +291,7 @@ export class DataServer {
       onFailure: context.failStorage,
     })
     const log = new ChainLog(wal, writer, {
+      // An empty change of the metadata makes the store flush, even if it has no other changes.
       askFlush: (chain) => replicas.get(chain)?.store.setMeta({}),
       lagBytes: options.logLagBytes,
     })
@@ -364,12 +365,13 @@ export class DataServer {
     const onError = (error: unknown) => {
       if (this.#storageError === null) throw error
     }
+    // A disk that is only full can still be used. After any other failure, the stores are left as they are.
     const mayClose = this.#storageError === null || isOutOfSpaceError(this.#storageError)
     if (mayClose) for (const { store } of this.replicas.values()) await store.close().catch(onError)
     await this.#wal.close()
   }
 
-  /** Updates the clock of every replica. Call it before handling new input. */
+  /** Updates the clock of every replica, and notes when input arrived. Call it before handling new input. */
   tellTime(): void {
     const nowMs = this.replicas.tellTime()
     this.local.times.arrived(nowMs)
@@ -394,6 +396,7 @@ export class DataServer {
     if (this.#storageError !== null || this.#isClosed) return
     this.#storageError = error
     this.configs.close()
+    // If the disk is full, deleting the retained log gives room back.
     if (isOutOfSpaceError(error)) this.environment.retainedLog?.limitTo(0)
     this.environment.logger.error({ err: error }, 'the disk failed: leaving every chain')
     this.replicas.stepAll({ type: 'storage-failed', reason: error.message })

@@ -52,17 +52,17 @@ export interface DataServerEnvironment {
   /** Keeps damage marks and replaced stores. If absent, neither is kept. */
   readonly damage?: DamageStorage
   /**
-   * Describes the disk that holds all data. The room of the retained log counts as free. If absent or
-   * undefined, there is always room.
+   * Describes the disk that holds all data. The room of the retained log counts as free. If the method is
+   * absent or returns undefined, there is always room.
    */
   disk?(): DiskSpace | undefined
   /** The size of the write-ahead log on the disk. Default: 0. */
   logBytes?(): number
-  /** Writes and syncs a few bytes in the background, to test the disk. Absent: the disk is not probed. */
+  /** Writes and syncs a few bytes in the background, to test the disk. If absent, it is not probed. */
   probeDisk?(onEnded: () => void): void
   /** Whether any store is writing to the disk. Default: false. */
   isStoreWriting?(): boolean
-  /** The CPU time that this process has used so far, in milliseconds. Default: none. */
+  /** The CPU time that this process has used so far, in milliseconds. Default: 0. */
   cpuMs?(): number
   /** Stores on disk what this server knows about the cluster. If absent, nothing is stored. */
   readonly savedState?: {
@@ -113,12 +113,12 @@ export interface MessageSender {
   toServer(to: ServerId, items: readonly PeerMessageWithChainId[]): void
   /**
    * @param expectedBytes - the estimated size of the messages.
-   * @returns false if this client has disconnected, or is too slow and is being disconnected.
+   * @returns false if the client has disconnected, or is too slow and is being disconnected.
    */
   toClient(to: string, messages: readonly ServerToClientMessage[], expectedBytes?: number): boolean
-  /** Returns how many bytes wait for this server or client. Absent: nothing ever waits. */
+  /** Returns how many bytes wait to be sent to a server or client. If absent, nothing ever waits. */
   waitingBytes?(to: string): number
-  /** Returns how many bytes have arrived from this server. Absent: payloads always arrive in one piece. */
+  /** Returns how many bytes have arrived from a server. If absent, payloads always arrive in one piece. */
   receivedBytes?(from: ServerId): number
   /** See `Transport.excuseSilence`. */
   excuseSilence?(server: ServerId): void
@@ -135,8 +135,8 @@ export interface MessageSender {
 /** Sends signs of life to the other servers from a second thread, so it does not need the event loop. */
 export interface WorkSignCarrier extends Pick<MessageSender, 'setAddress'> {
   send(server: ServerId, sign: WorkSign): void
-  /** Whether signs must use this carrier, because the usual links cannot send during long work. */
-  readonly isOnlyWay: boolean
-  /** Notes a tick. When the carrier repeats a sign, the ticks tell it whether the event loop is held. */
+  /** Whether signs use only this carrier, because the usual links cannot send during long work. */
+  readonly replacesUsualLinks: boolean
+  /** Notes a tick of the server. From missing ticks, the carrier learns that the event loop is held. */
   onTick?(): void
 }

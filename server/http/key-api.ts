@@ -142,7 +142,7 @@ export class KeyApi implements KeyRoutes {
         heldBytes += bytes
       },
       release: () => {
-        this.#bytes.leave(owner, counted(heldBytes))
+        this.#bytes.release(owner, counted(heldBytes))
         heldBytes = 0
       },
     }
@@ -153,7 +153,7 @@ export class KeyApi implements KeyRoutes {
     await closed
     this.#running.delete(done)
     call.release()
-    quota.leave(owner)
+    quota.release(owner)
   }
 
   /** @throws {StoreError} `NOT_SERVING`: the server is stopping, is cut off, or cannot connect. */

@@ -243,14 +243,14 @@ export class ChainLog {
    * Replaces all records of a chain by a copy at the end of the log, if the chain is lagging. The
    * copy causes no sync and no `durable` event. It counts only if it reaches the disk whole (see `recover`).
    *
-   * @param restate - returns the records of the copy, or null if there can be none now.
+   * @param buildRecords - returns the records of the copy, or null if there can be none now.
    */
-  copyForward(chain: ChainId, restate: () => readonly WriteAheadLogRecord[] | null): void {
+  copyForward(chain: ChainId, buildRecords: () => readonly WriteAheadLogRecord[] | null): void {
     const state = this.#stateOf(chain)
     if (!this.#isLagging(state.needed) || state.needed.hasMember) return
     // The copy would contain the queued records, and they would be written again after it.
     if (this.#queued.some((queued) => queued.chain === chain)) return
-    const records = restate()
+    const records = buildRecords()
     if (records === null) return
     state.needed = new UnflushedRecords(this.#lagBytes / SPANS_PER_LAG)
     this.#appendCopyMark(chain, 'begin')

@@ -389,7 +389,7 @@ export class LmdbStore implements DurableStore {
     if (this.#damagedSessions.has(session)) throw this.#reportIfDamage(damagedValueError('sessions', session))
   }
 
-  checkStoredSessions(range: { after: SessionId; upTo: SessionId | null }): void {
+  checkStoredSessions(range: { from: SessionId; upTo: SessionId | null }): void {
     const overlays = this.#overlays()
     if (overlays.at(-1)?.cleared === true) return
     for (const session of this.#withDamageReport(() => this.#file.checkSessions(range)))

@@ -113,7 +113,7 @@ export class StoreFile implements CompactableFile {
     }
   }
 
-  checkSessions(range: { after: SessionId; upTo: SessionId | null }): SessionId[] {
+  checkSessions(range: { from: SessionId; upTo: SessionId | null }): SessionId[] {
     return this.#reader.checkSessions(range)
   }
 

@@ -115,14 +115,14 @@ export class StoreReader {
   }
 
   /**
-   * Checks the rows of the sessions from `after` to `upTo`, both included. If `upTo` has no row, the next row
+   * Checks the rows of the sessions from `from` to `upTo`, both included. If `upTo` has no row, the next row
    * is checked instead. If `upTo` is null, it checks all remaining sessions, and the metadata too.
    *
    * @returns the sessions whose records are damaged.
    */
-  checkSessions({ after, upTo }: { after: SessionId; upTo: SessionId | null }): SessionId[] {
+  checkSessions({ from, upTo }: { from: SessionId; upTo: SessionId | null }): SessionId[] {
     const damaged: SessionId[] = []
-    for (const { key, value } of this.#databases.sessions.from(encodeOrderedNumber(after))) {
+    for (const { key, value } of this.#databases.sessions.from(encodeOrderedNumber(from))) {
       if (!hasSoundPayload(value)) damaged.push(decodeSessionId(key))
       if (upTo !== null && key >= encodeOrderedNumber(upTo)) break
     }

@@ -72,8 +72,8 @@ for (const { args, error, status = USAGE_ERROR } of BAD_COMMANDS) {
 }
 
 test.each([
-  { id: 'coordinator-2', members: MEMBER, error: /"coordinator-2" itself is not among them/ },
-  { id: 'coordinator-1', members: '', error: /"coordinator-1" itself is not among them/ },
+  { id: 'coordinator-2', members: MEMBER, error: /must include "coordinator-2" itself/ },
+  { id: 'coordinator-1', members: '', error: /must include "coordinator-1" itself/ },
   { id: 'one', members: 'one=127.0.0.1:1:2', error: /"one": its id must end in a number/ },
   { id: 'coordinator-1', members: `${MEMBER},x-1=127.0.0.1:3:4`, error: /same number/ },
 ])('the coordinator $id refuses the inconsistent --members $members', async ({ id, members, error }) => {

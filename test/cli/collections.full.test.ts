@@ -131,7 +131,7 @@ test('import refuses the JSON of a scan, because it names a hash without its fie
   expect(JSON.parse(scanned.stdout)).toMatchObject({ key: 'scanned:h', type: 'hash' })
   expect(await run(['import', '-'], scanned.stdout)).toMatchObject({
     status: 1,
-    stderr: expect.stringContaining('a hash has "fields", such as'),
+    stderr: expect.stringContaining('a hash needs "fields", such as'),
   })
 })
 

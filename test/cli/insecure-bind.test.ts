@@ -12,8 +12,8 @@ test.each(['127.0.0.1', '127.8.9.1', '::1', 'localhost'])('%s counts as a loopba
   expect(await bindOutcome(NO_AUTHENTICATION, host)).toBe('listens')
 })
 
-test.each(['0.0.0.0', '::', '192.0.2.7', '2001:db8::7', '::ffff:192.0.2.7'])(
-  '%s is refused unless the listener has authentication or --insecure is given',
+test.each(['', '0.0.0.0', '::', '192.0.2.7', '2001:db8::7', '::ffff:192.0.2.7'])(
+  'the host "%s" is refused unless the listener has authentication or --insecure is given',
   async (host) => {
     expect(await bindOutcome(NO_AUTHENTICATION, host)).toMatch(
       /^--host .*--secret-file FILE.*127\.0\.0\.1.*--insecure/,

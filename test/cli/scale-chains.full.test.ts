@@ -1,19 +1,22 @@
 /**
- * Tests the limits of `catenary scale --chains`. The command stores an order for the chain manager. No
- * manager runs here, so the orders are never carried out.
+ * Tests the limits of `catenary scale --chains`, and its use with other flags. The command stores an order
+ * for the chain manager. No manager runs here, so the orders are never carried out.
  */
 
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
 import { stepToCreateSlotMoveOrder } from '../../coordinator/manager-process/chain-orders.ts'
-import { ensureClusterParentZnodes } from '../../coordinator/manager-process/cluster-znode.ts'
+import {
+  ensureClusterParentZnodes,
+  readClusterOptions,
+} from '../../coordinator/manager-process/cluster-znode.ts'
 import { asChainId } from '../../protocol/ids.ts'
 import { CLUSTER_ZNODE_PATHS, chainConfigPath } from '../../runtime/cluster-znodes.ts'
 import { Ensemble } from '../coordinator/process/ensemble.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
 import { useCountedTime } from '../support/counted-time.ts'
 import { fakeChain } from '../support/fake-server.ts'
-import { catenary } from './run-catenary.ts'
+import { catenary, startCatenary } from './run-catenary.ts'
 
 useCountedTime()
 
@@ -80,3 +83,28 @@ test('`slots cancel` deletes all orders', async () => {
   })
   expect(await client.getChildren(CLUSTER_ZNODE_PATHS.slotOrders)).toEqual([])
 }, 120_000)
+
+test('with --wait, every change is stored before the first wait', async () => {
+  // Earlier tests have asked for chains that no manager creates, and `scale` refuses to run in that state.
+  await client.setData(CLUSTER_ZNODE_PATHS.cluster, JSON.stringify({ ...CLUSTER, chainCount: 2 }))
+  const flags = ['--replicas', '4', '--chains', '2', '--wait']
+  const { ended, interrupt } = startCatenary(['scale', ...flags, '--coordinator', servers])
+  try {
+    await expect.poll(() => client.getChildren(CLUSTER_ZNODE_PATHS.slotOrders)).toHaveLength(1)
+    expect((await readClusterOptions(client))?.options?.replicationFactor).toBe(4)
+  } finally {
+    interrupt()
+    await ended
+  }
+}, 120_000)
+
+test('if --chains is refused, --replicas is not stored either', async () => {
+  await client.multi([stepToCreateSlotMoveOrder({ to: asChainId('c2'), slots: [[0, 9]] })])
+  const before = await readClusterOptions(client)
+  expect(await catenary(['scale', '--replicas', '5', '--chains', '4', '--coordinator', servers])).toEqual({
+    status: 1,
+    stdout: '',
+    stderr: expect.stringMatching(/slots are moving .*: nothing was changed\n$/),
+  })
+  expect(await readClusterOptions(client)).toEqual(before)
+})

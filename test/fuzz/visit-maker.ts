@@ -93,7 +93,7 @@ const PEER_REASONS = new RegExp(
     'it belongs to ensemble',
     'not a msgpack payload',
     'after its end',
-    'begins with a name',
+    'begins with an ensemble id',
     'not a message of a coordinator',
     'an array is too long',
     'arrays are nested too deeply',

@@ -43,7 +43,7 @@ export class Machine extends LocalNode {
  * The warnings of `catenary health` that do not keep a cluster from its full strength:
  * - A probation may last 30 minutes if a spare has taken the member's place (docs/operating/OUTAGES.md). If
  *   none has, `health` also says that the chain lacks a member.
- * - The torture's clients share one event loop, so on a busy machine its mirrors really are late.
+ * - The torture's working clients share one event loop, so on a busy machine its mirrors really are late.
  */
 const TOLERATED = [/^! n\d+ was demoted from /, /^! a client of .* has kept writes waiting /]
 const MIXED_VERSIONS = /^! several versions are running/

@@ -104,9 +104,12 @@ export class Rounds {
     )
     for (const end of ends) if (end.status === 'rejected') throw end.reason
     const healedMs = performance.now()
-    await this.#untilRecovered()
+    const elapsed = () => `${((performance.now() - healedMs) / 1000).toFixed(1)} s`
+    await untilFullStrength(targets.cluster)
+    const untilHealthy = elapsed()
+    await this.#untilClientsWork()
     this.recoveriesMs.push(performance.now() - healedMs)
-    talk.say(`    recovered after ${((performance.now() - healedMs) / 1000).toFixed(1)} s`)
+    talk.say(`    recovered after ${elapsed()}; the cluster was healthy after ${untilHealthy}`)
     await undoAll(undos)()
     this.#readLogs(plan)
   }
@@ -144,9 +147,8 @@ export class Rounds {
     return this.#deck.pop() ?? 'upgrade'
   }
 
-  async #untilRecovered(): Promise<void> {
+  async #untilClientsWork(): Promise<void> {
     const { targets, history, clientCount, quiet } = this.#options
-    await untilFullStrength(targets.cluster)
     const from = history.events.length
     await quiet.untilAllAnswered()
     await targets.cluster.repeat(async () => {

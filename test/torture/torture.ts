@@ -180,8 +180,7 @@ async function suffer(
   const sentinels = cluster.nodes.map(({ options: { host, ports } }) => ({ host, port: ports['redis-port'] }))
   const login = { sentinels, username: 'app', password, ca }
   const quiet = new QuietClients(cluster)
-  await quiet.open(login)
-  talk.say(`${quiet.count} quiet clients are connected`)
+  talk.say(`${await quiet.open(login)} quiet clients are connected`)
   const connectIoredis = mode === 'cluster' ? connectIoredisCluster : connectIoredisSentinel
   const redis = new Map([['ioredis', connectIoredis(login)]])
   if (mode === 'cluster') redis.set('ioredis-2', connectIoredis(login))
@@ -254,7 +253,8 @@ async function suffer(
     return { record, problems: [...problems, ...rounds.problems, ...expiring.problems] }
   } finally {
     retiring.abort()
-    await Promise.all([load.close(), expiring.stop(), messages.stop(), counter?.stop(), quiet.close()])
+    quiet.close()
+    await Promise.all([load.close(), expiring.stop(), messages.stop(), counter?.stop()])
   }
 }
 

@@ -8,29 +8,34 @@ import { readFileOrEmpty } from './process-cpu.ts'
 
 type Controller = 'cpu' | 'memory'
 
-/** Replacements for the kernel's lists of mounts and of control groups, for tests. */
-export interface ControlGroupLists {
-  readonly mounts?: string
-  readonly ownGroups?: string
+/** The paths of the files in which the kernel describes control groups. Tests replace them. */
+export interface ProcFiles {
+  /** Lists the mounted file systems. Default: `/proc/self/mounts`. */
+  readonly mountsPath?: string
+  /** Lists the control groups of this process. Default: `/proc/self/cgroup`. */
+  readonly ownGroupsPath?: string
 }
 
 /** The longest wait for a process in a group to finish its exit. */
 const EXIT_TIMEOUT_MS = 5000
 const EXIT_POLL_MS = 10
+const TRIAL_GROUP = 'trial'
 
 const sleepSync = (ms: number) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
 
 /**
+ * Makes an empty set of control groups, with the first cgroup version that allows a limit.
+ *
  * @param tryLimit - sets a limit in a temporary group of the given name, to see whether that is allowed.
  * @throws if nothing can be limited. The error gives the reason.
  */
 export function openControlGroups(
   controller: Controller,
   tryLimit: (groups: ControlGroups, name: string) => void,
-  lists: ControlGroupLists = {},
+  procFiles: ProcFiles = {},
 ): ControlGroups {
-  const mounts = readFileOrEmpty(lists.mounts ?? '/proc/self/mounts')
-  const ownGroups = readFileOrEmpty(lists.ownGroups ?? '/proc/self/cgroup')
+  const mounts = readFileOrEmpty(procFiles.mountsPath ?? '/proc/self/mounts')
+  const ownGroups = readFileOrEmpty(procFiles.ownGroupsPath ?? '/proc/self/cgroup')
   const reasons: string[] = []
   for (const version of [1, 2] as const) {
     const folder = findParentGroup({ mounts, ownGroups }, controller, version)
@@ -38,12 +43,12 @@ export function openControlGroups(
     const groups = new ControlGroups(version, folder)
     try {
       groups.create(controller)
-      tryLimit(groups, 'trial')
-      rmdirSync(groups.pathOf('trial'))
+      tryLimit(groups, TRIAL_GROUP)
+      rmdirSync(groups.pathOf(TRIAL_GROUP))
       return groups
     } catch (error) {
       groups.close()
-      reasons.push(`version ${version} at ${folder}: ${(error as Error).message}`)
+      reasons.push(`version ${version} at ${folder}: ${error instanceof Error ? error.message : error}`)
     }
   }
   const reason =
@@ -53,14 +58,18 @@ export function openControlGroups(
   throw new Error(`${controller === 'cpu' ? 'CPU' : controller} cannot be limited: ${reason}`)
 }
 
-/** Finds the folder in which new groups are made. That is usually the group of this process. */
+/**
+ * Finds the folder in which new groups are made. That is usually the group of this process.
+ *
+ * @returns null if this version of control groups is not mounted with the controller.
+ */
 function findParentGroup(
-  { mounts, ownGroups }: Required<ControlGroupLists>,
+  { mounts, ownGroups }: { mounts: string; ownGroups: string },
   controller: Controller,
   version: 1 | 2,
 ): string | null {
   const hasController = (controllers: string) => controllers.split(',').includes(controller)
-  // A line of the mounts is `device mount-point type flags ...`.
+  // A line of `mounts` is `device mount-point type flags ...`.
   const mount = mounts
     .split('\n')
     .map((line) => line.split(' '))
@@ -69,14 +78,14 @@ function findParentGroup(
     )
   const root = mount?.[1]
   if (root === undefined) return null
-  // A line of the groups is `hierarchy:controllers:path`. Version 2 has hierarchy 0.
+  // A line of `ownGroups` is `hierarchy:controllers:path`. Version 2 has hierarchy 0.
   const ownGroup = ownGroups
     .split('\n')
     .map((line) => line.split(':'))
     .find(([hierarchy, controllers = '']) => (version === 1 ? hasController(controllers) : hierarchy === '0'))
   const [, , ownPath = ''] = ownGroup ?? []
   const folder = join(root, ownPath)
-  if (version === 2 && !isListed(join(root, 'cgroup.controllers'), controller)) return null
+  if (version === 2 && !listsController(join(root, 'cgroup.controllers'), controller)) return null
   // Inside a container, the kernel may report our control group's path on the host, which does not exist
   // here. The container's own group is then the root of the mount.
   if (!existsSync(folder) || ownPath === '/') return root
@@ -84,7 +93,7 @@ function findParentGroup(
   return version === 2 && controller === 'memory' ? dirname(folder) : folder
 }
 
-/** The number of sets that this process has made. It keeps the names of their folders apart. */
+/** The number of `ControlGroups` that this process has made. It makes the names of their folders unique. */
 let setCount = 0
 
 /** A set of control groups, each with a name. */
@@ -135,8 +144,8 @@ export class ControlGroups {
  * busy. The wait is synchronous, because groups are also removed while this program exits.
  */
 function removeGroup(group: string): void {
-  const endMs = performance.now() + EXIT_TIMEOUT_MS
-  while (performance.now() < endMs)
+  const deadlineMs = performance.now() + EXIT_TIMEOUT_MS
+  while (performance.now() < deadlineMs)
     try {
       return rmdirSync(group)
     } catch (error) {
@@ -148,10 +157,10 @@ function removeGroup(group: string): void {
 /** Enables a controller for the children of a group, as version 2 requires. @throws if that is denied. */
 function enableForChildren(folder: string, controller: Controller): void {
   const file = join(folder, 'cgroup.subtree_control')
-  if (!isListed(file, controller)) writeFileSync(file, `+${controller}`)
+  if (!listsController(file, controller)) writeFileSync(file, `+${controller}`)
 }
 
-const isListed = (file: string, controller: Controller) =>
+const listsController = (file: string, controller: Controller) =>
   readFileOrEmpty(file).split(/\s+/).includes(controller)
 
 /** Returns `otherwise` if `act` throws. Files of control groups disappear when their processes exit. */

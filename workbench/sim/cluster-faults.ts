@@ -3,7 +3,7 @@ import { rebuildsDamagedMembers } from '../../protocol/replication.ts'
 import { SLOT_COUNT, slotOfKey } from '../../protocol/slots.ts'
 import type { SimCluster } from './cluster.ts'
 import { replaceCoordinator } from './control/replace-coordinator.ts'
-import { type NodeSetBack, type SetBackNodeInjector, SetBackNodeScenario } from './faults/set-back-node.ts'
+import { type SetBackNodeFault, SetBackNodeScenario, type SetBackNodeTools } from './faults/set-back-node.ts'
 import { ForeignSimCluster } from './foreign-cluster.ts'
 import type { MessageFaultRates } from './kernel/transport.ts'
 import { ReserveChecker } from './rules/reserve.ts'
@@ -80,10 +80,8 @@ export function createClusterFaults(cluster: SimCluster) {
     override: (chain: string) => override(cluster, chain),
     backUpCoordinators: () => backUpCoordinators(cluster),
     wipeCoordinators: () => wipeCoordinators(cluster),
-    setBackNode: (injector: SetBackNodeInjector, fault: NodeSetBack) =>
-      new SetBackNodeScenario(cluster, injector, fault, (except) =>
-        backUpCoordinators(cluster, except),
-      ).begin(),
+    setBackNode: (tools: SetBackNodeTools, fault: SetBackNodeFault) =>
+      new SetBackNodeScenario(cluster, tools, fault, (except) => backUpCoordinators(cluster, except)).begin(),
     /** Gives our coordinators' addresses to another cluster, which then answers the data servers. */
     giveAddressesAway: (): void => {
       foreignCluster ??= new ForeignSimCluster(cluster)

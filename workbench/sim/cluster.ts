@@ -598,7 +598,7 @@ export class SimCluster extends SimWorld {
     return checkAfterHandling === null ? null : () => this.#runCheck(process, checkAfterHandling)
   }
 
-  protected override onRan(process: SimProcess): void {
+  protected override afterAction(process: SimProcess): void {
     // A measured run observes only the coordinators, because `config` needs the observer's copy of the tree.
     if (this.#options.measured !== undefined && !this.managers.has(process.name)) return
     this.#runAndRecordFailure(process, () => {

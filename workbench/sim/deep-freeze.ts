@@ -1,6 +1,6 @@
 /**
  * Freezes an object recursively, so that code which modifies a shared message, event or entry throws
- * immediately. Byte arrays cannot be frozen.
+ * immediately. It skips byte arrays, which cannot be frozen, and objects that are frozen already.
  */
 export function deepFreeze<Value>(value: Value): Value {
   if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value) || Object.isFrozen(value))

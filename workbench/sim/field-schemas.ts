@@ -11,6 +11,7 @@ import {
 export class FieldValidationError extends RangeError {
   /** The path of the value, such as `actions.0.atMs`. Empty for the top level. */
   readonly where: string
+  /** The fault of the value, such as `1 is not a string`. */
   readonly what: string
 
   constructor(where: string, what: string) {
@@ -23,15 +24,16 @@ export class FieldValidationError extends RangeError {
 /**
  * Validates an object against a schema that has no conversions.
  *
- * @param name - the path of the value, for the error.
+ * @param path - the path of the value, for the error.
  * @returns the value itself, including fields that the schema does not know.
  * @throws {FieldValidationError} for example `input.key: 1 is not a string`.
  */
-export function validateFields<Value>(schema: Schema<Value>, value: unknown, name = ''): Value {
-  const refuse = ({ where, what }: SchemaMismatch) =>
-    new FieldValidationError([name, where].filter(Boolean).join('.'), what)
-  parseWithSchemaOrThrow(nonArrayObjectSchema, value, refuse)
-  parseWithSchemaOrThrow(schema, value, refuse)
+export function validateFields<Value>(schema: Schema<Value>, value: unknown, path = ''): Value {
+  const toError = ({ where, what }: SchemaMismatch) =>
+    new FieldValidationError([path, where].filter(Boolean).join('.'), what)
+  parseWithSchemaOrThrow(nonArrayObjectSchema, value, toError)
+  parseWithSchemaOrThrow(schema, value, toError)
+  // The cast is safe, because the schema has accepted the value and converts nothing.
   return value as Value
 }
 
@@ -45,7 +47,7 @@ export const stringOrNumberSchema = v.message(
 export const wholeNumberSchema = v.message(v.pipe(v.number(), v.safeInteger()), 'a whole number')
 export const nonNegativeSchema = v.message(
   v.pipe(v.number(), v.finite(), v.minValue(0)),
-  'a number from 0 on',
+  'a number of at least 0',
 )
 export const positiveNumberSchema = v.message(
   v.pipe(v.number(), v.finite(), v.gtValue(0)),

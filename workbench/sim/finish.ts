@@ -7,15 +7,21 @@ import type { SimCluster } from './cluster.ts'
 import { checkNoLeakedCollectionParts } from './rules/collection-parts.ts'
 import { sessionsOwningEphemerals } from './znode-client/ephemerals.ts'
 
+/** The time that stopped clients get to receive their pending answers, in virtual seconds. */
 const ANSWERED_WITHIN_S = 30
-const READ_WITHIN_S = 60
+/** The time limit of each later step: the last reads, the end of old sessions, and the slot moves. */
+const STEP_WITHIN_S = 60
 /**
  * Greatest number of search states (the checker calls them configurations) that the linearizability checker
  * may visit for one group of keys. Nearly all groups need fewer than a thousand.
  */
 const CHECKER_LIMITS = { configurationsMax: 300_000 }
 
-/** Advances virtual time until a condition holds. If that takes too long, the run fails with `stuck`. */
+/**
+ * Advances virtual time until a condition holds. If that takes too long, the run fails with `stuck`.
+ *
+ * @param what - describes the condition, for the message of the failure.
+ */
 export async function advanceTimeUntilOrFail(
   cluster: SimCluster,
   what: string | (() => string),
@@ -37,26 +43,26 @@ export async function stopClientsAndRunFinalChecks(cluster: SimCluster): Promise
   await advanceTimeUntilOrFail(cluster, 'every client has its answer', ANSWERED_WITHIN_S, () =>
     clients.every(({ open }) => open === 0),
   )
-  await finishZnodes(cluster)
+  await checkZnodeSessions(cluster)
 
   const { workloads, groups } = cluster
   let finishedReaders = 0
   workloads.forEach((workload, i) => {
-    const share = groups.all.filter((_, index) => index % workloads.length === i)
-    workload.readAll(share, () => {
+    const ownGroups = groups.all.filter((_, index) => index % workloads.length === i)
+    workload.readAll(ownGroups, () => {
       finishedReaders++
     })
   })
   await advanceTimeUntilOrFail(
     cluster,
     'every key can be read',
-    READ_WITHIN_S,
+    STEP_WITHIN_S,
     () => finishedReaders === workloads.length,
   )
 
-  // A late order may have begun a slot move meanwhile. A move copies the parts of a collection before its
-  // root, and these parts would look like a leak.
-  await cluster.until(() => cluster.areSlotMovesDone, READ_WITHIN_S)
+  // An operator's order may have begun a slot move meanwhile. A move copies the parts of a collection before
+  // its root, and these parts would look like a leak.
+  await cluster.until(() => cluster.areSlotMovesDone, STEP_WITHIN_S)
   if (cluster.failure !== null) return
   try {
     cluster.observer.checkWholeState()
@@ -80,7 +86,7 @@ function checkStoresForLeaks(cluster: SimCluster): void {
 }
 
 /** Checks that every client has a working session, and that no ended session has left an ephemeral znode. */
-async function finishZnodes(cluster: SimCluster): Promise<void> {
+async function checkZnodeSessions(cluster: SimCluster): Promise<void> {
   const { znodeClients, observer } = cluster
   let workingSessions = 0
   for (const client of znodeClients)
@@ -90,10 +96,10 @@ async function finishZnodes(cluster: SimCluster): Promise<void> {
   await advanceTimeUntilOrFail(
     cluster,
     'every session works or is renewed',
-    READ_WITHIN_S,
+    STEP_WITHIN_S,
     () => workingSessions === znodeClients.length,
   )
-  await advanceTimeUntilOrFail(cluster, 'ephemerals of sessions that are over are gone', READ_WITHIN_S, () =>
+  await advanceTimeUntilOrFail(cluster, 'no ended session owns an ephemeral znode', STEP_WITHIN_S, () =>
     sessionsOwningEphemerals(observer.tree.tree).every((owner) =>
       znodeClients.some(({ sessionId }) => sessionId === owner),
     ),
@@ -105,7 +111,8 @@ function describeChains(cluster: SimCluster): string {
   for (const server of cluster.servers)
     for (const [chain, replica] of server.replicas ?? [])
       lines.push(
-        `${server.name} ${chain}: epoch ${replica.config?.epoch}, serving ${replica.serving}, last ${replica.log.last}, commit ${replica.log.commit.seq}, report ${replica.reportState}`,
+        `${server.name} ${chain}: epoch ${replica.config?.epoch}, serving ${replica.serving}, ` +
+          `last ${replica.log.last}, commit ${replica.log.commit.seq}, report ${replica.reportState}`,
       )
   return [...lines, ...(cluster.groupObserver?.describe() ?? [])].join('\n')
 }
@@ -130,7 +137,7 @@ export function checkZnodeClientHistory(
   )
 }
 
-/** Checks each key group with its own search limit, so that a hard group does not starve the others. */
+/** Checks each key group with its own search limit, so that one group cannot use up the limit of all. */
 function checkGroups(operations: readonly HistoryOperation[]): LinearizabilityVerdict {
   const groups = keyValueModel.partition(operations)
   return combineVerdicts(
@@ -143,14 +150,14 @@ function checkGroups(operations: readonly HistoryOperation[]): LinearizabilityVe
 
 function failIfNotLinearizable(
   cluster: SimCluster,
-  what: 'keys' | 'znodes',
+  subject: 'keys' | 'znodes',
   verdict: LinearizabilityVerdict,
 ): LinearizabilityVerdict {
   const failedPart = verdict.parts.find(({ conclusion }) => conclusion === 'not-linearizable')
   if (failedPart !== undefined)
     cluster.failure = {
       kind: 'history',
-      what: `${what} ${failedPart.name}: ${failedPart.reason}`,
+      what: `${subject} ${failedPart.name}: ${failedPart.reason}`,
       details: (failedPart.smallest ?? []).map((operation) => JSON.stringify(operation)).join('\n'),
       atSeconds: null,
       verdict,

@@ -11,10 +11,10 @@ const SERVER = 'other-n1'
 const CLUSTER_ID = 'another'
 
 /**
- * A second cluster on the same network: one coordinator with its manager, and one data server. A fault gives
- * this cluster our coordinators' addresses, to test that our data servers refuse to join it. At the first
- * such fault the cluster is new, so it resembles our own after a loss of the coordinators' disks, with one
- * new server registered. At later faults it has a history of its own.
+ * A second cluster on the same network: one coordinator with its manager, and one data server. A fault makes
+ * the addresses of our coordinators lead to this cluster, to test that our data servers refuse to join it.
+ * At the first such fault this cluster is new, so it resembles our own after a loss of the coordinators'
+ * disks. At later faults it still has the data of the earlier ones.
  */
 export class ForeignSimCluster {
   readonly #ours: SimCluster
@@ -43,10 +43,7 @@ export class ForeignSimCluster {
     ours.observer.watch(COORDINATOR, () => this.#checkOneCluster())
   }
 
-  /**
-   * Checks the invariant OneCluster: none of our servers has written anything to the other cluster's
-   * coordinator.
-   */
+  /** Checks the invariant OneCluster: none of our servers has registered at this cluster's coordinator. */
   #checkOneCluster(): void {
     const servers = this.#coordinator.member?.tree.nodes.get(CLUSTER_ZNODE_PATHS.servers)?.children ?? []
     for (const name of servers)
@@ -58,7 +55,7 @@ export class ForeignSimCluster {
       )
   }
 
-  /** Redirects our data servers from our coordinators' addresses to this cluster's coordinator. */
+  /** Starts this cluster if it is down, and redirects our data servers from our coordinators to its own. */
   takeAddresses(): void {
     const { network, servers, coordinatorNames } = this.#ours
     network.resolveAddress = (from, to) =>
@@ -83,6 +80,7 @@ export class ForeignSimCluster {
     )
   }
 
+  /** Ends the redirection, and stops this cluster. */
   giveAddressesBack(): void {
     this.#ours.network.resolveAddress = (_, to) => to
     this.#server.process.crash()

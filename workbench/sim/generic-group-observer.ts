@@ -10,10 +10,12 @@ import type { SimDataServer } from './server/sim-data-server.ts'
 export class GenericGroupObserver extends ReplicaGroupObserver {
   protected readonly agreementInvariant = 'CleanMeansCommitted'
 
+  /** Checks nothing, because this class does not know the state of the protocol. */
   checkWholeState(): void {}
 
   /**
-   * Whether all members serve. A fixed member stays a member when it restarts, so incarnations are ignored.
+   * Whether the group has at least `wanted` members, and all serve in the committed epoch. Incarnations are
+   * ignored, because in a group with fixed membership a server stays a member when it restarts.
    */
   isWhole(chain: ChainId, committedConfig: ChainConfig | null, wanted: number): boolean {
     return isReplicaGroupWhole(committedConfig, wanted, (name) => {

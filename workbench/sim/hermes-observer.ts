@@ -10,7 +10,7 @@ import { assertInvariant } from './rules/violation.ts'
 /** Observes Hermes groups. It checks a key whenever a member has made it invalid, or valid again. */
 export class HermesObserver extends GenericGroupObserver {
   /** The keys that were invalid at a member after its last event, with their registers. */
-  readonly #invalid = new WeakMap<HermesState, ReadonlyMap<Key, TaggedRegister>>()
+  readonly #invalidKeysByMember = new WeakMap<HermesState, ReadonlyMap<Key, TaggedRegister>>()
 
   override checkAfterEvent(name: string): void {
     const server = this.servers.find((one) => one.name === name)
@@ -21,12 +21,12 @@ export class HermesObserver extends GenericGroupObserver {
   }
 
   #checkChangedKeys(state: HermesState): void {
-    const before = this.#invalid.get(state)
+    const before = this.#invalidKeysByMember.get(state)
     if (state.keys.size === 0 && before === undefined) return
     const invalid = new Map<Key, TaggedRegister>()
     for (const { key, register, isValid } of state.keys.values()) if (!isValid) invalid.set(key, register)
-    if (invalid.size === 0) this.#invalid.delete(state)
-    else this.#invalid.set(state, invalid)
+    if (invalid.size === 0) this.#invalidKeysByMember.delete(state)
+    else this.#invalidKeysByMember.set(state, invalid)
     for (const [key, register] of invalid)
       if (before?.get(key) !== register) this.#checkOneValuePerTag(state, key)
     for (const key of before?.keys() ?? []) if (!invalid.has(key)) this.#checkValidMeansSynced(state, key)
@@ -42,9 +42,10 @@ export class HermesObserver extends GenericGroupObserver {
         }
   }
 
+  /** Checks that every serving member has synced the tag of a key that is valid here, or a higher tag. */
   #checkValidMeansSynced(state: HermesState, key: Key): void {
     const { tag } = state.registers.newest(key)
-    for (const other of this.#servingWith(state))
+    for (const other of this.#servingInSameEpoch(state))
       assertInvariant(
         'ValidMeansSynced',
         !isHigherTag(tag, other.registers.synced(key).tag),
@@ -53,17 +54,19 @@ export class HermesObserver extends GenericGroupObserver {
       )
   }
 
+  /** Checks that every serving member that has the same tag for this key also has the same value. */
   #checkOneValuePerTag(state: HermesState, key: Key): void {
     const { tag, value } = state.registers.newest(key)
-    for (const other of this.#servingWith(state)) {
+    for (const other of this.#servingInSameEpoch(state)) {
       const theirs = other.registers.newest(key)
+      const hasSameValue = () =>
+        conditionHolds(
+          value === null ? { type: 'absent' } : { type: 'value', value },
+          registerToVersionedValue(theirs),
+        )
       assertInvariant(
         'OneValuePerTag',
-        !sameTag(tag, theirs.tag) ||
-          conditionHolds(
-            value === null ? { type: 'absent' } : { type: 'value', value },
-            registerToVersionedValue(theirs),
-          ),
+        !sameTag(tag, theirs.tag) || hasSameValue(),
         state.self,
         () => `and ${other.self} have different values of ${key} with the tag ${JSON.stringify(tag)}`,
       )
@@ -71,7 +74,7 @@ export class HermesObserver extends GenericGroupObserver {
   }
 
   /** Returns all members that serve in the given member's epoch, or none if that member does not serve. */
-  #servingWith({ chain, config, phase }: HermesState): HermesState[] {
+  #servingInSameEpoch({ chain, config, phase }: HermesState): HermesState[] {
     if (phase !== 'serving') return []
     return this.#statesOf(chain).filter(
       (other) => other.phase === 'serving' && other.config?.epoch === config?.epoch,

@@ -27,13 +27,14 @@ export class StringInterner<Value> {
     return id
   }
 
+  /** Returns the id of `text`, or null if it has none yet. */
   find(text: string): number | null {
     return this.#ids.get(text) ?? null
   }
 
   value(id: number): Value {
     const value = this.#values[id]
-    if (value === undefined) throw new RangeError(`nothing has the number ${id}`)
+    if (value === undefined) throw new RangeError(`no text has the id ${id}`)
     return value
   }
 }

@@ -1,7 +1,7 @@
 /**
  * The liveness check for permanent faults. The faults that are active at the end of the fault phase are kept.
- * Each chain with a viable member must then acknowledge a write, and reach the best membership that these
- * faults allow (docs/internals/SIMULATOR.md, Progress).
+ * Each chain with a viable member (see `findViableMember`) must then acknowledge a write, and reach the best
+ * membership that these faults allow (docs/internals/SIMULATOR.md, Progress).
  */
 
 import { CLIENT_TICK_MS } from '../../client/core/limits.ts'
@@ -17,7 +17,7 @@ import {
   toServerIds,
 } from '../../protocol/chain-config.ts'
 import { desiredChainLength } from '../../protocol/cluster.ts'
-import { asKey, asMillis, asServerId, type ChainId, type Key } from '../../protocol/ids.ts'
+import { asKey, asServerId, type ChainId, type Key, NEVER_EXPIRES } from '../../protocol/ids.ts'
 import {
   intersectRanges,
   mergeRanges,
@@ -34,7 +34,8 @@ import { SLOW_MESSAGE_FACTOR_MAX } from './kernel/network.ts'
 import { findBetterChain, type WorkingServer } from './rules/best-chain.ts'
 
 /**
- * The time limit of the check on a quick network, in virtual seconds. It allows for the timeouts of any seed.
+ * The time within which a chain must acknowledge a write on a quick network, in virtual seconds. It is long
+ * enough for the longest timeouts that a seed can draw.
  */
 const PROGRESS_WITHIN_S = 30
 /**
@@ -42,6 +43,7 @@ const PROGRESS_WITHIN_S = 30
  * requests in a row, and each takes several hops.
  */
 const PROGRESS_ROUND_TRIPS = 200
+/** How often the writer repeats its write to each chain that has not acknowledged one. */
 const WRITE_EVERY_MS = 1_000
 /** The rough size of one write, which the client counts against its limits. */
 const WRITE_BYTES = 64
@@ -53,11 +55,14 @@ const KEYS_TRIED = 200
 /** A server that is cut off must refuse its clients within this time, even if it has just started. */
 const CUT_OFF_WITHIN_S = 30
 
-/** The check waits this long for a probation or a slow member's backoff. A longer one skips the check. */
-const PROBATION_AWAITED_S = 60
-/** A disk counts as clearly slow if each sync takes this much longer. */
+/**
+ * The longest probation, or backoff after futile replacements, for which the check of the membership waits.
+ * If the manager has a longer one, the membership is not checked.
+ */
+const PROBATION_WAIT_S_MAX = 60
+/** A disk counts as clearly slow only if a fault adds at least this delay to each sync. */
 const SLOW_SYNC_US_MIN = 150_000
-/** The delay must also be this many times the slowest healthy sync and round trip together. */
+/** That delay must also be this many times the slowest healthy sync and round trip together. */
 const SLOW_SYNC_FACTOR_MIN = 8
 /** A disk counts as low on space if less than this many times its reserve is free. */
 const LOW_SPACE_RESERVES = 3
@@ -72,8 +77,12 @@ interface WriteRequirement {
 }
 
 /**
- * Fails the run with `stuck` if a chain has a viable member until the time limit, but acknowledges no write.
- * Slots that are moving away get more time, because the manager may first have to cancel a stalled handover.
+ * Fails the run with `stuck` unless each of these happens in time:
+ *
+ * 1. Each chain that keeps a viable member acknowledges a write. Slots that are moving away get more time,
+ *    because the manager may first have to cancel a stalled handover.
+ * 2. Each server that is cut off refuses its clients.
+ * 3. Each chain reaches the best membership that the faults allow.
  */
 export async function checkLiveness(cluster: SimCluster): Promise<void> {
   const syncUs = Math.max(...cluster.coordinators.map(({ disk }) => disk.model.fsyncUs[1]))
@@ -96,9 +105,10 @@ export async function checkLiveness(cluster: SimCluster): Promise<void> {
   const whyNotBest = () => cluster.chains.flatMap((chain) => whyChainCouldBeBetter(cluster, chain) ?? [])
   const what = () => `while the faults last, ${whyNotBest().join('; ')}`
   const isBest = () => whyNotBest().length === 0
-  // The first `SMALL_COPIES_S` of the time limit are spent here.
+  const bestWithinS = 2 * withinS + PROBATION_WAIT_S_MAX
+  // This first wait uses up to `SMALL_COPIES_S` of that time.
   await cluster.waitWithSmallCopies(isBest)
-  await advanceTimeUntilOrFail(cluster, what, 2 * withinS + PROBATION_AWAITED_S - SMALL_COPIES_S, isBest)
+  await advanceTimeUntilOrFail(cluster, what, bestWithinS - SMALL_COPIES_S, isBest)
 }
 
 /**
@@ -130,7 +140,7 @@ function viewOfHealthyManager({ coordinators, managers }: SimCluster): ManagerCl
 function hasLongProbation({ probations }: ManagerClusterView): boolean {
   return (probations ?? []).some((one) => {
     const waitMs = Math.max(one.isOver ? 0 : one.lengthMs, waitAfterStreakMs(DEFAULT_PLANNER_LIMITS, one))
-    return waitMs > 1000 * PROBATION_AWAITED_S
+    return waitMs > 1000 * PROBATION_WAIT_S_MAX
   })
 }
 
@@ -204,7 +214,10 @@ function classifyFault(
   return isClearlySlow && isSync && cluster.shape.sites === undefined ? 'slow' : 'unclear'
 }
 
-/** Fails the run with `stuck` if a server that needs others, and reaches nobody, lets its clients wait. */
+/**
+ * Fails the run with `stuck` if a server that is cut off lets its clients wait instead of refusing them. This
+ * applies if no server or coordinator reaches it, and each of its chains has another member.
+ */
 async function checkCutOffServers(cluster: SimCluster): Promise<void> {
   const { network, servers, coordinators } = cluster
   const letsClientsWait = ({ name, server, disk }: SimCluster['servers'][number]) => {
@@ -227,36 +240,36 @@ async function requireWrites(cluster: SimCluster, requirement: WriteRequirement)
     config !== null &&
     findViableMember(cluster, config) !== null &&
     findKeyIn(requirement.slotsOf(config)) !== null
-  // A chain is excused for good as soon as it cannot be written. The writer removes the chains that answer.
-  const excuseUnwritableChains = () => {
+  // A chain stays pending until it acknowledges a write, or until it is found unwritable even once.
+  const removeUnwritableChains = () => {
     for (const chain of pendingChains) if (!canBeWritten(cluster.config(chain))) pendingChains.delete(chain)
   }
   if (cluster.failure !== null) return
-  excuseUnwritableChains()
+  removeUnwritableChains()
   if (pendingChains.size === 0) return
   const writer = startWriter(cluster, pendingChains, requirement)
   const what = () => {
     const configs = [...pendingChains].flatMap((chain) => cluster.config(chain) ?? [])
     const descriptions = configs.map(
-      (config) => `${findViableMember(cluster, config)} could carry ${config.chain}`,
+      (config) => `${findViableMember(cluster, config)} is a viable member of ${config.chain}`,
     )
     return `a write is acknowledged while the faults last: ${descriptions.join(', ')}`
   }
   await advanceTimeUntilOrFail(cluster, what, requirement.withinS, () => {
-    excuseUnwritableChains()
+    removeUnwritableChains()
     return pendingChains.size === 0
   })
   writer.process.crash('stop')
 }
 
 /**
- * Finds a member with which the chain can go on. It serves and has its data, its process and its disk are
- * healthy, and it has healthy links to a majority of the coordinators. These are healthy, too, and have
- * healthy links to each other. All other processes and links may have any fault.
+ * Finds a *viable* member: one with which the chain can go on. It serves and has its data, and its process
+ * and its disk are healthy. It has healthy links to a majority of the coordinators, which are healthy and
+ * have healthy links to each other. All other processes and links may have any fault.
  */
 function findViableMember(cluster: SimCluster, config: ChainConfig): string | null {
   const { chain, members } = config
-  // A member may have died before it heard of a new chain. It then looks like one whose disk was emptied.
+  // A leaving member may lack data. So may a member of a new chain, if it died before it heard of the chain.
   const mayLackData = ({ leaving }: Member) => leaving || hasNeverOwnedSlots(config)
   const viable = members.find(
     (member) =>
@@ -299,8 +312,8 @@ function hasItsData(cluster: SimCluster, chain: ChainId, { server, incarnation }
 }
 
 /**
- * Starts a client that no fault hits. It writes to each pending chain, and removes those that answer from the
- * set.
+ * Starts a client that no fault hits. It writes to each chain in `pendingChains`, and removes a chain from
+ * that set when the chain acknowledges a write.
  */
 function startWriter(
   cluster: SimCluster,
@@ -322,7 +335,7 @@ function startWriter(
       const config = cluster.config(chain)
       const key = config === null ? null : findKeyIn(requirement.slotsOf(config))
       if (key === null) continue
-      const expiry = { type: 'set', atWallMs: asMillis(0) } as const
+      const expiry = { type: 'set', atWallMs: NEVER_EXPIRES } as const
       client.submit(
         {
           type: 'write',

@@ -13,7 +13,7 @@ import type {
   RaftOutbox,
   RaftRoleName,
   Rng,
-  SnapshotChunkFromDisk,
+  SnapshotChunkData,
 } from '../../coordinator/raft/events.ts'
 import type {
   DiskWriteId,
@@ -81,7 +81,7 @@ export type RaftEffect =
   | { readonly type: 'read-ready'; readonly id: ReadIndexRequestId; readonly index: LogIndex }
   | { readonly type: 'read-refused'; readonly id: ReadIndexRequestId }
   | ({ readonly type: 'read-snapshot'; readonly to: RaftMemberId } & SnapshotPartRequest)
-  | { readonly type: 'install'; readonly part: SnapshotChunkFromDisk; readonly write: DiskWriteId }
+  | { readonly type: 'install'; readonly part: SnapshotChunkData; readonly write: DiskWriteId }
   | {
       readonly type: 'role'
       readonly role: RaftRoleName
@@ -372,7 +372,7 @@ class RecordingOutbox implements RaftOutbox {
   readSnapshot(to: RaftMemberId, part: SnapshotPartRequest): void {
     this.#add({ type: 'read-snapshot', to, ...part })
   }
-  installSnapshot(part: SnapshotChunkFromDisk, write: DiskWriteId): void {
+  installSnapshot(part: SnapshotChunkData, write: DiskWriteId): void {
     this.#add({ type: 'install', part, write })
   }
   roleChanged(role: RaftRoleName, term: Term, leader: RaftMemberId | null): void {

@@ -453,7 +453,7 @@ async function runPhases(
 
 /** Fails the run with `stuck` unless the cluster recovers fully after the faults have ended. */
 async function awaitRecovery(cluster: SimCluster, plan: FaultPlan, nemesis: Nemesis): Promise<void> {
-  const isRecovered = () => nemesis.healed && cluster.isWhole && cluster.areSlotMovesDone
+  const isRecovered = () => nemesis.isHealed && cluster.isWhole && cluster.areSlotMovesDone
   // The manager carries out slot moves one at a time. So allow extra recovery time for each of them.
   const moves = plan.actions.filter(
     ({ fault }) => fault.type === 'move-slots' || fault.type === 'scale-chains',

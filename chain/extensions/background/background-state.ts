@@ -18,8 +18,9 @@ export type BackgroundThrottles = Readonly<
 declare module '../../events.ts' {
   interface ReplicaOutbox {
     /**
-     * Whether a step of background work may begin now. There may be no time left, because other chains share
-     * the event loop. After a false result, a `flush` event follows in the next iteration. Default: true.
+     * Whether a step of background work may begin now. The iteration's time for such work may be used up,
+     * because other chains share the event loop. After a false result, a `flush` event follows in the next
+     * iteration. Default: true.
      */
     mayWork?(): boolean
   }

@@ -4,8 +4,8 @@
  *
  * Each kind of work runs in steps, and each step has a `BackgroundStepBudget`. A kind runs at most one step
  * in an iteration of the event loop, and has its own throttle, so it never waits for the backlog of another
- * kind. Each step continues where the last one ended. So it does not scan again the keys that are being
- * deleted, or that belong to another chain.
+ * kind. A kind with a cursor continues where its last step ended. So it does not scan again the keys that are
+ * being deleted, or that belong to another chain.
  */
 
 import type { ReplicaOutbox } from '../../events.ts'
@@ -29,7 +29,8 @@ const STEPS = [
   ['sessions', expireIdleSessions],
 ] as const satisfies readonly (readonly [keyof BackgroundThrottles, Step])[]
 
-const STEPS_PER_TICK = 16
+/** The most steps that one kind of background work runs between two ticks. */
+const STEPS_PER_TICK_MAX = 16
 /**
  * One kind of background work pauses while this many of its entries are uncommitted. A client's write commits
  * only after all earlier entries, so more background entries would delay that write.
@@ -38,7 +39,7 @@ const UNCOMMITTED_STEPS_MAX = 4
 
 /** Resets the number of steps that each kind of work may run. Called at each tick. */
 export function resetBackgroundStepLimits({ background }: Replica): void {
-  for (const [kind] of STEPS) background[kind].stepsLeft = STEPS_PER_TICK
+  for (const [kind] of STEPS) background[kind].stepsLeft = STEPS_PER_TICK_MAX
 }
 
 export const hasBackgroundWork = ({ background }: Replica): boolean =>
@@ -51,21 +52,22 @@ export const hasBackgroundWork = ({ background }: Replica): boolean =>
 export function runBackgroundWork(replica: Replica, out: ReplicaOutbox): void {
   if (!isServingHead(replica) || isDrainingWrites(replica) || isStoreDistrusted(replica)) return
   const { log, background } = replica
-  let hasBegun = false
+  let hasRunStep = false
   for (const [kind, step] of STEPS) {
     const throttle = background[kind]
     if (throttle.stepsLeft === 0) continue
     while ((throttle.uncommitted[0] ?? Infinity) <= log.commit.seq) throttle.uncommitted.shift()
     if (throttle.uncommitted.length >= UNCOMMITTED_STEPS_MAX) continue
-    // Ask whether the server has time for background work just once, before the first step. If we asked
+    // Ask only once, before the first step, whether the server has time for background work. If we asked
     // before each step, the first kind of work could use up the time in every iteration, and the other kinds
     // would never run.
-    if (!hasBegun && out.mayWork?.() === false) return
-    hasBegun = true
-    const before = log.last
+    if (!hasRunStep && out.mayWork?.() === false) return
+    hasRunStep = true
+    const lastSeqBefore = log.last
     throttle.isBehind = orIfDamaged(() => step(replica, out), false)
+    // A kind that has finished its work does not look for more until the next tick.
     throttle.stepsLeft = throttle.isBehind ? throttle.stepsLeft - 1 : 0
-    if (log.last > before) throttle.uncommitted.push(log.last)
+    if (log.last > lastSeqBefore) throttle.uncommitted.push(log.last)
   }
 }
 

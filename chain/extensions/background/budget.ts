@@ -4,7 +4,7 @@ import type { ChainLimits } from '../../limits.ts'
  * In the budget of a background step, deleting a key counts as one item. A key that is only read counts as
  * this fraction of an item.
  */
-const SKIP_ITEMS = 1 / 4
+const ITEMS_PER_SKIPPED_KEY = 1 / 4
 
 /**
  * The work that one background step may still do, in items and in bytes. Clients wait while a step runs, so
@@ -28,6 +28,7 @@ export class BackgroundStepBudget {
     return { limit: Math.ceil(this.#items), bytesMax: this.#bytes }
   }
 
+  /** Charges for work of this size. By default, it counts as one item, like the deletion of one key. */
   spend(bytes: number, items = 1): void {
     this.#items -= items
     this.#bytes -= bytes
@@ -35,6 +36,6 @@ export class BackgroundStepBudget {
 
   /** Charges for a key that was read but not changed. */
   skip(bytes: number): void {
-    this.spend(bytes, SKIP_ITEMS)
+    this.spend(bytes, ITEMS_PER_SKIPPED_KEY)
   }
 }

@@ -45,11 +45,11 @@ import { wrongChainFailure } from '../slots/parked-reads.ts'
 import { slotMoveInEntry } from '../slots/slot-records.ts'
 import { clientPositionToLogPosition } from '../slots/version-shift.ts'
 import {
+  cannotResumeFailure,
   hasLogPassedPosition,
   hasOtherStamp,
   isOfOtherLog,
   positionForClient,
-  positionLostFailure,
 } from './client-positions.ts'
 import { isTrimStep, writesForChangefeed, writesForMirror } from './visible-writes.ts'
 import { type WaitingChangefeedRequest, WaitingChangefeedRequests } from './waiting-requests.ts'
@@ -207,7 +207,7 @@ export function answerStartOfWatch(
     .map((position) => clientPositionToLogPosition(replica, position))
     .find((position) => position.seq > log.last || hasOtherStamp(replica, position))
   // Mutant: commit-point-of-other-history
-  if (missing !== undefined) return out.reply(request, positionLostFailure(replica, missing))
+  if (missing !== undefined) return out.reply(request, cannotResumeFailure(replica, missing))
   out.reply(request, { type: 'changes', changes: [], next: positionForClient(replica, log.commit) })
 }
 
@@ -271,7 +271,7 @@ function tryAnswer(replica: Replica, waiting: WaitingChangefeedRequest, out: Rep
     return true
   }
   if (!log.reaches(waiting.after.seq) || isOfOtherLog(replica, waiting)) {
-    out.reply(waiting.request, positionLostFailure(replica, waiting.after))
+    out.reply(waiting.request, cannotResumeFailure(replica, waiting.after))
     return true
   }
   if (waiting.isBeyondLog) return false // only a lease can show whether the position is lost
@@ -467,7 +467,7 @@ function answerTimedOutRequest(
     isOfOtherLog(replica, waiting) ||
     hasLogPassedPosition(replica, waiting)
   )
-    return out.reply(request, positionLostFailure(replica, after))
+    return out.reply(request, cannotResumeFailure(replica, after))
   if (refuseMirrorWithWrongRow(replica, waiting, out)) return
   if (after.seq > waiting.knownSeq || isLeaseValid(replica))
     return replyWithPage(replica, waiting, { type: 'changes', changes: [], next: after }, out)

@@ -7,9 +7,10 @@ import { logPositionToClientPosition } from '../slots/version-shift.ts'
 import type { WaitingChangefeedRequest } from './waiting-requests.ts'
 
 /**
- * Returns the position from which a client continues. It has a version in place of the seq, because the two
- * can differ after keys have moved here from another chain. It has a stamp in place of the epoch. A position
- * that has not committed here has come from the client, and keeps the client's stamp.
+ * Converts a position in the log to the position from which a client continues. The result has a version in
+ * place of the seq, because the two can differ after keys have moved here from another chain. It has a stamp
+ * in place of the epoch. If the position has not committed here, it came from the client, and its `epoch`
+ * already holds the client's stamp.
  */
 export function positionForClient(replica: Replica, position: LogPosition): LogPosition {
   const { seq } = position
@@ -22,17 +23,21 @@ function stampAt({ config, log }: Replica, seq: Seq): Epoch | null {
   return entry === null ? null : stampOfEpoch(config, entry.epoch)
 }
 
-/** Whether the log has an entry at a client's position, but not the one that the client has seen. */
+/**
+ * Whether the log has an entry at `seq`, but not the one that the client has seen. The position must hold the
+ * client's stamp and a seq of this log, not the client's version.
+ */
 export const hasOtherStamp = (replica: Replica, { epoch: stamp, seq }: LogPosition): boolean =>
   stamp !== NO_EPOCH && (stampAt(replica, seq) ?? stamp) !== stamp
 
 /**
- * Whether the client's position belongs to another log, because the chain was set back or reset since. A
+ * Whether the client's position belongs to another log, because the chain was restored or reset since. A
  * client sees only committed entries, and every serving member has all of those. So there are two signs of
  * another log:
- * - The position lay beyond this replica's last entry. This counts only with a lease, because a replica
- *   without one may have been removed from the chain and may just be behind. An idle server has no lease, so
- *   the request waits for one. The sign still counts if the log grows past the position meanwhile.
+ * - The position was beyond this replica's last entry when the request arrived. This counts only with a
+ *   lease, because a replica without one may have been removed from the chain and may just be behind. An idle
+ *   server has no lease, so the request waits for one. The sign still counts if the log grows past the
+ *   position meanwhile.
  * - The committed entry at that seq has another stamp.
  */
 export const isOfOtherLog = (replica: Replica, { seen, isBeyondLog }: WaitingChangefeedRequest): boolean => {
@@ -42,7 +47,7 @@ export const isOfOtherLog = (replica: Replica, { seen, isBeyondLog }: WaitingCha
 }
 
 /**
- * Whether the log has grown past a client's position that lay beyond it. The watch must then end even if no
+ * Whether the log has grown past a client's position that was beyond it. The watch must then end even if no
  * lease comes in time, because a repeated request would find its position in the log and silently skip
  * changes. There is no such risk if the entry there has another stamp, as at a removed head that still
  * takes writes.
@@ -54,7 +59,11 @@ export const hasLogPassedPosition = (
   isBeyondLog &&
   seen.every((position) => position.seq <= replica.log.last && !hasOtherStamp(replica, position))
 
-export const positionLostFailure = ({ self, chain, log }: Replica, { seq }: LogPosition): Failure => {
+/**
+ * Returns the failure for a watch that cannot continue: `POSITION_LOST` if the log no longer reaches back to
+ * its position, and otherwise `LOG_SET_BACK`.
+ */
+export const cannotResumeFailure = ({ self, chain, log }: Replica, { seq }: LogPosition): Failure => {
   const isDiscarded = !log.reaches(seq)
   const why = isDiscarded
     ? `${self} keeps the changes of ${chain} from seq ${log.start.seq + 1} on, and no longer from ${seq + 1} on`

@@ -9,7 +9,7 @@ const NONE: readonly never[] = []
 export class PrefixIndex<Value> {
   readonly #byPrefix = new Map<string, Value>()
   /** The number of prefixes of each length. */
-  readonly #lengths = new Map<number, number>()
+  readonly #countByLength = new Map<number, number>()
 
   get size(): number {
     return this.#byPrefix.size
@@ -23,24 +23,24 @@ export class PrefixIndex<Value> {
     return this.#byPrefix.values()
   }
 
-  /** Adds a prefix that the index does not have. */
+  /** Adds a prefix that the index does not have yet, and returns `value`. */
   add(prefix: Key, value: Value): Value {
     this.#byPrefix.set(prefix, value)
-    this.#lengths.set(prefix.length, (this.#lengths.get(prefix.length) ?? 0) + 1)
+    this.#countByLength.set(prefix.length, (this.#countByLength.get(prefix.length) ?? 0) + 1)
     return value
   }
 
   delete(prefix: Key): void {
     if (!this.#byPrefix.delete(prefix)) return
-    const left = (this.#lengths.get(prefix.length) ?? 0) - 1
-    if (left > 0) this.#lengths.set(prefix.length, left)
-    else this.#lengths.delete(prefix.length)
+    const countLeft = (this.#countByLength.get(prefix.length) ?? 0) - 1
+    if (countLeft > 0) this.#countByLength.set(prefix.length, countLeft)
+    else this.#countByLength.delete(prefix.length)
   }
 
-  /** Returns the values of all prefixes of a key. */
+  /** Returns the values of the indexed prefixes with which `key` begins. */
   matching(key: Key): readonly Value[] {
     let found: Value[] | null = null
-    for (const length of this.#lengths.keys()) {
+    for (const length of this.#countByLength.keys()) {
       const value = length > key.length ? undefined : this.#byPrefix.get(key.slice(0, length))
       if (value === undefined) continue
       found ??= []

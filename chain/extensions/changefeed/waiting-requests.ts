@@ -12,33 +12,38 @@ export interface WaitingChangefeedRequest {
    * commit point, and this field is not updated.
    */
   after: LogPosition
-  /** The seq of the position that the client knows. */
+  /** The seq of the position that the client has sent. Unlike `after`, it does not advance. */
   readonly knownSeq: Seq
-  /** The entries that the client has seen, as seqs of this log with the client's stamps. */
+  /**
+   * The positions that the client has seen. Each has a seq of this log, and the client's stamp as `epoch`.
+   */
   readonly seen: readonly LogPosition[]
   readonly since: Millis
-  /** Whether one of `seen` lay beyond the log when the request came. Such a request never gets changes. */
+  /**
+   * Whether a position in `seen` was beyond the log's end when the request arrived. Such a request never gets
+   * changes.
+   */
   readonly isBeyondLog: boolean
   /**
-   * The client of a mirror. A request without a sender gets no delegation, so this field is cleared if the
-   * client returns the request's delegation before it is granted.
+   * The client that sent the request, if it is a mirror's request. A request without a sender gets no
+   * delegation, so this field is cleared if the client returns the delegation before it is granted.
    */
   sender: MirrorSender | undefined
 }
 
-type RequestTest = (waiting: WaitingChangefeedRequest) => boolean
+type RequestPredicate = (waiting: WaitingChangefeedRequest) => boolean
 
 /**
  * The changefeed requests that wait. A request is *idle* when it has seen everything up to the commit point.
  * Idle requests are indexed by their prefixes, so a commit costs nothing for those that it does not concern.
  */
 export class WaitingChangefeedRequests {
-  /** The requests that are not idle, in the order in which they are looked at. */
+  /** The requests that are not idle, in the order in which the log is searched for their changes. */
   active: WaitingChangefeedRequest[] = []
-  /** Whether `active` must be looked at, even if nothing has committed since the last time. */
+  /** Whether the `active` requests must be handled at the end of this iteration, even if nothing commits. */
   isDue = false
   readonly #idle = new PrefixIndex<Set<WaitingChangefeedRequest>>()
-  readonly #idleOfMirrors = new Set<WaitingChangefeedRequest>()
+  readonly #idleMirrorRequests = new Set<WaitingChangefeedRequest>()
   #idleCount = 0
 
   get count(): number {
@@ -53,7 +58,7 @@ export class WaitingChangefeedRequests {
     const { prefix } = waiting.command
     const requests = this.#idle.get(prefix) ?? this.#idle.add(prefix, new Set())
     requests.add(waiting)
-    if (waiting.command.mirror !== undefined) this.#idleOfMirrors.add(waiting)
+    if (waiting.command.mirror !== undefined) this.#idleMirrorRequests.add(waiting)
     this.#idleCount++
   }
 
@@ -65,20 +70,21 @@ export class WaitingChangefeedRequests {
     ]
   }
 
-  /** Wakes the idle requests that watch `key`. They have seen everything up to `at`. */
+  /** Wakes the idle requests that watch `key`: they become active, and their search continues after `at`. */
   wakeWatchersOf(key: Key, at: LogPosition): void {
     for (const requests of this.#idle.matching(key)) for (const waiting of requests) this.#wake(waiting, at)
   }
 
   /** Wakes the idle requests that pass a test. */
-  wakeIf(test: RequestTest, at: LogPosition): void {
+  wakeIf(test: RequestPredicate, at: LogPosition): void {
     for (const requests of this.#idle.values())
       for (const waiting of requests) if (test(waiting)) this.#wake(waiting, at)
   }
 
-  /** Wakes the idle requests of mirrors that pass a test. With `prefix`, only those of that prefix. */
-  wakeMirrorsIf(test: RequestTest, at: LogPosition, prefix?: Key): void {
-    for (const waiting of prefix === undefined ? this.#idleOfMirrors : (this.#idle.get(prefix) ?? []))
+  /** Wakes the idle mirror requests that pass a test. If `prefix` is given, only its requests are tested. */
+  wakeMirrorsIf(test: RequestPredicate, at: LogPosition, prefix?: Key): void {
+    const candidates = prefix === undefined ? this.#idleMirrorRequests : (this.#idle.get(prefix) ?? [])
+    for (const waiting of candidates)
       if (waiting.command.mirror !== undefined && test(waiting)) this.#wake(waiting, at)
   }
 
@@ -87,7 +93,7 @@ export class WaitingChangefeedRequests {
     const requests = this.#idle.get(prefix)
     requests?.delete(waiting)
     if (requests?.size === 0) this.#idle.delete(prefix)
-    this.#idleOfMirrors.delete(waiting)
+    this.#idleMirrorRequests.delete(waiting)
     this.#idleCount--
     waiting.after = at
     this.active.push(waiting)
@@ -95,7 +101,7 @@ export class WaitingChangefeedRequests {
   }
 
   /** Removes and returns the requests that pass a test. The test must not depend on `after`. */
-  take(test: RequestTest, commit: LogPosition): WaitingChangefeedRequest[] {
+  take(test: RequestPredicate, commit: LogPosition): WaitingChangefeedRequest[] {
     this.wakeIf(test, commit)
     const taken = this.active.filter(test)
     if (taken.length > 0) this.active = this.active.filter((waiting) => !test(waiting))

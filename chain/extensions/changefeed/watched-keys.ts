@@ -8,8 +8,8 @@ import { PrefixIndex } from './prefix-index.ts'
 import { isTrimStep, writesForChangefeed } from './visible-writes.ts'
 import type { WaitingChangefeedRequest } from './waiting-requests.ts'
 
-/** The most entries that `skipUnwatchedEntries` passes in one call. */
-const SKIPPED_MAX = 8192
+/** The most entries that `skipUnwatchedEntries` scans in one call. */
+const SKIPPED_ENTRIES_MAX = 8192
 
 /** Returns the key whose watchers see a write. A part of a collection counts as the collection's key. */
 export const watchedKeyOf = (key: Key): Key => decodeCollectionPartKey(key)?.key ?? key
@@ -22,16 +22,17 @@ export function visitWatchedKeys(entries: EntryBatch, visit: (key: Key | null, s
   entries.visit({ onWrite: ({ key }, _version, seq) => visit(key, seq) })
   for (const entry of entries.nonPlainEntries()) {
     if (slotMoveInEntry(entry) !== null) visit(null, entry.seq)
-    // Any other change of a collection also writes its root.
+    // A trim step writes only parts. Any other change of a collection also writes its root, which has been
+    // visited above.
     if (isTrimStep(entry.writes))
       for (const { key } of writesForChangefeed(entry.writes)) visit(watchedKeyOf(key), entry.seq)
   }
 }
 
 /**
- * Moves the requests that are near the first one past the entries that do not concern them, in one pass over
- * the log. If thousands of idle watches each made their own pass, they would fall behind faster than they
- * catch up.
+ * Advances the position `after` of requests past the entries that do not concern them, in one pass over the
+ * log. It handles only the requests whose positions are near that of `requests[0]`. If thousands of watches
+ * each made their own pass, they would fall behind faster than they catch up.
  *
  * @param requests - their positions must be committed entries of this log.
  */
@@ -41,10 +42,10 @@ export function skipUnwatchedEntries(
 ): void {
   const firstRequestSeq = requests[0]?.after.seq ?? 0
   const nearbyRequests = requests.filter(
-    ({ after }) => Math.abs(after.seq - firstRequestSeq) <= SKIPPED_MAX / 2,
+    ({ after }) => Math.abs(after.seq - firstRequestSeq) <= SKIPPED_ENTRIES_MAX / 2,
   )
   const from = nearbyRequests.reduce((least, { after }) => Math.min(least, after.seq), Infinity)
-  const upTo = Math.min(from + SKIPPED_MAX, log.commit.seq)
+  const upTo = Math.min(from + SKIPPED_ENTRIES_MAX, log.commit.seq)
 
   const seqsByPrefix = new PrefixIndex<Seq[]>()
   for (const { command } of nearbyRequests)

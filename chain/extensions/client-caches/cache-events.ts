@@ -13,7 +13,7 @@ export interface EndedRecall {
   readonly client: string
   readonly waitedMs: number
   readonly endedAtMs: number
-  /** Whether the client has returned the delegation. If not, the delegation has expired. */
+  /** Whether the client has returned the delegation. If not, it has expired or has been replaced. */
   readonly isAnswered: boolean
 }
 
@@ -27,6 +27,7 @@ declare module '../../events.ts' {
     recall?(holder: CacheDelegationHolder, key: Key): void
     /** Tells the server at the end of an iteration that a recall is still unanswered. */
     onRecallsOpen?(): void
+    /** Tells the server at the end of an iteration about a recall that has ended. */
     onRecallEnded?(recall: EndedRecall): void
   }
 }

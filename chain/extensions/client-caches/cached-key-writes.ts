@@ -1,14 +1,14 @@
 /**
- * The head recalls the delegations of a write's keys before the write gets its place in the log. Commits are
- * a prefix of the log, so an entry that waited for a dead client would hold up all later entries.
+ * The head recalls the delegations of a write's keys before the write enters the log. Entries commit in
+ * order, so an entry that waited for a dead client would hold up all later entries.
  *
- * 1. The head evaluates the write. Only then does it know which keys a script writes.
+ * 1. The head evaluates the write. Only then does it know which keys a program writes.
  * 2. If a client caches one of them, the head discards the outcome, recalls those keys and holds the write.
- *    The keys get no new delegation, so readers cannot starve it.
+ *    The keys get no new delegation, so readers cannot starve the write.
  * 3. Once the delegations have ended, the head evaluates the write again, as if it had just arrived.
  *
- * A write that must follow a held write is held, too (`waiting-writes/earlier-writes.ts`). All other writes
- * pass.
+ * A write that must follow a held write is held, too (`waiting-writes/earlier-writes.ts`). No other write
+ * waits.
  */
 
 import { isReservedKey } from '../../../protocol/collections.ts'
@@ -32,13 +32,14 @@ export function holdWriteOfCachedKeys(
 ): boolean {
   // Mutant: recall-inside-the-log
   if (replica.delegations.count === 0) return false
-  const cached: Key[] = []
-  for (const keyWrite of writes) if (recallForWrite(replica, keyWrite, null, out)) cached.push(keyWrite.key)
-  if (cached.length === 0) return false
+  const cachedKeys: Key[] = []
+  for (const keyWrite of writes)
+    if (recallForWrite(replica, keyWrite, null, out)) cachedKeys.push(keyWrite.key)
+  if (cachedKeys.length === 0) return false
   const waiting = holdWrite(replica, write, 'cached-key', out)
   if (waiting === null) return true
   for (const { key } of writes) if (!isReservedKey(key)) replica.waitingWrites.addKey(waiting, key)
-  replica.waitingWrites.addEvaluation(waiting, cached)
+  replica.waitingWrites.addEvaluation(waiting, cachedKeys)
   return true
 }
 
@@ -58,6 +59,7 @@ export function releaseWritesOfKey(replica: Replica, key: Key, out: ReplicaOutbo
 export function forgetUncachedKeys(replica: Replica): void {
   for (const { cachedKeys } of replica.waitingWrites.withReason('cached-key')) {
     for (const key of cachedKeys) {
+      // One key that is still cached keeps the write waiting, so the other keys need no check yet.
       if (isServingHead(replica) && replica.delegations.has(key)) break
       cachedKeys.delete(key)
     }

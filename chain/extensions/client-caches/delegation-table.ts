@@ -34,7 +34,7 @@ interface Delegation {
 
 interface ClientState {
   /**
-   * When this client's delegations expire. All share this time, so granting a new one also renews the others.
+   * When this client's delegations expire, unless they are recalled. Granting a new one renews the others.
    */
   untilMs: Millis
   /** How many recalls were sent to this client. A recall asks the client to stop caching a key. */
@@ -58,12 +58,14 @@ export class DelegationTable {
   readonly #awaited = new Set<Delegation>()
   /** The seq of the newest write that has had to wait until a client stopped caching its key. */
   #newestWaitingSeq = NO_SEQ
-  #count = 0
+  /** The number of delegations of single keys. */
+  #keyDelegationCount = 0
 
   get count(): number {
-    return this.#count + this.mirrors.count
+    return this.#keyDelegationCount + this.mirrors.count
   }
 
+  /** The keys that have a delegation of their own. */
   get keys(): readonly Key[] {
     return [...this.#byKey.keys()]
   }
@@ -93,20 +95,20 @@ export class DelegationTable {
    */
   get committableUpTo(): Seq {
     // Mutant: commit-passes-mirror
-    const forMirrors =
+    const mirrorBound =
       this.mirrors.count === 0 ? NO_BOUND : Math.min(NO_BOUND, this.mirrors.firstWaitingSeq - 1)
     // `#awaited` is ordered by seq, so only its first element counts.
     // Mutant: write-does-not-wait
     if (this.#awaited.size > 0)
-      for (const { awaitedBy } of this.#awaited) return asSeq(Math.min(awaitedBy - 1, forMirrors))
-    return asSeq(forMirrors)
+      for (const { awaitedBy } of this.#awaited) return asSeq(Math.min(awaitedBy - 1, mirrorBound))
+    return asSeq(mirrorBound)
   }
 
   /**
    * Adds a delegation, and replaces an older one of the same key and client. It also extends the client's
    * other delegations until `untilMs`, unless they have been recalled.
    *
-   * @param keyUntilMs - when the key expires. Default: never.
+   * @param newKeyEndsAt - when the key expires, on the replica's monotonic clock. Default: never.
    * @returns how many recalls this client has been sent.
    */
   add(
@@ -114,7 +116,7 @@ export class DelegationTable {
     { client, call }: CacheDelegationHolder,
     nowMs: Millis,
     untilMs: Millis,
-    keyUntilMs = asMillis(Infinity),
+    newKeyEndsAt = asMillis(Infinity),
   ): number {
     const old = this.#byKey.get(key)?.get(client)
     if (old !== undefined) this.#remove(old, nowMs)
@@ -126,10 +128,10 @@ export class DelegationTable {
     // If the client may already cache this key, keep the later of the old and the new expiry time of the key.
     // The new time is earlier if the wall clock has jumped forward meanwhile. But the client may still rely
     // on the old time.
-    const keyEndsAt = asMillis(Math.max(keyUntilMs, old?.keyEndsAt ?? 0))
+    const keyEndsAt = asMillis(Math.max(newKeyEndsAt, old?.keyEndsAt ?? 0))
     holders.set(client, { key, client, call, awaitedBy: NO_SEQ, endsAt: untilMs, keyEndsAt })
     this.#byKey.set(key, holders)
-    this.#count++
+    this.#keyDelegationCount++
     return clientState.recallCount
   }
 
@@ -137,7 +139,7 @@ export class DelegationTable {
    * Freezes the expiry time of each delegation of `key`, so that nothing extends it any more. A delegation is
    * removed at once if the key's time to live has ended.
    *
-   * @returns the clients that must be asked to stop caching the key. Each is named only once.
+   * @returns the clients that must be asked to stop caching the key. It omits those that were asked before.
    */
   recall(key: Key, nowMs: Millis): readonly CacheDelegationHolder[] {
     const recalled: Delegation[] = []
@@ -157,7 +159,7 @@ export class DelegationTable {
 
   /** Makes the new entry at `seq` wait until no client caches `key` any more. Call `recall` first. */
   waitFor(key: Key, seq: Seq): void {
-    if (seq < this.#newestWaitingSeq) this.#replaceFrom(seq)
+    if (seq < this.#newestWaitingSeq) this.#moveWaitsBackTo(seq)
     for (const delegation of this.#byKey.get(key)?.values() ?? []) {
       if (delegation.awaitedBy !== NO_SEQ) continue
       delegation.awaitedBy = seq
@@ -171,7 +173,7 @@ export class DelegationTable {
    * entries may write the same keys as the dropped ones. So if a dropped entry was waiting for a client to
    * stop caching a key, the entry at `seq` now waits for that.
    */
-  #replaceFrom(seq: Seq): void {
+  #moveWaitsBackTo(seq: Seq): void {
     for (const delegation of this.#awaited) if (delegation.awaitedBy > seq) delegation.awaitedBy = seq
     this.#newestWaitingSeq = seq
   }
@@ -202,7 +204,7 @@ export class DelegationTable {
 
   #remove(delegation: Delegation, nowMs: Millis, { isAnswered } = { isAnswered: false }): void {
     const { key, client } = delegation
-    this.#count--
+    this.#keyDelegationCount--
     this.#clients.get(client)?.keys.delete(key)
     const holders = this.#byKey.get(key)
     holders?.delete(client)

@@ -6,10 +6,10 @@
  * Only the head delegates, so it can recall a key before it appends a write of that key
  * (`cached-key-writes.ts`).
  *
- * Safety does not rest on that. A replica does not report an entry as durable until the delegations of its
- * keys have been returned or have expired. The tail commits only what is durable at every member. So no write
- * commits while a client still answers with the old value, even if another member has become the head
- * meanwhile.
+ * Safety does not rest on that early recall. A replica does not report an entry as durable until the
+ * delegations of its keys have been returned or have expired. The tail commits only what is durable at every
+ * member. So no write commits while a client still answers with the old value, even if another member has
+ * become the head meanwhile.
  */
 
 import type { SlotMove } from '../../../protocol/chain-config.ts'
@@ -99,13 +99,17 @@ function isCacheable(value: Uint8Array, command: ReadCommand): boolean {
   return root === null || (root.type === 'hash' && command.type !== 'get')
 }
 
-/** Returns the move of slots from this chain if their copy has caught up, so that the handover is near. */
+/**
+ * Returns the move of slots from this chain if its handover is near: the manager has ordered the handover, or
+ * the other chain's copy has caught up. Otherwise it returns null.
+ */
 export function moveBeforeHandover({ config, chain, slots }: Replica): SlotMove | null {
   const move = config?.moving
   const isNear = move?.from === chain && (move.handover === true || slots.caughtUp?.move === move.number)
   return isNear ? move : null
 }
 
+/** Returns a predicate that tells whether a key belongs to one of these slots. */
 export const isInSlots = (slots: readonly SlotRange[]) => (key: Key) =>
   rangesContainSlot(slots, slotOfKey(key))
 
@@ -128,6 +132,7 @@ export function recallForWrite(
   if (delegations.mirrors.count === 0 || isReservedKey(key)) return isCached
   // A mirror does not answer reads of expired keys or of collections, but sends them to the chain. So the
   // head's background work, which writes only such keys and cannot be held, need not wait for mirrors.
+  // The deletion of an expired key carries the time at which the head found it expired. Others carry 0.
   const expiredAtWallMs = 'value' in write && write.value === null ? write.expiresAtWallMs : 0
   const isCollection = () => {
     const found = orIfDamaged(() => store.get(key), null)
@@ -136,6 +141,7 @@ export function recallForWrite(
   return delegations.mirrors.announce(key, { expiredAtWallMs, seq, isCollection }, nowMs) || isCached
 }
 
+/** Recalls the delegations of one key, but no mirrors. @returns whether a client may still cache the key. */
 function recallKey({ delegations, nowMs }: Replica, key: Key, out: ReplicaOutbox): boolean {
   if (!delegations.isCached(key)) return false
   for (const holder of delegations.recall(key, nowMs)) out.recall?.(holder, key)

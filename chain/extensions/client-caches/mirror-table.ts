@@ -19,9 +19,14 @@ export interface MirrorHolder extends MirrorRequest {
 }
 
 interface DelegationTimes {
+  /** From this time on, the delegation is outdated, and the mirror should get a new one. */
   readonly renewAtMs: number
+  /** When the delegation expires. */
   readonly untilMs: number
-  /** The mirror shows no key whose expiry time is below this replica's monotonic time plus this lead. */
+  /**
+   * The replica's wall clock minus its monotonic clock when it granted the delegation, plus a margin. At the
+   * monotonic time `nowMs`, the mirror treats a key as expired if it expires before `nowMs + wallLeadMs`.
+   */
   readonly wallLeadMs: number
 }
 
@@ -46,19 +51,28 @@ interface MirroredPrefix {
   readonly notices: Map<Key, number>
   /** The keys of the notices that some delegation does not list, oldest first. */
   readonly unconfirmed: Set<Key>
-  /** The value of the counter when a notice last began or ended. */
+  /**
+   * The value of the counter when a notice last began or ended, or when all delegations were recalled. A
+   * delegation with a lower number is outdated.
+   */
   lastChangeNumber: number
 }
 
-/** The number of a notice that waits for no delegation, because no mirror answers reads of its key. */
+/**
+ * The number of a notice that waits for no delegation, because no mirror answers reads of its key. It is
+ * below the number of every delegation.
+ */
 const CONFIRMED = 0
 /** A mirror has two delegations at a time, and a few more if replies get lost. */
-const DELEGATIONS_OF_MIRROR_MAX = 8
+const DELEGATIONS_PER_MIRROR_MAX = 8
 
 export class MirrorTable {
   /** The number of delegations. */
   count = 0
-  /** The prefixes whose mirrors may have to be told something. The caller empties the set. */
+  /**
+   * The prefixes whose delegations have become outdated, because a notice began or ended, or by `recallAll`.
+   * The changefeed wakes the requests of their mirrors, and empties the set.
+   */
   readonly changed = new Set<Key>()
   readonly #prefixes = new PrefixIndex<MirroredPrefix>()
   /** The prefixes that have open notices. */
@@ -66,6 +80,7 @@ export class MirrorTable {
   /** The entries that may not commit while their prefix has a delegation below `number`. */
   #waitingEntries: { readonly mirrored: MirroredPrefix; readonly number: number; readonly seq: Seq }[] = []
   readonly #recalls: RecallLog
+  /** The last number that a delegation or a change of notices has got. */
   #counter = CONFIRMED
 
   constructor(recalls: RecallLog) {
@@ -74,7 +89,7 @@ export class MirrorTable {
 
   /** Whether any mirror may still answer reads of this key. */
   has(key: Key): boolean {
-    return this.count > 0 && this.#prefixes.matching(key).some((mirrored) => answersKey(mirrored, key))
+    return this.count > 0 && this.#prefixes.matching(key).some((mirrored) => mayMirrorAnswer(mirrored, key))
   }
 
   /** The seq of the first entry that waits for a mirror, or infinity. */
@@ -89,17 +104,21 @@ export class MirrorTable {
     return this.#prefixes.get(prefix)?.notices.keys() ?? null
   }
 
-  /** Returns the state of the delegation that a mirror still uses. An `outdated` one must be replaced. */
+  /**
+   * Returns the state of the delegation that a mirror still uses, which is that of the round `returnsBelow`.
+   * An `outdated` one must be replaced.
+   */
   stateOf(holder: MirrorHolder, nowMs: Millis): 'none' | 'current' | 'outdated' {
     const mirrored = this.#prefixes.get(holder.prefix)
-    const own = holder.returnsBelow < holder.round ? ownDelegations(mirrored, holder) : []
+    const own = holder.returnsBelow < holder.round ? delegationsOfMirror(mirrored, holder) : []
     const used = own.find((delegation) => delegation.holder.round === holder.returnsBelow)
     if (mirrored === undefined || used === undefined) return 'none'
     return used.number > mirrored.lastChangeNumber && nowMs < used.times.renewAtMs ? 'current' : 'outdated'
   }
 
   hasRoomFor(holder: MirrorHolder): boolean {
-    return ownDelegations(this.#prefixes.get(holder.prefix), holder).length < DELEGATIONS_OF_MIRROR_MAX
+    const own = delegationsOfMirror(this.#prefixes.get(holder.prefix), holder)
+    return own.length < DELEGATIONS_PER_MIRROR_MAX
   }
 
   /**
@@ -138,7 +157,8 @@ export class MirrorTable {
    * @param write.expiredAtWallMs - if the write deletes an expired key, a time at which it had expired.
    * Otherwise it is 0.
    * @param write.isCollection - whether the key's committed version is a collection.
-   * @param write.seq - the write's seq if it is in the log already. It then commits only after the wait.
+   * @param write.seq - the write's seq if it is in the log already. It then commits only after the notice is
+   * confirmed.
    * @returns whether the write must wait for a mirror.
    */
   announce(
@@ -148,10 +168,11 @@ export class MirrorTable {
   ): boolean {
     let mustWait = false
     for (const mirrored of this.#prefixes.matching(key)) {
-      const isPast =
+      const isExpiredAtMirrors =
         write.expiredAtWallMs !== 0 && hasPassedAtAllMirrors(mirrored, write.expiredAtWallMs, nowMs)
-      if (!mirrored.notices.has(key)) this.#openNotice(mirrored, key, isPast || write.isCollection(), nowMs)
-      if (isPast || !answersKey(mirrored, key)) continue
+      if (!mirrored.notices.has(key))
+        this.#openNotice(mirrored, key, isExpiredAtMirrors || write.isCollection(), nowMs)
+      if (isExpiredAtMirrors || !mayMirrorAnswer(mirrored, key)) continue
       mustWait = true
       const number = mirrored.notices.get(key) ?? Infinity
       if (write.seq !== null) this.#waitingEntries.push({ mirrored, number, seq: write.seq })
@@ -201,9 +222,9 @@ export class MirrorTable {
   }
 
   /** Removes the delegations that a request returns. @returns the keys whose notices are now confirmed. */
-  confirm(holder: MirrorHolder, nowMs: Millis): Key[] {
+  removeReturned(holder: MirrorHolder, nowMs: Millis): Key[] {
     const mirrored = this.#prefixes.get(holder.prefix)
-    const own = ownDelegations(mirrored, holder)
+    const own = delegationsOfMirror(mirrored, holder)
     const returned = own.filter((delegation) => delegation.holder.round < holder.returnsBelow)
     return mirrored === undefined ? [] : this.#remove(mirrored, returned, nowMs, { isAnswered: true })
   }
@@ -225,6 +246,7 @@ export class MirrorTable {
     }
   }
 
+  /** Removes delegations of one prefix. @returns the keys whose notices are now confirmed. */
   #remove(
     mirrored: MirroredPrefix,
     ended: readonly Delegation[],
@@ -253,7 +275,7 @@ export class MirrorTable {
       )
     const confirmed: Key[] = []
     for (const key of mirrored.unconfirmed) {
-      if (answersKey(mirrored, key)) break
+      if (mayMirrorAnswer(mirrored, key)) break
       mirrored.unconfirmed.delete(key)
       confirmed.push(key)
     }
@@ -261,14 +283,16 @@ export class MirrorTable {
   }
 }
 
-const ownDelegations = (mirrored: MirroredPrefix | undefined, { client, id }: MirrorHolder): Delegation[] =>
-  mirrored?.byMirrorId.get(id)?.filter(({ holder }) => holder.client === client) ?? []
+const delegationsOfMirror = (
+  mirrored: MirroredPrefix | undefined,
+  { client, id }: MirrorHolder,
+): Delegation[] => mirrored?.byMirrorId.get(id)?.filter(({ holder }) => holder.client === client) ?? []
 
 const oldestNumber = ({ delegations }: MirroredPrefix): number =>
   delegations.values().next().value?.number ?? Infinity
 
-/** Whether some delegation of this prefix does not list the key as dirty. */
-const answersKey = (mirrored: MirroredPrefix, key: Key): boolean =>
+/** Whether a mirror may answer reads of the key, because some delegation does not list it as dirty. */
+const mayMirrorAnswer = (mirrored: MirroredPrefix, key: Key): boolean =>
   oldestNumber(mirrored) < (mirrored.notices.get(key) ?? Infinity)
 
 /**

@@ -36,10 +36,12 @@ const RENEW_SHARE = 1 / 4
  */
 const EXPIRY_MARGIN_MS = 10
 /**
- * The room for dirty keys in a delegation. If they need more, as during an import, no delegation is granted.
- * Mirrors then send their reads to the chain, and delay no write.
+ * The most bytes of dirty keys that a delegation lists. If there are more, as during an import, no delegation
+ * is granted. Mirrors then send their reads to the chain, and delay no write.
  */
-const DIRTY_KEYS = { bytesMax: 256 * 1024, bytesEach: 64 } as const
+const DIRTY_KEYS_BYTES_MAX = 256 * 1024
+/** Each dirty key counts this many bytes in addition to its length. */
+const DIRTY_KEY_OVERHEAD_BYTES = 64
 
 /** A mirror sends this as its round if it wants no delegation. */
 const ROUND_WITHOUT_DELEGATION = 0
@@ -51,7 +53,7 @@ function mirrorHolderOf({ command, sender }: RequestWithSender): MirrorHolder | 
   return { client: sender.client, prefix: command.prefix, id, round, returnsBelow }
 }
 
-/** Whether slots have moved since a mirror read its copy, so that it lacks keys or has foreign ones. */
+/** Whether slots have moved since a mirror read its copy, so that it lacks keys or has another chain's. */
 // Mutant: mirror-ignores-moves
 export function isMirrorOfOtherSlots(
   { config }: Replica,
@@ -63,7 +65,8 @@ export function isMirrorOfOtherSlots(
 /** Ends the delegations that a mirror's request returns, and releases the writes that waited for them. */
 export function onMirrorRequest(replica: Replica, request: RequestWithSender, out: ReplicaOutbox): void {
   const holder = mirrorHolderOf(request)
-  if (holder !== null) onConfirmed(replica, replica.delegations.mirrors.confirm(holder, replica.nowMs), out)
+  if (holder === null) return
+  resumeWritesOfKeys(replica, replica.delegations.mirrors.removeReturned(holder, replica.nowMs), out)
 }
 
 /**
@@ -81,10 +84,11 @@ export function onDelegationReturned(
     if (waiting.command.mirror?.round === holder.call && waiting.sender?.client === holder.client)
       waiting.sender = undefined
   delegations.giveBack(key, holder, nowMs)
-  onConfirmed(replica, [key, ...delegations.mirrors.giveBack(key, holder, nowMs)], out)
+  resumeWritesOfKeys(replica, [key, ...delegations.mirrors.giveBack(key, holder, nowMs)], out)
 }
 
-function onConfirmed(replica: Replica, keys: readonly Key[], out: ReplicaOutbox): void {
+/** Lets entries commit after delegations have ended, and releases the held writes of these keys. */
+function resumeWritesOfKeys(replica: Replica, keys: readonly Key[], out: ReplicaOutbox): void {
   advanceCommitAndRecovery(replica, out)
   for (const key of keys) releaseWritesOfKey(replica, key, out)
 }
@@ -145,8 +149,8 @@ function possibleDelegation(replica: Replica, request: RequestWithSender) {
   let bytes = 0
   const notices = replica.delegations.mirrors.noticesOf(command.prefix)
   for (const key of notices ?? keysBeingWritten(replica, command)) {
-    bytes += DIRTY_KEYS.bytesEach + key.length
-    if (bytes > DIRTY_KEYS.bytesMax) return null
+    bytes += DIRTY_KEY_OVERHEAD_BYTES + key.length
+    if (bytes > DIRTY_KEYS_BYTES_MAX) return null
     dirty.push(key)
   }
   return { holder, ms, dirty }

@@ -3,8 +3,9 @@ import type { EndedRecall } from './cache-events.ts'
 
 /** Counts how often and how long a replica has waited for clients to stop answering reads by themselves. */
 export class RecallLog {
+  /** The number of recalls that have begun, including those that have ended. */
   count = 0
-  /** The total time during which at least one recall was unanswered. */
+  /** The total time during which at least one recall was open. It is updated when the last open one ends. */
   waitedMs = 0
   /** The recalls that have ended since the server was last told. */
   readonly ended: EndedRecall[] = []

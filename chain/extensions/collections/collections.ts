@@ -1,7 +1,7 @@
 /**
- * Cleans up after a collection, such as a hash, is deleted. The head first writes only a *tombstone*, a
- * record that names the deleted collection. Later it *purges* the collection in the background: it deletes
- * its parts, such as the fields of the hash.
+ * Cleans up after a collection, such as a hash, is deleted. The entry that deletes it also writes a
+ * *tombstone*, a record that names the deleted collection. Later the head *purges* the collection in the
+ * background: it deletes its parts, such as the fields of the hash.
  */
 
 import { isChangefeedHintKey, isReservedKey } from '../../../protocol/collections.ts'
@@ -23,8 +23,8 @@ import {
 
 interface CollectionsState {
   /**
-   * Whether the log has ever had a write to a reserved key, such as a field of a hash. This saves a lookup:
-   * as long as no collection (such as a hash) exists, a write need not check whether it replaces one.
+   * Whether the log may have had a write to a part of a collection, such as a field of a hash. This saves a
+   * lookup: as long as no parts exist, a write need not check whether it replaces a collection.
    */
   hasLoggedParts: boolean
   /**
@@ -52,8 +52,7 @@ export function flagIfLogHasDirtyCollectionParts({ collections, log }: Replica):
 }
 
 /**
- * Returns the writes of a change, plus a tombstone for each collection (such as a hash) that they delete or
- * replace.
+ * Returns the writes of a proposed entry, plus a tombstone for each collection that they delete or replace.
  */
 export function withCollectionTombstones(
   replica: Replica,
@@ -62,10 +61,10 @@ export function withCollectionTombstones(
   // An entry that copies keys from another chain needs no new tombstones.
   // The other chain's tombstones are copied like any other key.
   // Mutant: hashes-without-tombstones
-  const mayEndCollections =
+  const mayDeleteCollections =
     copied === undefined &&
     (replica.store.hasParts || replica.collections.hasLoggedParts || writes.some(writesReservedKey))
-  if (!mayEndCollections) return writes
+  if (!mayDeleteCollections) return writes
   const damagedKeys: Key[] = []
   const tombstones = tombstonesForDeletedCollections(writes, (key) => {
     const before = versionToOverwrite(replica, key)

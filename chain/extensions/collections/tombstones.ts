@@ -21,12 +21,12 @@ import { asKey, type Key, NEVER_EXPIRES } from '../../../protocol/ids.ts'
 import { type CleanStore, DamagedRowError } from '../../store/clean-store.ts'
 import type { BackgroundStepBudget } from '../background/budget.ts'
 
-const EMPTY = new Uint8Array(0)
+const EMPTY_VALUE = new Uint8Array(0)
 /**
  * The budget cost of one tombstone, in items. Handling it takes two scans of the store, which cost about as
  * much as deleting two keys.
  */
-const TOMBSTONE_ITEMS = 2
+const ITEMS_PER_TOMBSTONE = 2
 
 /**
  * Returns a tombstone for each collection, such as a hash, that these writes delete or replace.
@@ -40,8 +40,8 @@ export function tombstonesForDeletedCollections(
   newest: (key: Key) => VersionedValue | null,
 ): KeyWrite[] {
   const tombstones: KeyWrite[] = []
-  /** The prefixes of the parts that these writes change. Most entries delete no collection, and need none. */
-  let writtenPrefixes: Set<Key> | undefined
+  // These two are computed at their first use, because most entries delete no collection.
+  let writtenPartPrefixes: Set<Key> | undefined
   let writesReservedKey: boolean | undefined
   for (const { key, value } of writes) {
     if (isReservedKey(key)) continue
@@ -53,19 +53,19 @@ export function tombstonesForDeletedCollections(
     if (isSameCollection) continue
     const tombstone = tombstoneKey(key, root.born)
     writesReservedKey ??= writes.some(({ key }) => isReservedKey(key))
-    writtenPrefixes ??= new Set(
+    writtenPartPrefixes ??= new Set(
       writes.flatMap(({ key }) =>
         isReservedKey(key) ? (decodeCollectionPartKey(key)?.partKeyPrefix ?? []) : [],
       ),
     )
     // The same entry may have unpacked the collection before it deleted it.
     // Mutant: unpacked-without-tombstone
-    const isUnpackedByEntry = writtenPrefixes.has(partPrefixOfTombstoneOrTrim(tombstone))
+    const isUnpackedByEntry = writtenPartPrefixes.has(partPrefixOfTombstoneOrTrim(tombstone))
     const hasParts = !root.isPacked || isUnpackedByEntry
     if (hasParts || writesReservedKey)
       tombstones.push({
         key: hasParts ? tombstone : changefeedHintKey(tombstone),
-        value: EMPTY,
+        value: EMPTY_VALUE,
         expiresAtWallMs: NEVER_EXPIRES,
       })
   }
@@ -73,7 +73,7 @@ export function tombstonesForDeletedCollections(
 }
 
 /**
- * Returns a tombstone for each collection that has parts under this key. It is for a key whose value is lost:
+ * Returns a tombstone for each collection that has parts under this key. It is for a damaged value:
  * nothing else tells whether that value was a root, and of which collection.
  */
 export function tombstonesForStoredParts(store: CleanStore, key: Key): KeyWrite[] {
@@ -83,6 +83,7 @@ export function tombstonesForStoredParts(store: CleanStore, key: Key): KeyWrite[
     try {
       found = store.scan({ prefix, after, limit: 1, keysOnly: true })[0]?.key
     } catch (error) {
+      // Only the key of the part is needed, so a part with a damaged value counts like any other.
       if (!(error instanceof DamagedRowError && error.key?.startsWith(prefix))) throw error
       found = error.key
     }
@@ -92,7 +93,7 @@ export function tombstonesForStoredParts(store: CleanStore, key: Key): KeyWrite[
   // In the key of a part, a letter follows the prefix that it shares with its siblings. So a search after
   // that prefix plus 0xff finds the first part of the next collection.
   for (let part = partAfter(null); part !== null; part = partAfter(asKey(`${part.partKeyPrefix}\xff`)))
-    tombstones.push({ key: tombstoneKeyForPart(part), value: EMPTY, expiresAtWallMs: NEVER_EXPIRES })
+    tombstones.push({ key: tombstoneKeyForPart(part), value: EMPTY_VALUE, expiresAtWallMs: NEVER_EXPIRES })
   return tombstones
 }
 
@@ -112,8 +113,8 @@ export interface PurgeCursor {
  *
  * @param options.from - `next` of the previous step, whose keys must have been deleted, or null to start at
  * the first tombstone. It keeps a step from scanning keys whose deletion has not reached the disk yet.
- * @param options.isOwn - whether a tombstone belongs to this chain and not to a slot move. If null, all do.
- * @returns the keys, and the cursor for the next step, which is null after the last tombstone.
+ * @param options.isOwn - whether this chain owns the slot of a tombstone. If null, it owns all slots.
+ * @returns the keys, and the cursor for the next step, which is null if a new pass must begin.
  */
 export function findKeysToPurge(
   store: CleanStore,
@@ -144,7 +145,7 @@ export function findKeysToPurge(
       if (budget.isSpent) return { keys, next: { tombstone, part: keys.at(-1) ?? null } }
       keys.push(tombstone)
     }
-    budget.spend(tombstone.length, TOMBSTONE_ITEMS)
+    budget.spend(tombstone.length, ITEMS_PER_TOMBSTONE)
   }
   return { keys, next }
 }

@@ -3,7 +3,8 @@
  * unreachable, and writes a *trim record* for its collection. While that record exists, the head runs steps
  * that delete such parts. The program runner does each step, because only it knows the collection's layout.
  *
- * A step changes nothing that a reader can see, so it does not write the root. Every step writes the record.
+ * A step changes nothing that a reader can see, so it does not write the root. Every step rewrites or deletes
+ * the trim record.
  */
 import {
   collectionOfTrimRecord,
@@ -29,7 +30,7 @@ import { ownedKeyFilter } from '../slots/slot-owner.ts'
 export type TrimCleanupStoreView = Pick<ProgramStoreView, 'newest' | 'newestFrom' | 'seq'>
 
 const NO_PAYLOAD = new Uint8Array(0)
-/** The head looks at this many records to find one that it may work on. */
+/** The head scans at most this many trim records to find one that this chain owns and has not deleted. */
 const SCANNED_RECORDS_MAX = 64
 
 /** Returns the writes of the next step for one trim record. */

@@ -15,7 +15,10 @@ import type { ReplicaEvent, ReplicaOutbox } from '../../events.ts'
 import { isHead, type Replica } from '../../state.ts'
 
 interface EarlyAnswersState {
-  /** The client that listens to each session, and the number of its `listen` call, which each answer has. */
+  /**
+   * The client that listens to each session, and the number of its `listen` call. Each early answer carries
+   * that number.
+   */
   readonly bySession: Map<SessionId, { readonly client: string; readonly call: number }>
   /** The entries up to this seq have been answered, or were committed before anybody listened. */
   answeredUpTo: Seq
@@ -33,6 +36,7 @@ declare module '../../events.ts' {
       readonly owner: string
       readonly client: string
       readonly call: number
+      /** True to start listening, and false to stop. */
       readonly isOn: boolean
     }
   }
@@ -53,11 +57,14 @@ export const newEarlyAnswersState = (): EarlyAnswersState => ({ bySession: new M
 /** A larger result is sent only by the head, because a second copy would take more time than it saves. */
 const RESULT_BYTES_MAX = 4096
 
+const NO_SESSIONS: readonly SessionId[] = []
+
 const mayAnswerEarly = (replica: Replica): boolean => replica.serving && !isHead(replica)
 
 /**
  * Begins or ends the early answers of a session. There is no reply, so a user cannot discover the sessions of
- * other users. The head has answered the opening of the session, so every member has committed it.
+ * other users. The client listens only after the head has answered the opening of the session. The ack passed
+ * this member before it reached the head, so the session is already in the store.
  */
 export function onListen(replica: Replica, { session, owner, client, call, isOn }: ListenEvent): void {
   const { config, earlyAnswers, store, log, limits } = replica
@@ -92,8 +99,6 @@ export function sendEarlyAnswers(replica: Replica, out: ReplicaOutbox): void {
   }
   earlyAnswers.answeredUpTo = upTo
 }
-
-const NO_SESSIONS: readonly SessionId[] = []
 
 /** Forgets a client that has disconnected. */
 export function endEarlyAnswersTo({ earlyAnswers: { bySession } }: Replica, peer: string): void {

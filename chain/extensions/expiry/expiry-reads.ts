@@ -29,7 +29,7 @@ type ExpiryQuery = Extract<ChainMessage, { type: 'expiry-query' }>
 type ExpiryVerdict = Extract<ChainMessage, { type: 'expiry-verdict' }>
 type ReadEvent = Extract<ReplicaEvent, { type: 'read' }>
 
-interface Page {
+interface ScanPage {
   readonly items: readonly StoredItem[]
   readonly more: boolean
 }
@@ -38,8 +38,8 @@ const NONE: readonly StoredItem[] = []
 
 /**
  * Returns the time that decides which keys count as expired for this read. That is normally the replica's
- * wall clock. But if the read has already asked the head about expired keys, it is the time of the head's
- * answer. Otherwise more keys could expire during each round trip, and the read could wait forever.
+ * wall clock. But if the read has already asked the head about expired keys, it is at most the time of the
+ * head's verdict. Otherwise more keys could expire during each round trip, and the read could wait forever.
  */
 const expiryCutoffWallMs = ({ wallMs }: Replica, { verdictAtWallMs = wallMs }: CleanStoreRead): Millis =>
   asMillis(Math.min(wallMs, verdictAtWallMs))
@@ -106,7 +106,7 @@ function holdReadOfExpiredItems(
  * ends before its first expired key, unless that would leave it empty. Without this, each round of deletions
  * could pull further expired keys into the page, and the scan would wait again and again.
  */
-export function cutPageAtExpiredKey(replica: Replica, read: CleanStoreRead, page: Page): Page {
+export function cutPageAtExpiredKey(replica: Replica, read: CleanStoreRead, page: ScanPage): ScanPage {
   if (read.verdictAtWallMs === undefined) return page
   const first = page.items.findIndex((item) => isExpired(item, expiryCutoffWallMs(replica, read)))
   return first > 0 ? { items: page.items.slice(0, first), more: true } : page
@@ -150,7 +150,7 @@ function askHeadAboutExpiredKeys(replica: Replica, out: ReplicaOutbox): void {
   if (config === null || head === undefined || pending === null) return
   const query = { type: 'expiry-query', epoch: config.epoch, query: pending.id, keys: pending.keys } as const
   if (isHead(replica)) {
-    const verdict = verdictOn(replica, query, out)
+    const verdict = deleteExpiredKeysForQuery(replica, query, out)
     if (verdict !== null) readsAwaitingVerdict.decide(verdict)
   } else if (pending.sentAt === null || nowMs - pending.sentAt >= limits.retryMs) {
     pending.sentAt = nowMs
@@ -165,16 +165,16 @@ export function onExpiryQuery(
   out: ReplicaOutbox,
 ): void {
   if (!isHead(replica) || isStoreDistrusted(replica)) return
-  const verdict = orIfDamaged(() => verdictOn(replica, query, out), null)
+  const verdict = orIfDamaged(() => deleteExpiredKeysForQuery(replica, query, out), null)
   if (verdict !== null) out.send(from, verdict)
 }
 
 /**
  * At the head, answers a replica that asks whether keys have expired. It deletes those that have, and returns
- * the *verdict*: the head's time and its last seq. Returns null if this head may not write now, because it is
- * leaving or yielding. The replica then asks again, here or at the next head.
+ * the *verdict*: the head's time and its last seq. Returns null if this head does not serve, or if it must
+ * delete keys but accepts no more writes. The replica then asks again, here or at the next head.
  */
-function verdictOn(
+function deleteExpiredKeysForQuery(
   replica: Replica,
   { epoch, query, keys }: ExpiryQuery,
   out: ReplicaOutbox,

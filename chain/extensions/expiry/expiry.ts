@@ -23,8 +23,8 @@ import { ReadsAwaitingVerdict } from './reads-awaiting-verdict.ts'
 interface ExpiryState {
   readonly readsAwaitingVerdict: ReadsAwaitingVerdict<WaitingRead>
   /**
-   * Where the search for expired keys continues, in the index of keys by expiry time. All keys before this
-   * point were deleted, or belong to other chains.
+   * Where the search for expired keys continues, in the index of keys by expiry time. The keys before this
+   * point were deleted, belong to other chains, or are damaged.
    */
   searchCursor: ExpiryIndexEntry
   /** Whether any key may have a time to live. Null until the store has been asked. */
@@ -43,7 +43,7 @@ export const newExpiryState = (): ExpiryState => ({
   hasExpiringKeys: null,
 })
 
-/** The index of expiries is read in pages of this many keys. */
+/** The expiry index is read in pages of this many keys. */
 const INDEX_PAGE_KEYS = 128
 
 /**
@@ -72,7 +72,11 @@ export function deletionsForExpiredKeys(
   return writes
 }
 
-/** Runs one step of background work. @returns whether expired keys are left. */
+/**
+ * Deletes expired keys at the head, as one step of background work.
+ *
+ * @returns whether the budget was spent, so that more expired keys may be left.
+ */
 export function deleteExpiredKeysStep(replica: Replica, out: ReplicaOutbox): boolean {
   if (!mayHaveExpiringKeys(replica)) return false
   const { expiry, store, wallMs } = replica
@@ -137,11 +141,12 @@ export function isHeadWithKeyExpiringSoon(replica: Replica): boolean {
   )
 }
 
+/** Sets `hasExpiringKeys` if a new entry has a write with an expiry time. */
 export function flagIfEntryHasExpiringKeys({ expiry }: Replica, entry: Entry): void {
-  if (expiry.hasExpiringKeys !== true && entry.writes.some(expires)) expiry.hasExpiringKeys = true
+  if (expiry.hasExpiringKeys !== true && entry.writes.some(hasExpiryTime)) expiry.hasExpiringKeys = true
 }
 
-const expires = ({ expiresAtWallMs }: KeyWrite): boolean => expiresAtWallMs !== NEVER_EXPIRES
+const hasExpiryTime = ({ expiresAtWallMs }: KeyWrite): boolean => expiresAtWallMs !== NEVER_EXPIRES
 
 /**
  * Returns the events of a write: `expired` for each key that it has found or replaced after its expiry time,
@@ -155,7 +160,7 @@ export function eventsOfWrite(
   { writes, events = NO_EVENTS }: CommandOutcome,
   readExpiredKeys: readonly Key[] | null,
 ): readonly KeyEvent[] {
-  // A program has read each key that it writes.
+  // A program has read each key that it writes, so `readExpiredKeys` already has the expired ones.
   const mayReplace = command.type !== 'call' && mayHaveExpiringKeys(replica)
   const replaced = mayReplace ? writesOverExpiredKeys(replica, writes) : NO_WRITES
   if (readExpiredKeys === null && replaced.length === 0)
@@ -174,12 +179,8 @@ const writesOverExpiredKeys = (replica: Replica, writes: readonly KeyWrite[]): K
 const areEventsImplied = (events: readonly KeyEvent[], writes: readonly KeyWrite[]): boolean =>
   events.length === writes.length &&
   writes.every(({ key, value, expiresAtWallMs }, i) => {
-    return (
-      value !== null &&
-      expiresAtWallMs === NEVER_EXPIRES &&
-      events[i]?.name === 'set' &&
-      events[i].key === key
-    )
+    const event = events[i]
+    return value !== null && expiresAtWallMs === NEVER_EXPIRES && event?.name === 'set' && event.key === key
   })
 
 /** Whether any key may have a time to live. If not, a write need not look at the value that it replaces. */

@@ -16,20 +16,22 @@ interface ExpiryQuery<Read> {
   readonly id: number
   readonly keys: readonly Key[]
   readonly held: readonly HeldRead<Read>[]
-  /** When the query was last sent, or null if it has not been sent. */
+  /** When the query was last sent, or null if it must be sent at the next opportunity. */
   sentAt: Millis | null
 }
 
 interface Verdict {
   /** The id of the query that the head answers. */
   readonly query: number
+  /** The head's last seq, after it has deleted the keys that have expired. */
   readonly upTo: Seq
+  /** The time at which the head checked the keys, by its own clock. */
   readonly wallMs: Millis
 }
 
 /**
- * The reads that wait for the head to check their expired keys. A read is first in `unasked`. It moves to
- * `query` when the head is asked, and to `decided` when the head has answered. At most one query is in
+ * The reads that wait for the head to check their expired keys. A read is first in `#unasked`. It moves to
+ * `#query` when the head is asked, and to `#decided` when the head has answered. At most one query is in
  * flight.
  */
 export class ReadsAwaitingVerdict<Read> {
@@ -124,7 +126,7 @@ export class ReadsAwaitingVerdict<Read> {
     return this.#unasked.splice(0).map(({ read }) => read)
   }
 
-  /** Drops the reads of disconnected clients, unless they are already part of a query. */
+  /** Drops the reads that `isWanted` rejects, except those about which the head has already been asked. */
   keepWanted(isWanted: (read: Read) => boolean): void {
     const wanted = this.#unasked.filter(({ read }) => isWanted(read))
     this.#count -= this.#unasked.length - wanted.length

@@ -16,7 +16,7 @@ import { DamagedRowError, type StoredItem } from '../../store/clean-store.ts'
 import type { ProgramPageOptions, ProgramStoreView } from '../programs/programs.ts'
 import { versionAtCommitPoint } from '../slots/version-shift.ts'
 
-/** The one rule of all fast paths: whether the clean store has the answer to a strong read of `key` now. */
+/** Whether the clean store has the answer to a strong read of `key` now. Every fast path checks this. */
 export function mayReadAtOnce(replica: Replica, key: Key): boolean {
   // Mutant: fast-read-without-lease
   if (!isLeaseValid(replica)) return false
@@ -126,10 +126,14 @@ export function runAtOnce(
 }
 
 /** Aborts the command in `runAtOnce`. It is created once, because a stack trace costs more than the read. */
-const NEEDS_USUAL_PATH = new Error('this read is not short, or has met an expired or damaged item')
-/** A read that needs more after this many bytes takes the usual path, which limits the size of a reply. */
+const NEEDS_USUAL_PATH = new Error('this read is too large, or has found an expired or damaged key')
+/**
+ * Once a command has read this many bytes, any further read sends it to the usual path. This bounds the size
+ * of a reply, which the fast path does not check.
+ */
 const SHORT_READ_BYTES = 64 * 1024
 
+/** A view of the clean store that throws `NEEDS_USUAL_PATH` where the fast path may not answer. */
 class ShortReadView implements ProgramStoreView {
   readonly seq: Seq
   readonly wallMs: Millis

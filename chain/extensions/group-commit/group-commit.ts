@@ -17,7 +17,7 @@ interface GroupCommitState {
   startedUpTo: Seq
   startedAt: Millis
   /** The log's `addedBytes` when the newest batch started. */
-  startedBytes: number
+  addedBytesAtStart: number
   /** Whether more than one entry was dirty when the newest batch started. */
   hadConcurrentWrites: boolean
   /** The rate of reads at this replica, as a moving average. */
@@ -47,7 +47,7 @@ declare module '../../events.ts' {
 export const newGroupCommitState = (): GroupCommitState => ({
   startedUpTo: NO_SEQ,
   startedAt: asMillis(0),
-  startedBytes: 0,
+  addedBytesAtStart: 0,
   hadConcurrentWrites: false,
   readsPerSecond: 0,
   countedReads: 0,
@@ -56,10 +56,10 @@ export const newGroupCommitState = (): GroupCommitState => ({
 
 /** A batch with this many entries or bytes starts at once. */
 const FULL_BATCH = { entries: 256, bytes: 128 * 1024 }
-/** Timers count whole milliseconds, so a wait ends when less than this is left. */
+/** A shorter wait than this is skipped, because timers count whole milliseconds. */
 const WAIT_MS_MIN = 0.5
 /** The rate of reads is a moving average over about this time, so that it follows a burst. */
-const AVERAGE_MS = 20
+const READ_RATE_WINDOW_MS = 20
 
 /** Updates this replica's rate of reads. */
 function measureReads({ groupCommit, counters, nowMs }: Replica): void {
@@ -68,12 +68,15 @@ function measureReads({ groupCommit, counters, nowMs }: Replica): void {
   const reads = counters.localReads + counters.versionQueryReads
   const recentRate = (1000 * (reads - groupCommit.countedReads)) / elapsedMs
   groupCommit.readsPerSecond +=
-    (recentRate - groupCommit.readsPerSecond) * Math.min(1, elapsedMs / AVERAGE_MS)
+    (recentRate - groupCommit.readsPerSecond) * Math.min(1, elapsedMs / READ_RATE_WINDOW_MS)
   groupCommit.countedReads = reads
   groupCommit.countedAt = nowMs
 }
 
-/** Returns the rate of reads at this replica and at all members after it. Acks carry it to the head. */
+/**
+ * Returns the rate of reads at this replica and at all members after it. Acks carry it to the head. The rate
+ * that the successor reports is capped at `busyReadsPerSecond`, above which it changes nothing.
+ */
 export const readsPerSecondFromHereToTail = ({ groupCommit, downstream, limits }: Replica): number =>
   Math.round(
     groupCommit.readsPerSecond + Math.min(downstream?.readsPerSecond ?? 0, limits.busyReadsPerSecond),
@@ -97,7 +100,7 @@ export function releaseBatchIfDue(replica: Replica, out: ReplicaOutbox): Seq {
   }
   groupCommit.hadConcurrentWrites = log.dirtyCount > 1
   groupCommit.startedUpTo = log.last
-  groupCommit.startedBytes = log.addedBytes
+  groupCommit.addedBytesAtStart = log.addedBytes
   groupCommit.startedAt = nowMs
   return log.last
 }
@@ -110,7 +113,7 @@ function batchIntervalMs(replica: Replica): number {
   if (
     count < 0 ||
     count >= FULL_BATCH.entries ||
-    log.addedBytes - groupCommit.startedBytes >= FULL_BATCH.bytes
+    log.addedBytes - groupCommit.addedBytesAtStart >= FULL_BATCH.bytes
   )
     return 0
   // If writes come one after the other, waiting would only slow the writer down.

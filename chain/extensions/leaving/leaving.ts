@@ -7,7 +7,8 @@
  * 1. The chain n1 -> n2 is to rotate. n1 reports that all its entries have committed, and the manager hangs.
  * 2. n1 accepts writes again, and gives one of them seq 8.
  * 3. The manager writes n2 -> n1, and n2 gives seq 8 to another write. n1 cannot tell which of its dirty
- *    entries have committed, so it neither serves nor links. It leaves and joins again, as if it had failed.
+ *    entries have committed, so it neither serves nor links to other members. It leaves and joins again,
+ *    as if it had failed.
  */
 
 import type { ReplicaReport } from '../../../protocol/cluster.ts'
@@ -55,7 +56,10 @@ export const isDrainingWrites = (replica: Replica): boolean =>
   replica.nowMs - replica.leavingSince <
     timeoutWithRoundTripMs(replica, replica.limits.retryMs * DRAIN_TIMEOUT_RETRIES)
 
-/** Keeps the timeout of draining from running before the draining has begun. It is called at each tick. */
+/**
+ * Restarts the timeout of draining while clients cache keys, because draining begins only after that. Called
+ * at each tick.
+ */
 export function postponeDrainingWhileDelegating(replica: Replica): void {
   if (replica.leavingSince !== null && replica.delegations.count > 0) replica.leavingSince = replica.nowMs
 }
@@ -98,13 +102,17 @@ export function holdWriteWhileLeaving(replica: Replica, write: ClientWrite, out:
 export const askNextHeadFailure = ({ self, chain }: Replica): Failure =>
   newFailure('NOT_HEAD', `${self} takes no more writes of ${chain}; ask the next head`)
 
-const hasYielded = ({ config, wasHead }: PreviousConfigAndRole): boolean =>
+/** Whether this replica was a yielding head in the previous configuration. */
+const wasYieldingHead = ({ config, wasHead }: PreviousConfigAndRole): boolean =>
   wasHead && config?.yielding === true
 
-/** Whether the new configuration has replaced this head while it had dirty entries. */
+/**
+ * Whether this member has been *overtaken*: it was replaced as a yielding head while it had dirty entries. It
+ * stays overtaken for as long as it is a member other than the head.
+ */
 export function isOvertakenHead(replica: Replica, previous: PreviousConfigAndRole): boolean {
   // Mutant: overtaken-head-serves
-  const isAhead = replica.isOvertaken || (hasYielded(previous) && replica.log.dirtyCount > 0)
+  const isAhead = replica.isOvertaken || (wasYieldingHead(previous) && replica.log.dirtyCount > 0)
   return isAhead && ownMemberRecord(replica) !== null && !isHead(replica)
 }
 
@@ -117,7 +125,7 @@ export function beginLeavingOrYieldingIfOrdered(
   const isLeaving = ownMemberRecord(replica)?.leaving === true
   const isYielding = isYieldingHead(replica)
   // A leave keeps its timeout across epochs. Each yield gets a new one, and so does a leave after a yield.
-  const needsNewTimeout = replica.leavingSince === null || isYielding || hasYielded(previous)
+  const needsNewTimeout = replica.leavingSince === null || isYielding || wasYieldingHead(previous)
   if (!isLeaving && !isYielding) replica.leavingSince = null
   else if (needsNewTimeout) replica.leavingSince = replica.nowMs
   if (isLeaving) failAllWaitingReads(replica, 'is leaving the chain', out)

@@ -17,18 +17,18 @@ declare module '../../state.ts' {
   }
 }
 
-const lastMoveOf = ({ config }: Replica): number => (config === null ? 0 : lastSlotMoveNumber(config))
+const lastSlotMove = ({ config }: Replica): number => (config === null ? 0 : lastSlotMoveNumber(config))
 
 export const absentKeyHistory = (replica: Replica): AbsentKeyHistory => ({
-  lastMove: lastMoveOf(replica),
+  lastMove: lastSlotMove(replica),
   mayHaveExisted: (key, since) => mayHaveExisted(replica, key, since),
 })
 
 // Mutant: deleted-keys-forgotten
 function mayHaveExisted(replica: Replica, key: Key, since: AbsentSince): boolean {
   // After a slot move, the key may have been deleted in another chain.
-  if (since.lastMove !== lastMoveOf(replica)) return true
-  // The head hides a key that has expired, although it has not deleted it yet.
+  if (since.lastMove !== lastSlotMove(replica)) return true
+  // A key that is still stored looks absent to the program because it has expired. So it has existed.
   if (newestVersionOfKey(replica, key) !== null) return true
   return replica.deletions.mayInclude(key, { since: since.version, last: versionOfLastEntry(replica) })
 }

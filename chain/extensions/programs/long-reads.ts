@@ -1,7 +1,8 @@
 /**
  * Reads of one large collection that run in several pieces, so that other clients are served in between. Such
- * a read returns the collection as it was when the read began. So before an entry changes a part, the replica
- * keeps the old value. Requests never share a read, because a read that began earlier may be stale.
+ * a read returns the collection as it was when the read began. So before an entry changes a *part* of the
+ * collection, such as a field of a hash, the replica keeps the old value. Requests never share a read,
+ * because a read that began earlier may be stale.
  */
 import type { Failure, VersionedValue } from '../../../protocol/commands.ts'
 import type { Entry } from '../../../protocol/entry.ts'
@@ -17,14 +18,16 @@ const OLD_VALUE_OVERHEAD_BYTES = 150
 
 /** A paused read, with the collection as it was when the read began. */
 export class LongRead {
-  /** The commit point when the read began. */
+  /** The commit point when the read began, as a version. */
   readonly at: Seq
   program: PausedProgram
   /** Why the read cannot go on, or null. */
   failure: Failure | null = null
+  /** The estimated memory of the old values that this read keeps. */
   oldBytes = 0
   /** The parts that have changed since the start, each with its old value, or with null if it is new. */
   #oldValues = new Map<Key, VersionedValue | null>()
+  /** The sorted keys of those changed parts that existed at the start. */
   #oldKeys = new SortedList<Key>((a, b) => a < b)
 
   constructor(program: PausedProgram, at: Seq) {
@@ -32,7 +35,10 @@ export class LongRead {
     this.at = at
   }
 
-  /** Keeps the values that an entry is about to replace, unless they need more than `bytesMax`. */
+  /**
+   * Keeps the values that an entry is about to replace. The read fails if one of them is damaged, or if all
+   * its old values together need more than `bytesMax`.
+   */
   // Mutant: long-read-sees-changes
   keepOldValues(store: CleanStore, { writes }: Entry, bytesMax: number): void {
     for (const { key } of writes) {
@@ -43,7 +49,7 @@ export class LongRead {
       } catch (error) {
         if (!(error instanceof DamagedRowError)) throw error
         this.#fail(
-          newFailure('NOT_SERVING', 'a member of this collection is damaged here; ask another replica'),
+          newFailure('NOT_SERVING', 'a part of this collection is damaged here; ask another replica'),
         )
       }
       if (this.oldBytes > bytesMax)
@@ -66,12 +72,13 @@ export class LongRead {
     this.oldBytes = 0
   }
 
+  /** Returns a part as it was when the read began. */
   get(store: CleanStore, key: Key): VersionedValue | null {
     const old = this.#oldValues.get(key)
     return old === undefined ? store.get(key) : old
   }
 
-  /** Returns a page of parts in byte order. Only an empty page means that there are no more. */
+  /** Returns a page of the parts as they were at the start. Only an empty page means that none are left. */
   scan(store: CleanStore, { prefix, after, limit }: ProgramPageOptions, bytesMax: number): StoredItem[] {
     for (let from = after; ; ) {
       const stored = store.scan({ prefix, after: from, limit, bytesMax })

@@ -24,7 +24,13 @@ declare module '../../state.ts' {
   }
 }
 
-/** Runs a read-only program on the clean store, whose commit point is `at`. */
+/**
+ * Runs a read-only program on the clean store, or continues it if it has paused. The read is then answered,
+ * refused, paused or made to wait.
+ *
+ * @param at - the commit point, as a version.
+ * @param holder - the client, if it wants to cache the answer.
+ */
 export function answerReadOnlyProgram(
   replica: Replica,
   read: CleanStoreRead,
@@ -33,8 +39,8 @@ export function answerReadOnlyProgram(
   out: ReplicaOutbox,
   holder?: CacheDelegationHolder,
 ): void {
-  const paused = replica.longReads.size === 0 ? undefined : replica.longReads.get(read.request)
-  if (paused !== undefined) return resumeLongRead(replica, read, paused, out)
+  const longRead = replica.longReads.size === 0 ? undefined : replica.longReads.get(read.request)
+  if (longRead !== undefined) return resumeLongRead(replica, read, longRead, out)
   const undeclared = new UndeclaredKeyCollector(call, replica.config)
   const expired: StoredItem[] = []
   const outcome = runReadOnlyProgram(call, replica, {
@@ -43,10 +49,10 @@ export function answerReadOnlyProgram(
     absentKeys: () => absentKeyHistory(replica),
     mayPause: out.defer !== undefined && mayPauseRead(replica.longReads, replica.limits),
     onExpired: (item) => expired.push(item),
-    isOwn: () => ownedKeyFilter(replica),
+    ownedKeyFilter: () => ownedKeyFilter(replica),
   })
   if (
-    refuseOrHoldForUsedKeys(replica, read, undeclared.usedKeys, out) ||
+    refuseOrHoldReadForUndeclaredKeys(replica, read, undeclared.usedKeys, out) ||
     holdReadIfKeyExpired(replica, read, expired)
   )
     return
@@ -93,14 +99,14 @@ export function forgetUnwantedLongReads({ longReads }: Replica, out: ReplicaOutb
  * @returns true if the program's result must be discarded. The read was then refused, or it waits and will
  * run again, for example because one of those keys is dirty.
  */
-function refuseOrHoldForUsedKeys(
+function refuseOrHoldReadForUndeclaredKeys(
   replica: Replica,
   read: CleanStoreRead,
   usedKeys: UsedKeysReadCommand | null,
   out: ReplicaOutbox,
 ): boolean {
   if (usedKeys === null) return false
-  if (!read.isAsked && !mayAnswerLocally(replica, usedKeys)) {
+  if (!read.hasQueryReply && !mayAnswerLocally(replica, usedKeys)) {
     replica.waitingReads.push(toWaitingRead(replica, read))
     return true
   }

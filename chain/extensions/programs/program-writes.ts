@@ -23,7 +23,7 @@ import {
   validateKeysUsedByProgram,
 } from './undeclared-keys.ts'
 
-/** Runs a program at the head, and notes in the context which keys it has used. */
+/** Runs a program at the head. If it uses undeclared keys, `context.usedKeys` is set for their check. */
 export function runProgramAtHead(
   replica: Replica,
   call: ProgramCall,
@@ -62,7 +62,7 @@ class ProgramRun extends UndeclaredKeyCollector implements ProgramStoreView {
   }
 
   keysFrom(options: ProgramPageOptions): ProgramKeyPage {
-    return { items: this.newestFrom(options), passed: this.#replica.log.dirtyKeyCount }
+    return { items: this.newestFrom(options), skippedCount: this.#replica.log.dirtyKeyCount }
   }
 
   absentKeys(): AbsentKeyHistory {
@@ -76,7 +76,7 @@ class ProgramRun extends UndeclaredKeyCollector implements ProgramStoreView {
  *
  * @returns true if the write was therefore refused or must wait.
  */
-export function refuseOrHoldForUndeclaredKeys(
+export function refuseOrHoldWriteForUndeclaredKeys(
   replica: Replica,
   write: ClientWrite,
   usedKeys: UsedKeysReadCommand | null,

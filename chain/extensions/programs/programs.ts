@@ -38,6 +38,7 @@ export interface UndeclaredKeyAccess {
   useAll(): void
 }
 
+/** Tells whether an absent key has been absent all the time, for Redis's WATCH (`absent-keys.ts`). */
 export interface AbsentKeyHistory {
   /** The number of this chain's last slot move. */
   readonly lastMove: number
@@ -56,12 +57,15 @@ export interface ProgramKeyPage {
   /** The items, expired ones included. Only an empty page means that there are no more. */
   readonly items: readonly StoredItem[]
   /** How many keys besides `items` were visited. They count toward the program's cost. */
-  readonly passed: number
+  readonly skippedCount: number
 }
 
 /** The consistent view of the keys that a program runs on. */
 export interface ProgramStoreView {
-  /** Returns the version of a key, or null if the key is absent, deleted or expired. */
+  /**
+   * Returns the value of a key, or null if the key is absent. In a write, an expired key counts as absent. A
+   * read-only program may get its value, and the caller of `runReadOnlyProgram` then decides what follows.
+   */
   newest(key: Key): VersionedValue | null
   /**
    * Returns at most `limit` items whose keys begin with `prefix` and are greater than `after`, in byte order.
@@ -70,14 +74,14 @@ export interface ProgramStoreView {
   newestFrom(options: ProgramPageOptions): readonly StoredItem[]
   /** Lists the keys that clients see. If absent, the program cannot list keys. */
   keysFrom?(options: ProgramPageOptions): ProgramKeyPage
-  /** Absent if the replica remembers no deletions. */
+  /** Returns the history of absent keys. It is not set if the replica remembers no deletions. */
   readonly absentKeys?: (() => AbsentKeyHistory) | undefined
-  /** The version that the program's writes will get. It is unique to this run. */
+  /** In a write, the version that the program's changes get. In a read, the commit point as a version. */
   readonly seq: Seq
   readonly wallMs: Millis
   /**
-   * Set if every replica runs the program by itself, as with Raft. The outcome must then depend only on this
-   * state, or the replicas would diverge.
+   * Set if every replica runs the program by itself, as with Raft. The outcome must then depend only on the
+   * call and this view, or the replicas would diverge.
    */
   readonly isRepeated?: true
   /** Whether a long read may pause, because the replica can keep the state that it began on. */
@@ -85,8 +89,9 @@ export interface ProgramStoreView {
   /** If absent, the program may use only its declared keys. */
   readonly undeclared?: UndeclaredKeyAccess | undefined
   /**
-   * Set if no client has made the call. The call's key then names a collection after a large trim. The runner
-   * must delete the parts that the trim has left behind, within this budget (`collections/trims.ts`).
+   * Set only if the replica itself makes the call, to clean up after a large trim of the collection that the
+   * call's key names. The runner must then delete the parts that the trim has left behind, within this budget
+   * (`collections/trims.ts`).
    */
   readonly trimBudget?: BackgroundStepBudget
 }
@@ -123,12 +128,12 @@ export const noOpProgramRunner = (): ProgramOutcome => EMPTY_OUTCOME
 
 export interface ReadOnlyProgramOptions
   extends Pick<ProgramStoreView, 'undeclared' | 'absentKeys' | 'mayPause'> {
-  /** The commit point of the store. */
+  /** The commit point of the store, as a version. */
   readonly at: Seq
   /** Called with each expired item that the program has read. */
   readonly onExpired?: (item: StoredItem) => void
   /** Returns a test for whether a stored key belongs to this chain, or null if all keys do. */
-  readonly isOwn?: () => ((key: Key) => boolean) | null
+  readonly ownedKeyFilter?: () => ((key: Key) => boolean) | null
 }
 
 /** Runs a read-only program on the clean store. */
@@ -140,7 +145,7 @@ export function runReadOnlyProgram(
     readonly wallMs: Millis
     readonly limits: ChainLimits
   },
-  { at, undeclared, absentKeys, mayPause, onExpired, isOwn }: ReadOnlyProgramOptions,
+  { at, undeclared, absentKeys, mayPause, onExpired, ownedKeyFilter }: ReadOnlyProgramOptions,
 ): ProgramOutcome {
   const { store, wallMs, limits } = replica
   return replica.programRunner(call, {
@@ -151,8 +156,8 @@ export function runReadOnlyProgram(
     },
     newestFrom: (options) => store.scan({ bytesMax: limits.pageBytesMax, ...options }),
     keysFrom: (options) => {
-      const range = { bytesMax: limits.pageBytesMax, isOwn: isOwn?.() ?? null, ...options }
-      return { items: scanVisibleKeys(store, range).items, passed: 0 }
+      const range = { bytesMax: limits.pageBytesMax, isOwn: ownedKeyFilter?.() ?? null, ...options }
+      return { items: scanVisibleKeys(store, range).items, skippedCount: 0 }
     },
     seq: at,
     wallMs,

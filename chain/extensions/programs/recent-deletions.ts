@@ -2,9 +2,9 @@
  * Remembers which keys were deleted recently, for Redis's WATCH. An absent key has no version, so nothing
  * else shows that it was created and deleted again. Without this record, a WATCH would miss this race:
  *
- * 1. A client watches a lock, which is absent, and reads a row.
- * 2. Another client takes the lock, changes the row, and deletes the lock.
- * 3. The first client finds the lock absent, and stores the old row in its cache.
+ * 1. A client watches the key `lock`, which is absent, and reads the key `k`.
+ * 2. Another client creates `lock`, changes `k`, and deletes `lock`.
+ * 3. The first client's transaction finds `lock` still absent, and runs with the stale value of `k`.
  *
  * Every member remembers the deletions in its log, so a new head knows them, too.
  */
@@ -14,19 +14,23 @@ import { type Entry, entryVersion } from '../../../protocol/entry.ts'
 import { fnv1a } from '../../../protocol/fnv1a.ts'
 import type { Key } from '../../../protocol/ids.ts'
 
-/** The number of deleted keys in one generation. The current and the previous one are remembered. */
+/** A *generation* of deletions is full at this many keys. Only the last two generations are kept. */
 const GENERATION_KEYS = 16_384
 
 export class RecentDeletions {
-  /** The version of the last deletion for each hash of a key. */
+  /** The current generation: for each hash of a key, the version of its last deletion. */
   #newer = new Map<number, number>()
+  /** The previous generation. */
   #older = new Map<number, number>()
   /** The version of the newest deletion in `#older`. */
   #olderUpTo = 0
   /** All deletions after this version are known. Null until an entry is added. */
   #knownAfter: number | null = null
 
-  /** Records the version from which deletions are known. Only the first call since `clear` has an effect. */
+  /**
+   * Records that deletions are known from the first of these new entries on. Only the first call since
+   * `clear` has an effect.
+   */
   beginAt(entries: EntryBatch): void {
     this.#knownAfter ??= entryVersion(entries.headerAt(entries.firstSeq)) - 1
   }
@@ -46,7 +50,8 @@ export class RecentDeletions {
   }
 
   /**
-   * Whether a key may have been deleted after the version `since`. Returns true if that is not known.
+   * Whether a key may have been deleted after the version `since`. Returns true if that is not known, or if a
+   * deleted key has the same hash.
    *
    * @param last - the version of the log's last entry.
    */

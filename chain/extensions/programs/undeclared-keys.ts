@@ -1,9 +1,8 @@
 /**
- * Keys that a program uses although its call does not declare them, as scripts do
- * (docs/internals/chain.md). They are known only after the run, so the replica then applies the same
- * checks as to declared keys. If the request would have been refused or would have waited, the run is
- * discarded. That is safe, because a run has no effect by itself: the head has not appended an entry yet, and
- * the reply has not been sent.
+ * Keys that a program uses although its call does not declare them, as scripts do (docs/internals/chain.md).
+ * They are known only after the run, so the replica then applies the same checks as to declared keys. If the
+ * request would have been refused or would have waited, the run is discarded. That is safe, because a run has
+ * no effect by itself: the head has not appended an entry yet, and the reply has not been sent.
  */
 
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
@@ -21,6 +20,7 @@ import type { UndeclaredKeyAccess } from './programs.ts'
  */
 export type UsedKeysReadCommand = Extract<ReadCommand, { type: 'get' | 'scan' }>
 
+/** Stands for a program that has listed keys. This scan is only checked and never run, so any limit does. */
 const SCAN_OF_ALL_KEYS = { type: 'scan', prefix: asKey(''), after: null, limit: 1 } as const
 
 /** Collects the keys that one run of a program, such as a Lua script, uses without having declared them. */

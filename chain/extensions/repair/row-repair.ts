@@ -2,7 +2,7 @@
  * Repairs a row whose value is damaged, while its member stays in the chain (docs/internals/damage.md).
  *
  * The member asks the other serving members in turn, for one row at a time. A reply has the row as it was at
- * its sender's commit point, and is true only there:
+ * its sender's commit point, and may be wrong at any other seq:
  * 1. n1 asks n2 for the key k, and n2 reads it at seq 7.
  * 2. Entry 8 deletes k, and commits at n1 while the reply is under way.
  * 3. If n1 stored the reply now, k would exist again.
@@ -43,13 +43,13 @@ declare module '../../state.ts' {
   }
 }
 
-/** A row that nobody can supply is tried again after this many retry intervals. */
+/** If no member can supply a row, its repair pauses for this many times `retryMs`. */
 const LOST_ROW_PAUSE_FACTOR = 4
 
 const lostRowRetryAt = ({ nowMs, limits }: Replica): Millis =>
   asMillis(nowMs + LOST_ROW_PAUSE_FACTOR * limits.retryMs)
 
-/** Handles a message whose epoch is the replica's own. */
+/** Answers a request for a row, or stores a reply. The caller has checked the message's epoch. */
 export function onRowMessage(
   replica: Replica,
   from: ServerId,
@@ -72,6 +72,7 @@ export function onRowMessage(
   if (!otherServingMembers(replica).includes(from)) return
   if (rowRequest?.row === row && rowRequest.server === from) replica.rowRequest = null
   const damagedRow = damagedRows.get(row)
+  // Keep an earlier reply that has a copy, because this one may have none.
   if (damagedRow !== undefined && !damagedRow.reply?.copy) damagedRow.reply = { ...message, from }
 }
 
@@ -89,7 +90,8 @@ export function repairRows(replica: Replica, out: ReplicaOutbox): void {
     if (isEarly) continue
     const mayAsk = replica.rowRequest === null && replica.nowMs >= damagedRow.pausedUntil
     if (reply === null && !mayAsk) continue
-    // The store can read the row if an entry has replaced it, or if it still has a sound copy in memory.
+    // The store can read the row if an entry has replaced it, or if it still has an undamaged copy in memory.
+    // Here null means that the row was deleted, and undefined that it is still damaged.
     const copy = takeReply(replica, row, damagedRow) ?? orIfDamaged(() => readRow(store, row), undefined)
     if (copy !== undefined) finishRepair(replica, row, copy, out)
     else if (canAskForRow(replica, damagedRow)) askNextMember(replica, row, damagedRow, out)
@@ -158,6 +160,7 @@ function finishRepair(replica: Replica, row: RowId, copy: RowCopy, out: ReplicaO
   out.reportRow?.(row, 'repaired')
 }
 
+/** Restarts the search for expired keys, and unblocks a snapshot, after a row has become readable again. */
 export function resumeWorkThatNeededRow(replica: Replica): void {
   // The search for expired keys may have passed the key while its expiry was not known.
   replica.expiry.searchCursor = EXPIRY_INDEX_START
@@ -179,8 +182,9 @@ function askNextMember(replica: Replica, row: RowId, damagedRow: DamagedRow, out
 }
 
 /**
- * Pauses the repair of a row that no member can supply now. The head expires such a session, so that its
- * client opens a new one. A key stays damaged until a client replaces it.
+ * Pauses the repair of a row that no member can supply now. If the row is a client session that is lost at
+ * all members, the head expires it, so that its client opens a new one. A lost key stays damaged until a
+ * client replaces it.
  */
 function waitWithoutCopy(replica: Replica, row: RowId, damagedRow: DamagedRow, out: ReplicaOutbox): void {
   if (replica.nowMs >= damagedRow.pausedUntil) damagedRow.pausedUntil = lostRowRetryAt(replica)
@@ -190,7 +194,10 @@ function waitWithoutCopy(replica: Replica, row: RowId, damagedRow: DamagedRow, o
   runUnlessDamaged(replica, out, () => appendAtHead(replica, expiry, out))
 }
 
-/** Forgets the replies of an older epoch or log. A new member may also have a row that the others lack. */
+/**
+ * Forgets all replies, because the epoch has changed or the log was replaced. The repairs begin again at
+ * once, because a new member may have a row that the others lack.
+ */
 export function restartRowRepairs(replica: Replica): void {
   replica.rowRequest = null
   for (const damagedRow of replica.damagedRows.values()) {

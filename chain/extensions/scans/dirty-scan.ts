@@ -14,17 +14,17 @@ import { type PageOptions, scanVisibleKeys } from './visible-keys.ts'
 /**
  * Returns a page of keys in which dirty versions replace clean ones.
  *
- * @param dirtyOf - returns the dirty version to use for a key, or null to use the clean one.
+ * @param chooseDirtyVersion - returns the dirty version to use for a key, or null to use the clean one.
  * @returns the page. It is `committed` if no dirty version lies in the scanned range.
  */
 export function scanPageWithDirtyVersions(
   replica: Replica,
   options: Omit<PageOptions, 'bytesMax'> & { readonly skippedMax?: number },
-  dirtyOf: (key: Key) => DirtyVersion | null,
+  chooseDirtyVersion: (key: Key) => DirtyVersion | null,
 ): ReturnType<typeof scanVisibleKeys> & { readonly committed: boolean } {
   const { prefix, after, limit, skippedMax = Number.POSITIVE_INFINITY } = options
   const isOwn = ownedKeyFilter(replica)
-  const dirtyVersions = dirtyVersionsInRange(replica.log, options, isOwn, dirtyOf)
+  const dirtyVersions = dirtyVersionsInRange(replica.log, options, isOwn, chooseDirtyVersion)
   const committed = dirtyVersions.size === 0
   const bytesMax = replica.limits.pageBytesMax
   // Each dirty version may delete one of the clean keys.
@@ -46,7 +46,7 @@ export function scanPageWithDirtyVersions(
     if (present.length === 0 && clean.skippedTo !== undefined) return { committed, ...clean }
     from = end
   }
-  const items = present.slice(0, Math.min(limit, countToReach(present, bytesMax)))
+  const items = present.slice(0, Math.min(limit, itemCountToReachBytes(present, bytesMax)))
   return { items, more: more || present.length > items.length, committed }
 }
 
@@ -55,13 +55,13 @@ function dirtyVersionsInRange(
   log: InMemoryChainLog,
   { prefix, after }: Pick<PageOptions, 'prefix' | 'after'>,
   isOwn: ((key: Key) => boolean) | null,
-  dirtyOf: (key: Key) => DirtyVersion | null,
+  chooseDirtyVersion: (key: Key) => DirtyVersion | null,
 ): Map<Key, VersionedValue | null> {
   const versionsByKey = new Map<Key, VersionedValue | null>()
   for (const key of candidateDirtyKeys(log, prefix)) {
     if (!key.startsWith(prefix) || (after !== null && key <= after)) continue
     if ((isReservedKey(key) && !isReservedKey(prefix)) || isOwn?.(key) === false) continue
-    const dirty = dirtyOf(key)
+    const dirty = chooseDirtyVersion(key)
     if (dirty !== null) versionsByKey.set(key, dirtyVersionToValue(dirty))
   }
   return versionsByKey
@@ -76,15 +76,15 @@ function candidateDirtyKeys(log: InMemoryChainLog, prefix: Key): Iterable<Key> {
   const part = decodeCollectionPartKey(prefix)
   if (part === null) return log.dirtyKeys()
   const keys = new Set<Key>()
-  // An entry that changes a part of an existing collection also writes the root or the trim record.
+  // An entry that changes a part also writes the collection's own key or its trim record.
   for (const written of [part.key, trimRecordKeyForPartPrefix(part.partKeyPrefix)])
     for (const { seq } of log.dirtyVersions(written) ?? [])
       for (const { key } of log.entryAt(seq)?.writes ?? []) keys.add(key)
   return keys
 }
 
-/** Returns how many items, counted from the first, are needed to reach `bytesMax`. */
-function countToReach(items: readonly StoredItem[], bytesMax: number): number {
+/** Returns how many items, counted from the first, are needed to reach `bytesMax`, or else their number. */
+function itemCountToReachBytes(items: readonly StoredItem[], bytesMax: number): number {
   let bytes = 0
   const last = items.findIndex(({ key, value }) => {
     bytes += key.length + value.length

@@ -7,7 +7,11 @@ import { cutPageAtExpiredKey, holdReadIfKeyExpired } from '../expiry/expiry-read
 import { countOwnedKeys, ownedKeyFilter } from '../slots/slot-owner.ts'
 import { SCAN_SKIPPED_KEYS_MAX, scanVisibleKeys } from './visible-keys.ts'
 
-/** Answers a scan with one page of the clean store, whose commit point is `at`. */
+/**
+ * Answers a scan with one page of the clean store. If the page has an expired key, the read waits instead.
+ *
+ * @param at - the commit point, as a version.
+ */
 export function answerScan(
   replica: Replica,
   read: CleanStoreRead,

@@ -17,18 +17,18 @@ interface Page {
 
 /**
  * A scan skips stored keys that belong to other chains, and a slot move may have copied millions of them
- * here. For one page, the scan skips at most this many.
+ * here. After skipping about this many, the scan returns an empty page, so that other clients are served.
  */
 export const SCAN_SKIPPED_KEYS_MAX = 2048
 /** Number of keys that are read at a time while keys of other chains are skipped. */
 const SKIP_BATCH_KEYS = 512
 
 /**
- * Returns a page of keys as clients see them.
+ * Returns a page of keys as clients see them: without the parts of collections and the keys of other chains.
  *
  * @param options.isOwn - whether a key belongs to this chain, and not to another one. Default: all do.
- * @param options.skippedMax - after this many keys of other chains, an empty page with `skippedTo` is
- * returned. Default: no limit.
+ * @param options.skippedMax - after this many keys of other chains, an empty page is returned. Its
+ * `skippedTo` is the key after which the scan must continue. Default: no limit.
  */
 export function scanVisibleKeys(
   store: CleanStore,

@@ -1,6 +1,8 @@
 /**
- * Updates the *findings* in a scrub's progress: the rows that differ, the keys whose difference was settled
- * lately, and the members that had stale rows.
+ * Updates the *findings* in a scrub's progress:
+ * - `differences`: the rows in which the members differ.
+ * - `settled`: the keys in which they agree again. This has nothing to do with the `settle` command.
+ * - `stale`: the members that have had an older version of a row than the others.
  */
 import type { ServerId } from '../../../protocol/ids.ts'
 import {
@@ -12,13 +14,16 @@ import {
 } from '../../../protocol/scrub.ts'
 import type { RowVerdict } from './scrub-state.ts'
 
-/** The limits of each list. The lists are part of every request of a scrub, and of every batch of a store. */
+/**
+ * The limits of `differences`, and also of `settled`. They are small, because both lists are sent with every
+ * request of a scrub, and written with every batch of a store.
+ */
 const LIST_LIMITS = { rowsMax: 256, keyBytesMax: 32 * 1024 } as const
 
 type TableRow = Pick<ScrubDifference, 'table' | 'row'>
 
 /** Returns a test for whether a finding or a range names the same row of the same table as `a`. */
-export const isAbout = (a: TableRow) => (b: TableRow) => a.table === b.table && isSameRow(a.row, b.row)
+export const namesSameRowAs = (a: TableRow) => (b: TableRow) => a.table === b.table && isSameRow(a.row, b.row)
 
 export const isListFull = (list: readonly ScrubDifference[]): boolean =>
   list.length >= LIST_LIMITS.rowsMax ||
@@ -27,11 +32,11 @@ export const isListFull = (list: readonly ScrubDifference[]): boolean =>
 /** Returns the progress after a comparison of one row. */
 export function withVerdict(progress: ScrubProgress, verdict: RowVerdict, wallMs: number): ScrubProgress {
   const { difference } = verdict
-  const isSame = isAbout(difference)
+  const isThisRow = namesSameRowAs(difference)
   const differences = [...progress.differences]
-  const listedIndex = differences.findIndex(isSame)
+  const listedIndex = differences.findIndex(isThisRow)
   const index = listedIndex === -1 ? differences.length : listedIndex
-  const settled = (progress.settled ?? []).filter((row) => !isSame(row))
+  const settled = (progress.settled ?? []).filter((row) => !isThisRow(row))
   const stale = [...(progress.stale ?? [])]
   if (verdict.type === 'agreed') differences.splice(index, 1)
   else differences[index] = difference
@@ -46,10 +51,10 @@ export function withVerdict(progress: ScrubProgress, verdict: RowVerdict, wallMs
 }
 
 /**
- * Returns the progress without the votes of a server that is to be rebuilt. The rows whose right value has
- * already been decided are not changed. A *witness* is a member that may have the right row. If no other
- * witness has this server's row, only the operator can withdraw the vote, because damage elsewhere in a store
- * does not show that a sound row is wrong.
+ * Returns the progress without the votes of a server that is damaged, or that the operator has given up. The
+ * rows whose right value has already been decided are not changed. A *witness* is a member that may have the
+ * right row. If no other witness has this server's row, only the operator can withdraw the vote, because
+ * damage elsewhere in a store does not show that this row is wrong.
  */
 export function withoutVotesOf(
   progress: ScrubProgress,
@@ -73,6 +78,6 @@ export function withoutVotesOf(
   }
 }
 
-/** Whether a member may have to be rebuilt. That is decided only after all members have read all rows. */
+/** Whether the scrub has found anything that may still lead to the rebuild of a member. */
 export const hasOpenFindings = ({ differences, stale = [], refusedRanges = [] }: ScrubProgress): boolean =>
   differences.length + stale.length + refusedRanges.length > 0

@@ -24,7 +24,7 @@ export function withReaders(
       const missed: ScrubSpan[] = gaps.filter((gap) => gap.server === server)
       if (newcomers.includes(server)) missed.push(missedByNewcomer)
       if (!voters.includes(server)) missed.push(span)
-      return missed.length === 0 ? [] : { ...missed.reduce(enclose), server }
+      return missed.length === 0 ? [] : { ...missed.reduce(enclosingSpan), server }
     }),
   }
 }
@@ -37,10 +37,11 @@ export function findMissedSpan(
   if (readers === undefined) return null
   if (voters.some((voter) => !readers.includes(voter))) return { from: SCRUB_START, to: null }
   const missed: ScrubSpan[] = gaps.filter(({ server }) => voters.includes(server))
-  return missed.length === 0 ? null : missed.reduce(enclose)
+  return missed.length === 0 ? null : missed.reduce(enclosingSpan)
 }
 
-const enclose = (a: ScrubSpan, b: ScrubSpan): ScrubSpan => ({
+/** Returns the smallest span that contains both spans. */
+const enclosingSpan = (a: ScrubSpan, b: ScrubSpan): ScrubSpan => ({
   from: isCursorBefore(a.from, b.from) ? a.from : b.from,
   to: isCursorBefore(a.to, b.to) ? b.to : a.to,
 })

@@ -7,8 +7,8 @@
 import type { ScrubbedMember } from './scrub-state.ts'
 
 /**
- * The items are read in this share of `scrubIntervalMs`. The rest is for the expiry index, which is smaller
- * than the items, and for pauses.
+ * The store's keys and values are read in this share of `scrubIntervalMs`. The rest is for the expiry index,
+ * which is smaller, and for pauses.
  */
 const ITEMS_TIME_SHARE = 1 / 2
 /** A scrub that was held up makes up for at most this much time, so that no burst delays clients. */
@@ -21,7 +21,7 @@ export const ROW_OVERHEAD_BYTES = 24
  */
 export const EXTRA_STEP_ROWS_FACTOR = 4
 
-/** Adds the bytes that are due since the last call. Called at each tick, once the scrub may take steps. */
+/** Adds the bytes that have become due since the last call. Called at each tick while a scrub runs. */
 export function addOwedBytes({ scrub, store, limits, nowMs }: ScrubbedMember): void {
   const elapsedMs = nowMs - (scrub.pacedAtMs ?? nowMs)
   scrub.pacedAtMs = nowMs
@@ -35,6 +35,7 @@ export function payOwedBytes({ scrub }: ScrubbedMember, bytes: number): void {
   scrub.owedBytes = Math.max(scrub.owedBytes, 0) - bytes
 }
 
+/** Whether the scrub is a whole step behind its schedule, and therefore takes an extra step. */
 export const owesStep = ({ scrub, limits }: ScrubbedMember): boolean =>
   scrub.owedBytes >= limits.scrubBytesMax
 

@@ -22,8 +22,11 @@ import type { ScrubbedMember } from './scrub-state.ts'
 
 const NO_KEY = asKey('')
 /** Approximate size of one stored result of a session, without its values. */
-const RESULT_BYTES = 64
-/** Part of the reason for damage if the number of rows is wrong. The simulator looks for it. */
+const STORED_RESULT_BYTES = 64
+/**
+ * Part of the damage report if the number of rows is wrong. The report is only text when it leaves the
+ * replica, so the simulator recognises it by these words.
+ */
 export const SCRUB_HAS_FOUND = 'a scrub has found'
 
 /**
@@ -51,7 +54,7 @@ export function readScrubRange(
     if (range.table === 'sessions') {
       const last = rows.at(-1)
       const upTo = last === undefined ? null : asSessionId(last.number)
-      store.checkStoredSessions?.({ after: asSessionId(range.after?.number ?? 0), upTo })
+      store.checkStoredSessions?.({ from: asSessionId(range.after?.number ?? 0), upTo })
     }
     return summarize(rows)
   } catch (error) {
@@ -64,7 +67,7 @@ export function readScrubRange(
 const addRowBytes = (bytes: number, { key, content }: DigestedRow): number =>
   bytes + ROW_OVERHEAD_BYTES + key.length + content.length
 
-/** Reads the rows of a range. If the range names one row that does not exist, it may return another row. */
+/** Reads the rows of a range. If the range names one row that does not exist, another row may be returned. */
 function readRows(
   store: CleanStore,
   range: ScrubRange,
@@ -140,7 +143,7 @@ function readSessions(
     if (record === undefined) break
     const { session, owner, lastSeq, origins } = record
     rows.push({ number: session, key: NO_KEY, version: lastSeq, expiresAtWallMs: 0, content: owner })
-    bytes += RESULT_BYTES * origins.length + (store.results(session)?.bytes ?? 0)
+    bytes += STORED_RESULT_BYTES * origins.length + (store.results(session)?.bytes ?? 0)
   }
   return rows
 }
@@ -156,9 +159,9 @@ function checkOrder(after: ScrubRowId | null, rows: readonly DigestedRow[]): voi
 }
 
 /**
- * Counts the items that this member has read, and compares that with the store's own count after the last
- * one. The store keeps `countedRows` correct while keys are written and deleted between the steps. A member
- * that has missed a range cannot check its count in this scrub.
+ * Counts the items that this member has read. At the end of the table, it throws unless the count equals the
+ * store's `rowCount`. The store keeps `countedRows` correct while keys are written and deleted between the
+ * steps. A member that has missed a range cannot check its count in this scrub.
  */
 function countItemsAndCheckTotal(
   store: CleanStore,

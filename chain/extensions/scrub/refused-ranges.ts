@@ -1,13 +1,16 @@
 /**
  * Remembers the differing keys that do not fit into a scrub's list of differences, as a few ranges of keys
- * (docs/internals/scrub.md).
- * All members refuse such a range as a whole, until a later scrub has compared its keys again.
+ * (docs/internals/scrub.md). All members refuse to read any key in such a range, until a later scrub has
+ * compared that key again. The key is then *released*.
  */
 import { asKey, type Key, type ServerId } from '../../../protocol/ids.ts'
 import type { RefusedRange, ScrubProgress } from '../../../protocol/scrub.ts'
 
 const RANGES_MAX = 8
-/** The closeness of two ranges is the length of their common prefix. This value is lower than any length. */
+/**
+ * The *closeness* of two neighbouring ranges is the length of the prefix that the last key of one shares with
+ * the first key of the next. This value is lower than any closeness.
+ */
 const NOT_MERGEABLE = -1
 
 /** Returns the progress with one more range. If that makes too many, the two closest ones are merged. */
@@ -28,7 +31,7 @@ export function withRefusedRange(progress: ScrubProgress, added: RefusedRange): 
   return { ...progress, refusedRanges: ranges }
 }
 
-/** Whether all members that have differed in a range take part, so that their agreement proves something. */
+/** Whether all members that were compared in a range vote now, so that their agreement proves something. */
 // Mutant: survivors-release-range
 export function canCompareRange({ witnesses }: RefusedRange, voters: readonly ServerId[]): boolean {
   return witnesses.every((witness) => voters.includes(witness))

@@ -3,7 +3,13 @@ import type { ScrubDifference, ScrubRange, ScrubRowId, ScrubSummary } from '../.
 import type { Replica } from '../../state.ts'
 import type { CleanStore } from '../../store/clean-store.ts'
 
-/** The result of comparing the members' summaries of one row. */
+/**
+ * The result of comparing the members' summaries of one row:
+ * - `agreed`: all have the same row.
+ * - `undecided`: nothing shows which row is right.
+ * - `newest-wins`, `majority-wins`: the right row is the newest version, or that of the majority. The
+ *   `outvoted` members have another row.
+ */
 export type RowVerdict = { readonly difference: ScrubDifference } & (
   | { readonly type: 'agreed' | 'undecided' }
   | { readonly type: 'newest-wins' | 'majority-wins'; readonly outvoted: readonly ServerId[] }
@@ -11,26 +17,29 @@ export type RowVerdict = { readonly difference: ScrubDifference } & (
 
 /** The part of a scrub's state that is kept only in memory. The stored part is `StoreMeta.scrub`. */
 export interface ScrubState {
-  // At the member that leads the scrub.
-  /** No step begins before this time. Null until the first tick. */
+  // At the member that leads the scrub, which in a chain is the head.
+  /** When the current pause ends, and the next steps are planned. Null until the first tick. */
   nextStepAtMs: number | null
-  /** How many more steps may begin before the next tick, apart from those that are owed. */
+  /** How many more steps may begin before the next tick, apart from the extra steps of `pace.ts`. */
   stepsLeft: number
   /** How far the scrub is behind the pace that the size of the store demands (`pace.ts`). */
   owedBytes: number
   /** When `owedBytes` was last raised. Null unless a scrub is taking steps. */
   pacedAtMs: number | null
-  /** The id of the last operator's order that this member has seen. */
+  /** The operator's order to scrub that stood when steps were last planned, or null. */
   order: string | null
-  /** The limit on rows while a difference is narrowed down to one row. Otherwise null. */
+  /**
+   * The reduced number of rows for the next step, while a difference is narrowed down to one row, and for a
+   * few steps afterwards. Otherwise null.
+   */
   narrowedLimit: number | null
-  /** The results of the listed differences that have been read again. */
+  /** The verdicts on the listed differences that have been read again at the end of the scrub. */
   rechecked: RowVerdict[]
   /** The stale row that was just found. It is read again until it is repaired, or the tries are used up. */
   repairing: { readonly row: ScrubRowId; triesLeft: number } | null
   /** The epoch to which `rechecked` and `pendingStep` belong. */
   epoch: Epoch | null
-  /** Number of requests that this member has sent. */
+  /** Number of steps that this member has begun. Each request carries the number of its step. */
   requestCount: number
   /** The step that waits for the members' summaries. */
   pendingStep: {
@@ -43,18 +52,19 @@ export interface ScrubState {
 
   // At every member.
   /** The last epoch in which this server was damaged and learned from the head which keys differ. */
-  listEpoch: Epoch | null
-  /** When this member next asks for a stale row again. */
+  differencesLearnedInEpoch: Epoch | null
+  /** When this member may next ask another one for the right copy of a row that is stale here. */
   retryAtMs: number
-  /** The range that this member reads when its commit point reaches `at`. */
-  awaited: ScrubReading | null
-  /** The reply that the next flush sends. */
-  reply: (ScrubReading & { readonly summary: ScrubSummary | null }) | null
+  /** The request whose range this member reads when its commit point reaches `at`. */
+  awaited: RangeRequest | null
+  /** The reply that the next flush sends. Its `summary` is null if this member could not read the range. */
+  reply: (RangeRequest & { readonly summary: ScrubSummary | null }) | null
   /** Damage that was found in this member's own rows, and that the next flush reports. */
   damage: string | null
 }
 
-interface ScrubReading {
+/** The head's request to read a range at the position `at` of the log. */
+interface RangeRequest {
   readonly epoch: Epoch
   readonly request: number
   readonly range: ScrubRange
@@ -73,7 +83,7 @@ export interface ScrubConditions {
 
 declare module '../../events.ts' {
   interface ReplicaOutbox {
-    /** Default: no order, no clients and no other replicas. */
+    /** The server's current conditions. Default: there is no order, it is not busy, and one scrub runs. */
     readonly scrubConditions?: ScrubConditions
   }
 }
@@ -98,7 +108,7 @@ export const newScrubState = (): ScrubState => ({
   narrowedLimit: null,
   rechecked: [],
   repairing: null,
-  listEpoch: null,
+  differencesLearnedInEpoch: null,
   retryAtMs: 0,
   epoch: null,
   requestCount: 0,

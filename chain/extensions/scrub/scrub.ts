@@ -3,7 +3,7 @@
  * step, all serving members read a range of rows at the same position of the log. Each sends the head a
  * summary, which is its *vote*. This file has the messages, and `steps.ts` chooses the ranges.
  *
- * Departs: CockroachDB orders such a comparison with a log entry. Ours writes none, so that a scrub costs no
+ * Departs: CockroachDB starts such a comparison with a log entry. We write none, so that a scrub costs no
  * sync of the log while the members agree. The head names its newest entry instead. The request travels down
  * the chain ahead of all later entries, so no member has passed the named entry when the request arrives.
  */
@@ -20,7 +20,7 @@ import { appendAtHead } from '../../write-path.ts'
 import { recallAllCacheDelegations } from '../client-caches/delegations.ts'
 import { isDrainingWrites } from '../leaving/leaving.ts'
 import { resumeWorkThatNeededRow } from '../repair/row-repair.ts'
-import { hasOpenFindings, isAbout, withoutVotesOf, withVerdict } from './findings.ts'
+import { hasOpenFindings, namesSameRowAs, withoutVotesOf, withVerdict } from './findings.ts'
 import { isStepDue, pauseSteps } from './pace.ts'
 import { readScrubRange } from './read-range.ts'
 import type { ScrubConditions, ScrubState } from './scrub-state.ts'
@@ -69,7 +69,8 @@ function withdrawVotes(replica: Replica, out: ReplicaOutbox): void {
   const { store, config, self } = replica
   const head = config?.members[0]?.server
   if (config === null || head === undefined || head === self) return
-  // A server outside the chain may have lost its list of differences, and gets no handshake that restores it.
+  // A member or joiner without findings has no votes to withdraw. A server outside the chain always sends the
+  // message: it may have lost its list of differences, and only the head's answer restores that list.
   const progress = store.meta.scrub
   if (isMemberOrJoiner(replica) && (progress === undefined || !hasOpenFindings(progress))) return
   const { epoch } = config
@@ -110,13 +111,19 @@ function sendDifferencesToNonMember(replica: Replica, to: ServerId, out: Replica
  * primary/backup, or while the head may run release 0.4.0.
  */
 export const awaitsDifferingKeys = ({ config, scrub, hasPrimary }: Replica): boolean =>
-  config !== null && !hasPrimary && !mayGoBackToRelease04(config) && scrub.listEpoch !== config.epoch
+  config !== null &&
+  !hasPrimary &&
+  !mayGoBackToRelease04(config) &&
+  scrub.differencesLearnedInEpoch !== config.epoch
 
-/** Lists a settled key as differing again if the head's row is wrong. All members may have that row now. */
+/**
+ * Lists a key from `settled` as differing again if the head's own row is not the right one. All members may
+ * have the wrong row by now, so a comparison would not find it.
+ */
 function reopenSettledKeys({ store, wallMs }: Replica): void {
   for (const difference of store.refused.values()) {
     const progress = store.meta.scrub
-    if (progress?.settled?.some(isAbout(difference)))
+    if (progress?.settled?.some(namesSameRowAs(difference)))
       store.setMeta({ scrub: withVerdict(progress, { type: 'undecided', difference }, wallMs) })
   }
 }
@@ -130,7 +137,7 @@ function forgetStepsOfOldEpoch(replica: Replica): void {
   scrub.rechecked = []
   scrub.repairing = null
   scrub.order = null
-  // A member that has come or gone may decide a listed row.
+  // A change of members may break a tie about a listed row, so compare those rows again soon.
   if (replica.store.meta.scrub?.differences.length) scrub.nextStepAtMs = replica.nowMs
   pauseSteps(replica)
 }
@@ -142,7 +149,7 @@ export function runScrub(replica: Replica, out: ReplicaOutbox): void {
   while (isStepDue(replica) && scrub.pendingStep === null && beginStep(replica, out)) sendReply(replica, out)
 }
 
-/** @returns false if no step may begin now. */
+/** Sends the request for the next step. Returns false if no step may begin now. */
 function beginStep(replica: Replica, out: ReplicaOutbox): boolean {
   const { scrub, store, config, log, nowMs } = replica
   forgetStepsOfOldEpoch(replica)
@@ -178,7 +185,7 @@ function announceEnd(replica: Replica, progress: ScrubProgress, out: ReplicaOutb
 }
 
 /**
- * Handles a message whose epoch is the replica's own. A `scrub-reply` has three uses:
+ * Handles a message of a scrub. The caller has checked its epoch. A `scrub-reply` has three uses:
  * - Usually it is a member's vote in a step.
  * - If it has `withdraws`, a damaged server takes its votes back.
  * - If it goes from the head to such a server, it says that no scrub has begun, so no key differs.
@@ -194,7 +201,7 @@ export function onScrubMessage(
     return sendDifferencesToNonMember(replica, from, out)
   }
   // Any other message ends a damaged server's wait for the differing keys (`awaitsDifferingKeys`).
-  if (replica.damage !== null) replica.scrub.listEpoch = message.epoch
+  if (replica.damage !== null) replica.scrub.differencesLearnedInEpoch = message.epoch
   if (message.type === 'scrub-reply') return onReply(replica, from, message, out)
   if (message.type === 'scrub-verdict') return out.reportDamage?.(message.reason)
   // A head that was rebuilt may not have heard when the last scrub ended.
@@ -279,7 +286,7 @@ function finishStep(
   const { scrub, self, store } = replica
   scrub.pendingStep = null
   const before = store.meta.scrub
-  const refusedCount = store.refusalCount
+  const refusalCountBefore = store.refusalCount
   const membersToRebuild = endScrubStep(
     replica,
     { range: pendingStep.range, at: pendingStep.at.seq },
@@ -289,15 +296,15 @@ function finishStep(
     if (server === self) out.reportDamage?.(reason)
     else out.send(server, { type: 'scrub-verdict', epoch, reason })
   if (store.meta.scrub !== undefined) adoptScrubProgress(replica, store.meta.scrub, listedKeys(before))
-  if (store.refusalCount < refusedCount) resumeWorkThatNeededRow(replica)
+  if (store.refusalCount < refusalCountBefore) resumeWorkThatNeededRow(replica)
   const progress = store.meta.scrub
   if (before === undefined || progress === undefined) return
-  noteFindings(before, progress, out)
+  logFindings(before, progress, out)
   if (!progress.isRunning) announceEnd(replica, progress, out)
 }
 
 /** Logs the differences that a step has found. At the end of a scrub, it logs all that remain. */
-function noteFindings(before: ScrubProgress, progress: ScrubProgress, out: ReplicaOutbox): void {
+function logFindings(before: ScrubProgress, progress: ScrubProgress, out: ReplicaOutbox): void {
   const hasEnded = before.isRunning && !progress.isRunning
   const differences = hasEnded ? progress.differences : progress.differences.slice(before.differences.length)
   for (const difference of differences) out.note(`the members differ: ${describeDifference(difference)}`)

@@ -2,7 +2,7 @@
  * The course of a scrub, at the member that leads it (docs/internals/scrub.md):
  * 1. It goes through all tables, range by range.
  * 2. If the members differ in a range, it halves the range until one row is left, and lists that row.
- *    The members refuse a listed key. A stale one is repaired before the scrub goes on.
+ *    The members refuse a listed key. A stale row, which has an older version, is repaired at once.
  * 3. At the end it reads the listed rows again, and only then *accuses* members, which orders their rebuild.
  *    By then each member has checked its own checksums and its row count, so a member that can detect its
  *    own damage does not vote.
@@ -25,7 +25,7 @@ import {
   type ScrubTable,
   serverGivenUpBy,
 } from '../../../protocol/scrub.ts'
-import { hasOpenFindings, isAbout, isListFull, withoutVotesOf, withVerdict } from './findings.ts'
+import { hasOpenFindings, isListFull, namesSameRowAs, withoutVotesOf, withVerdict } from './findings.ts'
 import { findMissedSpan, withReaders } from './gaps.ts'
 import { addOwedBytes, EXTRA_STEP_ROWS_FACTOR, isStepDue, owesStep, pauseSteps } from './pace.ts'
 import { readScrubRange } from './read-range.ts'
@@ -33,17 +33,26 @@ import { canCompareRange, withoutComparedKeys, withRefusedRange } from './refuse
 import type { RowVerdict, ScrubbedMember, ScrubConditions } from './scrub-state.ts'
 import { accusedMembers, compareRow, membersOutsideMajority, type SummariesByMember } from './verdict.ts'
 
-/** Between two scrubs, the leader looks this often whether one is due, and reads the listed rows again. */
+/**
+ * The interval at which the leading member checks whether a new scrub is due, and compares the listed rows
+ * again, while no scrub runs.
+ */
 const IDLE_CHECK_INTERVAL_MS = 60_000
-/** An urgent scrub has pauses that are this many times shorter. */
-const URGENT_FACTOR = 4
+/**
+ * A scrub is *urgent* if the operator has ordered it, or if it has open findings. Its pauses are then divided
+ * by this number.
+ */
+const URGENT_PAUSE_DIVISOR = 4
 /** An urgent scrub takes up to this many steps after each pause while the server has few clients. */
 const URGENT_STEPS = 1024
-/** A repair takes about one step. After this many steps, the key stays listed, and the scrub goes on. */
+/**
+ * The most steps that a scrub spends on one stale row; one is usually enough. After these, the key stays
+ * listed, and the scrub goes on.
+ */
 const REPAIR_STEPS_MAX = 8
 /** Only a step can end a scrub. So if nothing is left to read, the last step reads this empty range. */
 const EMPTY_RANGE: ScrubRange = { type: 'row', table: 'items', row: { number: 0, key: asKey('') } }
-/** A placeholder for `copiesFrom`. `beginStep` in `scrub.ts` replaces it with the seq of the next entry. */
+/** A placeholder for `ScrubProgress.copiesFrom`. `beginStep` replaces it with the next entry's seq. */
 const SEQ_NOT_CHOSEN = Number.MAX_SAFE_INTEGER
 const NO_ACCUSATIONS: ReadonlyMap<ServerId, string> = new Map()
 
@@ -63,7 +72,7 @@ export function planScrubSteps(
   scrub.stepsLeft = 0
   scrub.nextStepAtMs ??= nowMs + limits.scrubDelayMs
   if (scrub.pacedAtMs !== null) addOwedBytes(member)
-  // An order that this member has not seen yet ends the pause, even if an earlier leader has started it.
+  // An order that this member has not seen yet ends the pause, even if an earlier head began its scrub.
   const isOrderUnseen = order !== null && order !== scrub.order
   let progress = store.meta.scrub
   const mustFillGaps = hasEndedWithGaps(progress, voters)
@@ -71,7 +80,7 @@ export function planScrubSteps(
 
   scrub.order = order
   const isOrderUnstarted = order !== null && order !== progress?.order
-  // The difference is negative if the wall clock was set back.
+  // The elapsed time is negative if the wall clock was set back.
   const hasIntervalPassed = Math.abs(wallMs - (progress?.endedAtWallMs ?? 0)) >= limits.scrubIntervalMs
   const isDue = hasIntervalPassed || (progress !== undefined && canListMoreRows(progress, voters))
   const givenUpServer = isOrderUnstarted ? serverGivenUpBy(order) : null
@@ -93,11 +102,11 @@ function scheduleSteps(
   const { isRunning, differences } = progress
   scrub.pacedAtMs = isRunning ? nowMs : null
   const isUrgent = (order !== null && order === progress.order) || hasOpenFindings(progress)
-  const pauseMs = (limits.scrubPauseMs * Math.max(runningCount, 1)) / (isUrgent ? URGENT_FACTOR : 1)
-  // While an order stands, keep the pauses short: the operator waits until all members know of the end.
-  const isAwaited = isRunning || order !== null
+  const pauseMs = (limits.scrubPauseMs * Math.max(runningCount, 1)) / (isUrgent ? URGENT_PAUSE_DIVISOR : 1)
+  // Keep the pauses short even after an ordered scrub: the operator waits until all members know of its end.
+  const needsShortPause = isRunning || order !== null
   scrub.nextStepAtMs =
-    nowMs + (isAwaited ? pauseMs : Math.min(IDLE_CHECK_INTERVAL_MS, limits.scrubIntervalMs))
+    nowMs + (needsShortPause ? pauseMs : Math.min(IDLE_CHECK_INTERVAL_MS, limits.scrubIntervalMs))
   if (isRunning) scrub.stepsLeft = isUrgent && !isBusy ? URGENT_STEPS : 1
   else scrub.stepsLeft = differences.length
 }
@@ -151,6 +160,7 @@ function beginScrub({ scrub, store, wallMs }: ScrubbedMember, order: string | nu
     rows: 0,
     beganAtWallMs: wallMs,
     endedAtWallMs,
+    // Listed keys must stay refused, and a tie must be remembered. Other differences are found again.
     differences: differences.filter(({ table, wasUndecided }) => table === 'items' || wasUndecided),
     ...(settled && { settled }),
     ...(stale && { stale }),
@@ -182,7 +192,7 @@ export function takeNextScrubRange(member: ScrubbedMember): ScrubRange | null {
 }
 
 const nextRowToRecheck = ({ scrub }: ScrubbedMember, { differences }: ScrubProgress) =>
-  differences.find((listed) => !scrub.rechecked.some(({ difference }) => isAbout(listed)(difference)))
+  differences.find((listed) => !scrub.rechecked.some(({ difference }) => namesSameRowAs(listed)(difference)))
 
 /** Ends a step with the summaries of all members. Returns the members to rebuild, each with the reason. */
 export function endScrubStep(
@@ -199,7 +209,7 @@ export function endScrubStep(
     const from = { table: range.table, after: range.after }
     progress = stopAfterLastGap(withReaders(progress, { from, to: progress.cursor }, voters))
   } else {
-    const listed = progress.differences.find(isAbout(range))
+    const listed = progress.differences.find(namesSameRowAs(range))
     const verdict = listed && compareRow({ at, ...listed }, summaries)
     if (verdict) progress = withVerdict(progress, verdict, wallMs)
     if (verdict && progress.cursor === null) scrub.rechecked.push(verdict)
@@ -215,7 +225,7 @@ export function endScrubStep(
       accused = accusedMembers(verdicts, progress, voters)
       if (progress.stale !== undefined) progress = { ...progress, stale: [] }
     }
-    // After an accusation the scrub goes on until those rows agree. So a lost verdict is sent again.
+    // After an accusation the scrub goes on until those rows agree. So a lost accusation is repeated.
     if (progress.isRunning && accused.size === 0) progress = endScrub(member, progress)
     pauseSteps(member)
   }
@@ -274,7 +284,8 @@ function advanceCursor(
   }
   const advanced = { ...compared, cursor: { table, after: row }, rows: progress.rows + count }
   const differs = all.some(({ digest }) => digest !== all[0]?.digest)
-  // Each differing key is found even if the list is full, because any member may have its only good copy.
+  // Find each differing key even if the list is full: it must be refused, and any member may have the only
+  // good copy.
   const mustFindRow = differs && (table === 'items' || !isListFull(progress.differences))
   if (mustFindRow) {
     const mostRows = Math.max(...all.map((summary) => summary.count))
@@ -309,7 +320,10 @@ interface FoundRow {
   readonly refusedIn: RefusedRange | undefined
 }
 
-/** Lists a row in which the members differ. For a key, the next step begins at once to tell the members. */
+/**
+ * Lists a row in which the members differ. If it is a newly listed key, the next step begins at once, because
+ * its request tells the members to refuse the key.
+ */
 function listRow(
   { scrub, wallMs }: ScrubbedMember,
   progress: ScrubProgress,
@@ -317,12 +331,13 @@ function listRow(
   summaries: SummariesByMember,
 ): ScrubProgress {
   const { differences, settled = [] } = progress
-  const known = [...differences, ...settled].find(isAbout(found))
+  const known = [...differences, ...settled].find(namesSameRowAs(found))
   const wasUndecided = refusedIn?.wasUndecided ?? false
   const verdict = compareRow({ text: '', wasUndecided, ...found, ...known }, summaries)
   const isRepairable = verdict.type === 'newest-wins' && found.table === 'items'
-  // A full list has room for one more row, if that row is about to be repaired.
-  const hasRoom = differences.some(isAbout(found)) || !isListFull(differences.slice(isRepairable ? 1 : 0))
+  // A row that is about to be repaired may exceed the limit by one, so one listed row is not counted.
+  const hasRoom =
+    differences.some(namesSameRowAs(found)) || !isListFull(differences.slice(isRepairable ? 1 : 0))
   if (isRepairable && hasRoom) scrub.repairing = { row: found.row, triesLeft: REPAIR_STEPS_MAX }
   // A majority is trusted only at the end, when its members have counted their rows.
   const { rightDigest, ...unproved } = verdict.difference
@@ -336,7 +351,7 @@ function listRow(
   return { ...listed, copiesFrom: SEQ_NOT_CHOSEN }
 }
 
-/** Notes a differing row for which the list has no room. */
+/** Notes a differing row for which the list has no room. A key is refused as part of a range instead. */
 function withOverflow(progress: ScrubProgress, verdict: RowVerdict, voters: ServerId[]): ScrubProgress {
   const { table, row, wasUndecided, holders = [] } = verdict.difference
   const noted = withUnlisted(progress, 'outvoted' in verdict ? verdict.outvoted : voters)
@@ -346,6 +361,7 @@ function withOverflow(progress: ScrubProgress, verdict: RowVerdict, voters: Serv
   return noted
 }
 
+/** Notes that these members may be wrong in rows for which the list had no room. */
 const withUnlisted = (progress: ScrubProgress, members: readonly ServerId[]): ScrubProgress => ({
   ...progress,
   unlisted: [...new Set([...(progress.unlisted ?? []), ...members])],

@@ -18,7 +18,10 @@ interface Vote {
   readonly members: ServerId[]
 }
 
-/** Begins the reason for damage of a member that has lost a vote. The simulator looks for it. */
+/**
+ * Begins the damage report of an outvoted member. The report travels as text (`scrub-verdict`), so the
+ * simulator recognises it by these words.
+ */
 export const OUTVOTED_IN_SCRUB = 'the other members have outvoted it in a scrub'
 
 const ROW_NAMES = { items: 'a key', expiries: 'an entry of the expiry index', sessions: 'a client session' }
@@ -42,7 +45,8 @@ export function compareRow(listed: ScrubDifference, summaries: SummariesByMember
 
   const version = Math.max(...votes.map(({ found }) => found?.version ?? 0))
   const text = `${ROW_NAMES[table]} ${votes.map(describeVote).join(', and ')}`
-  // After a tie, a new member may have copied one side (see `outvotes`). It never copies the expiry index.
+  // After a tie, a new member may have copied one of the tied rows (see `outvotes`). That is not so in the
+  // expiry index, which each member builds by itself.
   const mayBeCopied = wasUndecided && table !== 'expiries'
   const newest = onlyVoteWithVersion(votes, version)
   const winner = newest ?? trustedMajority(votes, mayBeCopied)
@@ -85,6 +89,7 @@ function onlyVoteWithVersion(votes: readonly Vote[], version: number): Vote | un
   return winners.length === 1 ? winners[0] : undefined
 }
 
+/** Returns the vote of more than half of the members, if it outvotes every other vote. */
 function trustedMajority(votes: readonly Vote[], mayBeCopied: boolean): Vote | undefined {
   const voterCount = votes.flatMap(({ members }) => members).length
   const majority = votes.find(({ members }) => 2 * members.length > voterCount)
@@ -102,8 +107,8 @@ export function membersOutsideMajority(summaries: SummariesByMember): ServerId[]
 }
 
 /**
- * Whether a majority may be trusted. It may consist of copies of one bad row:
- * 1. A row of n2 is set back, and its checksum is valid.
+ * Whether the majority's row wins against that of a minority. The majority may have copies of one bad row:
+ * 1. A row of n2 falls back to an older version, and its checksum is valid.
  * 2. n3 is replaced, and the new member copies n2.
  * 3. n2 and n3 now agree, but only n1 is right.
  *
@@ -116,8 +121,9 @@ function outvotes({ found: majorityRow }: Vote, { found: minorityRow }: Vote, ma
 }
 
 /**
- * Returns the members to rebuild, each with the reason. The result is empty if any row is undecided, or if
- * every member is wrong in some row, because a rebuild could then overwrite the only good copy of a row.
+ * Returns the members to rebuild, each with the reason. The result is empty if a rebuild could overwrite the
+ * only good copy of a row: if any row is undecided, if every member may be wrong in some row, or if a witness
+ * of a refused range is away.
  */
 export function accusedMembers(
   verdicts: readonly RowVerdict[],

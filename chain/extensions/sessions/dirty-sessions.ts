@@ -24,6 +24,7 @@ export class DirtySessionIndex {
   readonly #results = new ShortLivedMap<SessionId, ResultRanges>()
   /** The owner of each session that a dirty entry opens. */
   readonly #owners = new Map<SessionId, string>()
+  /** The number of sessions that dirty entries open, by owner. */
   readonly #openingCounts = new Map<string, number>()
   readonly #expiring = new Set<SessionId>()
 
@@ -32,11 +33,12 @@ export class DirtySessionIndex {
     return this.#results.get(session)?.seqOf(requestNumber) ?? null
   }
 
-  /** Counts the results of a session's dirty entries, and the bytes of the values in them. */
+  /** Returns the number of results in a session's dirty entries, and the bytes of the values in them. */
   resultsOf(session: SessionId): { readonly count: number; readonly bytes: number } {
     return this.#results.get(session) ?? NO_RESULTS
   }
 
+  /** Whether a dirty entry expires this session. */
   isExpiring(session: SessionId): boolean {
     return this.#expiring.has(session)
   }
@@ -69,7 +71,7 @@ export class DirtySessionIndex {
     if (sessions?.opens) {
       const owner = sessions.owner ?? NON_USER_SESSION_OWNER
       this.#owners.set(asSessionId(seq), owner)
-      addTo(this.#openingCounts, owner, 1)
+      addToCount(this.#openingCounts, owner, 1)
     }
     if (sessions?.expired) for (const session of sessions.expired) this.#expiring.add(session)
     if (origin === null) return
@@ -86,7 +88,7 @@ export class DirtySessionIndex {
   #removeRun({ seq, origin, sessions }: EntryHeader, count: number): void {
     if (sessions?.opens) {
       this.#owners.delete(asSessionId(seq))
-      addTo(this.#openingCounts, sessions.owner ?? NON_USER_SESSION_OWNER, -1)
+      addToCount(this.#openingCounts, sessions.owner ?? NON_USER_SESSION_OWNER, -1)
     }
     if (sessions?.expired) for (const session of sessions.expired) this.#expiring.delete(session)
     if (origin === null) return
@@ -104,9 +106,9 @@ export class DirtySessionIndex {
   }
 }
 
-/** Adds `amount` to a sum in a map, and deletes the sum if it becomes zero. */
-function addTo(sums: Map<string, number>, name: string, amount: number): void {
-  const sum = (sums.get(name) ?? 0) + amount
-  if (sum === 0) sums.delete(name)
-  else sums.set(name, sum)
+/** Adds `amount` to an owner's count, and deletes the count if it becomes zero. */
+function addToCount(counts: Map<string, number>, owner: string, amount: number): void {
+  const count = (counts.get(owner) ?? 0) + amount
+  if (count === 0) counts.delete(owner)
+  else counts.set(owner, count)
 }

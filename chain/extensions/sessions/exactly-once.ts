@@ -21,7 +21,7 @@ import { dirtySessionIndex } from './session-state.ts'
  * Answers a write that the client has sent before, so that it is not executed twice
  * (docs/internals/PROTOCOL.md, trap 13). If the first attempt has committed, the retry gets the stored
  * result. If its entry is still dirty, the retry waits for the commit. A write whose session is unknown or
- * full is refused.
+ * full is refused, and so is a retry of a request whose reply the client has already confirmed.
  *
  * @returns false for a new request that may be executed.
  */
@@ -108,5 +108,6 @@ export const newEntryOrigin = (
   result: WriteResult,
 ): EntryOriginRequest => ({ session, requestNumber, answeredBelow, result })
 
+/** Returns the `sessions` field of an entry that opens a session. The session's id is that entry's seq. */
 export const newSessionOpeningChange = (owner: string): SessionTableChange =>
   owner === NON_USER_SESSION_OWNER ? { opens: true } : { opens: true, owner }

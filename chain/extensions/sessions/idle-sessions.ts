@@ -18,7 +18,7 @@ import {
  * The search for idle sessions has a budget in bytes, and is charged this much for each write result that a
  * session stores. The amount is small, because reading a session copies only a reference to each result.
  */
-const RESULT_BYTES = 8
+const BUDGET_BYTES_PER_RESULT = 8
 
 /** Returns the time between two searches for idle sessions. */
 export const sessionSearchIntervalMs = ({ sessionIdleMs }: Replica['limits']): number =>
@@ -55,14 +55,15 @@ export function findIdleSessions(
   while (!budget.isSpent) {
     const [record] = store.sessionsAfter(next, 1)
     if (record === undefined) return { idle, others, next: null }
-    budget.spend(record.origins.length * RESULT_BYTES)
-    next = record.session
-    if (idleMs(search, next) >= sessionIdleTimeoutMs(record.owner, store, limits)) {
-      lastRequestAt.delete(next)
-      firstSeenAt.delete(next)
-      idle.push(next)
+    budget.spend(record.origins.length * BUDGET_BYTES_PER_RESULT)
+    const { session } = record
+    next = session
+    if (idleMs(search, session) >= sessionIdleTimeoutMs(record.owner, store, limits)) {
+      lastRequestAt.delete(session)
+      firstSeenAt.delete(session)
+      idle.push(session)
     } else {
-      if (!lastRequestAt.has(next) && !firstSeenAt.has(next)) firstSeenAt.set(next, nowMs)
+      if (!lastRequestAt.has(session) && !firstSeenAt.has(session)) firstSeenAt.set(session, nowMs)
       others.push(record)
     }
   }

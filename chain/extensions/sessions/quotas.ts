@@ -19,15 +19,18 @@ import { dirtySessionIndex } from './session-state.ts'
  * remains for a new user.
  */
 const USER_QUOTA_DIVISOR = 10
-/** This shortens the default idle timeout from an hour to a minute (see `sessionIdleTimeoutMs`). */
+/**
+ * The idle timeout is divided by this for an owner that has used more than half of its quota. By default, an
+ * hour becomes a minute.
+ */
 const SHORT_TIMEOUT_DIVISOR = 60
 
 /**
- * Returns an owner's quota, in sessions or in bytes. Sessions that belong to no user may take all that is left.
+ * Returns an owner's quota, in sessions or in bytes. Sessions of no user may take all that is left.
  *
  * @param own - the owner's usage.
  * @param all - the usage of all owners.
- * @param max - the limit.
+ * @param max - the limit for all owners together.
  */
 export function sessionOwnerQuota(owner: string, own: number, all: number, max: number): number {
   const left = Math.max(0, max - (all - own))

@@ -19,7 +19,10 @@ interface ClientSessionsState {
   searchAfter: SessionId | null
   /** The session that holds the time marks (`time-marks.ts`), or 0 until a search has found it. */
   timeMarksSession: SessionId
-  /** Whether the search has found an idle session that is newer than all time marks. */
+  /**
+   * Whether the search has found an inactive session whose last entry is newer than all time marks. The
+   * search then ends by appending a mark.
+   */
   needsTimeMark: boolean
 }
 

@@ -1,7 +1,7 @@
 /**
  * A time mark says at which wall-clock time a head's log had reached a seq. A client session whose last entry
- * is older has written nothing since then. So a new head can tell how long a session has been idle, and
- * sessions expire even if no head lasts for a whole timeout.
+ * is not after that seq has written nothing since that time. So a new head can tell how long a session has
+ * been idle, and sessions expire even if no head lasts for a whole timeout.
  *
  * The marks are the results of a session that no client owns. So they are replicated and stored like any
  * result, and expire when no session needs them. A mark is a `written` result whose `number` is the time.
@@ -17,7 +17,7 @@ import { dirtySessionIndex } from './session-state.ts'
 /** The owner of the marks' session. No user has this name, because `sessionOwnerName` adds a slash. */
 export const TIME_MARKS_OWNER = 'time marks'
 
-/** A head searches for idle sessions this often within one timeout. Each search adds at most one mark. */
+/** The number of searches for idle sessions within one idle timeout. Each search adds at most one mark. */
 export const SEARCHES_PER_TIMEOUT = 60
 
 /** Returns the committed marks, or null if there are none, or if no search has found them yet. */
@@ -32,7 +32,10 @@ export const seqAtTime = (marks: ClientSessionRecord | null, wallMs: number): Se
     ({ origin: { result } }) => result.type === 'written' && (result.number ?? Infinity) <= wallMs,
   )?.seq ?? NO_SEQ
 
-/** Appends a mark with the head's current time, and drops the marks that are over one idle timeout old. */
+/**
+ * Appends a mark with the head's current time, and opens the marks' session if there is none. Only the last
+ * `SEARCHES_PER_TIMEOUT` earlier marks are kept, which cover at least one idle timeout.
+ */
 export function appendTimeMark(replica: Replica, out: ReplicaOutbox): void {
   const seq = asSeq(replica.log.last + 1)
   const marks = readTimeMarks(replica)

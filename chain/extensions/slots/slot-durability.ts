@@ -22,7 +22,7 @@ type CompleteMove = NonNullable<ReplicaReport['took']>
 export function flushMovedSlots(replica: Replica, out: ReplicaOutbox): void {
   const { slots } = replica
   // Mutant: deleted-before-durable
-  const isLogSynced = out.isSynced?.() === true
+  const isLogSynced = out.hasSyncPolicy?.() === true
   const completeMove = findCompleteMove(replica, isLogSynced)
   const known = slots.completeMove
   if (completeMove?.move === known?.move && completeMove?.epoch === known?.epoch) return

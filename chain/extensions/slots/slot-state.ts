@@ -67,7 +67,7 @@ declare module '../../events.ts' {
      * Whether "durable" currently means synced to the disk, so that it survives a power cut of all machines.
      * Default: false.
      */
-    isSynced?(): boolean
+    hasSyncPolicy?(): boolean
   }
 }
 

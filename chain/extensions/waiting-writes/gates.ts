@@ -14,7 +14,7 @@ import { isServingHead, type Replica } from '../../state.ts'
 import { forgetUncachedKeys, holdWriteOfCachedKeys } from '../client-caches/cached-key-writes.ts'
 import { eventsOfWrite, withExpiryDeletions } from '../expiry/expiry.ts'
 import { askNextHeadFailure, holdWriteWhileLeaving, isDrainingWrites } from '../leaving/leaving.ts'
-import { refuseOrHoldForUndeclaredKeys } from '../programs/program-writes.ts'
+import { refuseOrHoldWriteForUndeclaredKeys } from '../programs/program-writes.ts'
 import {
   answerRetryOrRefuseWrite,
   entryOriginForWrite,
@@ -69,7 +69,7 @@ export function admitOutcome(
   const { identity, owner, command } = write
   const { result } = outcome
   // Gate 5 repeats gate 1 for the keys that a script has used without declaring them.
-  if (refuseOrHoldForUndeclaredKeys(replica, write, context.usedKeys, out)) return null
+  if (refuseOrHoldWriteForUndeclaredKeys(replica, write, context.usedKeys, out)) return null
   if (identity !== null && refuse(write, validateStoredResultQuota(replica, owner, identity, result), out))
     return null
   const writes = withExpiryDeletions(outcome.writes, context.hiddenKeys, replica.wallMs)

@@ -146,7 +146,7 @@ async function forceNewCluster(args: Arguments): Promise<void> {
     createEnsembleFromDataDirectory({
       id,
       dataPath,
-      revise: async (tree) => {
+      editTree: async (tree) => {
         switchBackToRoot()
         await updateSurvivingCoordinatorZnodes(tree, resolveClusterTarget({ ...args, servers }), args.force)
         switchBackToRoot = actAsDirectoryOwner(dataPath)

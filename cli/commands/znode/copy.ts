@@ -31,14 +31,14 @@ export const copyZnodeCommand = defineCommand({
     const path = parseZnodePath(args.path)
     const sourceArgs = { coordinator: args.from, timeout: args.timeout, auth: args.auth, endless: true }
     const progress = new ProgressIndicator('copying', null)
-    const { ephemerals, leftOut } = await withDiscoveredCoordinatorSession(sourceArgs, (from) =>
+    const { skippedEphemeralCount, leftOut } = await withDiscoveredCoordinatorSession(sourceArgs, (from) =>
       withDiscoveredCoordinatorSession({ ...args, endless: true }, async (to) => {
         const copier = new ZnodeCopier(from, to, () => progress.addRecords(1))
         await copier.copyTree(path)
         return copier
       }),
     ).finally(progress.stop)
-    printToStderr(`copied ${progress.summary}; ephemeral znodes left out: ${ephemerals}`)
+    printToStderr(`copied ${progress.summary}; ephemeral znodes left out: ${skippedEphemeralCount}`)
     throwIfItemsLeftOut(leftOut)
   },
 })

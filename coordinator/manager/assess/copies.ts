@@ -79,8 +79,8 @@ export function trackOutrun(chain: ChainContext, who: ServerInRole): boolean {
 /**
  * Returns for how long a spare must run before it may go ahead of others again, or 0 if it may do so now.
  * Without this wait, a server that keeps crashing would starve a joiner:
- * 1. n3 is copying. n2 returns, lacks less, and displaces n3.
- * 2. n2 crashes before it serves, and registers again at once. It still lacks less, so it is chosen again.
+ * 1. n3 is copying. n2 returns, has less to copy, and displaces n3.
+ * 2. n2 crashes before it serves, and registers again at once. With less to copy, it is chosen again.
  *
  * This call also keeps the spare's timer running (`hasLasted`). The timer restarts after a plan that does
  * not assess the spares.

@@ -22,7 +22,8 @@ type ResetOutcome = { readonly config: ChainConfig; readonly reason: string } | 
  * only the replaced members had is lost. A reset is refused while a member can serve the chain, because that
  * member may have newer data. Like every drop, a reset waits until the former members' leases have expired.
  *
- * @param index - the chain's position among all chains. It decides the slots if the configuration is lost.
+ * @param index - the chain's position among all chains. It decides which slots the chain gets if its
+ * configuration is lost.
  */
 export function planForcedChainReset(
   view: ManagerClusterView,
@@ -70,16 +71,18 @@ function resetToServer(
   const held = target.holds[chain]
   const dataDescription = held ? `epoch ${held.epoch}, last ${held.last}, commit ${held.commit}` : 'NO DATA'
 
-  // Choose an epoch above every epoch that any server has seen, in case the coordinator has lost changes.
+  // Choose an epoch above every epoch that any server has seen, in case the coordinators have lost
+  // changes. If the list of last members may be old, also skip the epochs that an absent one may have seen.
   const epochs = [...view.servers.values()].map((server) => newestEpochSeen(server, chain))
-  const isInDoubt = config !== null && whyLastMembersMayBeOld(view, config) !== null
+  const mayLastMembersBeOld = config !== null && whyLastMembersMayBeOld(view, config) !== null
   const epoch = asEpoch(
-    Math.max(config?.epoch ?? 0, ...epochs) + (isInDoubt ? FORCED_RECOVERY_EPOCH_JUMP : 1),
+    Math.max(config?.epoch ?? 0, ...epochs) + (mayLastMembersBeOld ? FORCED_RECOVERY_EPOCH_JUMP : 1),
   )
 
   const formerMembers = config === null ? [] : (config.lastMembers ?? toServerIds(config.members))
   const replacedMembers = formerMembers.filter((server) => server !== target.server).join(', ') || 'nobody'
-  // A member that has served until now, or that the manager has chosen, lacks no acknowledged write.
+  // The target has every acknowledged write if it is a live, serving member. Otherwise record where its log
+  // ends, so that a former member with a newer log keeps its data aside when it joins.
   const hasAllWrites = config?.members.some(
     (member) => member.serving && member.server === target.server && isMemberAlive(view, member),
   )

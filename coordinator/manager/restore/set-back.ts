@@ -1,9 +1,9 @@
 /**
- * Looks for signs that the list of a chain's last members is old (docs/internals/failover.md). A node has
- * one disk, so its coordinator is set back together with its server:
+ * Looks for signs that the list of a chain's last members is old (docs/internals/failover.md). A node is
+ * *set back* if its disk returns to an earlier state. That affects its coordinator together with its server:
  * 1. n3 stops. The chain drops it, and n1 and n2 acknowledge more writes. Then they stop, too.
- * 2. n2 returns from an older snapshot, together with n3. Their coordinators are a majority, and neither has
- *    heard of the drop. So n2 and n3 look like two last members, but only n1 has the writes.
+ * 2. n2 returns from an older disk snapshot, together with n3. Their coordinators are a majority, and neither
+ *    has heard of the drop. So n2 and n3 look like two last members, but only n1 has the writes.
  *
  * The coordinators cannot notice that. Only the data of n2 can show it.
  */
@@ -19,7 +19,7 @@ import { asChainId } from '../../../protocol/ids.ts'
 import { rebuildsDamagedMembers } from '../../../protocol/replication.ts'
 import { isMemberAlive, type ManagerClusterView, reportedDamage } from '../view.ts'
 
-/** Returns the last members that are registered, in the order of the chain. No other server counts. */
+/** Returns the last members that are registered, in the order of the chain. */
 export const lastMembersBack = (view: ManagerClusterView, config: ChainConfig): ServerRegistration[] =>
   lastMembersOf(config).flatMap((server) => view.servers.get(server) ?? [])
 
@@ -43,21 +43,25 @@ export function whyLastMembersMayBeOld(view: ManagerClusterView, config: ChainCo
   return null
 }
 
-/** Says how a last member that has returned differs from what it must have had when it stopped. */
+/**
+ * Returns a sign that a last member has returned with less data than it had when it stopped. Returns null if
+ * there is none, or if the server is not a last member of this chain.
+ */
 function findSignOfOldData(
   view: ManagerClusterView,
   config: ChainConfig,
-  who: ServerRegistration,
+  registration: ServerRegistration,
 ): string | null {
   const { chain } = config
-  const { server, holds } = who
+  const { server, holds } = registration
   if (!lastMembersOf(config).includes(server)) return null
   const member = findMember(config, server)
   // Skip a member that still serves clients: it never stopped, and its registration lags behind its log.
   if (member !== null && isMemberAlive(view, member) && !awaitsSecondMember(config)) return null
   const held = holds[chain]
   if (held === undefined) return hasNeverOwnedSlots(config) ? null : `${server} has no data of ${chain}`
-  const damage = held.damage ?? held.unreadable ?? reportedDamage(view.chains.get(chain)?.reports ?? [], who)
+  const reports = view.chains.get(chain)?.reports ?? []
+  const damage = held.damage ?? held.unreadable ?? reportedDamage(reports, registration)
   if (damage !== null) return `${server} has damaged data of ${chain}`
   const ahead = lastMembersBack(view, config).find((other) => lacksCommitOf(held, other.holds[chain]))
   return ahead === undefined ? null : `${server} lacks writes of ${chain} that ${ahead.server} has committed`

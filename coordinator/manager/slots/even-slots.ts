@@ -9,7 +9,8 @@ import {
 } from '../../../protocol/slots.ts'
 
 /**
- * Returns the moves of hash slots after which all chains own equally many. As few slots move as possible.
+ * Returns the moves of hash slots after which all chains own equally many, give or take one. As few slots
+ * move as possible.
  *
  * @param owned - the slots that each chain has now; a new chain has none. Slots that none of these chains has
  * are also distributed.
@@ -47,6 +48,7 @@ function lastSlots(ranges: readonly SlotRange[], count: number): SlotRange[] {
   return taken
 }
 
+/** Returns the ranges without their last `count` slots. */
 function withoutLastSlots(ranges: readonly SlotRange[], count: number): SlotRange[] {
   const kept: SlotRange[] = []
   let remaining = countSlots(ranges) - count

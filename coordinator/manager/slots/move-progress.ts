@@ -10,13 +10,13 @@ import { formatSlotRanges, rangesContainRanges } from '../../../protocol/slots.t
 import type { PlannerState, SlotMoveProgress } from '../planner-state.ts'
 import { currentReplicaReport, type ManagerClusterView, type SlotMoveStatusNote } from '../view.ts'
 
-/** The deadline and the pause stop doubling after this many attempts. */
+/** The deadline and the pause stop doubling after this many failed attempts. */
 export const SLOT_MOVE_BACKOFF_DOUBLINGS_MAX = 4
 /**
  * The time between two plans counts as at most this long. During a longer gap the manager was cut off from
  * the coordinators, or did not run, so it could not have seen any progress.
  */
-const GAP_MS_MAX = 1_000
+const PLAN_GAP_MS_MAX = 1_000
 
 export const describeSlotMove = ({ number, from, to, slots }: SlotMove): string =>
   `move ${number}: slots ${formatSlotRanges(slots)} go from ${from} to ${to}`
@@ -33,7 +33,7 @@ export function trackSlotMoveProgress(view: ManagerClusterView, state: PlannerSt
   const { nowMs } = view
   state.moveProgress ??= { move, steps: 0, copiedBytes: 0, idleMs: 0, seenAtMs: nowMs }
   const progress = state.moveProgress
-  progress.idleMs += Math.min(nowMs - progress.seenAtMs, GAP_MS_MAX)
+  progress.idleMs += Math.min(nowMs - progress.seenAtMs, PLAN_GAP_MS_MAX)
   progress.seenAtMs = nowMs
   if (move.handover !== progress.move.handover) progress.idleMs = 0
   progress.move = move
@@ -41,10 +41,11 @@ export function trackSlotMoveProgress(view: ManagerClusterView, state: PlannerSt
   if (copied === null || copied.steps === progress.steps) return
   progress.steps = copied.steps
   progress.copiedBytes = copied.bytes
-  // Writes wait during the handover, so no progress extends its deadline.
+  // Writes wait during the handover, so its deadline is not extended even if the copy makes progress.
   if (!move.handover) progress.idleMs = 0
 }
 
+/** Returns how far the head of the target chain has got with copying, or null if it has not reported that. */
 function reportedCopyProgress(view: ManagerClusterView, { number, to }: SlotMove) {
   const { config = null, reports = [] } = view.chains.get(to) ?? {}
   const head = config && headOf(config)
@@ -67,13 +68,14 @@ function stopTracking(view: ManagerClusterView, state: PlannerState, { move }: S
 const failedAttempts = ({ moveBackoff }: PlannerState, { from, to }: SlotMove): number =>
   moveBackoff?.move.from === from && moveBackoff.move.to === to ? moveBackoff.attempts : 0
 
+/** Doubles `ms` for each failed attempt between the two chains of this move. */
 const withBackoff = (state: PlannerState, move: SlotMove, ms: number): number =>
   ms * 2 ** Math.min(failedAttempts(state, move), SLOT_MOVE_BACKOFF_DOUBLINGS_MAX)
 
 const deadlineMsOf = (state: PlannerState, move: SlotMove): number =>
   withBackoff(state, move, move.handover ? state.limits.handoverDeadlineMs : state.limits.copyDeadlineMs)
 
-/** Whether the present move has made no progress until its deadline, and must be undone. */
+/** Whether the present move has reached its deadline, and must be undone. */
 export const isSlotMoveOverdue = (state: PlannerState): boolean =>
   state.moveProgress !== null && state.moveProgress.idleMs >= deadlineMsOf(state, state.moveProgress.move)
 
@@ -90,10 +92,10 @@ export function currentSlotMoveStatus(state: PlannerState): SlotMoveStatusNote |
   const isStalled =
     idleMs >= Math.min(state.limits.moveStalledMs, deadlineMs / 2) ||
     (failedAttempts(state, move) > 0 && steps === 0 && !handover)
-  const stage = `${to} has copied ${copiedBytes} bytes${handover ? `, and ${from} takes no writes in the slots` : ''}`
+  const progressText = `${to} has copied ${copiedBytes} bytes${handover ? `, and ${from} takes no writes in the slots` : ''}`
   const reason = isStalled
-    ? `${describeSlotMove(move)}, and it has stalled: ${stage}. Can the two heads reach each other, and is there room on the disks of ${to}? The manager undoes the move after ${deadlineMs / 1000} s without progress`
-    : `${describeSlotMove(move)}: ${stage}`
+    ? `${describeSlotMove(move)}, and it has stalled: ${progressText}. Can the two heads reach each other, and is there room on the disks of ${to}? The manager undoes the move after ${deadlineMs / 1000} s without progress`
+    : `${describeSlotMove(move)}: ${progressText}`
   return { chain: to, reason, copiedBytes, isStalled }
 }
 

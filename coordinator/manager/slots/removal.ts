@@ -37,7 +37,7 @@ export function planChainRemoval(
       type: 'wait',
       reason: `${chain} has no slots, and will be removed when clients have had ${limits.lingerMs / 1000} s for their last requests`,
     }
-  // Wait until all members of the chain that received the hash slots know that the move has ended. Otherwise
+  // Wait until all members of the chain that received the slots know that the move has ended. Otherwise
   // a recovery from the servers' configurations could give the slots back to the removed chain.
   const { config: target = null, reports = [] } = (moved && view.chains.get(moved.with)) ?? {}
   const lagging = target?.members.find((member) => currentReplicaReport(reports, target, member) === null)

@@ -32,21 +32,19 @@ import {
 import { describeSlotMove } from './move-progress.ts'
 
 /**
- * Stands for the version of a handover that a recovery has lost. It is so high that no client wrongly
- * concludes that it has seen all changes of the source chain.
+ * The value of `givenUpTo` if no member reports the version of the handover, as after a recovery. It is so
+ * high that no client wrongly concludes that it has seen all changes of the source chain.
  */
 const UNKNOWN_HANDOVER_VERSION = Number.MAX_SAFE_INTEGER - 1
 
 interface SlotPlan {
   readonly proposal: ChainConfigProposal | null
   readonly waiting: ChainStatusNote | null
-  /**
-   * Operators' orders to move hash slots that are no longer needed: each has been carried out, or its target
-   * chain is being removed.
-   */
+  /** The orders that have ended: each has been carried out, or its target chain is being removed. */
   readonly done: readonly SlotMoveOrder[]
 }
 
+/** A stored configuration, and the dataVersion that its znode must still have when it is replaced. */
 interface VersionedConfig {
   readonly config: ChainConfig
   readonly expectedVersion: number
@@ -89,11 +87,11 @@ function beginNextMove(view: ManagerClusterView, chains: ReadonlyMap<ChainId, Ve
   for (const order of allOrders(view, chains)) {
     const to = chains.get(order.to)
     if (to === undefined)
-      return { ...waitingPlan(order.to, `${order.to} is to get slots, and does not exist`), done }
+      return { ...waitingPlan(order.to, `${order.to} is to get slots, but does not exist`), done }
     const from = [...chains.values()].find(
       ({ config }) => config.chain !== order.to && intersectRanges(config.slots, order.slots).length > 0,
     )
-    if (from === undefined || !takesSlots(view, to.config)) {
+    if (from === undefined || !mayOwnSlots(view, to.config)) {
       done.push(order)
       continue
     }
@@ -113,7 +111,8 @@ function beginNextMove(view: ManagerClusterView, chains: ReadonlyMap<ChainId, Ve
   return { proposal: null, waiting: null, done }
 }
 
-const takesSlots = ({ options }: ManagerClusterView, { chain, removed }: ChainConfig): boolean =>
+/** Whether a chain may own slots: it is neither removed, nor to be removed. */
+const mayOwnSlots = ({ options }: ManagerClusterView, { chain, removed }: ChainConfig): boolean =>
   !removed && isChainMeantToExist(options, chain)
 
 /**
@@ -126,9 +125,9 @@ function ordersForRemainingSlots(
   chains: ReadonlyMap<ChainId, VersionedConfig>,
 ): SlotMoveOrder[] {
   const configs = [...chains.values()].map(({ config }) => config)
-  const slots = mergeRanges(configs.flatMap((config) => (takesSlots(view, config) ? [] : config.slots)))
+  const slots = mergeRanges(configs.flatMap((config) => (mayOwnSlots(view, config) ? [] : config.slots)))
   const [smallest] = configs
-    .filter((config) => takesSlots(view, config))
+    .filter((config) => mayOwnSlots(view, config))
     .sort((a, b) => countSlots(a.slots) - countSlots(b.slots))
   return slots.length === 0 || smallest === undefined
     ? []
@@ -174,7 +173,7 @@ function continueMove(
   if (from === undefined || to === undefined)
     return waitingPlan(move.to, `${describeSlotMove(move)}, and one of the two has no configuration`)
   const isOrdered =
-    takesSlots(view, to.config) &&
+    mayOwnSlots(view, to.config) &&
     allOrders(view, chains).some(
       (order) => order.to === move.to && rangesContainRanges(order.slots, move.slots),
     )
@@ -240,7 +239,7 @@ function proposeHandover(
   const isCaughtUp =
     currentReplicaReport(view.chains.get(chain)?.reports ?? [], config, head)?.caughtUp === move.number
   const areReady = [...members, ...to.members].every(
-    (one) => one.serving && !one.leaving && isMemberAlive(view, one),
+    (member) => member.serving && !member.leaving && isMemberAlive(view, member),
   )
   if (!isCaughtUp || !areReady) return null
   return {
@@ -259,8 +258,10 @@ function proposeHandover(
  */
 function outcomeAtOneChain(from: ChainConfig, to: ChainConfig, move: SlotMove): 'end' | 'cancel' | null {
   if (from.moving?.number === move.number && to.moving?.number === move.number) return null
+  // Only one chain still lists the move. If that is the source, the target has finished it.
   const hasTargetFinished = from.moving?.number === move.number
   const finished = hasTargetFinished ? to : from
+  // A configuration from before the move does not list it either. Then the move is undone.
   if (lastSlotMoveNumber(finished) < move.number) return 'cancel'
   const ownsSlots = intersectRanges(finished.slots, move.slots).length > 0
   const haveSlotsMoved = hasTargetFinished ? ownsSlots : !ownsSlots
@@ -311,6 +312,7 @@ function withMoveEnded(
   return { ...rest, slots, moved: { number, with: config.chain === from ? to : from } }
 }
 
+/** Proposes the next epoch of both chains, to be written in one transaction. */
 function proposeForBothChains(
   from: VersionedConfig,
   to: VersionedConfig,

@@ -14,11 +14,11 @@ interface WeighedMove {
 interface ChainLoad {
   readonly chain: ChainId
   slots: number[]
-  weight: number
+  load: number
 }
 
 /**
- * No slots move between two chains whose loads differ by less than this fraction of the mean load. Such a
+ * No slots move between two chains whose loads differ by at most this fraction of the mean load. Such a
  * move is not worth its cost.
  */
 const LOAD_TOLERANCE = 0.1
@@ -40,25 +40,25 @@ export function planWeighedSlotMoves(
   owned: ReadonlyMap<ChainId, readonly SlotRange[]>,
   weights: readonly number[],
 ): WeighedMove[] {
-  const loads = [...owned]
+  const chains = [...owned]
     .map(
       ([chain, ranges]): ChainLoad => ({
         chain,
         slots: ranges.flatMap(([first, last]) =>
           Array.from({ length: last - first + 1 }, (_, i) => first + i),
         ),
-        weight: sumOverSlots(ranges, weights),
+        load: sumOverSlots(ranges, weights),
       }),
     )
-    .sort((a, b) => b.weight - a.weight)
-  const mean = loads.reduce((sum, { weight }) => sum + weight, 0) / loads.length
-  const takers = loads.filter(({ weight }) => weight < mean).reverse()
-  const givers = loads.filter(({ weight }) => weight > mean)
+    .sort((a, b) => b.load - a.load)
+  const mean = chains.reduce((sum, { load }) => sum + load, 0) / chains.length
+  const takers = chains.filter(({ load }) => load < mean).reverse()
+  const givers = chains.filter(({ load }) => load > mean)
 
   const moves: WeighedMove[] = []
   for (const giver of givers) {
     for (const taker of takers) {
-      if (giver.weight - taker.weight <= LOAD_TOLERANCE * mean) continue
+      if (giver.load - taker.load <= LOAD_TOLERANCE * mean) continue
       const slots = transferSlots(giver, taker, mean, weights)
       if (slots.length > 0) moves.push({ from: giver.chain, to: taker.chain, slots })
     }
@@ -68,7 +68,8 @@ export function planWeighedSlotMoves(
 
 /**
  * Moves hash slots from the overloaded chain `giver` to `taker`, last slot first, until one of the two
- * reaches the mean load. Slots that are too heavy are skipped.
+ * reaches the mean load. Slots that are too heavy are skipped. Returns the moved slots. They are not added to
+ * `taker.slots`, because a taker never gives slots away.
  */
 function transferSlots(
   giver: ChainLoad,
@@ -80,7 +81,7 @@ function transferSlots(
   let movedCount = 0
   let skippedCount = 0
   for (const slot of [...giver.slots].reverse()) {
-    const gapToMean = Math.min(giver.weight - mean, mean - taker.weight)
+    const gapToMean = Math.min(giver.load - mean, mean - taker.load)
     if (gapToMean <= NEAR_MEAN_TOLERANCE * mean) break
     const weight = weights[slot] ?? 0
     // Such a slot would overshoot the mean by at least as much as the chain misses it now.
@@ -93,8 +94,8 @@ function transferSlots(
     // the last slot that has weight, and later slots in `taken` do not move.
     taken.push(slot)
     if (weight > 0) movedCount = taken.length
-    giver.weight -= weight
-    taker.weight += weight
+    giver.load -= weight
+    taker.load += weight
   }
   const movedSlots = new Set(taken.slice(0, movedCount))
   giver.slots = giver.slots.filter((slot) => !movedSlots.has(slot))

@@ -23,7 +23,7 @@ export function beginJoin(chain: AssessedChain): ChainConfigChange | null {
   return joinStep(spare, `${spare.server} joins ${config.chain} at its tail${describePurpose(chain)}`)
 }
 
-/** Continues a sentence about a join with the aim that has decided it. It is empty if no aim has. */
+/** Returns the end of a sentence about a join, which names the aim that has decided it, or '' if none has. */
 function describePurpose(chain: AssessedChain): string {
   const best = chooseMembers(chain)
   const aim = decidingAim(chain, { better: best, worse: chain.staying })
@@ -46,11 +46,12 @@ export function describeRunningJoin(chain: AssessedChain): string | null {
     .filter(({ holdBackMs, bytesToCopy }) => holdBackMs > 0 && bytesToCopy < joiner.bytesToCopy)
     .map(
       ({ server, holdBackMs }) =>
-        `; ${server} lacks less, but has joined so often that it must first run for ${holdBackMs / 1000} s`,
+        `; ${server} has less to copy, but has joined so often that it must first run for ${holdBackMs / 1000} s`,
     )
   return `${joiner.server} joins ${config.chain}${describePurpose(chain)}${heldBack.join('')}`
 }
 
+/** Returns the change that makes this server the joiner. */
 export const joinStep = ({ server, incarnation }: AssessedServer, reason: string): ChainConfigChange => ({
   step: 'join',
   joining: { server, incarnation },
@@ -83,7 +84,7 @@ export function advanceJoin(chain: AssessedChain): ChainConfigChange | null {
   if (chosen !== joiner) {
     // `bytesToCopy` is infinite if the joiner cannot finish, because it needs a row that no member has.
     const why = Number.isFinite(joiner.bytesToCopy)
-      ? 'lacks less'
+      ? 'has less to copy'
       : 'may have a row that the members have lost'
     return joinStep(
       chosen,

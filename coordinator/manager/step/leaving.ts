@@ -26,6 +26,7 @@ import { lowestBy } from '../ranking.ts'
 import { formatServerIds, longestSessionTimeoutMs } from '../view.ts'
 
 const isServing = ({ serving }: AssessedServer): boolean => serving
+/** Returns the unfitness of the fittest server that serves, or infinity if none serves. */
 const leastUnfitness = (servers: Lineup): number => Math.min(...servers.filter(isServing).map(unfitness))
 
 /**
@@ -93,9 +94,9 @@ const otherFitMembers = ({ staying }: AssessedChain, member: AssessedServer): As
   staying.filter((other) => other !== member && isFit(other))
 
 /**
- * Asks one fit member to leave that is not part of the best chain. The best chain may include a server that
- * does not serve yet. Until that server serves, the manager also keeps the best chain that the serving
- * members can form.
+ * Finds one fit member that is not part of the best chain, and asks it to leave. The best chain may include a
+ * server that does not serve yet. Until that server serves, the manager also keeps the best chain that the
+ * serving members can form.
  */
 export function askSurplusMemberToLeave(chain: AssessedChain): ChainConfigChange | null {
   const serving = chain.staying.filter(isServing)
@@ -106,11 +107,13 @@ export function askSurplusMemberToLeave(chain: AssessedChain): ChainConfigChange
   const best = chooseMembers(chain)
   const needed = best.every(isServing) ? best : [...best, ...bestForNow]
   const unneeded = serving.filter((one) => !needed.includes(one))
-  const who = unneeded.findLast(({ condition, whyRetiring }) => condition ?? whyRetiring) ?? unneeded.at(-1)
+  const leaver =
+    unneeded.findLast(({ condition, whyRetiring }) => condition ?? whyRetiring) ?? unneeded.at(-1)
   // A healthy member stays while another is suspected of being slow, because the slow one should leave.
-  if (who === undefined || (!who.condition && isDelayInDoubt(chain, serving))) return null
-  const why = who.whyRetiring ?? `is not needed, because ${chain.wanted} members are wanted`
-  return { ...askToLeave(chain, [who], why), step: who.condition && chain.wanted > 1 ? 'demote' : 'leave' }
+  if (leaver === undefined || (!leaver.condition && isDelayInDoubt(chain, serving))) return null
+  const why = leaver.whyRetiring ?? `is not needed, because ${chain.wanted} members are wanted`
+  const step = leaver.condition && chain.wanted > 1 ? 'demote' : 'leave'
+  return { ...askToLeave(chain, [leaver], why), step }
 }
 
 /**
@@ -148,8 +151,9 @@ const withLeaving = ({ config }: AssessedChain, servers: Lineup) =>
   config.members.map((one) => (isAmong(servers, one) ? { ...one, leaving: true } : one))
 
 /**
- * Whether the chain can go on without its leaving members. While the disks of all others hang, a leaving
- * member is neither fenced nor dropped, because the chain may still need that member.
+ * Whether the chain can go on without its leaving members: a serving member stays whose session has not
+ * expired, and whose disk does not hang. Otherwise a leaving member is neither fenced nor dropped, because
+ * the chain may still need it.
  */
 export const mayDropLeavers = ({ staying }: AssessedChain): boolean =>
   staying.some(
@@ -166,6 +170,7 @@ export function dropLeavers(chain: AssessedChain): ChainConfigChange | null {
   const waitedMs = Math.min(...dropped.map((member) => leavingForMs(chain, member)))
   const silent = dropped.some(isServing) ? silentMembers(chain, waitedMs) : []
   if (silent.length > 0) {
+    // A short wait is normal, so operators are told only about a longer one.
     if (waitedMs >= BASE_LEASE_MS)
       chain.waiting.push(
         `${config.chain} goes on without ${formatServerIds(dropped)} once the manager has heard from ${formatServerIds(silent)}`,
@@ -178,6 +183,7 @@ export function dropLeavers(chain: AssessedChain): ChainConfigChange | null {
     ? explainLeaving(dropped, '').why
     : `${formatServerIds(dropped)} has no lease any more`
   return {
+    // Operators see these names in the manager's log. `drop-gone` means that the sessions have expired.
     step: haveExpired ? 'drop-gone' : 'drop-left',
     members,
     joining: newcomer?.grade === 'expired' ? null : config.joining,
@@ -212,7 +218,8 @@ function mayFinishItsWrites(chain: AssessedChain, member: AssessedServer): boole
  * 2. Without n1, the chain would be n2 -> n3, and soon n3 alone. Then only n3 could restore it.
  * 3. If all three stay in the chain, any of them can restore it, because each has every acknowledged write.
  *
- * The manager waits for at most two session timeouts. A session that lasts longer belongs to a live server.
+ * By default the manager waits for at most two session timeouts. A session that lasts longer belongs to a
+ * live server.
  */
 function silentMembers(chain: AssessedChain, waitedMs: number): Lineup {
   if (waitedMs >= (chain.state.limits.signOfLifeMs ?? 2 * longestSessionTimeoutMs(chain.view))) return []

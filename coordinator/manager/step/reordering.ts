@@ -29,17 +29,15 @@ export function replaceHead(chain: AssessedChain): ChainConfigChange | 'wait' | 
   return { step: 'yield', reason: `${whyUnfitAsHead(view, head.server)}: ${config.chain} rotates` }
 }
 
-/**
- * Whether the first member is unfit to be the head, another member is fit, and the chain can rotate now.
- */
+/** Whether the first member may not be the head, another member may, and the chain can rotate now. */
 export function mustYield(
   { view, state }: Pick<AssessedChain, 'view' | 'state'>,
   config: ChainConfig,
 ): boolean {
-  const [isHeadFit, ...areOthersFit] = config.members.map(({ server }) => mayBeHead(view, server))
+  const [mayFirstBeHead, ...mayOthersBeHead] = config.members.map(({ server }) => mayBeHead(view, server))
   return (
-    !isHeadFit &&
-    areOthersFit.includes(true) &&
+    !mayFirstBeHead &&
+    mayOthersBeHead.includes(true) &&
     isChainSettled(view, config) &&
     !state.rotationBackoffs.has(config.chain)
   )
@@ -79,15 +77,15 @@ export function reorder(chain: AssessedChain): ChainConfigChange | null {
   if (!isChainSettled(view, config) || whyHeadOrderEnds(chain) !== null) return null
   const best = chooseOrder(chain, canSpareMember(chain))
   if (best === undefined || isDelayInDoubt(chain, best.members)) return null
-  const { rotations, rejoins } = best
+  const { rotations, rejoins: rejoiner } = best
   if (rotations === 0) {
-    if (rejoins === undefined) return null
-    const why = `is to join again next to the others of site ${siteOfServer(view, rejoins.server)}`
-    return { ...askToLeave(chain, [{ ...rejoins, condition: null }], why), rejoins: rejoins.server }
+    if (rejoiner === undefined) return null
+    const why = `is to join again next to the others of site ${siteOfServer(view, rejoiner.server)}`
+    return { ...askToLeave(chain, [{ ...rejoiner, condition: null }], why), rejoins: rejoiner.server }
   }
-  const head = view.orders.heads.get(config.chain)
-  const reason = head
-    ? `${head} will become the head of ${config.chain}`
+  const orderedHead = view.orders.heads.get(config.chain)
+  const reason = orderedHead
+    ? `${orderedHead} will become the head of ${config.chain}`
     : `${config.chain} rotates to put its members in order`
   if (!state.rotationBackoffs.has(config.chain)) return { step: 'yield', reason }
   chain.waiting.push(describeRotationBackoff(config.chain, state))
@@ -95,14 +93,14 @@ export function reorder(chain: AssessedChain): ChainConfigChange | null {
 }
 
 /**
- * Whether a member may leave the chain to join it again. All members must be fit to be the head. Otherwise
- * the chain could rotate meanwhile, and the member would return to the wrong position.
+ * Whether a member may leave the chain to join it again. Every member must be allowed to be the head.
+ * Otherwise the chain could rotate meanwhile, and the member would return to the wrong position.
  */
 const canSpareMember = ({ view, config, members, wanted }: AssessedChain): boolean =>
   isChainSteady(view, config) && members.length === wanted && members.every((one) => one.mayBeHead)
 
 export const describeRotationBackoff = (chain: ChainId, { limits }: PlannerState): string =>
-  `${chain} did not rotate in time; each try stops its writes, so the next one comes ${limits.rotationBackoffMs / 1000} s after that`
+  `${chain} did not rotate in time; each try stops its writes, so the manager waits ${limits.rotationBackoffMs / 1000} s between tries`
 
 /** Returns why an operator's order to move the head is done or impossible, or null if it is neither. */
 export function whyHeadOrderEnds(chain: AssessedChain): string | null {
@@ -111,7 +109,7 @@ export function whyHeadOrderEnds(chain: AssessedChain): string | null {
   if (head === undefined || !isChainSettled(view, config) || config.yielding) return null
   const refusal = whyCannotBeHead(view, config, head)
   if (refusal !== null) return refusal
-  // Rotations are enough, unless a member stands apart from the others of its site.
+  // Rotations are enough, unless there is a *stray*: a member that stands apart from the others of its site.
   if (countStrays(view, toServerIds(config.members), head) === 0)
     return config.members[0]?.server === head ? `${head} is the head of ${config.chain}` : null
   return canSpareMember(chain)

@@ -1,7 +1,7 @@
 /**
- * The third stage: moves a chain one configuration towards the chain that the second stage has chosen. A step
- * returns a change, and may say why it waits. It changes no state, except for timing such a wait
- * (`hasLasted`).
+ * The third stage of the planner (planner.ts). It moves a chain one configuration towards the best chain,
+ * which the second stage has chosen. A step returns a change, or adds to `chain.waiting` why it waits. It
+ * does not change the planner's state, except to time a wait (`hasLasted`).
  */
 import { protocolVersionOf } from '../../../protocol/chain-config.ts'
 import { NO_SPARE_SERVER, shortageNote } from '../../../protocol/shortage-notes.ts'
@@ -14,6 +14,7 @@ import { advanceJoin, beginJoin, markServing } from './joining.ts'
 import { askSurplusMemberToLeave, askToLeaveAtOnce, dropLeavers, keepBetterLeavers } from './leaving.ts'
 import { reorder, replaceHead } from './reordering.ts'
 
+/** One row of `STEPS`. `when` and `effect` describe it for the documents. */
 interface Step {
   readonly when: string
   readonly effect: string
@@ -122,6 +123,7 @@ function explainFlaws(chain: AssessedChain): void {
   }
 }
 
+/** Tells operators which servers have proved too slow to catch up with the chain's writes. */
 function explainOutrunServers(chain: AssessedChain, joiner: AssessedServer): void {
   for (const one of [joiner, ...chain.spares()].filter(({ isOutrun }) => isOutrun)) {
     const outcome =
@@ -132,7 +134,10 @@ function explainOutrunServers(chain: AssessedChain, joiner: AssessedServer): voi
   }
 }
 
-/** Continues a sentence that begins with the member's id. Returns null if the member has no flaw. */
+/**
+ * Says why a member stays although it has a fault or is to be replaced, as the rest of a sentence that begins
+ * with its id. Returns null for any other member.
+ */
 function whyFlawedMemberStays(chain: AssessedChain, member: AssessedServer): string | null {
   const { config, staying, newcomer, wanted } = chain
   const { condition, whyRetiring } = member
@@ -149,6 +154,7 @@ function whyFlawedMemberStays(chain: AssessedChain, member: AssessedServer): str
   return `${condition.why}, but stays in ${config.chain} until others can take over${aim}${spares}`
 }
 
+/** Lists each spare with the reason why it was not chosen, or says that there is no spare. */
 function whyNoSpareJoins(chain: AssessedChain): string {
   const { staying, wanted } = chain
   const flawed = staying.findLast(({ condition, whyRetiring }) => condition ?? whyRetiring)

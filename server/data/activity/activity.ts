@@ -10,11 +10,11 @@
 import { ACTIVITY_LIMITS, type ActivityReport, type SlowRequest } from '../../../protocol/activity.ts'
 import { LatencyHistogram } from '../../../runtime/latency.ts'
 import type { DataServerEnvironment } from '../environment.ts'
-import { type Caller, copyStart, identifyCaller } from './caller.ts'
+import { type Caller, identifyCaller, truncatedCopy } from './caller.ts'
 import { ConnectedCallers } from './connected-callers.ts'
 import { ActivityWindow } from './window.ts'
 
-/** A request that has ended. Its other arguments are left out, because they may be values or passwords. */
+/** A request that has ended. Only one key is kept, because its other arguments may be values or passwords. */
 interface EndedRequest {
   readonly operation: string
   readonly key: string | undefined
@@ -31,13 +31,14 @@ export class ClientActivity {
   /** The counts for the next report, or null while nobody waits for one. */
   window: ActivityWindow | null = null
   /**
-   * The start time of the input that is being handled: when it was queued, or when its handling began if it
-   * did not wait. All its requests share this time, which saves reading the clock.
+   * The start time of the batch of requests that is being handled: when it was queued, or when its handling
+   * began if it did not wait. All its requests share this time, which saves reading the clock.
    */
   inputBeganMs = 0
   readonly #environment: Pick<DataServerEnvironment, 'clock' | 'timers'>
   #slowRequests: SlowRequest[] = []
   #nextSlowRequestId = 0
+  /** The report of the open window, or null if no window is open. */
   #nextReport: Promise<ActivityReport> | null = null
 
   constructor(environment: Pick<DataServerEnvironment, 'clock' | 'timers'>) {
@@ -61,7 +62,7 @@ export class ClientActivity {
       durationMs,
       client: identifyCaller(caller),
       operation,
-      key: key === undefined ? null : copyStart(key, ACTIVITY_LIMITS.keyBytesMax),
+      key: key === undefined ? null : truncatedCopy(key, ACTIVITY_LIMITS.keyBytesMax),
     })
   }
 
@@ -92,13 +93,14 @@ export class ClientActivity {
     return this.#nextReport
   }
 
+  /** Records the latencies of this iteration's fast reads. The http listener times each request by itself. */
   endIteration(nowMs: number): void {
     this.native.endIteration(nowMs)
     this.redis.endIteration(nowMs)
   }
 }
 
-/** The latencies and errors that the callers of one listener have seen since the start. */
+/** The latencies and errors that the callers of one listener have seen since the server started. */
 export class ListenerActivity {
   readonly latencies = new LatencyHistogram()
   readonly errorsByCode = new Map<string, number>()
@@ -111,7 +113,8 @@ export class ListenerActivity {
   }
 
   onEnded(caller: Caller, request: EndedRequest): void {
-    // A wrong password is answered late on purpose. It must not raise an alert, or push out slow requests.
+    // Skip callers that have not logged in. A wrong password is answered late on purpose, and that delay must
+    // neither raise a latency alert nor displace real slow requests.
     if (caller.principal === null) return
     this.latencies.add(request.durationMs, request.count)
     if (request.durationMs >= ACTIVITY_LIMITS.slowMs) this.#activity.addSlowRequest(caller, request)

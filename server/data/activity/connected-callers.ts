@@ -8,6 +8,7 @@ import {
 import { forgetOldest } from '../../../protocol/forget-oldest.ts'
 import { type Caller, identifyCaller } from './caller.ts'
 
+/** A client that has closed a connection on which it used an old password. */
 interface ClosedClient {
   readonly client: ClientIdentity
   readonly principal: Principal
@@ -15,8 +16,9 @@ interface ClosedClient {
 }
 
 /**
- * Knows the open connections of all listeners, to tell who still uses an old password. It also remembers such
- * clients for a while after they have left, because some open a new connection for each request.
+ * Knows the open connections of all listeners, to tell who still uses an old password (one that
+ * `user passwd --keep-old` has kept). It also remembers such clients for a while after they have left,
+ * because some open a new connection for each request.
  */
 export class ConnectedCallers {
   readonly #open = new Set<Caller>()
@@ -38,11 +40,12 @@ export class ConnectedCallers {
     if (!principal?.usesOldPassword) return
     const client = identifyCaller(caller)
     const id = clientGroupId(client)
-    this.#closed.delete(id)
+    this.#closed.delete(id) // so that `set` moves the client to the end
     this.#closed.set(id, { client, principal, closedAtMs: this.#nowMs() })
     forgetOldest(this.#closed, ACTIVITY_LIMITS.closedClientsMax)
   }
 
+  /** Lists the clients that use an old password, or did so recently. It forgets the outdated entries. */
   withOldPassword(): OldPasswordClient[] {
     const nowMs = this.#nowMs()
     const found = new Map<string, OldPasswordClient>()

@@ -8,13 +8,17 @@ import { percentDecode } from '../../http/request.ts'
 import type { ClientActivity } from './activity.ts'
 import type { Caller } from './caller.ts'
 
-/** An absent key (404) and a condition that does not hold (412) are outcomes, as at the other listeners. */
+/**
+ * Whether a status counts as an error. An absent key (404) and an unmet condition (412) are normal results.
+ */
 const isErrorStatus = (status: number): boolean => status >= 400 && status !== 404 && status !== 412
 
 /** Records the callers of a data server's http listener. A caller's name is its `User-Agent`. */
 export class HttpActivity {
   readonly #activity: ClientActivity
-  /** The last login on each connection. The users behind a proxy share connections. */
+  /**
+   * The caller that last logged in on each socket. It can change, because users behind a proxy share sockets.
+   */
   readonly #lastCallers = new WeakMap<Socket, Caller>()
 
   constructor(activity: ClientActivity) {
@@ -55,7 +59,7 @@ export class HttpActivity {
     window?.countRequest(caller, method === 'PUT' || method === 'DELETE' ? 'write' : 'read', keys)
     const status = effectiveStatus(response)
     if (isErrorStatus(status)) http.onError(caller, String(status))
-    // A stream lasts for as long as its caller likes, so it has no latency.
+    // The changefeed stays open until its caller closes it, so its duration is not a latency.
     if (path === '/changes') return
     http.onEnded(caller, {
       operation: method.toLowerCase(),
@@ -67,6 +71,7 @@ export class HttpActivity {
   /** Keeps one open caller for each socket. A login of another user closes the previous caller. */
   #setCaller(socket: Socket, caller: Caller): void {
     const { connections } = this.#activity
+    // The socket was closed during the login, so its `close` event may have passed already.
     if (socket.destroyed) return connections.onClosed(caller)
     const last = this.#lastCallers.get(socket)
     if (last?.principal === caller.principal) return
@@ -85,6 +90,7 @@ const callerWithoutLogin = ({ socket, headers }: IncomingMessage): Caller => ({
   principal: null,
 })
 
+/** Returns the key of a path `/kv/<key>` as a list of one. Any other path gives an empty list. */
 function keysInPath(path: string): string[] {
   if (!path.startsWith('/kv/')) return []
   try {

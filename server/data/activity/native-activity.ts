@@ -8,7 +8,7 @@ import type { PeerOrigin } from '../../../protocol/transport.ts'
 import type { ClientActivity } from './activity.ts'
 import type { Caller } from './caller.ts'
 
-/** A request that a replica has been given. */
+/** A request whose latency is being measured. */
 export interface BegunRequest {
   readonly caller: Caller
   readonly command: ReadCommand | WriteCommand
@@ -41,17 +41,18 @@ export class NativeActivity {
     this.#connected.delete(client)
   }
 
+  /** Counts a request and its keys, if a window is open. */
   onMessage(client: string, message: ClientToServerMessage): void {
     const { window } = this.#activity
     if (window === null || !('command' in message)) return
-    const caller = this.#findCaller(client)
+    const caller = this.#recordedCallerOf(client)
     const keys = message.type === 'changes' ? [] : keysOfCommand(message.command)
     if (caller !== null) window.countRequest(caller, message.type === 'write' ? 'write' : 'read', keys)
   }
 
-  /** Records a read on the fast path. A read of more than one key is timed by itself, because it can be slow. */
+  /** Records a read on the fast path. A read of several keys is timed by itself, because it can be slow. */
   onFastRead(client: string, command: ReadCommand & { type: 'get' }): void {
-    const caller = this.#findCaller(client)
+    const caller = this.#recordedCallerOf(client)
     if (caller === null) return
     if (command.keys.length === 1) this.#activity.native.onFastReads(1)
     else this.onAnswered({ caller, command, beganMs: this.#activity.inputBeganMs })
@@ -59,7 +60,7 @@ export class NativeActivity {
 
   /** Returns what `onAnswered` needs later, or null if the request is not recorded here. */
   begin(client: string, command: BegunRequest['command']): BegunRequest | null {
-    const caller = this.#findCaller(client)
+    const caller = this.#recordedCallerOf(client)
     return caller && { caller, command, beganMs: this.#activity.inputBeganMs }
   }
 
@@ -68,7 +69,7 @@ export class NativeActivity {
   }
 
   onError(client: string, code: ErrorCode): void {
-    const caller = this.#findCaller(client)
+    const caller = this.#recordedCallerOf(client)
     if (caller !== null) this.#activity.native.onError(caller, code)
   }
 
@@ -85,6 +86,7 @@ export class NativeActivity {
     this.#answered = []
   }
 
+  /** Returns the caller of any client, including a server that forwards requests. */
   callerOf(client: string): Caller {
     // Over NATS, a client has neither an address nor a login.
     return (
@@ -94,10 +96,10 @@ export class NativeActivity {
   }
 
   /**
-   * Returns null for a server that forwards its own callers' requests. A user cannot hide by taking a
-   * forwarder's name, because only a process of the cluster counts as one.
+   * Returns a client's caller, or null for a forwarder: a server that forwards its own callers' requests. A
+   * user cannot hide by taking the forwarders' name, because a forwarder must be a process of the cluster.
    */
-  #findCaller(client: string): Caller | null {
+  #recordedCallerOf(client: string): Caller | null {
     if (this.#lastLookup?.client === client) return this.#lastLookup.caller
     const caller = this.callerOf(client)
     const isForwarder = caller.principal?.member && caller.name === FORWARDER_NAME

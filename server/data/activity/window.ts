@@ -6,13 +6,14 @@ import {
   type ClientIdentity,
   clientGroupId,
 } from '../../../protocol/activity.ts'
-import { type Caller, copyStart, identifyCaller } from './caller.ts'
+import { type Caller, identifyCaller, truncatedCopy } from './caller.ts'
 
 /** The sampling rate falls after each step of this many events: from 1 to 1/2, then to 1/3, and so on. */
 const EVENTS_PER_STEP = 2048
 /** The table of clients and the table of keys each have at most this many rows. */
 const TABLE_ROWS_MAX = 2048
-const CLIENTS_OF_KEY_MAX = 8
+/** The most clients that are counted for one key. */
+const CLIENTS_PER_KEY_MAX = 8
 
 interface ClientCounts {
   client: ClientIdentity
@@ -58,36 +59,39 @@ export class ActivityWindow {
 
   countError(caller: Caller): void {
     const weight = this.#sample.error()
-    if (weight > 0) findClientCounts(this.#clients, caller).errors += weight
+    if (weight > 0) findOrAddClientCounts(this.#clients, caller).errors += weight
   }
 
   /** Counts the keys of a strong read that are dirty at the replica which answers it. */
   countDirtyReads<Key extends string>(replica: { isDirty?(key: Key): boolean }, keys: readonly Key[]): void {
     for (const key of keys) {
       const weight = replica.isDirty?.(key) ? this.#sample.dirtyRead() : 0
-      if (weight > 0) this.#findKeyCounts(key).dirtyReads += weight
+      if (weight > 0) this.#findOrAddKeyCounts(key).dirtyReads += weight
     }
   }
 
   #countKey(caller: Caller, access: 'read' | 'write', key: string): void {
     const weight = this.#sample.key()
     if (weight === 0) return
-    const counts = this.#findKeyCounts(key)
+    const counts = this.#findOrAddKeyCounts(key)
     if (access === 'write') counts.writes += weight
     else counts.reads += weight
     addRequests(counts.clients, caller, weight)
   }
 
-  #findKeyCounts(key: string): KeyCounts {
-    return this.#keys.findOrAdd(copyStart(key, ACTIVITY_LIMITS.keyBytesMax), () => ({
+  #findOrAddKeyCounts(key: string): KeyCounts {
+    return this.#keys.findOrAdd(truncatedCopy(key, ACTIVITY_LIMITS.keyBytesMax), () => ({
       reads: 0,
       writes: 0,
       dirtyReads: 0,
-      clients: createClientTable(CLIENTS_OF_KEY_MAX),
+      clients: createClientTable(CLIENTS_PER_KEY_MAX),
     }))
   }
 
-  /** @param seconds - the length of the window. */
+  /**
+   * Returns the rates of the busiest clients and the hottest keys.
+   * @param seconds - the length of the window.
+   */
   rates(seconds: number): Pick<ActivityReport, 'clients' | 'keys'> {
     return {
       clients: this.#clients.largest(ACTIVITY_LIMITS.rowsMax).map(([, counts]) => ({
@@ -102,7 +106,7 @@ export class ActivityWindow {
         writesPerSecond: counts.writes / seconds,
         dirtyReadsPerSecond: counts.dirtyReads / seconds,
         clients: counts.clients
-          .largest(CLIENTS_OF_KEY_MAX)
+          .largest(CLIENTS_PER_KEY_MAX)
           .map(([, { client, requests }]) => ({ client, requestsPerSecond: requests / seconds })),
       })),
     }
@@ -125,7 +129,7 @@ function createSampler(random: () => number): () => number {
 const createClientTable = (rowsMax: number) =>
   new BoundedTable<ClientCounts>(rowsMax, ({ requests, errors }) => Math.max(requests, errors))
 
-function findClientCounts(table: BoundedTable<ClientCounts>, caller: Caller): ClientCounts {
+function findOrAddClientCounts(table: BoundedTable<ClientCounts>, caller: Caller): ClientCounts {
   const client = identifyCaller(caller)
   return table.findOrAdd(clientGroupId(client), () => ({
     client,
@@ -141,7 +145,7 @@ function findClientCounts(table: BoundedTable<ClientCounts>, caller: Caller): Cl
  * address of that connection (Boyer-Moore majority vote).
  */
 function addRequests(table: BoundedTable<ClientCounts>, caller: Caller, count: number): ClientCounts {
-  const counts = findClientCounts(table, caller)
+  const counts = findOrAddClientCounts(table, caller)
   counts.requests += count
   counts.lead += counts.client.address === caller.remote ? count : -count
   if (counts.lead < 0) {
@@ -157,14 +161,16 @@ function addRequests(table: BoundedTable<ClientCounts>, caller: Caller, count: n
  * client that begins late could never displace the early ones.
  */
 class BoundedTable<Row> {
+  /** `missedMax` is the largest count that a row can have lost, if it was dropped before. */
   readonly #entries = new Map<string, { readonly row: Row; readonly missedMax: number }>()
+  /** The largest count that a dropped row can have had. */
   #droppedMax = 0
   readonly #rowsMax: number
-  readonly #count: (row: Row) => number
+  readonly #countOf: (row: Row) => number
 
-  constructor(rowsMax: number, count: (row: Row) => number) {
+  constructor(rowsMax: number, countOf: (row: Row) => number) {
     this.#rowsMax = rowsMax
-    this.#count = count
+    this.#countOf = countOf
   }
 
   findOrAdd(id: string, create: () => Row): Row {
@@ -179,7 +185,7 @@ class BoundedTable<Row> {
   #dropSmallerHalf(): void {
     const ranked = Array.from(this.#entries, ([id, { row, missedMax }]) => ({
       id,
-      countMax: this.#count(row) + missedMax,
+      countMax: this.#countOf(row) + missedMax,
     }))
     ranked.sort((a, b) => a.countMax - b.countMax)
     for (const { id, countMax } of ranked.slice(0, this.#rowsMax / 2)) {
@@ -189,8 +195,8 @@ class BoundedTable<Row> {
   }
 
   /** Returns the rows with the largest counts and their ids, the largest first. */
-  largest(rowsMax: number): (readonly [string, Row])[] {
+  largest(limit: number): (readonly [string, Row])[] {
     const rows = Array.from(this.#entries, ([id, { row }]) => [id, row] as const)
-    return rows.sort(([, a], [, b]) => this.#count(b) - this.#count(a)).slice(0, rowsMax)
+    return rows.sort(([, a], [, b]) => this.#countOf(b) - this.#countOf(a)).slice(0, limit)
   }
 }

@@ -1,6 +1,6 @@
 /**
  * `GET /backup?chain=c0&format=3` streams a chain's whole state at one seq, while the server keeps serving.
- * It begins with a strong read, so that state has every write that was acknowledged before the request.
+ * It begins with a strong read, so that the copy has every write that was acknowledged before the request.
  *
  * A request with `&stale-slots=[[0,16383]]` gets a stale backup of these slots instead: whatever this server
  * has in its store and its log, even if it is not a member. The caller names the slots, because this server's
@@ -52,7 +52,7 @@ const BACKUPS_MAX = 2
 const STALL_TIMEOUT_MS = 30_000
 /** The timeout of the strong read with which a backup begins. */
 const CATCH_UP_TIMEOUT_MS = 3000
-/** One iteration of the event loop reads at most this many items. */
+/** One iteration of the event loop reads at most this many items, including those that it leaves out. */
 const ITERATION_ITEMS_MAX = 1024
 
 interface BackupRouteOptions {
@@ -63,10 +63,11 @@ interface BackupRouteOptions {
 
 export function backupRoute(options: BackupRouteOptions): RouteHandler {
   const { server } = options
-  let running = 0
+  let runningCount = 0
   return async (request, response, query) => {
     if (request.method !== 'GET') return refuse(response, 405, 'only GET')
-    // An earlier `catenary backup` would write these items into a file that claims to have an older format.
+    // The `catenary backup` of an older release would write these items into a file that claims to have an
+    // older format.
     if (query.get('format') !== String(BACKUP_FORMAT_VERSION))
       return refuse(
         response,
@@ -84,22 +85,22 @@ export function backupRoute(options: BackupRouteOptions): RouteHandler {
     let backup: ChainBackup
     try {
       if (staleSlots === null) await catchUp(server, chain)
-      if (running >= BACKUPS_MAX)
+      if (runningCount >= BACKUPS_MAX)
         return refuse(
           response,
           BACKUP_BUSY_STATUS,
-          `${running} backups are being taken here; try again later`,
+          `${runningCount} backups are being taken here; try again later`,
         )
       backup = beginBackup(server, options.clusterId, chain, staleSlots && mergeRanges(staleSlots))
     } catch (error) {
       return refuse(response, 503, asError(error).message)
     }
 
-    running++
+    runningCount++
     try {
       await sendBackup(response, backup, options)
     } finally {
-      running--
+      runningCount--
       backup.snapshot.close()
     }
   }
@@ -114,7 +115,8 @@ async function sendBackup(
   const { header, snapshot, mustCountKeys } = backup
   const chain = asChainId(header.chain)
   const begunMs = performance.now()
-  // Copies older than this seq are not trusted. A scrub raises it when it finds that the members differ.
+  // A copy from before this seq may hold a wrong row. A scrub raises the seq when it finds that members
+  // differ.
   const oldestTrustedSeq = () => server.hosted(chain)?.store.scrubProgress?.copiesFrom
   const oldestTrustedSeqAtStart = oldestTrustedSeq()
   try {
@@ -169,7 +171,7 @@ function endWithError(response: ServerResponse, why: string): void {
 async function catchUp(server: DataServer, chain: ChainId): Promise<void> {
   // Check the replica first. Some of its problems would make the read wait, and be reported as a timeout.
   requireSource(server, chain)
-  const answered = new Promise<string | null>((resolve) => {
+  const readProblem = new Promise<string | null>((resolve) => {
     server.tellTime()
     // The empty prefix makes the scan wait for the writes of all keys. Only that wait is needed, so the scan
     // starts after the greatest key and returns nothing.
@@ -177,8 +179,9 @@ async function catchUp(server: DataServer, chain: ChainId): Promise<void> {
     server.local.read(chain, command, (result) => resolve(result.type === 'failure' ? result.message : null))
   })
   const timeout = sleep(CATCH_UP_TIMEOUT_MS, 'the chain does not answer', { ref: false })
-  const problem = await Promise.race([answered, timeout])
+  const problem = await Promise.race([readProblem, timeout])
   if (problem === null) return
+  // If the data is damaged, report the read's own failure, and do not suggest that this server only lags.
   if (server.damage.reasonFor(chain) !== null) throw new Error(problem)
   throw new Error(`${server.id} cannot make sure that it has all writes of ${chain}: ${problem}`)
 }
@@ -267,10 +270,10 @@ async function streamItems(
   response.once('close', () => disconnect.abort(new Error('the reader has disconnected')))
   response.write(encodeJsonBlock('chain', header))
   let itemCount = 0
-  const source = itemsToBackUp(snapshot, header.slots)
+  const remainingItems = itemsToBackUp(snapshot, header.slots)
   for (;;) {
     const begunMs = performance.now()
-    const blockItems = nextBlockItems(source)
+    const blockItems = nextBlockItems(remainingItems)
     if (blockItems === null) break
     itemCount += blockItems.length
     const block = encodeItemBlock(blockItems)
@@ -286,8 +289,8 @@ async function streamItems(
 }
 
 /**
- * Reads all items of a backup, and sends none. This runs first if the store is damaged, so that the client
- * gets an error instead of a backup that stops halfway.
+ * Reads all items of a backup, and sends none. This runs first if the store is damaged or has lost rows, so
+ * that the client gets an error instead of a backup that stops halfway.
  */
 async function readWithoutSending(
   response: ServerResponse,
@@ -295,21 +298,21 @@ async function readWithoutSending(
   snapshot: UncountedSnapshot,
 ): Promise<void> {
   const heartbeat = createHttpProcessingHeartbeat(response)
-  const source = itemsToBackUp(snapshot, slots)
-  for (let begunMs = performance.now(); nextBlockItems(source) !== null; begunMs = performance.now()) {
+  const items = itemsToBackUp(snapshot, slots)
+  for (let begunMs = performance.now(); nextBlockItems(items) !== null; begunMs = performance.now()) {
     await sleep(performance.now() - begunMs)
     heartbeat()
   }
 }
 
 /**
- * Takes the items of one block.
+ * Takes the items of one block. The list is empty if all items that it has read were left out.
  * @returns null at the end.
  */
-function nextBlockItems(source: Iterator<StoredItem | null, void>): StoredItem[] | null {
+function nextBlockItems(remainingItems: Iterator<StoredItem | null, void>): StoredItem[] | null {
   const items: StoredItem[] = []
   for (let count = 0, bytes = 0; count < ITERATION_ITEMS_MAX && bytes < ITEM_BLOCK_TARGET_BYTES; count++) {
-    const next = source.next()
+    const next = remainingItems.next()
     if (next.done === true) return count === 0 ? null : items
     if (next.value === null) continue
     items.push(next.value)

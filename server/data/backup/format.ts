@@ -6,8 +6,8 @@
  *     block = u32 length of the payload, u8 type, payload, u32 CRC-32 of all that; little-endian
  *     item  = u16 length of key, u32 length of value, f64 version, f64 expiry (ms, 0: never), key, value
  *
- * `head`, `znodes`, `chain`, `chain-end` and `end` are JSON. A server streams one chain, from `chain` to
- * `chain-end`; the client adds the rest.
+ * `head`, `znodes`, `chain`, `chain-end` and `end` are JSON. `head` holds the `BackupHeader`, and `end` the
+ * `BackupTrailer`. A server streams one chain, from `chain` to `chain-end`; the client adds the rest.
  *
  * A collection is an item with its type and size, which is followed by one item for each member, in the
  * collection's order. Before format 3, a backup held the parts of collections as the store had them.
@@ -37,8 +37,8 @@ import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../../protocol/limits.ts'
 export const BACKUP_MAGIC_BYTES = Buffer.from('CTNRYBK1', 'latin1')
 export const BACKUP_FORMAT_VERSION = 3
 /**
- * The format of a file that is stale, or was taken during a restore. Its blocks are those of format 3. The
- * higher number makes older releases refuse the file, because they would overlook these warnings.
+ * The format of a file whose header has a warning: `isStale` or `unfinishedRestores`. Its blocks are those of
+ * format 3. The higher number makes older releases refuse the file, because they would overlook the warning.
  */
 export const BACKUP_FORMAT_WITH_WARNINGS = 4
 /** The HTTP status of a server that has too many backups running. */
@@ -46,6 +46,7 @@ export const BACKUP_BUSY_STATUS = 429
 /** The HTTP trailer in which a server says why it has ended a chain early. Its text is URL-encoded. */
 export const BACKUP_ERROR_TRAILER = 'catenary-error'
 
+/** A file stores the type of a block as its index in this list, so the order must not change. */
 const BLOCK_TYPES = ['head', 'chain', 'items', 'chain-end', 'end', 'znodes'] as const
 type BlockType = (typeof BLOCK_TYPES)[number]
 
@@ -60,7 +61,7 @@ export type UnfinishedRestore = SchemaOutput<typeof unfinishedRestoreSchema>
 export const unfinishedRestoreSchema = v.object({
   /** The name of the file that is being restored. */
   backup: v.string(),
-  /** The `begunAt` of that file. */
+  /** When that backup was taken: the `begunAt` of its header. */
   takenAt: v.string(),
   part: restorePartSchema,
 })
@@ -77,7 +78,7 @@ export const backupHeaderSchema = v.object({
   znodes: v.exactOptional(countSchema),
   /** Number of znodes that could not be read. Absent or 0 if there are none. */
   znodesLeftOut: v.exactOptional(countSchema),
-  /** Set if some chain had no member that could confirm its copy. */
+  /** Set if the copy of some chain may lack acknowledged writes, because no member could confirm it. */
   isStale: v.exactOptional(v.literal(true)),
   /** The chains for which a stale backup has found no copy. They are not among `chains`. */
   chainsLeftOut: v.exactOptional(v.array(v.string())),
@@ -93,6 +94,7 @@ export const savedZnodesSchema = v.array(
     /** Data in base64. */
     data: v.string(),
     acl: v.array(v.object({ perms: v.number(), id: v.object({ scheme: v.string(), id: v.string() }) })),
+    /** The znode's dataVersion. */
     version: v.number(),
     /** Number of children that were ever created under this znode. */
     creates: v.number(),
@@ -108,15 +110,15 @@ export const backupChainHeaderSchema = v.object({
   epoch: countSchema,
   seq: countSchema,
   /**
-   * Number of keys that clients see. A collection, such as a hash, counts once, although each of its fields
+   * Number of keys that clients see. A collection, such as a hash, counts once, although each of its members
    * is a separate item in the file.
    */
   keys: countSchema,
   /** The slots that the chain owned at that time. Absent in backups of older releases. */
   slots: v.exactOptional(slotRangesSchema),
-  /** The format of the chain's items. Absent before format 3, when collections were saved as stored. */
+  /** The format of the chain's items. Absent before format 3, when a backup held the parts of collections. */
   format: v.exactOptional(v.literal(BACKUP_FORMAT_VERSION)),
-  /** Set if the copy is not confirmed. `epoch` and `seq` then name an entry that may never commit. */
+  /** Set if the copy may lack acknowledged writes. `epoch` and `seq` may then name an uncommitted entry. */
   isStale: v.exactOptional(v.literal(true)),
 })
 
@@ -216,7 +218,7 @@ export function* decodeItemBlock(payload: Buffer): Generator<StoredItem, void> {
   }
 }
 
-/** Returns the item that begins a collection. Its value is a root that has only the type and the size. */
+/** Returns the item that begins a collection. Its value is a `CollectionRoot` with only the type and size. */
 export const buildCollectionHeaderItem = (
   item: StoredItem,
   { type, counts }: CollectionRoot,
@@ -230,8 +232,8 @@ export const collectionTypeOfItem = ({ value }: StoredItem): CollectionType | nu
   decodeCollectionRoot(value)?.type ?? null
 
 /**
- * Returns the item for one member. Its key is one that no client can write. A member of a list has an
- * empty name. The value of a member of a sorted set is its score as text.
+ * Returns the item for one member of a collection. Its key is one that no client can write. A member of a
+ * list has an empty name. The value of a member of a sorted set is its score as text.
  */
 export const buildCollectionMemberItem = (name: string, value: Uint8Array): StoredItem => ({
   key: asKey(RESERVED_KEYS_START + name),
@@ -240,7 +242,7 @@ export const buildCollectionMemberItem = (name: string, value: Uint8Array): Stor
   expiresAtWallMs: asMillis(0),
 })
 
-/** Returns the name of the member that an item holds, or null if the item is a key. */
+/** Returns the name of the member that an item holds, or null if the item is not a member. */
 export const collectionMemberNameOfItem = ({ key }: StoredItem): string | null =>
   key.startsWith(RESERVED_KEYS_START) ? key.slice(RESERVED_KEYS_START.length) : null
 
@@ -260,8 +262,9 @@ export function countItemsAndKeysInBlock(payload: Buffer): { readonly items: num
  * @throws {BackupDamagedError} if it does not fit the schema.
  */
 export function parseJsonBlock<Data>(schema: Schema<Data>, block: BackupBlock): Data {
-  const refuse = (problem: string) => new BackupDamagedError(`a block "${block.type}" is damaged: ${problem}`)
-  return parseJsonOrThrow(schema, block.payload.toString('utf8'), refuse)
+  const toError = (problem: string) =>
+    new BackupDamagedError(`a block "${block.type}" is damaged: ${problem}`)
+  return parseJsonOrThrow(schema, block.payload.toString('utf8'), toError)
 }
 
 /**
@@ -273,17 +276,17 @@ export async function* readBlocks(
   stream: AsyncIterable<Buffer>,
   offset = 0,
 ): AsyncGenerator<BackupBlock, void> {
-  let parts: Buffer[] = []
+  let chunks: Buffer[] = []
   let bufferedBytes = 0
   let at = offset
   let neededBytes = BLOCK_HEADER_BYTES
   for await (const chunk of stream) {
-    parts.push(chunk)
+    chunks.push(chunk)
     bufferedBytes += chunk.length
     while (bufferedBytes >= neededBytes) {
-      const [first] = parts
-      const whole: Buffer = parts.length === 1 && first !== undefined ? first : Buffer.concat(parts)
-      parts = [whole]
+      const [first] = chunks
+      const whole: Buffer = chunks.length === 1 && first !== undefined ? first : Buffer.concat(chunks)
+      chunks = [whole]
       const length = whole.readUInt32LE(0)
       if (length > PAYLOAD_BYTES_MAX)
         throw new BackupDamagedError(`the block at byte ${at} claims to have ${length} bytes: it is damaged`)
@@ -292,7 +295,7 @@ export async function* readBlocks(
       const block = decodeBlock(whole.subarray(0, neededBytes), at)
       at += neededBytes
       bufferedBytes -= neededBytes
-      parts = bufferedBytes > 0 ? [whole.subarray(neededBytes)] : []
+      chunks = bufferedBytes > 0 ? [whole.subarray(neededBytes)] : []
       neededBytes = BLOCK_HEADER_BYTES
       yield block
     }

@@ -60,15 +60,17 @@ function* memberItems(
     for (const { name, score } of iterateSortedSetMembers(root, readPart))
       yield buildCollectionMemberItem(name, Buffer.from(String(score)))
   } else if (body !== undefined) {
+    // A small collection has all its members packed into its root.
     const packed = new PackedCollectionMembers(type, body, counts[0] ?? 0)
     for (let i = 0; i < packed.size; i++) {
       const { name, value } = packed.at(i)
       yield buildCollectionMemberItem(name, value)
     }
   } else {
+    // A large one has one part for each member. The key of that part ends with the member's name.
     const prefix = asKey(partKeyPrefix + MEMBER_KEY_TYPE_TAGS[type])
-    const nameAt = prefix.length + MEMBER_NAME_HASH_BYTES
+    const nameOffset = prefix.length + MEMBER_NAME_HASH_BYTES
     for (const part of snapshot.items(prefix))
-      yield part && buildCollectionMemberItem(part.key.slice(nameAt), part.value)
+      yield part && buildCollectionMemberItem(part.key.slice(nameOffset), part.value)
   }
 }

@@ -9,7 +9,8 @@ import type { UncountedSnapshot } from '../../../storage/durable-store.ts'
  * acknowledged write may still be dirty at this member. The store is not changed, because the chain may yet
  * drop these entries.
  *
- * @param entries - the entries that follow the snapshot's position, in order. They are read at once.
+ * @param entries - the entries that follow the snapshot's position, in order. They are read before this
+ * returns.
  */
 export function withLogEntries(snapshot: UncountedSnapshot, entries: Iterable<Entry>): UncountedSnapshot {
   let { applied } = snapshot
@@ -26,17 +27,19 @@ export function withLogEntries(snapshot: UncountedSnapshot, entries: Iterable<En
 
   /** Merges the written keys into the snapshot's items, in key order. A written key replaces its item. */
   function* items(prefix = asKey('')): Generator<StoredItem | null, void> {
-    let next = countKeysBefore(keys, prefix)
+    let nextIndex = countKeysBefore(keys, prefix)
     for (const item of snapshot.items(prefix)) {
       if (item !== null)
-        for (let key = keys[next]; key !== undefined && key <= item.key; key = keys[++next]) yield get(key)
+        for (let key = keys[nextIndex]; key !== undefined && key <= item.key; key = keys[++nextIndex])
+          yield get(key)
       if (item === null || !written.has(item.key)) yield item
     }
-    for (let key = keys[next]; key?.startsWith(prefix); key = keys[++next]) yield get(key)
+    for (let key = keys[nextIndex]; key?.startsWith(prefix); key = keys[++nextIndex]) yield get(key)
   }
   return { applied, get, items, close: () => snapshot.close() }
 }
 
+/** Returns how many of the sorted keys are less than `bound`, by binary search. */
 function countKeysBefore(sorted: readonly Key[], bound: Key): number {
   let low = 0
   let high = sorted.length

@@ -11,8 +11,8 @@ import type { FastReadPath } from '../hosting/replica-host.ts'
  * Connects the listeners to the fast path of a chain's replica. A read here has no effect that needs a flush.
  */
 export class ChainFastPath implements FastReadPath {
-  /** Whether a read was answered since the host last reset this flag. The server must then keep its lease. */
-  hasReaders = false
+  /** Whether a read was answered since the host last reset this flag. If so, the server keeps its lease. */
+  hasAnsweredRead = false
   readonly #replica: Replica
   readonly #keyCounters: ClusterView['keyCounters']
 
@@ -28,7 +28,7 @@ export class ChainFastPath implements FastReadPath {
   read(key: Key): VersionedValue | null | undefined {
     const found = readAtOnce(this.#replica, key)
     if (found === undefined) return found
-    this.hasReaders = true
+    this.hasAnsweredRead = true
     if (this.#keyCounters.size > 0) this.#countKeys([key])
     return found
   }
@@ -36,18 +36,19 @@ export class ChainFastPath implements FastReadPath {
   readMany(keys: readonly Key[]): (VersionedValue | null)[] | undefined {
     const values = readManyAtOnce(this.#replica, keys)
     if (values === undefined) return values
-    this.hasReaders = true
+    this.hasAnsweredRead = true
     if (this.#keyCounters.size > 0) this.#countKeys(keys)
     return values
   }
 
   run(keys: readonly Key[], run: (view: ProgramStoreView) => boolean): boolean {
     if (!runAtOnce(this.#replica, keys, run)) return false
-    this.hasReaders = true
+    this.hasAnsweredRead = true
     if (this.#keyCounters.size > 0) this.#countKeys(keys)
     return true
   }
 
+  /** Reports the keys to the running measurements of slot usage (status/slot-usage.ts). */
   #countKeys(keys: readonly Key[]): void {
     for (const counter of this.#keyCounters) counter(keys)
   }

@@ -28,8 +28,10 @@ export class ChainHost extends ChainOutboxHost {
   readonly #reconfigurations: ReconfigurationLogger
   /** The last seq and the configuration at the last tick, to detect whether the replica is idle. */
   #atLastTick: { readonly last: Seq; readonly config: ChainConfig | null } | null = null
+  /** Whether the replica was unchanged at the last tick, and had no key to expire soon. */
   #wasIdle = false
 
+  /** @param options.tailReadsOnly - only the tail answers strong reads, as in plain chain replication. */
   constructor(options: ReplicaHostOptions & { readonly tailReadsOnly?: boolean }) {
     super(options)
     this.replica = createReplica(options)
@@ -43,7 +45,7 @@ export class ChainHost extends ChainOutboxHost {
     if (event.type === 'tick') {
       this.#wasIdle = this.#isUnchanged && !isHeadWithKeyExpiringSoon(this.replica)
       this.#atLastTick = { last: this.replica.log.last, config: this.replica.config }
-      this.#reconfigurations.tick(this.replica.nowMs)
+      this.#reconfigurations.onTick(this.replica.nowMs)
     } else if (event.type === 'config')
       this.#reconfigurations.rememberReason(event.config, event.reason ?? null)
     this.stepCore(event)
@@ -56,8 +58,8 @@ export class ChainHost extends ChainOutboxHost {
   }
 
   override flush(): void {
-    if (this.fastPath?.hasReaders) {
-      this.fastPath.hasReaders = false
+    if (this.fastPath?.hasAnsweredRead) {
+      this.fastPath.hasAnsweredRead = false
       this.noteReader()
     }
     // Mutant: log-stays-held
@@ -122,7 +124,7 @@ export class ChainHost extends ChainOutboxHost {
   }
 
   get configurationCount(): number {
-    return this.#reconfigurations.count
+    return this.#reconfigurations.configurationCount
   }
 
   get isIdle(): boolean {
@@ -141,6 +143,7 @@ export class ChainHost extends ChainOutboxHost {
     return !isTail(this.replica) && this.replica.log.isDirty(key)
   }
 
+  /** Returns the size of the key's newest value, -1 if the key is absent, or null if that is unknown here. */
   newestSize(key: Key): number | null {
     const { replica } = this
     if (!isServingHead(replica) || blockingWriteCount(replica) > 0 || replica.damage !== null) return null

@@ -56,8 +56,9 @@ const CHAIN_MESSAGES: MessageCodec<ChainMessage> = {
 }
 
 /**
- * Implements the `ReplicaOutbox` of a `Replica` from chain/: it passes each effect directly to the part of the
- * server that performs it. Primary/backup uses it too, because it is built from the same code.
+ * Hosts a `Replica` from chain/ in a server. It gives the replica its events, performs its effects as its
+ * `ReplicaOutbox`, and describes its state to the server. It also tells the server when readers need the
+ * lease, and discards damaged data that other servers have replaced. Primary/backup uses this class too.
  */
 export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> implements ReplicaOutbox {
   abstract readonly replica: Replica
@@ -192,7 +193,7 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
       .catch(environment.onBug)
   }
 
-  restate(): readonly WriteAheadLogRecord[] | null {
+  checkpointRecords(): readonly WriteAheadLogRecord[] | null {
     return buildCheckpointRecords(this.replica)
   }
 
@@ -251,7 +252,7 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
     this.store.flush().catch((error) => this.server.failStorage(error))
   }
 
-  isSynced(): boolean {
+  hasSyncPolicy(): boolean {
     return this.server.durability.policy === 'sync'
   }
 

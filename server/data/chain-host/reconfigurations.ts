@@ -1,7 +1,7 @@
 /**
  * Logs one line at the head for each new configuration of a chain: which servers left and joined, why, and
  * for how long no write committed. The line is written when the first write of the new epoch has committed,
- * or after `QUIET_MS` without a write.
+ * or after `COMMIT_WAIT_MS` without a write.
  */
 import { chainConfigSummary } from '../../../chain/configuration.ts'
 import type { Replica } from '../../../chain/state.ts'
@@ -10,11 +10,11 @@ import { type Epoch, NO_SEQ, type Seq, type ServerId } from '../../../protocol/i
 import type { Logger } from '../../../runtime/logger.ts'
 
 /** If no write commits within this time, a change is logged without the duration of the stall. */
-const QUIET_MS = 5000
+const COMMIT_WAIT_MS = 5000
 
 export class ReconfigurationLogger {
   /** How many configurations the replica has adopted. */
-  count = 0
+  configurationCount = 0
   readonly #self: ServerId
   readonly #logger: Logger
   #config: ChainConfig | null = null
@@ -60,11 +60,12 @@ export class ReconfigurationLogger {
     if (headOf(config)?.server === this.#self)
       this.#pendingChange = { before: this.#config, config, sinceMs: nowMs }
     this.#config = config
-    this.count++
+    this.configurationCount++
   }
 
-  tick(nowMs: number): void {
-    if (this.#pendingChange !== null && nowMs - this.#pendingChange.sinceMs > QUIET_MS)
+  /** Logs the pending change if it has waited too long for a commit. */
+  onTick(nowMs: number): void {
+    if (this.#pendingChange !== null && nowMs - this.#pendingChange.sinceMs > COMMIT_WAIT_MS)
       this.#logPendingChange(null)
   }
 
@@ -76,7 +77,7 @@ export class ReconfigurationLogger {
     if (this.#pendingChange === null) return
     const { before, config } = this.#pendingChange
     this.#pendingChange = null
-    const why = this.#lastReason?.epoch === config.epoch ? this.#lastReason.reason : null
+    const reason = this.#lastReason?.epoch === config.epoch ? this.#lastReason.reason : null
     const msUntilCommit = (sinceMs: number | null) =>
       firstCommitAtMs === null || sinceMs === null ? null : Math.round(firstCommitAtMs - sinceMs)
     const stalledMs = msUntilCommit(this.#lastCommitAtMs)
@@ -91,7 +92,8 @@ export class ReconfigurationLogger {
         after: chainConfigSummary(config),
         left,
         joined,
-        why,
+        why: reason,
+        // Operators' tools read the log, so this key keeps the name that it was released with.
         writesStoodStillMs: stalledMs,
         oldestWriteWaitedMs: waitedMs,
       },
@@ -100,21 +102,21 @@ export class ReconfigurationLogger {
         config,
         left,
         joined,
-        why,
+        reason,
         stalledMs,
         waitedMs,
-        committed: firstCommitAtMs !== null,
+        hasCommitted: firstCommitAtMs !== null,
       }),
     )
   }
 }
 
 function memberChanges(before: ChainConfig | null, { members }: ChainConfig) {
-  const names = members.map(({ server }) => server)
-  const earlier = before?.members.map(({ server }) => server) ?? []
+  const serversAfter = members.map(({ server }) => server)
+  const serversBefore = before?.members.map(({ server }) => server) ?? []
   return {
-    left: earlier.filter((server) => !names.includes(server)),
-    joined: before === null ? [] : names.filter((server) => !earlier.includes(server)),
+    left: serversBefore.filter((server) => !serversAfter.includes(server)),
+    joined: before === null ? [] : serversAfter.filter((server) => !serversBefore.includes(server)),
   }
 }
 
@@ -123,22 +125,22 @@ function describeReconfiguration(facts: {
   readonly config: ChainConfig
   readonly left: readonly ServerId[]
   readonly joined: readonly ServerId[]
-  readonly why: string | null
+  readonly reason: string | null
   readonly stalledMs: number | null
   readonly waitedMs: number | null
-  readonly committed: boolean
+  readonly hasCommitted: boolean
 }): string {
-  const { before, config, left, joined, why, stalledMs, waitedMs, committed } = facts
+  const { before, config, left, joined, reason, stalledMs, waitedMs, hasCommitted } = facts
   const parts = [
     before === null
       ? `is ${chainConfigSummary(config)}`
       : `was ${chainConfigSummary(before)}, is ${chainConfigSummary(config)}`,
     ...(left.length > 0 ? [`left: ${left.join(', ')}`] : []),
     ...(joined.length > 0 ? [`joined: ${joined.join(', ')}`] : []),
-    ...(why === null ? [] : [`because ${why}`]),
+    ...(reason === null ? [] : [`because ${reason}`]),
     ...(stalledMs === null ? [] : [`no write was committed for ${stalledMs} ms`]),
-    ...(waitedMs === null ? [] : [`the oldest that was under way waited ${waitedMs} ms`]),
-    ...(committed ? [] : ['no write was committed in it so far']),
+    ...(waitedMs === null ? [] : [`the oldest pending write waited ${waitedMs} ms`]),
+    ...(hasCommitted ? [] : ['no write was committed in this epoch so far']),
   ]
   return `${config.chain}, epoch ${config.epoch}: ${parts.join('; ')}`
 }

@@ -35,7 +35,7 @@ export class CacheDelegationRelay {
   readonly #stopwatch: RecallStopwatch
   /** The longest time for which a client may answer reads of a key from its cache. */
   readonly longestMs: number
-  #isEnding = false
+  #hasStoppedGranting = false
   #isClosed = false
 
   constructor(server: DataServerForDelegations) {
@@ -63,23 +63,26 @@ export class CacheDelegationRelay {
     })
   }
 
-  /** Whether any client may still answer reads from its cache, with a delegation from this server. */
+  /** Whether a delegation from this server may still be valid, so that a client may answer reads itself. */
   get mayExist(): boolean {
     return [...this.#server.replicas.values()].some(({ delegationCount = 0 }) => delegationCount > 0)
   }
 
   /** Grants no more delegations, and resolves when all have expired. That takes at most `longestMs`. */
   async end(): Promise<void> {
-    this.#isEnding = true
+    this.#hasStoppedGranting = true
     const { timers } = this.#server.environment
     while (this.mayExist) await new Promise<void>((resolve) => timers.after(END_POLL_MS, resolve))
   }
 
-  /** Stops the stopwatch. It would run for ever, because the open recalls of a stopped server never end. */
+  /**
+   * Lets the stopwatch stop. Otherwise it would run for ever, because a stopped server's recalls never end.
+   */
   close(): void {
     this.#isClosed = true
   }
 
+  /** Lists the holders (the clients that have got delegations), for the operator. */
   listHolders(): DelegationHolder[] {
     return this.#slowHolders.listHolders()
   }
@@ -95,7 +98,7 @@ export class CacheDelegationRelay {
 
   /** Whether this server grants delegations at all. */
   get areOffered(): boolean {
-    return !this.#isEnding && supportsFeature(this.#server.options.protocol, 'delegations')
+    return !this.#hasStoppedGranting && supportsFeature(this.#server.options.protocol, 'delegations')
   }
 
   /**
@@ -113,17 +116,18 @@ export class CacheDelegationRelay {
 
   /** Whether `principal` may return the delegations that were granted under this client's name. */
   mayReturn(client: string, principal: Principal): boolean {
-    return principal.member || !this.#slowHolders.isOfOtherUser(principal, client)
+    return principal.member || !this.#slowHolders.isNameHeldByOtherUser(principal, client)
   }
 
   /**
-   * Asks a client to return a delegation. If the client has disconnected, the write waits until the
-   * delegation expires.
+   * Sends a recall, which asks a client to return a delegation. If the client has disconnected, the write
+   * waits until the delegation expires.
    */
   recall({ client, call }: CacheDelegationHolder, chain: ChainId, key: Key): void {
     this.#server.outgoing.toClient(client, { type: 'recall', call, chain, key })
   }
 
+  /** Called when a replica waits for delegations to be returned. It starts to time their holders. */
   onRecallsOpen(): void {
     if (!this.#slowHolders.isEmpty) this.#stopwatch.start()
   }

@@ -5,8 +5,9 @@ import type { LocalReader } from '../../http/call.ts'
 import type { DataServer } from '../data-server.ts'
 
 /**
- * Connects the http listener to the fast path of this server's replicas. Its reads share one queue of the
- * scheduler, which updates the replicas' clocks after a read has arrived and before it runs.
+ * Connects the http listener to the fast path of this server's replicas. The reads go through a queue of the
+ * scheduler, because the scheduler updates the replicas' clocks first. A lease must be checked against a time
+ * after the read has arrived.
  */
 export function createLocalReader(server: DataServer): LocalReader {
   const queue = server.scheduler.queue()
@@ -18,7 +19,8 @@ function readAtOnce(server: DataServer, key: Key): VersionedValue | null | undef
   const { view, local, native, scheduler } = server
   const slot = slotOfKey(key)
   const owner = view.map.chains.find(({ slots }) => rangesContainSlot(slots, slot))
-  // The metrics of the replicas count an HTTP request as a native one, whether or not it was forwarded.
+  // A forwarded http read reaches its replica through the native listener. Record this read there too, so
+  // that the metrics count all http reads in the same way.
   const found = owner && local.readAtOnce(owner.chain, key, native.times)
   if (found) scheduler.spendBytes(found.value.length)
   return found

@@ -14,8 +14,11 @@ import { LatencyHistogram } from '../../../runtime/latency.ts'
  * Node.js stores without an allocation.
  */
 const MICROS_MASK = 0x3fffffff
+
+const toTimestamp = (nowMs: number): number => (nowMs * 1000) & MICROS_MASK
+
 /** The most answers that are buffered before they are added to the histograms. */
-const ANSWERS_MAX = 4096
+const BUFFERED_ANSWERS_MAX = 4096
 
 const READS = ['get', 'scan', 'call'] as const satisfies readonly ReadCommand['type'][]
 const CONSISTENCIES = [
@@ -43,6 +46,8 @@ const WRITES = [
 export type RequestLatencyCategory = number
 
 const FIRST_WRITE_CATEGORY = READS.length * CONSISTENCIES.length
+// The casts are needed because `Object.fromEntries` loses the type of the keys. They are right as long as
+// `WRITES` and `CONSISTENCIES` list every type.
 const CATEGORY_OF_WRITE = Object.fromEntries(
   WRITES.map((type, i) => [type, FIRST_WRITE_CATEGORY + i]),
 ) as Readonly<Record<WriteCommand['type'], RequestLatencyCategory>>
@@ -80,31 +85,36 @@ export class ListenerTimes {
   ).fill(null)
   readonly #failures = new Map<ErrorCode, number>()
   /** The categories of the requests answered in this iteration. */
-  readonly #categories = new Uint8Array(ANSWERS_MAX)
-  /** The start times of those requests (see `MICROS_MASK`). */
-  readonly #stamps = new Int32Array(ANSWERS_MAX)
-  /** Number of successful requests since the start. */
+  readonly #categories = new Uint8Array(BUFFERED_ANSWERS_MAX)
+  /** The start times of those requests, as `toTimestamp` returns them. */
+  readonly #timestamps = new Int32Array(BUFFERED_ANSWERS_MAX)
+  /** The number of successful requests since the server started. */
   answerCount = 0
   #bufferedCount = 0
-  #stamp = 0
-  #nowMs = 0
+  #timestamp = 0
+  /** When the latest batch arrived. */
+  #arrivedAtMs = 0
 
   /** Sets the start time of all requests that begin from now on. */
   arrived(nowMs: number): void {
-    this.#nowMs = nowMs
-    this.#stamp = (nowMs * 1000) & MICROS_MASK
+    this.#arrivedAtMs = nowMs
+    this.#timestamp = toTimestamp(nowMs)
   }
 
   /** The start time of a request that begins now. */
-  get stamp(): number {
-    return this.#stamp
+  get timestamp(): number {
+    return this.#timestamp
   }
 
-  /** @param stamp - the time that was noted when the request began. */
-  answered(category: RequestLatencyCategory, stamp: number): void {
-    if (this.#bufferedCount === ANSWERS_MAX) this.endIteration(this.#nowMs)
+  /**
+   * Records a successful request. If the buffer is full, its requests count as finished at the latest
+   * arrival.
+   * @param timestamp - the value of `timestamp` when the request began.
+   */
+  answered(category: RequestLatencyCategory, timestamp: number): void {
+    if (this.#bufferedCount === BUFFERED_ANSWERS_MAX) this.endIteration(this.#arrivedAtMs)
     this.#categories[this.#bufferedCount] = category
-    this.#stamps[this.#bufferedCount] = stamp
+    this.#timestamps[this.#bufferedCount] = timestamp
     this.#bufferedCount++
   }
 
@@ -119,28 +129,25 @@ export class ListenerTimes {
 
   /** Adds the latencies of this iteration's answers to the histograms. */
   endIteration(nowMs: number): void {
-    const endStamp = (nowMs * 1000) & MICROS_MASK
+    const endTimestamp = toTimestamp(nowMs)
     const count = this.#bufferedCount
     this.answerCount += count
     for (let i = 0; i < count; ) {
       const from = i
       const category = this.#categories[i] ?? 0
-      const stamp = this.#stamps[i] ?? 0
+      const timestamp = this.#timestamps[i] ?? 0
       // Add consecutive requests with the same category and start time in one call.
       do i++
-      while (i < count && this.#categories[i] === category && this.#stamps[i] === stamp)
-      this.#histogramFor(category).add(((endStamp - stamp) & MICROS_MASK) / 1000, i - from)
+      while (i < count && this.#categories[i] === category && this.#timestamps[i] === timestamp)
+      this.#histogramFor(category).add(((endTimestamp - timestamp) & MICROS_MASK) / 1000, i - from)
     }
     this.#bufferedCount = 0
   }
 
   #histogramFor(category: RequestLatencyCategory): LatencyHistogram {
-    let times = this.#histograms[category]
-    if (times === undefined || times === null) {
-      times = new LatencyHistogram()
-      this.#histograms[category] = times
-    }
-    return times
+    const histogram = this.#histograms[category] ?? new LatencyHistogram()
+    this.#histograms[category] = histogram
+    return histogram
   }
 
   get failures(): ReadonlyMap<ErrorCode, number> {

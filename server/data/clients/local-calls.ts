@@ -22,8 +22,7 @@ import { ShortLivedMap } from '../../../protocol/short-lived-map.ts'
 import type { ClientActivity } from '../activity/activity.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { HealthMonitor } from '../health/health-monitor.ts'
-import type { HostedReplicas } from '../hosting/hosted-replicas.ts'
-import { chainNotHostedFailure } from '../hosting/hosted-replicas.ts'
+import { chainNotHostedFailure, type HostedReplicas } from '../hosting/hosted-replicas.ts'
 import type { FastReadPath, ReplicaHost } from '../hosting/replica-host.ts'
 import type { ClientWorkScheduler, WorkQueue } from '../scheduler.ts'
 import {
@@ -38,14 +37,18 @@ import {
 import { uncertainWriteFailure } from './pending-calls.ts'
 
 type Result = WriteResult | ReadResult | ChangefeedPage | Failure
+/**
+ * The callback of a waiting request. The casts to this type are safe, because a replica answers a request
+ * only with a result of the matching kind, or with a failure.
+ */
 type Done = (result: Result) => void
 
 interface WaitingCall {
   readonly chain: ChainId
   readonly done: Done
   readonly category: RequestLatencyCategory
-  /** When the request began (`ListenerTimes.stamp`), for its latency. */
-  readonly stamp: number
+  /** When the request began (`ListenerTimes.timestamp`), for its latency. */
+  readonly timestamp: number
   /** The value of `#tickedMs` when the request began, for its deadline. */
   readonly beganAtMs: number
   /** The scheduler queue of the connection that made the request. */
@@ -57,6 +60,7 @@ interface WaitingCall {
  * no key changes.
  */
 const UNTIMED = -1
+/** The answer to a read that is skipped because its client has disconnected. */
 const ABANDONED: Failure = {
   type: 'failure',
   code: 'CONNECTION_LOST',
@@ -102,6 +106,7 @@ export class LocalCalls {
     this.#taskQueue = server.scheduler.queue()
   }
 
+  /** The number of requests that wait for an answer. */
   get count(): number {
     return this.#waiting.size
   }
@@ -133,7 +138,7 @@ export class LocalCalls {
    */
   readAtOnce(chain: ChainId, key: Key, times = this.times): VersionedValue | null | undefined {
     const found = this.#fastPathOf(chain)?.read(key)
-    if (found !== undefined) times.answered(STRONG_GET, times.stamp)
+    if (found !== undefined) times.answered(STRONG_GET, times.timestamp)
     return found
   }
 
@@ -144,14 +149,14 @@ export class LocalCalls {
    */
   runAtOnce(chain: ChainId, keys: readonly Key[], run: (view: ProgramStoreView) => boolean): boolean {
     const isDone = this.#fastPathOf(chain)?.run(keys, run) === true
-    if (isDone) this.times.answered(STRONG_CALL, this.times.stamp)
+    if (isDone) this.times.answered(STRONG_CALL, this.times.timestamp)
     return isDone
   }
 
   #fastPathOf(chain: ChainId): FastReadPath | undefined {
     const { replicas, health, scheduler } = this.#server
-    const isWanted = health.cutOff === null && scheduler.current?.isAbandoned === false
-    return isWanted ? replicas.get(chain)?.fastPath : undefined
+    const mayUseFastPath = health.cutOff === null && scheduler.current?.isAbandoned === false
+    return mayUseFastPath ? replicas.get(chain)?.fastPath : undefined
   }
 
   /**
@@ -163,10 +168,10 @@ export class LocalCalls {
   write(chain: ChainId, command: WriteCommand, done: (result: WriteResult | Failure) => void): boolean {
     const hosted = this.#hostOrRefuse(chain, command, done)
     if (hosted === null) return false
-    const before = hosted.writesOrdered
+    const orderedBefore = hosted.writesOrdered
     const request = this.#begin(chain, done as Done, latencyCategoryOfWrite(command))
     hosted.step({ type: 'write', request, owner: NON_USER_SESSION_OWNER, identity: null, command })
-    return hosted.writesOrdered !== before
+    return hosted.writesOrdered !== orderedBefore
   }
 
   /**
@@ -190,13 +195,14 @@ export class LocalCalls {
       chain,
       done,
       category,
-      stamp: this.times.stamp,
+      timestamp: this.times.timestamp,
       beganAtMs: this.#tickedMs,
       queue,
     })
     return request
   }
 
+  /** Returns the replica that must handle a command. If there is none, it fails `done` and returns null. */
   #hostOrRefuse(
     chain: ChainId,
     command: ReadCommand | WriteCommand | ChangefeedCommand,
@@ -278,12 +284,13 @@ export class LocalCalls {
     return this.#waiting.get(request) !== undefined
   }
 
+  /** Answers a request, unless it has been answered already. */
   reply(request: RequestId, result: Result): void {
     const waiting = this.#waiting.get(request)
     if (waiting === undefined) return
     this.#waiting.delete(request)
     if (result.type === 'failure') this.times.failed(result.code)
-    else if (waiting.category !== UNTIMED) this.times.answered(waiting.category, waiting.stamp)
+    else if (waiting.category !== UNTIMED) this.times.answered(waiting.category, waiting.timestamp)
     this.#deliver(waiting.done, result)
   }
 }

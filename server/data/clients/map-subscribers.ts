@@ -8,7 +8,7 @@ import type { OutgoingMessageBatcher } from '../network/outgoing.ts'
  */
 const CLIENTS_MAX = 10_000
 /** Most maps that are sent in one iteration, so that many clients do not block the event loop. */
-const MAPS_AT_ONCE_MAX = 200
+const MAPS_PER_ITERATION_MAX = 200
 /**
  * A map request counts as recent for this long. A client that waits for a failover asks every second at first,
  * and in a long outage about every five seconds (client/core/outages.ts).
@@ -28,8 +28,9 @@ export class ClusterMapSubscribers {
   readonly #view: ClusterView
   readonly #outgoing: Pick<OutgoingMessageBatcher, 'toClient'>
   readonly #nowMs: () => number
-  /** When each client last asked, oldest first. */
-  readonly #clients = new Map<string, number>()
+  /** When each client last asked for the map, oldest first. */
+  readonly #askedAtMsByClient = new Map<string, number>()
+  /** The value of `ClusterView.headOrTailChanges` at the last `sendUpdates`. */
   #headOrTailChanges = 0
   /** Clients that have not been sent the newest map yet. */
   #outdated = new Set<string>()
@@ -43,18 +44,19 @@ export class ClusterMapSubscribers {
   /** Answers a client's request for the map. */
   answer(client: string, call: number): void {
     this.forget(client)
-    this.#clients.set(client, this.#nowMs())
-    if (this.#clients.size > CLIENTS_MAX) this.forget(this.#clients.keys().next().value ?? client)
+    this.#askedAtMsByClient.set(client, this.#nowMs())
+    if (this.#askedAtMsByClient.size > CLIENTS_MAX)
+      this.forget(this.#askedAtMsByClient.keys().next().value ?? client)
     this.#send(client, call)
   }
 
   forget(client: string): void {
-    this.#clients.delete(client)
+    this.#askedAtMsByClient.delete(client)
     this.#outdated.delete(client)
   }
 
   onAddressesChanged(): void {
-    this.#outdated = new Set(this.#clients.keys())
+    this.#outdated = new Set(this.#askedAtMsByClient.keys())
   }
 
   /**
@@ -65,14 +67,15 @@ export class ClusterMapSubscribers {
     if (this.#headOrTailChanges !== this.#view.headOrTailChanges) {
       this.#headOrTailChanges = this.#view.headOrTailChanges
       const sinceMs = this.#nowMs() - RECENT_REQUEST_MS
-      for (const [client, askedAtMs] of this.#clients) if (askedAtMs >= sinceMs) this.#outdated.add(client)
+      for (const [client, askedAtMs] of this.#askedAtMsByClient)
+        if (askedAtMs >= sinceMs) this.#outdated.add(client)
     }
     if (this.#outdated.size === 0) return false
     let sent = 0
     for (const client of this.#outdated) {
       this.#outdated.delete(client)
       this.#send(client, NO_CALL)
-      if (++sent === MAPS_AT_ONCE_MAX) break
+      if (++sent === MAPS_PER_ITERATION_MAX) break
     }
     return this.#outdated.size > 0
   }

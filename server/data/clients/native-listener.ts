@@ -1,6 +1,6 @@
 /**
  * Handles the clients of the native protocol. It passes each request to the replica of its chain, and sends
- * exactly one reply for each.
+ * exactly one reply for each. The messages `returned` and `listen` are not requests, and get no reply.
  */
 
 import { CHAIN_LIMITS } from '../../../chain/extensions/limits.ts'
@@ -26,8 +26,7 @@ import type { ClusterView } from '../cluster-view.ts'
 import type { ServerContext } from '../context.ts'
 import type { CurrentIteration } from '../current-iteration.ts'
 import type { HealthMonitor } from '../health/health-monitor.ts'
-import type { HostedReplicas } from '../hosting/hosted-replicas.ts'
-import { chainNotHostedFailure } from '../hosting/hosted-replicas.ts'
+import { chainNotHostedFailure, type HostedReplicas } from '../hosting/hosted-replicas.ts'
 import type { ReplicaHost } from '../hosting/replica-host.ts'
 import type { OutgoingMessageBatcher } from '../network/outgoing.ts'
 import type { WorkQueue } from '../scheduler.ts'
@@ -44,13 +43,15 @@ import { PendingCalls, type UserAwaitingReply, uncertainWriteFailure } from './p
 import type { ScanCommand, ScanQueue } from './scan-queue.ts'
 import type { WantedDelegation } from './slow-holders.ts'
 
-/** Most waiting requests of one user. It is a quarter of a replica's limit, so that other users have room. */
-const USER_WAITS_MAX = CHAIN_LIMITS.waitingReadsMax / 4
-/** Most waiting requests of all clients, in the replicas and in the scheduler. */
-const WAITS_MAX = 16 * CHAIN_LIMITS.waitingReadsMax
 /**
- * Large requests count more against a user's limit of waiting requests: as one, plus one for each
- * `BYTES_PER_WEIGHT` bytes.
+ * The limit on the total weight of one user's waiting requests. It is a quarter of a replica's limit, so that
+ * other users have room.
+ */
+const USER_WEIGHT_MAX = CHAIN_LIMITS.waitingReadsMax / 4
+/** The most requests of all clients together that may wait for a replica's reply. */
+const WAITING_REQUESTS_MAX = 16 * CHAIN_LIMITS.waitingReadsMax
+/**
+ * A request weighs 1, plus 1 for each multiple of this size. Only a write also counts the fraction.
  */
 const BYTES_PER_WEIGHT = CHAIN_LIMITS.dirtyBytesMax / CHAIN_LIMITS.waitingReadsMax
 const TOO_MANY_WAITING: Failure = {
@@ -59,7 +60,7 @@ const TOO_MANY_WAITING: Failure = {
   message: 'too many of your requests wait at this server; try again later',
 }
 
-const TOO_MUCH_UNREAD: Failure = {
+const TOO_MANY_QUEUED_REPLIES: Failure = {
   type: 'failure',
   code: 'OVERLOADED',
   message: 'too many replies are waiting for you; read them, then try again',
@@ -74,15 +75,16 @@ const TOO_MANY_SCANS: Failure = {
 const OVERDUE: Failure = {
   type: 'failure',
   code: 'OVERLOADED',
-  message: 'the request has waited too long for its turn at this server; try again later',
+  message: 'the request has waited too long in the queue of this server; try again later',
 }
 
+/** Returns the weight of a user's request, and the permission check that runs before its reply. */
 function waitingUser(principal: Principal, message: ClientToServerMessage): UserAwaitingReply {
   const bytes = 'command' in message ? commandBytes(message.command) : 0
   if (message.type === 'write')
     return { principal, weight: 1 + bytes / BYTES_PER_WEIGHT, refusal: NEVER_REFUSE }
-  // Check the user's permissions again before the reply is sent. A read, and especially a watch, may wait so
-  // long that the permission is revoked meanwhile.
+  // Check the user's permissions again before the reply is sent. A read, and especially a `changes` request,
+  // may wait so long that the permission is revoked meanwhile.
   return {
     principal,
     weight: 1 + Math.floor(bytes / BYTES_PER_WEIGHT),
@@ -105,7 +107,7 @@ const withSenderGrants = <Command extends ReadCommand | WriteCommand>(
  */
 const NEVER_REFUSE = () => null
 
-/** Whether a server that is cut off must refuse a request: a strong read, a write or a watch. */
+/** Whether a server that is cut off must refuse a request: a strong read, a write or a `changes` request. */
 const needsOtherServers = (message: ClientToServerMessage): boolean =>
   message.type === 'read' ? message.options.consistency.type === 'strong' : 'command' in message
 
@@ -138,8 +140,9 @@ export class NativeProtocolListener {
    * The clients that have already received the cluster map as part of an error reply in this event loop
    * iteration. Further error replies to them omit the map.
    */
-  readonly #redirected = new Set<string>()
+  readonly #clientsSentMap = new Set<string>()
   readonly #server: DataServerForNativeListener
+  /** The status as JSON, or null if no client has asked for it in this iteration. */
   #statusOfIteration: string | null = null
 
   constructor(server: DataServerForNativeListener) {
@@ -172,8 +175,9 @@ export class NativeProtocolListener {
       return this.#fail(client, call, notServingFailure(cutOff))
     if (message.type === 'read' && this.#tryFastPath(client, message)) return
     const user = principal.member ? null : waitingUser(principal, message)
-    const isOverShare = user !== null && this.#pending.weightOf(principal) >= USER_WAITS_MAX
-    if (isOverShare || this.#pending.count >= WAITS_MAX) return this.#fail(client, call, TOO_MANY_WAITING)
+    const isUserAtLimit = user !== null && this.#pending.weightOf(principal) >= USER_WEIGHT_MAX
+    if (isUserAtLimit || this.#pending.count >= WAITING_REQUESTS_MAX)
+      return this.#fail(client, call, TOO_MANY_WAITING)
     switch (message.type) {
       case 'read':
         return this.#onRead(client, message, principal, user)
@@ -192,6 +196,7 @@ export class NativeProtocolListener {
       case 'ticket-request': {
         const { ticketOf, ca } = this.#server.options
         const json = JSON.stringify({ ...ticketOf?.(principal), ca: ca?.() ?? null })
+        // The protocol has no reply type for a ticket. `status-reply` can carry any JSON.
         return this.#server.outgoing.toClient(client, { type: 'status-reply', call, json })
       }
     }
@@ -204,7 +209,7 @@ export class NativeProtocolListener {
     user: UserAwaitingReply | null,
   ): void {
     const { call } = message
-    if (this.#server.outgoing.isFull(client)) return this.#fail(client, call, TOO_MUCH_UNREAD)
+    if (this.#server.outgoing.isFull(client)) return this.#fail(client, call, TOO_MANY_QUEUED_REPLIES)
     const hosted = this.#hostOrRefuse(client, message)
     if (hosted === null) return
     const { options } = message
@@ -219,7 +224,7 @@ export class NativeProtocolListener {
     if (options.consistency.type === 'strong')
       this.#server.activity.window?.countDirtyReads(hosted, keysOfCommand(command))
     const begun = this.activity.begin(client, command)
-    const request = this.#pending.add(client, call, category, this.times.stamp, user, begun)
+    const request = this.#pending.add(client, call, category, this.times.timestamp, user, begun)
     const event = { type: 'read', request, command, options } as const
     if (command.type === 'scan')
       return this.#submitScan(request, command, () => {
@@ -234,14 +239,14 @@ export class NativeProtocolListener {
     hosted.step(mayDelegate ? { holder: { client, call }, ...event } : event)
   }
 
-  /** Passes a step that may build a page to the scan queue, which decides when it runs. */
-  #submitScan(request: RequestId, scan: ScanCommand, step: () => void): void {
+  /** Submits one piece of a scan's work to the scan queue, which decides when it runs. */
+  #submitScan(request: RequestId, scan: ScanCommand, piece: () => void): void {
     const pending = this.#pending.get(request)
     if (pending === null) return
     pending.scan = scan
     const serve = () => {
-      if (this.#server.outgoing.isFull(pending.client)) this.reply(request, TOO_MUCH_UNREAD)
-      else if (this.isWanted(request)) step()
+      if (this.#server.outgoing.isFull(pending.client)) this.reply(request, TOO_MANY_QUEUED_REPLIES)
+      else if (this.isWanted(request)) piece()
     }
     const user = pending.user?.principal.name ?? null
     this.#server.scans.submit({ scan, user, serve, refuse: () => this.reply(request, TOO_MANY_SCANS) })
@@ -260,7 +265,7 @@ export class NativeProtocolListener {
     const command = withSenderGrants(principal, message.command)
     const category = latencyCategoryOfWrite(command)
     const begun = this.activity.begin(client, command)
-    const request = this.#pending.add(client, call, category, this.times.stamp, user, begun)
+    const request = this.#pending.add(client, call, category, this.times.timestamp, user, begun)
     hosted.step({ type: 'write', request, owner: sessionOwnerName(principal), identity, command })
   }
 
@@ -273,12 +278,15 @@ export class NativeProtocolListener {
     const { call } = message
     const hosted = this.#hostOrRefuse(client, message)
     if (hosted === null) return
-    // A watch counts as a read. Its latency is not measured, so it needs no start time.
+    // The category only marks this request as a read. Its latency is not measured, so it needs no start time.
     const request = this.#pending.add(client, call, STRONG_GET, 0, user)
     const { prefix, mirror } = message.command
+    // An absent `lastMove` becomes 0, so that the replica always checks whether the client's map is current.
     const command =
       message.command.lastMove === undefined ? { lastMove: 0, ...message.command } : message.command
     const event = { type: 'changes', request, command } as const
+    // A mirror's request also returns delegations, so it is served as a plain one if the user may not do
+    // that.
     if (mirror === undefined || !this.#server.delegations.mayReturn(client, principal))
       return hosted.step(event)
     // Round 0 asks for no delegation.
@@ -325,7 +333,7 @@ export class NativeProtocolListener {
     if (fastPath === undefined || outgoing.isFull(client)) return false
     const values = fastPath.readMany(command.keys)
     if (values === undefined) return false
-    this.times.answered(STRONG_GET, this.times.stamp)
+    this.times.answered(STRONG_GET, this.times.timestamp)
     this.activity.onFastRead(client, command)
     const result = { type: 'values', values, committed: true, at: fastPath.version } as const
     outgoing.toClient(client, { type: 'read-reply', call, result })
@@ -397,27 +405,28 @@ export class NativeProtocolListener {
     return pending !== null && !this.#server.outgoing.refuses(pending.client)
   }
 
-  reply(request: RequestId, given: WriteResult | ReadResult | ChangefeedPage | Failure): void {
+  /** Sends a replica's result to the client that waits for it. */
+  reply(request: RequestId, replicaResult: WriteResult | ReadResult | ChangefeedPage | Failure): void {
     const pending = this.#pending.take(request)
     if (pending === null) return // the client has disconnected
     const { client, call } = pending
     if (pending.begun !== null) this.activity.onAnswered(pending.begun)
-    if (given.type === 'refused') this.activity.onError(client, given.code)
+    if (replicaResult.type === 'refused') this.activity.onError(client, replicaResult.code)
     const { cacheRefusal } = pending
-    const result = cacheRefusal === undefined ? given : { cacheRefusal, ...given }
+    const result = cacheRefusal === undefined ? replicaResult : { cacheRefusal, ...replicaResult }
     if (result.type === 'failure') return this.#fail(client, call, result)
     const refusal = pending.user?.refusal() ?? null
     if (refusal !== null) return this.#forbid(client, call, refusal)
-    // Do not measure the latency of a watch, because it depends on when the next change happens.
+    // Do not measure the latency of a `changes` request, because it waits until the next change happens.
     if (result.type === 'changes')
       return this.#server.outgoing.toClient(client, { type: 'changes-reply', call, result })
-    this.times.answered(pending.category, pending.stamp)
+    this.times.answered(pending.category, pending.timestamp)
     if (result.type === 'page' && pending.scan !== undefined)
       this.#server.scans.notePage(pending.scan, result)
     if (result.type === 'values' || result.type === 'page') {
       // Check again whether too many replies are queued for this client. Many of its reads may have waited
       // for the tail, and now be answered together.
-      if (this.#server.outgoing.isFull(client)) return this.#fail(client, call, TOO_MUCH_UNREAD)
+      if (this.#server.outgoing.isFull(client)) return this.#fail(client, call, TOO_MANY_QUEUED_REPLIES)
       this.#server.outgoing.toClient(client, { type: 'read-reply', call, result })
     } else this.#server.outgoing.toClient(client, { type: 'write-reply', call, result })
   }
@@ -451,17 +460,17 @@ export class NativeProtocolListener {
       return this.#server.view.afterMove(() => this.#fail(client, call, failure))
     this.times.failed(failure.code)
     this.activity.onError(client, failure.code)
-    // `POSITION_LOST` means that a watch cannot continue from its position. That error also includes the
-    // cluster map, because the cause may be a slot move, and a client that knows the move can continue.
+    // `POSITION_LOST` means that a changefeed cannot continue from its position. That error also includes
+    // the cluster map, because the cause may be a slot move, and a client that knows the move can go on.
     const needsMap = ERRORS[failure.code].retry === 'after-refresh' || failure.code === 'POSITION_LOST'
-    const redirects = needsMap && !this.#redirected.has(client)
-    if (redirects) this.#redirected.add(client)
-    const map = redirects ? this.#server.view.map : null
+    const includesMap = needsMap && !this.#clientsSentMap.has(client)
+    if (includesMap) this.#clientsSentMap.add(client)
+    const map = includesMap ? this.#server.view.map : null
     this.#server.outgoing.toClient(client, { type: 'failed', call, failure, map })
   }
 
   endIteration(): void {
-    if (this.#redirected.size > 0) this.#redirected.clear()
+    if (this.#clientsSentMap.size > 0) this.#clientsSentMap.clear()
     this.#statusOfIteration = null
   }
 

@@ -10,23 +10,23 @@ import type { ScanCommand } from './scan-queue.ts'
 interface PendingCall {
   readonly request: RequestId
   readonly client: string
-  /** The number that the client gave the request. */
+  /** The number that the client gave the request. `request` is the id that this server gave it. */
   readonly call: number
   /** The category of the request, as `ListenerTimes` counts it. */
   readonly category: RequestLatencyCategory
-  /** When the request began (`ListenerTimes.stamp`). */
-  readonly stamp: number
-  /** Null for a process of the cluster, which has no limit of its own and needs no rights. */
+  /** When the request began (`ListenerTimes.timestamp`). */
+  readonly timestamp: number
+  /** The user who asked. Null for a process of the cluster, which has no limit and needs no rights. */
   readonly user: UserAwaitingReply | null
   /** The command, if the request is a scan. */
   scan?: ScanCommand
-  /** Why the client gets no delegation with the reply, if the request has asked for one. */
+  /** Why the client gets no delegation with the reply, although the request asked for one. */
   cacheRefusal?: CacheRefusal
-  /** The request as `NativeActivity` needs it, or null if it is not timed there. */
+  /** The record with which `NativeActivity` times the request, or null if it does not time this one. */
   readonly begun: BegunRequest | null
 }
 
-/** A user who waits for an answer. */
+/** A user who waits for the reply to one request. */
 export interface UserAwaitingReply {
   readonly principal: Principal
   /**
@@ -38,7 +38,7 @@ export interface UserAwaitingReply {
   refusal(): string | null
 }
 
-/** The answer to a write that a replica has accepted, when the server stops waiting for its outcome. */
+/** Returns the reply to a write that a replica has accepted, and whose outcome the server cannot report. */
 export const uncertainWriteFailure = (reason: string): Failure => ({
   type: 'failure',
   code: 'CONNECTION_LOST',
@@ -76,7 +76,7 @@ export class PendingCalls {
     client: string,
     call: number,
     category: RequestLatencyCategory = 0,
-    stamp = 0,
+    timestamp = 0,
     user: UserAwaitingReply | null = null,
     begun: BegunRequest | null = null,
   ): RequestId {
@@ -86,17 +86,18 @@ export class PendingCalls {
     if (user !== null)
       this.#weightByUser.set(user.principal.name, this.weightOf(user.principal) + user.weight)
     if (this.#ring[index] === null)
-      this.#ring[index] = { request, client, call, category, stamp, user, begun }
-    else this.#overflow.set(request, { request, client, call, category, stamp, user, begun })
+      this.#ring[index] = { request, client, call, category, timestamp, user, begun }
+    else this.#overflow.set(request, { request, client, call, category, timestamp, user, begun })
     return request
   }
 
-  /** Returns a pending request, or null if its client has disconnected. */
+  /** Returns a pending request, or null if it has been answered or its client has disconnected. */
   get(request: RequestId): PendingCall | null {
     const pending = this.#ring[request % RING_SIZE] ?? null
     return pending?.request === request ? pending : (this.#overflow.get(request) ?? null)
   }
 
+  /** Removes and returns a pending request, or returns null if it is no longer pending. */
   take(request: RequestId): PendingCall | null {
     const pending = this.get(request)
     if (pending === null) return null

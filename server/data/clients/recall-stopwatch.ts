@@ -1,23 +1,24 @@
 /**
  * Measures how much of a write's wait a client has caused. The rest is the head's own delay.
  *
- * While a recall is open, a timer divides the time into short steps. A step counts for no more than it should
- * have taken. So a stalled event loop, a CPU quota, or an iteration that sends a thousand pages adds one step,
- * however long it lasts. A step does not count at all for a client that is itself waiting for this server.
+ * A recall is the head's request that a client return a delegation. While a recall is open, a timer divides
+ * the time into short steps. A step counts for at most `COUNTED_STEP_MS_MAX`, so a stall of this server adds
+ * only one step, however long it lasts. A step does not count for a client that is waiting for this server.
  */
 import { CACHE_DELEGATION_MS_MAX } from '../../../protocol/leases.ts'
 import type { DataServerEnvironment } from '../environment.ts'
 
 const STEP_MS = 10
-/** Even an idle process runs its timers a little late. */
+/** The most time that one step counts for. Even an idle process runs its timers a little late. */
 const COUNTED_STEP_MS_MAX = STEP_MS + 2
-/** No recall lasts longer than a delegation. */
+/** The number of steps that are kept. No recall lasts longer than a delegation. */
 const STEPS_MAX = CACHE_DELEGATION_MS_MAX / STEP_MS
 
 interface Step {
   readonly fromMs: number
+  /** The end of the part of the step that counts. */
   toMs: number
-  /** The clients that were waiting for this server when the step ended. */
+  /** The clients that were waiting for this server when the step ended. Null if not recorded. */
   excused: ReadonlySet<string> | null
 }
 
@@ -38,7 +39,7 @@ export class RecallStopwatch {
     this.#server = server
   }
 
-  /** Starts the stopwatch, unless it runs. It stops by itself when no recall is open. */
+  /** Starts the stopwatch, unless it is running. It stops by itself when no recall is open. */
   start(): void {
     if (this.#isRunning) return
     this.#isRunning = true
@@ -57,7 +58,7 @@ export class RecallStopwatch {
     this.start()
   }
 
-  /** Returns the part of a period that the client has caused: this server was ready for its answer. */
+  /** Returns how much of a wait the client has caused: the time in which this server was ready for it. */
   causedMs(client: string, { fromMs, toMs }: { fromMs: number; toMs: number }): number {
     let ms = 0
     for (const step of this.#steps) {

@@ -30,7 +30,7 @@ interface WaitingPage extends PageRequest {
   readonly sinceMs: number
 }
 
-/** A request is refused after this wait. It is half of the time after which a client repeats a read. */
+/** A request is refused after this wait, which is half of the time after which a client repeats a read. */
 const WAIT_MS_MAX = 500
 /** A prefix counts as large once one of its pages has had this many keys, or this many bytes of values. */
 const LARGE_PAGE = { keys: 256, bytes: 64 * 1024 } as const
@@ -38,7 +38,10 @@ const LARGE_PAGE = { keys: 256, bytes: 64 * 1024 } as const
 const SHORT_SCAN_KEYS_MAX = 32
 /** Most large prefixes that are remembered. At the limit, the oldest one is forgotten. */
 const LARGE_PREFIXES_MAX = 4096
-/** One in this many pages goes to another user or prefix, so that scans at low keys do not starve. */
+/**
+ * A group is the scans of one user with one prefix. One in this many pages goes to a group other than that of
+ * the furthest scan, so that scans at low keys do not starve.
+ */
 const OTHER_GROUP_EVERY = 4
 
 export class ScanQueue {
@@ -64,7 +67,7 @@ export class ScanQueue {
     this.#schedule()
   }
 
-  /** Learns from a page whether its prefix is large. A request does not show that. */
+  /** Learns from a served page whether its prefix is large, which the request alone does not show. */
   notePage({ prefix }: ScanCommand, { values }: ReadResult & { type: 'page' }): void {
     const large = this.#largePrefixes
     if (large.has(prefix)) return
@@ -84,7 +87,7 @@ export class ScanQueue {
     queue.wake()
   }
 
-  /** Serves before it refuses, so that the scans advance however slow the server is. */
+  /** Serves at least one page before it refuses late requests, so that scans advance on a slow server too. */
   #runSlice(queue: WorkQueue): void {
     do this.#takeNext().serve()
     while (this.#waiting.length > 0 && !queue.isOver)
@@ -98,8 +101,8 @@ export class ScanQueue {
   #takeNext(): WaitingPage {
     const waiting = this.#waiting
     const leading = furthest(waiting)
-    const isForOther = ++this.#servedCount % OTHER_GROUP_EVERY === 0
-    const other = isForOther ? waiting.find((page) => !isSameGroup(page, leading)) : undefined
+    const isForOtherGroup = ++this.#servedCount % OTHER_GROUP_EVERY === 0
+    const other = isForOtherGroup ? waiting.find((page) => !isSameGroup(page, leading)) : undefined
     const next = other ? furthest(waiting.filter((page) => isSameGroup(page, other))) : leading
     waiting.splice(waiting.indexOf(next), 1)
     return next

@@ -15,23 +15,27 @@ import { DEFAULT_LATE_AFTER_MS } from '../../../protocol/cluster.ts'
 import type { CacheRefusal } from '../../../protocol/commands.ts'
 import type { Key } from '../../../protocol/ids.ts'
 import type { DataServerStatus } from '../../../protocol/status.ts'
-import { type Caller, copyStart, identifyCaller } from '../activity/caller.ts'
+import { type Caller, identifyCaller, truncatedCopy } from '../activity/caller.ts'
 import type { RecallStopwatch } from './recall-stopwatch.ts'
 
 /**
  * A connection is paused when it has been late `times` times within `withinMs`. Prompt returns in between do
- * not reset the count. After a pause the limit is `timesAgain`, which still forgives a single stall.
+ * not reset the count. Soon after a pause the limit is `timesAgain`, which still forgives a single stall.
  */
 const CONNECTION_LIMIT = { times: 3, timesAgain: 2, withinMs: 60_000 } as const
-/** A connection's pause doubles each time, and starts again at `firstMs` after `forgivenMs` without one. */
+/**
+ * A connection's first pause lasts for `firstMs`, and each further one twice as long, up to `msMax`. Its
+ * earlier pauses are forgotten `forgivenMs` after the last one has ended.
+ */
 const CONNECTION_PAUSE = { firstMs: 5_000, msMax: 80_000, forgivenMs: 120_000 } as const
 /**
  * The limit on a user's overdue time, which is the time that writes wait for its clients beyond `late-after`.
- * `share` is the fraction of all time that may be overdue in the long run. `delegations` is the allowed
- * burst, in lengths of a delegation. A return within `toleratedMs` does not count, because the brief stalls
- * of many clients would add up.
+ * - `share` is the fraction of all time that may be overdue in the long run.
+ * - `burstDelegations` is the overdue time allowed at once, as a multiple of the duration of a delegation.
+ * - `pauseMs` is the length of the pause of a user who exceeds the limit.
+ * - A return within `toleratedMs` does not count, because the brief stalls of many clients would add up.
  */
-const USER_LIMIT = { share: 0.2, delegations: 5, pauseMs: 60_000, toleratedMs: 620 } as const
+const USER_LIMIT = { share: 0.2, burstDelegations: 5, pauseMs: 60_000, toleratedMs: 620 } as const
 /**
  * If a connection has cached for `afterMs` and is then late, a deployment has probably stopped its process.
  * So its overdue time is multiplied by `weight`, except within `forgivenMs` after a pause of its user.
@@ -61,12 +65,13 @@ interface SlowHoldersOptions {
   readonly stopwatch: Pick<RecallStopwatch, 'causedMs'>
   lateAfterMs(): number
   nowMs(): number
+  /** Called when a user is paused, but not when a single connection is. */
   onPause(user: string): void
 }
 
 interface User {
   readonly name: string
-  /** Whether the user's limit applies. Without logins it does not, because all clients would share it. */
+  /** Whether `USER_LIMIT` applies. It does not for the cluster's own identity, which many clients share. */
   readonly isLimited: boolean
   readonly overdue: OverdueTime
   pausedUntilMs: number
@@ -77,7 +82,7 @@ interface User {
 export class SlowHolders {
   readonly #options: SlowHoldersOptions
   readonly #users = new Map<string, User>()
-  /** The connections that have had a delegation, ordered by their last request. They may have ended. */
+  /** The connections that have asked for a delegation, ordered by their last request. Some may be closed. */
   readonly #connections = new Map<string, Connection>()
 
   constructor(options: SlowHoldersOptions) {
@@ -98,7 +103,7 @@ export class SlowHolders {
       .slice(0, ACTIVITY_LIMITS.rowsMax)
   }
 
-  /** The worst of the paused clients that still ask for delegations. */
+  /** The client that was late most often, among the recently paused ones that still ask for delegations. */
   get lateHolder(): NonNullable<DataServerStatus['lateHolder']> | null {
     const nowMs = this.#options.nowMs()
     const [worst] = [...this.#connections.values()]
@@ -122,7 +127,7 @@ export class SlowHolders {
    */
   admitOrRefuse(request: DelegationRequest): CacheRefusal | null {
     const { principal, client } = request
-    if (this.isOfOtherUser(principal, client)) return 'late-connection'
+    if (this.isNameHeldByOtherUser(principal, client)) return 'late-connection'
     const nowMs = this.#options.nowMs()
     this.#forgetIdleConnections(nowMs)
     const user = this.#userOf(principal)
@@ -151,7 +156,7 @@ export class SlowHolders {
       name: principal.name,
       isLimited: !principal.member,
       overdue,
-      pausedUntilMs: -Infinity,
+      pausedUntilMs: Number.NEGATIVE_INFINITY,
       isWhollyPaused: false,
     }
     this.#users.set(owner, user)
@@ -159,7 +164,7 @@ export class SlowHolders {
   }
 
   /** Whether another user was connected under this client's name, and may still have delegations under it. */
-  isOfOtherUser(principal: Principal, client: string): boolean {
+  isNameHeldByOtherUser(principal: Principal, client: string): boolean {
     const known = this.#connections.get(client)
     if (known === undefined || known.user === this.#users.get(sessionOwnerName(principal))) return false
     // A delegation lasts for `delegationMs`. The factor of two is a safety margin.
@@ -185,13 +190,14 @@ export class SlowHolders {
       this.#chargeUser(connection, recall, causedMs - allowedMs)
   }
 
+  /** Adds to the overdue time of a connection's user, and pauses the user if that exceeds the limit. */
   #chargeUser({ user, beganAtMs }: Connection, { waitedMs }: EndedRecall, overdueMs: number): void {
     const nowMs = this.#options.nowMs()
     const isOld =
       nowMs - waitedMs - beganAtMs >= OLD_CONNECTION.afterMs &&
       nowMs >= user.pausedUntilMs + OLD_CONNECTION.forgivenMs
     user.overdue.add(overdueMs, nowMs, isOld ? OLD_CONNECTION.weight : 1)
-    if (user.overdue.at(nowMs) <= USER_LIMIT.delegations * this.#options.delegationMs) return
+    if (user.overdue.at(nowMs) <= USER_LIMIT.burstDelegations * this.#options.delegationMs) return
     user.overdue.clear()
     user.isWhollyPaused = nowMs < user.pausedUntilMs
     user.pausedUntilMs = nowMs + USER_LIMIT.pauseMs
@@ -207,7 +213,7 @@ class Connection {
   pausedUntilMs = Number.NEGATIVE_INFINITY
   lateCount = 0
   longestWaitMs = 0
-  /** The total wait up to `countedUntilMs`. Waits that overlap count once. */
+  /** The total wait that it has caused up to `countedUntilMs`. Waits that overlap count once. */
   waitedMs = 0
   countedUntilMs = Number.NEGATIVE_INFINITY
   readonly #id: string
@@ -218,7 +224,7 @@ class Connection {
   #pauseMs = 0
   /** The times at which it was late since its last pause. */
   #lateAtMs: number[] = []
-  /** The time of its first message since it was last late, or infinity while it stays silent. */
+  /** When it first answered or asked again after it was last late, or infinity while it stays silent. */
   #resumedAtMs = Number.NEGATIVE_INFINITY
 
   constructor({ client, caller }: DelegationRequest, user: User, nowMs: number) {
@@ -241,7 +247,7 @@ class Connection {
   #notePrefix(prefix: string, nowMs: number): void {
     if (this.#prefixes.has(prefix)) this.#prefixes.set(prefix, nowMs)
     else if (this.#prefixes.size < ACTIVITY_LIMITS.prefixesMax)
-      this.#prefixes.set(copyStart(prefix, ACTIVITY_LIMITS.keyBytesMax), nowMs)
+      this.#prefixes.set(truncatedCopy(prefix, ACTIVITY_LIMITS.keyBytesMax), nowMs)
   }
 
   onLate({ waitedMs, endedAtMs, isAnswered }: EndedRecall): void {
@@ -254,10 +260,12 @@ class Connection {
       ...this.#lateAtMs.filter((atMs) => endedAtMs - atMs < CONNECTION_LIMIT.withinMs),
       endedAtMs,
     ]
-    const wasPaused = endedAtMs - this.pausedUntilMs < CONNECTION_PAUSE.forgivenMs
-    if (this.#lateAtMs.length < (wasPaused ? CONNECTION_LIMIT.timesAgain : CONNECTION_LIMIT.times)) return
+    const hadRecentPause = endedAtMs - this.pausedUntilMs < CONNECTION_PAUSE.forgivenMs
+    const timesMax = hadRecentPause ? CONNECTION_LIMIT.timesAgain : CONNECTION_LIMIT.times
+    if (this.#lateAtMs.length < timesMax) return
     this.#lateAtMs = []
-    this.#pauseMs = wasPaused ? Math.min(2 * this.#pauseMs, CONNECTION_PAUSE.msMax) : CONNECTION_PAUSE.firstMs
+    const { firstMs, msMax } = CONNECTION_PAUSE
+    this.#pauseMs = hadRecentPause ? Math.min(2 * this.#pauseMs, msMax) : firstMs
     this.pausedUntilMs = endedAtMs + this.#pauseMs
   }
 
@@ -277,8 +285,10 @@ class Connection {
 
 /** A leaky bucket of waiting time. Waits that overlap count once, because they delay the same writes. */
 class OverdueTime {
+  /** The milliseconds that leave the bucket in each millisecond. */
   readonly #leakRate: number
   readonly #waitMsMax: number
+  /** The content of the bucket at `#atMs`, which is when the last wait ended. */
   #ms = 0
   #atMs = Number.NEGATIVE_INFINITY
   /** The time before `#atMs` that no wait has covered yet. A wait that overlaps can add only this much. */

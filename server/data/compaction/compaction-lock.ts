@@ -22,7 +22,7 @@ export class CompactionLock {
 
   /**
    * Releases any earlier lock, and takes the lock of a chain without waiting for it.
-   * @returns null if the lock was taken, otherwise the server that holds it.
+   * @returns null if the lock was taken, otherwise the name of its holder, for a message to the operator.
    */
   async take(chain: ChainId): Promise<string | null> {
     await this.release()
@@ -44,6 +44,7 @@ export class CompactionLock {
   async release(): Promise<void> {
     const path = this.#path
     if (path === null) return
+    // After a lost reply, this session's coordinator may not have applied the creation of the lock yet.
     await this.#client.sync(path)
     const znode = await nullIfNoNode(this.#client.getData(path))
     if (znode?.stat.ephemeralOwner === this.#client.session.sessionId) await this.#client.delete(path)

@@ -4,7 +4,7 @@ import type { StoreFileUsage } from '../../../storage/durable-store.ts'
 import type { DiskSpace } from '../../../storage/files/disk-space.ts'
 
 const COMPACTION_LIMITS = {
-  /** A file with fewer free bytes is left alone. */
+  /** A file with fewer free bytes is not compacted automatically. */
   compactedFreeBytesMin: 16 * 1024 * 1024,
   /** The wait after deletions have freed most of a file. It restarts while the deletions go on. */
   afterDeletionsMs: 10_000,
@@ -17,9 +17,9 @@ const COMPACTION_LIMITS = {
   retryMs: 60_000,
 }
 const RETRY_MS_MAX = 3_600_000
-/** Deletions still go on if the data has shrunk to this share since the wait began. */
+/** The wait restarts when the data shrinks below this share of its size at the start of the wait. */
 const SHRINKING_SHARE = 0.9
-/** The least room that a compaction leaves on the disk. */
+/** A compaction leaves this much room plus the size of the data, or the disk's reserve if that is less. */
 const SPARE_BYTES_MIN = 4 * 1024 * 1024
 
 /** Decides when to compact one store. It is told the time, and reads no clock. */
@@ -28,6 +28,7 @@ export class CompactionPolicy {
   #waiting: { readonly sinceMs: number; readonly usedBytes: number } | null = null
   #afterOverwritesMs = COMPACTION_LIMITS.afterOverwritesMs
   #retryMs = COMPACTION_LIMITS.retryMs
+  /** The earliest time of the next attempt after a failure. */
   #notBeforeMs = 0
 
   /**
@@ -61,8 +62,8 @@ export class CompactionPolicy {
 }
 
 /**
- * Whether deletions explain at least a quarter of the free space. It need not be more, because the deletions
- * themselves make LMDB copy pages, and the old copies become free too.
+ * Whether deletions explain at least a quarter of the free space. The threshold is low, because deletions
+ * also make LMDB copy pages, and the old copies become free too.
  */
 const hasShrunk = ({ fileBytes, usedBytes, peakUsedBytes }: StoreFileUsage): boolean =>
   4 * (peakUsedBytes - usedBytes) >= fileBytes - usedBytes

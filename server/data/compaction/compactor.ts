@@ -15,11 +15,12 @@ import type { DataServer } from '../data-server.ts'
 import { CompactionLock } from './compaction-lock.ts'
 import { CompactionPolicy, checkDiskRoomForCompaction } from './compaction-policy.ts'
 
+/** An operator's order to compact this server's store of a chain. Its znode shows the progress. */
 interface Order {
   readonly chain: ChainId
   report: CompactionReport
-  /** The report that the order's znode is known to hold, as JSON. */
-  published: string
+  /** The report that the order's znode is known to hold, as JSON. Empty before the first one. */
+  publishedJson: string
 }
 
 /** The state of one session with the coordinators. */
@@ -47,7 +48,7 @@ export class Compactor {
   readonly #timer: TimerHandle
   #session: Session | null = null
   /** The chain whose store is being compacted. */
-  #running: ChainId | null = null
+  #runningChain: ChainId | null = null
 
   constructor(server: DataServerForCompactor) {
     this.#server = server
@@ -66,7 +67,7 @@ export class Compactor {
         const chain = chainOfCompactionOrder(name, id)
         if (chain === null) continue
         const report = { state: 'waiting', reason: `${id} is about to begin` } as const
-        orders.set(name, session.orders.get(name) ?? { chain, report, published: '' })
+        orders.set(name, session.orders.get(name) ?? { chain, report, publishedJson: '' })
       }
       session.orders = orders
       if (orders.size > 0) this.#poll()
@@ -80,7 +81,7 @@ export class Compactor {
   }
 
   readonly #poll = (): void => {
-    const due = this.#dueChains()
+    const due = this.#dueChains() // the policies must see the sizes of the files even without a session
     const session = this.#session
     if (session === null || session.isPolling || session.client.state !== 'connected') return
     session.isPolling = true
@@ -116,14 +117,15 @@ export class Compactor {
     return policy
   }
 
-  /** Begins the first task whose chain is not locked, and tells the waiting orders why they wait. */
+  /** Begins the first task whose chain is not locked, and records why each other order must wait. */
   async #beginNext(session: Session, due: readonly ChainId[]): Promise<void> {
     const waiting = [...session.orders.values()].filter(({ report }) => report.state === 'waiting')
     const tasks: Task[] = [
       ...waiting.map((order) => ({ chain: order.chain, order })),
-      ...(this.#running === null ? due.map((chain) => ({ chain, order: null })) : []),
+      ...(this.#runningChain === null ? due.map((chain) => ({ chain, order: null })) : []),
     ]
-    if (this.#running === null) await session.lock.release()
+    // The lock of the previous compaction is released here, so that a failed release is repeated.
+    if (this.#runningChain === null) await session.lock.release()
     for (const task of tasks) {
       const reason = await this.#tryBegin(session, task)
       if (reason !== null && task.order !== null) task.order.report = { state: 'waiting', reason }
@@ -134,13 +136,13 @@ export class Compactor {
   async #tryBegin(session: Session, task: Task): Promise<string | null> {
     const { id, environment } = this.#server
     const { chain } = task
-    if (this.#running !== null) return `${id} is compacting its store of ${this.#running}`
+    if (this.#runningChain !== null) return `${id} is compacting its store of ${this.#runningChain}`
     const holder = await session.lock.take(chain)
     if (holder !== null) return `${holder} is compacting its store of ${chain}`
     if (this.#session !== session) return 'the session with the coordinators has ended'
-    this.#running = chain
+    this.#runningChain = chain
     this.#compact(session, task).then(() => {
-      this.#running = null
+      this.#runningChain = null
       this.#poll()
     }, environment.onBug)
     return null
@@ -197,12 +199,13 @@ export class Compactor {
     if (disk !== undefined) checkDiskRoomForCompaction(disk, { usedBytes: file.size.usedBytes, copiedBytes })
   }
 
+  /** Writes each changed report to the znode of its order. */
   async #publish({ client, orders }: Session): Promise<void> {
     for (const [name, order] of orders) {
       const json = JSON.stringify(order.report)
-      if (json === order.published) continue
+      if (json === order.publishedJson) continue
       await client.setData(`${CLUSTER_ZNODE_PATHS.compactionOrders}/${name}`, json)
-      order.published = json
+      order.publishedJson = json
     }
   }
 }

@@ -11,10 +11,11 @@ import type { WallClockReading } from '../../../protocol/peer-messages.ts'
  * valid if this server's wall clock jumps.
  */
 export interface ClockSample {
-  /** How far the wall clock is ahead of the monotonic one. */
+  /** How far the sampled wall clock is ahead of this server's monotonic clock. */
   readonly leadMs: number
   /** The time since which the clock has neither jumped nor been outvoted. `NEVER` while it is outvoted. */
   readonly trustedSinceMs: number
+  /** When the sample was taken, on this server's monotonic clock. */
   readonly atMs: number
 }
 
@@ -33,7 +34,7 @@ export class WallClockSensor {
   #own: ClockSample | null = null
   #jumpedAtMs = Number.NEGATIVE_INFINITY
   /** The clock that is used in place of this server's, or null while this server's clock is right. */
-  #borrowed: ClockSample | null = null
+  #substitute: ClockSample | null = null
   #isProvenWrong = false
 
   /** @param others - returns the newest sample of each server that is probed. */
@@ -45,8 +46,8 @@ export class WallClockSensor {
   agreedWallMs(nowMs: number, wallMs: number): number {
     if (this.#hasJumped(wallMs - nowMs)) this.vote(nowMs, wallMs)
     // Mutant: wrong-clock-expires-keys
-    const borrowed = this.#borrowed
-    return borrowed === null ? wallMs : Math.floor(nowMs + borrowed.leadMs)
+    const substitute = this.#substitute
+    return substitute === null ? wallMs : Math.floor(nowMs + substitute.leadMs)
   }
 
   /**
@@ -65,11 +66,12 @@ export class WallClockSensor {
     const own = { leadMs, trustedSinceMs, atMs: nowMs }
     const others = this.#others()
     const winner =
-      others.length === 0 && this.#isProvenWrong ? (this.#borrowed ?? own) : winningClock(own, others)
+      others.length === 0 && this.#isProvenWrong ? (this.#substitute ?? own) : winningClock(own, others)
     // An outvoted clock must come within half of the limit, so that a clock at the limit does not flap.
-    const limitMs = this.#borrowed === null ? CLOCK_OFFSET_MS_MAX : CLOCK_OFFSET_MS_MAX / 2
+    const limitMs = this.#substitute === null ? CLOCK_OFFSET_MS_MAX : CLOCK_OFFSET_MS_MAX / 2
     const isRight = Math.abs(winner.leadMs - leadMs) <= limitMs
-    this.#borrowed = isRight ? null : winner
+    this.#substitute = isRight ? null : winner
+    // Only a sample from after the last jump proves anything: see `isProvenWrong`.
     const isProof = (clock: ClockSample) => clock.atMs > this.#jumpedAtMs && agree(clock, winner)
     this.#isProvenWrong = !isRight && (this.#isProvenWrong || others.some(isProof))
     this.#own = { leadMs, trustedSinceMs: isRight ? Math.min(trustedSinceMs, nowMs) : NEVER, atMs: nowMs }
@@ -77,7 +79,7 @@ export class WallClockSensor {
 
   /** How far this server's clock is ahead of the time that it uses. It is 0 unless the clock is outvoted. */
   get offsetMs(): number {
-    return this.#own === null || this.#borrowed === null ? 0 : this.#own.leadMs - this.#borrowed.leadMs
+    return this.#own === null || this.#substitute === null ? 0 : this.#own.leadMs - this.#substitute.leadMs
   }
 
   /**
@@ -101,7 +103,7 @@ export class WallClockSensor {
 
 const agree = (a: ClockSample, b: ClockSample) => Math.abs(a.leadMs - b.leadMs) <= CLOCK_OFFSET_MS_MAX
 
-/** Returns the clock that wins the vote. In a full tie, this server's own clock wins. */
+/** Returns the clock that wins the vote. If votes and time of trust are equal, `own` wins. */
 function winningClock(own: ClockSample, others: readonly ClockSample[]): ClockSample {
   if (others.every((other) => agree(own, other)) && own.trustedSinceMs !== NEVER) return own
   const all = [own, ...others]

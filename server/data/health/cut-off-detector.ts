@@ -2,7 +2,7 @@
  * Decides whether this server is cut off: clients may still reach it, but it can finish none of their writes or
  * strong reads, and no failover will change that (docs/internals/health.md#a-server-that-is-cut-off).
  *
- * A wrong verdict fails requests that could have waited. It never causes a stale read or a lost write.
+ * A wrong decision fails requests that could have waited. It never causes a stale read or a lost write.
  */
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import type { LinkHealth } from '../../../protocol/health.ts'
@@ -26,36 +26,38 @@ export interface Reachability {
 export class CutOffDetector {
   /** The time for which the chains have been blocked without the coordinators storing the health report. */
   #unreportedMs = 0
-  /** The time for which the manager has kept the heads, although it knows that this server reaches none. */
-  #overruledMs = 0
+  /** The time for which the chains have been blocked, with the health report stored and no failover due. */
+  #noFailoverMs = 0
 
   /**
    * @param stepMs - the interval of the ticks. A pause of this process counts as one tick.
-   * @returns what this server cannot reach, or null if it is not cut off.
+   * @returns a clause that says what this server cannot reach, or null if it is not cut off.
    */
   onTick(stepMs: number, reachability: Reachability): string | null {
     const { self, isReported } = reachability
     const chains = reachability.chains.filter(({ members }) => members.length > 0)
     const ownChains = chains.filter(({ members }) => members.some(({ server }) => server === self))
+    // A server in no chain is cut off only if it is blocked from every chain of the cluster.
     const blockersByChain = (ownChains.length > 0 ? ownChains : chains).map((chain) =>
       blockingMembers(chain, reachability),
     )
     const isBlocked = blockersByChain.length > 0 && blockersByChain.every((members) => members.length > 0)
-    // A member that reaches the manager only has to wait: either it leaves the chain, or the others do.
+    // The manager will unblock a member: it removes either that member or the silent ones. A server outside
+    // the chains can expect a failover only if a silent head is already leaving.
     const isFailoverDue =
       reachability.protocol.members === 'managed' &&
       (ownChains.length > 0 || blockersByChain.flat().some(({ leaving }) => leaving))
     this.#unreportedMs = isBlocked && !isReported ? this.#unreportedMs + stepMs : 0
-    if (!isBlocked || isFailoverDue) this.#overruledMs = 0
-    else if (isReported) this.#overruledMs += stepMs
-    return isBlocked ? this.#verdict(blockersByChain.flat(), reachability) : null
+    if (!isBlocked || isFailoverDue) this.#noFailoverMs = 0
+    else if (isReported) this.#noFailoverMs += stepMs
+    return isBlocked ? this.#cutOffReason(blockersByChain.flat(), reachability) : null
   }
 
   /** Returns what this server cannot reach, or null while its chains have been blocked only briefly. */
-  #verdict(blockers: ChainConfig['members'], { links, silenceMs }: Reachability): string | null {
+  #cutOffReason(blockers: ChainConfig['members'], { links, silenceMs }: Reachability): string | null {
     const names = [...new Set(blockers.map(({ server }) => server))].join(', ')
     const graceMs = HEALTH_LIMITS.cutOffSilences * silenceMs
-    if (this.#overruledMs >= graceMs) return `it does not reach ${names}`
+    if (this.#noFailoverMs >= graceMs) return `it does not reach ${names}`
     // Wait longer if this server still hears most other servers. The coordinators' leader has then probably
     // died together with the silent member, and the coordinators are electing a new leader.
     const silentCount = [...links.values()].filter(({ sensor }) => isSilent(sensor.health)).length

@@ -11,15 +11,15 @@ export interface DiskSensorTick {
   /** Whether the server is in no chain. */
   readonly isSpare: boolean
   /**
-   * Whether a store or a configuration is being written. Such a write may take long on a healthy disk, so its
-   * duration says nothing.
+   * Whether a store or a configuration is being written. Such a write may take long on a healthy disk, so it
+   * is not measured. If writing goes on for two ticks, probe syncs test the disk instead.
    */
   readonly isWriting: boolean
 }
 
-/** The size of the window. A sample is the mean of one tick's syncs, so a burst counts once per tick. */
+/** The number of samples kept. A sample is the mean of one tick's syncs, so a burst counts once per tick. */
 const SAMPLES = 7
-/** A running sync is reported from this age on. A younger one may be a single spike. */
+/** A running sync counts for `syncMs` from this age on. A younger one may be a single spike. */
 const REPORTED_AGE_MS_MIN = 1000
 
 export class DiskSensor {
@@ -61,10 +61,10 @@ export class DiskSensor {
 
     const isSlow = this.syncMs >= HEALTH_LIMITS.slowSyncMs
     if (isSlow || !isSpare) this.#wasSlow = isSlow
-    const isInDoubt =
+    const isSuspect =
       this.#wasSlow || this.#samples.newest >= HEALTH_LIMITS.slowSyncMs || (isWriting && this.#wasWriting)
     this.#wasWriting = isWriting
-    if (isInDoubt) return this.#unusedMs >= HEALTH_LIMITS.diskProbeEveryMs
+    if (isSuspect) return this.#unusedMs >= HEALTH_LIMITS.diskProbeEveryMs
     return isSpare && this.#unusedMs >= HEALTH_LIMITS.spareDiskProbeEveryMs
   }
 

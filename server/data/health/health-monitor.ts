@@ -30,16 +30,16 @@ import type { WorkSigns } from './work-signs.ts'
 
 interface Link {
   readonly sensor: LinkSensor
-  /** Whether the two servers share a chain, or this one is a spare and the other one a head. */
-  isNeeded: boolean
+  /** True if the two servers share a chain, or this one is a spare and the other one a head. */
+  isProbedOften: boolean
   /** The transport's count of the bytes from that server, as of the last tick. */
   receivedBytes: number
-  /** The last tick at which that count had grown. */
+  /** When that count last grew, as seen at a tick, or when the last sign of life arrived. */
   receivedAtMs: number
   /** The newest sample of that server's wall clock. */
   clock: ClockSample | null
-  /** When the newest probe that has been answered was sent. */
-  answeredProbeMs: number
+  /** When the newest answered probe was sent. Before the first answer, it is when the link was added. */
+  answeredProbeSentAtMs: number
 }
 
 export interface DataServerForHealth extends ServerContext {
@@ -135,7 +135,8 @@ export class HealthMonitor {
         link.receivedAtMs = nowMs
       }
       link.receivedBytes = receivedBytes
-      if (link.sensor.onTick({ stepMs, silenceMs, isNeeded: link.isNeeded })) this.#probe(server, link)
+      const { isProbedOften } = link
+      if (link.sensor.onTick({ stepMs, silenceMs, isProbedOften })) this.#probe(server, link)
     }
     // Count the real time since the last tick, so that late ticks do not delay the report of a hung disk.
     this.#watchDisk(Math.min(nowMs - this.#tickAtMs, Math.max(stepMs, HEALTH_LIMITS.diskStepMsMax)))
@@ -170,6 +171,7 @@ export class HealthMonitor {
     this.onCutOff()
   }
 
+  /** Publishes the report if it has changed enough. */
   #publish(): void {
     const { report } = this
     const nowMs = this.#nowMs
@@ -267,7 +269,7 @@ export class HealthMonitor {
   }
 
   /**
-   * Chooses whom to probe. All servers of a chain probe each other, so that a third one can tell which end of
+   * Chooses the links. All servers of a chain probe each other, so that a third one can tell which end of
    * a broken link is at fault. A server in no chain and all others probe each other, too, so that the manager
    * knows whether it would be a good member. A silent link is probed until it answers, whatever the chains are:
    * 1. The head n1 is cut off. Its successor n2 leaves the chain, but stays a member of another one.
@@ -285,14 +287,14 @@ export class HealthMonitor {
     this.#isSpare = !inChains.has(id)
     for (const [server, incarnation] of this.#incarnations) {
       const sharesChain = inOwnChains.has(server)
-      const isNeeded = sharesChain || (this.#isSpare && heads.has(server))
+      const isProbedOften = sharesChain || (this.#isSpare && heads.has(server))
       const known = this.#links.get(server)
       const isOfInterest = this.#isSpare || !inChains.has(server) || known?.sensor.health?.state === 'silent'
       const isProbed = sharesChain || (isOfInterest && this.#registered.has(server))
       if (!isProbed) this.#links.delete(server)
       else {
         const link = known ?? this.#addLink(server, incarnation)
-        link.isNeeded = isNeeded
+        link.isProbedOften = isProbedOften
       }
     }
   }
@@ -300,14 +302,14 @@ export class HealthMonitor {
   #addLink(server: ServerId, incarnation: Incarnation): Link {
     const { options, work } = this.#server
     // The first sign opens the connection, so that it is ready when long work begins.
-    if (options.workSignCarrier?.isOnlyWay) work.send([server])
+    if (options.workSignCarrier?.replacesUsualLinks) work.send([server])
     const link: Link = {
       sensor: new LinkSensor(incarnation, this.#nowMs),
-      isNeeded: false,
+      isProbedOften: false,
       receivedBytes: 0,
       receivedAtMs: Number.NEGATIVE_INFINITY,
       clock: null,
-      answeredProbeMs: this.#nowMs,
+      answeredProbeSentAtMs: this.#nowMs,
     }
     this.#links.set(server, link)
     return link
@@ -344,6 +346,7 @@ export class HealthMonitor {
     if (state === 'refuses') return 'gone'
     if (this.#registered.has(server)) return state === 'silent' ? 'silent' : 'ready'
     const heardMs = this.#heardUnregisteredMs.get(server) ?? Number.NEGATIVE_INFINITY
+    // Such a server probes at least every `spareProbeEveryMs`. Allow it twice that time.
     const isHeard = state === 'answers' || this.#nowMs - heardMs < 2 * HEALTH_LIMITS.spareProbeEveryMs
     return isHeard && state !== 'silent' ? 'ready' : 'gone'
   }
@@ -389,12 +392,12 @@ export class HealthMonitor {
     link.sensor.onAnswer(sentAt, nowMs, wasQueued || this.#server.work.hasDelayed)
     if (clock !== undefined && nowMs - sentAt <= HEALTH_LIMITS.clockRoundTripMsMax)
       link.clock = toClockSample(clock, nowMs)
-    link.answeredProbeMs = Math.max(link.answeredProbeMs, sentAt)
+    link.answeredProbeSentAtMs = Math.max(link.answeredProbeSentAtMs, sentAt)
   }
 
   /**
-   * Returns when the newest answered probe was sent to a server. Probes wait in the same queue as other
-   * messages, so everything that was sent earlier has arrived. Returns null if the link makes no progress.
+   * Returns a time such that everything sent to a server before it has arrived, or null if the link makes no
+   * progress. It is when the newest answered probe was sent, because probes queue behind other messages.
    */
   deliveredUntilMs(server: ServerId): number | null {
     const link = this.#links.get(server)
@@ -402,7 +405,7 @@ export class HealthMonitor {
     // After long work, this server has not yet read the bytes that arrived meanwhile.
     const hasProgress =
       this.#nowMs - link.receivedAtMs < HEALTH_LIMITS.progressMs || this.#server.work.hasDelayed
-    return hasProgress ? link.answeredProbeMs : null
+    return hasProgress ? link.answeredProbeSentAtMs : null
   }
 
   /**

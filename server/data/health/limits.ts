@@ -1,12 +1,15 @@
 /** The times and thresholds of a server's measurements. docs/internals/health.md explains them. */
 export const HEALTH_LIMITS = {
-  /** A server probes the others in its chains this often, and a spare probes the heads. */
+  /** The interval of probes between servers that share a chain, and from a spare to the heads. */
   probeEveryMs: 400,
-  /** A server that is probed every `probeEveryMs` is also probed when it has sent nothing for this long. */
+  /**
+   * A server that has sent nothing for this long is probed at this shorter interval, if it is normally probed
+   * every `probeEveryMs` or has not answered a probe. The first probes of a link use this interval, too.
+   */
   quietMs: 200,
-  /** The interval of probes to and from a server that is in no chain. */
+  /** The interval of probes on all other links, such as those to a server that is in no chain. */
   spareProbeEveryMs: 2000,
-  /** A server that does not answer is probed this often. */
+  /** Replaces `probeEveryMs` while the other server is silent or refuses connections. */
   probeRetryMs: 1000,
   /** The silence timeout grows by this many round trips, which is enough to open a new connection. */
   silenceRoundTrips: 4,
@@ -40,9 +43,9 @@ export const HEALTH_LIMITS = {
   diskStepMsMax: 500,
   /** A disk whose syncs take this long is probed until it is quick again. */
   slowSyncMs: 40,
-  /** The interval of probe syncs while the disk is in doubt. */
+  /** The interval of probe syncs while the disk is or was slow, or a write to it takes long. */
   diskProbeEveryMs: 1000,
-  /** The interval of probe syncs at a server that is in no chain, and whose disk was never slow. */
+  /** The interval of probe syncs at a server that is in no chain, and whose disk has not been slow. */
   spareDiskProbeEveryMs: 30_000,
   /** The lag of the event loop counts only while the process uses less than this share of a core. */
   idleCpuShare: 0.2,
@@ -57,13 +60,13 @@ export const HEALTH_LIMITS = {
    */
   busyCpuShare: 0.25,
   calmCpuShare: 0.15,
-  /** An answer that took longer than this says too little about the other server's wall clock. */
+  /** The wall clock in an answer to a probe is ignored if the round trip took longer than this. */
   clockRoundTripMsMax: 5000,
   /** A duration is reported again if it has changed by this many milliseconds, and by `changeFactorMin`. */
   changeMsMin: 10,
   changeFactorMin: 1.3,
   /** The jitter of a link is reported only if it is at least this large. */
   jitterMsMin: 50,
-  /** The least time between two reports, unless a link or the disk has changed its state. */
+  /** The least time between two reports, unless a link, the disk or the clock has changed its state. */
   reportEveryMs: 500,
 } as const

@@ -14,10 +14,11 @@ export interface LinkSensorTick {
   readonly stepMs: number
   /** The cluster's timeout after which a server that sends nothing counts as silent. */
   readonly silenceMs: number
-  /** Whether the two servers share a chain, or this one is a spare and the other one a head. */
-  readonly isNeeded: boolean
+  /** True if the two servers share a chain, or this one is a spare and the other one a head. */
+  readonly isProbedOften: boolean
 }
 
+/** The reported round trip is the median of this many samples. */
 const SAMPLES = 5
 /** Jitter needs a longer window, because even an unsteady link has a few steady round trips in a row. */
 const JITTER_SAMPLES = 31
@@ -29,17 +30,19 @@ const FIRST_SAMPLES = 3
  */
 const REDIALS_MAX = 3
 /**
- * A probe must stay unanswered for this many ticks. After a pause, the first tick may run before the process
- * has read the answer, or even before it has sent the probe.
+ * A link counts as silent only once a probe has been unanswered for this many ticks. After a pause, the first
+ * tick may run before the process has read the answer, or even before it has sent the probe.
  */
 const UNANSWERED_TICKS = 2
 
 export class LinkSensor {
   readonly incarnation: Incarnation
   #state: LinkHealth['state'] = 'answers'
+  /** Whether anything has arrived since the last tick. */
   #wasHeard = false
   /** Whether the other server says that it does not hear this one. */
   #isUnheard = false
+  /** The time for which nothing has arrived. It grows beyond `quietMs` only while a probe is unanswered. */
   #quietMs = 0
   /** The ticks since the oldest probe after which nothing has arrived, or null if there is no such probe. */
   #unansweredTicks: number | null = null
@@ -103,30 +106,31 @@ export class LinkSensor {
       this.#quietMs = Math.min(this.#quietMs + stepMs, HEALTH_LIMITS.quietMs)
     } else {
       this.#quietMs += stepMs
-      const allowedMs =
+      const extraMs =
         this.#sampleCount === 0
           ? HEALTH_LIMITS.firstAnswerMs
           : HEALTH_LIMITS.silenceRoundTrips * this.#roundTripMs
       // Round to the nearest tick, so that a tiny round trip does not add a whole tick.
-      const isLate = this.#quietMs + stepMs / 2 >= silenceMs + allowedMs
+      const isLate = this.#quietMs + stepMs / 2 >= silenceMs + extraMs
       this.#unansweredTicks++
       if (this.#unansweredTicks >= UNANSWERED_TICKS && isLate && this.#state === 'answers')
         this.#state = 'silent'
     }
   }
 
-  #probeEveryMs({ isNeeded }: LinkSensorTick): number {
+  #probeEveryMs({ isProbedOften }: LinkSensorTick): number {
     if (this.#state !== 'answers')
-      return isNeeded ? HEALTH_LIMITS.probeRetryMs : HEALTH_LIMITS.spareProbeEveryMs
-    const isInDoubt = this.#quietMs >= HEALTH_LIMITS.quietMs && (isNeeded || this.#unansweredTicks !== null)
-    if (isInDoubt || this.#sampleCount < FIRST_SAMPLES) return HEALTH_LIMITS.quietMs
-    return isNeeded ? HEALTH_LIMITS.probeEveryMs : HEALTH_LIMITS.spareProbeEveryMs
+      return isProbedOften ? HEALTH_LIMITS.probeRetryMs : HEALTH_LIMITS.spareProbeEveryMs
+    const isQuiet = this.#quietMs >= HEALTH_LIMITS.quietMs
+    const isSuspect = isQuiet && (isProbedOften || this.#unansweredTicks !== null)
+    if (isSuspect || this.#sampleCount < FIRST_SAMPLES) return HEALTH_LIMITS.quietMs
+    return isProbedOften ? HEALTH_LIMITS.probeEveryMs : HEALTH_LIMITS.spareProbeEveryMs
   }
 
   /**
    * Handles the answer to a probe.
    *
-   * @param wasQueued - whether the probe or its answer waited behind bulk data.
+   * @param wasQueued - whether the probe or its answer waited behind bulk data or long work.
    */
   onAnswer(sentAtMs: number, nowMs: number, wasQueued: boolean): void {
     this.#wasHeard = true
@@ -153,7 +157,7 @@ export class LinkSensor {
    * @returns whether the caller must send a probe now, which opens a new connection.
    */
   onDown(isRefused: boolean, nowMs: number): boolean {
-    // If this incarnation has never answered, the refusal may come from the time before it started.
+    // If no round trip to this incarnation is known, the refusal may come from the time before it started.
     if (this.#sampleCount === 0) return false
     if (!isRefused) return this.#state === 'answers' && this.#redials++ < REDIALS_MAX
     this.#state = 'refuses'

@@ -1,7 +1,7 @@
 /**
- * Measures how late the event loop runs a timer, and how much CPU time the process uses. A late timer in a
- * process that works hard shows its load. In a process that does almost nothing, it shows that the machine
- * does not let the process run.
+ * Measures how late the event loop runs a timer, and how much CPU time the process uses. If the process works
+ * hard, the lateness is called *load*. If it does almost nothing, the lateness is called *lag*: it shows that
+ * the machine does not let the process run.
  */
 import { HEALTH_LIMITS } from './limits.ts'
 import { RecentDurationSamples } from './recent-samples.ts'
@@ -12,6 +12,7 @@ export interface ClockAndCpuTime {
   readonly cpuMs: number
 }
 
+/** Lag and load are the medians of this many samples. */
 const SAMPLES = 5
 const SAMPLE_EVERY_MS = 200
 /** A tick that comes slightly early still takes its sample. */
@@ -21,6 +22,7 @@ const SAMPLE_GAP_MS_MIN = 0.9 * SAMPLE_EVERY_MS
  * stall. For example, under a CPU quota with a period of 100 ms, every tick may run on time.
  */
 const DELAYS_MS = [15, 35, 55]
+/** `isBusy` is decided from the CPU share over this much time. */
 const CPU_WINDOW_MS = 1000
 
 export class EventLoopSensor {
@@ -58,12 +60,12 @@ export class EventLoopSensor {
     this.#windowStart = ended
   }
 
-  /** The median lateness of the timer while the process was nearly idle. */
+  /** The median lateness of the timer. A sample counts as 0 unless the process was nearly idle. */
   get lagMs(): number {
     return this.#lags.median
   }
 
-  /** The median lateness of the timer while the process was working. */
+  /** The median lateness of the timer. A sample counts as 0 unless the process was working. */
   get loadMs(): number {
     return this.#loads.median
   }

@@ -4,10 +4,11 @@ export class RecentDurationSamples {
   #median = 0
   #secondLongest = 0
 
-  /** @param size - an odd number. The window begins full of `initial`. */
-  constructor(size: number, initial = 0) {
-    this.#samples = new Array<number>(size).fill(initial)
-    this.#median = initial
+  /** @param size - the number of samples kept, which must be odd. At first, all of them are `initialMs`. */
+  constructor(size: number, initialMs = 0) {
+    this.#samples = new Array<number>(size).fill(initialMs)
+    this.#median = initialMs
+    this.#secondLongest = initialMs
   }
 
   add(ms: number): void {
@@ -15,7 +16,7 @@ export class RecentDurationSamples {
     samples.shift()
     samples.push(ms)
     const sorted = samples.toSorted((a, b) => a - b)
-    this.#median = sorted[samples.length >> 1] ?? 0
+    this.#median = sorted[Math.floor(samples.length / 2)] ?? 0
     this.#secondLongest = sorted.at(-2) ?? 0
   }
 

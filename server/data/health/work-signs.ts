@@ -13,12 +13,13 @@ import type { OutgoingMessageBatcher } from '../network/outgoing.ts'
 
 /** The clock is read after this many units of work, each of which takes about a microsecond. */
 const UNITS_PER_CLOCK_READ = 500
+/** The least time between two signs of life that work causes. */
 const SIGN_EVERY_MS = 100
 /** Work is long if it has held one iteration of the event loop for this long. */
 const LONG_WORK_MS = 50
 /** An iteration with this many units, or with long work, counts as bulk work. */
 const BULK_UNITS = 8000
-/** Syncs are not measured for this long after bulk work, because they are large and compete for the CPU. */
+/** Syncs are not measured for this long after bulk work, because they are then large, or wait for CPU. */
 const AFTER_BULK_MS = 2000
 /** The messages that long work has delayed are handled within this many ticks after it. */
 const DELAYED_TICKS = 2
@@ -29,7 +30,7 @@ export interface DataServerForWorkSigns extends ServerContext {
   readonly iteration: Pick<CurrentIteration, 'schedule'>
   readonly outgoing: Pick<OutgoingMessageBatcher, 'sender'>
   readonly replicas: Pick<HostedReplicas, 'incarnation'>
-  /** Returns the servers that wait for signs of life from this one. */
+  /** Returns the servers that this one probes. They probe it too, so they get its signs of life. */
   readonly probedServers: () => Iterable<ServerId>
 }
 
@@ -38,6 +39,7 @@ export class WorkSigns {
   /** The work of this iteration, and how much of it was done when the clock was last read. */
   #units = 0
   #unitsAtClockRead = 0
+  /** When bulk work was last seen. */
   #bulkAtMs = Number.NEGATIVE_INFINITY
   /** When the clock was first read in this iteration, or null. */
   #beganMs: number | null = null
@@ -67,7 +69,7 @@ export class WorkSigns {
     this.#readClockAndSendSign()
   }
 
-  /** Sends a sign between two steps of an iteration, if one is due and the iteration has had much work. */
+  /** Sends a sign between two steps of an iteration, if one is due and `advance` has read the clock in it. */
   nextStep(): void {
     if (this.#beganMs !== null) this.#readClockAndSendSign()
   }
@@ -107,10 +109,10 @@ export class WorkSigns {
   /** Sends a sign at once, and not at the end of the iteration. */
   send(servers: Iterable<ServerId>): void {
     const { id, options, outgoing, replicas } = this.#server
-    // The carrier costs a thread, so unless it is the only way, it is used only after the first bulk work.
-    const isNeeded = options.workSignCarrier?.isOnlyWay || Number.isFinite(this.#bulkAtMs)
-    const carrier = isNeeded ? options.workSignCarrier : undefined
-    const ownSender = carrier?.isOnlyWay ? null : outgoing.sender
+    // The carrier costs a thread. So if the usual links can send, it is used only after the first bulk work.
+    const usesCarrier = options.workSignCarrier?.replacesUsualLinks || Number.isFinite(this.#bulkAtMs)
+    const carrier = usesCarrier ? options.workSignCarrier : undefined
+    const usualSender = carrier?.replacesUsualLinks ? null : outgoing.sender
     const message: WorkSign = {
       type: 'work-sign',
       server: id,
@@ -118,9 +120,9 @@ export class WorkSigns {
       ...(this.#nowMs - this.#tickedAtMs < HELD_AFTER_MS && { isResponsive: true }),
     }
     for (const server of servers) {
-      ownSender?.toServer(server, [{ chain: NO_CHAIN_ID, message }])
+      usualSender?.toServer(server, [{ chain: NO_CHAIN_ID, message }])
       carrier?.send(server, message)
     }
-    ownSender?.flush()
+    usualSender?.flush()
   }
 }

@@ -20,6 +20,7 @@ import type { ReplicaStatus } from '../../../protocol/status.ts'
 import type { TimerHandle } from '../../../protocol/timers.ts'
 import { estimateRecordBytes } from '../../../storage/chain-log/unflushed-records.ts'
 import type { DeferredStore } from '../../../storage/deferred-store.ts'
+import { uncertainWriteFailure } from '../clients/pending-calls.ts'
 import type { DataServerForHost, ReplicaHostOptions } from './host-options.ts'
 import type { ReplicaHost, ReplicaHostEvent } from './replica-host.ts'
 
@@ -40,7 +41,7 @@ export const createMessageCodec = <Message>(
 ): MessageCodec<Message> => ({
   pack: (message) => ({ type: 'encoded', payload: encode(message) }),
   unpack: (message) => {
-    if (message.type !== 'encoded') throw new CodecError(`${message.type} is a message of chains`)
+    if (message.type !== 'encoded') throw new CodecError(`${message.type} belongs to chain replication`)
     return decode(message.payload)
   },
 })
@@ -59,9 +60,9 @@ export type ProtocolEvent<Message> =
  * Wraps a protocol's own bytes in a record of the write-ahead log. Each replica numbers its own records 1, 2,
  * 3 and so on. A `durable` event reports that number as `position.seq`.
  */
-export const payloadToWalRecord = (number: number, payload: Uint8Array): WriteAheadLogRecord => ({
+export const payloadToWalRecord = (recordNumber: number, payload: Uint8Array): WriteAheadLogRecord => ({
   type: 'encoded',
-  to: { epoch: RECORD_EPOCH, seq: asSeq(number) },
+  to: { epoch: RECORD_EPOCH, seq: asSeq(recordNumber) },
   payload,
 })
 
@@ -89,20 +90,21 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
   readonly chain: ChainId
   readonly store: DeferredStore
   protected readonly server: DataServerForHost
-  readonly #messages: MessageCodec<Message>
+  readonly #codec: MessageCodec<Message>
   #isFlushScheduled = false
   /** Whether background work was postponed to the next iteration. */
   #isPostponed = false
+  /** The monotonic time that the replica was last told. */
   #clockMs = 0
   /** The earliest time that was passed to `flushAt` during the last flush, or null. */
   #flushAtMs: number | null = null
   #flushTimer: { readonly atMs: number; readonly timer: TimerHandle } | null = null
 
-  constructor(options: ReplicaHostOptions, messages: MessageCodec<Message>) {
+  constructor(options: ReplicaHostOptions, codec: MessageCodec<Message>) {
     this.chain = options.chain
     this.store = options.store
     this.server = options.server
-    this.#messages = messages
+    this.#codec = codec
   }
 
   abstract readonly config: ChainConfig | null
@@ -156,14 +158,14 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
   #failureAfterStop(isWrite: boolean): Failure {
     const message = `the data of ${this.chain} on ${this.server.id} is damaged`
     return isWrite
-      ? newFailure('CONNECTION_LOST', `${message}; the write may have happened`)
+      ? uncertainWriteFailure(message)
       : newFailure('NOT_SERVING', `${message}; ask another replica`)
   }
 
   receive(from: ServerId, packed: ReplicaMessage): void {
     let message: Message
     try {
-      message = this.#messages.unpack(packed)
+      message = this.#codec.unpack(packed)
     } catch (error) {
       if (!(error instanceof CodecError)) throw error
       return this.note(`dropped a message of ${from} that is not of this protocol: ${error.message}`)
@@ -199,7 +201,7 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
   }
 
   onStoreFlushed(applied: LogPosition, memberEpoch: Epoch): void {
-    // A flush that began before the store was set back says nothing about the entries that came afterwards.
+    // The store was rolled back while it flushed, so `applied` does not describe the entries it has now.
     if (this.store.isBefore(applied)) return
     this.server.log.onStoreFlushed(this.chain, applied.seq, memberEpoch)
   }
@@ -214,10 +216,10 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
   // Methods that the protocol calls.
 
   send(to: ServerId, message: Message): void {
-    this.server.outgoing.toServer(to, this.chain, this.#messages.pack(message))
+    this.server.outgoing.toServer(to, this.chain, this.#codec.pack(message))
   }
 
-  /** Asks for a `flush` at `atMs` at the latest. Call it during a `flush`. Any later `flush` cancels it. */
+  /** Asks for a `flush` at `atMs` at the latest. Call it during a `flush`. The next one cancels it. */
   flushAt(atMs: Millis): void {
     this.#flushAtMs = Math.min(atMs, this.#flushAtMs ?? atMs)
   }
@@ -241,7 +243,7 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
     this.server.log.onStoreFlushed(this.chain, upTo, NO_EPOCH)
   }
 
-  /** Starts to write the store to the disk. Each call later causes one `store-flushed` event, in order. */
+  /** Starts to write the store to the disk. One `store-flushed` event follows for each call, in order. */
   flushStore(): void {
     this.store
       .flush()
@@ -267,8 +269,8 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
    * Continues a request when the scheduler next runs its connection's queue, unless the client has
    * disconnected by then.
    */
-  later(request: RequestId, piece: () => void): void {
-    this.#listenerOf(request).later(request, piece)
+  later(request: RequestId, resume: () => void): void {
+    this.#listenerOf(request).later(request, resume)
   }
 
   /** Requests from inside this process have negative ids, and those of native clients positive ones. */

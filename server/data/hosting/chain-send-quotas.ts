@@ -7,10 +7,7 @@ interface Link {
   bytes: number
   /** Chains that have more to send, the one that has waited longest first. */
   readonly waiting: Set<ChainId>
-  /**
-   * The chain whose turn it is to send on this link, or null. While chains are waiting, only this one may
-   * send.
-   */
+  /** The chain that `next` has just returned, or null. While chains are waiting, only this one may send. */
   nextSender: ChainId | null
 }
 
@@ -73,7 +70,7 @@ export class ChainSendQuotas {
     return false
   }
 
-  /** Returns a waiting chain that may send now, or null if there is none. */
+  /** Ends the wait of a chain that may send now, and returns it. Returns null if there is none. */
   next(): ChainId | null {
     for (const link of this.#links.values()) {
       link.nextSender = null

@@ -15,8 +15,9 @@ import type { HostedReplicas } from './hosted-replicas.ts'
 
 /** The work that waits until a configuration of one chain is on the disk. */
 interface WaitingForConfig {
+  /** The epoch of the newest configuration that must be stored first. */
   epoch: number
-  /** Adopts the configuration. Null if it came in a message, which is then the first of `messages`. */
+  /** Adopts the configuration. Null if it came only in a message, which is then the first of `messages`. */
   adopt: (() => void) | null
   /**
    * The chain's messages, in order. A neighbour with a quicker disk already sends in the new epoch, and the
@@ -24,11 +25,12 @@ interface WaitingForConfig {
    */
   readonly messages: { readonly from: ServerId; readonly message: ReplicaMessage }[]
   /** The servers whose messages did not fit into `messages`. */
-  readonly lost: Set<ServerId>
+  readonly droppedFrom: Set<ServerId>
+  /** Resolves the promises that `take` has returned. */
   readonly onAdopted: (() => void)[]
 }
 
-/** The most messages of one chain that wait. Further ones are lost, as on a broken link. */
+/** The most messages of one chain that wait. Further ones are dropped, as on a broken link. */
 const MESSAGES_MAX = 4096
 const DONE = Promise.resolve()
 
@@ -40,17 +42,17 @@ export interface DataServerForConfigs extends ServerContext {
 export class ChainConfigReceiver {
   readonly #server: DataServerForConfigs
   /** The newest epoch of each chain that is on the disk. */
-  readonly #stored = new Map<ChainId, number>()
+  readonly #storedEpochs = new Map<ChainId, number>()
   /** The newest epoch of each chain that is on the disk or is being written. */
-  readonly #begun: Map<ChainId, number>
+  readonly #begunEpochs: Map<ChainId, number>
   readonly #waiting = new Map<ChainId, WaitingForConfig>()
   #writeCount = 0
 
   constructor(server: DataServerForConfigs) {
     this.#server = server
     for (const { chain, epoch } of server.environment.savedState?.configurations ?? [])
-      this.#stored.set(chain, epoch)
-    this.#begun = new Map(this.#stored)
+      this.#storedEpochs.set(chain, epoch)
+    this.#begunEpochs = new Map(this.#storedEpochs)
   }
 
   get isWriting(): boolean {
@@ -89,7 +91,7 @@ export class ChainConfigReceiver {
       waiting = this.#waitFor(message.config)
     }
     if (waiting.messages.length < MESSAGES_MAX) waiting.messages.push({ from, message })
-    else waiting.lost.add(from)
+    else waiting.droppedFrom.add(from)
     return true
   }
 
@@ -97,13 +99,13 @@ export class ChainConfigReceiver {
   store(config: ChainConfig): void {
     const { chain, epoch } = config
     const { environment, hasStorageFailed } = this.#server
-    if (epoch <= (this.#begun.get(chain) ?? -1) || environment.savedState === undefined || hasStorageFailed())
-      return
-    this.#begun.set(chain, epoch)
+    if (environment.savedState === undefined || hasStorageFailed()) return
+    if (epoch <= (this.#begunEpochs.get(chain) ?? -1)) return
+    this.#begunEpochs.set(chain, epoch)
     this.#writeCount++
     environment.savedState.learn(config, () => {
       this.#writeCount--
-      this.#stored.set(chain, epoch)
+      this.#storedEpochs.set(chain, epoch)
       const waiting = this.#waiting.get(chain)
       if (waiting === undefined || waiting.epoch > epoch) return
       waiting.adopt?.()
@@ -117,13 +119,14 @@ export class ChainConfigReceiver {
   }
 
   /**
-   * Whether a configuration must be stored first. That is not needed if it does not name this server. So a
-   * server whose disk hangs still learns that it was dropped, and sends its clients to the others.
+   * Whether a configuration must be stored before it is adopted. One that does not name this server need not
+   * be, unless it removes the chain. So a server whose disk hangs still learns that it was dropped, and sends
+   * its clients to the others.
    */
   #mustWait(config: ChainConfig): boolean {
     const { id, environment, replicas, space } = this.#server
     const { chain, epoch } = config
-    if (environment.savedState === undefined || epoch <= (this.#stored.get(chain) ?? -1)) return false
+    if (environment.savedState === undefined || epoch <= (this.#storedEpochs.get(chain) ?? -1)) return false
     if (config.removed) return true
     if (!isMemberOrJoiner(config, id)) return false
     return replicas.has(chain) || !space.isDiskFull // without room, the server refuses the chain
@@ -135,7 +138,7 @@ export class ChainConfigReceiver {
       epoch,
       adopt: null,
       messages: [],
-      lost: new Set(),
+      droppedFrom: new Set(),
       onAdopted: [],
     }
     waiting.epoch = epoch
@@ -144,6 +147,7 @@ export class ChainConfigReceiver {
     return waiting
   }
 
+  /** Ends a chain's wait, and passes the messages that were held back to its replica. */
   #release(chain: ChainId): void {
     const waiting = this.#waiting.get(chain)
     if (waiting === undefined) return
@@ -151,7 +155,7 @@ export class ChainConfigReceiver {
     const { replicas } = this.#server
     for (const { from, message } of waiting.messages)
       if (!this.holdBack(from, chain, message)) replicas.atPresentTime(chain)?.receive(from, message)
-    for (const server of waiting.lost) replicas.stepChain(chain, { type: 'peer-down', server })
+    for (const server of waiting.droppedFrom) replicas.stepChain(chain, { type: 'peer-down', server })
     for (const resolve of waiting.onAdopted) resolve()
   }
 }

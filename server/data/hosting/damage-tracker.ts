@@ -11,7 +11,7 @@ import { decodeCollectionPartKey } from '../../../protocol/collections.ts'
 import type { Entry } from '../../../protocol/entry.ts'
 import { type ChainId, isSessionRow, type Key, type RowId } from '../../../protocol/ids.ts'
 import { ALL_SLOTS, mergeRanges, rangesContainRanges } from '../../../protocol/slots.ts'
-import type { DamageStatus } from '../../../protocol/status.ts'
+import type { DamageStatus, FilesSetAside } from '../../../protocol/status.ts'
 import { OWN_MARK_SUFFIX, type SetAsideCause } from '../../../storage/damage-files.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { ServerContext } from '../context.ts'
@@ -20,9 +20,9 @@ import type { HostedReplicas } from './hosted-replicas.ts'
 
 /** The reason for a mark is cut to this length, because it is copied into registrations and reports. */
 const REASON_CHARACTERS_MAX = 300
-/** The log names at most this many damaged keys of one chain, because clients can ask for any number. */
+/** The logger names at most this many damaged keys of one chain, because clients can ask for any number. */
 const LOGGED_KEYS_MAX = 1000
-/** Damaged logs are kept until each chain has this many serving members, or all that it should have. */
+/** Damaged write-ahead logs stay until each chain has this many serving members, or all that it wants. */
 const SAFE_MEMBER_COUNT = 2
 
 export interface DataServerForDamage extends ServerContext {
@@ -44,9 +44,9 @@ export class DamageTracker {
   readonly #pendingMarks = new Set<ChainId>()
   /** The damaged rows that replicas have not heard of yet, each with its reason. */
   readonly #pendingRows = new Map<ChainId, Map<RowId, string>>()
-  /** The damaged keys that the log has already named, for each chain. */
+  /** The damaged keys that the logger has already named, for each chain. */
   readonly #loggedKeys = new Map<ChainId, Set<string>>()
-  /** False once `onTick` has tried to delete the damaged logs. Logs are set aside only at a start. */
+  /** False once `onTick` has tried to delete damaged write-ahead logs. Only a start sets them aside. */
   #mayHaveLogsAside = true
   #foundCount = 0
   #repairCount = 0
@@ -70,9 +70,14 @@ export class DamageTracker {
     return this.#marks.get(chain) ?? null
   }
 
-  /** Whether the write-ahead log or the chain's store was set aside as damaged. Writes may then be lost. */
+  /**
+   * Whether the write-ahead log or the chain's store was set aside as damaged. Writes may then be lost. If
+   * the files cannot be listed, the result is true, so that the manager does not rely on this copy.
+   */
   hasLostFiles(chain: ChainId): boolean {
-    return (this.#server.environment.damage?.listAside() ?? []).some(
+    const aside = this.#tryListAside()
+    if (aside === null) return true
+    return aside.some(
       (files) => files.cause === 'log' || (files.chain === chain && files.cause !== 'diverged'),
     )
   }
@@ -150,7 +155,7 @@ export class DamageTracker {
   }
 
   /**
-   * Names a damaged key in the log, once. If no intact copy is left, the operator must replace that key. The
+   * Logs the name of a damaged key, once. If no intact copy is left, the operator must replace that key. The
    * status does not name it, because users who may not see the key can read the status.
    */
   #logKey(chain: ChainId, storedKey: Key): void {
@@ -192,7 +197,7 @@ export class DamageTracker {
    * Moves a chain's store into the folder `aside`, and leaves an empty store in its place. `SetAsideCause`
    * says what happens if the disk has no room.
    *
-   * @param entries - log entries to keep in a file beside the old store.
+   * @param entries - entries of the chain to keep in a file beside the old store.
    * @returns whether the old store was moved into `aside`.
    */
   setAside(chain: ChainId, cause: SetAsideCause, entries: readonly Entry[] = []): boolean {
@@ -244,9 +249,9 @@ export class DamageTracker {
   }
 
   /**
-   * Deletes the damaged logs that were set aside, once other servers are known to have every acknowledged
-   * write. Usually a replica's rebuild deletes them, but this server may have had no replica. A damaged log
-   * may hold records of any chain, so all chains are checked.
+   * Deletes the damaged write-ahead logs that were set aside, once other servers are known to have every
+   * acknowledged write. Usually a replica's rebuild deletes them, but this server may have had no replica. A
+   * write-ahead log may hold records of any chain, so all chains are checked.
    */
   onTick(): void {
     if (!this.#mayHaveLogsAside || this.#marks.size > 0) return
@@ -268,7 +273,7 @@ export class DamageTracker {
     const mayLackWrites = config.lastMembers !== undefined || config.wentOnAlone !== undefined
     if (!options || mayLackWrites) return false
     const serving = servingMembers(config)
-    // A configuration that names an earlier incarnation may still rely on the records of the damaged log.
+    // A configuration that names an earlier incarnation may still rely on the damaged write-ahead log.
     if (serving.some(({ server, incarnation }) => server === id && incarnation !== replicas.incarnation))
       return false
     const wanted = Math.min(SAFE_MEMBER_COUNT, desiredChainLength(options, config.chain))
@@ -281,17 +286,17 @@ export class DamageTracker {
       found: this.#foundCount,
       repairs: this.#repairCount,
       lastRepair: this.#lastRepair,
-      aside: this.#listAsideForStatus(),
+      aside: this.#tryListAside() ?? [],
     }
   }
 
-  /** Lists the files that were set aside. Returns an empty list after a system error such as `EMFILE`. */
-  #listAsideForStatus(): DamageStatus['aside'] {
+  /** Lists the files that were set aside. Returns null after a system error such as `EMFILE`. */
+  #tryListAside(): FilesSetAside[] | null {
     try {
       return this.#server.environment.damage?.listAside() ?? []
     } catch (error) {
       if (!(error instanceof Error && 'syscall' in error)) throw error
-      return []
+      return null
     }
   }
 
@@ -310,8 +315,8 @@ export class DamageTracker {
 }
 
 /**
- * Formats a stored key for the log, as quoted UTF-8 text. For a part of a collection, such as a hash field,
- * it gives the collection's key, because clients know only that one.
+ * Formats a stored key for the logger, as quoted UTF-8 text. For a part of a collection, such as a hash
+ * field, it gives the collection's key, because clients know only that one.
  */
 function quotedKey(storedKey: Key): string {
   const key = decodeCollectionPartKey(storedKey)?.key ?? storedKey

@@ -1,4 +1,4 @@
-/** The options that a data server gives to the host of a replica. Their contract is in replica-host.ts. */
+/** The options that a data server gives to the host of a replica. replica-host.ts describes a host. */
 
 import type { ProgramRunner } from '../../../chain/extensions/programs/programs.ts'
 import type { ScrubConditions } from '../../../chain/extensions/scrub/scrub-state.ts'
@@ -26,6 +26,7 @@ import type { DamageTracker } from './damage-tracker.ts'
 import type { HostedReplicas } from './hosted-replicas.ts'
 import type { ReplicaHost } from './replica-host.ts'
 
+/** A replication protocol as a server runs it: its traits, and the factory of its hosts. */
 export interface ReplicationProtocol extends ReplicationProtocolTraits {
   readonly makeHost: ReplicaHostFactory
 }

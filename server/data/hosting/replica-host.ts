@@ -102,7 +102,7 @@ export interface ReplicaHost {
    * possible now. It is called when the store has all applied entries on the disk, and the replica still
    * keeps the shared log from being trimmed. Absent if a flush of the store releases every record.
    */
-  restate?(): readonly WriteAheadLogRecord[] | null
+  checkpointRecords?(): readonly WriteAheadLogRecord[] | null
   /**
    * Counts the writes that have got their final place in the order of writes, so that no later write can
    * overtake them. If the count grows during a `write` event, the server can submit the client's next

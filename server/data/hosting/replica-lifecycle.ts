@@ -213,7 +213,8 @@ export class ReplicaLifecycle {
     if (hosted === undefined) return
     hosted.onStoreFlushed(applied, memberEpoch)
     // If the chain has committed more meanwhile, its next flush releases records, so they need not be copied.
-    if (hosted.store.isAt(applied)) this.#server.log.copyForward(chain, () => hosted.restate?.() ?? null)
+    if (hosted.store.isAt(applied))
+      this.#server.log.copyForward(chain, () => hosted.checkpointRecords?.() ?? null)
   }
 
   /** Tells each replica how far the log has made its entries durable. */

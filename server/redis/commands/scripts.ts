@@ -1,4 +1,7 @@
-/** Lua scripts. The head runs a script atomically, and the chain replicates the resulting changes. */
+/**
+ * Lua scripts. The head runs a script atomically, and the chain replicates the resulting changes. Any replica
+ * may run the read-only variants, EVAL_RO and EVALSHA_RO.
+ */
 
 import { type Principal, sessionOwnerName } from '../../../protocol/access.ts'
 import type { Key } from '../../../protocol/ids.ts'
@@ -59,7 +62,10 @@ function readAllKeys(args: RespRequestArguments): Key[] {
 const readDeclaredKeys = (args: RespRequestArguments): Key[] =>
   readAllKeys(args).filter((_, i) => args.length(3 + i) > 0)
 
-/** Converts EVALSHA to EVAL, because the head may not know the script. Returns null without a `source`. */
+/**
+ * Converts EVALSHA to EVAL, because the replica that runs it may not know the script. Returns null if
+ * `source` is undefined, which means that this server does not know the script either.
+ */
 function asEval(
   args: RespRequestArguments,
   source: string | undefined,
@@ -71,8 +77,8 @@ function asEval(
   return expanded
 }
 
-/** The units of work for a command that a script calls and that is refused. */
-const COST_OF_REFUSAL = 12
+/** The units of work that a script spends when one of its commands fails with an error reply. */
+const COST_OF_FAILED_CALL = 12
 
 /** Runs EVAL or EVAL_RO: script numkeys [key ...] [arg ...]. */
 function runScript(
@@ -96,7 +102,7 @@ function runScript(
       runCommandInProgram(keyspace, { command, args: request }, callReply)
     } catch (error) {
       if (!(error instanceof ReplyError) || error instanceof BatchAbortedError) throw error
-      keyspace.spend(COST_OF_REFUSAL)
+      keyspace.spend(COST_OF_FAILED_CALL)
       callReply.error(error.message)
     }
     return callReply.memory
@@ -105,11 +111,11 @@ function runScript(
     request.databasePrefix = databasePrefix
     return mayRun(keyspace.user, findCommand(request), request)
   }
-  const words = args.texts(3)
+  const keysAndArgs = args.texts(3)
   const script = {
     source,
-    keys: words.slice(0, allKeys.length),
-    args: words.slice(allKeys.length),
+    keys: keysAndArgs.slice(0, allKeys.length),
+    args: keysAndArgs.slice(allKeys.length),
     isAllowed,
   }
   scripts.interpreter.run(script, call, reply, keyspace.beginScript())
@@ -137,8 +143,8 @@ function mayRun(
 }
 
 /**
- * Checks the command that a script calls.
- * @throws {ReplyError} this script may not call it.
+ * Checks the command that a script calls, and returns it.
+ * @throws {ReplyError} the command is unknown or malformed, or this script may not call it.
  */
 function checkCalledCommand(
   command: RedisCommand | null,
@@ -186,7 +192,7 @@ function evalCommand(name: string, variant: EvalVariant): RedisCommand {
   }
 }
 
-/** SCRIPT LOAD sends a script up to this size to the other proxies. They must ask for a longer one. */
+/** The largest script that SCRIPT LOAD sends to the other proxies. They fetch a larger one on demand. */
 const SENT_SCRIPT_BYTES_MAX = 256 * 1024
 
 const SCRIPT: SubcommandTable = {
@@ -213,14 +219,14 @@ const SCRIPT: SubcommandTable = {
       const { listener } = session
       // An argument that is not a hash is emptied, so that no long text is sent to the other servers.
       const hashes = args.texts(2).map((hash) => (hash.length === SHA1_HEX_LENGTH ? hash.toLowerCase() : ''))
-      const writeReply = (others: boolean[][]) => (writer: ReplyWriter) => {
-        const lists = [runTaskHere(listener, HAS_SCRIPTS, hashes, session), ...others]
+      const replyWith = (others: boolean[][]) => (writer: ReplyWriter) => {
+        const answers = [runTaskHere(listener, HAS_SCRIPTS, hashes, session), ...others]
         writer.array(hashes.length)
-        for (const i of hashes.keys()) writer.integer(lists.some((has) => has[i]) ? 1 : 0)
+        for (const i of hashes.keys()) writer.integer(answers.some((has) => has[i]) ? 1 : 0)
       }
       if (!mayWait || !hashes.some((hash) => mayFindScriptElsewhere(listener, hash)))
-        return writeReply([])(reply)
-      return askOthersIfPossible(listener, HAS_SCRIPTS, hashes).then(writeReply)
+        return replyWith([])(reply)
+      return askOthersIfPossible(listener, HAS_SCRIPTS, hashes).then(replyWith)
     },
   },
   flush: {
@@ -248,6 +254,6 @@ export const createLuaScriptCommands = (findCommand: CommandLookup): readonly Se
     },
     flags: ['noscript'],
     group: 'scripting',
-    summary: 'Keeps scripts, so that EVALSHA needs only their hash.',
+    summary: 'Manages the cache of scripts that EVALSHA runs by their hashes.',
   },
 ]

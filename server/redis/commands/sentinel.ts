@@ -7,7 +7,7 @@ import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import { commandWithSubcommands, type Subcommand, type SubcommandTable } from './subcommands.ts'
 
-/** Replaces a wildcard in a node's address by the host that this client has connected to. */
+/** Replaces a wildcard in a proxy's address by the host that this client has connected to. */
 const asSeenBy = ({ localAddress }: RedisSession, { server, address }: ProxyEndpoint): ProxyEndpoint => ({
   server,
   address: resolveWildcard(address, parseHostPort(localAddress)),
@@ -25,7 +25,7 @@ const commonFields = (
   { listener }: RedisSession,
   { server, address }: ProxyEndpoint,
   name: string,
-  flags: string,
+  flags: 'master' | 'slave' | 'sentinel' | 's_down,sentinel',
 ) => ({
   name,
   ip: address.host,
@@ -72,15 +72,16 @@ function writeSentinels(session: RedisSession, reply: ReplyWriter): void {
     )
 }
 
-type WriteReply = (session: RedisSession, reply: ReplyWriter) => void
+type SentinelReply = (session: RedisSession, reply: ReplyWriter) => void
 
+/** @throws {ReplyError} this server is not a proxy. Only proxies act as sentinels. */
 function checkIsSentinel({ listener }: RedisSession): void {
   if (!listener.proxies)
     throw new ReplyError('ERR only a server with --redis-proxy is a sentinel; use a client of Redis Cluster')
 }
 
-/** Creates a subcommand without arguments. It waits until we know which proxy each client uses. */
-function subcommand(write: WriteReply): Subcommand {
+/** Creates a subcommand without arguments. Its reply waits until we know each client's proxy. */
+function subcommand(write: SentinelReply): Subcommand {
   const serve: SessionCommandHandler = (session, _, reply, mayWait) => {
     checkIsSentinel(session)
     const informed = mayWait ? session.listener.sentinel.untilInformed() : null
@@ -91,7 +92,7 @@ function subcommand(write: WriteReply): Subcommand {
 }
 
 /** Creates a subcommand whose one argument is the name of the master. */
-function subcommandWithMasterName(write: WriteReply): Subcommand {
+function subcommandWithMasterName(write: SentinelReply): Subcommand {
   const { serve } = subcommand(write)
   return {
     arity: 3,
@@ -125,5 +126,5 @@ export const SENTINEL_COMMAND: SessionCommand = {
   ...commandWithSubcommands('sentinel', SENTINEL),
   flags: ['noscript', 'loading', 'stale'],
   group: 'server',
-  summary: 'Names the node that a client should use.',
+  summary: 'Tells a client of Redis Sentinel which proxy to use as its master.',
 }

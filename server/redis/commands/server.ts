@@ -37,6 +37,7 @@ const ERR_INVALID_EVENT_CLASS =
 const ERR_EVENTS_UNSUPPORTED =
   "ERR CONFIG SET failed (possibly related to argument 'notify-keyspace-events') - there are no keyspace events with this --replication"
 
+/** Sets `notify-keyspace-events` at one server. CONFIG SET runs this task at every server. */
 export const SET_EVENT_CLASSES: ListenerTask<string, void> = {
   name: 'set-event-classes',
   changesState: true,
@@ -111,6 +112,7 @@ const LATENCY: SubcommandTable = {
   histogram: { arity: -2, serve: (_, __, reply) => reply.map(0) },
 }
 
+/** DEBUG SLEEP shortens a longer sleep to this. */
 const SLEEP_SECONDS_MAX = 10
 
 /** Implements DEBUG, for tests. SLEEP delays only this connection, and JMAP does nothing. */
@@ -119,10 +121,11 @@ async function debug({ listener }: RedisSession, args: RespRequestArguments) {
   if (subcommand === 'SLEEP' && args.count === 3) {
     const seconds = Math.min(SLEEP_SECONDS_MAX, Math.max(0, parseFloatOrNaN(args.text(2)) || 0))
     await new Promise<void>((resolve) => listener.environment.timers.after(seconds * 1000, resolve))
-  } else if (subcommand !== 'JMAP') throw new ReplyError(`ERR DEBUG ${args.text(1)} is not known here`)
+  } else if (subcommand !== 'JMAP') throw new ReplyError(`ERR DEBUG ${args.text(1)} is not supported`)
   return (reply: ReplyWriter) => reply.ok()
 }
 
+/** Implements ROLE. In Redis's reply, `connect` means that a replica has no link to its master yet. */
 const role: SessionCommandHandler = (session, _, reply) => {
   if (reportsRedisReplicaRole(session)) {
     const { host, port, offset } = replicaReplicationInfo(session)
@@ -160,7 +163,7 @@ const unsupportedBlockingCommand = (name: string): SessionCommand => ({
   flags: ['write', 'noscript'],
   group: 'list',
   events: NO_KEY_EVENTS,
-  summary: 'Is refused, because no command here waits for an item.',
+  summary: 'Is refused, because this store has no blocking commands.',
   serve: () => {
     throw new ReplyError(
       `ERR '${name}' is not supported: this store has no commands that wait, so it cannot be used as a blocking queue`,
@@ -208,7 +211,7 @@ export const SERVER_COMMANDS: readonly SessionCommand[] = [
     ...FAST,
     flags: ['noscript', ...FAST.flags],
     name: 'role',
-    summary: 'Reports whether this server is a head or a replica.',
+    summary: 'Reports whether this server appears as a Redis master or as a Redis replica.',
     serve: role,
   },
   {
@@ -221,11 +224,15 @@ export const SERVER_COMMANDS: readonly SessionCommand[] = [
         `o.                     .o\n  'o.               .o'\n     'o..         ..o'\n         'oooooooo'\n\nCatenary, speaking as Redis ver. ${REDIS_VERSION}\n`,
       ),
   },
-  { ...ADMIN, ...commandWithSubcommands('config', CONFIG), summary: 'Reads settings.' },
+  {
+    ...ADMIN,
+    ...commandWithSubcommands('config', CONFIG),
+    summary: 'Reads settings, sets notify-keyspace-events, or resets the statistics.',
+  },
   {
     ...ADMIN,
     ...commandWithSubcommands('latency', LATENCY),
-    summary: 'Answers with no latencies: see the metrics.',
+    summary: 'Returns empty reports. The latencies are in the metrics.',
   },
   { ...ADMIN, ...commandWithSubcommands('slowlog', SLOWLOG), summary: 'Lists the latest slow requests.' },
   {

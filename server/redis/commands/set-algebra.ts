@@ -26,7 +26,7 @@ import { replyWithScoredMembers } from './sorted-sets.ts'
 type Operation = 'union' | 'inter' | 'diff'
 type Aggregate = (a: number, b: number) => number
 
-/** The part of a set or a sorted set that the operations use. */
+/** The members of a plain or a sorted set, as the operations read them. */
 interface Operand {
   readonly size: number
   score(name: string): number | null
@@ -34,16 +34,19 @@ interface Operand {
   inOrder(wanted?: number): Iterable<ScoredMember>
 }
 
+/** One input key of an operation. */
 interface Source {
   /** Null if the key is absent, which counts as an empty set. */
   readonly members: Operand | null
+  /** The factor by which each score of this set is multiplied (option WEIGHTS). */
   readonly weight: number
 }
 
-const sum: Aggregate = (a, b) => orZero(a + b)
-const AGGREGATES: Readonly<Record<string, Aggregate>> = { SUM: sum, MIN: Math.min, MAX: Math.max }
 /** Replaces NaN by 0. NaN results from adding opposite infinities, or from multiplying an infinity by 0. */
 const orZero = (number: number): number => (Number.isNaN(number) ? 0 : number)
+
+const sum: Aggregate = (a, b) => orZero(a + b)
+const AGGREGATES: Readonly<Record<string, Aggregate>> = { SUM: sum, MIN: Math.min, MAX: Math.max }
 
 const weightedScore = ({ weight }: Source, score: number): number => orZero(weight * score)
 
@@ -86,17 +89,20 @@ function combine(operation: Operation, sources: readonly Source[], aggregate = s
 }
 
 function union(sources: readonly Source[], aggregate: Aggregate): Map<string, number> {
-  const found = new Map<string, number>()
+  const scores = new Map<string, number>()
   for (const source of sources)
-    for (const { name, score: own } of source.members?.inOrder() ?? []) {
-      const score = weightedScore(source, own)
-      const other = found.get(name)
-      found.set(name, other === undefined ? score : aggregate(other, score))
+    for (const { name, score: unweighted } of source.members?.inOrder() ?? []) {
+      const score = weightedScore(source, unweighted)
+      const earlier = scores.get(name)
+      scores.set(name, earlier === undefined ? score : aggregate(earlier, score))
     }
-  return found
+  return scores
 }
 
-/** Yields the common members. It reads the smallest set, and looks up its members in the others. */
+/**
+ * Yields the common members. It reads the smallest set, and looks up its members in the others.
+ * @param wanted - how many members the caller expects to take. It is a hint, and not a limit.
+ */
 function* intersection(
   sources: readonly Source[],
   aggregate: Aggregate,
@@ -104,8 +110,8 @@ function* intersection(
 ): Generator<NameAndScore, void> {
   const [smallest, ...others] = [...sources].sort((a, b) => sizeOf(a) - sizeOf(b))
   if (smallest === undefined) return
-  for (const { name, score: own } of smallest.members?.inOrder(wanted) ?? []) {
-    const score = aggregateIfCommon(name, weightedScore(smallest, own), others, aggregate)
+  for (const { name, score: unweighted } of smallest.members?.inOrder(wanted) ?? []) {
+    const score = aggregateIfCommon(name, weightedScore(smallest, unweighted), others, aggregate)
     if (score !== null) yield [name, score]
   }
 }
@@ -135,7 +141,7 @@ function countCommon(sources: readonly Source[], limit: number): number {
 
 /**
  * Yields the members that only the first set has, with their scores. Each other set is read whole, unless it
- * is larger than the first. Then the members of the first are looked up in it, which costs less.
+ * is larger than the first. In a larger set, it costs less to look up the members of the first.
  */
 function* difference([first, ...others]: readonly Source[]): Generator<NameAndScore, void> {
   if (first === undefined) return
@@ -144,9 +150,9 @@ function* difference([first, ...others]: readonly Source[]): Generator<NameAndSc
     others.filter((other) => sizeOf(other) <= sizeOf(first)),
     sum,
   )
-  for (const { name, score: own } of first.members?.inOrder() ?? [])
+  for (const { name, score: unweighted } of first.members?.inOrder() ?? [])
     if (!inSmaller.has(name) && larger.every(({ members }) => members?.score(name) === null))
-      yield [name, weightedScore(first, own)]
+      yield [name, weightedScore(first, unweighted)]
 }
 
 const sizeOf = ({ members }: Source): number => members?.size ?? 0
@@ -166,6 +172,7 @@ interface Options {
   readonly weights: readonly number[]
   readonly aggregate: Aggregate
   readonly withScores: boolean
+  /** SINTERCARD and ZINTERCARD stop counting at this number. */
   readonly limit: number
 }
 
@@ -187,14 +194,14 @@ function parseOptions(
   let limit = 0
   for (let i = at; i < args.count; i++) {
     const option = allowed.find((each) => each === args.upper(i))
-    const left = args.count - i - 1
+    const remaining = args.count - i - 1
     if (option === 'WITHSCORES') withScores = true
-    else if (option === 'WEIGHTS' && left >= keyCount) {
+    else if (option === 'WEIGHTS' && remaining >= keyCount) {
       weights = parseWeights(args, i + 1, keyCount)
       i += keyCount
-    } else if (option === 'AGGREGATE' && left >= 1)
+    } else if (option === 'AGGREGATE' && remaining >= 1)
       aggregate = AGGREGATES[args.upper(++i)] ?? throwSyntaxError()
-    else if (option === 'LIMIT' && left >= 1)
+    else if (option === 'LIMIT' && remaining >= 1)
       limit = parseCountArgument(args, ++i, "ERR LIMIT can't be negative")
     else throwSyntaxError()
   }
@@ -223,9 +230,9 @@ function openSortedSources(
   { at, allowed }: { at: number; allowed: readonly OptionName[] },
 ): { readonly sources: readonly Source[]; readonly options: Options } {
   const keys = readCountedKeys(args, at)
-  const found = keys.map((key) => openOperand(keyspace, key))
+  const sets = keys.map((key) => openOperand(keyspace, key))
   const options = parseOptions(args, at + 1 + keys.length, keys.length, allowed)
-  return { sources: found.map((members, i) => ({ members, weight: options.weights[i] ?? 1 })), options }
+  return { sources: sets.map((members, i) => ({ members, weight: options.weights[i] ?? 1 })), options }
 }
 
 /** Computes the union, intersection or difference of the sets that `openSortedSources` opens. */
@@ -240,6 +247,7 @@ function combineSorted(
   return { scores, options }
 }
 
+const OPERATION_NOUNS = { union: 'union', inter: 'intersection', diff: 'difference' } as const
 const SCORE_OPTIONS: readonly OptionName[] = ['WEIGHTS', 'AGGREGATE']
 
 /** Implements ZUNION, ZINTER or ZDIFF. */
@@ -249,7 +257,7 @@ const sortedSetCommand = (operation: Operation): RedisCommand => ({
   flags: ['readonly'],
   group: 'sorted-set',
   keysOf: (args) => readCountedKeys(args, 1),
-  summary: 'Combines sorted sets.',
+  summary: `Returns the ${OPERATION_NOUNS[operation]} of sorted sets.`,
   run: (keyspace, args, reply) => {
     const allowed: readonly OptionName[] =
       operation === 'diff' ? ['WITHSCORES'] : [...SCORE_OPTIONS, 'WITHSCORES']
@@ -266,7 +274,7 @@ const sortedSetStoreCommand = (operation: Operation): RedisCommand => ({
   group: 'sorted-set',
   keys: KEY_SPEC_FIRST_ARGUMENT,
   keysOf: (args) => [readKeyArgument(args, 1), ...readCountedKeys(args, 2)],
-  summary: 'Combines sorted sets and stores the result.',
+  summary: `Stores the ${OPERATION_NOUNS[operation]} of sorted sets under a key.`,
   events: eventOrDel(`z${operation}store`),
   run: (keyspace, args, reply) => {
     const allowed = operation === 'diff' ? [] : SCORE_OPTIONS
@@ -297,7 +305,7 @@ const plainSetCommand = (operation: Operation): RedisCommand => ({
   flags: ['readonly'],
   group: 'set',
   keys: KEY_SPEC_ALL_ARGUMENTS,
-  summary: 'Reads the members that are in any, all, or only the first of the sets.',
+  summary: `Returns the ${OPERATION_NOUNS[operation]} of sets.`,
   run: (keyspace, args, reply) =>
     reply.textSet([...combinePlain(keyspace, operation, readKeyArguments(args, 1)).keys()]),
 })
@@ -309,16 +317,16 @@ const plainSetStoreCommand = (operation: Operation): RedisCommand => ({
   flags: ['write', 'denyoom'],
   group: 'set',
   keys: KEY_SPEC_ALL_ARGUMENTS,
-  summary: 'Combines sets and stores the result.',
+  summary: `Stores the ${OPERATION_NOUNS[operation]} of sets under a key.`,
   events: eventOrDel(`s${operation}store`),
   run: (keyspace, args, reply) => {
-    const found = combinePlain(keyspace, operation, readKeyArguments(args, 2))
+    const result = combinePlain(keyspace, operation, readKeyArguments(args, 2))
     const key = readKeyArgument(args, 1)
     keyspace.delete(key)
     const set = openOrCreateHashOrSet(keyspace, key, 'set')
-    for (const name of found.keys()) set.set(name, EMPTY_MEMBER_VALUE)
-    if (found.size > 0) set.close()
-    reply.integer(found.size)
+    for (const name of result.keys()) set.set(name, EMPTY_MEMBER_VALUE)
+    if (result.size > 0) set.close()
+    reply.integer(result.size)
   },
 })
 
@@ -337,7 +345,7 @@ const sintercard: KeyspaceCommandHandler = (keyspace, args, reply) => {
   reply.integer(countCommon(openPlainSources(keyspace, keys), limit))
 }
 
-const COUNT = { arity: -3, flags: ['readonly'], summary: 'Counts common members.' } as const
+const INTERCARD = { arity: -3, flags: ['readonly'], summary: 'Counts common members.' } as const
 
 export const SET_ALGEBRA_COMMANDS: readonly RedisCommand[] = [
   plainSetCommand('inter'),
@@ -346,7 +354,7 @@ export const SET_ALGEBRA_COMMANDS: readonly RedisCommand[] = [
   plainSetStoreCommand('inter'),
   plainSetStoreCommand('union'),
   plainSetStoreCommand('diff'),
-  { ...COUNT, name: 'sintercard', group: 'set', keysOf: readSintercardKeys, run: sintercard },
+  { ...INTERCARD, name: 'sintercard', group: 'set', keysOf: readSintercardKeys, run: sintercard },
   sortedSetCommand('inter'),
   sortedSetCommand('union'),
   sortedSetCommand('diff'),
@@ -354,7 +362,7 @@ export const SET_ALGEBRA_COMMANDS: readonly RedisCommand[] = [
   sortedSetStoreCommand('union'),
   sortedSetStoreCommand('diff'),
   {
-    ...COUNT,
+    ...INTERCARD,
     name: 'zintercard',
     group: 'sorted-set',
     keysOf: (args) => readCountedKeys(args, 1),

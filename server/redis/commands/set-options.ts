@@ -11,15 +11,23 @@ interface SetOptions {
   readonly condition: WriteCondition | null
   readonly expiry: Expiry
   /** Whether the reply is the old value (option GET). */
-  readonly get: boolean
+  readonly returnsOld: boolean
 }
 
-const DEFAULT_OPTIONS: SetOptions = { condition: null, expiry: EXPIRY_NEVER, get: false }
+const DEFAULT_OPTIONS: SetOptions = { condition: null, expiry: EXPIRY_NEVER, returnsOld: false }
 
-/** How a time to live is given: in seconds or milliseconds, from now or since 1970. */
+/** How an expiry time is given: in seconds or milliseconds, from now or since 1970. */
 export interface ExpiryArgumentFormat {
   readonly unitMs: number
   readonly relative: boolean
+}
+
+/** The command whose expiry argument is parsed. */
+interface ExpiryContext {
+  /** The current time. */
+  readonly wallMs: number
+  /** The command's name, for error messages. */
+  readonly name: string
 }
 
 const EXPIRY_FORMATS: Readonly<Record<string, ExpiryArgumentFormat>> = {
@@ -49,7 +57,7 @@ export function parseSetCommandOptions(
   if (args.count <= first) return DEFAULT_OPTIONS
   let condition: WriteCondition | null = null
   let expiry: Expiry | null = null
-  let get = false
+  let returnsOld = false
   for (let i = first; i < args.count; i++) {
     const option = args.upper(i)
     const format = EXPIRY_FORMATS[option]
@@ -59,22 +67,25 @@ export function parseSetCommandOptions(
     } else if (option === 'NX' && condition?.type !== 'present') condition ??= { type: 'absent' }
     else if (option === 'XX' && condition?.type !== 'absent') condition ??= { type: 'present' }
     else if (option === 'KEEPTTL' && expiry === null) expiry = EXPIRY_UNCHANGED
-    else if (option === 'GET') get = true
+    else if (option === 'GET') returnsOld = true
     else throwSyntaxError()
   }
-  return { condition, expiry: expiry ?? EXPIRY_NEVER, get }
+  return { condition, expiry: expiry ?? EXPIRY_NEVER, returnsOld }
 }
 
-/** @throws {ReplyError} the time is not positive, or has more than 64 bits. */
+/**
+ * Parses an expiry argument that must be positive, as for SET.
+ * @throws {ReplyError} the time is not positive, or has more than 64 bits.
+ */
 export function parsePositiveExpiry(
   args: RespRequestArguments,
   index: number,
   format: ExpiryArgumentFormat,
-  call: { readonly wallMs: number; readonly name: string },
+  context: ExpiryContext,
 ): Exclude<Expiry, { type: 'keep' }> {
   if (parseInt64Argument(args, index) <= 0n)
-    throw new ReplyError(`ERR invalid expire time in '${call.name}' command`)
-  return parseExpiryArgument(args, index, format, call)
+    throw new ReplyError(`ERR invalid expire time in '${context.name}' command`)
+  return parseExpiryArgument(args, index, format, context)
 }
 
 /**
@@ -88,10 +99,11 @@ export function parseExpiryArgument(
   args: RespRequestArguments,
   index: number,
   { unitMs, relative }: ExpiryArgumentFormat,
-  { wallMs, name }: { readonly wallMs: number; readonly name: string },
+  { wallMs, name }: ExpiryContext,
 ): Exclude<Expiry, { type: 'keep' }> {
   const ms = parseInt64Argument(args, index) * BigInt(unitMs)
-  clampExpiryTime(ms, name) // only a check: the time must fit 64 bits before the clock is added, too
+  // This call only checks the range: the time must fit 64 bits both before and after the clock is added.
+  clampExpiryTime(ms, name)
   const atWallMs = clampExpiryTime(ms + BigInt(relative ? Math.floor(wallMs) : 0), name)
   if (relative && ms > 0n) return { type: 'span', ms: asMillis(Math.min(Number(ms), MILLIS_MAX)) }
   if (relative) return { type: 'set', atWallMs: asMillis(EARLIEST_WALL_MS) }

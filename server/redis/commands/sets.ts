@@ -27,12 +27,12 @@ import {
 } from './collection-handlers.ts'
 
 const SET = { group: 'set', keys: KEY_SPEC_FIRST_ARGUMENT } as const
-const READ = { ...SET, flags: ['readonly', 'fast'] } as const
-const READ_ALL = { ...SET, flags: ['readonly'] } as const
+const FAST_READ = { ...SET, flags: ['readonly', 'fast'] } as const
+const SLOW_READ = { ...SET, flags: ['readonly'] } as const
 const ADD = { ...SET, flags: ['write', 'denyoom', 'fast'] } as const
 const REMOVE = { ...SET, flags: ['write', 'fast'] } as const
 
-const openStoredSet = (keyspace: ProgramKeyspace, args: RespRequestArguments): HashOrSetCollection | null =>
+const openFirstKey = (keyspace: ProgramKeyspace, args: RespRequestArguments): HashOrSetCollection | null =>
   openHashOrSet(keyspace, readKeyArgument(args, 1), 'set')
 
 const add: KeyspaceCommandHandler = (keyspace, args, reply) => {
@@ -44,29 +44,29 @@ const add: KeyspaceCommandHandler = (keyspace, args, reply) => {
 }
 
 const areMembers: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const set = openStoredSet(keyspace, args)
+  const set = openFirstKey(keyspace, args)
   reply.array(args.count - 2)
   for (const name of args.texts(2)) reply.integer(set?.get(name) ? 1 : 0)
 }
 
 const listAll: PausableCommandHandler = (keyspace, args, reply) => {
-  const set = openStoredSet(keyspace, args)
+  const set = openFirstKey(keyspace, args)
   reply.set(set?.size ?? 0)
   return set?.list('names', reply) ?? FINISHED_COMMAND_ITERATOR
 }
 
-/** Runs SPOP key [count]. */
+/** Implements SPOP key [count]. */
 const pop: KeyspaceCommandHandler = (keyspace, args, reply) => {
   if (args.count > 3) throwSyntaxError()
   const count = args.count === 3 ? parseCountArgument(args, 2) : 1
-  const set = openStoredSet(keyspace, args)
+  const set = openFirstKey(keyspace, args)
   const popped = set?.draw(count, () => keyspace.random()).map(({ name }) => name) ?? []
   set?.removeAll(popped)
   if (args.count === 3) reply.textSet(popped)
   else reply.textOrNull(popped[0])
 }
 
-/** Runs SMOVE source destination member. */
+/** Implements SMOVE source destination member. */
 const move: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const from = readKeyArgument(args, 1)
   const to = readKeyArgument(args, 2)
@@ -96,7 +96,7 @@ const eventsOfMove: EventRule = (changed, args) => {
 
 export const SET_COMMANDS: readonly RedisCommand[] = [
   {
-    ...READ_ALL,
+    ...SLOW_READ,
     name: 'smembers',
     arity: 2,
     summary: 'Lists all members.',
@@ -111,35 +111,41 @@ export const SET_COMMANDS: readonly RedisCommand[] = [
     events: changeEvent('srem'),
     run: removeMembersHandler('set'),
   },
-  { ...READ, name: 'scard', arity: 2, summary: 'Counts the members.', run: memberCountHandler('set') },
+  { ...FAST_READ, name: 'scard', arity: 2, summary: 'Counts the members.', run: memberCountHandler('set') },
   {
-    ...READ,
+    ...FAST_READ,
     name: 'sismember',
     arity: 3,
     summary: 'Tells whether a set has a member.',
     run: memberExistsHandler('set'),
   },
-  { ...READ, name: 'smismember', arity: -3, summary: 'Tells which members a set has.', run: areMembers },
+  {
+    ...FAST_READ,
+    name: 'smismember',
+    arity: -3,
+    summary: 'Tells for each given name whether it is a member.',
+    run: areMembers,
+  },
   {
     ...REMOVE,
     name: 'spop',
     arity: -2,
-    summary: 'Takes random members.',
+    summary: 'Removes and returns random members.',
     events: changeEvent('spop'),
     run: pop,
   },
   {
-    ...READ_ALL,
+    ...SLOW_READ,
     name: 'srandmember',
     arity: -2,
     summary: 'Reads random members.',
     run: randomMembersHandler(SET_ADAPTER),
   },
   {
-    ...READ_ALL,
+    ...SLOW_READ,
     name: 'sscan',
     arity: -3,
-    summary: 'Lists some members at a time.',
+    summary: 'Lists the members page by page, with a cursor.',
     run: scanMembersHandler(SET_ADAPTER),
   },
   {

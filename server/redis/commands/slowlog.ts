@@ -8,7 +8,9 @@ import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import type { SubcommandTable } from './subcommands.ts'
 
+/** SLOWLOG GET without a count lists this many requests. */
 const DEFAULT_COUNT = 10n
+/** The count with which SLOWLOG GET lists all requests. */
 const COUNT_ALL = -1n
 
 const get: SessionCommandHandler = (session, args, reply) => {
@@ -21,7 +23,7 @@ const get: SessionCommandHandler = (session, args, reply) => {
     throw new ReplyError('ERR count should be greater than or equal to -1')
   const shown = visibleRequests(session).slice(0, count === COUNT_ALL ? undefined : Number(count))
   reply.array(shown.length)
-  for (const request of shown) writeEntry(request, reply)
+  for (const request of shown) writeSlowRequest(request, reply)
 }
 
 export const SLOWLOG: SubcommandTable = {
@@ -47,7 +49,7 @@ function visibleRequests({ listener, principal }: RedisSession): readonly SlowRe
   )
 }
 
-function writeEntry(
+function writeSlowRequest(
   { id, endedAtWallMs, durationMs, client, operation, key }: SlowRequest,
   reply: ReplyWriter,
 ): void {

@@ -39,6 +39,7 @@ interface Query extends RangeDirectionAndLimit {
   readonly withScores: boolean
 }
 
+/** The count of LIMIT that selects all members. */
 const NO_LIMIT = -1
 const RANGE_TYPE_BY_OPTION: Readonly<Record<string, SortedSetRangeType>> = { BYSCORE: 'score', BYLEX: 'name' }
 
@@ -94,8 +95,8 @@ const storeRange: KeyspaceCommandHandler = (keyspace, args, reply) => {
   reply.integer(found.length)
 }
 
-/** The units of work for printing a score. */
-const COST_OF_SCORE = 0.6
+/** The units of work for formatting one score in a reply. */
+const COST_PER_SCORE = 0.6
 
 function readRangeCommand(name: string, implied: ImpliedOptions = {}): RedisCommand {
   return {
@@ -109,7 +110,7 @@ function readRangeCommand(name: string, implied: ImpliedOptions = {}): RedisComm
       const zset = openSortedSet(keyspace, readKeyArgument(args, 1))
       if (zset === null) return reply.array(0)
       const selection = selectSortedSetRange(zset, query.range, query)
-      if (query.withScores) keyspace.spend((selection.to - selection.from) * COST_OF_SCORE)
+      if (query.withScores) keyspace.spend((selection.to - selection.from) * COST_PER_SCORE)
       if (selection.admits === undefined) replyWithRankRange(zset, selection, reply, query)
       else replyWithScoredMembers(readSelectedMembers(zset, selection, query.isReverse), reply, query)
     },
@@ -127,8 +128,8 @@ const countRangeCommand = (name: string, type: SortedSetRangeType): RedisCommand
     const zset = openSortedSet(keyspace, readKeyArgument(args, 1))
     if (zset === null) return reply.integer(0)
     const selection = selectSortedSetRange(zset, range)
-    // If the scores differ, the names are not in order, so a range of names needs a test of each member. Like
-    // Redis, we test only a small set, and count a large one by ranks.
+    // Names are in order only if all scores are equal. Otherwise an exact count of a range of names must test
+    // each member. Like Redis, we do so only in a small set, and subtract the ranks in a large one.
     const testsEachMember = selection.admits !== undefined && zset.size <= LINEAR_SEARCH_MEMBERS_MAX
     reply.integer(
       testsEachMember ? readSelectedMembers(zset, selection).length : selection.to - selection.from,
@@ -151,7 +152,10 @@ const removeRangeCommand = (name: string, type: SortedSetRangeType): RedisComman
   },
 })
 
-/** Removes the selected members, and returns their number. A range of ranks is much faster to remove. */
+/**
+ * Removes the selected members, and returns their number. If they fill the whole range of ranks, it removes
+ * that range, which is much faster than removing them one by one.
+ */
 function removeSelected(zset: SortedSet, selection: SortedSetSelection): number {
   const rankCount = selection.to - selection.from
   const members = selection.admits === undefined ? null : readSelectedMembers(zset, selection)

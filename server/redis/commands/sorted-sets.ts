@@ -29,20 +29,20 @@ import {
 } from './collection-handlers.ts'
 
 const SORTED = { group: 'sorted-set', keys: KEY_SPEC_FIRST_ARGUMENT } as const
-const READ = { ...SORTED, flags: ['readonly', 'fast'] } as const
-const READ_ALL = { ...SORTED, flags: ['readonly'] } as const
+const FAST_READ = { ...SORTED, flags: ['readonly', 'fast'] } as const
+const SLOW_READ = { ...SORTED, flags: ['readonly'] } as const
 const ADD = { ...SORTED, flags: ['write', 'denyoom', 'fast'] } as const
 const REMOVE = { ...SORTED, flags: ['write', 'fast'] } as const
 
-const openStoredSortedSet = (keyspace: ProgramKeyspace, args: RespRequestArguments): SortedSet | null =>
+const openFirstKey = (keyspace: ProgramKeyspace, args: RespRequestArguments): SortedSet | null =>
   openSortedSet(keyspace, readKeyArgument(args, 1))
 
-const OPTIONS = ['NX', 'XX', 'GT', 'LT', 'CH', 'INCR'] as const
-type Option = (typeof OPTIONS)[number]
-const isOption = (text: string): text is Option => (OPTIONS as readonly string[]).includes(text)
+const ZADD_OPTIONS = ['NX', 'XX', 'GT', 'LT', 'CH', 'INCR'] as const
+type ZaddOption = (typeof ZADD_OPTIONS)[number]
+const isZaddOption = (text: string): text is ZaddOption => ZADD_OPTIONS.some((option) => option === text)
 
 interface ZaddArguments {
-  readonly options: ReadonlySet<Option>
+  readonly options: ReadonlySet<ZaddOption>
   readonly pairs: readonly ScoredMember[]
 }
 
@@ -50,17 +50,17 @@ interface ZaddArguments {
  * Parses the arguments of ZADD after the key. `implied` are the options that the command's name implies.
  * @throws {ReplyError} an argument is invalid, or two options conflict.
  */
-function parseZaddArguments(args: RespRequestArguments, implied: readonly Option[]): ZaddArguments {
+function parseZaddArguments(args: RespRequestArguments, implied: readonly ZaddOption[]): ZaddArguments {
   const options = new Set(implied)
   let at = 2
   for (; at < args.count; at++) {
     const option = args.upper(at)
-    if (!isOption(option)) break
+    if (!isZaddOption(option)) break
     options.add(option)
   }
   const count = args.count - at
   if (count === 0 || count % 2 !== 0) throwSyntaxError()
-  const has = (option: Option) => options.has(option)
+  const has = (option: ZaddOption) => options.has(option)
   if (has('NX') && has('XX'))
     throw new ReplyError('ERR XX and NX options at the same time are not compatible')
   if (Number(has('GT')) + Number(has('LT')) + Number(has('NX')) > 1)
@@ -79,7 +79,7 @@ function parseScore(text: string): number {
 }
 
 /** Returns a member's new score after ZADD, or null if the options forbid the change. */
-function scoreAfter(old: number | null, score: number, options: ReadonlySet<Option>): number | null {
+function scoreAfter(old: number | null, score: number, options: ReadonlySet<ZaddOption>): number | null {
   if (options.has(old === null ? 'XX' : 'NX')) return null
   if (old === null) return score
   const next = options.has('INCR') ? old + score : score
@@ -89,10 +89,11 @@ function scoreAfter(old: number | null, score: number, options: ReadonlySet<Opti
 
 /** Implements ZADD and, with INCR as an implied option, ZINCRBY. */
 const add =
-  (...implied: readonly Option[]): KeyspaceCommandHandler =>
+  (...implied: readonly ZaddOption[]): KeyspaceCommandHandler =>
   (keyspace, args, reply) => {
     const { options, pairs } = parseZaddArguments(args, implied)
-    const zset = openStoredSortedSet(keyspace, args) ?? newSortedSet(keyspace, readKeyArgument(args, 1))
+    const zset = openFirstKey(keyspace, args) ?? newSortedSet(keyspace, readKeyArgument(args, 1))
+    // Check all names first, so that a name that is too long changes nothing. XX adds no new member.
     if (!options.has('XX')) for (const { name } of pairs) zset.checkName(name)
     let added = 0
     let changed = 0
@@ -115,25 +116,26 @@ const writeScore = (score: number | null, reply: ReplyWriter): void =>
   score === null ? reply.null() : reply.double(score)
 
 const getScores: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const zset = openStoredSortedSet(keyspace, args)
+  const zset = openFirstKey(keyspace, args)
   reply.array(args.count - 2)
   for (const name of args.texts(2)) writeScore(zset?.score(name) ?? null, reply)
 }
 
 const remove: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const zset = openStoredSortedSet(keyspace, args)
+  const zset = openFirstKey(keyspace, args)
   const count = zset === null ? 0 : args.texts(2).filter((name) => zset.delete(name)).length
   if (count > 0) zset?.close()
   reply.integer(count)
 }
 
 const size: KeyspaceCommandHandler = (keyspace, args, reply) =>
-  reply.integer(openStoredSortedSet(keyspace, args)?.size ?? 0)
+  reply.integer(openFirstKey(keyspace, args)?.size ?? 0)
 
+/** Implements ZRANK and ZREVRANK. */
 const rank =
   ({ isReverse }: { isReverse: boolean }): KeyspaceCommandHandler =>
   (keyspace, args, reply) => {
-    const zset = openStoredSortedSet(keyspace, args)
+    const zset = openFirstKey(keyspace, args)
     const name = args.text(2)
     const score = zset?.score(name) ?? null
     if (zset === null || score === null) return reply.null()
@@ -148,7 +150,7 @@ const pop =
     if (args.count > 3) throwSyntaxError()
     const hasCount = args.count === 3
     const count = hasCount ? parseCountArgument(args, 2) : 1
-    const zset = openStoredSortedSet(keyspace, args)
+    const zset = openFirstKey(keyspace, args)
     if (zset === null) return reply.array(0)
     const from = isReverse ? Math.max(0, zset.size - count) : 0
     const ranks = { from, to: Math.min(zset.size, from + count) }
@@ -162,7 +164,7 @@ interface MemberReplyOptions {
   readonly isFlat?: boolean
 }
 
-/** Writes members, each with its score if wanted. */
+/** Writes an array of members, with or without their scores. */
 export function replyWithScoredMembers(
   members: readonly ScoredMember[],
   reply: ReplyWriter,
@@ -205,7 +207,8 @@ const SORTED_SET_ADAPTER: CollectionTypeAdapter = {
 
 /** Whether a ZADD has the option INCR. The options end at the first score. */
 function hasIncrOption(args: RespRequestArguments): boolean {
-  for (let i = 2; i < args.count && isOption(args.upper(i)); i++) if (args.upper(i) === 'INCR') return true
+  for (let i = 2; i < args.count && isZaddOption(args.upper(i)); i++)
+    if (args.upper(i) === 'INCR') return true
   return false
 }
 
@@ -229,35 +232,35 @@ export const SORTED_SET_COMMANDS: readonly RedisCommand[] = [
     events: changeEvent('zrem'),
     run: remove,
   },
-  { ...READ, name: 'zcard', arity: 2, summary: 'Counts the members.', run: size },
+  { ...FAST_READ, name: 'zcard', arity: 2, summary: 'Counts the members.', run: size },
   {
-    ...READ,
+    ...FAST_READ,
     name: 'zscore',
     arity: 3,
     summary: 'Reads the score of a member.',
     run: (keyspace, args, reply) =>
-      writeScore(openStoredSortedSet(keyspace, args)?.score(args.text(2)) ?? null, reply),
+      writeScore(openFirstKey(keyspace, args)?.score(args.text(2)) ?? null, reply),
   },
-  { ...READ, name: 'zmscore', arity: -3, summary: 'Reads the scores of members.', run: getScores },
+  { ...FAST_READ, name: 'zmscore', arity: -3, summary: 'Reads the scores of members.', run: getScores },
   {
-    ...READ,
+    ...FAST_READ,
     name: 'zrank',
     arity: 3,
-    summary: 'Counts the members before one.',
+    summary: 'Returns the rank of a member, counted from the lowest score.',
     run: rank({ isReverse: false }),
   },
   {
-    ...READ,
+    ...FAST_READ,
     name: 'zrevrank',
     arity: 3,
-    summary: 'Counts the members after one.',
+    summary: 'Returns the rank of a member, counted from the highest score.',
     run: rank({ isReverse: true }),
   },
   {
     ...REMOVE,
     name: 'zpopmin',
     arity: -2,
-    summary: 'Takes the members with the least scores.',
+    summary: 'Removes and returns the members with the lowest scores.',
     events: changeEvent('zpopmin'),
     run: pop({ isReverse: false }),
   },
@@ -265,22 +268,22 @@ export const SORTED_SET_COMMANDS: readonly RedisCommand[] = [
     ...REMOVE,
     name: 'zpopmax',
     arity: -2,
-    summary: 'Takes the members with the greatest scores.',
+    summary: 'Removes and returns the members with the highest scores.',
     events: changeEvent('zpopmax'),
     run: pop({ isReverse: true }),
   },
   {
-    ...READ_ALL,
+    ...SLOW_READ,
     name: 'zrandmember',
     arity: -2,
     summary: 'Reads random members.',
     run: randomMembersHandler(SORTED_SET_ADAPTER),
   },
   {
-    ...READ_ALL,
+    ...SLOW_READ,
     name: 'zscan',
     arity: -3,
-    summary: 'Lists some members at a time.',
+    summary: 'Lists the members page by page, with a cursor.',
     run: scanMembersHandler(SORTED_SET_ADAPTER),
   },
 ]

@@ -23,7 +23,7 @@ import { isExpiryOption, parsePositiveExpiry, parseSetCommandOptions } from './s
 
 const STRING = { group: 'string', keys: KEY_SPEC_FIRST_ARGUMENT } as const
 const READ = { ...STRING, flags: ['readonly', 'fast'] } as const
-const RANGE = { ...STRING, flags: ['readonly'], arity: 4, summary: 'Reads a part of a value.' } as const
+const READ_RANGE = { ...STRING, flags: ['readonly'], arity: 4, summary: 'Reads a part of a value.' } as const
 const WRITE = { ...STRING, flags: ['write', 'denyoom'] } as const
 const FAST_WRITE = { ...STRING, flags: ['write', 'denyoom', 'fast'] } as const
 /** These writes need no more space, so they lack the flag `denyoom`. */
@@ -43,8 +43,9 @@ const getLength: KeyspaceCommandHandler = (keyspace, args, reply) =>
   reply.integer(bytesOf(keyspace, readKeyArgument(args, 1)).length)
 
 const set: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const { condition, expiry, get: returnsOld } = parseSetCommandOptions(args, 3, keyspace.wallMs)
+  const { condition, expiry, returnsOld } = parseSetCommandOptions(args, 3, keyspace.wallMs)
   const key = readKeyArgument(args, 1)
+  // SET may overwrite a key of any type. Only with the option GET must the old value be a string.
   const old = returnsOld ? keyspace.get(key) : keyspace.item(key)
   const applies = condition === null || conditionHolds(condition, old)
   if (applies) keyspace.put(key, args.bytes(2), expiry)
@@ -53,7 +54,7 @@ const set: KeyspaceCommandHandler = (keyspace, args, reply) => {
   else reply.null()
 }
 
-/** A value whose expiry time has passed is not stored. It gets the events that Redis would send for it. */
+/** A value whose expiry time has passed is not stored. As in Redis, it also gets the event `expired`. */
 const eventsOfSetWithExpiry = eventsPerKey(({ exists }) =>
   exists ? ['set', 'expire'] : ['set', 'expire', 'expired'],
 )
@@ -67,7 +68,7 @@ const eventsOfSet: EventRule = (changed, args) => {
 const eventsOfGetEx: EventRule = (changed, args) =>
   eventOrDel(args.upper(2) === 'PERSIST' ? 'persist' : 'expire')(changed, args)
 
-/** A key that is named twice has two events. */
+/** Lists the events of MSET and MSETNX. A key that is named twice gets two events. */
 const eventsOfSetAll: EventRule = (_, args) =>
   keyIndexesOfPairs(args).map((i) => [readKeyArgument(args, i), ['set']])
 
@@ -114,6 +115,7 @@ const setAll: KeyspaceCommandHandler = (keyspace, args, reply) => {
   reply.ok()
 }
 
+/** Implements MSETNX, and SETNX as the case of one key. */
 const setAllIfAbsent: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const applies = keyIndexesOfPairs(args).every((i) => keyspace.item(readKeyArgument(args, i)) === null)
   if (applies) putAll(keyspace, args)
@@ -154,8 +156,8 @@ const setRange: KeyspaceCommandHandler = (keyspace, args, reply) => {
   reply.integer(part.length === 0 ? before.length : overwrite(keyspace, key, before, offset, part))
 }
 
-/** Implements GETEX key [PERSIST | EX seconds | ...]. The expiry is checked only if the key exists. */
-const getWithExpiry: KeyspaceCommandHandler = (keyspace, args, reply) => {
+/** Implements GETEX key [PERSIST | EX seconds | ...]. The time is parsed only if the key exists. */
+const getAndSetExpiry: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const key = readKeyArgument(args, 1)
   const option = args.count > 2 ? args.upper(2) : ''
   const persists = option === 'PERSIST' && args.count === 3
@@ -193,18 +195,18 @@ const getAll: KeyspaceCommandHandler = (keyspace, args, reply) => {
 
 export const STRING_COMMANDS: readonly RedisCommand[] = [
   { ...READ, name: 'get', arity: 2, summary: 'Reads a value.', run: get },
-  { ...READ, name: 'strlen', arity: 2, summary: 'Length of a value.', run: getLength },
+  { ...READ, name: 'strlen', arity: 2, summary: 'Returns the length of a value.', run: getLength },
   {
     ...READ,
     name: 'mget',
     arity: -2,
     keys: KEY_SPEC_ALL_ARGUMENTS,
     joins: 'values',
-    summary: 'Reads values at one moment.',
+    summary: 'Reads several values from one snapshot.',
     run: getAll,
   },
-  { ...RANGE, name: 'getrange', run: getRange },
-  { ...RANGE, name: 'substr', run: getRange },
+  { ...READ_RANGE, name: 'getrange', run: getRange },
+  { ...READ_RANGE, name: 'substr', run: getRange },
   { ...WRITE, name: 'set', arity: -3, summary: 'Sets a value.', events: eventsOfSet, run: set },
   {
     ...FAST_WRITE,
@@ -220,7 +222,7 @@ export const STRING_COMMANDS: readonly RedisCommand[] = [
     ...FAST_WRITE,
     name: 'getset',
     arity: 3,
-    summary: 'Sets a value and reads the one before.',
+    summary: 'Sets a value and returns the old value.',
     events: changeEvent('set'),
     run: getAndSet,
   },
@@ -236,9 +238,9 @@ export const STRING_COMMANDS: readonly RedisCommand[] = [
     ...READ_AND_CHANGE,
     name: 'getex',
     arity: -2,
-    summary: 'Reads a value, sets its expiry.',
+    summary: 'Reads a value and changes its expiry time.',
     events: eventsOfGetEx,
-    run: getWithExpiry,
+    run: getAndSetExpiry,
   },
   {
     ...WRITE,

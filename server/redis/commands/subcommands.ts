@@ -19,15 +19,15 @@ const QUOTED_SUBCOMMAND_LENGTH_MAX = 128
 export const createSubcommandDispatcher =
   (name: string, table: SubcommandTable): SessionCommandHandler =>
   (session, args, reply, mayWait) => {
-    const wanted = args.lower(1)
-    if (wanted === 'help' && args.count === 2) return writeHelp(name, table, reply)
-    const found = Object.hasOwn(table, wanted) ? table[wanted] : undefined
-    if (found === undefined)
+    const subcommandName = args.lower(1)
+    if (subcommandName === 'help' && args.count === 2) return writeHelp(name, table, reply)
+    const subcommand = Object.hasOwn(table, subcommandName) ? table[subcommandName] : undefined
+    if (subcommand === undefined)
       throw new ReplyError(
         `ERR unknown subcommand '${args.text(1).slice(0, QUOTED_SUBCOMMAND_LENGTH_MAX)}'. Try ${name.toUpperCase()} HELP.`,
       )
-    checkArity(found, args, `${name}|${wanted}`)
-    return found.serve(session, args, reply, mayWait)
+    checkArity(subcommand, args, `${name}|${subcommandName}`)
+    return subcommand.serve(session, args, reply, mayWait)
   }
 
 /** Creates the fields of a command that consists of these subcommands. */

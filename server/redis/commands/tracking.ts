@@ -10,8 +10,10 @@ import type { SubcommandTable } from './subcommands.ts'
 
 /** The maximum number of prefixes of one connection. Each new prefix is compared with all others. */
 const PREFIXES_MAX = 1000
+/** The maximum size of all prefixes of one connection together. */
 const PREFIX_BYTES_MAX = 4 * 1024 * 1024
 
+/** A proxy appends this to the error for an unknown REDIRECT id, which may belong to another proxy. */
 const PROXY_REDIRECT_HINT =
   ' at this node; open both connections at the same node, or use RESP3 without REDIRECT'
 
@@ -22,7 +24,7 @@ const PROXY_REDIRECT_HINT =
 function parseTrackingOptions(session: RedisSession, args: RespRequestArguments): ClientTrackingOptions {
   let redirect: number | null = null
   const prefixes: string[] = []
-  const given = new Set<string>()
+  const modes = new Set<string>()
   for (let i = 3; i < args.count; i++) {
     const option = args.upper(i)
     const value = i + 1 < args.count ? args.text(i + 1) : null
@@ -33,19 +35,19 @@ function parseTrackingOptions(session: RedisSession, args: RespRequestArguments)
     } else if (option === 'PREFIX' && value !== null) {
       prefixes.push(value)
       i++
-    } else if (/^(BCAST|OPTIN|OPTOUT|NOLOOP)$/.test(option)) given.add(option)
+    } else if (/^(BCAST|OPTIN|OPTOUT|NOLOOP)$/.test(option)) modes.add(option)
     else throwSyntaxError()
   }
-  const broadcast = given.has('BCAST')
+  const broadcast = modes.has('BCAST')
   if (prefixes.length > 0 && !broadcast)
     throw new ReplyError('ERR PREFIX option requires BCAST mode to be enabled')
-  const opt = parseOptMode(given)
+  const opt = parseOptMode(modes)
   if (opt !== null && broadcast) throw new ReplyError('ERR OPTIN and OPTOUT are not compatible with BCAST')
   const existing = session.tracking?.prefixes ?? []
   checkPrefixLimits([...existing, ...prefixes])
   checkNoOverlap(prefixes, existing)
-  const all = [...new Set([...existing, ...prefixes])].sort()
-  return { redirect, broadcast, prefixes: all, opt, noLoop: given.has('NOLOOP') }
+  const merged = [...new Set([...existing, ...prefixes])].sort()
+  return { redirect, broadcast, prefixes: merged, opt, noLoop: modes.has('NOLOOP') }
 }
 
 /** @throws {ReplyError} the same user has no connection with this id at this server. */
@@ -63,17 +65,18 @@ function checkPrefixLimits(prefixes: readonly string[]): void {
     throw new ReplyError(`ERR the prefixes of a connection have at most ${PREFIX_BYTES_MAX} bytes`)
 }
 
-function parseOptMode(given: ReadonlySet<string>): ClientTrackingOptions['opt'] {
-  if (given.has('OPTIN') && given.has('OPTOUT'))
+function parseOptMode(modes: ReadonlySet<string>): ClientTrackingOptions['opt'] {
+  if (modes.has('OPTIN') && modes.has('OPTOUT'))
     throw new ReplyError("ERR You can't specify both OPTIN mode and OPTOUT mode")
-  if (given.has('OPTIN')) return 'in'
-  return given.has('OPTOUT') ? 'out' : null
+  if (modes.has('OPTIN')) return 'in'
+  return modes.has('OPTOUT') ? 'out' : null
 }
 
 /** @throws {ReplyError} one of the prefixes is the beginning of another. */
 function checkNoOverlap(provided: readonly string[], existing: readonly string[]): void {
   for (const [i, prefix] of provided.entries()) {
-    // This comparison is many times faster than `startsWith` for long prefixes.
+    // Tests whether one prefix begins with the other. This is many times faster than `startsWith`
+    // for long prefixes.
     const overlaps = (other: string) => prefix.slice(0, other.length) === other.slice(0, prefix.length)
     const existingConflict = existing.find((other) => other !== prefix && overlaps(other))
     const conflict = existingConflict ?? provided.slice(i + 1).find(overlaps)
@@ -86,22 +89,21 @@ function checkNoOverlap(provided: readonly string[], existing: readonly string[]
 }
 
 function setTracking(session: RedisSession, args: RespRequestArguments, reply: ReplyWriter): void {
-  const { tracking } = session.listener
-  const wanted = args.upper(2)
-  if (wanted === 'OFF') {
+  const onOrOff = args.upper(2)
+  if (onOrOff === 'OFF') {
     session.caching = null
-    tracking.end(session)
+    session.listener.tracking.end(session)
     return reply.ok()
   }
-  if (wanted !== 'ON') throwSyntaxError()
+  if (onOrOff !== 'ON') throwSyntaxError()
   const options = parseTrackingOptions(session, args)
   const old = session.tracking
-  const advice = 'before disabling tracking for this client, and then re-enabling it with a different mode.'
+  const suffix = 'before disabling tracking for this client, and then re-enabling it with a different mode.'
   if (old !== null && old.broadcast !== options.broadcast)
-    throw new ReplyError(`ERR You can't switch BCAST mode on/off ${advice}`)
+    throw new ReplyError(`ERR You can't switch BCAST mode on/off ${suffix}`)
   if (old !== null && old.opt !== null && options.opt !== null && old.opt !== options.opt)
-    throw new ReplyError(`ERR You can't switch OPTIN/OPTOUT mode ${advice}`)
-  tracking.begin(session, options)
+    throw new ReplyError(`ERR You can't switch OPTIN/OPTOUT mode ${suffix}`)
+  session.listener.tracking.begin(session, options)
   if (options.opt === null) session.caching = null
   reply.ok()
 }
@@ -110,10 +112,10 @@ function setTracking(session: RedisSession, args: RespRequestArguments, reply: R
  * Implements CLIENT TRACKING. With ON, it first waits until the change feed has begun. Otherwise the
  * client's first reads would have to be invalidated immediately.
  */
-const track: SessionCommandHandler = (session, args, reply, mayWait) => {
-  const feedStarted = mayWait && args.upper(2) === 'ON' ? session.listener.changes.untilBegun() : null
-  if (feedStarted === null) return setTracking(session, args, reply)
-  return feedStarted.then(() => (later) => setTracking(session, args, later))
+const setTrackingWhenReady: SessionCommandHandler = (session, args, reply, mayWait) => {
+  const feedBegun = mayWait && args.upper(2) === 'ON' ? session.listener.changes.untilBegun() : null
+  if (feedBegun === null) return setTracking(session, args, reply)
+  return feedBegun.then(() => (later) => setTracking(session, args, later))
 }
 
 const setCaching: SessionCommandHandler = (session, args, reply) => {
@@ -122,13 +124,13 @@ const setCaching: SessionCommandHandler = (session, args, reply) => {
       'ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled',
     )
   const { opt } = session.tracking
-  const wanted = args.lower(2)
-  if (wanted !== 'yes' && wanted !== 'no') throwSyntaxError()
-  if (wanted === 'yes' && opt !== 'in')
+  const choice = args.lower(2)
+  if (choice !== 'yes' && choice !== 'no') throwSyntaxError()
+  if (choice === 'yes' && opt !== 'in')
     throw new ReplyError('ERR CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode.')
-  if (wanted === 'no' && opt !== 'out')
+  if (choice === 'no' && opt !== 'out')
     throw new ReplyError('ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode.')
-  session.caching = wanted
+  session.caching = choice
   reply.ok()
 }
 
@@ -138,7 +140,7 @@ const setCaching: SessionCommandHandler = (session, args, reply) => {
 export const invalidationRedirectClientId = ({ tracking }: RedisSession): number =>
   tracking === null ? -1 : (tracking.redirect ?? 0)
 
-function flagsOf({ tracking, caching, isRedirectBroken }: RedisSession): string[] {
+function trackingFlags({ tracking, caching, isRedirectBroken }: RedisSession): string[] {
   if (tracking === null) return ['off']
   const { broadcast, opt, noLoop } = tracking
   return [
@@ -155,7 +157,7 @@ const trackingInfo: SessionCommandHandler = (session, _, reply) => {
   const { broadcast = false, prefixes = [] } = session.tracking ?? {}
   reply.map(3)
   reply.text('flags')
-  reply.textSet(flagsOf(session))
+  reply.textSet(trackingFlags(session))
   reply.pairs({
     redirect: invalidationRedirectClientId(session),
     prefixes: broadcast && prefixes.length === 0 ? [''] : prefixes,
@@ -163,7 +165,7 @@ const trackingInfo: SessionCommandHandler = (session, _, reply) => {
 }
 
 export const TRACKING_SUBCOMMANDS: SubcommandTable = {
-  tracking: { arity: -3, serve: track },
+  tracking: { arity: -3, serve: setTrackingWhenReady },
   caching: { arity: 3, serve: setCaching },
   trackinginfo: { arity: 2, serve: trackingInfo },
   getredir: { arity: 2, serve: (session, _, reply) => reply.integer(invalidationRedirectClientId(session)) },

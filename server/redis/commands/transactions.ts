@@ -48,17 +48,22 @@ const readVersions: KeyspaceCommandHandler = (keyspace, args, reply) => {
   reply.simple(`${versions.join(' ')}${absentKeys === null ? '' : `,${keyspace.seq},${absentKeys.lastMove}`}`)
 }
 
-/** Returns what `readVersions`, the first request of `result`, has read. It writes no reply. */
+/**
+ * Parses the reply of `readVersions`, which must be the first request of `result`. It uses `reply` only as a
+ * temporary buffer, and leaves nothing in it.
+ */
 function parseWatchedVersions(result: ExecutedBatchResult, reply: ReplyWriter): WatchedVersion[] {
   const replyStart = reply.length
   result.writeReply(0, reply)
-  const [versions = '', at, lastMove] = reply.written.toString('latin1', replyStart + 1).split(',')
+  const text = reply.written.toString('latin1', replyStart + '+'.length)
+  const [versions = '', commitPoint, lastMove] = text.split(',')
   reply.rewind(replyStart)
-  const absent = at === undefined ? null : { version: Number(at), lastMove: Number(lastMove) }
+  const absent =
+    commitPoint === undefined ? null : { version: Number(commitPoint), lastMove: Number(lastMove) }
   return versions.split(' ').map((version) => (Number(version) === 0 ? absent : asSeq(Number(version))))
 }
 
-const seqIfPresent = (version: WatchedVersion): number | null =>
+const versionIfPresent = (version: WatchedVersion): number | null =>
   typeof version === 'number' ? version : null
 
 function watch(session: RedisSession, args: RespRequestArguments): void {
@@ -75,7 +80,7 @@ function watch(session: RedisSession, args: RespRequestArguments): void {
     // EXEC compares with these versions, so the client must not go on to read older ones from its cache.
     // Mutant: watch-overtakes-invalidation
     if (session.tracking !== null)
-      session.listener.tracking.invalidate(session, keys, versions.map(seqIfPresent))
+      session.listener.tracking.invalidate(session, keys, versions.map(versionIfPresent))
     reply.ok()
   }
   session.pipeline.addTransaction({
@@ -87,7 +92,10 @@ function watch(session: RedisSession, args: RespRequestArguments): void {
   })
 }
 
-/** Returns the keys of a read that WATCH found absent at a replica that remembers no deletions. */
+/**
+ * Returns those keys of a read that were absent when WATCH ran at a replica that remembers no deletions.
+ * Returns no keys for a write.
+ */
 export const watchedKeysThatWereAbsent = (
   { multi }: RedisSession,
   command: RedisCommand,
@@ -98,8 +106,8 @@ export const watchedKeysThatWereAbsent = (
     : extractCommandKeys(command, args).filter((key) => multi.watched.get(key) === null)
 
 /**
- * Runs a read together with a check of whether its `absent` keys exist by now. With Raft, the replicas
- * remember no deletions, so EXEC alone would miss this:
+ * Runs a read, and marks each of the `absent` watched keys as changed if it exists now. In a cluster that
+ * replicates with Raft, the replicas remember no deletions, so EXEC alone would miss this race:
  *
  * 1. The client watches x, which is absent.
  * 2. Another client creates x, and our client reads it.
@@ -128,7 +136,7 @@ export function submitReadWithAbsentKeyCheck(
 
 /**
  * Implements EXEC. A queued command cannot wait, so EXEC first does the waiting for two kinds of commands:
- * - A subscription needs the same wait as outside MULTI.
+ * - A subscription waits until it can receive its messages (`untilSubscribable`), as it does outside MULTI.
  * - DBSIZE counts the keys of this server's replicas. A strong read before it ensures that these replicas
  *   have committed every acknowledged write.
  */
@@ -196,6 +204,7 @@ interface ExecutedTransaction {
   readonly receivers: readonly number[]
 }
 
+/** Whether a queued command may switch tracking on. It runs after the reads, which must then be tracked. */
 const mayBeginTracking = ({ command, args }: RedisRequest): boolean =>
   ['client|tracking', 'client|caching'].includes(fullCommandName(command, args))
 
@@ -235,7 +244,7 @@ function writeExecReply(
   session.caching = null
 }
 
-/** The units of work for a command such as INFO. */
+/** The units of work for a queued command about the connection or the server that is slow, such as INFO. */
 const COST_OF_SLOW_COMMAND = 100
 /** This many bytes of a reply count as one unit of work. */
 const REPLY_BYTES_PER_UNIT = 32
@@ -268,7 +277,7 @@ const WATCH: SessionCommand = {
   name: 'watch',
   arity: -2,
   keys: KEY_SPEC_ALL_ARGUMENTS,
-  summary: 'EXEC does nothing if one of these keys changes before it.',
+  summary: 'Makes the next EXEC do nothing if one of these keys has changed.',
   serve: watch,
   run: readVersions,
 }
@@ -279,7 +288,7 @@ export const TRANSACTION_COMMANDS: readonly SessionCommand[] = [
     ...BASE,
     name: 'unwatch',
     arity: 1,
-    summary: 'Forgets what is watched.',
+    summary: 'Stops watching all keys.',
     serve: ({ multi }, _, reply) => {
       multi.unwatch()
       reply.ok()
@@ -301,14 +310,14 @@ export const TRANSACTION_COMMANDS: readonly SessionCommand[] = [
     name: 'exec',
     arity: 1,
     flags: ['noscript', 'loading', 'stale'],
-    summary: 'Carries a transaction out.',
+    summary: 'Executes the queued commands of a transaction.',
     serve: execWhenReady,
   },
   {
     ...BASE,
     name: 'discard',
     arity: 1,
-    summary: 'Forgets a transaction.',
+    summary: 'Discards the queued commands of a transaction.',
     serve: ({ multi }, _, reply) => {
       if (!multi.isOpen) throw new ReplyError('ERR DISCARD without MULTI')
       multi.clear()

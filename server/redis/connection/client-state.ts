@@ -11,10 +11,11 @@ export interface ClientTrackingOptions {
    * read.
    */
   readonly broadcast: boolean
+  /** The key prefixes for `broadcast`. An empty list means all keys. */
   readonly prefixes: readonly string[]
   /**
-   * `in`: only reads after CLIENT CACHING YES are tracked. `out`: all reads are tracked, except those after
-   * CLIENT CACHING NO.
+   * Which reads are tracked. `in` (OPTIN): only those after CLIENT CACHING YES. `out` (OPTOUT): all except
+   * those after CLIENT CACHING NO. Null: all.
    */
   readonly opt: 'in' | 'out' | null
   /** If true, the client gets no invalidations for its own writes. */
@@ -36,6 +37,7 @@ export const SUBSCRIPTION_KIND_BY_COMMAND: Readonly<Record<string, SubscriptionK
  */
 export abstract class RedisClientState {
   readonly listenerName = 'redis'
+  /** The name that the client has chosen with CLIENT SETNAME or HELLO; empty if it has none. */
   name = ''
   /** The version of RESP. */
   protocol: 2 | 3 = 2
@@ -59,11 +61,12 @@ export abstract class RedisClientState {
   }
   /** The client's address and port. */
   abstract readonly remote: string
+  /** The client's user, or null until the client has logged in. */
   abstract principal: Principal | null
   abstract readonly closed: boolean
   /**
-   * True if the client is connected to this server's replica port. There the server appears as a Redis
-   * replica. A proxy does so for all chains. Any other server does so for the chains whose head it is not.
+   * True if the client is connected to this server's replica port. There a proxy appears as a Redis replica
+   * of all chains, and any other server as a Redis replica of the chains in which it is not the head.
    */
   abstract readonly isReplicaPort: boolean
 

@@ -38,8 +38,8 @@ import { answerGets } from './short-reads.ts'
 /** The last command of a client that has sent none, as CLIENT LIST shows it. */
 const NO_COMMAND = 'NULL'
 /** After we have ended a connection, the client has this long to close it. */
-const QUIT_GRACE_MS = 500
-/** Among cheap reads, the time slice is checked after this many bytes of requests. */
+const CLOSE_GRACE_MS = 500
+/** While only cheap reads arrive, `#loop` checks the time slice once per this many bytes of requests. */
 const SLICE_CHECK_INTERVAL_BYTES = 4096
 /** Longer replies do not wait for a burst (`reply-bursts.ts`): copying them costs more than it saves. */
 const BURST_REPLY_BYTES_MAX = 4000
@@ -57,10 +57,14 @@ export interface RedisConnectionServices extends RedisListenerServices {
   readonly memoryLimit: BufferMemoryLimit
   /** Bytes that have arrived in all connections and wait to be handled. */
   inputBytes: number
+  /** @throws {ReplyError} the client may not run this command, or this server is cut off. */
   admit(connection: RedisClientConnection, command: RedisCommand, args: RespRequestArguments): void
+  /** Logs the command if it is about to change the server, or to delete all keys. */
   audit(connection: RedisClientConnection, command: RedisCommand, args: RespRequestArguments): void
+  /** Counts the connection against a user's quota. Returns false if the user has too many connections. */
   takeConnectionSlot(connection: RedisClientConnection, principal: Principal | null): boolean
   onClosed(connection: RedisClientConnection): void
+  /** Reports why we close a connection: it has broken the protocol, or exceeded a limit. */
   onProtocolError(remote: string, reason: string): void
 }
 
@@ -80,7 +84,9 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   readonly #socket: ClientSocket
   #principal: Principal | null
   readonly #reader = new RespRequestReader(REDIS_LISTENER_LIMITS)
+  /** Whether a command's handler has returned a promise, and the command's reply is not written yet. */
   #hasAsyncCommand = false
+  /** Writes the reply of the asynchronous command. Null until its promise has settled. */
   #asyncReply: AsyncReply | null = null
   /** The next request, while it waits for earlier requests to finish. */
   #waitingRequest: RespRequestArguments | null = null
@@ -88,19 +94,24 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   #hasAskedForScript = false
   /** Whether the sentinel counts this connection as one that uses keys or channels. */
   #usesData = false
+  /** Why the input could not be parsed. The client gets this error after the replies to earlier requests. */
   #protocolError: string | null = null
   /** Whether the client has closed its sending side. */
   #isHalfClosed = false
   /** Whether the connection ends once the requests that have begun are answered. */
   #isDraining = false
+  /** Whether `end` was called. No further request is executed then. */
   #isEnding = false
   #closed = false
+  /** Whether `#work` is running. The shared reply buffer then belongs to this connection. */
   #isWorking = false
+  /** Whether we have stopped reading from the socket (see `#applyBackpressure`). */
   #isPaused = false
   /**
    * True while this connection has yielded to other connections, and waits for the scheduler to resume it.
    */
   #awaitsScheduler = false
+  /** The part of the listener's `inputBytes` that this connection has added. */
   #countedInputBytes = 0
   /** Whether input has just arrived, and all its requests so far were short reads (`short-reads.ts`). */
   #isOnFastPath = false
@@ -139,9 +150,9 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     })
     socket.on('data', (chunk: Buffer) => this.#onData(chunk))
     socket.on('drain', () => this.queue.wake())
-    socket.on('timeout', () => this.giveUp('it sends requests and reads no replies'))
+    socket.on('timeout', () => this.giveUp('it reads no replies, or has been half-closed for too long'))
     socket.on('end', () => this.#onHalfClose())
-    socket.on('close', () => this.#onHangUp())
+    socket.on('close', () => this.#onSocketClose())
     this.#expectLogin()
   }
 
@@ -182,7 +193,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     return (
       this.#reader.pendingBytes +
       (this.#waitingRequest?.byteLength ?? 0) +
-      this.multi.bytes +
+      this.multi.queuedBytes +
       this.multi.watchedBytes
     )
   }
@@ -195,6 +206,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     return this.#closed || (this.#isHalfClosed && !this.#hasRequests)
   }
 
+  /** Whether some request, or a part of a split request, has arrived and has not begun yet. */
   get #hasRequests(): boolean {
     return this.#waitingRequest !== null || this.#reader.pendingBytes > 0 || this.pipeline.isSplitting
   }
@@ -243,18 +255,19 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     this.queue.wake()
   }
 
-  /** Handles a disconnect. A write that the client sent just before disconnecting is still executed. */
-  #onHangUp(): void {
+  /** Handles the socket's `close` event. A write that the client sent just before it is still executed. */
+  #onSocketClose(): void {
     this.queue.isAbandoned = true
     if (!this.#awaitsScheduler) this.#closeUnlessWriting()
   }
 
   /** Closes the connection, unless requests wait behind an unfinished write. Those must still be executed. */
   #closeUnlessWriting(): void {
-    if (!(this.#hasRequests && this.pipeline.isWriting)) this.#onClose()
+    if (!(this.#hasRequests && this.pipeline.isWriting)) this.#release()
   }
 
-  #onClose(): void {
+  /** Marks the connection as closed, drops its requests, and removes it from the listener. */
+  #release(): void {
     if (this.#closed) return
     this.#closed = true
     this.queue.isAbandoned = true
@@ -290,6 +303,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       // answered, and the connection cannot continue.
       reply.rewind(0)
       this.kill()
+      // No reply is possible. We call `errorFor` only because it reports an unexpected error.
       this.listener.programServices.errorFor(error)
     } finally {
       this.#isWorking = false
@@ -305,7 +319,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
    * request may be a write, so the connection of a client that has left must not be closed yet.
    */
   #hasMissedTimeSlice(takenBytesBefore: number): boolean {
-    return this.#awaitsScheduler && !this.pipeline.hasMore && this.#reader.takenBytes === takenBytesBefore
+    return this.#awaitsScheduler && !this.pipeline.canAdvance && this.#reader.takenBytes === takenBytesBefore
   }
 
   /** Writes replies and takes requests, until the connection has to wait or its time slice is over. */
@@ -326,14 +340,14 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       }
 
       wasAnsweredAtOnce = this.#tryAnswerGets(reply)
-      if (wasAnsweredAtOnce || this.pipeline.hasMore) continue
+      if (wasAnsweredAtOnce || this.pipeline.canAdvance) continue
       const step = this.#takeNextRequest(reply)
       wasAnsweredAtOnce = step === 'answered-at-once'
       if (step === 'answered-at-once' || step === 'taken') continue
 
       // No further read can join the open batch now. If there is one, the next pass of this loop sends it.
       if (this.pipeline.closeReadBatch()) continue
-      if (step === 'no-request') this.#endIfOver(reply)
+      if (step === 'no-request') this.#endIfDone(reply)
       return
     }
   }
@@ -387,12 +401,12 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
 
   /**
    * Discards the reply of the request that follows CLIENT REPLY SKIP.
-   * @returns false if that request has not finished yet.
+   * @returns false if `#loop` must stop, because that request waits for its result.
    */
   #discardSkippedReply(reply: ReplyWriter): boolean {
     if (this.#replyMode !== 'skip-current' || this.#waitingRequest !== null) return true
     this.pipeline.closeReadBatch()
-    if (this.pipeline.hasMore) return true
+    if (this.pipeline.canAdvance) return true
     if (!this.#isIdle) return false
     reply.rewind(0)
     this.#replyMode = 'all'
@@ -411,6 +425,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     this.#replyMode = mode
   }
 
+  /** Whether CLIENT REPLY suppresses the current reply. */
   get #isSilent(): boolean {
     return this.#replyMode === 'none' || this.#replyMode === 'skip-current'
   }
@@ -429,7 +444,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   }
 
   /** Ends the connection if no further request can come, and all have been answered. */
-  #endIfOver(reply: ReplyWriter): void {
+  #endIfDone(reply: ReplyWriter): void {
     if (!this.#isIdle) return
     if (this.#protocolError !== null) {
       this.listener.statistics.protocolErrors++
@@ -504,8 +519,9 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     reply: ReplyWriter,
   ): boolean {
     if (!this.#isIdle) {
-      // Only MOVED is queued behind pending writes. After any other error, the request is dispatched again.
-      const isQueued = hasRespErrorCode(error, 'MOVED') && this.pipeline.refuseNext(error)
+      // The error must follow the replies to earlier requests. MOVED can be queued behind pending writes.
+      // With any other error, the request waits and is dispatched again later.
+      const isQueued = hasRespErrorCode(error, 'MOVED') && this.pipeline.queueRefusal(error)
       if (!isQueued) return false
     } else if (isHttpRequest(args)) {
       this.listener.onProtocolError(
@@ -529,6 +545,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     if (!mayFindScriptElsewhere(this.listener, hash)) return false
     if (!this.#isIdle) return true
     this.#hasAskedForScript = true
+    // The fetch writes no reply. When it ends, the EVALSHA is dispatched again.
     this.#awaitAsyncCommand(fetchScript(this.listener, hash).then(() => () => {}))
     return true
   }
@@ -577,6 +594,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   /**
    * Executes a command that concerns the connection or the server, after all earlier requests have been
    * answered.
+   * @returns false if it has to wait for earlier requests.
    */
   #serve(
     name: string,
@@ -607,6 +625,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     return true
   }
 
+  /** Records a command in the server's activity, now or when its promise settles. */
   #recordWhenEnded(operation: string, task: ReturnType<SessionCommandHandler>): void {
     const beganMs = this.listener.store.activity.inputBeganMs
     const record = () => recordEndedRequest(this, { operation, beganMs })
@@ -617,17 +636,18 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
 
   #awaitAsyncCommand(task: Promise<AsyncReply>): void {
     this.#hasAsyncCommand = true
-    const end = (writeReply: AsyncReply) => {
+    const finish = (writeReply: AsyncReply) => {
       this.#asyncReply = writeReply
       this.queue.wake()
     }
     const fail = (error: unknown) => {
       const { message } = this.listener.programServices.errorFor(error)
-      end((reply) => this.listener.refuse(reply, message))
+      finish((reply) => this.listener.refuse(reply, message))
     }
-    task.then(end, fail).catch(this.listener.onBug)
+    task.then(finish, fail).catch(this.listener.onBug)
   }
 
+  /** Empties the reply buffer: sends its content now, adds it to the next burst, or drops it if silent. */
   #flush(reply: ReplyWriter): void {
     if (reply.length === 0) return
     if (this.#isSilent) return reply.reset(false)
@@ -750,13 +770,13 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       if (this.#isHalfClosed) return // the socket closes once the last reply has left
       // Discard what the client still sends, so that it cannot keep the connection open.
       this.#socket.resume()
-      this.listener.environment.timers.after(QUIT_GRACE_MS, () => this.#socket.destroy())
+      this.listener.environment.timers.after(CLOSE_GRACE_MS, () => this.#socket.destroy())
     })
   }
 
   kill(): void {
     this.sendBurst()
     this.#socket.destroy()
-    this.#onClose()
+    this.#release()
   }
 }

@@ -12,12 +12,15 @@ import { isWriteCommand } from '../command.ts'
 import type { AtomicRequestBatch, BatchOutcome } from '../programs/store-operations.ts'
 import type { RedisSession } from './session.ts'
 
-/** Returns the keys that the writes of a batch name. A script may also change others. */
+/** Returns the key arguments of a batch's writes. A script may also change other keys. */
 export const keysNamedByWrites = ({ requests }: AtomicRequestBatch): Key[] => [
   ...new Set(requests.flatMap(({ command, keys }) => (isWriteCommand(command) ? keys : []))),
 ]
 
-/** Invalidates a key if the reply may reveal that another client has changed it. */
+/**
+ * Tells the listener's tracking that the batch's writes have ended, and invalidates the keys for which the
+ * reply may reveal a change by another client.
+ */
 export function trackBeforeReply(
   session: RedisSession,
   batch: AtomicRequestBatch,
@@ -32,7 +35,8 @@ export function trackBeforeReply(
   const changed = new Set(outcome.changed)
   tracking.endWrite(session, named, { keys: changed, seq: outcome.at })
   if (session.tracking?.noLoop) return
-  // A DEL changes nothing if another client was faster. Still, the cached value must not be read again.
+  // A write may change nothing because of another client: for example, a DEL of a key that was just deleted.
+  // The reply reveals that, so the client must not read the key from its cache again.
   const unchanged = named.filter((key) => !changed.has(key))
   tracking.invalidate(session, unchanged)
 }
@@ -50,6 +54,7 @@ export function trackAfterReply(
     if (!session.tracking?.noLoop) tracking.invalidate(session, outcome.changed)
   } else if (outcome.type === 'failure' && ERRORS[outcome.code].outcome === 'indefinite') {
     // NOLOOP does not apply, because the client cannot know what these keys hold now.
+    // A script may have changed keys that it does not name, so it invalidates all keys.
     if (batch.requests.some(({ command }) => command.group === 'scripting' && isWriteCommand(command)))
       tracking.invalidateAll(session)
     else tracking.invalidate(session, keysNamedByWrites(batch))

@@ -16,18 +16,22 @@ const COMMAND_OVERHEAD_BYTES = 256
 const NEVER_QUEUED = new Set(['exec', 'discard', 'multi', 'watch', 'quit', 'reset'])
 
 /** A version that no key has. A key that is watched with it counts as changed. */
-const CHANGED = asSeq(Number.MAX_SAFE_INTEGER)
+const CHANGED_VERSION = asSeq(Number.MAX_SAFE_INTEGER)
 
 export class MultiState<Command extends RedisCommand> {
+  /** True between MULTI and EXEC or DISCARD. */
   isOpen = false
-  /** Counts the work of the commands that the listener itself runs for EXEC. Null outside EXEC. */
+  /** Counts the work of the queued commands about the connection or the server. Null outside EXEC. */
   meter: WorkMeter | null = null
   /** True if a command could not be queued. EXEC then fails. */
   hasQueueError = false
   requests: RedisRequest<Command>[] = []
-  bytes = 0
+  /** The estimated memory that the queued requests use. */
+  queuedBytes = 0
   #argumentCount = 0
+  /** Each watched key, with the version that WATCH has read. */
   readonly watched = new Map<Key, WatchedVersion>()
+  /** The size of the watched keys, as it counts against `COMMAND_KEY_BYTES_MAX`. */
   watchedBytes = 0
 
   static isNeverQueued(command: RedisCommand): boolean {
@@ -53,7 +57,7 @@ export class MultiState<Command extends RedisCommand> {
    * @throws {ReplyError} the transaction would be too long.
    */
   queue(request: RedisRequest<Command>): void {
-    const bytes = this.bytes + COMMAND_OVERHEAD_BYTES + request.args.byteLength
+    const bytes = this.queuedBytes + COMMAND_OVERHEAD_BYTES + request.args.byteLength
     if (bytes > REDIS_LISTENER_LIMITS.queuedBytesMax)
       throw new ReplyError(`ERR a transaction has at most ${REDIS_LISTENER_LIMITS.queuedBytesMax} bytes`)
     const argumentCount = this.#argumentCount + request.args.count
@@ -64,7 +68,7 @@ export class MultiState<Command extends RedisCommand> {
       throw new ReplyError(
         `ERR a transaction has at most ${REDIS_LISTENER_LIMITS.queuedMax} commands with ${REDIS_LISTENER_LIMITS.argumentsMax} arguments together`,
       )
-    this.bytes = bytes
+    this.queuedBytes = bytes
     this.#argumentCount = argumentCount
     this.requests.push(request)
   }
@@ -78,7 +82,7 @@ export class MultiState<Command extends RedisCommand> {
 
   /** Records that a watched key has changed. EXEC then does nothing, even if the change is undone. */
   noteChange(key: Key): void {
-    this.watched.set(key, CHANGED)
+    this.watched.set(key, CHANGED_VERSION)
   }
 
   unwatch(): void {
@@ -91,7 +95,7 @@ export class MultiState<Command extends RedisCommand> {
     this.isOpen = false
     this.hasQueueError = false
     this.requests = []
-    this.bytes = 0
+    this.queuedBytes = 0
     this.#argumentCount = 0
     this.unwatch()
   }

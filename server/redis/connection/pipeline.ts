@@ -45,18 +45,20 @@ import { answerShortRead } from './short-reads.ts'
 import { SplitRequest } from './split-request.ts'
 import { failureToRedisError } from './store-errors.ts'
 
+/** The requests of a batch and their keys. Both lists grow while further reads join the batch. */
 interface RequestGroup extends AtomicRequestBatch {
   readonly requests: RedisRequestWithKeys[]
   readonly keys: Key[]
 }
 
-/** A group of requests that passes through the pipeline together. */
+/** A group of requests that passes through the pipeline together, with its route and its progress. */
 interface Batch extends RequestGroup {
   /** Null if the requests name no key. This server then runs them locally. */
   readonly chain: ChainId | null
   /** If true, the batch is ordered among the writes at the head. Otherwise any replica can answer it. */
   readonly isAtHead: boolean
   readonly transaction: RedisTransaction | null
+  /** True if the store has received the batch, or if the batch runs locally and so needs no sending. */
   isSent: boolean
   /** When the batch began to run, by the clock of `store.activity`. */
   beganMs: number
@@ -74,10 +76,11 @@ interface Batch extends RequestGroup {
 
 /** The `operation` of a transaction that only publishes one message. */
 const PUBLISH_OPERATION = 'publish'
-/** At most this many error replies wait behind one write (see `refuseNext`). */
+/** At most this many error replies wait behind one write (see `queueRefusal`). */
 const REFUSALS_IN_ROW_MAX = 16
 const NONE = [] as const
 const EMPTY_GROUP: RequestGroup = { requests: [], keys: [], watched: null, isTracked: false }
+/** The outcome of a batch that has no commands, and only publishes a message. */
 const NOTHING_EXECUTED: ExecutedBatchResult = {
   type: 'done',
   count: 0,
@@ -92,7 +95,7 @@ const NO_WATCHED_KEYS: RedisTransaction['watched'] = new Map()
 export class CommandPipeline {
   readonly #session: RedisSession
   readonly #listener: RedisListenerServices
-  readonly #onAnswered: () => void
+  readonly #onOutcome: () => void
   readonly #lane: WriteLane
   readonly #refusedWrites: RefusedWrites
   /**
@@ -106,17 +109,18 @@ export class CommandPipeline {
   /** The request whose parts run now, one at a time. No other request is under way then. */
   #split: SplitRequest | null = null
   #splitBeganMs = 0
+  /** How many keys the next batch of reads may have (see `#adaptReadBatchSize`). */
   #readKeysMax: number = REDIS_LISTENER_LIMITS.firstReadKeysMax
   /** The number of reads that were sent to the head since the last write. */
-  #readsInRow = 0
+  #readsSinceWrite = 0
   /** The number of reads that `add` has answered at once. */
   shortReadCount = 0
 
-  /** `onAnswered` is called from inside the store, so it must not call the store. */
-  constructor(session: RedisSession, input: ConnectionInputOffsets, onAnswered: () => void) {
+  /** `onOutcome` is called when a batch gets its outcome. It runs inside the store, and must not call it. */
+  constructor(session: RedisSession, input: ConnectionInputOffsets, onOutcome: () => void) {
     this.#session = session
     this.#listener = session.listener
-    this.#onAnswered = onAnswered
+    this.#onOutcome = onOutcome
     this.#lane = session.listener.store.openLane()
     this.#refusedWrites = new RefusedWrites(input)
   }
@@ -150,11 +154,12 @@ export class CommandPipeline {
   }
 
   /** Whether `advance` has a batch to send or a reply to write. */
-  get hasMore(): boolean {
+  get canAdvance(): boolean {
     const first = this.#batches[0]
     return first !== undefined && (!first.isSent || first.outcome !== null)
   }
 
+  /** Drops all requests without answering them, when the connection has closed. */
   clear(): void {
     for (const { reservation } of this.#batches) reservation?.release()
     this.#batches = []
@@ -191,14 +196,14 @@ export class CommandPipeline {
       )
     if (isWrite) {
       if (!this.#mayGoToHead(chain)) return false
-      this.#readsInRow = 0
+      this.#readsSinceWrite = 0
     } else {
       // This read directly follows a write, so the client believes that this server is the head (the Redis
       // master) for the key. If it is not, redirect the client, which then updates its slot map.
       if (!isWriter && !this.#session.readOnly && !this.#listener.proxies)
         throw new ReplyError(this.#listener.topology.redirection(keys[0] as Key))
       if (!this.#readsSmallValue(command, chain, keys) || !this.#mayGoToHead(chain)) return false
-      this.#readsInRow++
+      this.#readsSinceWrite++
     }
     return this.#start(createBatch(this.#groupWith({ command, args, keys }), chain, 'head'))
   }
@@ -276,7 +281,7 @@ export class CommandPipeline {
    *
    * @returns false if the request has to wait.
    */
-  refuseNext(text: string): boolean {
+  queueRefusal(text: string): boolean {
     const last = this.#batches.at(-1)
     if (!last?.isAtHead) return false
     last.refusals ??= []
@@ -316,6 +321,7 @@ export class CommandPipeline {
       this.#writeRepliesAndInvalidations(batch, batch.outcome, reply)
     }
     batches.splice(0, writtenCount)
+    // A replica may answer only the first reads of a batch. The others form a new batch.
     if (writtenCount > 0 && first.outcome.type === 'done' && first.outcome.count < first.requests.length)
       batches.unshift(batchOfRemainingReads(first, first.outcome.count))
     return true
@@ -326,6 +332,7 @@ export class CommandPipeline {
     const { proxies, topology, programServices } = this.#listener
     if (!proxies || !topology.needSeveralRequests(keys)) return false
     const isMset = command.joins === 'ok'
+    // An MSET that lacks a value is not split, so that it fails as a whole.
     const hasWholePairs = args.count % 2 === 1
     return !isMset || (programServices.settings().splitMset === true && hasWholePairs)
   }
@@ -344,7 +351,7 @@ export class CommandPipeline {
     })
   }
 
-  /** Takes the outcome of a part, and then retries it, starts the next part, or ends the request. */
+  /** Handles the outcome of a part of a split request: retries the part, starts the next one, or replies. */
   #endPart(split: SplitRequest, part: Batch, outcome: BatchOutcome, reply: ReplyWriter): true {
     this.#batches.shift()
     if (this.#session.tracking !== null) {
@@ -373,7 +380,7 @@ export class CommandPipeline {
     return true
   }
 
-  /** Writes the reply of a part. The client does not get it, so an error in it is not recorded. */
+  /** Writes the reply of a part. The client never sees this reply, so no error is recorded for the client. */
   #writePartReply(part: Batch, outcome: BatchOutcome, reply: ReplyWriter): void {
     this.#listener.replyingTo = null
     this.#writeReplies(part, outcome, reply)
@@ -381,7 +388,8 @@ export class CommandPipeline {
   }
 
   /**
-   * Runs a step of a split request. An error ends the request, and is UNCERTAIN if a part has written.
+   * Runs a step of a split request. An error ends the request. The client gets it as an UNCERTAIN error if
+   * an earlier part has changed keys.
    */
   #runSplitStep(split: SplitRequest, reply: ReplyWriter, step: () => void): void {
     try {
@@ -450,6 +458,10 @@ export class CommandPipeline {
     return true
   }
 
+  /**
+   * Adds a read to the open batch of reads, or opens such a batch.
+   * @returns false if the read cannot join the open batch, and has to wait.
+   */
   #addRead(command: RedisCommand, args: RespRequestArguments, keys: Key[], chain: ChainId): boolean {
     const batch = this.#openReadBatch
     if (batch === null) {
@@ -485,7 +497,7 @@ export class CommandPipeline {
   #readsSmallValue({ flags, group }: RedisCommand, chain: ChainId, keys: readonly Key[]): boolean {
     const readsOneValue =
       keys.length === 1 && flags.includes('fast') && (group === 'string' || group === 'generic')
-    if (!readsOneValue || this.#readsInRow >= REDIS_LISTENER_LIMITS.readsBehindWriteMax) return false
+    if (!readsOneValue || this.#readsSinceWrite >= REDIS_LISTENER_LIMITS.readsBehindWriteMax) return false
     const bytes = this.#listener.store.sizeAtHead(chain, keys[0] as Key)
     return bytes !== null && bytes <= REDIS_LISTENER_LIMITS.bytesBehindWriteMax
   }
@@ -554,9 +566,10 @@ export class CommandPipeline {
 
   #finish(batch: Batch, outcome: BatchOutcome): void {
     batch.outcome = outcome
+    // A split request is recorded once, when it ends. Reads that will be retried are recorded later.
     if (this.#split === null && !shouldRetrySeparately(batch, outcome))
       recordEndedRequest(this.#session, describeEndedBatch(batch, outcome))
-    this.#onAnswered()
+    this.#onOutcome()
   }
 
   /** Writes the replies of a batch together with their invalidations, and the refusals that follow it. */
@@ -582,6 +595,7 @@ export class CommandPipeline {
     else if (transaction !== null)
       listener.writeReplyOrError(reply, () => transaction.writeReply(outcome, reply, batch.receivers))
     else for (let i = 0; i < outcome.count; i++) this.#writeReply(batch, i, outcome, reply)
+    // Only a batch of reads has a reservation.
     if (batch.reservation === null) return
     batch.reservation.release()
     this.#adaptReadBatchSize(reply.length - replyStart)
@@ -606,6 +620,7 @@ export class CommandPipeline {
     this.#listener.refuse(reply, withAdvice(error, requests))
   }
 
+  /** Writes the reply to one request of a batch, and counts a GET as a hit or a miss. */
   #writeReply({ requests }: Batch, index: number, executed: ExecutedBatchResult, reply: ReplyWriter): void {
     const replyStart = reply.length
     this.#listener.writeReplyOrError(reply, () => executed.writeReply(index, reply))
@@ -683,8 +698,8 @@ function shouldRetrySeparately({ requests, transaction }: Batch, outcome: BatchO
  * retry. A read has no effect, so a retry is always safe.
  */
 function makeReadFailureRetryable({ requests }: Batch, result: WriteResult | Failure): WriteResult | Failure {
-  const isInDoubt = result.type === 'failure' && ERRORS[result.code].outcome === 'indefinite'
-  if (!isInDoubt || requests.some(({ command }) => isWriteCommand(command))) return result
+  const isIndefinite = result.type === 'failure' && ERRORS[result.code].outcome === 'indefinite'
+  if (!isIndefinite || requests.some(({ command }) => isWriteCommand(command))) return result
   return {
     type: 'failure',
     code: 'OVERLOADED',

@@ -7,6 +7,7 @@ import { ReplyError } from '../resp/reply-error.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
 import type { RedisSession } from './session.ts'
 
+/** The error codes that have a counter of their own. */
 const COUNTED_ERROR_CODES = [
   'MOVED',
   'TRYAGAIN',
@@ -23,8 +24,8 @@ const COUNTED_ERROR_CODES = [
 ]
 
 /**
- * Returns the code under which an error is counted. An unknown code counts as ERR, because a script can make
- * up any code, and could reveal a stored value in it.
+ * Returns the code under which an error is counted. A code that is not in `COUNTED_ERROR_CODES` counts as
+ * ERR, because a script can make up any code, and could reveal a stored value in it.
  */
 export const countedErrorCode = (error: string): string =>
   COUNTED_ERROR_CODES.find((code) => error.startsWith(`${code} `)) ?? 'ERR'
@@ -35,10 +36,12 @@ export function countRedisRequest(session: RedisSession, args: RespRequestArgume
   if (window === null) return
   try {
     const command = lookUpCommand(args)
+    // A client that has not logged in must not be able to put key names into the statistics.
     const keys = session.principal === null ? [] : extractCommandKeys(command, args)
     window.countRequest(session, isWriteCommand(command) ? 'write' : 'read', keys)
   } catch (error) {
     if (!(error instanceof ReplyError)) throw error
+    // An unknown or malformed command counts as a read without keys.
     window.countRequest(session, 'read', [])
   }
 }

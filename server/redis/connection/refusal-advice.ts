@@ -10,11 +10,12 @@ import {
   UNITS_OF_WORK,
 } from '../resp/reply-error.ts'
 
+/** Matches the error of a request that has exceeded its limit of work. */
 const TOO_MUCH_WORK = new RegExp(`^ERR .* ${UNITS_OF_WORK}`)
 
 /**
- * Whether an error says that a log entry, the work or a reply was too large. All three have the code ERR on
- * the wire, so they are recognised by the constants from which their messages are built.
+ * Whether an error says that a request has exceeded a limit on its log entry, its work or its replies. All
+ * three errors have the code ERR on the wire, so they are recognized by the constants in their messages.
  */
 export const isTooLargeError = (error: string): boolean =>
   hasRespErrorCode(error, 'ERR') &&
@@ -28,6 +29,7 @@ const READ_ADVICE: Readonly<Record<string, string>> = {
     'One request may read about 110,000 short members with their scores; use ZSCAN, or smaller ranges',
   list: 'One request may read about 1,600,000 short items; read smaller ranges',
 }
+/** The advice for a refused write, by command group: how much one request may add. */
 const WRITE_ADVICE: Readonly<Record<string, string>> = {
   hash: 'One request may add about 19,000 short fields',
   set: 'One request may add about 13,000 short members',

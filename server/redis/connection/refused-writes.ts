@@ -16,11 +16,12 @@ import { hasRespErrorCode, ReplyError } from '../resp/reply-error.ts'
 export interface ConnectionInputOffsets {
   /** The end of all input that has arrived. */
   readonly receivedBytes: number
-  /** The end of the request that is being handled. */
+  /** The end of the request that the connection has taken from its input last, and is now handling. */
   readonly takenBytes: number
 }
 
 interface Refusal {
+  /** The error reply, which the later requests get, too. */
   readonly text: string
   /**
    * The refusal also applies to later requests that end at or before this byte offset in the connection's
@@ -33,15 +34,14 @@ interface Refusal {
  * The key in `#bySlot` for a refusal that applies to all slots, such as TRYAGAIN. The client retries the
  * refused write over the same connection, where all requests must stay in order.
  */
-const ALL_SLOTS = -1
+const ANY_SLOT = -1
 
+/** The refusals that still apply to the pipelined requests of one connection. */
 export class RefusedWrites {
   readonly #input: ConnectionInputOffsets
   readonly #bySlot = new Map<number, Refusal>()
-  /**
-   * The byte offset in the connection's input after which requests are accepted again, whatever their slot.
-   */
-  #untilByte = 0
+  /** The greatest `untilByte` of all refusals. No refusal applies to a request that ends after it. */
+  #lastUntilByte = 0
 
   constructor(input: ConnectionInputOffsets) {
     this.#input = input
@@ -54,11 +54,11 @@ export class RefusedWrites {
   note(text: string, key: Key): void {
     const isForSlot = hasRespErrorCode(text, 'MOVED') || hasRespErrorCode(text, 'CLUSTERDOWN')
     if (!isForSlot && !hasRespErrorCode(text, 'TRYAGAIN')) return
-    this.#untilByte = this.#input.receivedBytes
-    this.#bySlot.set(isForSlot ? slotOfKey(key) : ALL_SLOTS, { text, untilByte: this.#untilByte })
+    this.#lastUntilByte = this.#input.receivedBytes
+    this.#bySlot.set(isForSlot ? slotOfKey(key) : ANY_SLOT, { text, untilByte: this.#lastUntilByte })
   }
 
-  /** Whether `check` lets every request pass. */
+  /** Whether no refusal is recorded, so that `check` need not be called. */
   get isEmpty(): boolean {
     return this.#bySlot.size === 0
   }
@@ -67,8 +67,8 @@ export class RefusedWrites {
   check(keys: readonly Key[]): void {
     if (this.#bySlot.size === 0) return
     const { takenBytes } = this.#input
-    if (takenBytes > this.#untilByte) return this.#bySlot.clear()
-    for (const slot of [...keys.map(slotOfKey), ALL_SLOTS]) {
+    if (takenBytes > this.#lastUntilByte) return this.#bySlot.clear()
+    for (const slot of [...keys.map(slotOfKey), ANY_SLOT]) {
       const refusal = this.#bySlot.get(slot)
       if (refusal !== undefined && takenBytes <= refusal.untilByte) throw new ReplyError(refusal.text)
     }

@@ -1,6 +1,4 @@
-/**
- * The interfaces through which a Redis command uses its client's session and the listener.
- */
+/** The interfaces through which a Redis command uses its client's session and the listener. */
 
 import type { Principal } from '../../../protocol/access.ts'
 import type { ChainId, Key, Seq } from '../../../protocol/ids.ts'
@@ -46,8 +44,8 @@ type SessionHandler<Result> = (
 ) => Result
 
 /**
- * A Redis command as a connection sees it. If it has `serve`, the connection executes it itself. If it has
- * `message`, it is published. Otherwise it is a command on keys, and is sent to a replica.
+ * A Redis command as a connection sees it. The connection itself executes a command that has `serve`. A
+ * command that has `message` publishes that message. Any other command is on keys, and goes to a replica.
  */
 export type SessionCommand = RedisCommand & {
   readonly serve?: SessionCommandHandler
@@ -85,6 +83,7 @@ export interface RedisTransaction {
   /** The command name under which the transaction appears in the list of slow requests. */
   readonly operation: string
   readonly requests: readonly RedisRequest[]
+  /** The keys of WATCH with their versions. The commands run only if none of these keys has changed. */
   readonly watched: WatchedKeyVersions
   /** True if the client may cache what these commands read. */
   readonly isTracked: boolean
@@ -98,7 +97,7 @@ export interface RedisTransaction {
   writeReply(executed: ExecutedBatchResult, reply: ReplyWriter, receivers: readonly number[]): void
 }
 
-/** One client's connection, as a command sees it. */
+/** One client's connection, as a command sees it. It is not a session of a coordinator or a chain. */
 export interface RedisSession extends RedisClientState {
   readonly id: number
   readonly isEncrypted: boolean
@@ -109,6 +108,7 @@ export interface RedisSession extends RedisClientState {
   readonly openedMs: number
   readonly lastCommand: string
   readonly lastActiveMs: number
+  /** The bytes of requests that have arrived and still wait in this connection. */
   readonly inputBytes: number
   /** The bytes of replies that the socket holds, because the client has not read them. */
   readonly heldBytes: number
@@ -117,7 +117,10 @@ export interface RedisSession extends RedisClientState {
   readonly listener: RedisListenerServices
   /** Gives this connection its share of the server's time. */
   readonly queue: WorkQueue
-  /** Records that this connection uses keys or channels, so that this proxy stays its client's master. */
+  /**
+   * Records that this connection uses keys or channels. The sentinel counts such connections, so that it goes
+   * on naming this proxy as the master to their clients.
+   */
   noteUseOfData(): void
   /** Switches replies on or off, for CLIENT REPLY. */
   setReplyMode(mode: 'all' | 'none' | 'skip-next'): void
@@ -138,7 +141,7 @@ export interface RedisListenerServices {
   readonly access: RedisAuthenticator
   readonly statistics: RedisStatistics
   readonly refusedWork: RefusedWork
-  /** Counts the keys of each database (`keys/key-counts.ts`). */
+  /** Counts the keys of each database. See `DatabaseKeyCounts.get`. */
   readonly keyCounts: {
     get(session: RedisSession, mayScan: boolean): Promise<ReadonlyMap<string, number> | null>
   }
@@ -146,6 +149,7 @@ export interface RedisListenerServices {
   plainLogins: number
   readonly unauthenticated: UnauthenticatedClientLimiter
   readonly settings: RedisConfigValues
+  /** The version of Catenary. */
   readonly version: string
   /** True if the listener forwards requests for keys of other servers. */
   readonly proxies: boolean
@@ -175,13 +179,13 @@ export interface RedisListenerServices {
   wallMs(): number
   /** Returns the chain of a key, or null if `routeFor` would refuse a read of that key. */
   chainForRead(client: { readOnly: boolean }, key: Key): ChainId | null
-  /** The client whose replies are being written, if any. `refuse` records an error for it. */
+  /** The client whose replies are being written, if any. `refuse` counts its error for this client. */
   replyingTo: RedisClientState | null
   /** Writes an error reply, and counts it. */
   refuse(reply: ReplyWriter, text: string): void
   /**
-   * Calls `write`, which writes one reply. If it throws a `ReplyError`, the error replaces its partial
-   * output.
+   * Calls `write`, which writes one reply. If it throws a `ReplyError`, an error reply replaces whatever it
+   * has written so far.
    */
   writeReplyOrError(reply: ReplyWriter, write: () => void): void
   /**
@@ -195,7 +199,10 @@ export interface RedisListenerServices {
   ): RedisChainRoute
 }
 
-/** Whether clients see this server as a replica. */
+/**
+ * Whether this server reports the Redis role of a replica instead of a master. It does so at the replica
+ * port, and also if it is neither a proxy nor the head of a chain.
+ */
 export const reportsRedisReplicaRole = ({
   listener,
   isReplicaPort,

@@ -1,7 +1,7 @@
 /**
- * The fast path of Redis reads. A short read of clean keys runs straight into the connection's reply, from
- * the bytes of its request. It needs no batch and no program. Whatever is unusual is left to the pipeline,
- * which runs the command again.
+ * The fast path of Redis reads. A short read (see `isShort`) of clean keys writes its reply directly, without
+ * a batch or a program. If the read fails or has to wait, the connection's pipeline runs it again from the
+ * beginning.
  */
 
 import type { ProgramStoreView } from '../../../chain/extensions/programs/programs.ts'
@@ -22,8 +22,10 @@ import type { RedisSession } from './session.ts'
 const ARGUMENTS_MAX = 64
 /** `answerGets` stops after this many requests, so that the connection can check its time slice. */
 const GETS_MAX = 128
+/** The seed for the keyspace's random numbers. It is fixed, because no short read uses them. */
+const RANDOM_SEED = 0
 
-/** A read whose rights have been checked, and whose keys belong to one chain. */
+/** A read whose permissions have been checked, and whose keys belong to one chain. */
 interface RoutedRead {
   readonly command: RedisCommand
   readonly args: RespRequestArguments
@@ -32,9 +34,9 @@ interface RoutedRead {
 }
 
 /**
- * Answers the `GET`s at the front of a connection's input, from their bytes. The connection must have no
- * request under way, and no state that changes what a read does. The function stops at the first `GET` that
- * must be refused or redirected, or must wait.
+ * Answers the `GET`s at the front of a connection's input, without parsing them into arguments. The
+ * connection must have no request under way, and no state that changes what a read does, such as an open
+ * MULTI. The function stops at the first `GET` that is not permitted, must be redirected, or must wait.
  *
  * @returns the number of `GET`s that were answered.
  */
@@ -92,21 +94,22 @@ const isShort = ({ name, flags, run, steps }: RedisCommand): boolean =>
   flags.includes('fast') &&
   flags.includes('readonly')
 
-/** @returns false if the command has failed. */
+/** Runs a read on `view`, and writes its reply. Returns false if the command has failed. */
 function runCommand(
   { principal, listener: { programServices } }: RedisSession,
   { command, args, keys }: RoutedRead,
   view: ProgramStoreView,
   reply: ReplyWriter,
 ): boolean {
-  const keyspace = new ProgramKeyspace(view, 0, principal, programServices)
+  const keyspace = new ProgramKeyspace(view, RANDOM_SEED, principal, programServices)
+  // Lend the decoded keys to `args` for this run, so that the command need not decode them again.
   const { leadingKeys } = args
   if (keysAreLeadingArguments(command)) args.leadingKeys = keys
   try {
     command.run?.(keyspace, args, reply)
     return true
   } catch (error) {
-    // The exception with which the view aborts a run passes through, too.
+    // This also rethrows the exception with which `view` aborts a read that it cannot answer at once.
     if (mustPassThroughCommand(error)) throw error
     return false // the pipeline runs the command again, and reports its error
   } finally {

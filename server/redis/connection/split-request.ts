@@ -28,13 +28,14 @@ export class SplitRequest {
   #remainingIndexes: readonly number[]
   /** The indexes of the keys in the part that is under way. */
   #currentIndexes: readonly number[] = []
-  /** The reply's element for each key. */
+  /** The encoded value of each key, for a command that returns values, such as MGET. */
   readonly #values: Buffer[] = []
   #replyBytes = 0
+  /** The sum of the parts' replies, for a command that returns a count, such as DEL. */
   #sum = 0
   #retries = 0
 
-  /** The request's arguments must stay as they are until it has ended. */
+  /** The arguments of `whole` are not copied, so they must not change until the request has ended. */
   constructor(whole: RedisRequestWithKeys, isTracked: boolean) {
     this.isTracked = isTracked
     this.command = whole.command
@@ -46,6 +47,7 @@ export class SplitRequest {
     return this.#remainingIndexes.length === 0
   }
 
+  /** Whether some part has been executed. */
   get hasBegun(): boolean {
     return this.#remainingIndexes.length < this.#whole.keys.length
   }
@@ -58,21 +60,21 @@ export class SplitRequest {
     return this.#retries++ < RETRIES_MAX
   }
 
-  /** Returns the request for the first key that is left, and for all other keys that are now in its chain. */
+  /** Returns the next part: the first remaining key, and all remaining keys that are now in its chain. */
   nextPart(topology: RedisClusterTopology): RedisRequestWithKeys {
     const { command, args: wholeArgs, keys } = this.#whole
     const groups = this.#remainingIndexes.map((index) => topology.requestGroupOf(keys[index] as Key))
     this.#currentIndexes = this.#remainingIndexes.filter((_, i) => groups[i] === groups[0])
-    const step = command.keys?.step ?? 1
+    const argumentsPerKey = command.keys?.step ?? 1
     const argumentsForKey = (index: number) =>
-      Array.from({ length: step }, (_, i) => wholeArgs.text(1 + index * step + i))
+      Array.from({ length: argumentsPerKey }, (_, i) => wholeArgs.text(1 + index * argumentsPerKey + i))
     const args = RespRequestArguments.of([command.name, ...this.#currentIndexes.flatMap(argumentsForKey)])
     args.databasePrefix = wholeArgs.databasePrefix
     return { command, args, keys: this.#currentIndexes.map((index) => keys[index] as Key) }
   }
 
   /**
-   * Adds the reply to the part that is under way.
+   * Records the encoded reply of the part that is under way.
    * @throws {ReplyError} the reply is an error, or the replies together are too long.
    */
   addPartReply(reply: Buffer): void {

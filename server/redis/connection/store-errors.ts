@@ -7,6 +7,8 @@ import { ERR_CROSS_SLOT, ERR_VALUE_TOO_LONG, hasRespErrorCode } from '../resp/re
 import type { RedisClusterTopology } from '../routing/topology.ts'
 
 /**
+ * Returns the error reply for a failure. `key` decides where the client is redirected, if it has to be.
+ *
  * Clients retry a request after MOVED, CLUSTERDOWN or TRYAGAIN, so these errors are sent only if the request
  * had no effect. A write with an unknown outcome gets UNCERTAIN, which no client retries automatically.
  */
@@ -17,7 +19,8 @@ export function failureToRedisError(
 ): string {
   if (ERRORS[code].retry === 'after-refresh')
     return key === null ? `CLUSTERDOWN ${message}` : topology.redirection(key)
-  // A `Failure` has only a code and a message, so two special cases are recognized by their message.
+  // A `Failure` has only a code and a message, so its message must tell two cases apart from others with
+  // the same code: a lack of memory or space (OOM), and a value that would grow too long.
   if (code === 'OVERLOADED') return hasRespErrorCode(message, 'OOM') ? message : `TRYAGAIN ${message}`
   if (code === 'CROSS_CHAIN') return ERR_CROSS_SLOT
   if (code === 'TOO_LARGE') return isValueGrowthMessage(message) ? ERR_VALUE_TOO_LONG : `ERR ${message}`

@@ -7,10 +7,10 @@ import { asKey, type Key } from '../../../protocol/ids.ts'
 import { KEY_BYTES_MAX } from '../../../protocol/limits.ts'
 
 export const DATABASE_COUNT = 16
-/** The keys of all databases other than 0 begin with this prefix. Some keys of database 0 may do so, too. */
+/** The prefix of all keys outside database 0. A key of database 0, such as `redis-db-x`, may have it too. */
 export const NUMBERED_DATABASE_PREFIX = asKey('redis-db-')
 
-/** The prefix of all keys of a database. */
+/** Returns the prefix of all keys of a database. It is empty for database 0. */
 export const databaseKeyPrefix = (database: number): Key =>
   asKey(database === 0 ? '' : `${NUMBERED_DATABASE_PREFIX}${database}/`)
 

@@ -2,7 +2,7 @@
 import { ReplyError } from '../resp/reply-error.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
 
-/** Longest pattern that a client may send. */
+/** The longest pattern that a client may send. */
 export const GLOB_PATTERN_BYTES_MAX = 1024
 
 /**
@@ -11,34 +11,34 @@ export const GLOB_PATTERN_BYTES_MAX = 1024
  */
 const BACKTRACKING_STEPS_MAX = 4096
 
-/** Whether the whole text matches. Long patterns cost at most text length × pattern length / 32. */
+/** Whether the whole text matches. The worst case takes about text length × pattern length / 32 steps. */
 export function matchesGlob(pattern: string, text: string): boolean {
   let patternAt = 0
   let textAt = 0
   // After a mismatch, backtrack to the last `*`, and let it match one more character.
-  let star = -1
+  let starAt = -1
   let starMatchEnd = 0
   for (let steps = 0; steps < BACKTRACKING_STEPS_MAX; ) {
     if (pattern[patternAt] === '*') {
-      star = patternAt++
+      starAt = patternAt++
       starMatchEnd = textAt
       continue
     }
     if (textAt === text.length && patternAt >= pattern.length) return true
     const outcome = textAt < text.length ? matchOne(pattern, patternAt, text.charCodeAt(textAt)) : mismatch(0)
     // A character class costs one step for each of its characters.
-    if (star >= 0) steps += Math.max(1, elementEnd(outcome) - patternAt)
+    if (starAt >= 0) steps += Math.max(1, elementEnd(outcome) - patternAt)
     if (isMatch(outcome)) {
       patternAt = outcome
       textAt++
-    } else if (star >= 0 && starMatchEnd < text.length) {
-      patternAt = star + 1
+    } else if (starAt >= 0 && starMatchEnd < text.length) {
+      patternAt = starAt + 1
       textAt = ++starMatchEnd
     } else return false
   }
   // The pattern matches up to the last `*` that we reached. More backtracking could take quadratic time, so
   // match the rest with the algorithm that has a bounded cost.
-  return matchesAllAtOnce(pattern.slice(star), text.slice(starMatchEnd))
+  return matchesWithShiftAnd(pattern.slice(starAt), text.slice(starMatchEnd))
 }
 
 const WORD_BITS = 32
@@ -48,7 +48,7 @@ const WORD_BITS = 32
  * pattern is a sequence of elements that match one character each. Bit `n` of `reached` is set if the text
  * so far matches the first `n` elements.
  */
-function matchesAllAtOnce(pattern: string, text: string): boolean {
+function matchesWithShiftAnd(pattern: string, text: string): boolean {
   const { starts, starred } = parseElements(pattern)
   const bitsOf = (elements: readonly number[]): Uint32Array => {
     const bits = new Uint32Array(Math.floor(starts.length / WORD_BITS) + 1)
@@ -71,6 +71,7 @@ function matchesAllAtOnce(pattern: string, text: string): boolean {
     for (let i = 0; i < reached.length; i++) {
       const before = reached[i] ?? 0
       const matched = before & (characterMask[i] ?? 0)
+      // A match advances by one element. A position after a `*` also stays reached for any character.
       reached[i] = (matched << 1) | carried | (before & (stars[i] ?? 0))
       carried = matched >>> (WORD_BITS - 1)
     }
@@ -116,6 +117,7 @@ function matchOne(pattern: string, at: number, code: number): ElementOutcome {
   return pattern.charCodeAt(literal) === code ? literal + 1 : mismatch(literal + 1)
 }
 
+/** Matches one character against a class such as `[a-z]`. `start` is the index after the `[`. */
 function matchClass(pattern: string, start: number, code: number): ElementOutcome {
   let at = start
   const negated = pattern[at] === '^'
@@ -150,7 +152,7 @@ export const globLiteralPrefix = (pattern: string): string => splitGlob(pattern)
 
 /**
  * Reads an argument that is a pattern.
- * @throws {ReplyError} it is too long.
+ * @throws {ReplyError} the pattern is too long.
  */
 export function readGlobPatternArgument(args: RespRequestArguments, index: number): string {
   if (args.length(index) <= GLOB_PATTERN_BYTES_MAX) return args.text(index)

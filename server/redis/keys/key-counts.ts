@@ -9,17 +9,19 @@ import {
   slotsVisibleToSession,
 } from './key-listing.ts'
 
+/** The number of keys by the number of their database. */
 export type KeyCounts = ReadonlyMap<string, number>
 
-/** A full count scans any number of keys. Its result is cached this many times as long as the count took. */
-const CACHE_TIME_FACTOR = 20
+/** A full count may scan any number of keys. The next one waits for this multiple of its duration. */
+const FULL_COUNT_PAUSE_FACTOR = 20
 /** A quick count scans at most one page. If there are more keys, no quick count is tried for this long. */
 const QUICK_COUNT_BACKOFF_MS = 60_000
 
 /**
- * Counts the keys of each database. Database 0 is scanned only while slots are moving.
+ * Counts the keys of each database. It scans the numbered databases, and subtracts their keys from the
+ * chains' total. While slots are moving that total is unknown, and all keys are scanned.
  *
- * @returns null if that would need a scan of more than `scannedMax` keys.
+ * @returns null if the count would need a scan of more than `scannedMax` keys.
  */
 export async function countKeysByDatabase(
   session: Pick<RedisSession, 'listener' | 'isReplicaPort' | 'queue' | 'closed'>,
@@ -46,9 +48,7 @@ export async function countKeysByDatabase(
   return counts.set('0', (counts.get('0') ?? 0) + total - scanned)
 }
 
-/**
- * The counts that the clients of a proxy share, so that a monitor's INFO does not scan all keys each time.
- */
+/** Caches the key counts for all clients of a proxy, so that a frequent INFO does not scan each time. */
 export class DatabaseKeyCounts {
   readonly #listener: RedisListenerServices
   /** The result of the last full count. */
@@ -62,7 +62,7 @@ export class DatabaseKeyCounts {
   }
 
   /**
-   * Counts the keys if that takes one page of a scan. Otherwise it returns the last full count, or null.
+   * Returns the result of a quick count if possible. Otherwise it returns the last full count, or null.
    *
    * @param mayScan - whether to begin a full count if one is due. The call waits for that count only if no
    * result is cached.
@@ -90,7 +90,7 @@ export class DatabaseKeyCounts {
       // A `ReplyError` means that a chain cannot be read now. The last counts then stay in the cache.
       if (!(error instanceof ReplyError)) listener.onBug(error)
     }
-    this.#nextFullCountAtMs = timers.nowMs() + CACHE_TIME_FACTOR * (timers.nowMs() - beganMs)
+    this.#nextFullCountAtMs = timers.nowMs() + FULL_COUNT_PAUSE_FACTOR * (timers.nowMs() - beganMs)
     this.#runningFullCount = null
     return this.#cachedCounts
   }

@@ -34,12 +34,13 @@ import type { RedisChainRoute } from '../routing/topology.ts'
 import { greatestKeyInDatabase, isOutsideDefaultDatabase, NUMBERED_DATABASE_PREFIX } from './databases.ts'
 
 export interface KeyScanRange {
+  /** Only keys in these slots are returned. */
   readonly slots: readonly SlotRange[]
   /** Only keys with this prefix are read. Default: all keys. */
   readonly prefix?: string
   /** The scan starts after this key. Default: at the first key. */
   readonly after?: Key | null
-  /** An estimate of how many keys the caller will take. Default: all. */
+  /** How many keys the caller expects to take. It sizes the pages. Default: `KEYS_PER_SCAN_PAGE`. */
   readonly count?: number
   /**
    * True if `slots` comes from a client's SCAN cursor. If these slots have moved to another server, a retry
@@ -48,6 +49,7 @@ export interface KeyScanRange {
   readonly hasCursor?: boolean
 }
 
+/** The default for the number of keys that a scan reads at a time. */
 export const KEYS_PER_SCAN_PAGE = 1000
 /**
  * A command such as SCAN retries while slots move between chains. It gives up if the chains still report a
@@ -56,6 +58,7 @@ export const KEYS_PER_SCAN_PAGE = 1000
 export const SCAN_RETRY_TIMEOUT_MS = 10_000
 /** Keys are spread evenly, so a scan asks each chain only for its share of them, times this factor. */
 const SHARE_MARGIN = 1.5
+/** A chain is asked for at least this many keys, unless the caller expects fewer in total. */
 const PAGE_KEYS_MIN = 16
 const EMPTY_PREFIX = asKey('')
 
@@ -157,25 +160,26 @@ export async function* scanKeysOfSelectedDatabase(
     if (after !== null && prefix < after && !after.startsWith(prefix)) continue
     // When the scan meets a key of another database, it starts again after the last key of that database.
     for (;;) {
-      let foreignKey: Key | null = null
+      let otherDatabaseKey: Key | null = null
       for await (const item of scanKeysOfAllDatabases(session, { ...range, prefix, after })) {
         if (skipsOtherDatabases && isOutsideDefaultDatabase(item.key)) {
-          foreignKey = item.key
+          otherDatabaseKey = item.key
           break
         }
         yield item
       }
-      if (foreignKey === null) break
-      after = greatestKeyInDatabase(foreignKey)
+      if (otherDatabaseKey === null) break
+      after = greatestKeyInDatabase(otherDatabaseKey)
     }
   }
 }
 
 /**
- * Asks the chains for their key counts, without reading all keys. Returns null if a chain does not know its
- * count because slots are moving.
+ * Returns the sum of the key counts of the chains that the session sees, without reading all keys. Returns
+ * null if a chain does not know its count because slots are moving.
  *
- * @param databases - with `only-0`, it also returns null if another database has keys.
+ * @param databases - the databases to count. A chain knows only its total, so with `only-0` the result is
+ * also null if another database has keys.
  */
 export async function fetchKeyCount(
   session: Pick<RedisSession, 'listener' | 'isReplicaPort'>,

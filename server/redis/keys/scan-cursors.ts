@@ -3,9 +3,9 @@
  * low, a cursor contains:
  *
  * - a hash of the next key, the *resume key*. With it, any server that has the keys can find the position;
- * - a hash of the user and of the scanned slots, the *scope*. So an invented cursor is nearly always refused,
- *   and so is the cursor of another shard. Otherwise a client that asks a different shard for each page would
- *   never finish;
+ * - a hash of the user and of the scanned slots, the *scope*. With it, a server nearly always refuses an
+ *   invented cursor, or the cursor of another shard. Otherwise a client that asks a different shard for each
+ *   page would never finish;
  * - the number of the scan, under which a server remembers the scan's last position.
  */
 import type { ClientRng } from '../../../client/core/events.ts'
@@ -26,39 +26,41 @@ export interface ScanPosition {
 
 /** The number of scans that are remembered for each user. */
 const SCANS_PER_USER_MAX = 2 ** 11
+/** The two hashes have 9 and 33 bits. With the 11 bits of the scan's number, a cursor has 53. */
 const SCOPE_HASH_RANGE = 2 ** 9
 const RESUME_KEY_HASH_RANGE = 2 ** 33
 
-const hashOf = (text: string, bound: number): number =>
-  Number.parseInt(sha1(Buffer.from(text, 'latin1')).slice(0, 12), 16) % bound
+/** Returns an integer from 0 to `range - 1`, taken from the first 48 bits of the text's SHA-1. */
+const hashOf = (text: string, range: number): number =>
+  Number.parseInt(sha1(Buffer.from(text, 'latin1')).slice(0, 12), 16) % range
 
+/** Creates the cursors of one user, and remembers the last position of each of that user's scans. */
 export class ScanCursorTable {
-  readonly #owner: string
+  readonly #userName: string
   readonly #rng: ClientRng
   readonly #scans = new Map<number, { readonly cursor: string; readonly position: ScanPosition }>()
 
-  /** `owner` is the name of the user to whom the cursors belong. */
-  constructor(owner: string, rng: ClientRng) {
+  constructor(userName: string, rng: ClientRng) {
     this.#rng = rng
-    this.#owner = owner
+    this.#userName = userName
   }
 
   /**
    * Creates the cursor for the next page.
-   * @param previousCursor - the cursor that the client sent.
+   * @param previousCursor - the cursor that the client sent. `0` begins a scan, which gets a random number.
    * @param resumeKey - the key that follows `position`.
    */
   add(previousCursor: string, position: ScanPosition, resumeKey: Key): string {
-    const scan =
+    const scanNumber =
       previousCursor === '0'
         ? 1 + Math.floor(this.#rng.next() * (SCANS_PER_USER_MAX - 1))
         : Number(previousCursor) % SCANS_PER_USER_MAX
     const cursor = String(
       (hashScanResumeKey(resumeKey) * SCOPE_HASH_RANGE + this.#hashScope(position.slots)) *
         SCANS_PER_USER_MAX +
-        scan,
+        scanNumber,
     )
-    this.#scans.set(scan, { cursor, position })
+    this.#scans.set(scanNumber, { cursor, position })
     return cursor
   }
 
@@ -73,7 +75,7 @@ export class ScanCursorTable {
 
   /**
    * Returns the position that a SCAN had when this server last answered it, or null if the scan is not
-   * remembered. `isExact` is true if no other server has answered a page of it since then.
+   * remembered. `isExact` is true if `cursor` is the very cursor that this server returned then.
    */
   lastPosition(cursor: string): { readonly position: ScanPosition; readonly isExact: boolean } | null {
     const last = this.#scans.get(Number(cursor) % SCANS_PER_USER_MAX)
@@ -81,7 +83,7 @@ export class ScanCursorTable {
   }
 
   #hashScope(slots: readonly SlotRange[]): number {
-    return hashOf(`${this.#owner}/${formatSlotRanges(slots)}`, SCOPE_HASH_RANGE)
+    return hashOf(`${this.#userName}/${formatSlotRanges(slots)}`, SCOPE_HASH_RANGE)
   }
 }
 

@@ -7,8 +7,10 @@ import { readGlobPatternArgument } from './glob.ts'
 const DEFAULT_COUNT = 10
 
 interface ScanOptions {
+  /** The pattern of MATCH, or null without that option. */
   readonly pattern: string | null
   readonly count: number
+  /** The type name of TYPE in lower case, or null without that option. */
   readonly type: string | null
 }
 
@@ -30,7 +32,7 @@ export function readScanOptions(args: RespRequestArguments): ScanOptions {
   return { pattern, count, type }
 }
 
-/** @throws {ReplyError} the cursor is not a number of 64 bits. */
+/** @throws {ReplyError} the cursor is not an unsigned 64-bit integer. */
 export function readScanCursor(args: RespRequestArguments): string {
   const cursor = args.text(1)
   if (!/^\d{1,20}$/.test(cursor) || BigInt(cursor) >= 2n ** 64n) throw new ReplyError('ERR invalid cursor')

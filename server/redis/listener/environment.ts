@@ -6,6 +6,7 @@ import type { ClientRng } from '../../../client/core/events.ts'
 import type { EventLoop } from '../../../protocol/timers.ts'
 
 export interface RedisListenerEnvironment extends EventLoop {
+  /** Random numbers that need not be secure. */
   readonly rng: ClientRng
   /** Returns cryptographically secure random bytes. */
   randomBytes(count: number): Uint8Array
@@ -25,7 +26,7 @@ export interface ProcessFacts {
   readonly systemCpuSeconds: number
 }
 
-/** The part of a socket of Node.js that a connection uses. */
+/** The part of a Node.js socket that a connection uses. */
 export interface ClientSocket {
   readonly remoteAddress?: string | undefined
   readonly remotePort?: number | undefined

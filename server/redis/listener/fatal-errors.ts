@@ -1,8 +1,9 @@
 /**
  * Distinguishes exceptions that must stop the server from those that only fail a request. An exception in a
  * Redis command is harmless, because the command collects its changes in a private buffer. An exception in
- * the store is fatal, because it may leave the store half changed. A damaged row only fails its request, but
- * it passes through commands and scripts in the same way, so that none of them goes on without the row.
+ * the store is fatal, because it may leave the store half changed. A `DamagedRowError` only fails its
+ * request. But like a fatal exception it must not be caught by a command or a script, which would then go on
+ * without the row.
  */
 import { DamagedRowError } from '../../../chain/store/clean-store.ts'
 import { InvariantViolation } from '../../../protocol/invariants.ts'

@@ -45,16 +45,18 @@ import { buildRedisConfigValues, REDIS_LISTENER_LIMITS, type RedisConfigValues }
 import { RedisStatistics, RefusedWork } from './statistics.ts'
 import { UnauthenticatedClientLimiter, type UnauthenticatedClientLimits } from './unauthenticated-clients.ts'
 
-/** Matches the commands that are not Sentinel's own, but that clients send over a connection to a sentinel. */
+/** Matches the general commands that clients also send to a sentinel. An open sentinel allows them, too. */
 const SENTINEL_CONNECTION_COMMANDS = /^(ping|p?unsubscribe|client\|set(name|info))$/
 
 export interface RedisListenerCoreOptions {
   readonly store: RedisStore
+  /** The address to listen on. */
   readonly host: string
   /** The state for running programs, such as the script cache. This server's replicas use it, too. */
   readonly programs: SharedProgramServices
   /** If true, requests for keys of other servers are forwarded. By default the client is redirected. */
   readonly proxies?: boolean
+  /** Checks logins. Default: no login is needed, and every request is allowed. */
   readonly access?: RedisAuthenticator
   /** The maximum number of connections. `UserQuotas` divides them among the users. Default: 10,000. */
   readonly connectionsMax?: number
@@ -62,14 +64,15 @@ export interface RedisListenerCoreOptions {
    * Limits for connections that have not logged in. Default: 1000 connections, with 10 s for each to log in.
    */
   readonly unauthenticated?: UnauthenticatedClientLimits
-  /** Bytes of replies that all clients together may leave unread. Default: 256 MiB. */
+  /** The bytes of replies that all clients together may leave unread. Default: 256 MiB. */
   readonly unreadBytesMax?: number
-  /** Bytes that unfinished replies of all connections together may hold. Default: 256 MiB. */
+  /** The memory limit for values that were read and not yet written as replies. Default: 256 MiB. */
   readonly pendingReplyBytesMax?: number
   /** The memory limit for tracking the keys that caching clients have read. Default: 256 MiB. */
   readonly trackedBytesMax?: number
-  /** Version of Catenary. */
+  /** The version of Catenary. */
   readonly version: string
+  /** Called with the reason why a connection is closed by force, or why a port has failed. */
   readonly onProtocolError: (remote: string, reason: string) => void
   /** Receives an audit line whenever an admin runs a command that changes the server or deletes all keys. */
   readonly onAudit?: (line: string) => void
@@ -107,7 +110,7 @@ export class RedisListenerCore implements RedisConnectionServices {
   readonly onBug: (error: unknown) => void
   /** True if the cluster has no users. Every request is then allowed without a check. */
   readonly #isUnrestricted: boolean
-  /** The cursors by user name. A scan may go on over a connection with the user's other password. */
+  /** The cursors by user name, so that a scan can go on whichever of a user's two passwords is used. */
   readonly #cursors = new Map<string, ScanCursorTable>()
   readonly channels: PubSubChannels
   readonly peerRequests: PeerRequests
@@ -125,9 +128,9 @@ export class RedisListenerCore implements RedisConnectionServices {
   readonly #quotaOwners = new Map<RedisClientConnection, string>()
   readonly #options: RedisListenerCoreOptions
   readonly #connections = new Map<number, RedisClientConnection>()
-  /** Connection ids count up from a random number, so that no two servers give out the same id. */
+  /** Connection ids count up from a random number, so that two servers rarely give out the same id. */
   #nextId: number
-  /** Becomes true once this server knows which server has each hash slot. It never becomes false again. */
+  /** Becomes true once this server knows the chain of every slot. It never becomes false again. */
   #knowsCluster = false
 
   constructor(options: RedisListenerCoreOptions) {
@@ -221,8 +224,8 @@ export class RedisListenerCore implements RedisConnectionServices {
 
   get settings(): RedisConfigValues {
     const { port, proxies, connectionsMax } = this
-    const events = this.events.classes
-    return buildRedisConfigValues({ host: this.#options.host, port, proxies, events, connectionsMax })
+    const eventClasses = this.events.classes
+    return buildRedisConfigValues({ host: this.#options.host, port, proxies, eventClasses, connectionsMax })
   }
 
   get sessions(): Iterable<RedisClientConnection> {
@@ -245,8 +248,8 @@ export class RedisListenerCore implements RedisConnectionServices {
   }
 
   /**
-   * Whether this server knows the chain of every slot. It serves no client before that. A client would cache
-   * an empty cluster map, and some never refresh it.
+   * Whether this server knows the chain of every slot. It serves no client before that, because a client
+   * would cache an empty cluster map, and some clients never refresh their map.
    */
   get knowsCluster(): boolean {
     this.#knowsCluster ||= this.topology.slotsAssigned === SLOT_COUNT
@@ -266,14 +269,14 @@ export class RedisListenerCore implements RedisConnectionServices {
    * @returns false if the user has too many connections.
    */
   takeConnectionSlot(connection: RedisClientConnection, principal: Principal | null): boolean {
-    const before = this.#quotaOwners.get(connection)
+    const previousOwner = this.#quotaOwners.get(connection)
     const owner = principal === null ? undefined : sessionOwnerName(principal)
-    if (owner === before) return true
+    if (owner === previousOwner) return true
     if (owner !== undefined && !this.#connectionQuotas.take(owner)) {
       connectionCountsOf('redis').refused.limit++
       return false
     }
-    if (before !== undefined) this.#connectionQuotas.leave(before)
+    if (previousOwner !== undefined) this.#connectionQuotas.release(previousOwner)
     if (owner === undefined) this.#quotaOwners.delete(connection)
     else this.#quotaOwners.set(connection, owner)
     return true
@@ -288,13 +291,17 @@ export class RedisListenerCore implements RedisConnectionServices {
     this.store.activity.connections.onClosed(connection)
   }
 
-  /** @throws {ReplyError} the client has to log in first, or may not do this, or this server is cut off. */
+  /**
+   * Checks that a request may be executed. If this server is cut off from the cluster, it also closes the
+   * connection.
+   * @throws {ReplyError} the client has to log in first or lacks a permission, or this server is cut off.
+   */
   admit(connection: RedisClientConnection, command: RedisCommand, args: RespRequestArguments): void {
     const { principal } = connection
     const { cutOff } = this.store
     if (cutOff !== null) {
       // Clients ask the next sentinel if the connection breaks during the login or a SENTINEL command, but
-      // not if they get an error reply. Perl's client asks the next one only if the login breaks.
+      // not if they get an error reply. The Perl client asks the next one only if the login breaks.
       if (principal === null || command.name === 'sentinel') connection.kill()
       else connection.endAfterReplies()
       throw new ReplyError(`CLUSTERDOWN ${cutOff}; ask another server`)
@@ -330,7 +337,7 @@ export class RedisListenerCore implements RedisConnectionServices {
       if (connection.principal === null && connection.isSubscribed) connection.kill()
   }
 
-  /** Logs a command that is about to change the server, or to delete all keys. */
+  /** Writes an audit line if the command is about to change the server, or to delete all keys. */
   audit(
     { principal, remote }: RedisClientConnection,
     command: RedisCommand,
@@ -343,8 +350,8 @@ export class RedisListenerCore implements RedisConnectionServices {
   }
 
   /**
-   * Closes the connections of a removed user, and connections with a subscription that is no longer
-   * permitted.
+   * Closes the connections whose login is no longer valid (`gone`), and those with a subscription that is no
+   * longer permitted.
    */
   #onAccessChanged(principal: Principal, change: 'grants' | 'gone'): void {
     if (change === 'gone') this.#forgetCursors(principal)

@@ -15,6 +15,8 @@ export const nodeRedisListenerEnvironment: RedisListenerEnvironment = {
   processFacts,
 }
 
+const MICROSECONDS_PER_SECOND = 1e6
+
 function processFacts(): ProcessFacts {
   const { used_heap_size: heapUsed, total_heap_size: heapTotal } = getHeapStatistics()
   const { user, system } = process.cpuUsage()
@@ -26,7 +28,7 @@ function processFacts(): ProcessFacts {
     residentBytes: residentBytes(),
     heapUsedBytes: heapUsed,
     heapBytes: heapTotal,
-    userCpuSeconds: user / 1e6,
-    systemCpuSeconds: system / 1e6,
+    userCpuSeconds: user / MICROSECONDS_PER_SECOND,
+    systemCpuSeconds: system / MICROSECONDS_PER_SECOND,
   }
 }

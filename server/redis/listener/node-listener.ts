@@ -15,20 +15,21 @@ export interface NodeRedisListenerOptions extends RedisListenerCoreOptions {
   /** The port to listen on. 0 picks a free port. */
   readonly port: number
   /**
-   * A second port, at which this server appears as a Redis replica. A head serves there the chains of which
-   * it is not the head. 0 picks a free port. Default: null, which opens no such port.
+   * A second port, at which this server appears as a Redis replica. There it serves reads of the chains in
+   * which it is not the head. 0 picks a free port. Default: null, which opens no such port.
    */
   readonly replicaPort?: number | null
-  /** Default: null, no TLS. */
+  /** The certificates for TLS. Default: null, which means no TLS. */
   readonly tls?: ProcessTlsCertificates | null
   /** Returns whether a port with TLS currently also takes plain connections. Default: never. */
   readonly takesPlain?: () => boolean
-  /** Default: 9,000. */
+  /** The maximum number of connections from one IP address. Default: 9,000. */
   readonly connectionsPerAddressMax?: number
 }
 
+/** TCP keep-alive probes begin after a connection has been idle for this long. */
 const KEEP_ALIVE_MS = 300_000
-/** The pause between attempts to open a port that another program has taken during our start. */
+/** The pause between attempts to open a port that another program took while this server was starting. */
 const LISTEN_RETRY_MS = 1000
 
 export class NodeRedisListener extends RedisListenerCore {
@@ -105,17 +106,21 @@ export class NodeRedisListener extends RedisListenerCore {
     if (!this.knowsCluster) return this.store.view.afterNextConfig(tryAgain)
     listen(server, address, this.#onError).catch((error: Error) => {
       this.#onError(error)
+      // The failed attempt has left its callback registered.
       server.removeAllListeners('listening')
       setTimeout(tryAgain, LISTEN_RETRY_MS).unref()
     })
   }
 
+  /** Reports an error of a port. It concerns no client, so `listener` takes the place of the address. */
   readonly #onError = (error: Error) => this.onProtocolError('listener', error.message)
 
+  /** Closes the connections without TLS that a port with TLS has accepted. */
   closePlainConnections(): void {
     for (const socket of this.#plainSockets) socket.destroy()
   }
 
+  /** Counts a new connection, and returns whether the limits on connections allow it. */
   #admits(socket: Socket): boolean {
     this.statistics.connectionsReceived++
     if (

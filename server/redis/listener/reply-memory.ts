@@ -44,7 +44,7 @@ export class ReplyMemoryReservation {
   }
 
   /**
-   * Adds the size of the values in a read result to the memory of pending replies. That memory is
+   * Sets this reservation to the size of the values in a read result. The total of all reservations is
    * limited, because many reads may complete at once.
    * @returns the result, or a failure if the limit is exceeded.
    */

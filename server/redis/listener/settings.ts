@@ -1,4 +1,4 @@
-/** Limits of this listener, and the settings that CONFIG GET shows because tools ask for them. */
+/** Limits of the Redis listener, and the settings that CONFIG GET shows because tools ask for them. */
 
 import { ACTIVITY_LIMITS } from '../../../protocol/activity.ts'
 import { VALUE_BYTES_MAX } from '../../../protocol/limits.ts'
@@ -10,6 +10,7 @@ export type RedisConfigValues = ReadonlyMap<string, string>
 export const REDIS_VERSION = '7.0.15'
 
 export const REDIS_LISTENER_LIMITS = {
+  /** The default for the maximum number of connections. */
   connectionsMax: 10_000,
   /** The limit for one IP address, so that a single machine cannot take all connections. */
   connectionsPerAddressMax: 9_000,
@@ -30,7 +31,7 @@ export const REDIS_LISTENER_LIMITS = {
    * with the most unread bytes is closed.
    */
   unreadBytesMax: 256 * 1024 * 1024,
-  /** The memory limit for values that were read and not yet written as replies, for all connections together. */
+  /** The memory limit for values that were read and not yet written as replies, for all connections. */
   pendingReplyBytesMax: 256 * 1024 * 1024,
   /** The memory limit for remembering which keys the caching clients have read. */
   trackedBytesMax: 256 * 1024 * 1024,
@@ -43,16 +44,22 @@ export const REDIS_LISTENER_LIMITS = {
    * before they read the first reply. With a small limit, the client and the listener would deadlock.
    */
   pipelineBytesMax: 64 * 1024 * 1024,
-  /** A client above `pipelineBytesMax` is disconnected if it reads nothing for this long. */
+  /**
+   * A connection is closed after this long without traffic, if it is paused at `pipelineBytesMax`, or if the
+   * client has closed its side.
+   */
   deadlockMs: 30_000,
   /** The requests of a connection wait while it has this many unread bytes of replies. */
   outputPauseBytes: 1024 * 1024,
-  /** A subscriber with this many unread bytes of messages is disconnected. */
+  /**
+   * A subscriber with more unread bytes is disconnected. This is also the limit for the replies of one
+   * transaction, and half of it is the limit for the reply of KEYS.
+   */
   outputBytesMax: 64 * 1024 * 1024,
-  /** The maximum number of writes that one connection has in flight. */
+  /** The maximum number of writes in flight on one connection. Pipelined reads and messages count, too. */
   writesMax: 1024,
   /** The maximum number of writes that one user has in flight. It is a quarter of a chain's limit. */
-  writesOfUserMax: 16_384,
+  writesPerUserMax: 16_384,
   /**
    * Up to this many consecutive reads that follow a pipelined write are also sent to the head, so that they
    * need not wait for the write's reply. For more reads, waiting is cheaper.
@@ -72,7 +79,7 @@ export const REDIS_LISTENER_LIMITS = {
   firstReadKeysMax: 16,
   /** If the replies to one batch of reads exceed this size, the connection's next batch gets fewer keys. */
   readBatchBytesTarget: 256 * 1024,
-  /** The maximum size of the commands in one transaction. */
+  /** The maximum size of the commands in one transaction. Its scripts together have the same limit. */
   queuedBytesMax: 16 * 1024 * 1024,
   /** The maximum number of commands in one transaction. */
   queuedMax: 32_768,
@@ -82,11 +89,12 @@ export const REDIS_LISTENER_LIMITS = {
   commandBytesMax: 17 * 1024 * 1024,
 } as const
 
+/** Returns the settings that CONFIG GET shows, under their names in Redis. */
 export function buildRedisConfigValues(listener: {
   host: string
   port: number
   proxies: boolean
-  events: string
+  eventClasses: string
   connectionsMax: number
 }): RedisConfigValues {
   return new Map<string, string>([
@@ -104,7 +112,7 @@ export function buildRedisConfigValues(listener: {
     ['maxclients', String(listener.connectionsMax)],
     ['maxmemory', '0'],
     ['maxmemory-policy', 'noeviction'],
-    ['notify-keyspace-events', listener.events],
+    ['notify-keyspace-events', listener.eventClasses],
     ['port', String(listener.port)],
     ['proto-max-bulk-len', String(REDIS_LISTENER_LIMITS.bulkBytesMax)],
     ['save', ''],

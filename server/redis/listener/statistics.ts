@@ -13,10 +13,12 @@ export class RedisStatistics {
   errors = 0
   inputBytes = 0
   outputBytes = 0
+  /** The reads that have found their key (`hits`), and those that have not (`misses`). */
   hits = 0
   misses = 0
   redirections = 0
   protocolErrors = 0
+  /** The number of error replies by their code, which is their first word. */
   readonly errorCodes = new Map<string, number>()
 
   countError(text: string): void {
@@ -36,7 +38,8 @@ export class RedisStatistics {
 const RECENT_REFUSAL_MS = 3_600_000
 
 /**
- * Counts the requests that were refused as too large. Applications often hide that error from their users.
+ * Counts, for each user, the requests that were refused as too large. The server's status shows the counts,
+ * because applications often hide that error.
  */
 export class RefusedWork {
   readonly #timers: Pick<Timers, 'nowMs'>

@@ -8,7 +8,7 @@ export interface UnauthenticatedClientLimits {
   readonly timeoutMs: number
 }
 
-/** Connections that have not logged in yet. Their number is limited, so that they leave room for users. */
+/** Limits the number and the age of connections that have not logged in, so that users still find room. */
 export class UnauthenticatedClientLimiter {
   readonly #limits: UnauthenticatedClientLimits
   readonly #timers: Timers
@@ -45,7 +45,7 @@ export class UnauthenticatedClientLimiter {
     this.#waiting.set(connection, { close, timer })
   }
 
-  /** Delays the timeout until a password that came in time is checked, however slow this server is. */
+  /** Delays the timeout until `passwordCheck` ends, so that a slow server does not fail a timely login. */
   waitForCheck(connection: object, passwordCheck: Promise<unknown>): void {
     const waiting = this.#waiting.get(connection)
     if (waiting !== undefined) waiting.passwordCheck = passwordCheck
@@ -56,7 +56,7 @@ export class UnauthenticatedClientLimiter {
     this.#waiting.get(connection)?.timer.cancel()
   }
 
-  /** Stops the timer of a connection that has logged in or closed. */
+  /** Stops counting and timing a connection that has logged in or closed. */
   forget(connection: object): void {
     this.#waiting.get(connection)?.timer.cancel()
     this.#waiting.delete(connection)

@@ -1,6 +1,6 @@
 /**
- * Replacements for Lua's base functions. Unlike the originals, they cannot change state that outlives a
- * script.
+ * Replacements for functions of Lua's base, `table` and `math` libraries. Unlike the originals, they cannot
+ * change state that outlives a script, and they convert integers as Redis does (see integers.ts).
  */
 import { withArgumentsCastToInt, wrapLuaTonumber } from './integers.ts'
 import { getStandardLuaFunction, type LuaLibrary } from './library.ts'
@@ -9,6 +9,7 @@ import type { LuaReadOnlyTableGuard } from './read-only-tables.ts'
 import type { LuaFunction } from './web-assembly.ts'
 
 const COLLECT_OPTIONS = ['collect', 'count', 'stop', 'restart', 'step', 'setpause', 'setstepmul']
+/** The option with which `lua_gc` returns the memory in use, in KiB. */
 const LUA_GCCOUNT = 3
 
 /** Functions that Redis does not offer. */
@@ -25,6 +26,7 @@ export function openStandardLibraries(lua: LuaVm): void {
   api.lua_settop(main, 0)
 }
 
+/** Returns the replacements by library. Call it while the globals still hold Lua's own functions. */
 export function createLuaStandardLibraryOverrides(
   lua: LuaVm,
   readOnlyGuard: LuaReadOnlyTableGuard,
@@ -75,13 +77,13 @@ function pairs(lua: LuaVm, readOnlyGuard: LuaReadOnlyTableGuard): LuaFunction {
   const { api, main } = lua
   lua.pushText(main, 'next')
   api.lua_rawget(main, LUA_GLOBALS_INDEX)
-  const next = api.luaL_ref(main, LUA_REGISTRY_INDEX)
+  const originalNextReference = api.luaL_ref(main, LUA_REGISTRY_INDEX)
   return (thread) => {
     api.luaL_checktype(thread, 1, LUA_TYPE.table)
     if (readOnlyGuard.isFirstArgumentReadOnly(thread)) {
       lua.pushText(thread, 'next')
       api.lua_gettable(thread, LUA_GLOBALS_INDEX)
-    } else api.lua_rawgeti(thread, LUA_REGISTRY_INDEX, next)
+    } else api.lua_rawgeti(thread, LUA_REGISTRY_INDEX, originalNextReference)
     api.lua_pushvalue(thread, 1)
     api.lua_pushnil(thread)
     return 3
@@ -100,11 +102,11 @@ function ipairs(lua: LuaVm): LuaFunction {
   api.lua_createtable(main, 0, 0)
   api.lua_call(main, 1, 1)
   api.lua_pushcclosure(main, lua.addFunctions([withArgumentsCastToInt(lua, lua.functionAt(main, -1), 2)]), 0)
-  const iterator = api.luaL_ref(main, LUA_REGISTRY_INDEX)
+  const iteratorReference = api.luaL_ref(main, LUA_REGISTRY_INDEX)
   api.lua_settop(main, -2)
   return (thread) => {
     api.luaL_checktype(thread, 1, LUA_TYPE.table)
-    api.lua_rawgeti(thread, LUA_REGISTRY_INDEX, iterator)
+    api.lua_rawgeti(thread, LUA_REGISTRY_INDEX, iteratorReference)
     api.lua_pushvalue(thread, 1)
     api.lua_pushnumber(thread, 0)
     return 3
@@ -112,16 +114,17 @@ function ipairs(lua: LuaVm): LuaFunction {
 }
 
 /**
- * Implements `math.frexp`. For infinity and NaN, the original would return stale memory from an earlier call.
+ * Implements `math.frexp`. For infinity and NaN it returns the exponent 0. The original leaves the exponent
+ * uninitialized, and would return a value from an earlier call.
  */
 const frexp =
   ({ api }: LuaVm, original: LuaFunction): LuaFunction =>
   (thread) => {
-    const results = original(thread)
-    if (Number.isFinite(api.lua_tonumber(thread, -2))) return results
+    const resultCount = original(thread)
+    if (Number.isFinite(api.lua_tonumber(thread, -2))) return resultCount
     api.lua_pushnumber(thread, 0)
     api.lua_replace(thread, -2)
-    return results
+    return resultCount
   }
 
 /**
@@ -169,7 +172,7 @@ function loadString(lua: LuaVm, thread: number): number {
   return compile(lua, thread, source, name)
 }
 
-/** Returns the compiled function to the script, or nil and the error. */
+/** Pushes the compiled function, or nil and the error. Returns the number of pushed values. */
 function compile(lua: LuaVm, thread: number, source: string, name: string): number {
   if (lua.compile(thread, source, name)) return 1
   lua.api.lua_pushnil(thread)

@@ -8,25 +8,25 @@ const HEX_DIGITS_MAX = 8
 export function createLuaBitLibrary(lua: LuaVm): LuaLibrary {
   const { api } = lua
   const argument = (thread: number, index: number) => toBits(api.luaL_checknumber(thread, index))
-  const result = (thread: number, bits: number): number => {
+  const pushResult = (thread: number, bits: number): number => {
     api.lua_pushnumber(thread, bits | 0)
     return 1
   }
   const unary =
     (compute: (bits: number) => number): LuaFunction =>
     (thread) =>
-      result(thread, compute(argument(thread, 1)))
+      pushResult(thread, compute(argument(thread, 1)))
   const variadic =
     (join: (a: number, b: number) => number): LuaFunction =>
     (thread) => {
       let bits = argument(thread, 1)
       for (let i = api.lua_gettop(thread); i > 1; i--) bits = join(bits, argument(thread, i))
-      return result(thread, bits)
+      return pushResult(thread, bits)
     }
   const shift =
     (move: (bits: number, by: number) => number): LuaFunction =>
     (thread) =>
-      result(thread, move(argument(thread, 1), argument(thread, 2) & 31))
+      pushResult(thread, move(argument(thread, 1), argument(thread, 2) & 31))
   return {
     tobit: unary((bits) => bits),
     bnot: unary((bits) => ~bits),
@@ -42,6 +42,7 @@ export function createLuaBitLibrary(lua: LuaVm): LuaLibrary {
     tohex: (thread) => {
       const bits = argument(thread, 1)
       const digits = api.lua_gettop(thread) < 2 ? HEX_DIGITS_MAX : argument(thread, 2)
+      // A negative number of digits asks for upper case.
       const count = Math.min(HEX_DIGITS_MAX, Math.abs(digits))
       const text = (bits >>> 0)
         .toString(16)
@@ -54,13 +55,14 @@ export function createLuaBitLibrary(lua: LuaVm): LuaLibrary {
 }
 
 /**
- * Adding this to a double leaves the rounded integer (ties to even) in its lowest 32 bits, as in the C
- * library.
+ * Adding this to a double leaves the rounded integer (ties to even) in its lowest 32 bits, as in LuaBitOp,
+ * the library that Redis uses.
  */
 const ROUNDING_BIAS = 2 ** 52 + 2 ** 51
 const scratchDouble = new Float64Array(1)
 const scratchWords = new Int32Array(scratchDouble.buffer)
 
+/** Converts a Lua number to a signed 32-bit integer, modulo 2^32. */
 function toBits(value: number): number {
   scratchDouble[0] = value + ROUNDING_BIAS
   return scratchWords[0] as number

@@ -4,23 +4,25 @@ import { formatDouble } from '../resp/numbers.ts'
 import { castToInt, INT_MAX, readLuaIntArgument } from './integers.ts'
 import { JsonReader } from './json-reader.ts'
 import type { LuaLibrary } from './library.ts'
-import { LUA_TYPE, type LuaVm } from './lua-vm.ts'
+import { LUA_TYPE, type LuaVm, NULL_POINTER } from './lua-vm.ts'
 import type { LuaFunction } from './web-assembly.ts'
 
+/** The maximum number of significant digits with which a number can be encoded. */
 const PRECISION_MAX = 14
 /** The ways to encode NaN and infinity, in the order of the options `off`, `on` and `null`. */
 const INVALID_NUMBERS = { refuse: 0, asIs: 1, asNull: 2 } as const
+/** The options of a setting that is either off or on. */
 const SWITCH = ['off', 'on']
 const OFF = 0
 const ON = 1
 
 /**
  * The settings that a script can change. They apply to that script only, whereas Redis keeps them for later
- * scripts. A switch is stored as its index in `SWITCH`, as lua-cjson does.
+ * scripts. A setting with named options is stored as the index of its option, as in lua-cjson.
  */
 interface JsonSettings {
   /**
-   * Whether a sparse table (few elements, large indices) is encoded as a JSON object. Otherwise it is an
+   * Whether a sparse table (few elements, large indexes) is encoded as a JSON object. Otherwise it is an
    * error.
    */
   sparseAsObject: number
@@ -30,8 +32,9 @@ interface JsonSettings {
   sparseSafe: number
   encodeDepthMax: number
   decodeDepthMax: number
+  /** The number of significant digits of an encoded number. */
   precision: number
-  /** Scripts can set and read this switch, but it has no effect here. */
+  /** Scripts can set and read this setting, but it has no effect here. */
   keepBuffer: number
   /** One of `INVALID_NUMBERS`. */
   encodeInvalid: number
@@ -55,21 +58,21 @@ const DEFAULTS: JsonSettings = {
 export function createLuaCjsonLibrary(lua: LuaVm): LuaLibrary {
   // The settings return to their defaults when a new script first uses them.
   let current = { ...DEFAULTS }
-  let settingsScript = 0
+  let scriptCountAtReset = 0
   const settings = () => {
-    if (settingsScript !== lua.scriptCount) {
+    if (scriptCountAtReset !== lua.scriptCount) {
       current = { ...DEFAULTS }
-      settingsScript = lua.scriptCount
+      scriptCountAtReset = lua.scriptCount
     }
     return current
   }
-  const integer =
+  const integerAccessor =
     (name: Setting, min: number, max: number): LuaFunction =>
     (thread) => {
       padArguments(lua, thread, 1)
       return setInteger(lua, thread, 1, settings(), { name, min, max })
     }
-  const option =
+  const optionAccessor =
     (name: Setting, options = SWITCH): LuaFunction =>
     (thread) => {
       padArguments(lua, thread, 1)
@@ -81,7 +84,7 @@ export function createLuaCjsonLibrary(lua: LuaVm): LuaLibrary {
     null: null,
     encode: (thread) => {
       if (lua.api.lua_gettop(thread) !== 1) return lua.failArgument(thread, 1, 'expected 1 argument')
-      lua.pushText(thread, new JsonWriter(lua, thread, settings()).value(0))
+      lua.pushText(thread, new JsonWriter(lua, thread, settings()).encodeValue(0))
       return 1
     },
     decode: (thread) => {
@@ -98,12 +101,12 @@ export function createLuaCjsonLibrary(lua: LuaVm): LuaLibrary {
       setInteger(lua, thread, 3, settings(), { name: 'sparseSafe', min: 0, max: INT_MAX })
       return 3
     },
-    encode_max_depth: integer('encodeDepthMax', 1, INT_MAX),
-    decode_max_depth: integer('decodeDepthMax', 1, INT_MAX),
-    encode_number_precision: integer('precision', 1, PRECISION_MAX),
-    encode_keep_buffer: option('keepBuffer'),
-    encode_invalid_numbers: option('encodeInvalid', [...SWITCH, 'null']),
-    decode_invalid_numbers: option('decodeInvalid'),
+    encode_max_depth: integerAccessor('encodeDepthMax', 1, INT_MAX),
+    decode_max_depth: integerAccessor('decodeDepthMax', 1, INT_MAX),
+    encode_number_precision: integerAccessor('precision', 1, PRECISION_MAX),
+    encode_keep_buffer: optionAccessor('keepBuffer'),
+    encode_invalid_numbers: optionAccessor('encodeInvalid', [...SWITCH, 'null']),
+    decode_invalid_numbers: optionAccessor('decodeInvalid'),
   }
 }
 
@@ -141,7 +144,7 @@ function setInteger(
   return 1
 }
 
-/** Changes a switch if the first argument is given, and pushes the current value. */
+/** Sets a setting to one of `options` if the first argument is given, and pushes the current value. */
 function setOption(
   lua: LuaVm,
   thread: number,
@@ -172,7 +175,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
   '\f': '\\f',
   '\r': '\\r',
 }
-const ESCAPED = /["\\/\0-\x1f\x7f]/g
+const CHARACTERS_TO_ESCAPE = /["\\/\0-\x1f\x7f]/g
 /** The units of work for a value or a field name, and for each byte of an escaped text. */
 const COST_OF_VALUE = 0.6
 const COST_OF_BYTE = 1 / 256
@@ -194,15 +197,15 @@ class JsonWriter {
   }
 
   /** Encodes the value on top of the stack. */
-  value(depth: number): string {
+  encodeValue(depth: number): string {
     const { api } = this.#lua
     const type = api.lua_type(this.#thread, -1)
     this.#lua.spend(COST_OF_VALUE)
-    if (type === LUA_TYPE.string) return this.#string(-1)
-    if (type === LUA_TYPE.number) return this.#number(-1)
+    if (type === LUA_TYPE.string) return this.#encodeString(-1)
+    if (type === LUA_TYPE.number) return this.#encodeNumber(-1)
     if (type === LUA_TYPE.boolean) return api.lua_toboolean(this.#thread, -1) === 1 ? 'true' : 'false'
-    if (type === LUA_TYPE.table) return this.#table(depth + 1)
-    const isNull = type === LUA_TYPE.lightUserdata && api.lua_touserdata(this.#thread, -1) === 0
+    if (type === LUA_TYPE.table) return this.#encodeTable(depth + 1)
+    const isNull = type === LUA_TYPE.lightUserdata && api.lua_touserdata(this.#thread, -1) === NULL_POINTER
     return type === LUA_TYPE.nil || isNull ? 'null' : this.#refuse(-1, 'type not supported')
   }
 
@@ -211,19 +214,19 @@ class JsonWriter {
     return this.#lua.fail(this.#thread, `Cannot serialise ${type}: ${reason}`)
   }
 
-  #string(index: number): string {
+  #encodeString(index: number): string {
     const text = this.#lua.text(this.#thread, index)
     let result = '"'
     for (let at = 0; at < text.length; at += ESCAPE_CHUNK_BYTES) {
       const plain = text.slice(at, at + ESCAPE_CHUNK_BYTES)
-      const chunk = plain.replace(ESCAPED, escapeCharacter)
+      const chunk = plain.replace(CHARACTERS_TO_ESCAPE, escapeCharacter)
       this.#lua.spend(plain.length * COST_OF_BYTE + (chunk.length - plain.length) * COST_OF_ESCAPE)
       result += chunk
     }
     return `${result}"`
   }
 
-  #number(index: number): string {
+  #encodeNumber(index: number): string {
     const number = this.#lua.api.lua_tonumber(this.#thread, index)
     const { encodeInvalid, precision } = this.#settings
     if (Number.isFinite(number)) return formatDouble(number, precision)
@@ -232,22 +235,23 @@ class JsonWriter {
     return Number.isNaN(number) ? 'nan' : formatDouble(number)
   }
 
-  #table(depth: number): string {
+  #encodeTable(depth: number): string {
     const { api } = this.#lua
     if (depth > this.#settings.encodeDepthMax || api.lua_checkstack(this.#thread, 3) === 0)
       this.#lua.fail(this.#thread, `Cannot serialise, excessive nesting (${depth})`)
     const length = this.#arrayLength()
-    if (length === null || length <= 0) return this.#object(depth)
+    if (length === null || length <= 0) return this.#encodeObject(depth)
     let items = ''
     for (let i = 1; i <= length; i++) {
       api.lua_rawgeti(this.#thread, -1, i)
-      items = this.#joined(items, this.value(depth))
+      items = this.#appendItem(items, this.encodeValue(depth))
       api.lua_settop(this.#thread, -2)
     }
     return `[${items}]`
   }
 
-  #joined(items: string, item: string): string {
+  /** Appends an item to a comma-separated list. */
+  #appendItem(items: string, item: string): string {
     this.#lua.checkSize(items.length + item.length)
     return items === '' ? item : `${items},${item}`
   }
@@ -261,7 +265,7 @@ class JsonWriter {
     const thread = this.#thread
     const { sparseAsObject, sparseRatio, sparseSafe } = this.#settings
     let count = 0
-    let greatest = 0
+    let largest = 0
     api.lua_pushnil(thread)
     while (api.lua_next(thread, -2) !== 0) {
       api.lua_settop(thread, -2)
@@ -270,15 +274,14 @@ class JsonWriter {
         api.lua_settop(thread, -2)
         return null
       }
-      if (key > greatest) greatest = castToInt(key)
+      if (key > largest) largest = castToInt(key)
       count++
     }
-    if (sparseRatio === 0 || greatest <= Math.imul(count, sparseRatio) || greatest <= sparseSafe)
-      return greatest
+    if (sparseRatio === 0 || largest <= Math.imul(count, sparseRatio) || largest <= sparseSafe) return largest
     return sparseAsObject === ON ? null : this.#refuse(-1, 'excessively sparse array')
   }
 
-  #object(depth: number): string {
+  #encodeObject(depth: number): string {
     const { api } = this.#lua
     const thread = this.#thread
     let fields = ''
@@ -288,8 +291,8 @@ class JsonWriter {
       if (type !== LUA_TYPE.string && type !== LUA_TYPE.number)
         this.#refuse(-2, 'table key must be a number or string')
       this.#lua.spend(COST_OF_VALUE)
-      const key = type === LUA_TYPE.string ? this.#string(-2) : `"${this.#number(-2)}"`
-      fields = this.#joined(fields, `${key}:${this.value(depth)}`)
+      const key = type === LUA_TYPE.string ? this.#encodeString(-2) : `"${this.#encodeNumber(-2)}"`
+      fields = this.#appendItem(fields, `${key}:${this.encodeValue(depth)}`)
       api.lua_settop(thread, -2)
     }
     return `{${fields}}`

@@ -16,7 +16,7 @@ const POSITION_MAX = 2 ** 30
 /** Casts to `int`. As on x86-64, a number that does not fit becomes the smallest integer. */
 export const castToInt = (number: number): number => (Math.abs(number) < 2 ** 31 ? number | 0 : INT_MIN)
 
-/** Casts to `long`, with the result as a number. */
+/** Casts to `long` like `castToLong`, but returns a number instead of a bigint. */
 const truncateToLong = (number: number): number =>
   Math.abs(number) < 2 ** 63 ? Math.trunc(number) : LONG_MIN
 
@@ -50,7 +50,7 @@ export const readLuaIntArgument = (
   defaultValue?: number,
 ): number => readLuaLongArgument(lua, thread, index, defaultValue) | 0
 
-/** Wraps a Lua function so that it reads the given arguments as `int`. Default: all arguments. */
+/** Wraps a Lua function so that it reads the arguments at `indexes` (default: all arguments) as `int`. */
 export const withArgumentsCastToInt = (lua: LuaVm, func: LuaFunction, ...indexes: number[]): LuaFunction =>
   withConvertedArguments(lua, func, indexes, (long) => long | 0)
 
@@ -74,6 +74,7 @@ function withConvertedArguments(
       const index = indexes[i] ?? i + 1
       // A value that is not a number reads as 0 here. It is left unchanged, so that the function refuses it.
       const number = api.lua_tonumber(thread, index)
+      // A small number needs no conversion, because it gives the same integer with 32 and 64 bits.
       if (Math.abs(number) < POSITION_MAX) continue
       api.lua_pushnumber(thread, convert(truncateToLong(number)))
       api.lua_replace(thread, index)
@@ -82,7 +83,8 @@ function withConvertedArguments(
   }
 }
 
-const UNSIGNED = /^[ \t-\r]*([+-]?)([0-9a-z]+)[ \t-\r]*(?:\0|$)/i
+/** Matches a whole text that `strtoul` can parse, and captures its sign and its digits. */
+const SIGN_AND_DIGITS = /^[ \t-\r]*([+-]?)([0-9a-z]+)[ \t-\r]*(?:\0|$)/i
 /** The units of work for parsing a number. Its text costs one more unit per `MATCHED_BYTES_PER_UNIT`. */
 const COST_OF_NUMBER = 2
 const MATCHED_BYTES_PER_UNIT = 16
@@ -95,7 +97,7 @@ export function wrapLuaTonumber(lua: LuaVm, original: LuaFunction): LuaFunction 
     const text = lua.argumentText(thread, 1)
     if (base < 2 || base > 36) return lua.failArgument(thread, 2, 'base out of range')
     lua.spend(COST_OF_NUMBER + text.length / MATCHED_BYTES_PER_UNIT)
-    const [, sign, digits = ''] = UNSIGNED.exec(text) ?? []
+    const [, sign, digits = ''] = SIGN_AND_DIGITS.exec(text) ?? []
     const number = parseUnsigned(base === 16 ? digits.replace(/^0x/i, '') : digits, base)
     if (number === null) lua.api.lua_pushnil(thread)
     else if (number > UNSIGNED_LONG_MAX) lua.api.lua_pushnumber(thread, Number(UNSIGNED_LONG_MAX))
@@ -110,8 +112,8 @@ export function wrapLuaTonumber(lua: LuaVm, original: LuaFunction): LuaFunction 
  * significant digits, which already overflow 64 bits.
  */
 function parseUnsigned(digits: string, base: number): bigint | null {
-  const last = (base - 1).toString(base)
-  if (!new RegExp(base > 10 ? `^[0-9a-${last}]+$` : `^[0-${last}]+$`, 'i').test(digits)) return null
+  const lastDigit = (base - 1).toString(base)
+  if (!new RegExp(base > 10 ? `^[0-9a-${lastDigit}]+$` : `^[0-${lastDigit}]+$`, 'i').test(digits)) return null
   let number = 0n
   for (const digit of digits.replace(/^0+/, '').slice(0, 65))
     number = number * BigInt(base) + BigInt(Number.parseInt(digit, base))

@@ -11,12 +11,13 @@ const MIB = 1024 * 1024
 /** The units of work for making a new sandbox. */
 const COST_OF_SANDBOX = 2000
 
+/** The default limit for the memory of the sandbox. */
 const MEMORY_BYTES_MAX = 64 * MIB
 /** A sandbox's memory never shrinks. So the sandbox is replaced after a script that needed more than this. */
 const KEPT_MEMORY_BYTES_MAX = 32 * MIB
 
-/** The total source size of the cached compiled scripts. The least recently used ones are evicted. */
-const SOURCE_BYTES_MAX = 2 * MIB
+/** The size limit for the cache of compiled scripts. Above it, the least recently used ones are evicted. */
+const CACHE_BYTES_MAX = 2 * MIB
 /** The estimated memory overhead of one compiled script in the cache, however short its source is. */
 const SCRIPT_OVERHEAD_BYTES = 1024
 
@@ -29,7 +30,8 @@ export class LuaScriptInterpreter {
   #sandbox: LuaSandbox | null = null
   /** The registry references of compiled scripts by their source, the least recently used first. */
   readonly #scripts = new Map<string, number>()
-  #sourceBytes = 0
+  /** The estimated size of `#scripts`: each script counts as its source plus `SCRIPT_OVERHEAD_BYTES`. */
+  #cacheBytes = 0
   #mostRecentSource = ''
 
   constructor({ memoryBytesMax = MEMORY_BYTES_MAX } = {}) {
@@ -52,13 +54,13 @@ export class LuaScriptInterpreter {
    * @throws {ReplyError} the script has failed. The message is that of Redis.
    */
   run(script: LuaScriptInvocation, call: RedisCallHandler, reply: ReplyWriter, meter: WorkMeter): void {
-    const start = reply.length
+    const replyStart = reply.length
     const error = this.#runInSandbox(meter, (sandbox) => {
       const compiled = this.#compileOrReuse(sandbox, script.source)
       try {
         return sandbox.run(compiled, script, call, reply)
       } catch (thrown) {
-        reply.rewind(start)
+        reply.rewind(replyStart)
         throw thrown
       }
     })
@@ -79,6 +81,7 @@ export class LuaScriptInterpreter {
       if (sandbox.lua.memoryBytes > KEPT_MEMORY_BYTES_MAX) this.#discardSandbox()
       return result
     } catch (thrown) {
+      // A refused script has not run, so the sandbox is still usable.
       if (thrown instanceof ScriptRefusedError) throw thrown
       this.#discardSandbox()
       throw toScriptError(thrown)
@@ -90,7 +93,7 @@ export class LuaScriptInterpreter {
   #discardSandbox(): void {
     this.#sandbox = null
     this.#scripts.clear()
-    this.#sourceBytes = 0
+    this.#cacheBytes = 0
     this.#mostRecentSource = ''
   }
 
@@ -105,8 +108,8 @@ export class LuaScriptInterpreter {
     if (result.type === 'failed')
       throw new ScriptRefusedError(`ERR Error compiling script (new function): ${result.message}`)
     this.#markMostRecent(source, result.script)
-    this.#sourceBytes += source.length + SCRIPT_OVERHEAD_BYTES
-    this.#evictOldest(sandbox)
+    this.#cacheBytes += source.length + SCRIPT_OVERHEAD_BYTES
+    this.#evictLeastRecentlyUsed(sandbox)
     return result.script
   }
 
@@ -116,12 +119,12 @@ export class LuaScriptInterpreter {
     this.#mostRecentSource = source
   }
 
-  #evictOldest(sandbox: LuaSandbox): void {
+  #evictLeastRecentlyUsed(sandbox: LuaSandbox): void {
     for (const [source, compiled] of this.#scripts) {
-      if (this.#sourceBytes <= SOURCE_BYTES_MAX || source === this.#mostRecentSource) return
+      if (this.#cacheBytes <= CACHE_BYTES_MAX || source === this.#mostRecentSource) return
       this.#scripts.delete(source)
       sandbox.forget(compiled)
-      this.#sourceBytes -= source.length + SCRIPT_OVERHEAD_BYTES
+      this.#cacheBytes -= source.length + SCRIPT_OVERHEAD_BYTES
     }
   }
 }

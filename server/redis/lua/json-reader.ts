@@ -1,5 +1,5 @@
 /** Parses JSON and pushes the result as a Lua value. The error messages are those of Redis. */
-import type { LuaVm } from './lua-vm.ts'
+import { type LuaVm, NULL_POINTER } from './lua-vm.ts'
 
 /** The name of a token in error messages. The name of an invalid token says what is wrong with it. */
 type Token =
@@ -27,7 +27,11 @@ const PUNCTUATION: Readonly<Record<string, Token>> = {
 /** The units of work for a token or an escape sequence, and for decoding a `\u` escape in addition. */
 const COST_OF_TOKEN = 0.25
 const COST_OF_CODE_POINT = 1
+/** Matching this many bytes with a regular expression costs one unit of work. */
 const MATCHED_BYTES_PER_UNIT = 256
+
+/** The number of Lua stack slots that are reserved for each level of nesting. */
+const STACK_SLOTS_PER_LEVEL = 4
 
 const SPACE = 0x20
 const WHITESPACE = /[ \t\n\r]*/y
@@ -37,6 +41,7 @@ const NUMBER = /([+-]?)(0x[0-9a-f]+|(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?|inf(?:init
 /** Matches the beginning of a number that JSON allows. */
 const STRICT_NUMBER = /-?(?:0(?![0-9x])|[1-9])/iy
 const UNESCAPED_TEXT = /[^"\\\0]*/y
+/** These match the escapes of a surrogate pair, and of one UTF-16 code unit that is not a surrogate. */
 const SURROGATES = /\\u(d[89ab][0-9a-f]{2})\\u(d[c-f][0-9a-f]{2})/iy
 const CODE_UNIT = /\\u(?!d[89a-f])([0-9a-f]{4})/iy
 const ESCAPES: Readonly<Record<string, string>> = {
@@ -77,6 +82,7 @@ export class JsonReader {
     this.#allowsInvalidNumbers = allowsInvalidNumbers
   }
 
+  /** Parses the whole text and pushes its value, or raises a Lua error. */
   read(): void {
     const isUtf16Or32 = this.#text.length >= 2 && this.#text.slice(0, 2).includes('\0')
     if (isUtf16Or32) this.#lua.fail(this.#thread, 'JSON parser does not support UTF-16 or UTF-32')
@@ -86,12 +92,12 @@ export class JsonReader {
     this.#require('T_END', 'the end')
   }
 
-  #require(token: Token, what: string): void {
-    if (this.#token !== token) this.#failExpecting(what)
+  #require(token: Token, expected: string): void {
+    if (this.#token !== token) this.#failExpecting(expected)
   }
 
-  #failExpecting(what: string): never {
-    const message = `Expected ${what} but found ${this.#token} at character ${this.#tokenStart + 1}`
+  #failExpecting(expected: string): never {
+    const message = `Expected ${expected} but found ${this.#token} at character ${this.#tokenStart + 1}`
     return this.#lua.fail(this.#thread, message)
   }
 
@@ -177,12 +183,14 @@ export class JsonReader {
     this.#tokenStart = this.#at
   }
 
-  /** Reads `\u0041` or a pair of surrogates, as UTF-8. */
+  /** Reads an escape such as `\u0041`, or a surrogate pair. Returns its UTF-8 bytes, or null if invalid. */
   #readCodePoint(): string | null {
-    const [, high, low] = this.#take(SURROGATES) ?? this.#take(CODE_UNIT) ?? []
-    if (high === undefined) return null
+    const [, firstUnit, secondUnit] = this.#take(SURROGATES) ?? this.#take(CODE_UNIT) ?? []
+    if (firstUnit === undefined) return null
     this.#lua.spend(COST_OF_CODE_POINT)
-    const units = [high, low].filter((unit) => unit !== undefined).map((unit) => Number.parseInt(unit, 16))
+    const units = [firstUnit, secondUnit]
+      .filter((unit) => unit !== undefined)
+      .map((unit) => Number.parseInt(unit, 16))
     return Buffer.from(String.fromCharCode(...units), 'utf8').toString('latin1')
   }
 
@@ -199,7 +207,7 @@ export class JsonReader {
         api.lua_pushboolean(this.#thread, this.#string === 'true' ? 1 : 0)
         return
       case 'T_NULL':
-        api.lua_pushlightuserdata(this.#thread, 0)
+        api.lua_pushlightuserdata(this.#thread, NULL_POINTER)
         return
       case 'T_OBJ_BEGIN':
         return this.#pushObject()
@@ -210,9 +218,11 @@ export class JsonReader {
     }
   }
 
+  /** Enters an object or an array, and fails if it is nested too deeply. */
   #descend(): void {
     this.#depth++
-    if (this.#depth <= this.#depthMax && this.#lua.api.lua_checkstack(this.#thread, 4) !== 0) return
+    const { api } = this.#lua
+    if (this.#depth <= this.#depthMax && api.lua_checkstack(this.#thread, STACK_SLOTS_PER_LEVEL) !== 0) return
     const where = `(${this.#depth}) at character ${this.#at}`
     this.#lua.fail(this.#thread, `Found too many nested data structures ${where}`)
   }

@@ -1,5 +1,5 @@
-/** Libraries for scripts, written in JavaScript. */
-import { LUA_GLOBALS_INDEX, LUA_TYPE, type LuaVm } from './lua-vm.ts'
+/** Makes libraries that are written in JavaScript available to Lua scripts. */
+import { LUA_GLOBALS_INDEX, LUA_TYPE, type LuaVm, NULL_POINTER } from './lua-vm.ts'
 import type { LuaFunction } from './web-assembly.ts'
 
 /** The entries of a library. Null becomes the pointer that represents JSON's `null`. */
@@ -20,7 +20,7 @@ export function registerLuaLibraries(lua: LuaVm, libraries: Readonly<Record<stri
       if (typeof entry === 'function') api.lua_pushcclosure(main, nextFunctionAddress++, 0)
       else if (typeof entry === 'string') lua.pushText(main, entry)
       else if (typeof entry === 'number') api.lua_pushnumber(main, entry)
-      else api.lua_pushlightuserdata(main, 0)
+      else api.lua_pushlightuserdata(main, NULL_POINTER)
       api.lua_rawset(main, -3)
     }
     api.lua_settop(main, -2)

@@ -28,12 +28,12 @@ export class LuaToReplyConverter {
   readonly #lua: LuaVm
   readonly #thread: number
   /** The registry references of the field names. Pushing a stored name is faster than creating the string. */
-  readonly #names: Readonly<Record<Field, number>>
+  readonly #fieldNameReferences: Readonly<Record<Field, number>>
   #reply = new ReplyWriter(0)
   /**
    * The protocol version that the script chose with `redis.setresp`. It determines how booleans are written.
    */
-  #protocol: 2 | 3 = 2
+  #scriptProtocol: 2 | 3 = 2
 
   constructor(lua: LuaVm) {
     this.#lua = lua
@@ -42,13 +42,13 @@ export class LuaToReplyConverter {
       lua.pushText(lua.main, name)
       return [name, lua.api.luaL_ref(lua.main, LUA_REGISTRY_INDEX)] as const
     })
-    this.#names = Object.fromEntries(names) as Record<Field, number>
+    this.#fieldNameReferences = Object.fromEntries(names) as Record<Field, number>
   }
 
-  /** Writes the value on top of the stack. */
-  write(reply: ReplyWriter, protocol: 2 | 3): void {
+  /** Writes the value on top of the stack to `reply`, and removes it from the stack. */
+  write(reply: ReplyWriter, scriptProtocol: 2 | 3): void {
     this.#reply = reply
-    this.#protocol = protocol
+    this.#scriptProtocol = scriptProtocol
     this.#writeValue()
   }
 
@@ -79,13 +79,13 @@ export class LuaToReplyConverter {
   }
 
   #writeBulk(): void {
-    const at = this.#lua.stringAddress(this.#thread, -1)
+    const address = this.#lua.stringAddress(this.#thread, -1)
     this.#lua.spendBytes(this.#lua.stringLength)
-    this.#reply.bulk(this.#lua.buffer.subarray(at, at + this.#lua.stringLength))
+    this.#reply.bulk(this.#lua.buffer.subarray(address, address + this.#lua.stringLength))
   }
 
   #writeBoolean(value: boolean): void {
-    if (this.#protocol === 3) this.#reply.boolean(value)
+    if (this.#scriptProtocol === 3) this.#reply.boolean(value)
     else if (value) this.#reply.integer(1)
     else this.#reply.null()
   }
@@ -96,7 +96,7 @@ export class LuaToReplyConverter {
    */
   #pushFieldOfType(field: Field, type: number): boolean {
     const { api } = this.#lua
-    api.lua_rawgeti(this.#thread, LUA_REGISTRY_INDEX, this.#names[field])
+    api.lua_rawgeti(this.#thread, LUA_REGISTRY_INDEX, this.#fieldNameReferences[field])
     api.lua_rawget(this.#thread, -2)
     if (api.lua_type(this.#thread, -1) === type) return true
     this.#pop()
@@ -109,14 +109,14 @@ export class LuaToReplyConverter {
   }
 
   /**
-   * Writes a table that stands for a special reply type, such as `{ok = 'text'}` for a status. The field's
-   * value stays on the Lua stack.
+   * Writes a table that stands for a special reply type, such as `{ok = 'text'}` for a status. The value of
+   * that field (`ok`) stays on the Lua stack.
    * @returns false if the table has no such field.
    */
   #tryWriteTyped(): boolean {
     const { api } = this.#lua
     const reply = this.#reply
-    const text = () => this.#lua.line(this.#thread, -1)
+    const text = () => this.#lua.messageText(this.#thread, -1)
     if (this.#pushFieldOfType('err', LUA_TYPE.string)) reply.error(text())
     else if (this.#pushFieldOfType('ok', LUA_TYPE.string)) reply.simple(text().replace(/[\r\n]/g, ' '))
     else if (this.#pushFieldOfType('double', LUA_TYPE.number))
@@ -136,6 +136,10 @@ export class LuaToReplyConverter {
     else this.#reply.text(text)
   }
 
+  /**
+   * Writes the table `{format = …, string = …}` on top of the stack as a verbatim string.
+   * @returns false if a field is missing. The table is then removed from the stack.
+   */
   #tryWriteVerbatim(): boolean {
     if (!this.#pushFieldOfType('format', LUA_TYPE.string)) {
       this.#pop()

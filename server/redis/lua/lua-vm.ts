@@ -37,19 +37,21 @@ export const LUA_ALL_RESULTS = -1
  * cannot be interrupted, so their input must be limited.
  */
 const TEXT_BYTES_MAX = VALUE_BYTES_MAX + 1024 * 1024
-/** The maximum length of an error or a status. The rest is cut off. */
-const LINE_BYTES_MAX = 64 * 1024
+/** The maximum length of an error, a status or a C string that is read from Lua. The rest is cut off. */
+const MESSAGE_BYTES_MAX = 64 * 1024
 
 /** The first byte of compiled code. */
 const BYTECODE_SIGNATURE = '\x1b'
 
 export const NULL_POINTER = 0
 const SIZE_T_BYTES = 4
+/** Shifting an address right by this many bits gives its index among the 32-bit words. */
 const BYTES_TO_WORDS_SHIFT = 2
 /** The level of Lua's call stack that has called the running function. */
 const CALLER_STACK_LEVEL = 1
 
-const FIRST_SCRATCH_BYTES = 64 * 1024
+/** The initial size of the scratch buffer, through which strings are passed to Lua. */
+const INITIAL_SCRATCH_BYTES = 64 * 1024
 /** Up to this length, bytes are copied by a loop instead of a native call, and do not count as work. */
 const SHORT_BYTES = 64
 
@@ -63,8 +65,8 @@ export class LuaVm {
   /** The whole memory of the instance. The buffer is replaced when the memory grows. */
   buffer: Buffer
   /**
-   * The number of scripts that this instance has run. Libraries use it to notice that a new script has begun,
-   * and then reset their settings.
+   * The number of calls of `begin`. Libraries use it to notice that a new script has begun, and then reset
+   * their settings.
    */
   scriptCount = 0
   /** Counts the work of the current script. Null between two scripts. */
@@ -73,7 +75,7 @@ export class LuaVm {
   /** The memory as 32-bit words. */
   #words: Uint32Array
   #scratchAddress: number
-  #scratchBytes = FIRST_SCRATCH_BYTES
+  #scratchBytes = INITIAL_SCRATCH_BYTES
   /** The address at which Lua writes the length of a string. */
   readonly #stringLengthAddress: number
   readonly #constantAddresses = new Map<string, number>()
@@ -91,7 +93,7 @@ export class LuaVm {
     this.main = api.luaL_newstate()
     // The default panic handler would print to a file.
     api.lua_atpanic(this.main, NULL_POINTER)
-    this.#scratchAddress = api.malloc(FIRST_SCRATCH_BYTES)
+    this.#scratchAddress = api.malloc(INITIAL_SCRATCH_BYTES)
     this.#stringLengthAddress = api.malloc(SIZE_T_BYTES)
   }
 
@@ -207,7 +209,8 @@ export class LuaVm {
    * Compiles source text and pushes the resulting function, or an error. Bytecode is refused, because Lua
    * does not verify it.
    *
-   * @param name - the chunk name. It begins with `@`, or with `=` if error messages should show it unchanged.
+   * @param name - the chunk name for error messages. Lua shows it without a leading `@` or `=`. A name
+   * without either is shown as `[string "name"]`.
    * @returns whether the source has compiled.
    */
   compile(thread: number, source: string, name: string): boolean {
@@ -219,14 +222,14 @@ export class LuaVm {
   }
 
   /**
-   * Returns the address of a string on the stack, converting a number to a string first. Returns 0 for any
-   * other type. The address stays valid as long as Lua can reach the string.
+   * Returns the address of a string on the stack, converting a number to a string first. For any other type
+   * it returns `NULL_POINTER`. The address stays valid as long as Lua can reach the string.
    */
   stringAddress(thread: number, index: number): number {
     return this.api.lua_tolstring(thread, index, this.#stringLengthAddress)
   }
 
-  /** Returns the address of a string argument. For any other type, it raises an error in the script. */
+  /** Returns the address of a string or number argument. For any other type, it raises a Lua error. */
   argumentAddress(thread: number, index: number): number {
     return this.api.luaL_checklstring(thread, index, this.#stringLengthAddress)
   }
@@ -239,23 +242,24 @@ export class LuaVm {
     return this.#words[this.#stringLengthAddress >>> BYTES_TO_WORDS_SHIFT] as number
   }
 
-  /** Reads a string as text with one character for each byte. */
+  /** Reads a string or a number as text, with one character for each byte. Any other type gives `''`. */
   text(thread: number, index: number): string {
     const address = this.stringAddress(thread, index)
     return address === NULL_POINTER ? '' : this.#decodeLatin1(address, this.stringLength)
   }
 
+  /** Reads an argument like `text`. If it is neither a string nor a number, it raises an error. */
   argumentText(thread: number, index: number): string {
     const address = this.argumentAddress(thread, index)
     return this.#decodeLatin1(address, this.stringLength)
   }
 
-  /** Reads a string that becomes an error or a status, and cuts it off at `LINE_BYTES_MAX`. */
-  line(thread: number, index: number): string {
+  /** Reads a string that becomes an error or a status, and cuts it off at `MESSAGE_BYTES_MAX`. */
+  messageText(thread: number, index: number): string {
     const address = this.stringAddress(thread, index)
     return address === NULL_POINTER
       ? ''
-      : this.#decodeLatin1(address, Math.min(this.stringLength, LINE_BYTES_MAX))
+      : this.#decodeLatin1(address, Math.min(this.stringLength, MESSAGE_BYTES_MAX))
   }
 
   #decodeLatin1(address: number, length: number): string {
@@ -266,7 +270,8 @@ export class LuaVm {
 
   /** Reads a zero-terminated string from the memory. */
   textAt(address: number): string {
-    return this.#decodeLatin1(address, Math.min(this.buffer.indexOf(0, address) - address, LINE_BYTES_MAX))
+    const length = this.buffer.indexOf(0, address) - address
+    return this.#decodeLatin1(address, Math.min(length, MESSAGE_BYTES_MAX))
   }
 
   /** Returns Lua's name for the type of a value on the stack. */

@@ -23,7 +23,10 @@ export class LuaReadOnlyTableGuard {
     this.#lua = lua
     const refuseWrite: LuaFunction = (thread) => lua.fail(thread, READ_ONLY_ERROR)
     const refuseMissingGlobal: LuaFunction = (thread) =>
-      lua.fail(thread, `Script attempted to access nonexistent global variable '${lua.line(thread, 2)}'`)
+      lua.fail(
+        thread,
+        `Script attempted to access nonexistent global variable '${lua.messageText(thread, 2)}'`,
+      )
     this.#refuseWriteAddress = lua.addFunctions([refuseWrite, refuseMissingGlobal])
     this.#refuseMissingGlobalAddress = this.#refuseWriteAddress + 1
   }

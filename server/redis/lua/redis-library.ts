@@ -213,7 +213,7 @@ export class LuaRedisLibrary {
   #errorReply(thread: number): number {
     if (this.#hasOneStringArgument(thread)) {
       // The leading `-` makes the first word of the script's text the error code.
-      const text = this.#lua.line(thread, 1)
+      const text = this.#lua.messageText(thread, 1)
       pushLuaErrorTable(this.#lua, thread, text.startsWith('-') ? text : `-${text}`)
     } else pushLuaErrorTable(this.#lua, thread, WRONG_ARGUMENTS)
     return 1
@@ -221,7 +221,7 @@ export class LuaRedisLibrary {
 
   #statusReply(thread: number): number {
     if (this.#hasOneStringArgument(thread))
-      pushSingleFieldTable(this.#lua, thread, 'ok', this.#lua.line(thread, 1))
+      pushSingleFieldTable(this.#lua, thread, 'ok', this.#lua.messageText(thread, 1))
     else pushLuaErrorTable(this.#lua, thread, WRONG_ARGUMENTS)
     return 1
   }

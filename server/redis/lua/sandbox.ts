@@ -80,7 +80,7 @@ export class LuaSandbox {
     const { api, main } = this.lua
     if (this.lua.compile(main, withoutShebang(source), '@user_script'))
       return { type: 'compiled', script: api.luaL_ref(main, LUA_REGISTRY_INDEX) }
-    const message = this.lua.line(main, -1)
+    const message = this.lua.messageText(main, -1)
     api.lua_settop(main, IDLE_STACK_TOP)
     return { type: 'failed', message }
   }
@@ -140,7 +140,7 @@ export class LuaSandbox {
     const { api } = this.lua
     const type = api.lua_type(thread, 1)
     if (type === LUA_TYPE.boolean) return api.lua_toboolean(thread, 1) === 1 ? 'true' : 'false'
-    if (type === LUA_TYPE.string || type === LUA_TYPE.number) return this.lua.line(thread, 1)
+    if (type === LUA_TYPE.string || type === LUA_TYPE.number) return this.lua.messageText(thread, 1)
     return this.lua.typeName(thread, 1)
   }
 
@@ -161,11 +161,11 @@ export class LuaSandbox {
     const { lua } = this
     const { api, main } = lua
     const type = api.lua_type(main, -1)
-    let text = `ERR ${type === LUA_TYPE.string ? lua.line(main, -1) : 'the script failed without an error message'}`
+    let text = `ERR ${type === LUA_TYPE.string ? lua.messageText(main, -1) : 'the script failed without an error message'}`
     if (type === LUA_TYPE.table) {
       lua.pushText(main, 'err')
       api.lua_rawget(main, -2)
-      if (api.lua_isstring(main, -1) === 1) text = lua.line(main, -1)
+      if (api.lua_isstring(main, -1) === 1) text = lua.messageText(main, -1)
     }
     if (this.#errorLocation === null) return text
     lua.spendBytes(source.length)

@@ -429,7 +429,7 @@ export class ProgramKeyspace {
     const view = this.#view
     const stored = callMarkingErrorsFatal(() => view.keysFrom?.(page))
     if (stored === undefined) throw new ReplyError('ERR a write cannot list keys with this --replication')
-    this.spend(COST_OF_PAGE + COST_PER_SKIPPED_KEY * stored.passed)
+    this.spend(COST_OF_PAGE + COST_PER_SKIPPED_KEY * stored.skippedCount)
     const keys: Key[] = []
     for (const item of stored.items) {
       const { key, value } = item

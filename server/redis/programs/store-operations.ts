@@ -96,7 +96,7 @@ export function batchToStoreWriteCommand(batch: AtomicRequestBatch, session: Red
   const options = command.name === 'set' ? parseSetCommandOptions(args, 3, session.listener.wallMs()) : null
   // The keyspace events of a `put` are inferred from what it stores. They would differ from Redis's with
   // KEEPTTL or with an absolute time, which may be in the past. So such a SET runs as a program.
-  if (options?.get === false && (options.expiry.type === 'span' || options.expiry === EXPIRY_NEVER)) {
+  if (options?.returnsOld === false && (options.expiry.type === 'span' || options.expiry === EXPIRY_NEVER)) {
     const { expiry, condition } = options
     return { type: 'put', key: keys[0] as Key, value: args.bytes(2), expiry, condition }
   }

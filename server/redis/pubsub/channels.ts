@@ -137,7 +137,7 @@ export class PubSubChannels implements BroadcastSubscribers {
 
   unsubscribe(client: RedisClientState, kind: SubscriptionKind, name: string): void {
     if (!client.subscriptions[kind].delete(name)) return
-    this.#quotasFor(kind).leave(this.#owners.get(client) ?? '', name.length + SUBSCRIPTION_OVERHEAD_BYTES)
+    this.#quotasFor(kind).release(this.#owners.get(client) ?? '', name.length + SUBSCRIPTION_OVERHEAD_BYTES)
     const clients = this.#subscribers[kind].get(name)
     clients?.delete(client)
     this.#counts.onChanged(kind, name)

@@ -145,7 +145,7 @@ export class ClientCacheTracking implements KeyChangeConsumer {
     tracker.client = null
     tracker.writes = null
     client.tracking = null
-    this.#prefixQuotas.leave(tracker.owner, tracker.prefixBytes)
+    this.#prefixQuotas.release(tracker.owner, tracker.prefixBytes)
     this.#clients.delete(client)
     this.#broadcastClients.delete(client)
   }

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { ZnodeCopier } from '../../../cli/migration/znode-copier.ts'
 import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
+import { CoordinatorError } from '../../../client/coordinator/errors.ts'
 
 /** A function call cannot take this many arguments, so the paths must not be spread into one. */
 const CHILD_COUNT = 200_000
@@ -20,5 +21,32 @@ test('the copier visits every child of a znode with 200,000 children', { timeout
 
   await copier.copyTree('/')
 
-  expect(copier.ephemerals).toBe(CHILD_COUNT)
+  expect(copier.skippedEphemeralCount).toBe(CHILD_COUNT)
+})
+
+test('the copier reports a sequence counter that it may not restore, and restores the others', async () => {
+  const source = {
+    sync: async () => {},
+    exists: async () => ({}),
+    getData: async () => ({ stat: { ephemeralOwner: 0n, cversion: 2, numChildren: 0 } }),
+    getAcl: async () => ({ acl: [] }),
+    getChildren: async (path: string) => (path === '/' ? ['locked', 'open'] : []),
+  } as unknown as CoordinatorClient
+  const refusal = new CoordinatorError('NO_AUTH', 'no permission')
+  const temporaryPaths: string[] = []
+  const destination = {
+    ensurePath: async () => {},
+    create: async () => {},
+    exists: async () => ({ cversion: 0, numChildren: 0 }),
+    multi: async ([{ path }]: [{ path: string }]) => {
+      if (path.startsWith('/locked/')) throw refusal
+      temporaryPaths.push(path)
+    },
+  } as unknown as CoordinatorClient
+  const copier = new ZnodeCopier(source, destination, () => {})
+
+  await copier.copyTree('/')
+
+  expect(copier.leftOut).toEqual([`the sequence counter of /locked: ${refusal.message}`])
+  expect(temporaryPaths).toEqual(['/open/catenary-copy'])
 })

@@ -98,7 +98,7 @@ test('a bad request gets an error in the form that NATS tools expect, and as JSO
   const cases = [
     ['get', '{', 'BAD_ARGUMENT', /JSON object/],
     ['get', '{}', 'BAD_ARGUMENT', /key is missing/],
-    ['put', '{"key":"k","value":"v","ifVersion":"x"}', 'BAD_ARGUMENT', /ifVersion is a number/],
+    ['put', '{"key":"k","value":"v","ifVersion":"x"}', 'BAD_ARGUMENT', /ifVersion must be a number/],
     ['put', `{"key":"${'k'.repeat(5000)}","value":"v"}`, 'TOO_LARGE', /limit/],
     ['changes', '{"from":"x"}', 'BAD_ARGUMENT', /from must be a seq/],
     ['put', '{"key":"k","value":"v","NX":true}', 'BAD_ARGUMENT', /no field "NX"/],
@@ -214,7 +214,7 @@ test('subscribers of the feed are told of a gap', async () => {
 
 test('requests that wait for changes do not block other requests', async () => {
   const request = JSON.stringify({ prefix: 'nothing', waitMs: 30_000 })
-  // The gateway works on at most 1,024 requests at a time (`AT_WORK_MAX`), and refuses further ones.
+  // The gateway works on at most 1,024 requests at a time (`REQUESTS_IN_PROGRESS_MAX`), and refuses more.
   const waitingRequestCount = 1100
   for (let i = 0; i < waitingRequestCount; i++)
     nats.publish('catenary.main.kv.changes', request, { reply: 'nobody' })

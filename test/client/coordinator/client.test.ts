@@ -206,11 +206,38 @@ describe('requests', () => {
     expect(() => open({ servers: '' })).toThrow(errorWithCode('BAD_ARGUMENTS'))
     expect(() => open({ servers: 'a:b' })).toThrow(errorWithCode('BAD_ARGUMENTS'))
     expect(() => open({ chroot: 'x' })).toThrow(errorWithCode('BAD_ARGUMENTS'))
-    await expect(async () => open().getData('x')).rejects.toEqual(errorWithCode('BAD_ARGUMENTS'))
+    await expect(open().getData('x')).rejects.toEqual(errorWithCode('BAD_ARGUMENTS'))
     // Truncated to the protocol's signed 32 bits, this number would be -1, which means "any version".
-    await expect(async () => open().setData('/x', null, 2 ** 32 - 1)).rejects.toEqual(
-      errorWithCode('BAD_ARGUMENTS'),
-    )
+    await expect(open().setData('/x', null, 2 ** 32 - 1)).rejects.toEqual(errorWithCode('BAD_ARGUMENTS'))
+  })
+
+  test('with invalid arguments return a rejected promise, and do not throw', async () => {
+    const client = open()
+    const unknownOption = { unknown: true } as never
+    const calls = [
+      client.create('x', null),
+      client.ensurePath('/x', unknownOption),
+      client.delete('x'),
+      client.exists('x'),
+      client.getData('x'),
+      client.setData('x', null),
+      client.getChildren('x'),
+      client.reconfig(unknownOption),
+      client.sync('x'),
+      client.multi([{ type: 'delete', path: 'x' }]),
+      client.addWatch('x', () => {}),
+      client.getAcl('x'),
+      client.setAcl('x', []),
+      client.whoAmI(unknownOption),
+      client.getEphemerals('x'),
+      client.getAllChildrenNumber('x'),
+    ]
+    await Promise.all(calls.map((call) => expect(call).rejects.toEqual(errorWithCode('BAD_ARGUMENTS'))))
+  })
+
+  test('name the path without the chroot if an option of a read is invalid', async () => {
+    const read = open({ chroot: '/app' }).getData('/x', { unknown: true } as never)
+    await expect(read).rejects.toThrow('reading /x: ')
   })
 })
 

@@ -87,7 +87,7 @@ describe('a server that has displaced a joiner twice', () => {
   test('must run for 5 s before it does so again, and a proposal that was not written does not count', () => {
     // An epoch repeats when the proposal could not be written, so these are two displacements.
     const state = stateAfter(1, 1, 1, 3)
-    expect(joinNotes(copying, state)[0]).toMatch(/n2 lacks less, but .* must first run for 5 s$/)
+    expect(joinNotes(copying, state)[0]).toMatch(/n2 has less to copy, but .* must first run for 5 s$/)
     expect(planOnce({ ...copying, nowMs: 105_000 }, state)).toBe('join: n1 +n2')
   })
 

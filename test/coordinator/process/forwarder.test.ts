@@ -31,10 +31,10 @@ function newForwarder() {
     services: {
       sendCommand: (leader, bytes) => effects.push(`send ${leader} order=${decodeZnodeCommand(bytes).order}`),
       sendRejected: (member, connection) => effects.push(`rejected ${member} ${connection}`),
-      heard: (session) => effects.push(`heard ${session}`),
+      renewSession: (session) => effects.push(`heard ${session}`),
       closeClient: (connection) => {
         effects.push(`close ${connection}`)
-        forwarder.drop(connection)
+        forwarder.forgetConnection(connection)
       },
       scheduleIterationEnd: () => {},
       wallMs: () => WALL_MS,
@@ -64,15 +64,15 @@ const command = ({
 test('commands wait while there is no leader, and none is lost', () => {
   const { forwarder, takeEffects } = newForwarder()
   forwarder.forward(command({ connection: 7, order: 1 }))
-  forwarder.onRole(null, asTerm(1))
+  forwarder.onLeaderChange(null, asTerm(1))
   expect(takeEffects()).toEqual([])
-  forwarder.onRole(OTHER, asTerm(2))
+  forwarder.onLeaderChange(OTHER, asTerm(2))
   expect(takeEffects()).toEqual([`send ${OTHER} order=1`])
 })
 
 test('a change of leader closes exactly the connections whose commands went to the old leader', () => {
   const { forwarder, takeEffects } = newForwarder()
-  forwarder.onRole(OTHER, asTerm(1))
+  forwarder.onLeaderChange(OTHER, asTerm(1))
   forwarder.forward(command({ connection: 7, order: 1 }))
   forwarder.forward(command({ connection: 8, order: 1 }))
   forwarder.forward(command({ connection: 8, order: 2 }))
@@ -80,11 +80,11 @@ test('a change of leader closes exactly the connections whose commands went to t
   forwarder.onApplied(command({ connection: 7, order: 1 }))
   forwarder.onApplied(command({ connection: 8, order: 1 }))
   takeEffects()
-  forwarder.onRole(null, asTerm(1))
+  forwarder.onLeaderChange(null, asTerm(1))
   // Both write again during the election. The new leader proposes only the write of connection 7.
   forwarder.forward(command({ connection: 7, order: 2 }))
   forwarder.forward(command({ connection: 8, order: 3 }))
-  forwarder.onRole(SELF, asTerm(2))
+  forwarder.onLeaderChange(SELF, asTerm(2))
   expect(takeEffects()).toEqual(['close 8', 'heard 5'])
   expect(
     forwarder.takeProposals().map(({ command: bytes }) => decodeZnodeCommand(bytes).owner?.connection),
@@ -98,19 +98,19 @@ test('a command that opens a session is repeated if it may have been lost, and c
     session: 0n,
     op: { type: 'create-session', timeoutMs: 1 },
   } as const
-  forwarder.onRole(OTHER, asTerm(1))
+  forwarder.onLeaderChange(OTHER, asTerm(1))
   forwarder.forward(opening)
   expect(takeEffects()).toEqual([`send ${OTHER} order=0`])
 
   // After a lost link, the connection stays open, and the command is sent again.
   forwarder.onLinkLost(OTHER)
   expect(takeEffects()).toEqual([])
-  forwarder.repeatOpenings()
+  forwarder.resendLostOpenings()
   expect(takeEffects()).toEqual([`send ${OTHER} order=0`])
 
   // A new leader gets it too.
-  forwarder.onRole(null, asTerm(1))
-  forwarder.onRole(asRaftMemberId('coordinator-3'), asTerm(2))
+  forwarder.onLeaderChange(null, asTerm(1))
+  forwarder.onLeaderChange(asRaftMemberId('coordinator-3'), asTerm(2))
   expect(takeEffects()).toEqual(['send coordinator-3 order=0'])
   forwarder.onApplied(opening)
   forwarder.forward(command({ connection: 7, order: 1 }))
@@ -124,16 +124,16 @@ test('a command that opens a session is repeated if it may have been lost, and c
 
 test('the same leader in the same term does not count as a change of leader', () => {
   const { forwarder, takeEffects } = newForwarder()
-  forwarder.onRole(OTHER, asTerm(1))
+  forwarder.onLeaderChange(OTHER, asTerm(1))
   forwarder.forward(command({ connection: 7, order: 1 }))
-  forwarder.onRole(null, asTerm(1))
-  forwarder.onRole(OTHER, asTerm(1))
+  forwarder.onLeaderChange(null, asTerm(1))
+  forwarder.onLeaderChange(OTHER, asTerm(1))
   expect(takeEffects()).toEqual([`send ${OTHER} order=1`])
 })
 
 test('a lost link to the leader closes the connections with forwarded commands, and other lost links close none', () => {
   const { forwarder, takeEffects } = newForwarder()
-  forwarder.onRole(OTHER, asTerm(1))
+  forwarder.onLeaderChange(OTHER, asTerm(1))
   forwarder.forward(command({ connection: 7, order: 1 }))
   expect(takeEffects()).toEqual([`send ${OTHER} order=1`])
   forwarder.onLinkLost(asRaftMemberId('coordinator-3'))
@@ -146,7 +146,7 @@ test('a lost link to the leader closes the connections with forwarded commands, 
 
 test('the leader stamps and proposes what peers forward, and tells them what Raft has rejected', () => {
   const { forwarder, takeEffects } = newForwarder()
-  forwarder.onRole(SELF, asTerm(3))
+  forwarder.onLeaderChange(SELF, asTerm(3))
   forwarder.onForwarded(OTHER, encodeZnodeCommand(command({ connection: 40, order: 1, member: 2 })))
   forwarder.forward(command({ connection: 7, order: 1 }))
   const proposals = forwarder.takeProposals()
@@ -162,14 +162,14 @@ test('the leader stamps and proposes what peers forward, and tells them what Raf
 
 test('a member that does not lead rejects commands at once', () => {
   const { forwarder, takeEffects } = newForwarder()
-  forwarder.onRole(OTHER, asTerm(3))
+  forwarder.onLeaderChange(OTHER, asTerm(3))
   forwarder.onForwarded(OTHER, encodeZnodeCommand(command({ connection: 40, order: 1, member: 2 })))
   expect(takeEffects()).toEqual([`rejected ${OTHER} 40`])
 })
 
 test('a malformed command is a FrameError', () => {
   const { forwarder } = newForwarder()
-  forwarder.onRole(OTHER, asTerm(3))
+  forwarder.onLeaderChange(OTHER, asTerm(3))
   expect(() => forwarder.onForwarded(OTHER, Uint8Array.of(1, 2, 3))).toThrow(FrameError)
 })
 
@@ -188,7 +188,7 @@ function newLeader() {
   const raft = { role, term: 1, commit: 1, memberships: [{ index: 1, members }] }
   const duties = new LeaderDuties({
     settings: { reconfigTimeoutMs: 10 },
-    environment: { secrets: { newEnsemble: () => ENSEMBLE } },
+    environment: { crypto: { newEnsemble: () => ENSEMBLE } },
     machine: { ensemble: null, tree: { reconfig } },
     raftHost: { raft },
     forwarder,

@@ -92,7 +92,7 @@ describe('the log', () => {
     }
 
     const before = segmentCount()
-    storage.compacted(metaOf(455))
+    storage.persistLogCompacted(metaOf(455))
     await eventually('segments are gone', () => segmentCount() < before / 2)
     await wal.close()
 
@@ -109,7 +109,7 @@ describe('the log', () => {
   test('an installed snapshot replaces the log', async () => {
     const { storage, wal } = open()
     storage.persist({ write: asDiskWriteId(1), entries: entryRange(1, 20) })
-    storage.installed(asDiskWriteId(2), metaOf(100, 3))
+    storage.persistSnapshotInstalled(asDiskWriteId(2), metaOf(100, 3))
     storage.persist({ write: asDiskWriteId(3), entries: entryRange(101, 103, 3) })
     await wal.close()
     const reopened = open({ snapshot: metaOf(100, 3) })

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { SnapshotMeta } from '../../../coordinator/raft/entry.ts'
-import type { SnapshotChunkFromDisk } from '../../../coordinator/raft/events.ts'
+import type { SnapshotChunkData } from '../../../coordinator/raft/events.ts'
 import { asLogIndex, asTerm } from '../../../coordinator/raft/ids.ts'
 import type { SnapshotChunk, SnapshotReply } from '../../../coordinator/raft/messages.ts'
 import { trimRaftLogToBytes } from '../../../coordinator/raft/snapshot.ts'
@@ -19,7 +19,7 @@ const STATE = 'the whole state'
 const CHUNK_BYTES = 6
 const limits = { snapshotChunkBytesMax: CHUNK_BYTES, snapshotRetryTicks: 4, retainedEntriesMax: 0 }
 
-const diskChunk = (meta: SnapshotMeta, offset: number): SnapshotChunkFromDisk => ({
+const diskChunk = (meta: SnapshotMeta, offset: number): SnapshotChunkData => ({
   meta,
   offset,
   bytes: bytesOf(STATE.slice(offset, offset + CHUNK_BYTES)),
@@ -56,7 +56,7 @@ const reportEmptyLog = (leader: Member, { round = 1 } = {}) =>
     round,
     outcome: { type: 'conflict', prevIndex: asLogIndex(4), xTerm: null, xIndex: null, xLen: asLogIndex(0) },
   })
-const deliverDiskChunk = (leader: Member, read: SnapshotChunkFromDisk) =>
+const deliverDiskChunk = (leader: Member, read: SnapshotChunkData) =>
   leader.step({ type: 'snapshot-chunk-read', to: B, ...read }).sent('snapshot-chunk', B)
 const reply = ({ serial, nextOffset }: { serial: number; nextOffset: number }): SnapshotReply => ({
   type: 'snapshot-reply',

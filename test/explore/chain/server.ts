@@ -386,7 +386,7 @@ export class ExploredServer extends StandaloneReplica<CrashableStore> {
     return packets.id(serializePlainData(plain), plain)
   }
 
-  isSynced(): boolean {
+  hasSyncPolicy(): boolean {
     return this.#options.durability !== 'memory'
   }
 

@@ -74,12 +74,12 @@ function timesOfTwoIterations(): ListenerTimes {
   const read = latencyCategoryOfRead({ type: 'get', keys: [asKey('k')] }, { type: 'strong' })
   const write = latencyCategoryOfWrite({ type: 'append', key: asKey('k'), value: new Uint8Array() })
   listener.arrived(1_000_000)
-  const stamp = listener.stamp
-  listener.answered(read, stamp)
+  const timestamp = listener.timestamp
+  listener.answered(read, timestamp)
   listener.endIteration(1_000_000.2)
   listener.arrived(1_000_004)
-  listener.answered(write, stamp)
-  for (let i = 0; i < 5000; i++) listener.answered(read, listener.stamp)
+  listener.answered(write, timestamp)
+  for (let i = 0; i < 5000; i++) listener.answered(read, listener.timestamp)
   listener.failed('OVERLOADED')
   listener.endIteration(1_000_004.2)
   return listener

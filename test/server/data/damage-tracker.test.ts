@@ -12,7 +12,9 @@ test('the status is given even if no file descriptor is left to list the files t
     throw Object.assign(new Error('too many open files'), { code: 'EMFILE', syscall: 'scandir' })
   }
   const server = { environment: { damage: { marks: () => [], listAside } } } as unknown as DataServerForDamage
-  expect(new DamageTracker(server).status.aside).toEqual([])
+  const tracker = new DamageTracker(server)
+  expect(tracker.status.aside).toEqual([])
+  expect(tracker.hasLostFiles(asChainId('c0'))).toBe(true)
 })
 
 const INCARNATION = 2

@@ -34,7 +34,7 @@ class Link {
       for (const { sentAtMs, dueMs } of this.#answers)
         if (dueMs <= this.nowMs) this.sensor.onAnswer(sentAtMs, dueMs, this.wasQueued)
       this.#answers = this.#answers.filter(({ dueMs }) => dueMs > this.nowMs)
-      if (this.sensor.onTick({ stepMs, silenceMs: 500, isNeeded: true }) && this.roundTripMs !== null)
+      if (this.sensor.onTick({ stepMs, silenceMs: 500, isProbedOften: true }) && this.roundTripMs !== null)
         this.#answers.push({ sentAtMs: this.nowMs, dueMs: this.nowMs + this.roundTripMs })
       states.add(this.sensor.health?.state)
     }

@@ -71,30 +71,32 @@ test('the head reports each configuration after its first commit, with the serve
   })
   expect(texts[1]).toBe(
     'c0, epoch 4: was n1 -> n2 -> n3, is n1 -> n3 -> n4; left: n2; joined: n4; because the session of n2 has expired; ' +
-      'no write was committed for 2102 ms; the oldest that was under way waited 2012 ms',
+      'no write was committed for 2102 ms; the oldest pending write waited 2012 ms',
   )
 
   observe(after, { nowMs: 4000, last: 14, commit: 14 })
   expect(reported).toHaveLength(2)
-  expect(logger.count).toBe(2)
+  expect(logger.configurationCount).toBe(2)
 })
 
 test('without a write, only the head reports a configuration, after a while or at the next one', () => {
   const { reported, texts, logger, observe } = createLogger()
   observe(config(1, 'n1 n2'), { nowMs: 0, last: 0, commit: 0 })
   // The logger waits five seconds for a first commit.
-  logger.tick(4999)
+  logger.onTick(4999)
   expect(reported).toHaveLength(0)
-  logger.tick(5001)
-  expect(texts).toEqual(['c0, epoch 1: is n1 -> n2; no write was committed in it so far'])
+  logger.onTick(5001)
+  expect(texts).toEqual(['c0, epoch 1: is n1 -> n2; no write was committed in this epoch so far'])
 
   // The next configuration ends that wait at once.
   observe(config(2, 'n1'), { nowMs: 6000, last: 0, commit: 0 })
   observe(config(3, 'n2 n1'), { nowMs: 6001, last: 0, commit: 0 })
-  expect(texts[1]).toBe('c0, epoch 2: was n1 -> n2, is n1; left: n2; no write was committed in it so far')
+  expect(texts[1]).toBe(
+    'c0, epoch 2: was n1 -> n2, is n1; left: n2; no write was committed in this epoch so far',
+  )
 
   // In epoch 3, n1 is no longer the head, so it reports nothing.
   observe(config(3, 'n2 n1'), { nowMs: 6002, last: 1, commit: 1 })
-  logger.tick(99_999)
+  logger.onTick(99_999)
   expect(reported).toHaveLength(2)
 })

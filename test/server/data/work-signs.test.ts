@@ -41,7 +41,7 @@ function twoServers() {
   const work = new WorkSigns({
     ...shared,
     id: N1,
-    options: { onWorkSign: () => {}, workSignCarrier: { isOnlyWay: true, send } },
+    options: { onWorkSign: () => {}, workSignCarrier: { replacesUsualLinks: true, send } },
     replicas: { incarnation },
     probedServers: () => [N2],
   } as unknown as DataServerForWorkSigns)

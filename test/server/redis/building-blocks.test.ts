@@ -150,9 +150,9 @@ test('the writes of one user leave room for those of others, however many connec
     return count
   }
   // The first connections use up the user's limit, and each of the others may still send one write.
-  const { writesMax, writesOfUserMax } = REDIS_LISTENER_LIMITS
-  const otherConnections = 100 - writesOfUserMax / writesMax
-  expect(countAcceptedWrites('mallory', 100)).toBe(writesOfUserMax + otherConnections)
+  const { writesMax, writesPerUserMax } = REDIS_LISTENER_LIMITS
+  const otherConnections = 100 - writesPerUserMax / writesMax
+  expect(countAcceptedWrites('mallory', 100)).toBe(writesPerUserMax + otherConnections)
   // Another user's connection still gets the full limit of one connection.
   expect(countAcceptedWrites('ann', 1)).toBe(writesMax)
 })

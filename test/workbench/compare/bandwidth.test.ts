@@ -30,7 +30,7 @@ function createLimiter(...links: string[]) {
   }
   /** Runs until everything is sent. Returns for each item the time in milliseconds at which it was sent. */
   const finish = () => {
-    while (Number.isFinite(limiter.nextMs)) limiter.advance(limiter.nextMs)
+    while (Number.isFinite(limiter.nextSentAtMs)) limiter.advance(limiter.nextSentAtMs)
     return sentMs
   }
   return { limiter, send, finish }

@@ -63,7 +63,7 @@ describe('work that takes CPU time', () => {
     expect(iterations).toEqual(expected)
   })
 
-  test('the network’s `transit` hook can delay a message, and charge its receiver CPU time', () => {
+  test('the network’s `costModel` can delay a message, and charge its receiver CPU time', () => {
     const { world, scheduler, process } = machine()
     const heardUs: number[] = []
     const handlers = { onReceive: () => heardUs.push(scheduler.nowUs), onDown: () => {} }
@@ -74,7 +74,7 @@ describe('work that takes CPU time', () => {
     // Each message leaves after as many microseconds as its payload says.
     const handlingUs = 70
     const sentAtUs = scheduler.nowUs
-    world.network.transit = {
+    world.network.costModel = {
       carry: ({ payload }, leave) => {
         scheduler.after(Number(payload), leave)
         return () => receiver.occupy(handlingUs)

@@ -61,7 +61,7 @@ export class Ensemble extends SimWorld {
     for (const name of this.members) if (!absent.includes(name)) this.at(name).start()
   }
 
-  protected override onRan(process: SimProcess): void {
+  protected override afterAction(process: SimProcess): void {
     const coordinator = this.coordinators.get(process.name)
     if (coordinator === undefined) return
     try {

@@ -185,7 +185,7 @@ describe('a plan as text', () => {
     [
       'a time that is not a number',
       validJson.replace(/"atMs":\d+/, '"atMs":"soon"'),
-      /plan\.actions\.0\.atMs: "soon" is not a number from 0 on/,
+      /plan\.actions\.0\.atMs: "soon" is not a number of at least 0/,
     ],
   ])('says what is wrong with %s', (_, text, message) => {
     expect(() => planFromJson(text)).toThrow(RangeError)
@@ -205,12 +205,12 @@ describe('shrinking', () => {
     // The pretended failure needs these two arbitrary actions.
     const needed = [plan.actions[4], plan.actions[17]]
     const fails = async (one: FaultPlan) => needed.every((action) => action && one.actions.includes(action))
-    const { plan: shrunk, smallest, runs } = await shrinkFaultPlan(plan, fails)
+    const { plan: shrunk, isMinimal, runs } = await shrinkFaultPlan(plan, fails)
     expect(shrunk.actions).toEqual(needed)
     expect(shrunk.clients).toBe(1)
     // The plan ends soon after the last action that is needed.
     expect(shrunk.durationMs).toBeLessThan((needed[1]?.atMs ?? 0) * 1.2 + 600)
-    expect(smallest).toBe(true)
+    expect(isMinimal).toBe(true)
     expect(runs, 'the number of simulations that shrinking needs').toBeLessThan(120)
   })
 
@@ -227,8 +227,8 @@ describe('shrinking', () => {
       one.durationMs === plan.durationMs &&
       one.clients === plan.clients
     expect((await shrinkFaultPlan(plan, failsOnlyUnchanged)).plan).toBe(plan)
-    const { runs, smallest } = await shrinkFaultPlan(plan, failsOnlyUnchanged, { runsMax: 5 })
-    expect({ runs, smallest }).toEqual({ runs: 5, smallest: false })
+    const { runs, isMinimal } = await shrinkFaultPlan(plan, failsOnlyUnchanged, { runsMax: 5 })
+    expect({ runs, isMinimal }).toEqual({ runs: 5, isMinimal: false })
   })
 })
 

@@ -156,7 +156,7 @@ describe('iterations', () => {
     const repeatForever = () => subject.atIterationEnd(repeatForever)
     subject.start(repeatForever)
     await scheduler.runUntil(1_000)
-    expect(bugs.map(String)).toEqual(['Error: subject: 20000 iterations, and no end to them'])
+    expect(bugs.map(String)).toEqual(['Error: subject: endless loop, 20000 iterations at the same time'])
   })
 })
 

@@ -86,7 +86,7 @@ describe('each kind of fault', () => {
       expect(plan.actions.length).toBeGreaterThan(0)
       for (const action of plan.actions) expect(traceLines).toContain(describeScheduledFault(action))
       nemesis.heal()
-      expect(await cluster.until(() => nemesis.healed && cluster.isWhole)).toBe(true)
+      expect(await cluster.until(() => nemesis.isHealed && cluster.isWhole)).toBe(true)
       cluster.observer.checkWholeState()
       for (const name of [...COORDINATORS, ...SERVERS, 'client-1']) {
         expect(cluster.process(name)?.alive, name).toBe(true)
@@ -141,7 +141,7 @@ describe('faults that overlap', () => {
       cluster.coordinators.filter(({ member }) => member?.status().admission === 'refused'),
     ).toHaveLength(1)
     nemesis.heal()
-    expect(await cluster.until(() => nemesis.healed && cluster.isWhole)).toBe(true)
+    expect(await cluster.until(() => nemesis.isHealed && cluster.isWhole)).toBe(true)
     // Two of the three members have stayed, and the third has a new name.
     expect(cluster.observer.raft.members.map(({ id }) => id).slice(2)).toEqual(['coordinator-4'])
     cluster.observer.checkWholeState()
@@ -167,8 +167,8 @@ describe('faults that overlap', () => {
     const { cluster, nemesis, traceLines } = await startWithFaults(plan)
     await cluster.runForSeconds(16)
     nemesis.heal()
-    expect(await cluster.until(() => nemesis.healed && cluster.isWhole)).toBe(true)
-    expect(traceLines.filter((line) => line.includes('the fault spares')).length).toBeGreaterThan(1)
+    expect(await cluster.until(() => nemesis.isHealed && cluster.isWhole)).toBe(true)
+    expect(traceLines.filter((line) => line.includes('the fault skips')).length).toBeGreaterThan(1)
     cluster.observer.checkWholeState()
   })
 })

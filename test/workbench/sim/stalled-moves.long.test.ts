@@ -161,7 +161,7 @@ test('a chain that was to be removed stays with its slots if their move is cance
 
 test.each([
   { hasManager: true, expectedFailure: undefined },
-  { hasManager: false, expectedFailure: expect.stringMatching(/could carry c0/) },
+  { hasManager: false, expectedFailure: expect.stringMatching(/is a viable member of c0/) },
 ])(
   'the liveness check fails on a stalled handover only if no manager runs (hasManager: $hasManager)',
   async ({ hasManager, expectedFailure }) => {

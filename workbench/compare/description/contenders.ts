@@ -23,16 +23,16 @@ interface ContenderBase {
 export interface CatenaryContender extends ContenderBase {
   readonly kind: 'catenary'
   readonly replication: ReplicationProtocolName
-  /** Where clients send reads. With `any`, the experiment's `route` chooses. */
+  /** Where clients send reads. `head` also means the leader. With `any`, the experiment's `route` chooses. */
   readonly readsAt: MembersServingStrongReads
   readonly consistency: 'strong' | 'eventual'
-  /** Whether one replica sends each written value to all others. */
+  /** Whether the leader or primary sends each written value to all other replicas itself. */
   readonly leaderSendsAllCopies: boolean
   /** Whether clients never read at the leader, even if its link has room for that. */
   readonly sparesLeader?: true
   /**
-   * How clients reach the store, if it runs as it is deployed, with all its defaults. If this is absent, the
-   * contender runs without the optimizations that other protocols lack, so that the comparison is fair.
+   * If this is set, Catenary runs with all its defaults, as in production, and clients reach it in this way.
+   * Otherwise it runs without the optimizations that other protocols lack, so that the comparison is fair.
    */
   readonly deployed?: 'tcp' | 'nats' | 'redis'
 }
@@ -42,7 +42,7 @@ export interface ThirdPartyContender extends ContenderBase {
   readonly kind: 'peer'
 }
 
-const TITLES: Readonly<Record<string, string>> = {
+const TITLES: Readonly<Record<ReplicationProtocolName, string>> = {
   craq: 'CRAQ',
   chain: 'Chain, tail reads',
   raft: 'Raft, ReadIndex',
@@ -55,6 +55,14 @@ const TITLES: Readonly<Record<string, string>> = {
   'abd-no-write-back': 'ABD without write-back',
 }
 
+const PROTOCOLS_WITH_BROADCASTING_LEADER: readonly ReplicationProtocolName[] = [
+  'raft',
+  'raft-lease',
+  'raft-quorum-leases',
+  'primary-backup',
+  'primary-backup-local',
+]
+
 function catenaryContender(
   replication: ReplicationProtocolName,
   overrides: Partial<CatenaryContender> = {},
@@ -64,12 +72,12 @@ function catenaryContender(
   return {
     kind: 'catenary',
     name: replication,
-    title: TITLES[replication] ?? replication,
+    title: TITLES[replication],
     isLinearizable: isLinearizable(replication),
     replication,
     readsAt: readsAtLeader ? 'head' : REPLICATION_PROTOCOLS[replication].readers,
     consistency: 'strong',
-    leaderSendsAllCopies: /^(raft|primary-backup)/.test(replication),
+    leaderSendsAllCopies: PROTOCOLS_WITH_BROADCASTING_LEADER.includes(replication),
     ...overrides,
   }
 }

@@ -21,10 +21,11 @@ export const REQUEST_ROUTING_POLICIES = ['spread', 'nearest', 'own'] as const
 export const PLACEMENTS = ['best', 'given'] as const
 
 const numberOrText = v.union([v.number(), v.string()])
-const numbers = v.optional(
+/** The values of a numeric setting. `parseSweepParameterValues` checks them further. */
+const sweepValuesSchema = v.optional(
   v.union([numberOrText, v.array(numberOrText)], 'a number, a list of numbers, or a range such as "1..64"'),
 )
-const texts = v.optional(v.array(v.string()))
+const textListSchema = v.optional(v.array(v.string()))
 const numberInRange = (min: number, max: number) =>
   v.message(v.pipe(v.number(), v.minValue(min), v.maxValue(max)), `a number from ${min} to ${max}`)
 const integerInRange = (min: number, max: number) =>
@@ -32,61 +33,63 @@ const integerInRange = (min: number, max: number) =>
 
 /** The fields that can differ between the cases of one experiment. */
 const SETTINGS = {
-  replicas: numbers,
-  chains: numbers,
+  replicas: sweepValuesSchema,
+  chains: sweepValuesSchema,
   durability: v.optional(v.picklist(DURABILITY_LEVELS)),
-  cpu: numbers,
+  cpu: sweepValuesSchema,
 
   workload: v.optional(v.string()),
-  reads: numbers,
+  reads: sweepValuesSchema,
   ycsb: v.optional(v.picklist(YCSB_WORKLOAD_LETTERS)),
   keys: v.optional(v.picklist(KEY_DISTRIBUTIONS)),
-  skew: numbers,
-  writeSkew: numbers,
-  records: numbers,
-  values: numbers,
+  skew: sweepValuesSchema,
+  writeSkew: sweepValuesSchema,
+  records: sweepValuesSchema,
+  values: sweepValuesSchema,
 
-  outstanding: numbers,
-  rate: numbers,
-  clients: numbers,
+  outstanding: sweepValuesSchema,
+  rate: sweepValuesSchema,
+  clients: sweepValuesSchema,
   route: v.optional(v.picklist(REQUEST_ROUTING_POLICIES)),
 
-  delay: numbers,
-  bandwidth: numbers,
-  regions: texts,
+  delay: sweepValuesSchema,
+  bandwidth: sweepValuesSchema,
+  regions: textListSchema,
   placement: v.optional(v.picklist(PLACEMENTS)),
-  site: texts,
-  link: texts,
-  disk: texts,
+  site: textListSchema,
+  link: textListSchema,
+  disk: textListSchema,
 
-  slow: texts,
-  kill: texts,
+  slow: textListSchema,
+  kill: textListSchema,
 
   seconds: v.optional(numberInRange(0.05, 3600)),
-  show: v.optional(v.pipe(v.array(v.picklist(METRIC_NAMES)), v.nonEmpty('a list with at least one figure'))),
+  show: v.optional(v.pipe(v.array(v.picklist(METRIC_NAMES)), v.nonEmpty('a list with at least one metric'))),
 }
 
-const CASE = { name: v.string(), ...SETTINGS }
+const CASE_FIELDS = { name: v.string(), ...SETTINGS }
 
-const EXPERIMENT = {
+const EXPERIMENT_FIELDS = {
   title: v.optional(v.string()),
   /** Remarks that the report prints, such as the source of a paper's figure. */
   note: v.optional(v.string()),
   protocols: v.optional(v.array(v.string())),
   ...SETTINGS,
   vary: v.optional(v.picklist(SWEEP_PARAMETER_NAMES)),
-  cases: v.optional(v.pipe(v.array(strictObjectSchema(CASE)), v.nonEmpty('a list with at least one case'))),
+  cases: v.optional(
+    v.pipe(v.array(strictObjectSchema(CASE_FIELDS)), v.nonEmpty('a list with at least one case')),
+  ),
   starts: v.optional(integerInRange(1, 100)),
   rounds: v.optional(integerInRange(1, 1000)),
   warmUp: v.optional(numberInRange(0, 600)),
   seed: v.optional(integerInRange(0, 2 ** 31)),
   simulate: v.optional(v.boolean()),
   costs: v.optional(simulatedHardwareCostsSchema),
-  /** The points `[x, y]` that a paper reports for each protocol, in the first figure of the first case. */
+  /** The points `[x, y]` that a paper reports for each protocol, for the first metric of the first case. */
   published: v.optional(recordSchema(v.array(v.strictTuple([v.number(), v.number()], 'a pair of numbers')))),
 }
 
-const descriptionSchema = strictObjectSchema(EXPERIMENT)
+const descriptionSchema = strictObjectSchema(EXPERIMENT_FIELDS)
 
 export type ExperimentDescription = SchemaOutput<typeof descriptionSchema>
 export type ExperimentCaseSettings = Pick<ExperimentDescription, keyof typeof SETTINGS>
@@ -113,7 +116,7 @@ function strictObjectSchema<Entries extends v.ObjectEntries>(entries: Entries) {
   )
 }
 
-/** Pairs of settings. An experiment can have only one setting of each pair. */
+/** Pairs of settings that exclude each other. An experiment may have at most one setting of each pair. */
 export const MUTUALLY_EXCLUSIVE_SETTINGS = [
   ['reads', 'ycsb'],
   ['workload', 'ycsb'],
@@ -129,16 +132,17 @@ export function overrideExperimentWithFlags(
   file: ExperimentDescription,
   flags: ExperimentDescription,
 ): ExperimentDescription {
-  const replaced = flags.workload === undefined ? [] : SETTINGS_OF_WORKLOAD
+  const removed = flags.workload === undefined ? [] : SETTINGS_OF_WORKLOAD
   const cases = file.cases?.map((experimentCase) =>
-    overrideExperimentSettings(without(experimentCase, replaced), settingsIn(flags)),
+    overrideExperimentSettings(without(experimentCase, removed), settingsIn(flags)),
   )
-  return { ...overrideExperimentSettings(without(file, replaced), flags), ...(cases && { cases }) }
+  return { ...overrideExperimentSettings(without(file, removed), flags), ...(cases && { cases }) }
 }
 
-/** The settings that a published workload stands for. */
+/** The settings that a published workload sets or excludes. The flag `--workload` overrides them all. */
 const SETTINGS_OF_WORKLOAD = ['rate', 'outstanding', 'reads', 'values', 'skew', 'keys']
 
+/** Returns a copy without the named settings. Every setting is optional, so the copy is still a `Base`. */
 const without = <Base extends object>(base: Base, names: readonly string[]) =>
   Object.fromEntries(Object.entries(base).filter(([name]) => !names.includes(name))) as Base
 
@@ -154,12 +158,12 @@ export function overrideExperimentSettings<Base extends ExperimentCaseSettings>(
   changes: Partial<Base> | ExperimentCaseSettings,
 ): Base {
   const given = Object.entries(changes).filter(([, value]) => value !== undefined)
-  const replaced: readonly string[] = MUTUALLY_EXCLUSIVE_SETTINGS.filter((pair) =>
+  const affected: readonly string[] = MUTUALLY_EXCLUSIVE_SETTINGS.filter((pair) =>
     pair.some((name) => changes[name] !== undefined),
   ).flat()
   const kept = without(
     base,
-    replaced.filter((name) => name !== 'regions'),
+    affected.filter((name) => name !== 'regions'),
   )
   return { ...kept, ...Object.fromEntries(given) }
 }

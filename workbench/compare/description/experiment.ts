@@ -47,7 +47,7 @@ export interface Experiment {
   readonly points: readonly MeasurementPoint[]
   /** How many times every system is started anew. In the simulator, each start has a different seed. */
   readonly starts: number
-  /** Returns the rounds at a point in one start. A round measures one slice of each contender. */
+  /** Returns the number of rounds at a point in one start. A round measures each contender for one slice. */
   roundsAt(point: MeasurementPoint): number
   /** How long each system works after its start before it is measured. The simulator needs no warm-up. */
   readonly warmUpMs: number
@@ -61,7 +61,9 @@ export interface ExperimentCase {
   /** The name is empty if the experiment has only one, unnamed case. */
   readonly name: string
   readonly settings: ExperimentCaseSettings
+  /** The parameter on the horizontal axis, or null if the case has only one point. */
   readonly varies: SweepParameterName | null
+  /** The metrics that the report shows. */
   readonly show: readonly MetricName[]
   readonly points: readonly MeasurementPoint[]
 }
@@ -74,10 +76,10 @@ export interface MeasurementPoint {
   readonly chains: number
   /** `durable` syncs before it acknowledges, `relaxed` syncs periodically, and `memory` never does. */
   readonly durability: NonNullable<ExperimentCaseSettings['durability']>
-  /** The share of a core that each replica may use, or null for no limit. */
+  /** The percentage of one core that each replica may use, or null for no limit. */
   readonly cpuPercent: number | null
   readonly workload: WorkloadSpec
-  /** The load of all clients together. Each has an equal share of it. */
+  /** The load of all clients together. Each client has an equal share of it. */
   readonly loop: OpenOrClosedLoop
   readonly clients: number
   /**
@@ -94,7 +96,10 @@ export interface MeasurementPoint {
   readonly syncDelaysMs: readonly number[]
   /** The faults to inject. If there are any, the measurement records a timeline. */
   readonly faults: readonly ReplicaFault[]
-  /** The length of a slice, which is one measurement. Without faults, too few requests make it longer. */
+  /**
+   * The length of a slice, which is one measurement of one contender. A slice without faults is extended if
+   * too few requests have completed in it.
+   */
   readonly sliceMs: number
 }
 
@@ -108,10 +113,11 @@ const DEFAULTS = {
   valueBytes: 100,
   ycsbValueBytes: 1000,
   readPercent: 95,
+  /** Requests a second. With `regions`, the default load is an open loop. */
   rateWithRegions: 1000,
 }
 const POINTS_MAX = 200
-/** The search for the best placement tries every order of a chain, and seven replicas have 5,040. */
+/** The search for the best placement tries every order of a chain, and seven replicas have 5,040 orders. */
 const PLACED_REPLICAS_MAX = 7
 /** The largest total size of the values at one replica. */
 const DATA_BYTES_MAX = 16e9
@@ -119,16 +125,21 @@ const DATA_BYTES_MAX = 16e9
 const DEFAULT_DATA_BYTES = 10e6
 /** An open loop holds requests back while this many are in flight. That wait counts in their latency. */
 const OUTSTANDING_MAX = 1000
+/** The default length of a slice, unless faults or long delays need more. */
 const SLICE_MS = 400
-/** By default, all points and contenders of one start share `slicesPerStart` slices. */
+/**
+ * Decides the default number of rounds. All points and systems of one start share `slicesPerStart` slices,
+ * but a point gets at least one round and at most `roundsMax`.
+ */
 const DEFAULT_BUDGET = { slicesPerStart: 40, roundsMax: 5 }
 /**
  * The speed of a shared CPU changes from second to second. On ours, two slices of the same system differed by
- * more than 10 % in two of three rounds. So where the CPU is the limit, each system gets many slices.
+ * more than 10 % in two of three rounds. So the points at which the CPU is the limit share more slices. At
+ * each of these points, a system is measured for at most about `msPerSystem` in one start.
  */
 const CPU_BOUND_BUDGET = { slicesPerStart: 400, msPerSystem: 8000 }
-/** A slice lasts for at least this many delays of its slowest link. */
-const SLICE_DELAYS = 25
+/** By default, a slice lasts at least this many times the delay of the slowest link. */
+const DELAYS_PER_SLICE = 25
 /** The default time for which a measurement goes on after the last fault. */
 const AFTER_FAULT_MS = 6000
 
@@ -143,7 +154,7 @@ export function buildExperiment(description: ExperimentDescription): Experiment 
     throw new ExperimentError(`vary: ${vary} has only one value; give it a list or a range`)
   const points = cases.flatMap((one) => one.points)
   if (points.length > POINTS_MAX)
-    throw new ExperimentError(`the experiment has ${points.length} points, and may have ${POINTS_MAX}`)
+    throw new ExperimentError(`the experiment has ${points.length} points; the limit is ${POINTS_MAX}`)
   const contenders = findContenders(description.protocols ?? DEFAULT_PROTOCOLS)
   for (const contender of contenders) checkContenderCanRun(contender, points, isSimulated)
   const systemCount = contenders.length + 1 // with the control
@@ -163,7 +174,7 @@ export function buildExperiment(description: ExperimentDescription): Experiment 
   }
 }
 
-/** A small experiment gets more rounds, and a large one still ends within minutes. */
+/** Returns more rounds for a small experiment, and fewer for a large one, so that it ends within minutes. */
 function defaultRounds(point: MeasurementPoint, points: readonly MeasurementPoint[], systemCount: number) {
   const slicesPerPoint = isCpuBound(point)
     ? CPU_BOUND_BUDGET.slicesPerStart / points.filter(isCpuBound).length
@@ -203,7 +214,7 @@ function checkContenderCanRun(
     throw new ExperimentError(`ycsb: workload E has scans, which ${name} does not support`)
 }
 
-/** Returns the named cases. If two parameters vary, each value of the second one makes a further case. */
+/** Returns the cases. If two parameters vary, a case is split into one for each value of the second. */
 function buildCases(description: ExperimentDescription): ExperimentCase[] {
   checkExclusiveSettings(description)
   const cases = (description.cases ?? [{ name: '' }]).flatMap(({ name, ...changes }) => {
@@ -248,7 +259,7 @@ function findVaryingParameters(settings: ExperimentCaseSettings, chosen: SweepPa
   })
   const names = varying.join(' and ')
   if (varying.length > 2)
-    throw new ExperimentError(`${names} have several values, but only two parameters may`)
+    throw new ExperimentError(`${names} have several values, but at most two parameters may vary`)
   if (varying.length === 2 && !varying.some((name) => name === chosen))
     throw new ExperimentError(`${names} have several values; --vary chooses one for the horizontal axis`)
   const varies = (varying.length === 2 ? chosen : varying[0]) ?? null
@@ -277,14 +288,14 @@ function buildCase(
 
 /**
  * Chooses the metrics of a case. The report recommends a contender by the first one. Reads and writes are
- * also shown apart, because a metric of both hides the rarer kind.
+ * also shown separately, because a combined metric hides whichever of them is rarer.
  */
 function defaultMetrics(points: readonly MeasurementPoint[]): MetricName[] {
   const hasFaults = points.some(({ faults }) => faults.length > 0)
   if (!hasFaults && points.every(({ loop }) => loop.type === 'closed')) return ['throughput']
-  const shares = points.map(({ workload }) => workloadReadFraction(workload))
-  const hasReads = shares.some((share) => share > 0)
-  const hasWrites = shares.some((share) => share < 1)
+  const readFractions = points.map(({ workload }) => workloadReadFraction(workload))
+  const hasReads = readFractions.some((fraction) => fraction > 0)
+  const hasWrites = readFractions.some((fraction) => fraction < 1)
   const metrics: MetricName[] = []
   if (hasReads && hasWrites) metrics.push('mean')
   if (hasReads) metrics.push('read-mean', 'read-median', 'read-p99')
@@ -342,15 +353,15 @@ function buildPoint(settings: ExperimentCaseSettings, x: number | null): Measure
     clients,
     route: settings.route ?? (hasFarHosts ? 'nearest' : 'spread'),
     network,
-    placement: placementOf(settings, network, replicas),
+    placement: choosePlacement(settings, network, replicas),
     syncDelaysMs,
     faults,
-    sliceMs: sliceMsOf(settings, network, faults),
+    sliceMs: chooseSliceMs(settings, network, faults),
   }
 }
 
 /** If every replica has a site, the default is `best`: each protocol chooses the site of its head or leader. */
-function placementOf(settings: ExperimentCaseSettings, { sites }: NetworkConditions, replicas: number) {
+function choosePlacement(settings: ExperimentCaseSettings, { sites }: NetworkConditions, replicas: number) {
   const names = Array.from({ length: replicas }, (_, i) => replicaNameAtIndex(i))
   const placement = settings.placement ?? (names.every((name) => name in sites) ? 'best' : 'given')
   if (placement === 'best' && replicas > PLACED_REPLICAS_MAX)
@@ -377,7 +388,7 @@ function buildWorkload(
   const skew = parameter('skew')
   const writeSkew = parameter('writeSkew')
   if (writeSkew !== null && skew === null)
-    throw new ExperimentError('writeSkew: it needs a skew of the reads')
+    throw new ExperimentError('writeSkew: it needs a skew of the reads; add --skew')
   return {
     ...workload,
     ...(settings.keys !== undefined && { keys: namedDistribution(settings.keys) }),
@@ -389,19 +400,20 @@ function buildWorkload(
 const namedDistribution = (type: NonNullable<ExperimentCaseSettings['keys']>): KeyDistributionSpec =>
   type === 'uniform' ? { type } : { type, constant: ZIPFIAN_CONSTANT }
 
-function sliceMsOf(
+function chooseSliceMs(
   { seconds }: ExperimentCaseSettings,
   { links }: NetworkConditions,
   faults: readonly ReplicaFault[],
 ): number {
   const lastFaultMs = faults.at(-1)?.atMs ?? null
   if (seconds === undefined && lastFaultMs !== null) return lastFaultMs + AFTER_FAULT_MS
-  if (seconds === undefined) return Math.max(SLICE_MS, ...links.map(({ delayMs }) => SLICE_DELAYS * delayMs))
+  if (seconds === undefined)
+    return Math.max(SLICE_MS, ...links.map(({ delayMs }) => DELAYS_PER_SLICE * delayMs))
   if (lastFaultMs !== null && lastFaultMs >= seconds * 1000)
     throw new ExperimentError(`seconds: the measurement ends before its fault at ${lastFaultMs / 1000} s`)
   return seconds * 1000
 }
 
-/** Whether the CPU decides the rate at a point, and not a fixed rate, a link or a fault. */
+/** Whether the CPU limits the throughput at a point, and not a fixed rate, a link or a fault. */
 export const isCpuBound = ({ loop, faults, network, cpuPercent }: MeasurementPoint): boolean =>
   loop.type === 'closed' && faults.length === 0 && (cpuPercent !== null || hasNoDelaysOrLimits(network))

@@ -1,6 +1,7 @@
 /**
  * The metrics that a table or chart can show.
- * - `relative-throughput` is the throughput in multiples of the values that one replica's link can carry.
+ * - `relative-throughput` is the throughput divided by the number of values that one replica can send in a
+ *   second.
  * - `mean` is the mean time of a request. Reads and writes count with their shares in the workload.
  * - `dirty-reads` is the share of the reads that a replica could not answer at once, because it had to hear
  *   from the tail, the primary or the leader.

@@ -30,7 +30,7 @@ interface NetworkSettings {
   readonly clients: number
   /** The delay of every link. */
   readonly delayMs: number
-  /** The bandwidth of every replica. */
+  /** The bandwidth of every replica in Mbit/s, or null for no limit. */
   readonly megabits: number | null
   /** The region of each replica, `n1` first. The client with the same number is there, too. Default: none. */
   readonly regions?: readonly string[]
@@ -68,6 +68,7 @@ export function valuesPerSecondOfReplica(point: {
   return (megabits * BYTES_PER_MEGABIT) / point.workload.valueBytes
 }
 
+/** Returns the conditions of a link. A link that the network does not list has no delay and no limit. */
 export const findLinkConditions = (
   { links }: NetworkConditions,
   ends: Pick<LinkConditions, 'from' | 'to'>,
@@ -99,7 +100,7 @@ export function parseNetworkConditions(settings: NetworkSettings): NetworkCondit
       [clientNameAtIndex(i), region],
     ]),
   )
-  const distanceMs = (from?: string, to?: string) =>
+  const delayBetweenRegionsMs = (from?: string, to?: string) =>
     from === undefined || to === undefined ? 0 : regionDelayMs({ from, to })
   const { siteByHost, groups } = parseSites(settings.sites, builtInGroups)
   const sites = { ...regions, ...siteByHost }
@@ -108,16 +109,17 @@ export function parseNetworkConditions(settings: NetworkSettings): NetworkCondit
   const bandwidths: Record<string, number> = {}
   for (const host of hosts) {
     const hostLimits = rules.filter(({ host: limited }) => limited === host).map(({ megabits }) => megabits)
-    const megabits = lowest([...hostLimits, replicas.includes(host) ? settings.megabits : null])
+    const megabits = lowestLimit([...hostLimits, replicas.includes(host) ? settings.megabits : null])
     if (megabits !== null) bandwidths[host] = megabits
   }
   const links = hosts.flatMap((from) =>
     hosts.flatMap((to): LinkConditions[] => {
       if (from === to || (clients.includes(from) && clients.includes(to))) return []
       const matchingRules = rules.filter((rule) => rule.appliesTo(from, to) || rule.appliesTo(to, from))
-      const baseDelayMs = settings.delayMs + distanceMs(regions[from], regions[to])
+      const baseDelayMs = settings.delayMs + delayBetweenRegionsMs(regions[from], regions[to])
       const delayMs = matchingRules.reduce((sum, rule) => sum + rule.delayMs, baseDelayMs)
-      const megabits = lowest(matchingRules.filter(({ host }) => host === null).map((rule) => rule.megabits))
+      const linkLimits = matchingRules.filter(({ host }) => host === null).map((rule) => rule.megabits)
+      const megabits = lowestLimit(linkLimits)
       return delayMs === 0 && megabits === null ? [] : [{ from, to, delayMs, megabits }]
     }),
   )
@@ -173,7 +175,7 @@ function parseSites(
 interface LinkRule {
   readonly delayMs: number
   readonly megabits: number | null
-  /** The host, if the text names only one. Its bandwidth is then shared by all its links. */
+  /** The host of a text such as `n1=100Mbit`, or else null. All links of that host share `megabits`. */
   readonly host: string | null
   appliesTo(from: string, to: string): boolean
 }
@@ -188,15 +190,19 @@ function parseLinkRule(text: string, groups: HostGroups): LinkRule {
     throw new ExperimentError(
       `link: write "${text}" like n5=20ms, n1=100Mbit, n1-n2=5ms,10Mbit or east-west=40ms`,
     )
-  const near = findHostGroup(groups, { name: first, setting: 'link' })
-  const far = second === undefined ? null : findHostGroup(groups, { name: second, setting: 'link' })
-  if (near.length === 1 && far?.length === 1 && near[0] === far[0])
-    throw new ExperimentError(`link: both ends of "${text}" are ${near[0]}`)
+  const firstHosts = findHostGroup(groups, { name: first, setting: 'link' })
+  const secondHosts = second === undefined ? null : findHostGroup(groups, { name: second, setting: 'link' })
+  const soleHost = firstHosts.length === 1 ? (firstHosts[0] ?? null) : null
+  if (secondHosts?.length === 1 && secondHosts[0] === soleHost)
+    throw new ExperimentError(`link: both ends of "${text}" are ${soleHost}`)
   return {
     delayMs: delay === undefined ? 0 : parseSweepParameterValue('delay', delay),
     megabits: bandwidth === undefined ? null : parseSweepParameterValue('bandwidth', bandwidth),
-    host: far === null && near.length === 1 ? (near[0] ?? null) : null,
-    appliesTo: (from, to) => near.includes(from) && (far === null ? !near.includes(to) : far.includes(to)),
+    host: secondHosts === null ? soleHost : null,
+    // A rule with only one end applies to all links that leave its hosts.
+    appliesTo: (from, to) =>
+      firstHosts.includes(from) &&
+      (secondHosts === null ? !firstHosts.includes(to) : secondHosts.includes(to)),
   }
 }
 
@@ -209,7 +215,7 @@ function findHostGroup(
   throw new ExperimentError(`${setting}: "${name}" is not one of ${[...groups.keys()].join(', ')}`)
 }
 
-function lowest(limits: readonly (number | null)[]): number | null {
+function lowestLimit(limits: readonly (number | null)[]): number | null {
   const given = limits.filter((limit) => limit !== null)
   return given.length === 0 ? null : Math.min(...given)
 }

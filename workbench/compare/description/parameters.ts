@@ -2,16 +2,16 @@
 import { ExperimentError } from './experiment-error.ts'
 
 interface Parameter {
-  /** The name of a chart's axis. */
+  /** The title of a chart's axis. */
   readonly title: string
   readonly min: number
   readonly max: number
   readonly isWhole: boolean
-  /** The units that may follow a number, in lower case, each with its factor. */
+  /** The units that may follow a number, in lower case, each with the factor that converts it. */
   readonly units: Readonly<Record<string, number>>
   /** Formats a value for a table or an axis. */
   text(value: number): string
-  /** Formats a value so that it is understood without the axis. */
+  /** Formats a value so that it is understood without the axis, such as `3 replicas`. */
   phrase(value: number): string
 }
 
@@ -33,7 +33,7 @@ function countParameter(title: string, singular: string, max: number): Parameter
   return { title, min: 1, max, isWhole: true, units: COUNT_UNITS, text: formatCount, phrase }
 }
 
-/** The exponent of a Zipf distribution. 0 is uniform, and at 4 one key has 92 % of the requests. */
+/** A skew is the exponent of a Zipf distribution. 0 is uniform, and at 4 one key gets 92 % of requests. */
 function skewParameter(title: string): Parameter {
   const phrase = (value: number) => `a ${title} of ${value}`
   return { title, min: 0, max: 4, isWhole: false, units: {}, text: String, phrase }
@@ -101,12 +101,15 @@ export const SWEEP_PARAMETER_NAMES = Object.keys(SWEEP_PARAMETERS) as readonly S
 /** A number, a list, or a text such as `1000`, `3,5,7`, `1k..50k` or `20ms`. */
 export type SweepParameterInput = number | string | readonly (number | string)[]
 
-/** A wide range gets at most this many values, unless it contains more powers of ten. */
+/**
+ * The most values that a wide range is divided into, unless it has to include more powers of ten. A range is
+ * wide if it begins above 0 and spans at least a factor of ten.
+ */
 const RANGE_VALUES_MAX = 7
-/** A narrow range is divided into this many equal parts. */
+/** Any other range is divided into this many equal parts. */
 const EVEN_PARTS = 5
 /** The powers of ten from 0.001 to 10 million. */
-const DECADES = Array.from({ length: 11 }, (_, i) => 10 ** (i - 3))
+const POWERS_OF_TEN = Array.from({ length: 11 }, (_, i) => 10 ** (i - 3))
 
 /**
  * Returns the values of a parameter in ascending order, each once.
@@ -137,13 +140,13 @@ export function parseSweepParameterValue(name: SweepParameterName, text: string)
   throw new ExperimentError(`${name}: "${text}" is not a ${isWhole ? 'whole ' : ''}number ${bounds}`)
 }
 
-/** Divides a wide range at round numbers that grow by a factor (1, 2, 5, 10), and a narrow one evenly. */
+/** Divides a wide range at round numbers that grow by a factor (1, 2, 5, 10), and any other evenly. */
 function divideRange(low: number, high: number): number[] {
   if (low === high) return [low]
   if (low === 0 || high < 10 * low)
     return Array.from({ length: EVEN_PARTS + 1 }, (_, i) => rounded(low + ((high - low) * i) / EVEN_PARTS))
   const between = (factors: readonly number[]) =>
-    DECADES.flatMap((decade) => factors.map((factor) => rounded(factor * decade))).filter(
+    POWERS_OF_TEN.flatMap((power) => factors.map((factor) => rounded(factor * power))).filter(
       (value) => value > low && value < high,
     )
   const fits = (values: readonly number[]) => [low, ...values, high].length <= RANGE_VALUES_MAX

@@ -1,10 +1,10 @@
 /**
  * The mean ping times between 19 regions of Amazon Web Services on 2020-06-05. They were published with
- * Fantoch (github.com/vitorenesduarte/fantoch, `latency_aws/2020_06_05`); NOTICE has the licence.
+ * Fantoch (github.com/vitorenesduarte/fantoch, `latency_aws/2020_06_05`). See NOTICE for the licence.
  */
 import { ExperimentError } from './experiment-error.ts'
 
-/** Round trips in milliseconds. The columns have the order of the rows. */
+/** Round trips in milliseconds. The columns are the regions in the same order as the rows. */
 const ROUND_TRIPS_MS: Readonly<Record<string, readonly number[]>> = {
   'af-south-1': [
     0.1, 382.9, 382.9, 291.6, 357.4, 412.9, 223.9, 199.2, 165.7, 190.4, 150.6, 142.5, 147.5, 279.3, 329.3,

@@ -8,11 +8,20 @@ import {
   valuesPerSecondOfReplica,
 } from './network.ts'
 
+/** Where a client sends the requests that any replica can take. */
+interface ClientRoute {
+  /** The positions of the replicas that the client asks. Position 0 is the head or the leader. */
+  readonly positions: number[]
+  /** Whether the client prefers the replica with the lowest measured latency. */
+  readonly seeksFastest: boolean
+}
+
 /**
- * Returns the positions of the replicas that a client asks, if any replica can take the request. A client
- * whose site has replicas asks only those. `seeksFastest` lets the client choose by measured latency.
+ * Returns the route of a client. Except with `own`, a client whose site has replicas asks only those.
+ *
+ * @param client - the client's index, from 0.
  */
-export function routeOfClient(contender: Contender, point: MeasurementPoint, client: number) {
+export function routeOfClient(contender: Contender, point: MeasurementPoint, client: number): ClientRoute {
   const { route, replicas, network } = point
   const firstPosition = shouldSpareLeader(contender, point) ? 1 : 0
   const eligible = Array.from({ length: replicas }, (_, position) => position).slice(firstPosition)
@@ -37,9 +46,9 @@ export function routeOfClient(contender: Contender, point: MeasurementPoint, cli
 }
 
 /**
- * Whether clients keep all reads away from the leader. They do if the copies of the writes alone make the
- * leader's link the busiest, as an operator would. We know no such rule for a limit of the CPU, so the
- * contenders with `sparesLeader` always keep reads away.
+ * Whether clients keep all reads away from the leader. An operator would arrange that if the copies of the
+ * writes alone make the leader's link the busiest, and so do we. We know no such rule for a CPU limit. To
+ * measure that case, the contenders with `sparesLeader` keep reads away under any load.
  */
 function shouldSpareLeader(contender: Contender, point: MeasurementPoint): boolean {
   if (contender.kind !== 'catenary' || !contender.leaderSendsAllCopies || contender.readsAt !== 'any')

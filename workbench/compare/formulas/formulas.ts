@@ -13,13 +13,13 @@ import { sitesOfClients, valuesPerSecondOfReplica } from '../description/network
 import { meanMs, meanRequestMs, percentileMs, readLatencies, writeLatencies } from './latencies.ts'
 import { placeReplicas } from './placement.ts'
 import { modelledProtocolOf } from './protocols.ts'
-import { throughputOf } from './throughput.ts'
+import { predictThroughput } from './throughput.ts'
 
 /**
  * Returns the predicted value in the unit of its metric, or null if no formula applies. The replicas are
  * first put into the contender's order (`placeReplicas`).
  *
- * @param site - for a metric of reads or of writes, counts only the clients there. Default: all clients.
+ * @param site - restricts a metric of reads or of writes to the clients of this site. Default: all clients.
  */
 export function predictMetricByFormula(
   contender: Contender,
@@ -28,9 +28,11 @@ export function predictMetricByFormula(
   site?: string,
 ): number | null {
   const protocol = modelledProtocolOf(contender)
-  const hasDelayedLinks = givenPoint.network.links.length > 0
-  // A replica has another position in each of several chains, so its delay has no single effect.
-  const hasMixedPositions = givenPoint.chains > 1 && (hasDelayedLinks || hasSlowDisk(givenPoint))
+  // A link is shaped if it has a delay or a bandwidth limit of its own.
+  const hasShapedLinks = givenPoint.network.links.length > 0
+  // With several chains, a replica has a different position in each. The formulas assume one position, so
+  // they do not apply if a link or a disk is slow.
+  const hasMixedPositions = givenPoint.chains > 1 && (hasShapedLinks || hasSlowDisk(givenPoint))
   if (protocol === null || givenPoint.faults.length > 0 || hasMixedPositions) return null
 
   const point = placeReplicas(contender, givenPoint)
@@ -40,14 +42,14 @@ export function predictMetricByFormula(
   const reads = () => readLatencies(protocol, point, clients)
   const writes = () => writeLatencies(protocol, point, clients)
   // If nothing delays a request, the CPU decides its time, and the formulas know nothing about that.
-  const toUs = (ms: number) => (ms > 0 || hasDelayedLinks ? 1000 * ms : null)
+  const toUs = (ms: number) => (ms > 0 || hasShapedLinks ? 1000 * ms : null)
   // The share of dirty reads follows from the delays and the rate of writes, which only an open loop fixes.
-  const knowsDirtyReads = hasDelayedLinks && point.loop.type === 'open'
+  const knowsDirtyReads = hasShapedLinks && point.loop.type === 'open'
   switch (metric) {
     case 'throughput':
-      return throughputOf(protocol, point)
+      return predictThroughput(protocol, point)
     case 'relative-throughput': {
-      const perSecond = throughputOf(protocol, point)
+      const perSecond = predictThroughput(protocol, point)
       const linkValuesPerSecond = valuesPerSecondOfReplica(point)
       return perSecond === null || linkValuesPerSecond === null ? null : perSecond / linkValuesPerSecond
     }
@@ -64,7 +66,7 @@ export function predictMetricByFormula(
     case 'write-median':
       return toUs(percentileMs(writes(), 0.5))
     case 'write-p99':
-      return hasDelayedLinks ? toUs(percentileMs(writes(), 0.99)) : null
+      return hasShapedLinks ? toUs(percentileMs(writes(), 0.99)) : null
     case 'dirty-reads':
       return knowsDirtyReads
         ? reads().reduce((sum, { share, isDirty }) => sum + (isDirty ? share : 0), 0)

@@ -11,7 +11,7 @@ import {
 import { routeOfClient } from '../description/route.ts'
 import type { WorkloadSpec } from '../load/load-spec.ts'
 import { workloadReadFraction } from '../workload/workloads.ts'
-import type { ModelledProtocol } from './protocols.ts'
+import { hasNoLeader, type ModelledProtocol, needsOnlyMajority } from './protocols.ts'
 import { createRecentWriteShare, type RecentWriteShare } from './recent-writes.ts'
 
 /** A time that a share of the requests takes. The shares of a list add up to 1. */
@@ -22,7 +22,7 @@ export interface Latency {
   readonly isDirty?: boolean
 }
 
-/** The waits of dirty reads are divided into this many steps. */
+/** The distribution of the waits of dirty reads is approximated by this many equal steps. */
 const WAIT_STEPS = 32
 
 export const meanMs = (latencies: readonly Latency[]): number =>
@@ -41,15 +41,19 @@ export function percentileMs(latencies: readonly Latency[], fraction: number): n
 
 /** Returns the mean time of all requests. */
 export function meanRequestMs(protocol: ModelledProtocol, point: MeasurementPoint): number {
-  const reads = workloadReadFraction(point.workload)
-  return (
-    reads * meanMs(readLatencies(protocol, point)) + (1 - reads) * meanMs(writeLatencies(protocol, point))
-  )
+  const readFraction = workloadReadFraction(point.workload)
+  const readMs = meanMs(readLatencies(protocol, point))
+  const writeMs = meanMs(writeLatencies(protocol, point))
+  return readFraction * readMs + (1 - readFraction) * writeMs
 }
 
 // Writes
 
-/** @param clients - the indexes of the clients that count. Default: all. */
+/**
+ * Returns the times of writes.
+ *
+ * @param clients - the indexes of the clients that count. Default: all.
+ */
 export function writeLatencies(
   protocol: ModelledProtocol,
   point: MeasurementPoint,
@@ -57,18 +61,18 @@ export function writeLatencies(
 ): Latency[] {
   const { writePath } = protocol
   const { count, required } = confirmingReplicas(protocol, point)
-  // The value is sent once for each confirming replica but the first.
+  // The replica that takes the write has the value. It is sent once to each other confirming replica.
   const sendingMs = (Math.max(count, required.length) - 1) * transmissionMs(point)
   // The disks work while the messages travel.
-  const syncMs = slowestConfirmation(point.syncDelaysMs, { count, required })
+  const syncMs = lastConfirmationMs(point.syncDelaysMs, { count, required })
   // ABD first asks a majority for the newest timestamp, and then writes.
-  const rounds = writePath === 'anyone and majority' ? 2 : 1
-  const at = writePath.startsWith('anyone') ? 'any' : 'head'
+  const phases = writePath === 'anyone and majority' ? 2 : 1
+  const at = hasNoLeader(writePath) ? 'any' : 'head'
   return requestLatencies(protocol, point, { at, clients }, (replica, client) => {
     const travelMs =
       writePath === 'chain'
         ? chainTravelMs(point, clientNameAtIndex(client))
-        : rounds * broadcastMs(point, replica, { count, required })
+        : phases * broadcastMs(point, replica, { count, required })
     return [{ ms: Math.max(travelMs + sendingMs, syncMs), share: 1 }]
   })
 }
@@ -82,12 +86,10 @@ interface Confirmations {
 /** Returns the replicas that must confirm a write. With quorum leases, these include all that serve reads. */
 function confirmingReplicas(protocol: ModelledProtocol, point: MeasurementPoint): Confirmations {
   if (protocol.replication !== 'raft-quorum-leases')
-    return protocol.writePath.endsWith('majority')
-      ? majorityOf(point)
-      : { count: point.replicas, required: [] }
-  const readers = workloadReadFraction(point.workload) > 0 ? clientIndexes(point) : []
-  const holders = readers.flatMap((client) => routeOfClient(protocol, point, client).positions)
-  return { ...majorityOf(point), required: [...new Set(holders)] }
+    return needsOnlyMajority(protocol.writePath) ? majorityOf(point) : { count: point.replicas, required: [] }
+  const readingClients = workloadReadFraction(point.workload) > 0 ? clientIndexes(point) : []
+  const leaseHolders = readingClients.flatMap((client) => routeOfClient(protocol, point, client).positions)
+  return { ...majorityOf(point), required: [...new Set(leaseHolders)] }
 }
 
 /**
@@ -128,7 +130,7 @@ function readWaits(protocol: ModelledProtocol, point: MeasurementPoint, replica:
   switch (protocol.writePath) {
     case 'chain': {
       if (replica === tail) return NO_WAIT
-      // A version reply also tells of the commit, and may have a shorter way back than the ack.
+      // A version reply also reports the commit, and its way back may be shorter than the ack's.
       const queryMs = roundTripMs(point, [replica, tail])
       const toTailMs = delayToTailMs(point, replica)
       return dirtyReadWaits(point, { dirtyMs: toTailMs + Math.min(toTailMs, queryMs / 2), queryMs })
@@ -138,7 +140,8 @@ function readWaits(protocol: ModelledProtocol, point: MeasurementPoint, replica:
       return dirtyReadWaits(point, { dirtyMs: commitMs(0), queryMs: roundTripMs(point, [replica, 0]) })
     case 'anyone and all': {
       // Hermes has no version query. A key stays invalid until the member that took its write commits it.
-      const commitTimes = positions(point).map((from) => ({ ms: commitMs(from), share: 1 / point.replicas }))
+      const share = 1 / point.replicas
+      const commitTimes = replicaPositions(point).map((from) => ({ ms: commitMs(from), share }))
       return dirtyReadWaits(point, { dirtyMs: meanMs(commitTimes), queryMs: Number.POSITIVE_INFINITY })
     }
     case 'leader and majority': {
@@ -164,18 +167,18 @@ function dirtyReadWaits(point: MeasurementPoint, times: { dirtyMs: number; query
   const recentWriteShare = recentWriteShareAt(point)
   const dirtyMs = Math.max(times.dirtyMs, ...point.syncDelaysMs)
   const longestMs = Math.min(dirtyMs, times.queryMs)
-  const shareWaitingFor = (ms: number) => recentWriteShare(dirtyMs - ms)
+  const shareWaitingOver = (ms: number) => recentWriteShare(dirtyMs - ms)
   const stepMs = longestMs / WAIT_STEPS
   const steps = Array.from({ length: WAIT_STEPS }, (_, step) => ({
     ms: (step + 0.5) * stepMs,
-    share: shareWaitingFor(step * stepMs) - shareWaitingFor((step + 1) * stepMs),
+    share: shareWaitingOver(step * stepMs) - shareWaitingOver((step + 1) * stepMs),
     isDirty: true,
   }))
-  const longest = { ms: longestMs, share: shareWaitingFor(longestMs), isDirty: true }
-  return [{ ms: 0, share: 1 - shareWaitingFor(0) }, ...steps, longest]
+  const longest = { ms: longestMs, share: shareWaitingOver(longestMs), isDirty: true }
+  return [{ ms: 0, share: 1 - shareWaitingOver(0) }, ...steps, longest]
 }
 
-/** A cache. The workload is its key, because all placements of one point, and only those, share it. */
+/** Caches `recentWriteShareAt`. All placements of a point have the same workload object, and only they. */
 const recentWriteShares = new WeakMap<WorkloadSpec, RecentWriteShare>()
 
 function recentWriteShareAt({ workload, loop }: MeasurementPoint): RecentWriteShare {
@@ -191,6 +194,7 @@ function recentWriteShareAt({ workload, loop }: MeasurementPoint): RecentWriteSh
 /**
  * Returns the times of the requests of some clients, which have equal shares.
  *
+ * @param at - the replicas that can take these requests.
  * @param waitsAt - returns the times from a request's arrival at a replica until its answer leaves.
  */
 function requestLatencies(
@@ -225,7 +229,7 @@ const majorityOf = ({ replicas }: MeasurementPoint): Confirmations => ({
 export const clientIndexes = ({ clients }: MeasurementPoint): number[] =>
   Array.from({ length: clients }, (_, i) => i)
 
-export const positions = ({ replicas }: MeasurementPoint): number[] =>
+export const replicaPositions = ({ replicas }: MeasurementPoint): number[] =>
   Array.from({ length: replicas }, (_, i) => i)
 
 /** Returns the delay of a link, which the formulas take to be the same in both directions. */
@@ -237,20 +241,24 @@ const roundTripMs = (point: MeasurementPoint, [one, other]: readonly [number, nu
 
 /** Returns the time that an entry takes along the chain, from a replica to the tail. */
 const delayToTailMs = (point: MeasurementPoint, from: number) =>
-  positions(point)
+  replicaPositions(point)
     .slice(from + 1)
     .reduce((sum, to) => sum + roundTripMs(point, [to - 1, to]) / 2, 0)
 
 /** Returns the time until a replica has the answers that it needs. It counts itself among them. */
 function broadcastMs(point: MeasurementPoint, from: number, needed: Confirmations): number {
-  return slowestConfirmation(
-    positions(point).map((to) => roundTripMs(point, [from, to])),
+  return lastConfirmationMs(
+    replicaPositions(point).map((to) => roundTripMs(point, [from, to])),
     needed,
   )
 }
 
-/** @param timesMs - the time of each replica's answer, by its position. */
-function slowestConfirmation(timesMs: readonly number[], { count, required }: Confirmations): number {
+/**
+ * Returns the time at which the last of the needed answers arrives.
+ *
+ * @param timesMs - the time of each replica's answer, by its position.
+ */
+function lastConfirmationMs(timesMs: readonly number[], { count, required }: Confirmations): number {
   const countedMs = timesMs.toSorted((a, b) => a - b)[count - 1] ?? 0
   return Math.max(countedMs, ...required.map((position) => timesMs[position] ?? 0))
 }

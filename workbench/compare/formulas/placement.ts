@@ -5,8 +5,8 @@
 import { CONTENDERS, type Contender } from '../description/contenders.ts'
 import type { MeasurementPoint } from '../description/experiment.ts'
 import { replicaNameAtIndex, withReplicasInOrder } from '../description/network.ts'
-import { meanMs, meanRequestMs, positions, writeLatencies } from './latencies.ts'
-import { type ModelledProtocol, modelledProtocolOf } from './protocols.ts'
+import { meanMs, meanRequestMs, replicaPositions, writeLatencies } from './latencies.ts'
+import { hasNoLeader, type ModelledProtocol, modelledProtocolOf } from './protocols.ts'
 
 /** A point as one contender runs it. Its `n1` is that contender's head or leader. */
 export interface PlacedPoint extends MeasurementPoint {
@@ -17,6 +17,7 @@ export interface PlacedPoint extends MeasurementPoint {
 /** Placements whose times differ by less than this are equally good, and the earlier one is kept. */
 const TIE_MS = 1e-6
 
+/** Caches `placeReplicas`, because the search may try thousands of orders. */
 const placedPoints = new WeakMap<MeasurementPoint, Map<Contender, PlacedPoint>>()
 
 /**
@@ -32,8 +33,8 @@ export function placeReplicas(contender: Contender, point: MeasurementPoint): Pl
 }
 
 function findBestPlacement(contender: Contender, point: MeasurementPoint): PlacedPoint {
-  const names = positions(point).map(replicaNameAtIndex)
-  const protocol = modelledProtocolOf(contender) ?? protocolOfThirdParties()
+  const names = replicaPositions(point).map(replicaNameAtIndex)
+  const protocol = modelledProtocolOf(contender) ?? fallbackProtocol()
   let best = { placed: { ...point, order: names }, requestMs: Infinity, writeMs: Infinity }
   if (protocol === null || point.placement === 'given' || point.chains > 1) return best.placed
   for (const order of ordersToTry(protocol, names)) {
@@ -47,8 +48,8 @@ function findBestPlacement(contender: Contender, point: MeasurementPoint): Place
   return best.placed
 }
 
-/** Returns Raft, because third-party stores have no formulas. Their leader is placed where Raft's is. */
-function protocolOfThirdParties(): ModelledProtocol | null {
+/** Returns Raft. A contender without formulas, such as a third-party store, is placed as Raft is. */
+function fallbackProtocol(): ModelledProtocol | null {
   const raft = CONTENDERS.find(({ name }) => name === 'raft-lease')
   return raft === undefined ? null : modelledProtocolOf(raft)
 }
@@ -56,7 +57,7 @@ function protocolOfThirdParties(): ModelledProtocol | null {
 /** Returns all orders of a chain, or one order for each leader. The order of followers has no effect. */
 function ordersToTry({ writePath }: ModelledProtocol, names: string[]): string[][] {
   if (writePath === 'chain') return permutationsOf(names)
-  if (writePath.startsWith('anyone')) return [names]
+  if (hasNoLeader(writePath)) return [names]
   return names.map((leader) => [leader, ...names.filter((name) => name !== leader)])
 }
 
@@ -67,10 +68,10 @@ function permutationsOf(names: string[]): string[][] {
   )
 }
 
-/** Describes a placement by its sites, such as `east → west → south` or `the leader in east`. */
+/** Describes a placement by its sites, such as `the chain east → west` or `the leader in east`. */
 export function describePlacement(contender: Contender, point: MeasurementPoint): string {
   const sites = placeReplicas(contender, point).order.map((name) => point.network.sites[name] ?? name)
   const writePath = modelledProtocolOf(contender)?.writePath
   if (writePath === 'chain') return `the chain ${sites.join(' → ')}`
-  return writePath?.startsWith('anyone') ? 'no leader' : `the leader in ${sites[0]}`
+  return writePath !== undefined && hasNoLeader(writePath) ? 'no leader' : `the leader in ${sites[0]}`
 }

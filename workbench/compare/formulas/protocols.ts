@@ -5,6 +5,14 @@ import type { MeasurementPoint } from '../description/experiment.ts'
 /** Who takes a write, and whose confirmation it needs. */
 type WritePath = 'chain' | 'leader and majority' | 'leader and all' | 'anyone and all' | 'anyone and majority'
 
+/** Whether any replica takes writes. */
+export const hasNoLeader = (writePath: WritePath): boolean =>
+  writePath === 'anyone and all' || writePath === 'anyone and majority'
+
+/** Whether any majority of the replicas can confirm a write. */
+export const needsOnlyMajority = (writePath: WritePath): boolean =>
+  writePath === 'leader and majority' || writePath === 'anyone and majority'
+
 /** A protocol that is not listed has no formulas. */
 const WRITE_PATHS: Readonly<Record<string, WritePath>> = {
   craq: 'chain',
@@ -20,12 +28,14 @@ const WRITE_PATHS: Readonly<Record<string, WritePath>> = {
   'abd-no-write-back': 'anyone and majority',
 }
 
+/** A contender that has formulas. */
 export type ModelledProtocol = CatenaryContender & { readonly writePath: WritePath }
 
 /** Returns null if a contender has no formulas. */
 export function modelledProtocolOf(contender: Contender): ModelledProtocol | null {
-  const writePath = contender.kind === 'catenary' ? WRITE_PATHS[contender.replication] : undefined
-  return contender.kind === 'catenary' && writePath !== undefined ? { ...contender, writePath } : null
+  if (contender.kind !== 'catenary') return null
+  const writePath = WRITE_PATHS[contender.replication]
+  return writePath === undefined ? null : { ...contender, writePath }
 }
 
 /**
@@ -40,6 +50,6 @@ export function writesWaitForFaultyReplica(
   const writePath = modelledProtocolOf(contender)?.writePath
   if (writePath === undefined) return null
   const isMajorityLeft = replicas > 2
-  if (!writePath.endsWith('majority') || !isMajorityLeft) return true
+  if (!needsOnlyMajority(writePath) || !isMajorityLeft) return true
   return writePath === 'leader and majority' && position < chains
 }

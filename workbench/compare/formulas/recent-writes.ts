@@ -1,6 +1,6 @@
 /**
- * How often a read meets a key that was written a moment ago. That decides how many reads are dirty, and the
- * share of writes alone does not: with a high skew, a few writes keep the most read keys dirty all the time.
+ * Computes how often a read asks for a key that was written a moment ago. That decides how many reads are
+ * dirty. The share of writes alone does not: with a high skew, a few writes keep the popular keys dirty.
  *
  * Requests are independent (a Poisson process), and the keys have the same ranks for reads and for writes.
  */
@@ -11,7 +11,7 @@ import { SCRAMBLED_ZIPFIAN_ZETA } from '../workload/record-index-picker.ts'
 /** Returns the share of the reads whose key was written in the last `windowMs`. */
 export type RecentWriteShare = (windowMs: number) => number
 
-/** Keys of neighbouring ranks. They all count with the popularity of the middle one. */
+/** Keys with consecutive popularity ranks. We treat each of them as if it had the middle rank. */
 interface KeyGroup {
   readonly count: number
   readonly middleRank: number
@@ -30,19 +30,19 @@ export function createRecentWriteShare(workload: WorkloadSpec, perSecond: number
   const groups = groupKeys(recordCount)
   const readShares = sharesOfGroups(keys, groups)
   const writeShares = sharesOfGroups(writtenKeys, groups)
-  const loads = groups.map(({ count }, i) => ({
+  const groupLoads = groups.map(({ count }, i) => ({
     readShare: readShares[i] ?? 0,
     writesOfKeyPerMs: (writesPerMs * (writeShares[i] ?? 0)) / count,
   }))
-  const sharesBySteps = new Map<number, number>()
+  const cachedShares = new Map<number, number>()
   return (windowMs) => {
     const steps = Math.round(windowMs / WINDOW_STEP_MS)
-    let share = sharesBySteps.get(steps)
+    let share = cachedShares.get(steps)
     if (share !== undefined) return share
     share = 0
-    for (const { readShare, writesOfKeyPerMs } of loads)
+    for (const { readShare, writesOfKeyPerMs } of groupLoads)
       share += readShare * (1 - Math.exp(-writesOfKeyPerMs * steps * WINDOW_STEP_MS))
-    sharesBySteps.set(steps, share)
+    cachedShares.set(steps, share)
     return share
   }
 }
@@ -68,7 +68,8 @@ function sharesOfGroups(distribution: KeyDistributionSpec, groups: readonly KeyG
     case 'latest':
       return normalized(weights(distribution.constant))
     case 'zipfian': {
-      // YCSB draws from ten billion ranks, and its hash spreads those beyond the last key evenly.
+      // YCSB draws from ten billion ranks. Its hash spreads the ranks beyond `recordCount` evenly over
+      // all keys.
       const ownShares = weights(distribution.constant).map((weight) => weight / SCRAMBLED_ZIPFIAN_ZETA)
       const spreadShare = 1 - sum(ownShares)
       return normalized(weights(0)).map((evenShare, i) => (ownShares[i] ?? 0) + spreadShare * evenShare)

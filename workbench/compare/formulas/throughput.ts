@@ -3,18 +3,21 @@ import type { MeasurementPoint } from '../description/experiment.ts'
 import { valuesPerSecondOfReplica } from '../description/network.ts'
 import { routeOfClient } from '../description/route.ts'
 import { workloadReadFraction } from '../workload/workloads.ts'
-import { clientIndexes, type Latency, positions, readLatencies, writeLatencies } from './latencies.ts'
-import type { ModelledProtocol } from './protocols.ts'
+import { clientIndexes, type Latency, readLatencies, replicaPositions, writeLatencies } from './latencies.ts'
+import { hasNoLeader, type ModelledProtocol } from './protocols.ts'
 
-/** Returns the lower of the limits that the load and the bandwidth set. */
-export function throughputOf(protocol: ModelledProtocol, point: MeasurementPoint): number | null {
+/**
+ * Returns the lower of the limits that the load and the bandwidth set, in requests a second. It returns null
+ * if neither sets a limit, or if the workload has scans, which the formulas do not model.
+ */
+export function predictThroughput(protocol: ModelledProtocol, point: MeasurementPoint): number | null {
   const { loop, workload } = point
-  const reads = workloadReadFraction(workload)
+  const readFraction = workloadReadFraction(workload)
   const shortestMs = (latencies: readonly Latency[]) => Math.min(...latencies.map(({ ms }) => ms))
   // The result is an upper limit, so each request counts with its shortest time.
   const requestMs = (client: number) =>
-    reads * shortestMs(readLatencies(protocol, point, [client])) +
-    (1 - reads) * shortestMs(writeLatencies(protocol, point, [client]))
+    readFraction * shortestMs(readLatencies(protocol, point, [client])) +
+    (1 - readFraction) * shortestMs(writeLatencies(protocol, point, [client]))
   // Little's law: in a closed loop, a client completes its outstanding requests once in the time of a request.
   const closedLoopLimit = (outstanding: number) =>
     clientIndexes(point).reduce(
@@ -29,31 +32,33 @@ export function throughputOf(protocol: ModelledProtocol, point: MeasurementPoint
 
 /**
  * Returns the number of values that the busiest link carries for one request, at best. The heads, leaders or
- * primaries of the chains are on the replicas in turn, and each chain gets an equal share of the requests.
+ * primaries of the chains are assigned to the replicas round-robin. All chains get equally many requests.
  */
 function valuesAtBusiestLink(protocol: ModelledProtocol, point: MeasurementPoint): number {
   const { writePath, readsAt } = protocol
-  const { replicas, chains, clients } = point
-  const reads = workloadReadFraction(point.workload)
-  const writes = 1 - reads
+  const { replicas, chains } = point
+  const readFraction = workloadReadFraction(point.workload)
+  const writeFraction = 1 - readFraction
   // A replica is the head of `headShare` of the chains, and the tail of `tailShare`. The replicas form a
   // ring, in which the tail of each chain comes just before its head.
   const headShare = (replica: number) => Math.ceil((chains - replica) / replicas) / chains
   const tailShare = (replica: number) => headShare((replica + 1) % replicas)
-  const isLeaderless = writePath.startsWith('anyone')
+  const isLeaderless = hasNoLeader(writePath)
 
   // A replica must send the copies of writes, and the reads that only its position may answer.
-  const fixedValues = positions(point).map((replica) => {
+  const fixedValues = replicaPositions(point).map((replica) => {
     const copies = writePath === 'chain' ? 1 - tailShare(replica) : (replicas - 1) * headShare(replica)
     const answered = { any: 0, head: headShare(replica), tail: tailShare(replica) }[readsAt]
-    return (isLeaderless ? 0 : writes * copies) + reads * answered
+    return (isLeaderless ? 0 : writeFraction * copies) + readFraction * answered
   })
   // All other values can be sent by any replica that a client asks. A client of an idle replica sends more
   // requests than one of a busy replica, so at best they even out the load.
-  const movableValues = (readsAt === 'any' ? reads : 0) + (isLeaderless ? writes * (replicas - 1) : 0)
-  const routes = Array.from({ length: clients }, (_, client) => routeOfClient(protocol, point, client))
-  const asked = fixedValues.filter((_, replica) => routes.some((route) => route.positions.includes(replica)))
-  const evenShare = asked.reduce((sum, values) => sum + values, movableValues) / asked.length
+  const movableValues =
+    (readsAt === 'any' ? readFraction : 0) + (isLeaderless ? writeFraction * (replicas - 1) : 0)
+  const routes = clientIndexes(point).map((client) => routeOfClient(protocol, point, client))
+  const isAsked = (replica: number) => routes.some((route) => route.positions.includes(replica))
+  const fixedAtAsked = fixedValues.filter((_, replica) => isAsked(replica))
+  const evenValues = fixedAtAsked.reduce((sum, values) => sum + values, movableValues) / fixedAtAsked.length
   // Every replica also receives each written value once.
-  return Math.max(...fixedValues, evenShare, writes)
+  return Math.max(...fixedValues, evenValues, writeFraction)
 }

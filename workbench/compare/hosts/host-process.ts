@@ -16,12 +16,12 @@ import { type HostReport, type HostRequest, spawnOnHost } from './remote-command
 const HEARTBEAT_MS = 1000
 const HEARTBEAT_TIMEOUT_MS = 30_000
 
-type Request<Type> = Extract<HostRequest, { readonly type: Type }>
+type RequestOfType<Type> = Extract<HostRequest, { readonly type: Type }>
 
 function main(request: HostRequest, command: readonly string[]): void {
   switch (request.type) {
     case 'describe':
-      return void describe(request)
+      return void printReport(request)
     case 'forward':
       return forward(request, command)
     case 'run':
@@ -36,9 +36,10 @@ function newDirectoryIn(folder: string): string {
   return mkdtempSync(join(folder, 'host-'))
 }
 
-const remove = (directory: string) => rmSync(directory, { recursive: true, force: true, maxRetries: 3 })
+const removeDirectory = (directory: string) =>
+  rmSync(directory, { recursive: true, force: true, maxRetries: 3 })
 
-async function describe({ folder }: Request<'describe'>): Promise<void> {
+async function printReport({ folder }: RequestOfType<'describe'>): Promise<void> {
   const busyCores = await measureBusyCores()
   const directory = newDirectoryIn(folder)
   try {
@@ -47,13 +48,14 @@ async function describe({ folder }: Request<'describe'>): Promise<void> {
       build: digestOfBuild(),
       busyCores,
     }
+    // The first newline ends any greeting that the login has printed.
     process.stdout.write(`\n${JSON.stringify(report)}\n`)
   } finally {
-    remove(directory)
+    removeDirectory(directory)
   }
 }
 
-function forward({ prefix, folder, env }: Request<'forward'>, command: readonly string[]): void {
+function forward({ prefix, folder, env }: RequestOfType<'forward'>, command: readonly string[]): void {
   const args = command.slice(1) // the host runs them with its own Node.js
   const child = spawnOnHost(prefix, { type: 'run', args, folder, env })
   child.stdout.pipe(process.stdout)
@@ -63,8 +65,9 @@ function forward({ prefix, folder, env }: Request<'forward'>, command: readonly 
   process.once('disconnect', () => process.exit(1))
 }
 
-function run({ args, folder, env }: Request<'run'>): void {
+function run({ args, folder, env }: RequestOfType<'run'>): void {
   const directory = newDirectoryIn(folder)
+  // The data directory in the arguments is a path on the machine of the comparison, so replace it.
   const serverArgs = args.map((arg, i) => (args[i - 1] === '--data' ? directory : arg))
   // The IPC channel carries no messages. The server sees it close if this process is killed.
   const child = spawn(process.execPath, serverArgs, {
@@ -77,10 +80,11 @@ function run({ args, folder, env }: Request<'run'>): void {
   process.stdin.on('end', kill).on('error', kill)
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, kill)
   child.once('exit', (status) => {
-    remove(directory)
+    removeDirectory(directory)
     process.exit(status ?? 1)
   })
 }
 
+// The request needs no validation: `inspectHost` checks that both machines have the same build.
 const [json = '', ...command] = process.argv.slice(2)
 main(JSON.parse(json), command)

@@ -13,6 +13,7 @@ import { type HostReport, type HostRequest, hostProgramPath, spawnOnHost } from 
 export interface RemoteHost {
   /** The address at which the load generator and the other hosts reach it. */
   readonly address: string
+  /** The command that runs a program on the host, such as `ssh m1`. */
   readonly prefix: string
 }
 
@@ -35,12 +36,15 @@ const LOCAL_ONLY_SETTINGS = [
   'slow',
 ] as const
 const ANSWER_TIMEOUT_MS = 30_000
+/** The JSON of a `HostReport` begins with this text, because `machine` is its first field. */
+const REPORT_START = '{"machine"'
+/** The most characters of a host's error output that we quote in a message. */
 const QUOTED_ERROR_LENGTH_MAX = 600
 /** Matches `ADDRESS=COMMAND`. An IPv6 address may be in brackets. */
 const ADDRESS_AND_PREFIX = /^\[?(\w[\w.:-]*|::[\w:]*)\]?=\s*(\S.*)$/
 
 /**
- * Reads texts such as `10.0.0.1=ssh m1`.
+ * Parses texts such as `10.0.0.1=ssh m1`.
  *
  * @throws {ExperimentError} a text is malformed, or an address is named twice.
  */
@@ -92,17 +96,17 @@ export async function inspectHost({ address, prefix }: RemoteHost, folder: strin
   const result = await Promise.race([answer, timeout])
   child.kill('SIGKILL')
   const failure = (why: string) => new ExperimentError(`host: ${address} (${prefix}) ${why}`)
-  const noAnswer = `gave no answer in ${ANSWER_TIMEOUT_MS / 1000} s; it must not ask for a password`
-  if (result === null) throw failure(noAnswer)
+  if (result === null)
+    throw failure(`gave no answer in ${ANSWER_TIMEOUT_MS / 1000} s; it must not ask for a password`)
   const [output, errors, [status]] = result
-  if (status === null) throw failure(noAnswer)
+  if (status === null) throw failure('was killed by a signal before it answered')
 
   // A login may print a greeting before the report.
   const line = output.trim().split('\n').at(-1) ?? ''
-  if (status !== 0 || !line.startsWith('{"machine"'))
-    throw failure(
-      `could not run ${hostProgramPath()} with Node.js: ${errors.trim().slice(0, QUOTED_ERROR_LENGTH_MAX) || 'it printed nothing'}`,
-    )
+  if (status !== 0 || !line.startsWith(REPORT_START)) {
+    const quoted = errors.trim().slice(0, QUOTED_ERROR_LENGTH_MAX) || 'it printed nothing'
+    throw failure(`could not run ${hostProgramPath()} with Node.js: ${quoted}`)
+  }
   const report: HostReport = JSON.parse(line)
   if (report.build !== digestOfBuild()) throw failure('has another build of Catenary; copy this one there')
   return report

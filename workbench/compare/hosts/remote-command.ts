@@ -23,6 +23,7 @@ export interface HostReport {
   readonly machine: MachineDescription
   /** A digest of the host's build of Catenary. */
   readonly build: string
+  /** How many of the host's cores other programs use. */
   readonly busyCores: number
 }
 
@@ -35,6 +36,7 @@ export const hostProgramPath = (): string => buildOutputPath('bundle/host-proces
  */
 export function spawnOnHost(prefix: string, request: HostRequest): ChildProcessWithoutNullStreams {
   const child = spawn('sh', ['-c', `exec ${prefix} sh`])
+  // Prefer the Node.js at the same path as here. If the host has none there, use the one in its PATH.
   const node = `"$(command -v ${quoteForShell(process.execPath)} || echo node)"`
   child.stdin.on('error', () => {}) // the exit of the child tells what went wrong
   child.stdin.write(

@@ -1,5 +1,5 @@
 /**
- * Decides when bytes have passed the bottlenecks of a network. A flow is one direction of one connection. It
+ * Decides when bytes have been sent through a network. A flow is one direction of one connection. It
  * uses the bandwidth of its sender, of its link and of its receiver. The flows that have something to send
  * share each of these max-min fairly, which is what TCP approaches. So a heartbeat waits behind the bytes of
  * its own connection, but not behind those of another.
@@ -13,7 +13,7 @@ type Ends = Pick<LinkConditions, 'from' | 'to'>
 export interface BandwidthLimitedFlow<Item> {
   readonly ends: Ends
   readonly queue: { readonly item: Item; bytesLeft: number }[]
-  /** The flow's present share. */
+  /** The flow's current share of the bandwidth. */
   bytesPerMs: number
 }
 
@@ -34,17 +34,19 @@ export class BandwidthLimiter<Item> {
   readonly #onSent: (item: Item, atMs: number) => void
   #network: NetworkConditions = { links: [], bandwidths: {}, sites: {} }
   readonly #bottlenecks = new Map<string, Bottleneck>()
+  /** Caches the bottlenecks that each flow passes through. */
   readonly #paths = new Map<Ends, readonly Bottleneck[]>()
+  /** The flows that have something to send. */
   readonly #busyFlows = new Set<BandwidthLimitedFlow<Item>>()
   #nowMs = 0
 
-  /** @param onSent - is told when the last byte of an item has passed. It must not call this object. */
+  /** @param onSent - is called when the last byte of an item is sent. It must not call this object. */
   constructor(onSent: (item: Item, atMs: number) => void) {
     this.#onSent = onSent
   }
 
-  /** The time at which the next item will have passed, or Infinity if none waits. */
-  get nextMs(): number {
+  /** The time at which the next item will have been sent, or Infinity if none waits. */
+  get nextSentAtMs(): number {
     let waitMs = Number.POSITIVE_INFINITY
     for (const flow of this.#busyFlows) waitMs = Math.min(waitMs, waitMsOf(flow))
     return this.#nowMs + waitMs
@@ -68,7 +70,7 @@ export class BandwidthLimiter<Item> {
     return Math.min(...this.#pathOf(ends).map(({ bytesPerMs }) => bytesPerMs))
   }
 
-  /** Queues an item behind the earlier ones of its flow. If nothing limits the flow, it passes at once. */
+  /** Queues an item behind the earlier ones of its flow. If nothing limits the flow, it is sent at once. */
   send(
     flow: BandwidthLimitedFlow<Item>,
     { item, bytes }: { item: Item; bytes: number },
@@ -85,7 +87,7 @@ export class BandwidthLimiter<Item> {
     this.#assignShares()
   }
 
-  /** Lets time pass, and reports the items that have passed until then, in order. */
+  /** Advances the time to `nowMs`, and reports the items that have been sent by then, in order. */
   advance(nowMs: number): void {
     while (this.#busyFlows.size > 0) {
       let first: BandwidthLimitedFlow<Item> | null = null
@@ -103,11 +105,11 @@ export class BandwidthLimiter<Item> {
   }
 
   #drainUntil(atMs: number): void {
-    const passedMs = atMs - this.#nowMs
-    if (passedMs <= 0) return
+    const elapsedMs = atMs - this.#nowMs
+    if (elapsedMs <= 0) return
     for (const { queue, bytesPerMs } of this.#busyFlows) {
-      const [head] = queue
-      if (head !== undefined) head.bytesLeft = Math.max(0, head.bytesLeft - passedMs * bytesPerMs)
+      const [oldest] = queue
+      if (oldest !== undefined) oldest.bytesLeft = Math.max(0, oldest.bytesLeft - elapsedMs * bytesPerMs)
     }
     this.#nowMs = atMs
   }
@@ -167,5 +169,6 @@ export class BandwidthLimiter<Item> {
 const equalShareOf = <Item>({ spareBytesPerMs, flows }: BottleneckUse<Item>): number =>
   spareBytesPerMs / flows.size
 
+/** Returns how long a flow still needs for its oldest item, at its current share. */
 const waitMsOf = ({ queue, bytesPerMs }: BandwidthLimitedFlow<unknown>): number =>
   (queue[0]?.bytesLeft ?? 0) / bytesPerMs

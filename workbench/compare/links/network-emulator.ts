@@ -1,8 +1,8 @@
 /**
  * Adds delays and bandwidth limits to the links between real processes on one machine, without root. All
- * connections to the servers pass one relay. It is a process of its own, so its CPU time is not counted as
- * the servers'. Links without a delay or limit pass the relay too. We cannot tell them apart in advance,
- * because the protocols choose their head or leader only after they have connected.
+ * connections to the servers pass through one relay. It is a process of its own, so its CPU time is not
+ * counted as the servers'. Links without a delay or limit use the relay too. We cannot tell in advance which
+ * links those are, because the protocols choose their head or leader only after they have connected.
  *
  * The handshake of TCP is not delayed, and neither is the refusal of a dead server.
  */
@@ -15,11 +15,11 @@ import { type NetworkConditions, replicaNameAtIndex } from '../description/netwo
 import { buildOutputPath, nodeOptionsWithPreload } from '../systems/built-files.ts'
 import type { RelayControlRequest } from './relay-process.ts'
 
-/** The folders of the sockets that are still open. They are removed even if this process crashes. */
-const directories = new Set<string>()
+/** The socket openDirectories of the emulators that are still open. They are removed when we exit. */
+const openDirectories = new Set<string>()
 const remove = (directory: string) => rmSync(directory, { recursive: true, force: true })
 process.on('exit', () => {
-  for (const directory of directories) remove(directory)
+  for (const directory of openDirectories) remove(directory)
 })
 
 /**
@@ -32,7 +32,7 @@ process.on('exit', () => {
  * await emulator.setNetwork(network, ['n2', 'n1'])
  */
 export class NetworkEmulator {
-  /** The path of a Unix socket may have only about 100 bytes, so the sockets are not beside the data. */
+  /** Holds the Unix sockets. It is in the temporary folder, because their paths may have only 100 bytes. */
   readonly #directory = mkdtempSync(join(tmpdir(), 'links-'))
   readonly #relay: ChildProcess = fork(buildOutputPath('bundle/relay-process.js'), [], { execArgv: [] })
   readonly #exited = new Promise<void>((resolve) => {
@@ -40,7 +40,7 @@ export class NetworkEmulator {
   })
 
   constructor() {
-    directories.add(this.#directory)
+    openDirectories.add(this.#directory)
   }
 
   /** The id of the relay's process. If that process uses a whole core, it is the bottleneck. */
@@ -48,7 +48,7 @@ export class NetworkEmulator {
     return this.#relay.pid ?? 0
   }
 
-  /** Returns a caller's `via`: the path prefix of its Unix sockets at the relay. */
+  /** Returns the `via` of a server or client: the path prefix of the Unix sockets that it dials. */
   viaOf(name: string): string {
     return join(this.#directory, name)
   }
@@ -99,10 +99,11 @@ export class NetworkEmulator {
   async close(): Promise<void> {
     this.#relay.kill('SIGKILL')
     await this.#exited
-    directories.delete(this.#directory)
+    openDirectories.delete(this.#directory)
     remove(this.#directory)
   }
 
+  /** Waits for the relay's answer. Answers have no id, so only one request may be under way at a time. */
   async #sendToRelay(request: RelayControlRequest): Promise<void> {
     const answered = new Promise<boolean>((resolve) => this.#relay.once('message', () => resolve(true)))
     this.#relay.send(request)

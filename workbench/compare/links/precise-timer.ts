@@ -4,7 +4,10 @@
  */
 import { Worker } from 'node:worker_threads'
 
-/** The shared cell holds the time to fire, in nanoseconds of `process.hrtime`, or 0 for never. */
+/**
+ * The program of the thread. It is a string, so that the bundled relay needs no second file. The shared
+ * `cell` holds the time to fire, in nanoseconds of `process.hrtime`, or 0 for never.
+ */
 const TIMER_THREAD_SOURCE = `
   const { parentPort, workerData: cell } = require('node:worker_threads')
   for (;;) {
@@ -14,9 +17,10 @@ const TIMER_THREAD_SOURCE = `
     else if (Atomics.compareExchange(cell, 0, atNs, 0n) === atNs) parentPort.postMessage(null)
   }`
 
-/** A core wakes slowly from a longer sleep. So the timer fires `WAKING_MS` early, and is then set again. */
+/** A CPU core wakes slowly from a sleep that is longer than this. */
 const LONG_SLEEP_MS = 1.5
-const WAKING_MS = 0.6
+/** A long sleep ends this much early, to make up for the slow wake-up. */
+const WAKE_UP_MARGIN_MS = 0.6
 
 /** Returns the time on the clock that a `PreciseTimer` uses. */
 export const preciseNowMs = (): number => Number(process.hrtime.bigint()) / 1e6
@@ -35,9 +39,9 @@ export class PreciseTimer {
       .unref()
   }
 
-  /** Makes the timer fire once, at this time or earlier. */
+  /** Makes the timer fire once, at `dueMs` or earlier. If it fires early, the caller must set it again. */
   fireBy(dueMs: number): void {
-    const atMs = dueMs - preciseNowMs() > LONG_SLEEP_MS ? dueMs - WAKING_MS : dueMs
+    const atMs = dueMs - preciseNowMs() > LONG_SLEEP_MS ? dueMs - WAKE_UP_MARGIN_MS : dueMs
     if (atMs >= this.#atMs) return
     this.#atMs = atMs
     Atomics.store(this.#cell, 0, BigInt(Math.ceil(atMs * 1e6)))

@@ -11,7 +11,7 @@ export const relaySocketPath = (via: string, port: number): string => `${via}-${
 let isRedirecting = false
 
 /**
- * Makes this process dial the relay for every port that the relay carries.
+ * Makes this process dial the relay for every port that the relay carries. Only the first call counts.
  *
  * @param via - this process's path prefix. With null, the process has several callers, and each of them
  * gives its `via` in place of the host.
@@ -23,9 +23,10 @@ export function redirectDialsToRelay(via: string | null): void {
   Socket.prototype.connect = function connect(this: Socket, ...args: unknown[]) {
     // `net.connect` passes its arguments as one array.
     const [target] = args.flat() as [{ host?: string; port?: number } | undefined]
-    const caller = target?.host?.startsWith('/') ? target.host : via
-    if (caller !== null && target?.port !== undefined) {
-      const path = relaySocketPath(caller, target.port)
+    // A host that is an absolute path is the `via` of one of several callers.
+    const callerVia = target?.host?.startsWith('/') ? target.host : via
+    if (callerVia !== null && target?.port !== undefined) {
+      const path = relaySocketPath(callerVia, target.port)
       if (existsSync(path)) Object.assign(target, { path })
     }
     return Reflect.apply(originalConnect, this, args)

@@ -20,10 +20,11 @@ export type RelayControlRequest =
 export interface RelayedPort {
   readonly server: string
   readonly port: number
+  /** The servers and clients that may dial this port, each with the path prefix of its Unix sockets. */
   readonly callers: readonly { readonly name: string; readonly via: string }[]
 }
 
-/** How often the relay tries a port that refuses connections. */
+/** The time between two attempts to connect to a port that refuses connections. */
 const RETRY_MS = 20
 
 const shaper = new TrafficShaper()
@@ -51,16 +52,16 @@ class PortRelay {
     this.#listeners = await Promise.all(listeners)
   }
 
-  #onConnection(name: string, caller: Socket): void {
+  #onConnection(callerName: string, caller: Socket): void {
     const { server, port } = this.#relayed
     const callee = connect({ host: '127.0.0.1', port, noDelay: true })
-    const closeCallee = shaper.copy({ source: caller, sink: callee, from: name, to: server })
-    const closeCaller = shaper.copy({ source: callee, sink: caller, from: server, to: name })
+    const closeCallee = shaper.copy({ source: caller, sink: callee, from: callerName, to: server })
+    const closeCaller = shaper.copy({ source: callee, sink: caller, from: server, to: callerName })
     for (const socket of [caller, callee]) socket.on('error', () => {}) // `close` follows
     caller.on('close', closeCallee)
     // A caller dials again as soon as its connection closes. By then the relay must know whether to refuse.
     callee.on('close', async () => {
-      if (!caller.destroyed && !(await accepts(port))) void this.#refuseUntilServerIsBack()
+      if (!caller.destroyed && !(await acceptsConnections(port))) void this.#refuseUntilServerIsBack()
       closeCaller()
     })
   }
@@ -69,12 +70,12 @@ class PortRelay {
     if (this.#listeners.length === 0) return
     for (const listener of this.#listeners.splice(0)) listener.close()
     do await sleep(RETRY_MS)
-    while (!(await accepts(this.#relayed.port)))
+    while (!(await acceptsConnections(this.#relayed.port)))
     await this.listen()
   }
 }
 
-function accepts(port: number): Promise<boolean> {
+function acceptsConnections(port: number): Promise<boolean> {
   const socket = connect({ host: '127.0.0.1', port })
   return once(socket, 'connect')
     .then(

@@ -5,7 +5,7 @@ import { redirectDialsToRelay } from './relay-dialing.ts'
 
 /**
  * Returns the transport factory for `connectOverTransport`, for a native client whose connections must pass
- * the relay that adds delays and bandwidth limits (relay-process.ts).
+ * through the relay that adds delays and bandwidth limits (relay-process.ts).
  *
  * @param via - the path prefix of this client's Unix sockets at the relay.
  */

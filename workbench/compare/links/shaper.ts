@@ -1,21 +1,22 @@
 /**
- * Copies bytes between sockets as a network would: first through its bandwidths, and then after its delay.
+ * Copies bytes between sockets as a network would: they first wait for bandwidth, and then for the delay.
  */
 import type { Socket } from 'node:net'
 import { findLinkConditions, type LinkConditions, type NetworkConditions } from '../description/network.ts'
 import { type BandwidthLimitedFlow, BandwidthLimiter } from './bandwidth.ts'
 import { PreciseTimer, preciseNowMs } from './precise-timer.ts'
 
-/** One direction of one connection. */
+/** The sockets and the undelivered bytes of one flow, which is one direction of one connection. */
 interface Stream {
   readonly source: Socket
   readonly sink: Socket
   readonly flow: BandwidthLimitedFlow<Piece>
   delayMs: number
+  /** The bandwidth of the flow while no other flow competes with it. */
   bytesPerMsMax: number
   /** The bytes that wait for bandwidth. */
   unsentBytes: number
-  /** The pieces that wait for their delay to end, and their size. */
+  /** The pieces that wait for their delay to end, oldest first. */
   readonly inFlight: { readonly data: Buffer | null; readonly arrivalMs: number }[]
   inFlightBytes: number
 }
@@ -27,14 +28,17 @@ interface Piece {
 }
 
 /**
- * The timer is set this much too early, because it takes about this long to wake two threads. What is due
+ * The timer is set this much early, because it takes about this long to wake two threads. What is due
  * within this time is delivered at once.
  */
 const EARLY_MS = 0.1
-/** A link with a bandwidth limit delivers pieces that take this long to send, but at least one packet. */
+/**
+ * Under a bandwidth limit, bytes are cut into pieces that take this long to send.
+ * A piece may always hold at least `PACKET_BYTES`.
+ */
 const PIECE_MS = 1
 const PACKET_BYTES = 1460
-/** The sender is held back while its unsent bytes need longer than this. */
+/** The sender is held back while its unsent bytes need longer than this to be sent. */
 const UNSENT_MS_MAX = 20
 /** The sender is held back while this many bytes are on their way, as by the window of TCP. */
 const WINDOW_BYTES = 16 * 1024 * 1024
@@ -42,8 +46,8 @@ const WINDOW_BYTES = 16 * 1024 * 1024
 export class TrafficShaper {
   #network: NetworkConditions = { links: [], bandwidths: {}, sites: {} }
   readonly #streams = new Set<Stream>()
-  /** The streams that have bytes on their way. */
-  readonly #busy = new Set<Stream>()
+  /** The streams whose `inFlight` is not empty. */
+  readonly #streamsInFlight = new Set<Stream>()
   readonly #limiter = new BandwidthLimiter<Piece>((piece, atMs) => this.#onSent(piece, atMs))
   readonly #timer = new PreciseTimer(() => this.#deliver())
 
@@ -93,12 +97,12 @@ export class TrafficShaper {
   }
 
   #onData(stream: Stream, chunk: Buffer): void {
-    const atMs = preciseNowMs()
+    const nowMs = preciseNowMs()
     const pieceBytes = Math.max(PACKET_BYTES, Math.floor(stream.bytesPerMsMax * PIECE_MS))
     stream.unsentBytes += chunk.length
     for (let start = 0; start < chunk.length; start += pieceBytes) {
       const data = chunk.subarray(start, start + pieceBytes)
-      this.#limiter.send(stream.flow, { item: { stream, data }, bytes: data.length }, atMs)
+      this.#limiter.send(stream.flow, { item: { stream, data }, bytes: data.length }, nowMs)
     }
     this.#deliver()
     applyBackpressure(stream)
@@ -108,18 +112,18 @@ export class TrafficShaper {
     stream.unsentBytes -= data?.length ?? 0
     stream.inFlightBytes += data?.length ?? 0
     stream.inFlight.push({ data, arrivalMs: atMs + stream.delayMs })
-    this.#busy.add(stream)
+    this.#streamsInFlight.add(stream)
   }
 
   /** Writes what has arrived, and sets the timer for the rest. */
   #deliver(): void {
-    const atMs = preciseNowMs()
-    this.#limiter.advance(atMs)
-    let nextMs = this.#limiter.nextMs
-    for (const stream of this.#busy) {
-      this.#deliverUntil(stream, atMs + EARLY_MS)
+    const nowMs = preciseNowMs()
+    this.#limiter.advance(nowMs)
+    let nextMs = this.#limiter.nextSentAtMs
+    for (const stream of this.#streamsInFlight) {
+      this.#deliverUntil(stream, nowMs + EARLY_MS)
       const [next] = stream.inFlight
-      if (next === undefined) this.#busy.delete(stream)
+      if (next === undefined) this.#streamsInFlight.delete(stream)
       else nextMs = Math.min(nextMs, next.arrivalMs - EARLY_MS)
       applyBackpressure(stream)
     }

@@ -4,16 +4,16 @@
  */
 import type { RequestDestination, SubmittedOperation } from '../../../client/core/events.ts'
 import type { ReadPolicy } from '../../../client/core/read-policy.ts'
+import { NO_EXPIRY } from '../../../protocol/codec/command-fields.ts'
 import type { ReadCommand } from '../../../protocol/commands.ts'
-import { asKey, asMillis, type ChainId, type Key, type RequestId } from '../../../protocol/ids.ts'
+import { asKey, type ChainId, type Key, type RequestId } from '../../../protocol/ids.ts'
 import { slotOfKey } from '../../../protocol/slots.ts'
 import type { LoadOperationCallback, LoadTarget } from './target.ts'
 
 /** An operation fails after this time. It equals the default timeout of the client that applications use. */
 export const LOAD_OPERATION_TIMEOUT_MS = 10_000
-/** The limit is so high that the client never refuses a read or write of an open loop. */
+/** The client's limit of outstanding requests. It is so high that no request of an open loop is refused. */
 export const LOAD_CLIENT_IN_FLIGHT_LIMITS = { outstandingMax: 20_000 }
-const NO_EXPIRY = { type: 'set', atWallMs: asMillis(0) } as const
 
 export interface CatenaryLoadClient {
   newId(): RequestId
@@ -22,7 +22,7 @@ export interface CatenaryLoadClient {
   submit(operation: SubmittedOperation, done: LoadOperationCallback): void
 }
 
-/** @param options.policy - where reads go, and writes if any member takes them. */
+/** @param options.policy - chooses the replica for a read, and for a write in a protocol without a leader. */
 export function createCatenaryOperationSender(
   client: CatenaryLoadClient,
   options: {
@@ -59,11 +59,11 @@ export function createCatenaryOperationSender(
 }
 
 /**
- * Returns a callback for several parallel requests. After `calls` calls, it calls `done` with the first
- * error, if there was one.
+ * Returns a callback for several parallel requests. When all `requestCount` have finished, it calls `done`
+ * with the first error, or with null.
  */
-function joinCallbacks(calls: number, done: LoadOperationCallback): LoadOperationCallback {
-  let remaining = calls
+function joinCallbacks(requestCount: number, done: LoadOperationCallback): LoadOperationCallback {
+  let remaining = requestCount
   let firstError: string | null = null
   return (error) => {
     firstError ??= error

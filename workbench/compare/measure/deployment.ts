@@ -175,7 +175,7 @@ export class BenchmarkDeployment {
     if (!this.system.isRemote) this.#updateServerCpuTimes()
     this.#updateCoordinatorCpuTimes()
     process.kill(pid, 'SIGKILL')
-    this.#quotaGroups?.raise(name)
+    this.#quotaGroups?.raiseToWholeCore(name)
   }
 
   /**

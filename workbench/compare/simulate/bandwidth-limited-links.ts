@@ -53,7 +53,7 @@ export class BandwidthLimitedLinks {
   readonly #advance = (): void => {
     this.#limiter.advance(this.#nowMs)
     this.#timer?.cancel()
-    const { nextMs } = this.#limiter
+    const nextMs = this.#limiter.nextSentAtMs
     this.#timer = Number.isFinite(nextMs) ? this.#scheduler.at(Math.ceil(nextMs * 1000), this.#advance) : null
   }
 }

@@ -146,7 +146,7 @@ export class SimulatedTestbed {
     const machines = new SimulatedMachines(scheduler, hosts, this.#options)
     machines.watcher = watcher
     this.#machines = machines
-    network.transit = machines
+    network.costModel = machines
     const names = hosts.map(({ process }) => process.name)
     for (const [i, { server }] of this.replicas.entries())
       server.disk.extraUs = 1000 * (this.#options.point.syncDelaysMs[i] ?? 0)

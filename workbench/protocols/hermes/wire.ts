@@ -23,7 +23,7 @@ export const HERMES_CODEC: MessageCodec<HermesMessage> = {
   pack: (message) => (message.type === 'config' ? message : { type: 'encoded', payload: encode(message) }),
   unpack: (message) => {
     if (message.type === 'config') return message
-    if (message.type !== 'encoded') throw new CodecError(`${message.type} is a message of chains`)
+    if (message.type !== 'encoded') throw new CodecError(`${message.type} belongs to chain replication`)
     const reader = new FieldReader(message.payload)
     const decoded = readMessage(reader)
     reader.end()

@@ -43,6 +43,6 @@ export function onVersionReply(replica: Replica, id: number, commit: Seq | null,
   const reads = takeReadsUpToQuery(replica, id)
   // Mutant: backup-ignores-version
   learnCommitPoint(replica, commit, out)
-  for (const read of reads) scheduleReadAnswer(replica, { isAsked: true, ...read }, out)
+  for (const read of reads) scheduleReadAnswer(replica, { hasQueryReply: true, ...read }, out)
   answerReadsOfCommittedVersions(replica, out)
 }

@@ -101,7 +101,7 @@ function answerRequests(
     out.send(backup, { type: 'version-reply', epoch: config.epoch, query, commit: replica.log.commit.seq })
   for (const read of reads) {
     replica.counters.localReads++
-    scheduleReadAnswer(replica, { isAsked: true, ...read }, out)
+    scheduleReadAnswer(replica, { hasQueryReply: true, ...read }, out)
   }
 }
 

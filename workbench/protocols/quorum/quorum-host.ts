@@ -453,17 +453,17 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       // snapshot. Also ignore it if the store's content came from the leader's snapshot, which has its own
       // log record.
       if (meta.lastIndex > log.snapshot.lastIndex && log.termAt(meta.lastIndex) === meta.lastTerm)
-        host.onCompacted(meta)
+        host.onSnapshotTaken(meta)
     })
   }
 
-  restate(): readonly WriteAheadLogRecord[] | null {
+  checkpointRecords(): readonly WriteAheadLogRecord[] | null {
     const log = this.raft?.log
     const storage = this.#recovered?.storage
     if (log === undefined || storage === undefined || this.#log.isHoldingRecords) return null
     const { snapshot, last } = log
     const entries = log.slice(asLogIndex(snapshot.lastIndex + 1), last)
-    return this.#log.capture(() => storage.restate(snapshot, entries))
+    return this.#log.capture(() => storage.appendWholeState(snapshot, entries))
   }
 
   #onStorageFailed(reason: string): void {

@@ -29,7 +29,7 @@ export function recoverQuorumLog(
   const snapshotMeta = storeSnapshotMeta(store)
   const recovered = RaftStorage.recover({
     log,
-    where: `the log of ${chain}`,
+    logName: `the log of ${chain}`,
     records: hasIncompleteSnapshot
       ? raftRecords.filter(({ type }) => type === RAFT_RECORD_TYPES['hard-state'])
       : raftRecords,

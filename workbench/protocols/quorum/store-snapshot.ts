@@ -6,7 +6,7 @@
 import { type CleanStore, DamagedRowError } from '../../../chain/store/clean-store.ts'
 import type { SnapshotStore } from '../../../coordinator/process/raft-host.ts'
 import type { SnapshotMeta } from '../../../coordinator/raft/entry.ts'
-import type { SnapshotChunkFromDisk } from '../../../coordinator/raft/events.ts'
+import type { SnapshotChunkData } from '../../../coordinator/raft/events.ts'
 import type { RaftMemberId } from '../../../coordinator/raft/ids.ts'
 import { CodecError } from '../../../protocol/codec/field-reader.ts'
 import { decodePeerBatch, encodePeerBatch } from '../../../protocol/codec/peer-codec.ts'
@@ -135,11 +135,7 @@ export class QuorumSnapshotStore implements SnapshotStore {
     return storeSnapshotMeta(this.#store)
   }
 
-  read({
-    meta: wanted,
-    offset: from,
-    bytesMax,
-  }: Parameters<SnapshotStore['read']>[0]): SnapshotChunkFromDisk {
+  read({ meta: wanted, offset: from, bytesMax }: Parameters<SnapshotStore['read']>[0]): SnapshotChunkData {
     const cached = this.#outgoing
     const continuesTransfer = wanted !== null && cached?.meta.lastIndex === wanted.lastIndex
     const isCacheUsable =
@@ -157,7 +153,7 @@ export class QuorumSnapshotStore implements SnapshotStore {
     this.#outgoing = null
   }
 
-  stage({ offset, bytes }: SnapshotChunkFromDisk): void {
+  stage({ offset, bytes }: SnapshotChunkData): void {
     if (offset === 0) this.#incoming = []
     this.#incoming.push(bytes)
   }

@@ -7,7 +7,8 @@ import { SimIncarnation, type SimProcessAndNetwork } from './session-environment
 
 /**
  * Runs the real membership code of a data server (its session with the coordinators, and its lease) in a
- * simulated process, until that process ends.
+ * simulated process, until that process ends. The methods are those of `ClusterMembershipAgent`. They also
+ * tell the scheduler to run the promise callbacks that the call may cause.
  */
 export class SimMembershipAgent {
   readonly #simIncarnation: SimIncarnation
@@ -33,7 +34,9 @@ export class SimMembershipAgent {
   }
 
   noteReader(isCaching: boolean): void {
-    if (this.#membership.noteReader(isCaching)) this.#simIncarnation.expectPromises()
+    // Only the first reader after a pause causes a request for a lease.
+    const isFirstReader = this.#membership.noteReader(isCaching)
+    if (isFirstReader) this.#simIncarnation.expectPromises()
   }
 
   onUnknownServer(server: ServerId): void {

@@ -12,16 +12,13 @@ import type {
 import type { RaftMemberId } from '../../../coordinator/raft/ids.ts'
 import type { SimTransport } from '../kernel/transport.ts'
 
-/**
- * The real encoding of batches (coordinator/process/peer-messages.ts), for tests that want bytes on the
- * links.
- */
+/** The real encoding of batches (coordinator/process/peer-messages.ts), for tests that send bytes. */
 export interface CoordinatorMessageCodec {
   encode(batch: CoordinatorMessageBatch): Uint8Array
   decode(bytes: Uint8Array): CoordinatorMessageBatch
 }
 
-/** Sends messages by reference, which is cheap, or as bytes. */
+/** Sends each batch as bytes if it has a codec, and otherwise by reference, which is cheaper. */
 export class SimCoordinatorMessageSender implements CoordinatorMessageSender {
   readonly #transport: SimTransport
   readonly #headerFor: (to: RaftMemberId) => CoordinatorPayloadHeader
@@ -58,6 +55,8 @@ export class SimCoordinatorMessageSender implements CoordinatorMessageSender {
 /**
  * Returns the batch in a received payload. The receiver gets its own copy of the commands, because a Raft
  * leader writes a timestamp into them, which must not change the sender's objects.
+ *
+ * @param codec - must be the same as the sender's, because it decides whether `payload` is bytes or a batch.
  */
 export function unpackCoordinatorMessageBatch(
   payload: unknown,

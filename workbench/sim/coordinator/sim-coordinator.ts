@@ -32,6 +32,7 @@ import { CorruptSimSnapshotError, SimSnapshotStorage } from './snapshot-storage.
 
 /** Name of the listener at which a coordinator accepts connections from the other coordinators. */
 export const RAFT_PEER_LISTENER_NAME = 'peer'
+/** Interval at which a coordinator that shuts down checks whether its log is synced. */
 const STOP_POLL_MS = 1
 
 export interface SimCoordinatorOptions extends SimProcessAndNetwork {
@@ -101,11 +102,12 @@ export class SimCoordinator implements ObservedCoordinator {
     return this.#member
   }
 
-  /** Whether its directory is bound to an ensemble. This is also known while the process is down. */
+  /** Whether its data directory holds the id of an ensemble. This also works while the process is down. */
   get knowsEnsemble(): boolean {
     return this.#directory.inspect().clusterId !== null
   }
 
+  /** The id of its data directory. `wipe` changes it. */
   get dataId(): string {
     return this.#directory.atRest.dataId
   }
@@ -131,7 +133,7 @@ export class SimCoordinator implements ObservedCoordinator {
     return this.#failure
   }
 
-  /** Why the last start failed: the disk is full, or it is corrupt and the operator must `wipe` it. */
+  /** Why the last start failed, or null. Either the disk is full, or it is corrupt and needs a `wipe`. */
   get refusal(): Error | null {
     return this.#refusal
   }
@@ -190,10 +192,10 @@ export class SimCoordinator implements ObservedCoordinator {
       return member === null ? null : acceptCoordinatorClient(process, member.listener, link, from)
     })
     const snapshot = this.#snapshots.load()
-    const opened = this.#directory.open()
+    const directory = this.#directory.open()
     const { storage, stored, wal } = openRaftWal(
       {
-        ...opened.wal,
+        ...directory.wal,
         fsync: 'sync',
         onDurable: (write) => this.#member?.onDurable(write),
         onFailure: (error) => this.#member?.fail(error),
@@ -202,7 +204,7 @@ export class SimCoordinator implements ObservedCoordinator {
     )
     this.#wal = wal
     const peers = new SimCoordinatorMessageSender(transport, (to) => member.headerFor(to), codec)
-    const environment = this.#environment(peers, opened)
+    const environment = this.#environment(peers, directory)
     const member: CoordinatorMember = new CoordinatorMember(this.#settings, environment, {
       storage,
       stored,
@@ -219,7 +221,7 @@ export class SimCoordinator implements ObservedCoordinator {
       wallMs: () => process.wallMs(),
       atIterationEnd: (run) => process.atIterationEnd(run),
       rng,
-      secrets: createSimSecrets(rng),
+      crypto: createSimSecrets(rng),
       identity,
       peers: {
         send: (to, message) => peers.send(to, message),
@@ -269,7 +271,11 @@ export class SimCoordinator implements ObservedCoordinator {
     )
   }
 
-  /** Flips a bit in the log or the newest snapshot, so that the next start fails. @returns whether it did. */
+  /**
+   * Flips a bit in the synced part of the log, or in the newest snapshot, so that the next start fails.
+   *
+   * @returns false if a snapshot is to be damaged and there is none.
+   */
   flipBitOnDisk(where: 'log' | 'snapshot'): boolean {
     if (where === 'snapshot') return this.#snapshots.flipBitOnDisk()
     this.#directory.flipLogBit('provably-synced')
@@ -299,15 +305,13 @@ export class SimCoordinator implements ObservedCoordinator {
   }
 }
 
-/**
- * Describes a batch of messages for the trace: the type of each message, and its term if it is a Raft
- * message.
- */
+/** Describes a payload for the trace: its size if it is encoded, and otherwise each of its messages. */
 const describePayload = (payload: unknown): string =>
   payload instanceof Uint8Array
     ? `${payload.length} bytes`
     : (payload as CoordinatorMessageBatch).messages.map(describeMessage).join(', ')
 
+/** Returns, for example, `append-entries/3 +2` for a Raft message of term 3 with two entries. */
 function describeMessage(message: CoordinatorMessage): string {
   if (message.type !== 'raft') return message.type
   const { type, term } = message.message

@@ -1,7 +1,9 @@
 import type { EnsembleCrypto, EnsembleIdentity } from '../../../coordinator/process/ensemble.ts'
 import type { Rng } from '../kernel/rng.ts'
 
+/** The size of a session's password, and of the ensemble's secret from which it is derived. */
 const PASSWORD_BYTES = 16
+// Multipliers that mix the bits of the hash.
 const GOLDEN_RATIO_32 = 0x9e3779b1
 const FNV_PRIME = 0x01000193
 
@@ -22,6 +24,7 @@ export function createSimSecrets(rng: Rng): EnsembleCrypto {
   }
 }
 
+/** Derives a session's password: each byte is a hash of the session id and the secret up to that byte. */
 function passwordOf({ secret }: EnsembleIdentity, session: bigint): Uint8Array {
   const low = Number(BigInt.asUintN(32, session))
   const high = Number(BigInt.asUintN(32, session >> 32n))

@@ -6,7 +6,7 @@
 import type { OpenedRaftStorageAndSnapshot } from '../../../coordinator/process/member-environment.ts'
 import type { SnapshotStore } from '../../../coordinator/process/raft-host.ts'
 import type { SnapshotMeta } from '../../../coordinator/raft/entry.ts'
-import type { SnapshotChunkFromDisk } from '../../../coordinator/raft/events.ts'
+import type { SnapshotChunkData } from '../../../coordinator/raft/events.ts'
 import { EMPTY_SNAPSHOT_META } from '../../../coordinator/raft/state.ts'
 import { concatBytes } from '../../../protocol/concat-bytes.ts'
 import { crc32 } from '../../../storage/files/crc32.ts'
@@ -18,8 +18,8 @@ import type { SimDisk } from '../kernel/disk.ts'
  */
 const SNAPSHOTS_KEPT = 2
 const CHECKSUM_BYTES = 4
-/** Bytes that a disk writes in a microsecond. */
-const BYTES_PER_US = 200
+/** The speed at which a healthy disk writes a snapshot: 200 MB/s. */
+const WRITE_BYTES_PER_US = 200
 
 /** A snapshot does not match its checksum. */
 export class CorruptSimSnapshotError extends Error {}
@@ -62,7 +62,7 @@ export class SimSnapshotStorage implements SnapshotStore {
   write(meta: SnapshotMeta, parts: readonly Uint8Array[], done: (error: Error | null) => void): void {
     const { process } = this.#disk
     const bytes = withChecksum(parts)
-    const durationUs = this.#disk.fsyncUs() + (bytes.length / BYTES_PER_US) * this.#disk.slowness
+    const durationUs = this.#disk.drawSyncUs() + (bytes.length / WRITE_BYTES_PER_US) * this.#disk.slowness
     process.timers.after(durationUs / 1000, () => {
       try {
         this.#publish({ meta, bytes })
@@ -74,9 +74,10 @@ export class SimSnapshotStorage implements SnapshotStore {
     })
   }
 
+  /** Stores a complete snapshot, and deletes the oldest if there are more than `SNAPSHOTS_KEPT`. */
   #publish(snapshot: StoredSnapshot): void {
     this.#throwIfDiskFull()
-    const others = this.#stored.filter(({ meta }) => !isSame(meta, snapshot.meta))
+    const others = this.#stored.filter(({ meta }) => !isSameSnapshot(meta, snapshot.meta))
     this.#stored = [snapshot, ...others]
       .sort((a, b) => b.meta.lastIndex - a.meta.lastIndex || b.meta.lastTerm - a.meta.lastTerm)
       .slice(0, SNAPSHOTS_KEPT)
@@ -86,22 +87,22 @@ export class SimSnapshotStorage implements SnapshotStore {
     meta: wanted,
     offset: wantedOffset,
     bytesMax,
-  }: Parameters<SnapshotStore['read']>[0]): SnapshotChunkFromDisk | null {
+  }: Parameters<SnapshotStore['read']>[0]): SnapshotChunkData | null {
     // If the wanted snapshot is no longer kept, the transfer starts again with the newest one.
-    const requested = wanted === null ? undefined : this.#stored.find(({ meta }) => isSame(meta, wanted))
-    const found = requested ?? this.#stored[0]
+    const match = wanted === null ? undefined : this.#stored.find(({ meta }) => isSameSnapshot(meta, wanted))
+    const found = match ?? this.#stored[0]
     if (found === undefined) return null
-    const offset = requested === undefined ? 0 : wantedOffset
+    const offset = match === undefined ? 0 : wantedOffset
     const bytes = found.bytes.slice(offset, offset + bytesMax)
     return { meta: found.meta, offset, bytes, done: offset + bytes.length >= found.bytes.length }
   }
 
-  stage({ offset, bytes }: SnapshotChunkFromDisk): void {
+  stage({ offset, bytes }: SnapshotChunkData): void {
     this.#throwIfDiskFull()
     if (offset === 0) this.#staged = []
-    const stagedBytes = this.#staged?.reduce((sum, part) => sum + part.length, 0)
+    const stagedBytes = this.#staged?.reduce((sum, chunk) => sum + chunk.length, 0)
     if (this.#staged === null || stagedBytes !== offset)
-      throw new RangeError(`part of a snapshot at ${offset}, staged ${stagedBytes ?? 'nothing'}`)
+      throw new RangeError(`a snapshot chunk has offset ${offset}, but ${stagedBytes ?? 0} bytes are staged`)
     this.#staged.push(bytes)
   }
 
@@ -144,7 +145,8 @@ export class SimSnapshotStorage implements SnapshotStore {
   }
 }
 
-const isSame = (a: SnapshotMeta, b: SnapshotMeta) => a.lastIndex === b.lastIndex && a.lastTerm === b.lastTerm
+const isSameSnapshot = (a: SnapshotMeta, b: SnapshotMeta) =>
+  a.lastIndex === b.lastIndex && a.lastTerm === b.lastTerm
 
 function withChecksum(parts: readonly Uint8Array[]): Uint8Array {
   const bytes = concatBytes([new Uint8Array(CHECKSUM_BYTES), ...parts])

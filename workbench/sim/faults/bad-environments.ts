@@ -9,27 +9,26 @@ import type { NetworkTimingModel } from '../kernel/network-model.ts'
 const FREQUENT_SHARE = 0.1
 
 /** Whether a sync can take so long that its disk counts as hung. */
-export const hasHangingDisks = ({ slowShare, fsyncUs }: DiskLatencyModel): boolean =>
-  slowShare > 0 && (SLOW_SYNC_FACTOR_MAX * fsyncUs[1]) / 1000 >= HEALTH_LIMITS.hungMs
+export const hasHangingDisks = ({ slowShare, fsyncUs: [, mostUs] }: DiskLatencyModel): boolean =>
+  slowShare > 0 && (SLOW_SYNC_FACTOR_MAX * mostUs) / 1000 >= HEALTH_LIMITS.hungMs
 
 /**
- * Whether slow messages make a busy link count as slow. A slow message holds up those behind it, as a lost
- * packet does. An idle link to a spare is then really faster than a busy link.
+ * Whether the links behave as if they lost many packets. No message is lost, but a slow message holds up
+ * those behind it, as a retransmission does. The manager may then find a busy link in a chain slow, and
+ * prefer the idle link to a spare.
  */
-export const hasLossyLinks = ({ slowShare, latencyUs }: NetworkTimingModel): boolean =>
-  slowShare >= FREQUENT_SHARE &&
-  (SLOW_MESSAGE_FACTOR_MAX * latencyUs[0]) / 1000 >= DEFAULT_PLANNER_LIMITS.slowMs
+export const hasLossyLinks = ({ slowShare, latencyUs: [leastUs] }: NetworkTimingModel): boolean =>
+  slowShare >= FREQUENT_SHARE && (SLOW_MESSAGE_FACTOR_MAX * leastUs) / 1000 >= DEFAULT_PLANNER_LIMITS.slowMs
 
-/** Whether many messages are slow, and a round trip may then outlast a session. */
+/** Whether many messages are slow, and a round trip may then take longer than the session timeout. */
 export const losesSessions = (
-  { slowShare, latencyUs }: NetworkTimingModel,
+  { slowShare, latencyUs: [, mostUs] }: NetworkTimingModel,
   sessionTimeoutMs: number,
-): boolean =>
-  slowShare >= FREQUENT_SHARE && (2 * SLOW_MESSAGE_FACTOR_MAX * latencyUs[1]) / 1000 > sessionTimeoutMs
+): boolean => slowShare >= FREQUENT_SHARE && (2 * SLOW_MESSAGE_FACTOR_MAX * mostUs) / 1000 > sessionTimeoutMs
 
 /**
- * Whether the mean round trip inside a site counts as slow. The manager avoids a slow link between
- * neighbours, even if the members of one site are then not next to each other in the chain.
+ * Whether the mean round trip inside a site (twice the mean latency) counts as slow. The manager avoids slow
+ * links between neighbours, so it may then not put the members of one site next to each other in a chain.
  */
 export const hasSlowLinksInSites = ({ latencyUs: [leastUs, mostUs] }: NetworkTimingModel): boolean =>
   (leastUs + mostUs) / 1000 >= DEFAULT_PLANNER_LIMITS.slowMs

@@ -1,8 +1,8 @@
-/** Damages rows in the stores of data servers, and follows them until the damage is gone. */
+/** Damages rows in the stores of data servers, and watches each row until the damage is gone. */
 import { SLOT_HANDOVER_KEY, SLOT_MOVE_STATE_KEY } from '../../../chain/extensions/slots/slot-records.ts'
 import { isRowLost } from '../../../chain/recovery/damage.ts'
 import { type ChainConfig, findMember } from '../../../protocol/chain-config.ts'
-import type { ChainId, RowId } from '../../../protocol/ids.ts'
+import { type ChainId, isSessionRow, type RowId } from '../../../protocol/ids.ts'
 import type { ClusterFaults } from '../cluster-faults.ts'
 import type { Rng } from '../kernel/rng.ts'
 import type { RowDamageKind } from '../server/damageable-store.ts'
@@ -10,13 +10,16 @@ import type { SimDataServer } from '../server/sim-data-server.ts'
 import type { SimStore } from '../server/sim-store.ts'
 import { isOnlyLastMember } from './fault-atlas.ts'
 
+/** Interval at which each damaged row is checked for its detection and its repair. */
 const POLL_US = 100_000
 /** This share of the damage hits a row that is in use: one of the newest rows, or a record of a slot move. */
 const ROWS_IN_USE_SHARE = 0.5
-const NEWEST_ROWS = 8
-/** When several members of a chain are damaged together, this share of them lose the same row. */
+/** This many of the newest rows count as in use. */
+const ROWS_IN_USE_COUNT = 8
+/** When the other members of a chain are damaged too, the chance for each that the same row is hit. */
 const SAME_ROW_SHARE = 0.3
 
+/** The damage that was done to one row. */
 interface Damage {
   readonly server: SimDataServer
   readonly chain: ChainId
@@ -34,7 +37,7 @@ export class DamagedRows {
     this.#cluster = cluster
   }
 
-  /** Whether no server has a damaged row or a damage mark. */
+  /** Whether no server has a damaged row, or has marked its data of a chain as damaged. */
   get areRepaired(): boolean {
     return this.#cluster.view.servers.every(({ name }) => {
       const server = this.#cluster.repairableServer(name)
@@ -46,9 +49,9 @@ export class DamagedRows {
   /**
    * Damages a row in one of the server's stores. The server detects it when it reads the row, or after
    * `hiddenMs` at the latest. If the chain repairs single rows, half of the calls also damage a row at every
-   * other member. That is sometimes the same row.
+   * other member. Sometimes they hit the same row there.
    *
-   * @returns false if the server has no such row, or may not be damaged now.
+   * @returns false if the server has no such row, or its store has damage that cannot be combined with this.
    */
   damage(server: SimDataServer, kind: RowDamageKind, hiddenMs: number, rng: Rng): boolean {
     if (server.stores.size === 0) return false
@@ -71,6 +74,7 @@ export class DamagedRows {
     const { server, chain, kind } = damage
     const store = server.stores.get(chain)
     if (store === undefined) return null
+    // Both lists have the newest row first.
     const rows: RowId[] = kind === 'session' ? store.sessionsToDamage.reverse() : store.keysToDamage(kind)
     const mayAddDamage = store.damage === 'item' && this.#cluster.atlas.isRepairedInPlace(kind)
     if (rows.length === 0 || (store.damage !== null && !mayAddDamage)) return null
@@ -91,15 +95,14 @@ export class DamagedRows {
     const { scheduler, atlas } = this.#cluster
     const store = server.stores.get(chain)
     const config = this.#cluster.config(chain)
-    const isMarked = server.damage.marks().has(chain)
+    const isMarkedDamaged = server.damage.marks().has(chain)
     if (store === undefined || config === null) return
     // A crash may bring the damage back, as long as its repair is not on the disk.
-    if (store.damage === null && !isMarked && !store.hasUnflushedRepairs) return
-    if (store.damage === 'skipped' && typeof row === 'string')
-      atlas.onRowMissing(row, scheduler.nowUs + POLL_US)
+    if (store.damage === null && !isMarkedDamaged && !store.hasUnflushedRepairs) return
+    if (store.damage === 'skipped' && !isSessionRow(row)) atlas.onRowMissing(row, scheduler.nowUs + POLL_US)
 
     const isDetectionDue = this.isHealing || scheduler.nowUs >= detectedByUs
-    if (isDetectionDue && !isMarked && server.process.alive) reportIfUndetected(damage, store, row)
+    if (isDetectionDue && !isMarkedDamaged && server.process.alive) reportIfUndetected(damage, store, row)
 
     // An operator can overwrite a key of which no intact copy is left, but cannot restore a missing row.
     if (isOnlyLastMember(config, server) && server.replicas?.get(chain)?.lacksRows)
@@ -113,9 +116,10 @@ export class DamagedRows {
 function drawRowsInUse(rows: readonly RowId[], kind: RowDamageKind, rng: Rng): RowId[] {
   const slotMoveRecords = rows.filter((one) => one === SLOT_HANDOVER_KEY || one === SLOT_MOVE_STATE_KEY)
   if (kind === 'item' && slotMoveRecords.length > 0 && rng.chance(0.5)) return slotMoveRecords
-  return rows.slice(0, NEWEST_ROWS)
+  return rows.slice(0, ROWS_IN_USE_COUNT)
 }
 
+/** Tells the server about the damage, as a scrub would, unless the damage is known or gone. */
 function reportIfUndetected({ server, chain }: Damage, store: SimStore, row: RowId): void {
   const isValueDamaged = store.damagedValues.has(row)
   const hasOtherDamage = store.damage !== null && store.damage !== 'item'
@@ -135,6 +139,5 @@ function overwriteIfLost({ server, chain }: Damage, store: SimStore, config: Cha
   }
   const replica = server.replicas?.get(chain)
   if (!replica?.serving || findMember(config, server.id) === null) return
-  const isKey = typeof row === 'string'
-  if (isKey && isRowLost(replica, row)) store.damagedValues.delete(row)
+  if (!isSessionRow(row) && isRowLost(replica, row)) store.damagedValues.delete(row)
 }

@@ -15,12 +15,13 @@ export function generateElectionStormPlan(rng: Rng, options: FaultGeneratorOptio
     durationMs: options.durationMs,
   }
   const { seed, durationMs, clients } = options
+  // The labels of the forks must not change: they decide which plan a seed produces.
   const actions = drawScriptedFaults(rng.fork('scenes'), options)
   // Scripted faults need quiet periods, so random faults are rare in a run that has them.
   actions.push(...drawRandomFaults(context, actions.length > 0 ? RARE_FAULT_GAP_MS : FREQUENT_FAULT_GAP_MS))
   actions.sort((a, b) => a.atMs - b.atMs)
   const environment = drawEnvironment(rng.fork('environment'))
-  return { seed, durationMs, clients, kinds: KINDS, storm: true, environment, actions }
+  return { seed, durationMs, clients, kinds: STORM_FAULT_KINDS, storm: true, environment, actions }
 }
 
 const RANDOM_FAULT_KINDS = [
@@ -32,8 +33,9 @@ const RANDOM_FAULT_KINDS = [
   'pause',
   'harsh-raft',
 ] as const
-const KINDS: readonly FaultKind[] = [...RANDOM_FAULT_KINDS, 'elections']
+const STORM_FAULT_KINDS: readonly FaultKind[] = [...RANDOM_FAULT_KINDS, 'elections']
 
+// Ranges from which a run draws its mean time between two random faults.
 const RARE_FAULT_GAP_MS = [2_000, 20_000] as const
 const FREQUENT_FAULT_GAP_MS = [60, 1_500] as const
 
@@ -43,9 +45,10 @@ interface DrawContext {
   readonly durationMs: number
 }
 
-/** Time between the starts of two scenarios. A scenario is skipped if another is still running. */
+/** Time between the starts of two scenarios. An `old-leader` fault is skipped while another one runs. */
 const SCENARIO_GAP_MS = [500, 4_000] as const
 
+/** Draws faults that provoke a known race: scenarios (in 3 of 5 runs), duplicated messages, or nothing. */
 function drawScriptedFaults(rng: Rng, options: FaultGeneratorOptions): ScheduledFault[] {
   const type = rng.pick(['scenarios', 'scenarios', 'scenarios', 'duplicates', 'none'] as const)
   if (type === 'none') return []
@@ -84,28 +87,29 @@ function drawDuplicatedMessages(
 ): ScheduledFault[] {
   const lateUs = rng.scale(200_000, 3_000_000)
   const model = { duplicate: 0.8, late: 0, lateUs, lose: 0 }
-  const kind = 'link-break'
   const actions: ScheduledFault[] = [
     { kind: 'harsh-raft', atMs: 500, fault: { type: 'harsh-raft', model, forMs: durationMs } },
   ]
-  const gapMs = rng.scale(50, 500)
-  for (let atMs = 1_000; atMs < durationMs * FAULT_PERIOD_SHARE; atMs += 2 * gapMs * rng.fraction()) {
-    const a: FaultTargetSelector = { role: 'client', index: rng.below(clients) }
-    for (const name of coordinators)
-      actions.push({ kind, atMs: Math.round(atMs), fault: { type: kind, a, b: { role: 'process', name } } })
+  const meanGapMs = rng.scale(50, 500)
+  for (let atMs = 1_000; atMs < durationMs * FAULT_PERIOD_SHARE; atMs += 2 * meanGapMs * rng.fraction()) {
+    const client: FaultTargetSelector = { role: 'client', index: rng.below(clients) }
+    for (const name of coordinators) {
+      const fault: Fault = { type: 'link-break', a: client, b: { role: 'process', name } }
+      actions.push({ kind: 'link-break', atMs: Math.round(atMs), fault })
+    }
   }
   return actions
 }
 
 function drawRandomFaults(context: DrawContext, gapRangeMs: readonly [number, number]): ScheduledFault[] {
   const { rng, durationMs } = context
-  const gapMs = rng.scale(...gapRangeMs)
+  const meanGapMs = rng.scale(...gapRangeMs)
   const kinds = RANDOM_FAULT_KINDS.filter(() => rng.chance(0.6))
   const actions: ScheduledFault[] = []
   if (kinds.length === 0) return actions
   for (let atMs = 0; ; ) {
     // Exponentially distributed gaps make the faults a Poisson process.
-    atMs += -Math.log(1 - rng.fraction()) * gapMs
+    atMs += -Math.log(1 - rng.fraction()) * meanGapMs
     if (atMs > durationMs * FAULT_PERIOD_SHARE) return actions
     const kind = rng.pick(kinds)
     actions.push({ kind, atMs: Math.round(atMs), fault: DRAW_FAULT_BY_KIND[kind](context) })

@@ -1,8 +1,8 @@
 /**
- * Decides whose files may be damaged, like TigerBeetle's fault atlas. The store guarantees to survive one
+ * Decides whose files may be damaged, like TigerBeetle's fault atlas. Catenary guarantees to survive one
  * damaged server at a time. So a second server may be damaged only when the first is repaired and serves
- * again, or when no chain relies on it. The exception: values may be damaged at several servers at once, if
- * their chains repair single rows.
+ * again, or when no chain relies on the first. The exception: values may be damaged at several servers at
+ * once, if their chains repair single rows.
  *
  * The guarantee is suspended while a chain runs with a single member (docs/using/GUARANTEES.md), so the atlas
  * never damages such a member. If a damaged member later becomes the only one, the run cannot be checked.
@@ -14,13 +14,14 @@ import {
   servingMembers,
 } from '../../../protocol/chain-config.ts'
 import type { ChainId, Key } from '../../../protocol/ids.ts'
+import type { ReplicationProtocolName } from '../../../protocol/replication.ts'
 import type { RowDamageKind } from '../server/damageable-store.ts'
 import type { SimDataServer } from '../server/sim-data-server.ts'
 
 interface AtlasCluster {
   readonly chains: readonly ChainId[]
   readonly servers: readonly SimDataServer[]
-  readonly shape: { readonly replication: string }
+  readonly shape: { readonly replication: ReplicationProtocolName }
   readonly observer: { onWiped(server: string): void }
   config(chain: string): ChainConfig | null
 }
@@ -47,6 +48,7 @@ export class FaultAtlas {
     this.#cluster = cluster
   }
 
+  /** Notes that scans may leave out this key until `untilUs`. */
   onRowMissing(key: Key, untilUs: number): void {
     this.#missingUntilUs.set(key, untilUs)
   }
@@ -63,8 +65,8 @@ export class FaultAtlas {
   /** Whether every chain repairs this kind of damage without a rebuild of its member. */
   isRepairedInPlace(kind: RowDamageKind | null): boolean {
     const { shape } = this.#cluster
-    const isChain = shape.replication === 'craq' || shape.replication === 'chain'
-    return (kind === 'item' || kind === 'session') && isChain
+    const repairsSingleRows = shape.replication === 'craq' || shape.replication === 'chain'
+    return (kind === 'item' || kind === 'session') && repairsSingleRows
   }
 
   /**

@@ -56,9 +56,15 @@ interface DrawContext extends FaultGeneratorOptions {
 /** Faults begin only in this share of a run. The rest is left for recovery. */
 export const FAULT_PERIOD_SHARE = 0.95
 /** Share of the runs that have no faults. */
-const CALM_SHARE = 0.04
-/** A slot move that should complete is cancelled only after this long time. */
+const FAULT_FREE_SHARE = 0.04
+/** Time until a slot move is cancelled, if it is meant to complete. It is far longer than a move needs. */
 const LATE_CANCEL_MS = 120_000
+/**
+ * If a fault that destroys the coordinators' data is drawn for a run, it is kept only with this probability.
+ * The reason: such a run cannot check the coordinators' own guarantees. The probability does not apply if the
+ * caller has named the kinds of faults.
+ */
+const DATA_LOSS_SHARE = 1 / 6
 
 /**
  * Draws the faults of a run by swarm testing (Groce et al., 2012). A run with all kinds of faults at once
@@ -73,12 +79,13 @@ export function generateFaultPlan(rng: Rng, options: FaultGeneratorOptions): Fau
   const allowed = (options.kinds ?? DEFAULT_FAULT_KINDS).filter(
     (kind) => options.clientsCache === true || !CLIENT_CACHE_FAULT_KINDS.includes(kind),
   )
-  const isCalm = rng.chance(CALM_SHARE) && options.everyKind !== true
-  // Each kind has its own rng, so excluding one kind does not change which other kinds are enabled.
-  const drawn = allowed.filter((kind) => !isCalm && rng.fork(`on ${kind}`).chance(0.5))
-  const lossShare = options.kinds === undefined ? LOSS_SHARE : 1
+  const isFaultFree = rng.chance(FAULT_FREE_SHARE) && options.everyKind !== true
+  // Each kind has its own rng, so excluding one kind does not change which other kinds are enabled. The
+  // labels of all forks must not change: they decide which plan a seed produces.
+  const drawn = allowed.filter((kind) => !isFaultFree && rng.fork(`on ${kind}`).chance(0.5))
+  const lossShare = options.kinds === undefined ? DATA_LOSS_SHARE : 1
   const kinds =
-    options.everyKind === true ? allowed : withoutConflictingKinds(drawn, rng.fork('losses'), lossShare)
+    options.everyKind === true ? allowed : withAtMostOneDataLoss(drawn, rng.fork('losses'), lossShare)
   const environment = drawEnvironment({ ...context, rng: rng.fork('environment') }, kinds)
   const actions: ScheduledFault[] = []
   for (const kind of kinds)
@@ -94,17 +101,10 @@ export function generateFaultPlan(rng: Rng, options: FaultGeneratorOptions): Fau
 }
 
 /**
- * If a fault that destroys the coordinators' data is drawn for a run, it is kept only with this probability.
- * The reason: such a run cannot check the coordinators' own guarantees. The probability does not apply if the
- * caller has named the kinds of faults.
+ * Removes the kinds that destroy the coordinators' data. With the probability `lossShare`, it keeps one of
+ * them. Two such kinds must not occur in the same run.
  */
-const LOSS_SHARE = 1 / 6
-
-/**
- * Removes kinds of faults that must not occur in the same run. At most one kind may destroy the coordinators'
- * data.
- */
-function withoutConflictingKinds(
+function withAtMostOneDataLoss(
   drawn: readonly FaultKind[],
   rng: Rng,
   lossShare: number,
@@ -176,7 +176,7 @@ const MEAN_GAP_RANGES_MS: { readonly [K in FaultKind]: readonly [number, number]
 
 function drawFaultsOfKind(context: DrawContext, kind: FaultKind, kindCount: number): ScheduledFault[] {
   const { rng, durationMs, faultsPerSecond } = context
-  const gapMs =
+  const meanGapMs =
     faultsPerSecond === undefined
       ? rng.scale(...MEAN_GAP_RANGES_MS[kind])
       : (1000 * kindCount) / faultsPerSecond
@@ -185,7 +185,8 @@ function drawFaultsOfKind(context: DrawContext, kind: FaultKind, kindCount: numb
   // near the end of a run, which leaves time for recovery.
   let atMs = rng.chance(0.5) ? 0 : Math.min(3_000, durationMs * 0.1)
   for (;;) {
-    atMs += -Math.log(1 - rng.fraction()) * gapMs
+    // Exponentially distributed gaps make the faults a Poisson process.
+    atMs += -Math.log(1 - rng.fraction()) * meanGapMs
     if (atMs > durationMs * FAULT_PERIOD_SHARE) return actions
     actions.push({ kind, atMs: Math.round(atMs), fault: DRAW_FAULT_BY_KIND[kind](context) })
   }
@@ -221,6 +222,7 @@ function drawFollowUpFaults(
 function drawFullDisksAtReturns(context: DrawContext, actions: readonly ScheduledFault[]): ScheduledFault[] {
   return actions.flatMap(({ kind, atMs, fault }): ScheduledFault[] => {
     if ((kind !== 'long-pause' && kind !== 'cut-off') || !('forMs' in fault)) return []
+    // A `long-pause` names its target directly, and a `cut-off` names it in the shape of its partition.
     const absent = 'shape' in fault ? fault.shape : fault
     const returnMs = atMs + fault.forMs
     // Skip a target that is named by its role, because another process may have that role by then.
@@ -247,18 +249,19 @@ function drawLastingFaults(context: DrawContext, kinds: readonly FaultKind[]): S
   return Array.from({ length: lasting.length === 0 ? 0 : rng.below(3) }, () => {
     const kind = rng.pick(lasting)
     const fault = DRAW_FAULT_BY_KIND[kind](context)
+    // The fault begins after 90% to 95% of the run, at the end of `FAULT_PERIOD_SHARE`.
     const atMs = Math.floor(durationMs * (0.9 + 0.05 * rng.fraction()))
     return { kind, atMs, fault: 'forMs' in fault ? { ...fault, forMs: Math.ceil(durationMs) } : fault }
   })
 }
 
-const drawMs = ({ rng }: DrawContext, from: number, to: number) => rng.scale(from, to)
+const drawMs = ({ rng }: DrawContext, minMs: number, maxMs: number) => rng.scale(minMs, maxMs)
 
 /**
- * Draws a coordinator or a data server. Half of the time it is chosen by name, and otherwise by role, such as
- * "the tail".
+ * Draws a coordinator or a data server, but never a client. Half of the time it is chosen by name, and
+ * otherwise by role, such as "the tail".
  */
-function anyNode(context: DrawContext): FaultTargetSelector {
+function anyProcess(context: DrawContext): FaultTargetSelector {
   const { rng, coordinators, servers } = context
   if (rng.chance(0.5)) return { role: 'process', name: rng.pick([...coordinators, ...servers]) }
   return rng.chance(0.7) ? anyMember(context) : anyCoordinator(context)
@@ -270,12 +273,14 @@ function anyServer(context: DrawContext): FaultTargetSelector {
     : anyMember(context)
 }
 
+/** Draws the server with this role in a random chain, or any server if there is no chain. */
 function anyMember({ rng, chains, servers }: DrawContext, role = rng.pick(POSITIONS)): FaultTargetSelector {
   return chains.length === 0
     ? { role: 'process', name: rng.pick(servers) }
     : { role, chain: rng.pick(chains) }
 }
 
+/** The positions in a chain. Head and tail are listed twice, so that they are drawn twice as often. */
 const POSITIONS: readonly Extract<FaultTargetSelector, { readonly chain: string }>['role'][] = [
   'head',
   'head',
@@ -308,7 +313,7 @@ function anyPair(context: DrawContext): readonly [FaultTargetSelector, FaultTarg
   const { rng } = context
   const client = anyClient(context)
   const pairs: readonly (() => readonly [FaultTargetSelector, FaultTargetSelector])[] = [
-    () => [anyNode(context), anyNode(context)],
+    () => [anyProcess(context), anyProcess(context)],
     () => [anyMember(context), anyMember(context)],
     () => [{ role: 'leader' }, { role: 'follower' }],
     () => [
@@ -324,10 +329,14 @@ function anyPair(context: DrawContext): readonly [FaultTargetSelector, FaultTarg
 const fromTo = ([from, to]: readonly [FaultTargetSelector, FaultTargetSelector]) => ({ from, to })
 
 const DRAW_FAULT_BY_KIND: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
-  crash: (context) => ({ type: 'crash', targets: [anyNode(context)], downMs: [drawMs(context, 5, 15_000)] }),
+  crash: (context) => ({
+    type: 'crash',
+    targets: [anyProcess(context)],
+    downMs: [drawMs(context, 5, 15_000)],
+  }),
   'crash-pair': (context) => ({
     type: 'crash',
-    targets: [anyNode(context), context.rng.chance(0.6) ? anyServer(context) : anyNode(context)],
+    targets: [anyProcess(context), context.rng.chance(0.6) ? anyServer(context) : anyProcess(context)],
     downMs: [drawMs(context, 5, 15_000), drawMs(context, 5, 15_000)],
   }),
   'crash-with-leader': (context) => ({
@@ -335,13 +344,13 @@ const DRAW_FAULT_BY_KIND: { readonly [K in FaultKind]: (context: DrawContext) =>
     targets: [anyMember(context), { role: 'leader' }],
     downMs: [drawMs(context, 200, 15_000), drawMs(context, 200, 15_000)],
   }),
-  vanish: (context) => ({ type: 'vanish', target: anyNode(context), forMs: drawMs(context, 200, 15_000) }),
+  vanish: (context) => ({ type: 'vanish', target: anyProcess(context), forMs: drawMs(context, 200, 15_000) }),
   'power-cut': drawPowerCut,
   'lossy-power-cut': drawPowerCut,
-  pause: (context) => ({ type: 'pause', target: anyNode(context), forMs: drawMs(context, 10, 500) }),
+  pause: (context) => ({ type: 'pause', target: anyProcess(context), forMs: drawMs(context, 10, 500) }),
   'long-pause': (context) => ({
     type: 'pause',
-    target: context.rng.chance(0.4) ? anyMember(context, 'asker') : anyNode(context),
+    target: context.rng.chance(0.4) ? anyMember(context, 'asker') : anyProcess(context),
     forMs: Math.round(context.sessionTimeoutMs * (1.05 + 3 * context.rng.fraction())),
   }),
   stalls: (context) => ({
@@ -351,7 +360,7 @@ const DRAW_FAULT_BY_KIND: { readonly [K in FaultKind]: (context: DrawContext) =>
     runMs: drawMs(context, 500, 4_000),
     times: context.rng.between(2, 6),
   }),
-  suspend: (context) => ({ type: 'suspend', target: anyNode(context), forMs: drawMs(context, 20, 8_000) }),
+  suspend: (context) => ({ type: 'suspend', target: anyProcess(context), forMs: drawMs(context, 20, 8_000) }),
   partition: (context) => ({
     type: 'partition',
     shape: drawPartitionShape(context),
@@ -359,7 +368,7 @@ const DRAW_FAULT_BY_KIND: { readonly [K in FaultKind]: (context: DrawContext) =>
   }),
   'one-way': (context) => ({
     type: 'one-way',
-    target: anyNode(context),
+    target: anyProcess(context),
     mute: context.rng.pick(['out', 'in'] as const),
     share: context.rng.chance(0.5) ? 1 : roundForReading(context.rng.fraction()),
     forMs: drawMs(context, 50, 20_000),
@@ -390,11 +399,13 @@ const DRAW_FAULT_BY_KIND: { readonly [K in FaultKind]: (context: DrawContext) =>
   }),
   'forgotten-connections': (context) => ({
     type: 'forgotten-connections',
-    ...(context.rng.chance(0.7) && { of: context.rng.chance(0.6) ? anyNode(context) : anyClient(context) }),
+    ...(context.rng.chance(0.7) && {
+      of: context.rng.chance(0.6) ? anyProcess(context) : anyClient(context),
+    }),
   }),
   'dead-name': (context) => ({
     type: 'dead-name',
-    target: anyNode(context),
+    target: anyProcess(context),
     forMs: drawMs(context, 1_000, 30_000),
   }),
   'link-break': (context) => {
@@ -416,26 +427,26 @@ const DRAW_FAULT_BY_KIND: { readonly [K in FaultKind]: (context: DrawContext) =>
   }),
   'slow-process': (context) => ({
     type: 'slow-process',
-    target: anyNode(context),
+    target: anyProcess(context),
     costUs: context.rng.scale(100, 20_000),
     forMs: drawMs(context, 200, 15_000),
   }),
   'slow-disk': (context) => ({
     type: 'slow-disk',
-    target: anyNode(context),
+    target: anyProcess(context),
     factor: context.rng.scale(3, 500),
     forMs: drawMs(context, 100, 20_000),
   }),
   throttle: (context) => ({
     type: 'throttle',
-    target: anyNode(context),
+    target: anyProcess(context),
     runMs: 10,
     everyMs: context.rng.pick([50, 200, 200, 600]),
     forMs: drawMs(context, 1_000, 20_000),
   }),
   'slow-sync': (context) => ({
     type: 'slow-sync',
-    target: anyNode(context),
+    target: anyProcess(context),
     extraMs: context.rng.scale(20, 500),
     forMs: drawMs(context, 1_000, 20_000),
   }),
@@ -446,7 +457,7 @@ const DRAW_FAULT_BY_KIND: { readonly [K in FaultKind]: (context: DrawContext) =>
   }),
   'hung-disk': (context) => ({
     type: 'hung-disk',
-    target: anyNode(context),
+    target: anyProcess(context),
     forMs: drawMs(context, 500, 20_000),
   }),
   'filling-disk': (context) => ({
@@ -459,15 +470,15 @@ const DRAW_FAULT_BY_KIND: { readonly [K in FaultKind]: (context: DrawContext) =>
   }),
   'full-disk': (context) => ({
     type: 'full-disk',
-    target: anyNode(context),
+    target: anyProcess(context),
     forMs: drawMs(context, 200, 10_000),
     downMs: drawMs(context, 10, 3_000),
   }),
   'bit-rot': (context) => ({
     type: 'bit-rot',
     target: context.rng.chance(0.6) ? anyServer(context) : anyCoordinator(context),
-    // A server must stay down long enough to be replaced in its chains. Until it is replaced, the chains
-    // may still need its disk, so the corruption would be skipped.
+    // Under a protocol that cannot rebuild a member, the server must stay down until its chains have replaced
+    // it. Before that, they may still need its disk, so the corruption would be skipped.
     downMs: drawMs(context, context.sessionTimeoutMs * 1.2, context.sessionTimeoutMs * 6),
   }),
   'damaged-row': (context) => ({
@@ -488,12 +499,12 @@ const DRAW_FAULT_BY_KIND: { readonly [K in FaultKind]: (context: DrawContext) =>
   }),
   'clock-rate': (context) => ({
     type: 'clock-rate',
-    target: anyNode(context),
+    target: anyProcess(context),
     rate: drawClockRate(context.rng),
   }),
   'wall-jump': (context) => ({
     type: 'wall-jump',
-    target: anyNode(context),
+    target: anyProcess(context),
     ms: context.rng.scale(10, 86_400_000) * (context.rng.chance(0.5) ? 1 : -1),
   }),
   'coordinator-outage': (context) => ({ type: 'coordinator-outage', downMs: drawMs(context, 1_000, 30_000) }),
@@ -546,8 +557,8 @@ const DRAW_FAULT_BY_KIND: { readonly [K in FaultKind]: (context: DrawContext) =>
     afterMs: drawMs(context, 1, 200),
     downMs: drawMs(context, 5, 8_000),
   }),
-  'outage-in-move': (context) => drawInMove(context, 'outage', drawMs(context, 1_000, 15_000)),
-  'cut-in-move': (context) => drawInMove(context, 'cut', drawMs(context, 500, 15_000)),
+  'outage-in-move': (context) => drawSlotMoveFault(context, 'outage', drawMs(context, 1_000, 15_000)),
+  'cut-in-move': (context) => drawSlotMoveFault(context, 'cut', drawMs(context, 500, 15_000)),
   'crash-in-snapshot': (context) => ({
     type: 'ambush',
     target: { role: 'copier', part: context.rng.pick(['sender', 'receiver', 'receiver'] as const) },
@@ -581,7 +592,8 @@ const DRAW_FAULT_BY_KIND: { readonly [K in FaultKind]: (context: DrawContext) =>
   }),
   'drift-beyond': (context) => ({
     type: 'clock-rate',
-    target: anyNode(context),
+    target: anyProcess(context),
+    // The clock is fast or slow by five times the drift that leases tolerate.
     rate: roundForReading(
       context.rng.chance(0.5) ? 1 + 5 * CLOCK_DRIFT_FRACTION_MAX : 1 / (1 + 5 * CLOCK_DRIFT_FRACTION_MAX),
     ),
@@ -589,7 +601,8 @@ const DRAW_FAULT_BY_KIND: { readonly [K in FaultKind]: (context: DrawContext) =>
   override: (context) => ({ type: 'override', chain: context.rng.pick(context.chains) }),
 }
 
-const drawInMove = ({ rng }: DrawContext, what: 'outage' | 'cut', forMs: number): Fault => ({
+/** Draws a fault that waits for a stage of a slot move. */
+const drawSlotMoveFault = ({ rng }: DrawContext, what: 'outage' | 'cut', forMs: number): Fault => ({
   type: 'in-move',
   what,
   stage: rng.pick(['copy', 'handover'] as const),
@@ -600,6 +613,7 @@ function drawPowerCut(context: DrawContext): Fault {
   return { type: 'power-cut', downMs: drawMs(context, 10, 10_000), spreadMs: drawMs(context, 1, 5_000) }
 }
 
+/** Draws a move of a chain's head. Sometimes the old head is cut off meanwhile, or a member crashes. */
 function drawHeadMove({ rng, chains, servers }: DrawContext): Fault {
   const chain = rng.pick(chains)
   const target: FaultTargetSelector = rng.chance(0.8)
@@ -629,8 +643,8 @@ function drawPartitionShape(context: DrawContext): NetworkPartitionShape {
   // Cut the Raft leader off from all but its clients. It then does not learn that a new leader was elected,
   // and still receives requests.
   if (type === 'leader') return { type: 'alone', target: { role: 'leader' }, clientsToo: false }
-  if (type === 'bridge') return { type, over: anyNode(context), share, order }
-  return { type, target: anyNode(context), clientsToo: rng.chance(0.5) }
+  if (type === 'bridge') return { type, over: anyProcess(context), share, order }
+  return { type, target: anyProcess(context), clientsToo: rng.chance(0.5) }
 }
 
 function drawMessageFaultRates(rng: Rng): MessageFaultRates {

@@ -16,7 +16,7 @@ export const FAULT_KIND_DESCRIPTIONS = {
     'a data server loses its links to all other servers and coordinators, and clients still reach it',
   'forgotten-connections':
     'a firewall forgets the open connections of one process, or of all: they stay silent, and new ones work',
-  'dead-name': 'lookups of the name of a process hang: only a process that knows its address can dial it',
+  'dead-name': 'DNS lookups of a process hang: only a process that knows its address can connect to it',
   'link-break': 'all connections of a pair break; new ones can be made at once',
   'slow-link': 'one direction of a link takes many times as long',
   'narrow-link': 'one direction of a link to a data server carries only 0.5 to 50 kB a second',
@@ -34,7 +34,7 @@ export const FAULT_KIND_DESCRIPTIONS = {
   'bit-rot':
     'bits flip in a log; a chain rebuilds its member, and an operator empties any other damaged disk',
   'lost-files':
-    'the log or the stores of one data server are truncated, deleted or set back, often in an outage',
+    'the log or the stores of one data server are damaged, deleted or outdated, often in an outage',
   'damaged-row':
     'a row is damaged or missing at one data server, or a value is damaged at each member of a chain',
   'clock-rate': 'a clock runs faster or slower, within the drift that leases tolerate',
@@ -66,7 +66,7 @@ export const FAULT_KIND_DESCRIPTIONS = {
   'client-clock': 'the clock of a client drifts, within what leases tolerate; only where clients cache reads',
   'drift-beyond':
     'clocks drift apart by more than leases tolerate, so reads are no longer guaranteed to be linearizable',
-  'lossy-power-cut': 'a power cut in a cluster with durability interval or memory, which may lose writes',
+  'lossy-power-cut': 'a power cut with the durability `interval` or `memory`, which may lose writes',
   override:
     'an operator restarts a chain from a server that may lack committed writes, which breaks linearizability',
 } as const
@@ -87,8 +87,8 @@ export const CLIENT_CACHE_FAULT_KINDS: readonly FaultKind[] = [
 ]
 
 /**
- * Kinds of faults that change the members of a chain, or lose a member's disk. The quorum protocol has fixed
- * members, so it cannot survive them.
+ * Kinds of faults that need chains whose configurations can change: they move members or slots, or lose data
+ * of a server or of the coordinators. They are off for a protocol with fixed members (the quorum protocol).
  */
 export const MEMBERSHIP_FAULT_KINDS: readonly FaultKind[] = [
   'operator',
@@ -125,6 +125,7 @@ export const POSSIBLY_PERMANENT_FAULT_KINDS: readonly FaultKind[] = [
   'filling-disk',
 ]
 
+/** Kinds of faults that move slots from one chain to another. */
 export const SLOT_MOVE_FAULT_KINDS: readonly FaultKind[] = ['slot-moves', 'scale-chains']
 
 /**
@@ -138,8 +139,8 @@ export const COORDINATOR_DATA_LOSS_FAULT_KINDS: readonly FaultKind[] = [
 ]
 
 /**
- * Kinds of faults that may still be injected after the coordinators were restored from an old backup (see
- * `mayRestoreStaleBackup`).
+ * Kinds of faults that may still be injected after the coordinators were restored from an old backup. None of
+ * them keeps a data server away for long: the recovery needs all servers (see `mayRestoreStaleBackup`).
  */
 export const FAULTS_ALLOWED_AFTER_OLD_RESTORE: readonly FaultKind[] = [
   'pause',
@@ -151,6 +152,7 @@ export const FAULTS_ALLOWED_AFTER_OLD_RESTORE: readonly FaultKind[] = [
 ]
 
 export const ALL_FAULT_KINDS = Object.keys(FAULT_KIND_DESCRIPTIONS) as readonly FaultKind[]
+/** The kinds of faults that the store promises to survive. `--faults all` selects these. */
 export const DEFAULT_FAULT_KINDS: readonly FaultKind[] = ALL_FAULT_KINDS.filter(
   (kind) => !UNTOLERATED_FAULT_KINDS.includes(kind),
 )
@@ -159,7 +161,7 @@ const isKind = (name: string): name is FaultKind => Object.hasOwn(FAULT_KIND_DES
 
 /**
  * Parses `--faults`: a comma-separated list of names, `none`, or `all` (the faults that the store promises to
- * survive). `-name` removes a kind; if no kind is added, it is removed from `all`.
+ * survive). `-name` removes a kind. A list of only removals starts from `all`.
  *
  * @throws {RangeError} a name is unknown. The message lists the kinds.
  *

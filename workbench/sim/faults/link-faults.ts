@@ -9,8 +9,8 @@ export const bothWays = (a: string, b: string): Link[] => [
 ]
 
 /**
- * Tracks network cuts and delays, which may overlap. A link between two processes recovers only when all its
- * faults have ended.
+ * Tracks the cuts, slowdowns and delays of links, which may overlap. A link recovers only when all its faults
+ * have ended.
  */
 export class LinkFaultTracker {
   readonly #network: Network
@@ -43,11 +43,13 @@ export class LinkFaultTracker {
     }
   }
 
+  /** Multiplies the latency of a link by `factor`. If slowdowns overlap, the newest factor applies. */
   slow(from: string, to: string, factor: number): void {
     this.#slowdownCounts.set(linkKey(from, to), (this.#slowdownCounts.get(linkKey(from, to)) ?? 0) + 1)
     this.#network.slow(from, to, factor)
   }
 
+  /** Ends one slowdown. The link gets its normal speed back when none is left. */
   endSlow(from: string, to: string): void {
     const left = (this.#slowdownCounts.get(linkKey(from, to)) ?? 1) - 1
     if (left > 0) this.#slowdownCounts.set(linkKey(from, to), left)
@@ -67,7 +69,7 @@ export class LinkFaultTracker {
   }
 
   /** Ends all cuts, slowdowns and delays. */
-  end(): void {
+  healAll(): void {
     this.#cutCounts.clear()
     this.#slowdownCounts.clear()
     this.#extraUs.clear()

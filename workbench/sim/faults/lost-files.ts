@@ -1,7 +1,12 @@
 /** Truncates, corrupts or deletes the files of a data server that is down, or restores old copies of them. */
+import { unreachable } from '../../../protocol/invariants.ts'
 import type { Rng } from '../kernel/rng.ts'
 import type { SimDataServer } from '../server/sim-data-server.ts'
 
+/**
+ * The ways in which a server can lose data. `cut-log` truncates the log, and `rotten-log` flips a bit in it.
+ * The kinds that begin with `old-` restore an old copy of the log, of the stores, or of all files.
+ */
 export const FILE_LOSSES = [
   'cut-log',
   'rotten-log',
@@ -16,12 +21,14 @@ export type FileLoss = (typeof FILE_LOSSES)[number]
 
 export type CopyOfFiles = ReturnType<SimDataServer['copyFiles']>
 
-/** Applies one kind of loss. The kinds that begin with `old-` restore files from `copy`. */
+/** Applies one kind of loss. Only the kinds that begin with `old-` use `copy`. */
 export function loseFiles(server: SimDataServer, loss: FileLoss, copy: CopyOfFiles, rng: Rng): void {
   server.process.note(loss)
+  // The extent file records how far the log reaches. If it is lost too, the loss is harder to detect.
   const drawExtentFileFate = () => rng.pick(['kept', 'lost'] as const)
   switch (loss) {
     case 'cut-log':
+      // Keep a random share of the log, or nearly all of it.
       return server.damageLog((log) =>
         log.cutLogShort(rng.pick([rng.fraction(), 0.9, 0.99]), drawExtentFileFate()),
       )
@@ -40,5 +47,7 @@ export function loseFiles(server: SimDataServer, loss: FileLoss, copy: CopyOfFil
       return copy.stores()
     case 'old-machine':
       return copy.machine()
+    default:
+      return unreachable(loss)
   }
 }

@@ -13,6 +13,7 @@ interface NarrowLink {
   readonly bytesPerUs: number
   /** The functions that let the waiting messages leave, oldest first. */
   readonly waiting: (() => void)[]
+  /** All bytes that were sent since the link became narrow, including those that still wait. */
   sentBytes: number
   /** When the last byte that was sent will have passed. */
   freeAtUs: number
@@ -34,6 +35,7 @@ export class NarrowLinks implements TransmissionCostModel {
     return true
   }
 
+  /** Removes the limit of one direction. Its waiting messages leave at once. */
   widen(from: string, to: string): void {
     this.#widen(linkKey(from, to))
   }
@@ -56,6 +58,7 @@ export class NarrowLinks implements TransmissionCostModel {
       leave()
       return null
     }
+    // The connections of a data server carry batches, either encoded or by reference.
     const bytes =
       payload instanceof Uint8Array
         ? FRAME_HEADER_BYTES + payload.length

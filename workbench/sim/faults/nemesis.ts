@@ -1,3 +1,4 @@
+import { unreachable } from '../../../protocol/invariants.ts'
 import { LEASE_MS_MAX } from '../../../protocol/leases.ts'
 import type { TimerHandle } from '../../../protocol/timers.ts'
 import type { ClusterFaults } from '../cluster-faults.ts'
@@ -25,22 +26,18 @@ import {
 
 /** Interval at which the simulated operator checks whether an old backup may be restored. */
 const OPERATOR_POLL_MS = 200
-/**
- * Some faults target a replica that is waiting for the tail's reply to a version query. The wait is brief, so
- * the nemesis polls for such a replica at this interval, for at most `ROLE_WITHIN_MS`.
- */
-const ASKER_POLL_MS = 0.5
+/** Poll interval of a fault that waits for a brief state, such as an open version query or a rotation. */
+const FAST_POLL_MS = 0.5
+/** Poll interval of a fault that waits for a longer state: a slot move or the transfer of a snapshot. */
+const SLOW_POLL_MS = 10
+/** A fault that waits for a role, or for a stage of a slot move, is skipped after this time. */
 const ROLE_WITHIN_MS = 2_000
-/**
- * An `ambush` fault waits until some process has a given role, for example in a slot move. This is its poll
- * interval. It is longer than `ASKER_POLL_MS`, because a slot move lasts longer than a version query.
- */
-const AMBUSH_POLL_MS = 10
 /** Snapshots are rare, so a fault waits longer for the sender or receiver of one. */
 const COPIER_WITHIN_MS = 15_000
 /** A disk fills in this many steps. Its free space begins at `FILL_FROM_RESERVES` times its reserve. */
 const FILL_STEPS = 10
 const FILL_FROM_RESERVES = 3
+/** Interval at which the use of the disks' reserves is checked while a disk fills. */
 const RESERVE_CHECK_MS = 100
 /** How long a process stays down if it crashes during a rotation. */
 const ROTATION_CRASH_DOWN_MS = 500
@@ -48,8 +45,8 @@ const ROTATION_CRASH_DOWN_MS = 500
 /**
  * The fault injector. It applies the faults of a plan to a cluster at the planned times, and `heal` ends them
  * all. Every fault is one line of the trace. Faults may overlap: a process restarts when its last crash is
- * over, and a link recovers when its last cut has ended. Removing an action from the plan does not affect the
- * others.
+ * over, and a link recovers when its last cut has ended. An action can be removed from the plan without a
+ * change to the others.
  *
  * @example
  * const nemesis = new Nemesis(cluster, plan)
@@ -60,7 +57,7 @@ const ROTATION_CRASH_DOWN_MS = 500
 export class Nemesis {
   readonly #cluster: ClusterFaults
   readonly #plan: FaultPlan
-  readonly #network: NetworkFaultInjector
+  readonly #networkFaults: NetworkFaultInjector
   readonly #damagedRows: DamagedRows
   readonly #timers = new Set<TimerHandle>()
   /** Processes that a fault has stopped, with the time at which they may start again. */
@@ -68,6 +65,7 @@ export class Nemesis {
   /** The number of active faults of each type on each target (see `#keepActive`). */
   readonly #activeCounts = new Map<Fault['type'], Map<string, number>>()
   #isCheckingReserves = false
+  /** The names of the processes whose disks are corrupt, and wait for the operator to wipe them. */
   readonly #corruptDisks = new Set<string>()
   /** Old copies of the files of each data server. A copy made at a crash may hold uncommitted entries. */
   readonly #fileCopies = new Map<string, CopyOfFiles[]>()
@@ -75,16 +73,18 @@ export class Nemesis {
   /** The coordinator that has lost its disk. `isReplaced` is null until its replacement begins. */
   #emptiedCoordinator: { readonly name: string; isReplaced: (() => boolean) | null } | null = null
   #hasLostCoordinatorData = false
+  /** Set once an old backup is restored, or about to be. From then on most kinds of faults are skipped. */
   #restoresOldBackup = false
   /** `heal` waits until this time, so that it does not cut short a fault that restores an old backup. */
   #earliestHealUs = 0
-  #lastMessageFaultId = 0
+  /** Counts the `harsh-raft` faults. Each replaces the one before, so only the newest may end the fault. */
+  #lastHarshRaftId = 0
   #isHealing = false
 
   constructor(cluster: ClusterFaults, plan: FaultPlan) {
     this.#cluster = cluster
     this.#plan = plan
-    this.#network = new NetworkFaultInjector(cluster, {
+    this.#networkFaults = new NetworkFaultInjector(cluster, {
       after: (ms, run) => this.#after(ms, run),
       rng: (name) => this.#rng(name),
       allProcessNames: () => this.#allProcessNames(),
@@ -115,7 +115,7 @@ export class Nemesis {
     else this.#apply(fault)
   }
 
-  /** Lets the faults that are active now last until `heal`, and begins no new one. */
+  /** Makes the active faults last until `heal`, and cancels the actions that have not begun. */
   keepFaults(): void {
     this.#cluster.note('the faults last')
     this.#cancelTimers()
@@ -127,7 +127,7 @@ export class Nemesis {
   }
 
   /** True once all repairs that `heal` has started are complete. */
-  get healed(): boolean {
+  get isHealed(): boolean {
     const isEnsembleWhole =
       this.#emptiedCoordinator === null || this.#emptiedCoordinator.isReplaced?.() === true
     return this.#isHealing && isEnsembleWhole && this.#downUntilUs.size === 0 && this.#damagedRows.areRepaired
@@ -136,7 +136,7 @@ export class Nemesis {
   /**
    * Ends all faults: links work, disks have space and normal speed, processes run, and no server is drained.
    * A clock that drifts more than leases tolerate is reset to the rate 1. Corrupt disks are wiped, and an
-   * emptied coordinator is replaced (see `healed`). From now on the cluster must make progress.
+   * emptied coordinator is replaced (see `isHealed`). From now on the cluster must make progress.
    */
   heal(): void {
     if (this.#isHealing) return
@@ -146,7 +146,7 @@ export class Nemesis {
     this.#isHealing = true
     this.#damagedRows.isHealing = true
     this.#cancelTimers()
-    this.#network.heal()
+    this.#networkFaults.heal()
     this.#cluster.setRaftMessageFaults(null)
     this.#cluster.takeAddressesBack()
     // Cancel the drain (removal from the chains) of every server, not only the active drains. Coordinators
@@ -191,8 +191,9 @@ export class Nemesis {
     this.#timers.add(timer)
   }
 
+  /** Applies the fault as soon as some process has the role `awaited`. Gives up after `leftMs`. */
   #applyWhenRoleExists(fault: Fault, awaited: FaultTargetSelector, leftMs: number): void {
-    const everyMs = awaited.role === 'mover' || awaited.role === 'copier' ? AMBUSH_POLL_MS : ASKER_POLL_MS
+    const everyMs = awaited.role === 'mover' || awaited.role === 'copier' ? SLOW_POLL_MS : FAST_POLL_MS
     if (this.#resolve(awaited) !== null) this.#apply(fault)
     else if (leftMs > 0)
       this.#after(everyMs, () => this.#applyWhenRoleExists(fault, awaited, leftMs - everyMs))
@@ -232,17 +233,17 @@ export class Nemesis {
       case 'node-set-back':
         return this.#setBackNode(fault)
       case 'partition':
-        return this.#network.partition(fault.shape, fault.forMs)
+        return this.#networkFaults.partition(fault.shape, fault.forMs)
       case 'one-way':
-        return this.#network.oneWay(fault)
+        return this.#networkFaults.oneWay(fault)
       case 'server-cut':
-        return this.#network.serverCut(fault)
+        return this.#networkFaults.serverCut(fault)
       case 'forgotten-connections':
-        return this.#network.forgetConnections(fault.of)
+        return this.#networkFaults.forgetConnections(fault.of)
       case 'link-break':
       case 'slow-link':
       case 'narrow-link':
-        return this.#network.applyToLink(fault)
+        return this.#networkFaults.applyToLink(fault)
       case 'harsh-raft':
         return this.#harshRaft(fault)
       case 'old-leader':
@@ -267,7 +268,7 @@ export class Nemesis {
         return this.#after(fault.forMs, cancelMove)
       }
       case 'in-move':
-        return this.#inMove(fault, ROLE_WITHIN_MS)
+        return this.#applyInSlotMove(fault, ROLE_WITHIN_MS)
       case 'client-crash':
         return this.#crashAll([this.#client(fault.client)], [fault.downMs])
       case 'client-burst': {
@@ -280,23 +281,24 @@ export class Nemesis {
     }
   }
 
-  #inMove(fault: Extract<Fault, { type: 'in-move' }>, leftMs: number): void {
+  /** Applies the fault as soon as a slot move is in the fault's stage. Gives up after `leftMs`. */
+  #applyInSlotMove(fault: Extract<Fault, { type: 'in-move' }>, leftMs: number): void {
     const { what, stage, forMs } = fault
     const heads = findChainHeadsOfSlotMove(this.#cluster, stage)
     if (heads === null) {
       // A handover may last only a few milliseconds, so look for it more often while slots move.
       const everyMs =
-        findChainHeadsOfSlotMove(this.#cluster, 'copy') === null ? AMBUSH_POLL_MS : 2 * ASKER_POLL_MS
-      if (leftMs > 0) this.#after(everyMs, () => this.#inMove(fault, leftMs - everyMs))
+        findChainHeadsOfSlotMove(this.#cluster, 'copy') === null ? SLOW_POLL_MS : 2 * FAST_POLL_MS
+      if (leftMs > 0) this.#after(everyMs, () => this.#applyInSlotMove(fault, leftMs - everyMs))
     } else if (what === 'outage') this.#coordinatorOutage(forMs)
-    else if (heads[0] !== heads[1]) this.#network.cutFor(bothWays(...heads), forMs)
+    else if (heads[0] !== heads[1]) this.#networkFaults.cutFor(bothWays(...heads), forMs)
   }
 
   #stalls({ targets, pauseMs, runMs, times }: Extract<Fault, { type: 'stalls' }>): void {
     const names = targets.flatMap((target) => this.#resolve(target) ?? [])
     for (const [i, name] of names.entries())
-      for (let time = 0; time < times; time++)
-        this.#after(Math.round((time + i / names.length) * (pauseMs + runMs)), () =>
+      for (let round = 0; round < times; round++)
+        this.#after(Math.round((round + i / names.length) * (pauseMs + runMs)), () =>
           this.#applyToProcess({ type: 'pause', target: { role: 'process', name }, forMs: pauseMs }),
         )
   }
@@ -308,8 +310,8 @@ export class Nemesis {
       {
         cluster: this.#cluster,
         after: (ms, run) => this.#after(ms, run),
-        cut: (links) => this.#network.linkFaults.cut(links),
-        restore: (links) => this.#network.linkFaults.restore(links),
+        cut: (links) => this.#networkFaults.linkFaults.cut(links),
+        restore: (links) => this.#networkFaults.linkFaults.restore(links),
         crash: (name, downMs) => this.#crash(name, downMs),
       },
       fault,
@@ -318,8 +320,7 @@ export class Nemesis {
   }
 
   #client(index: number): string | null {
-    const { clients } = this.#cluster
-    return clients.length === 0 ? null : (clients[index % clients.length] ?? null)
+    return this.#resolve({ role: 'client', index })
   }
 
   /** Applies a fault to one process. */
@@ -338,7 +339,7 @@ export class Nemesis {
         process.throttle(fault.runMs, fault.everyMs)
         return this.#keepActive('throttle', name, fault.forMs, () => process.unthrottle())
       case 'vanish':
-        this.#network.partition(
+        this.#networkFaults.partition(
           { type: 'alone', target: { role: 'process', name }, clientsToo: true },
           fault.forMs,
         )
@@ -349,9 +350,9 @@ export class Nemesis {
           this.#cluster.network.deadNames.delete(name),
         )
       case 'distance':
-        return this.#network.distance(name, fault)
+        return this.#networkFaults.distance(name, fault)
       case 'held-acks':
-        return this.#network.holdAcks(name, fault)
+        return this.#networkFaults.holdAcks(name, fault)
       case 'ambush':
         return this.#after(fault.afterMs, () => this.#crash(name, fault.downMs))
       case 'slow-process':
@@ -385,8 +386,11 @@ export class Nemesis {
         if (!this.#isServer(name)) return
         this.#cluster.drain(name)
         return this.#keepActive('drain', name, fault.forMs, () => this.#cluster.undrain(name))
+      case 'one-way':
+      case 'server-cut':
+        return // `#apply` handles these, because they affect links and not a process
       default:
-        return // `one-way` and `server-cut` affect links, not a process
+        return unreachable(fault)
     }
   }
 
@@ -507,7 +511,8 @@ export class Nemesis {
     const untilUs = this.#downUntilUs.get(name)
     if (untilUs === undefined || untilUs > this.#cluster.scheduler.nowUs) return
     this.#downUntilUs.delete(name)
-    // A returning server is about to read the retained logs, so their damage shows now.
+    // A returning server may catch up from the log entries that the others have retained for it. So damage
+    // those entries now, when they are likely to be read.
     if (this.#plan.kinds.includes('bit-rot') && this.#rng('retained log').chance(0.5))
       for (const server of this.#cluster.view.servers)
         this.#cluster.repairableServer(server.name)?.damageRetainedLog()
@@ -531,10 +536,10 @@ export class Nemesis {
   }
 
   #harshRaft({ model, forMs }: Extract<Fault, { type: 'harsh-raft' }>): void {
-    const faultId = ++this.#lastMessageFaultId
+    const faultId = ++this.#lastHarshRaftId
     this.#cluster.setRaftMessageFaults(model)
     this.#after(forMs, () => {
-      if (this.#lastMessageFaultId === faultId) this.#cluster.setRaftMessageFaults(null)
+      if (this.#lastHarshRaftId === faultId) this.#cluster.setRaftMessageFaults(null)
     })
   }
 
@@ -594,17 +599,17 @@ export class Nemesis {
     })
   }
 
-  #damageRow(name: string, { row, forMs }: Extract<Fault, { type: 'damaged-row' }>): void {
+  #damageRow(name: string, { row: kind, forMs }: Extract<Fault, { type: 'damaged-row' }>): void {
     const server = this.#cluster.repairableServer(name)
     if (server === undefined) return
-    if (!guaranteesUnderFaultPlan(this.#plan).treeStays || !this.#cluster.atlas.mayDamage(server, row))
+    if (!guaranteesUnderFaultPlan(this.#plan).treeStays || !this.#cluster.atlas.mayDamage(server, kind))
       return this.#noteSkipped(name)
-    if (!this.#damagedRows.damage(server, row, forMs, this.#rng('damaged-row'))) return
-    // These rows are read only when the store is opened, so only a restart detects their damage.
-    if (row !== 'session' && row !== 'position') return
-    this.#crash(name, forMs / 10)
+    if (!this.#damagedRows.damage(server, kind, forMs, this.#rng('damaged-row'))) return
+    // Sessions and the store's log position are read only at a start, so only a restart detects their damage.
+    if (kind !== 'session' && kind !== 'position') return
+    this.#crash(name, forMs / 10) // a short outage, well before a scrub would report the damage
     // Without its position, the store cannot be opened, so it is as good as lost.
-    if (row === 'position') this.#cluster.atlas.onFilesLost(server)
+    if (kind === 'position') this.#cluster.atlas.onFilesLost(server)
   }
 
   #copyFiles(name: string): void {
@@ -637,9 +642,11 @@ export class Nemesis {
   }
 
   /**
-   * Corrupts a log on a disk. A member of a chain detects that when it restarts, and is rebuilt. A member of
-   * another protocol is replaced, and an operator wipes its disk. A coordinator's disk is wiped after a
-   * random delay. The coordinator then runs under its old id for `downMs`, and is replaced under a new id.
+   * Corrupts a log on a disk. What follows depends on the process:
+   * - A data server whose protocol rebuilds damaged members detects the damage when it restarts.
+   * - Any other data server is replaced in its chains, and an operator wipes its disk.
+   * - A coordinator's disk is wiped after a random delay. The coordinator then runs under its old id for
+   *   `downMs`, and is replaced under a new id.
    */
   #bitRot(name: string, downMs: number): void {
     if (this.#cluster.disk(name) === null) return
@@ -661,13 +668,13 @@ export class Nemesis {
   #corruptCoordinatorDisk(name: string, downMs: number): void {
     if (!this.#mayLoseCoordinatorData || !isDiskLossTolerable(this.#cluster, name, this.#corruptDisks))
       return this.#noteSkipped(name)
-    const emptyAfterMs = Math.ceil(this.#rng('bit-rot').scale(1, downMs + 1))
-    this.#crash(name, emptyAfterMs / 2)
+    const wipeAfterMs = Math.ceil(this.#rng('bit-rot').scale(1, downMs + 1))
+    this.#crash(name, wipeAfterMs / 2)
     this.#emptiedCoordinator = { name, isReplaced: null }
     this.#corruptDisks.add(name)
     this.#cluster.flipBitOnDisk(name)
-    this.#after(emptyAfterMs, () => this.#wipeDisk(name))
-    this.#after(emptyAfterMs + downMs, () => this.#replaceEmptied())
+    this.#after(wipeAfterMs, () => this.#wipeDisk(name))
+    this.#after(wipeAfterMs + downMs, () => this.#replaceEmptied())
   }
 
   #corruptServerDisk(name: string, downMs: number): void {
@@ -681,7 +688,7 @@ export class Nemesis {
   }
 
   #noteSkipped(name: string): void {
-    this.#cluster.note(`the fault spares ${name}: what it holds is held by nobody else for certain`)
+    this.#cluster.note(`the fault skips ${name}, because it may hold the only intact copy of its data`)
   }
 
   /** Wipes a disk, after its process has detected the corruption and refused to start. */

@@ -5,6 +5,7 @@ import { NarrowLinks } from './narrow-links.ts'
 import type { Fault, FaultTargetSelector, NetworkPartitionShape } from './plan.ts'
 import { resolveFaultTarget } from './targets.ts'
 
+/** A narrow link also gets this many times its latency, so that the checks do not count it as healthy. */
 const NARROW_LINK_LATENCY_FACTOR = 2
 
 /** The functions that the nemesis provides. The nemesis cancels the timers when it heals the cluster. */
@@ -30,7 +31,7 @@ export class NetworkFaultInjector {
 
   /** Ends all faults of links. */
   heal(): void {
-    this.linkFaults.end()
+    this.linkFaults.healAll()
     this.#narrowLinks.widenAll()
   }
 
@@ -40,11 +41,12 @@ export class NetworkFaultInjector {
   }
 
   /**
-   * Silences the open connections of the target, or of all processes. It spares those of Redis clients, whose
-   * listeners are named by ports, because we cannot make such clients detect the silence.
+   * Silences the open connections of the target, or of all processes. It skips those of Redis clients,
+   * because we cannot make such clients detect the silence.
    */
   forgetConnections(target: FaultTargetSelector | undefined): void {
     const { network } = this.#cluster
+    // Only the Redis listeners have a port number as their name.
     const isRedis = (listener: string) => !Number.isNaN(Number(listener))
     if (target === undefined) return network.forgetConnections((_ends, listener) => !isRedis(listener))
     const name = this.#resolve(target)
@@ -72,10 +74,11 @@ export class NetworkFaultInjector {
       const others = names.filter((name) => name !== alone && (shape.clientsToo || !clients.includes(name)))
       return others.flatMap((other) => bothWays(alone, other))
     }
-    const over = shape.type === 'bridge' ? this.#resolve(shape.over) : null
-    const shuffled = new Rng(shape.order).shuffled(names.filter((name) => name !== over))
-    const left = shuffled.splice(0, Math.max(1, Math.round(shuffled.length * shape.share)))
-    return left.flatMap((a) => shuffled.flatMap((b) => bothWays(a, b)))
+    const bridge = shape.type === 'bridge' ? this.#resolve(shape.over) : null
+    const shuffled = new Rng(shape.order).shuffled(names.filter((name) => name !== bridge))
+    const oneSideCount = Math.max(1, Math.round(shuffled.length * shape.share))
+    const otherSide = shuffled.slice(oneSideCount)
+    return shuffled.slice(0, oneSideCount).flatMap((a) => otherSide.flatMap((b) => bothWays(a, b)))
   }
 
   oneWay({ target, mute, share, forMs }: Extract<Fault, { type: 'one-way' }>): void {
@@ -90,18 +93,18 @@ export class NetworkFaultInjector {
   serverCut({ target, peer, mute, forMs }: Extract<Fault, { type: 'server-cut' }>): void {
     const name = this.#resolve(target)
     if (name === null) return
+    const isMuted = ([from]: Link) => mute === 'both' || mute === (from === name ? 'out' : 'in')
     const links = this.#otherServers(name)
       .filter((other) => peer === undefined || other === this.#resolve(peer))
       .flatMap((other) => bothWays(name, other))
-      .filter(([from]) => mute === 'both' || (from === name) === (mute === 'out'))
+      .filter(isMuted)
     this.cutFor(links, forMs)
   }
 
   distance(name: string, { extraMs, forMs }: Extract<Fault, { type: 'distance' }>): void {
     const links = this.#otherServers(name).flatMap((other) => bothWays(name, other))
     const oneWayUs = Math.round((extraMs * 1000) / 2)
-    this.linkFaults.delay(links, oneWayUs)
-    this.#tools.after(forMs, () => this.linkFaults.delay(links, -oneWayUs))
+    this.#delayFor(links, oneWayUs, forMs)
   }
 
   /** Delays the messages that a server gets from its successors. Its own messages are not delayed. */
@@ -110,7 +113,10 @@ export class NetworkFaultInjector {
       this.#cluster.view.servers.find((server) => server.name === name)?.replicas?.values() ?? []
     const successors = new Set([...replicas].flatMap(({ downstream }) => downstream?.server ?? []))
     const links = [...successors].map((successor) => [successor, name] as const)
-    const extraUs = Math.round(extraMs * 1000)
+    this.#delayFor(links, Math.round(extraMs * 1000), forMs)
+  }
+
+  #delayFor(links: readonly Link[], extraUs: number, forMs: number): void {
     this.linkFaults.delay(links, extraUs)
     this.#tools.after(forMs, () => this.linkFaults.delay(links, -extraUs))
   }
@@ -127,11 +133,10 @@ export class NetworkFaultInjector {
     if (a === null || b === null || a === b) return
     if (fault.type === 'link-break') return this.#cluster.network.break(a, b)
     if (fault.type === 'narrow-link') {
-      this.#cluster.network.transit = this.#narrowLinks
+      this.#cluster.network.costModel = this.#narrowLinks
       if (!this.#narrowLinks.narrow(a, b, fault.bytesPerSecond)) return
       this.#tools.after(fault.forMs, () => this.#narrowLinks.widen(a, b))
     }
-    // A narrow link also gets more latency, so that the checks do not count it as healthy.
     this.linkFaults.slow(a, b, fault.type === 'slow-link' ? fault.factor : NARROW_LINK_LATENCY_FACTOR)
     this.#tools.after(fault.forMs, () => this.linkFaults.endSlow(a, b))
   }

@@ -7,8 +7,8 @@ import { findRaftLeader } from './targets.ts'
 export type OldLeaderFault = Extract<Fault, { readonly type: 'old-leader' }>
 
 /**
- * Functions with which this scenario injects faults. The nemesis provides them, and ends
- * these faults when it heals the cluster.
+ * Functions with which this scenario injects faults. The nemesis provides them, and ends these faults when it
+ * heals the cluster.
  */
 interface OldLeaderTools {
   readonly cluster: ClusterFaults
@@ -23,9 +23,12 @@ interface OldLeaderTools {
  * leader off before its first message arrives.
  */
 const POLL_MS = 0.2
+/** Longest wait until the old leader holds enough uncommitted entries. */
 const UNCOMMITTED_WITHIN_MS = 600
+/** Longest wait for an election. */
 const ELECTED_WITHIN_MS = 6_000
-const STEP_WITHIN_MS = 1_000
+/** Longest wait in step 4: for the old leader's re-election, and then for the replication of its entry. */
+const STALLED_STEP_WITHIN_MS = 1_000
 /** A stalled disk takes this many times as long as usual. */
 const STALL_FACTOR = 10_000
 
@@ -67,14 +70,12 @@ export class OldLeaderScenario {
     const { tail: uncommittedEntriesWanted } = this.#fault
     for (const client of cluster.clients) cluster.burst(client, uncommittedEntriesWanted)
     const hasUncommittedEntries = () => raft.log.last - raft.commit >= uncommittedEntriesWanted
-    this.#when(
-      hasUncommittedEntries,
-      UNCOMMITTED_WITHIN_MS,
-      () => this.#awaitNewLeader(oldLeader, term),
-      () => this.#awaitNewLeader(oldLeader, term),
-    )
+    // The scenario goes on even if there are fewer entries than wanted.
+    const awaitNewLeader = () => this.#awaitNewLeader(oldLeader, term)
+    this.#when(hasUncommittedEntries, UNCOMMITTED_WITHIN_MS, awaitNewLeader, awaitNewLeader)
   }
 
+  /** Waits for a leader of a later term, and also for its first commit if the fault asks for that. */
   #awaitNewLeader(oldLeader: string, term: number): void {
     const isReady = () => {
       const newLeader = this.#leaderAbove(term)
@@ -102,7 +103,8 @@ export class OldLeaderScenario {
       )
     // Wait until the old leader is a candidate and has saved its vote for itself. That is the last write
     // that its disk finishes before it stalls.
-    const hasVoted = () => this.#raft(oldLeader)?.role.type === 'candidate' && this.#isDurable(oldLeader)
+    const hasVoted = () =>
+      this.#raft(oldLeader)?.role.type === 'candidate' && this.#hasNoPendingWrites(oldLeader)
     this.#when(
       () => hasVoted() || this.#leaderAbove(term) === oldLeader,
       ELECTED_WITHIN_MS,
@@ -111,10 +113,10 @@ export class OldLeaderScenario {
   }
 
   #stallDisk(oldLeader: string, term: number, majority: readonly string[]): void {
-    this.#slowDisk(oldLeader, STALL_FACTOR)
+    this.#setDiskSlowness(oldLeader, STALL_FACTOR)
     this.#when(
       () => this.#leaderAbove(term) === oldLeader,
-      STEP_WITHIN_MS,
+      STALLED_STEP_WITHIN_MS,
       () => this.#crashOnceReplicated(oldLeader, majority),
       () => this.#crashOldLeader(oldLeader, majority),
     )
@@ -132,14 +134,15 @@ export class OldLeaderScenario {
       return [...progress].every(([name, { match }]) => !majority.includes(name) || match >= noopIndex)
     }
     const crashOldLeader = () => this.#crashOldLeader(oldLeader, majority)
-    this.#when(isReplicated, STEP_WITHIN_MS, crashOldLeader, crashOldLeader)
+    this.#when(isReplicated, STALLED_STEP_WITHIN_MS, crashOldLeader, crashOldLeader)
   }
 
+  /** Crashes the old leader, and lets it restart on the side of the coordinators outside `majority`. */
   #crashOldLeader(oldLeader: string, majority: readonly string[]): void {
     const { cluster } = this.#tools
     cluster.note(`old leader ${oldLeader} crashes`)
     const term = this.#raft(oldLeader)?.term ?? 0
-    this.#slowDisk(oldLeader, 1)
+    this.#setDiskSlowness(oldLeader, 1)
     this.#tools.crash(oldLeader, this.#fault.downMs)
     this.#partition([oldLeader, ...this.#coordinators.filter((name) => !majority.includes(name))])
     this.#when(
@@ -167,7 +170,7 @@ export class OldLeaderScenario {
     this.#currentCuts = links
   }
 
-  #slowDisk(name: string, factor: number): void {
+  #setDiskSlowness(name: string, factor: number): void {
     const disk = this.#tools.cluster.disk(name)
     if (disk !== null) disk.slowness = factor
   }
@@ -176,7 +179,7 @@ export class OldLeaderScenario {
     return this.#tools.cluster.view.coordinators.find((one) => one.name === name)?.raft ?? null
   }
 
-  #isDurable(name: string): boolean {
+  #hasNoPendingWrites(name: string): boolean {
     return this.#raft(name)?.writes.lastPending === null
   }
 

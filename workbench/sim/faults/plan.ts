@@ -1,6 +1,9 @@
 /**
  * A fault plan: all faults of a run, as data that can be stored, replayed and shrunk. The schemas below
  * define the types, and validate hand-written plans. kinds.ts describes each kind of fault.
+ *
+ * Plans are stored as JSON, so the names of fields and values must not change. In all faults, `forMs` is how
+ * long the fault lasts, and `downMs` is how long a crashed process stays down, unless a comment says more.
  */
 import * as v from 'valibot'
 import { countSchema, recordSchema, type SchemaOutput } from '../../../protocol/json.ts'
@@ -23,12 +26,13 @@ import { FILE_LOSSES } from './lost-files.ts'
 const target = v.variant('role', [
   v.object({ role: v.literal('process'), name: stringSchema }),
   // The server at this position in the chain's newest configuration. If there is none, the fault is skipped.
+  // `middle` is the second member of a chain of three or more.
   v.object({ role: v.literal('head'), chain: stringSchema }),
   v.object({ role: v.literal('middle'), chain: stringSchema }),
   v.object({ role: v.literal('tail'), chain: stringSchema }),
   v.object({ role: v.literal('joiner'), chain: stringSchema }),
-  // A replica of this chain that waits for the reply to a version query. If there is none, the fault is
-  // skipped.
+  // A replica of this chain that waits for the reply to a version query. If there is none, the fault
+  // waits for one, and is skipped if none appears soon.
   v.object({ role: v.literal('asker'), chain: stringSchema }),
   // The head of this chain while it hands its position to another member: it has stopped acting as the head,
   // but has not yet received the new configuration.
@@ -78,6 +82,7 @@ const messageFaults = v.object({
 const fault = v.variant('type', [
   // All targets crash at the same moment. Each restarts after its own delay in `downMs`.
   v.object({ type: v.literal('crash'), targets: v.array(target), downMs: v.array(nonNegativeSchema) }),
+  // All coordinators and data servers crash. Each restarts after `downMs` plus a random part of `spreadMs`.
   v.object({ type: v.literal('power-cut'), downMs: nonNegativeSchema, spreadMs: nonNegativeSchema }),
   v.object({ type: v.literal('pause'), target, forMs: nonNegativeSchema }),
   // Each target pauses for `pauseMs`, runs for `runMs`, and so on. Their first pauses are staggered.
@@ -92,6 +97,7 @@ const fault = v.variant('type', [
   // The process dies, and its machine answers nothing until the process restarts.
   v.object({ type: v.literal('vanish'), target, forMs: nonNegativeSchema }),
   v.object({ type: v.literal('partition'), shape, forMs: nonNegativeSchema }),
+  // The target's outgoing or incoming messages (`mute`) are lost on the links to a `share` of the processes.
   v.object({
     type: v.literal('one-way'),
     target,
@@ -131,8 +137,10 @@ const fault = v.variant('type', [
     bytesPerSecond: positiveNumberSchema,
     forMs: nonNegativeSchema,
   }),
+  // Each event that the target handles takes `costUs` more CPU time.
   v.object({ type: v.literal('slow-process'), target, costUs: nonNegativeSchema, forMs: nonNegativeSchema }),
   v.object({ type: v.literal('slow-disk'), target, factor: positiveNumberSchema, forMs: nonNegativeSchema }),
+  // The target runs for only `runMs` of every `everyMs`.
   v.object({
     type: v.literal('throttle'),
     target,
@@ -151,13 +159,15 @@ const fault = v.variant('type', [
     type: v.literal('filling-disk'),
     target,
     // Whether the disks of all other data servers fill, too.
-    isEverywhere: v.boolean(),
+    isEverywhere: booleanSchema,
+    // How long the disk takes to fill.
     fillMs: nonNegativeSchema,
     // The free space at the end, as a multiple of the disk's reserve.
     leftReserves: nonNegativeSchema,
     // How long the disk stays that full.
     forMs: nonNegativeSchema,
   }),
+  // Writes fail for `forMs`. Then the space is freed, and the process is restarted.
   v.object({ type: v.literal('full-disk'), target, forMs: nonNegativeSchema, downMs: nonNegativeSchema }),
   v.object({ type: v.literal('bit-rot'), target, downMs: nonNegativeSchema }),
   // A scrub finds the damage after `forMs`, unless the server reads the row earlier. If the row is read only
@@ -165,11 +175,12 @@ const fault = v.variant('type', [
   v.object({
     type: v.literal('damaged-row'),
     target,
+    // The kind of damage.
     row: v.picklist(ROW_DAMAGE_KINDS),
     forMs: nonNegativeSchema,
   }),
-  // The target's files are copied now. After `copyAgeMs` the target dies, alone or with others, and loses
-  // files. The processes return in any order within `spreadMs`.
+  // The target's files are copied now. After `copyAgeMs` the target crashes and loses files. `dying` says
+  // which processes crash. Each restarts after `downMs` plus up to `spreadMs`.
   v.object({
     type: v.literal('lost-files'),
     target,
@@ -194,17 +205,18 @@ const fault = v.variant('type', [
   // the restored node return first, and the others `lateMs` later.
   v.object({
     type: v.literal('node-set-back'),
+    // The position, in the first chain, of the server that is restored. The next member is the absent one.
     firstMember: nonNegativeSchema,
     absentMs: nonNegativeSchema,
     lateMs: nonNegativeSchema,
   }),
   v.object({ type: v.literal('harsh-raft'), model: messageFaults, forMs: nonNegativeSchema }),
   // A scripted scenario in which a Raft leader is cut off and later returns (see `OldLeaderScenario`).
-  // `tail`: the number of requests that fill its log meanwhile. `meanwhile`: what the next leader does before
-  // it is cut off too.
   v.object({
     type: v.literal('old-leader'),
+    // What the next leader does before it is cut off too.
     meanwhile: v.picklist(['commits', 'nothing']),
+    // The wanted number of uncommitted entries at the end of the old leader's log. Not the tail of a chain.
     tail: nonNegativeSchema,
     downMs: nonNegativeSchema,
   }),
@@ -213,8 +225,8 @@ const fault = v.variant('type', [
   // Changes the replication factor of all chains for a while.
   v.object({ type: v.literal('scale'), replicas: positiveNumberSchema, forMs: nonNegativeSchema }),
   // Moves a range of hash slots to the chain `to`. `share` is the size of the range, as a fraction of all
-  // slots. `from` selects a slot whose keys are in use, and the range surrounds it. The move is cancelled if
-  // it is not done after `forMs`.
+  // slots. The range surrounds one of the slots that are in use; `from` is its position among them, from 0
+  // to 1. The move is cancelled if it is not done after `forMs`.
   v.object({
     type: v.literal('move-slots'),
     to: stringSchema,
@@ -233,8 +245,8 @@ const fault = v.variant('type', [
     stage: v.picklist(['copy', 'handover']),
     forMs: nonNegativeSchema,
   }),
-  // Makes the target the head of the chain, if it is a member. During that change, the old head may be cut
-  // off from everything except clients, and a process may crash.
+  // Makes the target the head of the chain, if it is a member. During that change, the old head is cut
+  // off from everything except clients for `cutMs`, and the process `crashes` crashes, if these are given.
   v.object({
     type: v.literal('move-head'),
     target,
@@ -251,6 +263,10 @@ const fault = v.variant('type', [
 export type Fault = SchemaOutput<typeof fault>
 
 const kind = v.picklist(ALL_FAULT_KINDS)
+/**
+ * An action: a fault and its time from the start of the run. `kind` is what was drawn (see kinds.ts), and
+ * `fault.type` is what the nemesis does. Several kinds may share a type, as `pause` and `long-pause` do.
+ */
 const action = v.object({ kind, atMs: nonNegativeSchema, fault })
 export type ScheduledFault = SchemaOutput<typeof action>
 
@@ -258,6 +274,7 @@ export type ScheduledFault = SchemaOutput<typeof action>
 const environment = v.object({
   latencyUs: numberRangeSchema,
   slowMessageShare: fractionSchema,
+  // The range of times after which a cut breaks the connections that cross it.
   breakAfterUs: numberRangeSchema,
   fsyncUs: numberRangeSchema,
   slowSyncShare: fractionSchema,
@@ -275,21 +292,18 @@ const plan = v.object({
   environment,
   // Actions in order of time.
   actions: v.array(action),
+  // True for an election storm: a run with only coordinators and frequent Raft elections (see
+  // `generateElectionStormPlan`).
+  storm: v.exactOptional(booleanSchema),
 })
-export type FaultPlan = SchemaOutput<typeof plan> & {
-  /**
-   * True for an election storm: a run with only coordinators and frequent Raft elections (see
-   * `generateElectionStormPlan`).
-   */
-  readonly storm?: true
-}
+export type FaultPlan = SchemaOutput<typeof plan>
 
 /** Validates a plan that was parsed from JSON. @throws {RangeError} with the field and its allowed values. */
 export function validateFaultPlan(data: unknown, where: string): FaultPlan {
   const validated = validateFields(plan, data, where)
   for (const [i, { fault: planned }] of validated.actions.entries())
     if (planned.type === 'crash' && planned.targets.length !== planned.downMs.length)
-      throw new FieldValidationError(`${where}.actions.${i}.fault.downMs`, 'has not one time for each target')
+      throw new FieldValidationError(`${where}.actions.${i}.fault.downMs`, 'must have one entry per target')
   return validated
 }
 

@@ -1,14 +1,14 @@
 /**
  * Restores a node (a data server and a coordinator) from an old copy, and starts it together with a node that
  * has missed the newest writes (coordinator/manager/restore/set-back.ts).
- * 1. The disks of one node are copied, and a second node stores a later commit.
+ * 1. The disks of one node are copied, and a second node then commits a later write.
  * 2. The second node dies. The chains drop it, and go on.
- * 3. All processes die. The two nodes return first, one with its old disks.
+ * 3. All processes die. The two nodes return first, the first node with its old disks.
  * 4. The others return before the chains give up waiting for them, and an operator recovers the tree.
  *
- * The other coordinators get old disks, too. That stands for the operator, who replaces them because they
- * have entries that the majority has lost. The fault is skipped if the cluster could not detect it
- * (docs/using/GUARANTEES.md).
+ * All coordinators except that of the second node get old disks. For those that return late, this simulates
+ * an operator who replaces them, because they hold entries that the new majority has lost. The fault is
+ * skipped if the cluster could not detect it (docs/using/GUARANTEES.md).
  */
 import { servingMembers } from '../../../protocol/chain-config.ts'
 import type { ChainId } from '../../../protocol/ids.ts'
@@ -18,10 +18,14 @@ import type { SimDataServer } from '../server/sim-data-server.ts'
 import type { Fault } from './plan.ts'
 
 const POLL_MS = 50
-/** The restored server and one more. Without a second copy of the newer writes, nothing is promised. */
+/**
+ * The number of serving members that each chain needs at step 3: the server that will be restored, and one
+ * that keeps the newer writes. Without that second copy, nothing is promised.
+ */
 const MEMBERS_AT_SET_BACK_MIN = 2
 
-export interface SetBackNodeInjector {
+/** Functions with which this scenario injects faults. The nemesis provides them. */
+export interface SetBackNodeTools {
   after(ms: number, run: () => void): void
   /** Kills a process, and starts it again after `downMs`. */
   crash(name: string, downMs: number): void
@@ -29,13 +33,13 @@ export interface SetBackNodeInjector {
   delayHealing(ms: number): void
 }
 
-export type NodeSetBack = Extract<Fault, { type: 'node-set-back' }>
+export type SetBackNodeFault = Extract<Fault, { type: 'node-set-back' }>
 
 /** Copies the disks of all coordinators but one. @returns a function that puts the copies back. */
 type BackUpCoordinators = (except: string) => () => void
 
 /** The two nodes of the scenario, and the old copies of the disks. */
-interface Nodes {
+interface NodesAndBackups {
   readonly restored: SimDataServer
   readonly absent: SimDataServer
   readonly absentCoordinator: string
@@ -46,20 +50,20 @@ interface Nodes {
 
 export class SetBackNodeScenario {
   readonly #cluster: SimCluster
-  readonly #injector: SetBackNodeInjector
-  readonly #fault: NodeSetBack
+  readonly #tools: SetBackNodeTools
+  readonly #fault: SetBackNodeFault
   readonly #backUpCoordinators: BackUpCoordinators
   /** The coordinators and servers that existed when the scenario began. */
   readonly #processes: readonly string[]
 
   constructor(
     cluster: SimCluster,
-    injector: SetBackNodeInjector,
-    fault: NodeSetBack,
+    tools: SetBackNodeTools,
+    fault: SetBackNodeFault,
     backUpCoordinators: BackUpCoordinators,
   ) {
     this.#cluster = cluster
-    this.#injector = injector
+    this.#tools = tools
     this.#fault = fault
     this.#backUpCoordinators = backUpCoordinators
     this.#processes = [...cluster.coordinators, ...cluster.servers].map(({ name }) => name)
@@ -101,15 +105,15 @@ export class SetBackNodeScenario {
   }
 
   /** Runs step 2. The node stays down 1 ms longer than `absentMs`, so that step 3 finds it down. */
-  #crashAbsentNode(nodes: Nodes): void {
+  #crashAbsentNode(nodes: NodesAndBackups): void {
     const { absentMs } = this.#fault
-    for (const name of [nodes.absent.name, nodes.absentCoordinator]) this.#injector.crash(name, absentMs + 1)
-    this.#injector.delayHealing(absentMs + 1)
-    this.#injector.after(absentMs, () => this.#setBack(nodes))
+    for (const name of [nodes.absent.name, nodes.absentCoordinator]) this.#tools.crash(name, absentMs + 1)
+    this.#tools.delayHealing(absentMs + 1)
+    this.#tools.after(absentMs, () => this.#setBack(nodes))
   }
 
   /** Runs steps 3 and 4. */
-  #setBack(nodes: Nodes): void {
+  #setBack(nodes: NodesAndBackups): void {
     if (!this.#allChainsHaveMembers(MEMBERS_AT_SET_BACK_MIN)) return
     const { restored, absent, absentCoordinator, otherCoordinators } = nodes
     const { coordinators, servers, trace, scheduler, atlas } = this.#cluster
@@ -117,19 +121,20 @@ export class SetBackNodeScenario {
     const restOfMajority = otherCoordinators.slice(0, Math.floor(otherCoordinators.length / 2))
     const returningFirst = [restored.name, absent.name, absentCoordinator, ...restOfMajority]
     // An old copy has forgotten the leases, so they must expire first (docs/internals/leases.md).
-    this.#injector.delayHealing(LEASE_MS_MAX + lateMs)
+    this.#tools.delayHealing(LEASE_MS_MAX + lateMs)
     for (const { name } of [...coordinators, ...servers])
-      this.#injector.crash(name, LEASE_MS_MAX + (returningFirst.includes(name) ? 0 : lateMs))
+      this.#tools.crash(name, LEASE_MS_MAX + (returningFirst.includes(name) ? 0 : lateMs))
     trace.add(scheduler.nowUs, 'nemesis', `sets back ${restored.name} beside ${absent.name}`)
     nodes.putServerBack()
     atlas.onFilesLost(restored)
     nodes.putCoordinatorsBack()
   }
 
+  /** Whether the cluster is healthy, and each chain can lose the second node and keep enough members. */
   #isStable(): boolean {
     const areAllUp = this.#processes.every((name) => this.#isUp(name))
-    const canSpareMember = this.#allChainsHaveMembers(MEMBERS_AT_SET_BACK_MIN + 1)
-    return this.#cluster.isWhole && this.#cluster.areSlotMovesDone && canSpareMember && areAllUp
+    const canLoseMember = this.#allChainsHaveMembers(MEMBERS_AT_SET_BACK_MIN + 1)
+    return this.#cluster.isWhole && this.#cluster.areSlotMovesDone && canLoseMember && areAllUp
   }
 
   #allChainsHaveMembers(count: number): boolean {
@@ -145,6 +150,7 @@ export class SetBackNodeScenario {
     return this.#cluster.process(name)?.alive === true
   }
 
+  /** Returns a string that changes whenever a chain's epoch or a coordinator's Raft term does. */
   #epochsAndTerms(): string {
     const epochs = this.#cluster.chains.map((chain) => this.#cluster.config(chain)?.epoch)
     return [...epochs, ...this.#cluster.coordinators.map(({ raft }) => raft?.term)].join()
@@ -157,7 +163,7 @@ export class SetBackNodeScenario {
 
   #when(holds: () => boolean, run: () => void): void {
     if (holds()) run()
-    else this.#injector.after(POLL_MS, () => this.#when(holds, run))
+    else this.#tools.after(POLL_MS, () => this.#when(holds, run))
   }
 }
 

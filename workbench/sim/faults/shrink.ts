@@ -1,25 +1,28 @@
 import type { FaultPlan, ScheduledFault } from './plan.ts'
 
 interface ShrinkOptions {
-  /** Greatest number of runs. Default: 400. */
+  /** The greatest number of candidate plans to run. Default: 400. */
   readonly runsMax?: number
 }
 
 const DEFAULT_RUNS_MAX = 400
-/** Minimum duration of a run. */
+/** A run is never shortened to less than this. */
 const DURATION_MS_MIN = 500
+/** The numbers of clients to try, smallest first. */
+const CLIENT_COUNTS = [1, 2, 3, 4, 6]
 
 interface ShrinkResult {
   readonly plan: FaultPlan
+  /** The number of candidate plans that were run. */
   readonly runs: number
   /** False if the search stopped at `runsMax`, so that a smaller plan may exist. */
-  readonly smallest: boolean
+  readonly isMinimal: boolean
 }
 
 /**
  * Shrinks a failing plan. It removes actions by delta debugging (Zeller & Hildebrandt, 2002: halves, then
  * quarters, finally single actions), then shortens the run, then removes clients. It repeats this until the
- * plan stops shrinking or has no action left. Runs are deterministic, so each candidate is run once.
+ * plan stops shrinking or has no action left. Runs are deterministic, so one run decides a candidate.
  *
  * @param stillFails - runs a plan, and returns true if it shows the same failure.
  * @returns the smallest failing plan that was found, or the original if nothing can be removed.
@@ -35,12 +38,12 @@ export async function shrinkFaultPlan(
   const shrinker = new PlanShrinker(plan, stillFails, options.runsMax ?? DEFAULT_RUNS_MAX)
   for (;;) {
     const before = shrinker.best
-    await dropActions(shrinker)
-    await shorten(shrinker)
-    await dropClients(shrinker)
+    await removeActions(shrinker)
+    await shortenRun(shrinker)
+    await removeClients(shrinker)
     if (shrinker.best === before || shrinker.isExhausted) break
   }
-  return { plan: shrinker.best, runs: shrinker.runs, smallest: !shrinker.isExhausted }
+  return { plan: shrinker.best, runs: shrinker.runs, isMinimal: !shrinker.isExhausted }
 }
 
 class PlanShrinker {
@@ -61,7 +64,7 @@ class PlanShrinker {
 
   /**
    * Runs the smallest failing plan so far with these changes. If the run still fails, the changed plan
-   * replaces it.
+   * replaces it, and the result is true. A plan without actions counts as minimal, and is not changed.
    */
   async tryChanges(changes: Partial<FaultPlan>): Promise<boolean> {
     if (this.isExhausted || this.best.actions.length === 0) return false
@@ -77,27 +80,28 @@ class PlanShrinker {
  * Splits the plan's actions into n parts, and tries to remove each part (the ddmin algorithm). If the failure
  * needs every part, it doubles n.
  */
-async function dropActions(shrinker: PlanShrinker): Promise<void> {
+async function removeActions(shrinker: PlanShrinker): Promise<void> {
   let partCount = 1
   while (shrinker.best.actions.length > 0 && !shrinker.isExhausted) {
     const size = Math.ceil(shrinker.best.actions.length / partCount)
-    let dropped = false
+    let hasRemoved = false
     for (let start = 0; start < shrinker.best.actions.length; ) {
       const remaining: ScheduledFault[] = [...shrinker.best.actions]
       remaining.splice(start, size)
-      if (await shrinker.tryChanges({ actions: remaining })) dropped = true
+      if (await shrinker.tryChanges({ actions: remaining })) hasRemoved = true
       else start += size
     }
-    if (size === 1 && !dropped) return
-    partCount = dropped ? Math.max(1, partCount - 1) : Math.min(partCount * 2, shrinker.best.actions.length)
+    if (size === 1 && !hasRemoved) return
+    if (hasRemoved) partCount = Math.max(1, partCount - 1)
+    else partCount = Math.min(partCount * 2, shrinker.best.actions.length)
   }
 }
 
 /**
  * Shortens the run as long as it still fails: first by half at a time, then by a tenth. Actions after the new
- * end are dropped.
+ * end are removed.
  */
-async function shorten(shrinker: PlanShrinker): Promise<void> {
+async function shortenRun(shrinker: PlanShrinker): Promise<void> {
   for (const share of [0.5, 0.9]) {
     for (;;) {
       const durationMs = Math.floor(shrinker.best.durationMs * share)
@@ -108,8 +112,8 @@ async function shorten(shrinker: PlanShrinker): Promise<void> {
   }
 }
 
-async function dropClients(shrinker: PlanShrinker): Promise<void> {
-  for (const clients of [1, 2, 3, 4, 6]) {
+async function removeClients(shrinker: PlanShrinker): Promise<void> {
+  for (const clients of CLIENT_COUNTS) {
     if (clients < shrinker.best.clients && (await shrinker.tryChanges({ clients }))) return
   }
 }

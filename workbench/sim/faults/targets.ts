@@ -31,6 +31,7 @@ export function resolveFaultTarget(cluster: ClusterFaults, target: FaultTargetSe
         queries.some(({ kind }) => kind === 'version'),
       )
     case 'yielder':
+      // This role is a head that has yielded its position, but has not received the new configuration yet.
       if (cluster.config(target.chain)?.yielding) return null
       return findServerWithReplica(cluster.view, target.chain, ({ reportState }) => reportState === 'yielded')
     default: {
@@ -48,7 +49,7 @@ function findSlotMoveParticipant(cluster: ClusterFaults, part: 'manager' | 'from
     : resolveFaultTarget(cluster, { role: 'head', chain: move[part] })
 }
 
-/** Returns the heads of the old and the new chain, if a slot move is in this stage. */
+/** Returns the heads of the source and the destination chain, or null if no slot move is in this stage. */
 export function findChainHeadsOfSlotMove(
   cluster: ClusterFaults,
   stage: 'copy' | 'handover',
@@ -60,7 +61,7 @@ export function findChainHeadsOfSlotMove(
   return from === null || to === null ? null : [from, to]
 }
 
-/** The leader of the highest term. An older leader that was cut off may still believe that it leads. */
+/** Finds the leader of the highest term. An older leader that was cut off may still believe that it leads. */
 export function findRaftLeader({ coordinators }: ObservedCluster): string | null {
   let best: { readonly name: string; readonly term: number } | null = null
   for (const { name, raft } of coordinators) {
@@ -69,6 +70,7 @@ export function findRaftLeader({ coordinators }: ObservedCluster): string | null
   return best?.name ?? null
 }
 
+/** Finds one side of a snapshot transfer whose first page has arrived. */
 function findSnapshotParticipant({ servers }: ObservedCluster, part: 'sender' | 'receiver'): string | null {
   for (const { name, replicas } of servers)
     for (const { incoming } of replicas?.values() ?? [])
@@ -105,23 +107,24 @@ function memberAt(
  *   it, would get its lease back.
  * - An absent server may be the only one with the newest data.
  *
- * A server counts as present if it is connected with a live session, and knows which chains have dropped
- * it. A session alone is not enough, because a frozen member is dropped before its session ends.
+ * A server counts as present if it is connected with a live session, and knows which chains have removed
+ * it. A session alone is not enough, because a frozen member is removed before its session ends.
  */
 export function mayRestoreStaleBackup(cluster: ClusterFaults): boolean {
   const { view } = cluster
   const trees = view.coordinators.flatMap(({ tree }) => tree ?? [])
-  const [newest] = trees.sort((a, b) => b.zxid - a.zxid)
+  const [newestTree] = trees.sort((a, b) => b.zxid - a.zxid)
   return view.servers.every(
     (server) =>
       cluster.process(server.name)?.alive === true &&
-      newest?.nodes.has(`${CLUSTER_ZNODE_PATHS.servers}/${server.name}`) === true &&
+      newestTree?.nodes.has(`${CLUSTER_ZNODE_PATHS.servers}/${server.name}`) === true &&
       server.hearsCoordinators === true &&
-      ![...(server.replicas?.values() ?? [])].some((replica) => hasMissedItsDrop(cluster, replica)),
+      ![...(server.replicas?.values() ?? [])].some((replica) => missedItsRemoval(cluster, replica)),
   )
 }
 
-function hasMissedItsDrop(cluster: ClusterFaults, { chain, serving, self, incarnation }: Replica): boolean {
+/** Whether a replica still serves although the configuration no longer lists it. */
+function missedItsRemoval(cluster: ClusterFaults, { chain, serving, self, incarnation }: Replica): boolean {
   const config = cluster.config(chain)
   return serving && config !== null && findMemberByIncarnation(config, { server: self, incarnation }) === null
 }
@@ -135,6 +138,8 @@ function hasMissedItsDrop(cluster: ClusterFaults, { chain, serving, self, incarn
  *   serving member although its disk is gone. Only one server's disk may be lost at a time.
  * - A coordinator's disk may be lost at any moment after all coordinators were admitted, if the others are a
  *   majority. The nemesis lets that happen once in a run.
+ *
+ * @param corruptDisks - the names of the processes whose disks are already corrupt, and not yet emptied.
  */
 export function isDiskLossTolerable(
   cluster: ClusterFaults,

@@ -11,7 +11,10 @@ import type { VirtualTimeScheduler } from './scheduler.ts'
 /** The reason why a connection has ended, or was never opened. */
 export type DisconnectReason = 'no answer' | 'refused' | 'timed out' | 'reset' | 'closed by the peer'
 
-/** The outcome of a user's action on a message. `not-found`: the message is not on this connection. */
+/**
+ * The outcome of a user's action on a message. `not-found`: the message is not on this connection.
+ * `not-deliverable`: it cannot leave its sender yet.
+ */
 type ManualActionOutcome = 'applied' | 'not-found' | 'not-deliverable'
 
 /**
@@ -41,7 +44,7 @@ export interface SimConnectionEndpoint {
 /** Decides on an incoming connection. It returns the handlers of its events, or null to refuse. */
 export type ConnectionAcceptor = (
   endpoint: SimConnectionEndpoint,
-  from: string,
+  diallerName: string,
 ) => ConnectionEndpointHandlers | null
 
 export interface SimListener {
@@ -53,7 +56,7 @@ export interface SimListener {
 interface ConnectionNetwork {
   readonly model: NetworkTimingModel
   readonly watcher: NetworkWatcher | null
-  readonly transit: TransmissionCostModel | null
+  readonly costModel: TransmissionCostModel | null
   delivered: number
   isCut(a: string, b: string): boolean
   latencyUs(a: string, b: string): number
@@ -63,13 +66,14 @@ interface ConnectionNetwork {
   remove(connection: SimConnection): void
 }
 
+/** The state of one end of a connection. Its process sees only the `SimConnectionEndpoint`. */
 interface End {
   readonly process: SimProcess
   readonly incarnation: number
   handlers: ConnectionEndpointHandlers | null
   /** Whether the connection has opened, and the process has not handled that yet. */
   isOpening: boolean
-  /** Arrival time of the newest message. A message that is sent later never arrives earlier. */
+  /** Arrival time of the newest message to this end. A message that is sent later never arrives earlier. */
   lastArrivalUs: number
   /** Messages from this end that wait for the connection to open or for a cut to heal, oldest first. */
   readonly unsent: InFlightMessage[]
@@ -78,9 +82,9 @@ interface End {
   /** Messages that have arrived and are not handled yet: the process may be busy or paused. */
   readonly arrived: InFlightMessage[]
   /** Number of the last message that this end has sent. */
-  sent: number
-  /** Number of the last message that was delivered to the process. */
-  received: number
+  lastSentNumber: number
+  /** Number of the last message that has arrived at this end in order. */
+  lastReceivedNumber: number
   /** Messages that arrived out of order. They wait for an earlier message that is still missing. */
   readonly outOfOrder: Map<number, InFlightMessage>
   closed: boolean
@@ -95,15 +99,18 @@ interface End {
 
 /** Both ends of a connection, and the messages between them. */
 export class SimConnection {
+  /** The endpoint of the process that has dialled. */
   readonly dialler: SimConnectionEndpoint
   readonly #network: ConnectionNetwork
   readonly #scheduler: VirtualTimeScheduler
   /** The end that has dialled. */
   readonly #near: End
+  /** The name of the process that was dialled. */
   readonly #to: string
   readonly #listenerName: string
   /** The end that has accepted the connection, or null until then. */
   #far: End | null = null
+  // These are created once, so that a message allocates no closure. `#far` is set before any arrives.
   readonly #arriveNear = () => this.#arrive(this.#near)
   readonly #arriveFar = () => this.#arrive(this.#far as End)
   readonly #receiveNear = () => this.#receive(this.#near)
@@ -133,7 +140,7 @@ export class SimConnection {
     this.#listenerName = listenerName
     this.#near = newEnd(from, handlers)
     this.dialler = this.#createEndpoint(this.#near, to)
-    from.onCrash(() => this.#endCrashed(this.#near))
+    from.onCrash(() => this.#onProcessCrash(this.#near))
   }
 
   #createEndpoint(end: End, peer: string): SimConnectionEndpoint {
@@ -155,22 +162,22 @@ export class SimConnection {
   /**
    * Opens the connection.
    *
-   * @param callerName - the name under which the listener sees the caller.
-   * @param findListener - returns null if nobody listens. It is null itself if the address is unknown, and
-   * the dial then gets no answer.
+   * @param diallerName - the name under which the listener sees the process that dials.
+   * @param findListener - returns the listener, or null if nobody listens. Pass null instead of a function
+   * if the address is unknown. The dial then gets no answer.
    */
-  dial(callerName: string, findListener: (() => SimListener | null) | null): void {
+  dial(diallerName: string, findListener: (() => SimListener | null) | null): void {
     if (findListener === null || this.#isCut()) {
       this.#scheduler.after(this.#network.model.dialTimeoutUs, () => this.break('no answer'))
       return
     }
     this.#scheduler.after(this.#network.latencyUs(this.#near.process.name, this.#to), () => {
-      if (!this.#broken) this.#onDialArrived(findListener(), callerName)
+      if (!this.#broken) this.#onDialArrived(findListener(), diallerName)
     })
   }
 
-  #onDialArrived(listener: SimListener | null, callerName: string): void {
-    const far = listener === null ? null : this.#offerTo(listener, callerName)
+  #onDialArrived(listener: SimListener | null, diallerName: string): void {
+    const far = listener === null ? null : this.#offerTo(listener, diallerName)
     const returnUs = this.#network.latencyUs(this.#to, this.#near.process.name)
     if (far === null) {
       this.#scheduler.after(returnUs, () => this.break('refused'))
@@ -184,10 +191,10 @@ export class SimConnection {
   }
 
   /** Returns the listener's end of the connection, or null if the listener refuses it. */
-  #offerTo({ process, accept }: SimListener, callerName: string): End | null {
+  #offerTo({ process, accept }: SimListener, diallerName: string): End | null {
     const far = newEnd(process, null)
-    process.onCrash(() => this.#endCrashed(far))
-    far.handlers = accept(this.#createEndpoint(far, this.#near.process.name), callerName)
+    process.onCrash(() => this.#onProcessCrash(far))
+    far.handlers = accept(this.#createEndpoint(far, this.#near.process.name), diallerName)
     return far.handlers === null ? null : far
   }
 
@@ -206,8 +213,8 @@ export class SimConnection {
   }
 
   /**
-   * Calls `onOpen` if that is still due. Every event of an end does this first, because a process that is
-   * busy and then paused runs its waiting actions in another order.
+   * Calls `onOpen` if that is still due. Every event of an end does this first, so that no event overtakes
+   * `onOpen`: a process that is busy and then paused may run its waiting actions out of order.
    */
   #finishOpening(end: End): void {
     if (!end.isOpening) return
@@ -215,14 +222,15 @@ export class SimConnection {
     end.handlers?.onOpen?.()
   }
 
+  /** Whether this connection is between these two processes, whichever of them has dialled. */
   joins(a: string, b: string): boolean {
     const { name } = this.#near.process
     return (name === a && this.#to === b) || (name === b && this.#to === a)
   }
 
   /**
-   * Drops all that is sent from now on, like a firewall that has forgotten the connection. Neither end is
-   * told, not even when the other one closes.
+   * If the connection is open and `matches`, drops every message from now on, like a firewall that has
+   * forgotten the connection. Neither end is told, not even when the other one closes.
    */
   forgetIf(matches: (ends: readonly string[], listenerName: string) => boolean): void {
     if (!this.#opened || !matches([this.#near.process.name, this.#to], this.#listenerName)) return
@@ -258,16 +266,16 @@ export class SimConnection {
     if (this.#far !== null) this.#transmitUnsent(this.#far)
     // If one end closed the connection during the cut, the other end could not be notified. Notify it now.
     for (const end of [this.#near, this.#far])
-      if (end?.closed) this.#notifyPeerOfClose(end, 'reset', { afterWhatWasSent: true })
+      if (end?.closed) this.#notifyPeerOfClose(end, 'reset', { afterSentMessages: true })
   }
 
   #send(from: End, payload: unknown): void {
     if (this.#broken || from.closed) return
     const to = this.#otherOf(from)
-    const waits = to === null || (from === this.#near && !this.#opened)
+    const isConnecting = to === null || (from === this.#near && !this.#opened)
     const inFlight: InFlightMessage = {
       id: this.#network.nextMessageId(),
-      number: ++from.sent,
+      number: ++from.lastSentNumber,
       payload,
       sentUs: this.#scheduler.nowUs,
       dueUs: -1,
@@ -277,7 +285,7 @@ export class SimConnection {
       onHandled: null,
     }
     this.#network.watcher?.sent(this.#viewOf(from, inFlight, null))
-    if (waits || from.unsent.length > 0 || this.#network.isCut(from.process.name, to.process.name))
+    if (isConnecting || from.unsent.length > 0 || this.#network.isCut(from.process.name, to.process.name))
       from.unsent.push(inFlight)
     else this.#transmit(from, to, inFlight)
   }
@@ -289,10 +297,10 @@ export class SimConnection {
   }
 
   #transmit(from: End, to: End, inFlight: InFlightMessage): void {
-    const { transit } = this.#network
-    if (transit === null) this.#scheduleArrival(from, to, inFlight)
+    const { costModel } = this.#network
+    if (costModel === null) this.#scheduleArrival(from, to, inFlight)
     else
-      inFlight.onHandled = transit.carry(this.#viewOf(from, inFlight, null), () =>
+      inFlight.onHandled = costModel.carry(this.#viewOf(from, inFlight, null), () =>
         this.#scheduleArrival(from, to, inFlight),
       )
   }
@@ -305,6 +313,7 @@ export class SimConnection {
     this.#scheduler.at(to.lastArrivalUs, to === this.#near ? this.#arriveNear : this.#arriveFar)
   }
 
+  /** Called at the scheduled arrival time of each message to this end. */
   #arrive(to: End): void {
     if (this.#broken || to.closed) return
     if (to.arrivalsToSkip > 0) to.arrivalsToSkip--
@@ -312,7 +321,7 @@ export class SimConnection {
     else this.#takeOldest(to)
   }
 
-  /** Called when the oldest message in flight to this end arrives. */
+  /** Takes the oldest message in flight to this end, and delivers it unless it must wait. */
   #takeOldest(to: End): void {
     const from = this.#otherOf(to)
     const inFlight = to.incoming.shift()
@@ -325,22 +334,22 @@ export class SimConnection {
     }
     // An earlier message may still be waiting for its retransmission after a cut. TCP keeps the order, so
     // this message waits too.
-    if (inFlight.number !== to.received + 1) {
+    if (inFlight.number !== to.lastReceivedNumber + 1) {
       to.outOfOrder.set(inFlight.number, inFlight)
       return
     }
     this.#deliver(to, inFlight)
     while (to.outOfOrder.size > 0) {
-      const next = to.received + 1
-      const outOfOrder = to.outOfOrder.get(next)
-      if (outOfOrder === undefined) break
+      const next = to.lastReceivedNumber + 1
+      const message = to.outOfOrder.get(next)
+      if (message === undefined) break
       to.outOfOrder.delete(next)
-      this.#deliver(to, outOfOrder)
+      this.#deliver(to, message)
     }
   }
 
   #deliver(to: End, inFlight: InFlightMessage): void {
-    to.received++
+    to.lastReceivedNumber++
     if (inFlight.dropped) return
     this.#network.delivered++
     if (!to.process.alive || to.process.incarnation !== to.incarnation) return
@@ -380,9 +389,9 @@ export class SimConnection {
     for (const end of [this.#near, this.#far]) {
       if (end === null) continue
       const from = this.#otherOf(end)
-      const waits = !this.#opened && end === this.#near
+      const isConnecting = !this.#opened && end === this.#near
       for (const inFlight of end.unsent)
-        if (!inFlight.dropped) views.push(this.#viewOf(end, inFlight, waits ? 'connecting' : 'cut'))
+        if (!inFlight.dropped) views.push(this.#viewOf(end, inFlight, isConnecting ? 'connecting' : 'cut'))
       if (from === null) continue
       let heldByEarlier: 'behind' | null = null
       for (const inFlight of end.incoming) {
@@ -399,10 +408,10 @@ export class SimConnection {
     if (this.#broken) return 'not-found'
     for (const end of [this.#near, this.#far]) {
       if (end === null) continue
-      const waiting = end.unsent.find((inFlight) => inFlight.id === id)
-      if (waiting !== undefined && action.type === 'deliver') return 'not-deliverable'
+      const unsent = end.unsent.find((inFlight) => inFlight.id === id)
+      if (unsent !== undefined && action.type === 'deliver') return 'not-deliverable'
       const index = end.incoming.findIndex((inFlight) => inFlight.id === id)
-      const inFlight = waiting ?? end.incoming[index]
+      const inFlight = unsent ?? end.incoming[index]
       if (inFlight === undefined || inFlight.dropped) continue
       inFlight.manualChangeCount++
       inFlight.isHeldByUser = action.type === 'hold' || action.type === 'delay'
@@ -454,6 +463,8 @@ export class SimConnection {
     }
   }
 
+  // Notifying the ends, and closing.
+
   #otherOf(end: End): End | null {
     return end === this.#near ? this.#far : this.#near
   }
@@ -471,23 +482,23 @@ export class SimConnection {
   #close(end: End): void {
     if (end.closed) return
     end.closed = true
-    this.#notifyPeerOfClose(end, 'closed by the peer', { afterWhatWasSent: true })
+    this.#notifyPeerOfClose(end, 'closed by the peer', { afterSentMessages: true })
   }
 
   /**
    * The operating system closes the sockets of a dead process, and messages in flight may be lost. If the
    * network is cut, the other end must detect the failure by itself.
    */
-  #endCrashed(end: End): void {
+  #onProcessCrash(end: End): void {
     if (end.closed) return
     end.closed = true
-    this.#notifyPeerOfClose(end, 'reset', { afterWhatWasSent: this.#network.chance(0.5) })
+    this.#notifyPeerOfClose(end, 'reset', { afterSentMessages: this.#network.chance(0.5) })
   }
 
   #notifyPeerOfClose(
     end: End,
     reason: DisconnectReason,
-    { afterWhatWasSent }: { afterWhatWasSent: boolean },
+    { afterSentMessages }: { afterSentMessages: boolean },
   ): void {
     const other = this.#otherOf(end)
     if (other === null || this.#broken) {
@@ -501,7 +512,7 @@ export class SimConnection {
       if (!this.#network.isCut(from, to)) this.break(reason)
     }
     if (this.#network.isCut(from, to)) this.#startCutTimeout()
-    else if (afterWhatWasSent) {
+    else if (afterSentMessages) {
       const arrivalUs = this.#scheduler.nowUs + this.#network.latencyUs(from, to)
       this.#scheduler.at(Math.max(other.lastArrivalUs + 1, arrivalUs), finish)
     } else this.#scheduler.after(this.#network.latencyUs(from, to), finish)
@@ -533,8 +544,8 @@ const newEnd = (process: SimProcess, handlers: ConnectionEndpointHandlers | null
   unsent: [],
   incoming: [],
   arrived: [],
-  sent: 0,
-  received: 0,
+  lastSentNumber: 0,
+  lastReceivedNumber: 0,
   outOfOrder: new Map(),
   closed: false,
   overdueCount: 0,

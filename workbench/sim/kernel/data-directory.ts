@@ -18,8 +18,8 @@ import type { Rng } from './rng.ts'
 
 /** The time that a pool thread takes for work that does not wait for the disk. */
 const POOL_THREAD_US = 10
-/** The share of crashes that end only the process, if the disk `keeps` some writes. */
-const KILL_SHARE = 0.25
+/** If `SimDisk.keeps` is `some`, this share of crashes ends only the process. The others are power cuts. */
+const PROCESS_ONLY_CRASH_SHARE = 0.25
 /** The share of the retained log's files that a fault damages. */
 const DAMAGED_FILE_SHARE = 0.5
 /** The share of the damaged files that are deleted. The others get a flipped bit. */
@@ -27,9 +27,9 @@ const DELETED_FILE_SHARE = 0.3
 
 const RETAINED_LOG_PATH = joinPath('/', RETAINED_LOG_FOLDER)
 
-/** The access of an operator or an observer, which takes no time and needs no room. */
+/** The access of an operator or an observer, which takes no time and needs no free space. */
 const FROM_OUTSIDE: DiskAccess = {
-  isOver: false,
+  hasProcessEnded: false,
   isFull: false,
   inBackground: async (_, work) => work(),
 }
@@ -39,8 +39,8 @@ export const isReasonNotToStart = (error: unknown): error is Error =>
   error instanceof WalCorruptError || isOutOfSpaceError(error)
 
 /**
- * The data directory of a server or a coordinator, on a simulated disk. The real log and the real small files
- * live in it. It survives restarts of its process.
+ * The data directory of a server or a coordinator, on a simulated disk. The production code writes its log
+ * and its metadata files to it. It survives restarts of its process.
  */
 export class SimDataDirectory {
   readonly #disk: SimDisk
@@ -64,13 +64,13 @@ export class SimDataDirectory {
     const disk = this.#disk
     const { process } = disk
     const { incarnation } = process
-    // The log and the small files continue in promise callbacks.
+    // The code that writes the log and the metadata files uses promises.
     process.usesPromises = true
     process.onCrash(() => this.#crash())
-    const isOver = () => process.incarnation !== incarnation || !process.alive
+    const hasEnded = () => process.incarnation !== incarnation || !process.alive
     return this.#openWith({
-      get isOver() {
-        return isOver()
+      get hasProcessEnded() {
+        return hasEnded()
       },
       get isFull() {
         return disk.full
@@ -87,7 +87,10 @@ export class SimDataDirectory {
     return this.#openWith(FROM_OUTSIDE)
   }
 
-  /** The path, the id and the log's files. They change only by `wipe`, or when a copy is put back. */
+  /**
+   * The directory as seen from outside its process: its files, its path, its id and the options of its log.
+   * This object is replaced only by `wipe`, or when a copy is put back.
+   */
   get atRest(): Pick<DataDirectory, 'environment' | 'path' | 'dataId' | 'wal'> {
     return this.#atRest
   }
@@ -97,7 +100,7 @@ export class SimDataDirectory {
     return new SimFileReader(this.#root, 'durable')
   }
 
-  /** Returns the room that other programs and the log leave, or undefined if the disk was never filled. */
+  /** Returns the space that other programs and the log leave, or undefined if the disk was never filled. */
   space(): DiskSpace | undefined {
     const { space } = this.#disk
     if (space === null) return undefined
@@ -114,14 +117,14 @@ export class SimDataDirectory {
       timers: process.timers,
       wallMs: () => process.wallMs(),
       nextIteration: (run) => {
-        if (!access.isOver) process.atIterationEnd(run)
+        if (!access.hasProcessEnded) process.atIterationEnd(run)
       },
       // The factor spreads 32 random bits over 12 hex digits. Adding 2 ** 48 keeps the leading zeros.
       randomId: () => (2 ** 48 + this.#rng.below(2 ** 32) * 65_537).toString(16).slice(-12),
       timeInName: String,
       crc32,
       onBug: (error) => {
-        if (!access.isOver) process.bug(error)
+        if (!access.hasProcessEnded) process.bug(error)
       },
     }
     return openLockedDirectory({
@@ -135,30 +138,33 @@ export class SimDataDirectory {
     })
   }
 
-  /** If only the process dies, its writes stay in the page cache. A later power cut may still lose them. */
+  /**
+   * Decides whether a crash is a power cut, and applies it. If only the process dies, its writes stay in the
+   * page cache, where a later power cut may still lose them.
+   */
   #crash(): void {
     const { keeps } = this.#disk
-    if (keeps === 'all' || (keeps === 'some' && this.#rng.chance(KILL_SHARE))) return
+    if (keeps === 'all' || (keeps === 'some' && this.#rng.chance(PROCESS_ONLY_CRASH_SHARE))) return
     this.#root.cutPower(keeps === 'some' ? this.#rng : null)
   }
 
-  // Faults and actions of an operator, while the process is down.
+  // Faults and actions of an operator. The process must be down, unless a method says otherwise.
 
   /** Empties the directory. It gets a new id. */
   wipe(): void {
     this.#replaceRoot(new SimDirectory())
   }
 
-  /** Copies what is synced. Each function puts a part of the copy back. */
+  /** Backs up what is synced. Returns two functions: one restores `all` of the backup, one only its `log`. */
   copy(): Readonly<Record<'all' | 'log', () => void>> {
     const { dataId } = this.#atRest
     const backup = this.#root.copy()
     // The log's folder, its extent file and the retained log all have names that begin with `wal`.
-    const isOfLog = ([name]: readonly [string, unknown]) => name.startsWith('wal')
+    const belongsToLog = ([name]: readonly [string, unknown]) => name.startsWith('wal')
     const putLogBack = () => {
-      const others = [...this.#root.cached].filter((entry) => !isOfLog(entry))
+      const others = [...this.#root.cached].filter((entry) => !belongsToLog(entry))
       // A server refuses the log of a directory that was wiped since, so an operator would delete that log.
-      const oldLog = dataId === this.#atRest.dataId ? [...backup.copy().cached].filter(isOfLog) : []
+      const oldLog = dataId === this.#atRest.dataId ? [...backup.copy().cached].filter(belongsToLog) : []
       this.#replaceRoot(new SimDirectory([...others, ...oldLog]))
     }
     return { all: () => this.#replaceRoot(backup.copy()), log: putLogBack }
@@ -172,14 +178,14 @@ export class SimDataDirectory {
   /**
    * Flips a bit of the log.
    *
-   * @param where - `provably-synced` leaves out the newest records. No later mark says that they were synced,
-   * so their damage looks like a torn write.
+   * @param where - `provably-synced` chooses only among segment headers and records that a sync mark covers.
+   * Damage to a newer record would look like a torn write.
    */
   flipLogBit(where: 'anywhere' | 'provably-synced'): void {
-    const { parts, markedPosition } = this.#readLog()
+    const { parts, syncedPosition } = this.#readLog()
     const candidates = parts.filter(
       ({ type, position }) =>
-        where === 'anywhere' || type === 'header' || (type === 'record' && position <= markedPosition),
+        where === 'anywhere' || type === 'header' || (type === 'record' && position <= syncedPosition),
     )
     if (candidates.length === 0) return
     const { file, offset, bytes } = this.#rng.pick(candidates)
@@ -193,7 +199,7 @@ export class SimDataDirectory {
   /**
    * Cuts the log off in the middle of a record. `keptShare` of the records remain.
    *
-   * @param extent - if the extent file is `lost`, too, nothing shows that the log was longer.
+   * @param extent - `lost` also deletes the extent file, so that nothing shows that the log was longer.
    */
   cutLogShort(keptShare: number, extent: 'kept' | 'lost'): void {
     const { environment, wal } = this.#atRest
@@ -222,6 +228,7 @@ export class SimDataDirectory {
     }
   }
 
+  /** Deletes the log's folder. With `lost`, it also deletes the extent file. */
   deleteLog(extent: 'kept' | 'lost'): void {
     const { environment, wal } = this.#atRest
     environment.files.remove(wal.directory)
@@ -233,6 +240,6 @@ export class SimDataDirectory {
   #readLog() {
     const parts = [...new LogFileReader(this.#atRest.environment.files, this.#atRest.wal).readNew()]
     const marks = parts.filter(({ type }) => type === 'sync-mark')
-    return { parts, markedPosition: marks.at(-1)?.position ?? 0 }
+    return { parts, syncedPosition: marks.at(-1)?.position ?? 0 }
   }
 }

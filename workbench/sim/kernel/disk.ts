@@ -2,6 +2,7 @@ import type { SimProcess } from './process.ts'
 
 /** How long a disk takes, in microseconds. */
 export interface DiskLatencyModel {
+  /** The range of the duration of most syncs. */
   readonly fsyncUs: readonly [number, number]
   /** This share of syncs takes up to `SLOW_SYNC_FACTOR_MAX` times as long. */
   readonly slowShare: number
@@ -13,8 +14,12 @@ export interface DiskLatencyModel {
  */
 const SYNC_US_MAX = 20_000_000
 
-/** The reserve is small, so that the few small writes of a run reach the limits that depend on it. */
+/**
+ * The free space that a server tries to keep on its disk. It is small here, so that the few small writes of a
+ * run reach the limits that depend on it.
+ */
 const RESERVE_BYTES = 64 * 1024
+/** The free space of a disk that no other program fills. */
 const CAPACITY_BYTES = 2 ** 40
 
 export const SLOW_SYNC_FACTOR_MAX = 50
@@ -27,9 +32,9 @@ export const SSD_LATENCY_MODEL: DiskLatencyModel = { fsyncUs: [100, 2_000], slow
 export class SimDisk {
   readonly process: SimProcess
   readonly model: DiskLatencyModel
-  /** Whether every write fails. */
+  /** Whether every write fails. This is a fault of its own: `fill` does not set it. */
   full = false
-  /** The room that other programs leave, or null if the disk has never been filled. */
+  /** The free space that other programs leave, or null if `fill` was never called. */
   space: { readonly freeBytes: number; readonly reserveBytes: number } | null = null
   /**
    * Which unsynced writes survive a crash. `all`: only the process dies. `none`: a power cut loses the
@@ -49,12 +54,13 @@ export class SimDisk {
   }
 
   /** Draws how many of the unsynced writes survive a crash. */
-  survivors(unsynced: number): number {
-    if (this.keeps === 'some') return this.process.rng.below(unsynced + 1)
-    return this.keeps === 'all' ? unsynced : 0
+  drawSurvivorCount(unsyncedCount: number): number {
+    if (this.keeps === 'some') return this.process.rng.below(unsyncedCount + 1)
+    return this.keeps === 'all' ? unsyncedCount : 0
   }
 
-  fsyncUs(): number {
+  /** Draws the duration of one sync. */
+  drawSyncUs(): number {
     const { rng } = this.process
     const [from, to] = this.model.fsyncUs
     const us = from + rng.fraction() * (to - from)
@@ -65,7 +71,7 @@ export class SimDisk {
 
   /** Calls `done` when `count` syncs in a row have ended. `done` runs outside the disk's process. */
   afterSync(done: () => void, count = 1): void {
-    this.process.kernel.scheduler.after(count * this.fsyncUs(), () => {
+    this.process.kernel.scheduler.after(count * this.drawSyncUs(), () => {
       if (this.#waiting === null) done()
       else this.#waiting.push(done)
     })
@@ -76,20 +82,20 @@ export class SimDisk {
   }
 
   get isHealthy(): boolean {
-    const hasRoom = !this.full && (this.space?.freeBytes ?? CAPACITY_BYTES) === CAPACITY_BYTES
-    return hasRoom && !this.isHung && this.slowness === 1 && this.extraUs === 0
+    const hasSpace = !this.full && (this.space?.freeBytes ?? CAPACITY_BYTES) === CAPACITY_BYTES
+    return hasSpace && !this.isHung && this.slowness === 1 && this.extraUs === 0
   }
 
-  /** Lets another program fill the disk, until at most this many times the reserve is free. */
-  fill(leftReserves: number): void {
+  /** Lets another program fill the disk, until at most `freeReserves` times the reserve is free. */
+  fill(freeReserves: number): void {
     const freeBytes = Math.min(
       this.space?.freeBytes ?? CAPACITY_BYTES,
-      Math.floor(leftReserves * RESERVE_BYTES),
+      Math.floor(freeReserves * RESERVE_BYTES),
     )
     this.space = { freeBytes, reserveBytes: RESERVE_BYTES }
   }
 
-  /** Gives back the room that `fill` has taken. */
+  /** Gives back the space that `fill` has taken. */
   free(): void {
     this.space &&= { freeBytes: CAPACITY_BYTES, reserveBytes: RESERVE_BYTES }
   }
@@ -99,6 +105,7 @@ export class SimDisk {
     this.#waiting ??= []
   }
 
+  /** Ends a hang, and completes the syncs that have waited. */
   release(): void {
     const waiting = this.#waiting ?? []
     this.#waiting = null

@@ -5,13 +5,13 @@ import { SimDirectory, SimFile, type SimInode } from './page-cache.ts'
 /** How the user of a file system reaches its disk. */
 export interface DiskAccess {
   /** Whether the process has ended. Its last promise callbacks may still run, and must change nothing. */
-  readonly isOver: boolean
+  readonly hasProcessEnded: boolean
   /** Whether every write fails. */
   readonly isFull: boolean
   /**
    * Does work in a pool thread.
    *
-   * @param reaches - work that reaches the `disk` takes as long as a sync. Work in the `page-cache` is quick.
+   * @param reaches - with `disk`, the work takes as long as a sync. With `page-cache`, it is quick.
    */
   inBackground<Result>(reaches: 'disk' | 'page-cache', work: () => Result): Promise<Result>
 }
@@ -27,7 +27,7 @@ export class SimFileReader implements Pick<FileSystem, 'read' | 'size' | 'list'>
     this.#state = state
   }
 
-  /** The result is not a copy, so it is valid only until the file changes. */
+  /** Returns a file's bytes. They are not a copy, so they are valid only until the file changes. */
   read(path: string): Uint8Array {
     return this.file(path)[this.#state].bytes
   }
@@ -70,8 +70,9 @@ export class SimFileSystem extends SimFileReader implements FileSystem {
     this.#access = access
   }
 
+  /** Opens a file. A process that has ended gets an empty file that is in no directory. */
   open(path: string, mode: OpenMode): OpenFile {
-    if (this.#access.isOver) return this.#createHandle(new SimFile())
+    if (this.#access.hasProcessEnded) return this.#createHandle(new SimFile())
     const found = this.find(path)
     if (mode === 'to-sync' && found !== undefined) return this.#createHandle(found)
     const creates = mode === 'new' || (found === undefined && (mode === 'any' || mode === 'emptied'))
@@ -86,7 +87,7 @@ export class SimFileSystem extends SimFileReader implements FileSystem {
   }
 
   rename(from: string, to: string): void {
-    if (this.#access.isOver) return
+    if (this.#access.hasProcessEnded) return
     const file = this.file(from)
     this.directory(parentPath(to)).change((entries) => {
       entries.delete(baseName(from))
@@ -103,12 +104,12 @@ export class SimFileSystem extends SimFileReader implements FileSystem {
   }
 
   remove(path: string): void {
-    if (this.#access.isOver || this.find(path) === undefined) return
+    if (this.#access.hasProcessEnded || this.find(path) === undefined) return
     this.directory(parentPath(path)).change((entries) => entries.delete(baseName(path)))
   }
 
   #add(path: string, inode: SimInode): void {
-    if (this.#access.isOver) return
+    if (this.#access.hasProcessEnded) return
     if (this.find(path) !== undefined) throw systemError('EEXIST', `file already exists, ${path}`)
     this.directory(parentPath(path)).change((entries) => entries.set(baseName(path), inode))
   }
@@ -118,7 +119,7 @@ export class SimFileSystem extends SimFileReader implements FileSystem {
     let isOpen = true
     const requireOpen = (): SimInode => {
       if (!isOpen) throw systemError('EBADF', 'the file is closed')
-      return access.isOver ? new SimFile() : inode
+      return access.hasProcessEnded ? new SimFile() : inode
     }
     const requireFile = (): SimFile => {
       const found = requireOpen()
@@ -126,8 +127,8 @@ export class SimFileSystem extends SimFileReader implements FileSystem {
       throw systemError('EISDIR', 'a directory cannot be written')
     }
     const write = (bytes: Uint8Array, position: number): number => {
-      // Even an overwrite needs room, as on a file system that copies on write.
-      if (access.isFull && !access.isOver) throw systemError('ENOSPC', 'no space left on device')
+      // Even an overwrite needs free space, as on a file system that copies on write.
+      if (access.isFull && !access.hasProcessEnded) throw systemError('ENOSPC', 'no space left on device')
       const copy = bytes.slice()
       requireFile().change((content) => content.write(copy, position))
       return copy.length

@@ -4,14 +4,14 @@
 export interface InFlightMessage {
   /** An id that is unique among all messages of the network. */
   readonly id: number
-  /** The sequence number of the message among those that its sender has sent on this connection. */
+  /** The position of the message among those that its sender has sent on this connection, from 1. */
   readonly number: number
   readonly payload: unknown
   readonly sentUs: number
   /** Scheduled time of arrival, or -1 if the message has not left yet. */
   dueUs: number
   /**
-   * Counts how often a user has changed this message by hand. The timer of a manual delay does nothing if
+   * Counts how often the user has changed this message. The timer of a manual delay does nothing if
    * this count has changed since the timer was started.
    */
   manualChangeCount: number
@@ -23,6 +23,7 @@ export interface InFlightMessage {
   onHandled: (() => void) | null
 }
 
+/** A description of a message, for code outside its connection. */
 export interface InFlightMessageView {
   readonly id: number
   readonly from: string
@@ -36,20 +37,29 @@ export interface InFlightMessageView {
   readonly listener: string
   readonly payload: unknown
   readonly sentUs: number
-  /** Time of its arrival; null while it is held. */
+  /** Scheduled time of arrival. It is -1 if the message has not left yet, and null while `held` is set. */
   readonly dueUs: number | null
-  /** Why it waits: the `user` holds it, it is `behind` a held message, or its connection is not usable. */
+  /**
+   * The reason why the message waits, if it does: the `user` holds it, it is `behind` a held message, its
+   * link is `cut`, or its connection is still `connecting`.
+   */
   readonly held: 'user' | 'behind' | 'cut' | 'connecting' | null
 }
 
 /**
- * `deliver`: the message arrives now, with all before it on its connection. `hold`: it waits until it is
- * delivered or dropped. `break`: the connection breaks, and all messages on it are lost.
+ * An action of the user on a message.
+ *
+ * - `drop`: only this message is lost.
+ * - `deliver`: it arrives now, after all earlier messages on its connection.
+ * - `hold`: it waits for the user's next action on it.
+ * - `break`: its connection breaks, and all messages on that connection are lost.
+ * - `delay`: it arrives `byUs` later.
  */
 export type InFlightMessageAction =
   | { readonly type: 'drop' | 'deliver' | 'hold' | 'break' }
   | { readonly type: 'delay'; readonly byUs: number }
 
+/** Observes every message of a network. */
 export interface NetworkWatcher {
   sent(inFlight: InFlightMessageView): void
   /**
@@ -58,6 +68,6 @@ export interface NetworkWatcher {
    * @returns the payload to deliver: the original or a replacement.
    */
   handles(inFlight: InFlightMessageView): unknown
-  /** The message will never arrive. */
+  /** Called if the message will never arrive. */
   lost(id: number): void
 }

@@ -16,21 +16,21 @@ export interface LogFilePart {
   readonly offset: number
   readonly bytes: Uint8Array
   /**
-   * The log position of a record. A header has that of the record before it, and a sync mark has the last one
-   * that was synced.
+   * A position in the log. A record has its own position. A header has the position of the last record before
+   * its segment. A sync mark has the position of the last record that was synced.
    */
   readonly position: number
 }
 
 /**
- * Reads the bytes of a log, for observers and for faults. It knows only the format, and asks the running log
- * nothing. It stops before the first part that is invalid or missing, and later goes on from there.
+ * Reads the bytes of a log, for observers and for faults. It reads only the files, and never the
+ * state of the running log.
  */
 export class LogFileReader {
   readonly #files: Pick<FileSystem, 'read' | 'size' | 'list'>
   readonly #log: Pick<WalOptions, 'directory' | 'owner'>
   /** The number of the oldest segment when the reader was created, or null if there was none. */
-  readonly #firstNumber: number | null
+  readonly #firstSegmentNumber: number | null
   #segment: { readonly number: number; readonly file: string; readonly salt: number } | null = null
   #offset = 0
   #position = 0
@@ -42,15 +42,16 @@ export class LogFileReader {
     this.#files = files
     this.#log = log
     const numbers = files.size(log.directory) === null ? [] : listSegmentNumbers(files, log.directory)
-    this.#firstNumber = numbers.length === 0 ? null : Math.min(...numbers)
+    this.#firstSegmentNumber = numbers.length === 0 ? null : Math.min(...numbers)
   }
 
   /** Whether the log still begins with the segment at which this reader began. */
   get hasSameStart(): boolean {
-    const first = this.#firstNumber
+    const first = this.#firstSegmentNumber
     return first !== null && this.#files.size(segmentFile(this.#log.directory, first)) !== null
   }
 
+  /** Yields the parts that were not read yet, up to the first one that is invalid or missing. */
   *readNew(): Generator<LogFilePart, void> {
     for (;;) {
       yield* this.#readRecords()
@@ -77,7 +78,7 @@ export class LogFileReader {
   }
 
   #beginNextSegment(): LogFilePart | null {
-    const number = this.#segment === null ? this.#firstNumber : this.#segment.number + 1
+    const number = this.#segment === null ? this.#firstSegmentNumber : this.#segment.number + 1
     if (number === null) return null
     const file = segmentFile(this.#log.directory, number)
     if (this.#files.size(file) === null) return null

@@ -1,6 +1,6 @@
 import type { InFlightMessageView } from './in-flight-message.ts'
 
-/** The latencies and timeouts of a network, in microseconds. They are drawn anew for every run. */
+/** The latencies and timeouts of a network, in microseconds. */
 export interface NetworkTimingModel {
   /** Range of the one-way latency of most messages. */
   readonly latencyUs: readonly [number, number]
@@ -20,7 +20,10 @@ export interface NetworkTimingModel {
   readonly distanceUs?: (a: string, b: string) => number
 }
 
-/** Decides what a message costs besides its latency. Simulations of performance and narrow links have one. */
+/**
+ * Decides what a message costs besides its latency. A network has such a model in performance simulations,
+ * and when a fault makes a link *narrow*, which means that it limits the link's bandwidth.
+ */
 export interface TransmissionCostModel {
   /**
    * Takes a message from its sender, and calls `leave` when its latency begins. Messages between the same two
@@ -32,9 +35,9 @@ export interface TransmissionCostModel {
     message: Pick<InFlightMessageView, 'from' | 'to' | 'listener' | 'payload'>,
     leave: () => void,
   ): (() => void) | null
-  /** Returns how many bytes wait for a narrow link. */
+  /** Returns how many bytes are queued at a narrow link. */
   waitingBytes(from: string, to: string): number
-  /** Returns how many bytes have passed a narrow link, also those of a message that is not complete yet. */
+  /** Returns how many bytes have passed a narrow link, including those of a partly sent message. */
   passedBytes(from: string, to: string): number
 }
 

@@ -11,7 +11,7 @@ import type { SimProcess } from './process.ts'
 import type { Rng } from './rng.ts'
 import type { VirtualTimeScheduler } from './scheduler.ts'
 
-/** Greatest latency, however much a link is slowed down. */
+/** The factor of `Network.slow` raises a latency to at most this value. */
 const LATENCY_US_MAX = 5_000_000
 /** A slow message takes up to this many times the usual latency. */
 export const SLOW_MESSAGE_FACTOR_MAX = 10
@@ -29,17 +29,17 @@ export class Network {
   readonly #cuts = new Set<string>()
   readonly #slowFactors = new Map<string, number>()
   readonly #extraUs = new Map<string, number>()
-  /** The processes whose names get no answer from the name servers. */
+  /** The processes whose names cannot be looked up, because DNS does not answer. */
   readonly deadNames = new Set<string>()
-  /** The names that each incarnation of a process has looked up. It keeps their last good addresses. */
-  readonly #lookedUp = new Set<string>()
+  /** The names whose addresses each incarnation of a process knows, as keys made by `lookupKey`. */
+  readonly #knownAddresses = new Set<string>()
   readonly #connections = new Set<SimConnection>()
   /** Number of messages that have arrived. */
   delivered = 0
   /** Observes every message, for runs that are displayed to a user. */
   watcher: NetworkWatcher | null = null
   /** If null, messages cost nothing but their latency. */
-  transit: TransmissionCostModel | null = null
+  costModel: TransmissionCostModel | null = null
   #lastMessageId = 0
 
   constructor(scheduler: VirtualTimeScheduler, rng: Rng, model: NetworkTimingModel = LAN_TIMING_MODEL) {
@@ -68,7 +68,7 @@ export class Network {
   resolveAddress: (from: string, to: string) => string = (_, to) => to
 
   /**
-   * Connects to a listener of another process. That process sees the caller as `callerName`. Messages
+   * Connects to a listener of another process. That process sees `from` as `diallerName`. Messages
    * that are sent before the connection is open wait until it is.
    */
   dial(
@@ -76,7 +76,7 @@ export class Network {
     to: string,
     listenerName: string,
     handlers: ConnectionEndpointHandlers,
-    callerName = from.name,
+    diallerName = from.name,
   ): SimConnectionEndpoint {
     const connection = new SimConnection(this, this.#scheduler, { from, to, listenerName, handlers })
     this.#connections.add(connection)
@@ -85,18 +85,18 @@ export class Network {
       const listener = this.#listeners.get(`${to}/${listenerName}`)
       return listener?.process.alive ? listener : null
     }
-    connection.dial(callerName, this.#lookedUp.has(lookupKey(from, to)) ? find : null)
+    connection.dial(diallerName, this.#knownAddresses.has(lookupKey(from, to)) ? find : null)
     return connection.dialler
   }
 
-  /** From now on, this incarnation of `process` can dial `name`, also while lookups of that name hang. */
+  /** Gives this incarnation of `process` the address of `name`. It can then dial `name` without DNS. */
   tellAddress(process: SimProcess, name: string): void {
-    this.#lookedUp.add(lookupKey(process, name))
+    this.#knownAddresses.add(lookupKey(process, name))
   }
 
   // Faults.
 
-  /** Messages from `a` do not reach `b` from now on. */
+  /** Cuts the link from `a` to `b`. Messages in the other direction still arrive. */
   cut(a: string, b: string): void {
     this.#cuts.add(linkKey(a, b))
     for (const connection of this.#connections) connection.cutBegan(a, b)
@@ -107,6 +107,7 @@ export class Network {
     for (const connection of this.#connections) connection.cutEnded(a, b)
   }
 
+  /** Ends all cuts, slowdowns, delays and DNS faults. */
   healAll(): void {
     for (const link of [...this.#cuts]) {
       const [a, b] = parseLinkKey(link)
@@ -117,13 +118,13 @@ export class Network {
     this.#extraUs.clear()
   }
 
-  /** Makes messages from `a` to `b` take this many times as long. 1: as usual. */
+  /** Makes messages from `a` to `b` take this many times as long. A factor of 1 ends the fault. */
   slow(a: string, b: string, factor: number): void {
     if (factor === 1) this.#slowFactors.delete(linkKey(a, b))
     else this.#slowFactors.set(linkKey(a, b), factor)
   }
 
-  /** Makes messages from `a` to `b` take this much longer. 0: as usual. */
+  /** Makes messages from `a` to `b` take this much longer. A delay of 0 ends the fault. */
   delay(a: string, b: string, extraUs: number): void {
     if (extraUs === 0) this.#extraUs.delete(linkKey(a, b))
     else this.#extraUs.set(linkKey(a, b), extraUs)
@@ -141,7 +142,7 @@ export class Network {
     for (const connection of [...this.#connections]) if (connection.joins(a, b)) connection.break('reset')
   }
 
-  /** Lets the open connections that match go silent for ever. New ones work. */
+  /** Makes the matching open connections drop all messages from now on. New connections still work. */
   forgetConnections(matches: (ends: readonly string[], listenerName: string) => boolean): void {
     for (const connection of [...this.#connections]) connection.forgetIf(matches)
   }
@@ -153,7 +154,7 @@ export class Network {
     return [...this.#connections].flatMap((connection) => connection.messagesInFlight())
   }
 
-  /** The links that are cut or slower than usual. */
+  /** Lists the links that `cut` or `slow` has affected. It ignores `delay`. */
   faults(): { from: string; to: string; cut: boolean; slow: number }[] {
     return [...new Set([...this.#cuts, ...this.#slowFactors.keys()])].sort().map((link) => {
       const [from, to] = parseLinkKey(link)
@@ -161,12 +162,12 @@ export class Network {
     })
   }
 
-  /** Applies a user's action to a message in flight. @returns why that is impossible, or null on success. */
+  /** Applies a user's action to a message in flight. Returns why that is impossible, or null on success. */
   applyManualAction(id: number, action: InFlightMessageAction): string | null {
     for (const connection of this.#connections) {
       const outcome = connection.applyManualAction(id, action)
       if (outcome === 'applied') return null
-      if (outcome === 'not-deliverable') return 'its link is cut, or not yet open'
+      if (outcome === 'not-deliverable') return 'its link is cut, or its connection is not yet open'
     }
     return 'it is no longer on its way'
   }
@@ -192,7 +193,7 @@ export class Network {
     return extraUs + Math.max(us, Math.min(us * (this.#slowFactors.get(linkKey(a, b)) ?? 1), LATENCY_US_MAX))
   }
 
-  /** How long a cut or a silence must last before an end closes the connection. */
+  /** Draws how long a cut or a silence must last before an end closes the connection. */
   drawBreakAfterUs(): number {
     const [from, to] = this.model.breakAfterUs
     return this.#rng.scale(from, to)

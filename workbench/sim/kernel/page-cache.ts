@@ -6,7 +6,12 @@ import type { Rng } from './rng.ts'
 
 /** A disk writes a sector whole or not at all. */
 const SECTOR_BYTES = 512
+/** The share of power cuts before which a file's sectors were written back out of order. */
+const OUT_OF_ORDER_SHARE = 0.5
+/** The probability that such a sector, or an unsynced change of a directory, survives a power cut. */
+const SURVIVAL_PROBABILITY = 0.5
 
+/** A file or a directory, with its two states and the changes that are not synced yet. */
 abstract class CachedInode<State> {
   cached: State
   durable: State
@@ -28,9 +33,9 @@ abstract class CachedInode<State> {
    * Begins a sync, and returns a function that ends it. Only changes from before this call become durable.
    */
   beginSync(): () => void {
-    const covered = this.#changeCount
+    const changeCountAtBegin = this.#changeCount
     return () => {
-      const count = this.unsynced.length - (this.#changeCount - covered)
+      const count = this.unsynced.length - (this.#changeCount - changeCountAtBegin)
       for (const apply of this.unsynced.splice(0, count)) apply(this.durable)
     }
   }
@@ -72,8 +77,9 @@ export class SimFile extends CachedInode<FileContent> {
   }
 
   /**
-   * Keeps the first few unsynced changes. Half of the time it also keeps random sectors of the later ones,
-   * because a system writes its cache in any order. So a write may be torn, or lie behind a hole.
+   * Simulates a power cut. A random prefix of the unsynced changes survives. Random sectors of the later ones
+   * may survive too, because an operating system writes its cache back in any order. So a write may be torn,
+   * or survive although an earlier write is lost.
    *
    * @param rng - null if nothing unsynced is kept.
    */
@@ -81,9 +87,9 @@ export class SimFile extends CachedInode<FileContent> {
     if (this.unsynced.length === 0) return
     if (rng !== null) {
       for (const apply of this.unsynced.slice(0, rng.below(this.unsynced.length + 1))) apply(this.durable)
-      const newest = rng.chance(0.5) ? this.cached.bytes : new Uint8Array(0)
+      const newest = rng.chance(OUT_OF_ORDER_SHARE) ? this.cached.bytes : new Uint8Array(0)
       for (let at = 0; at < newest.length; at += SECTOR_BYTES)
-        if (rng.chance(0.5)) this.durable.write(newest.subarray(at, at + SECTOR_BYTES), at)
+        if (rng.chance(SURVIVAL_PROBABILITY)) this.durable.write(newest.subarray(at, at + SECTOR_BYTES), at)
     }
     this.unsynced = []
     this.cached = new FileContent(this.durable.bytes.slice())
@@ -102,13 +108,17 @@ export class SimDirectory extends CachedInode<Map<string, SimInode>> {
     super(new Map(entries), new Map(entries))
   }
 
-  /** Keeps a random part of the unsynced creations, renames and deletions, here and in everything below. */
+  /**
+   * Simulates a power cut for this directory and all that it contains. A random part of the unsynced
+   * creations, renames and deletions survives, or none if `rng` is null.
+   */
   cutPower(rng: Rng | null): void {
-    for (const apply of this.unsynced.splice(0)) if (rng?.chance(0.5)) apply(this.durable)
+    for (const apply of this.unsynced.splice(0)) if (rng?.chance(SURVIVAL_PROBABILITY)) apply(this.durable)
     this.cached = new Map(this.durable)
     for (const inode of this.cached.values()) inode.cutPower(rng)
   }
 
+  /** Returns a deep copy of what is synced. */
   copy(): SimDirectory {
     return new SimDirectory(Array.from(this.durable, ([name, inode]) => [name, inode.copy()]))
   }

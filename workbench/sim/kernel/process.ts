@@ -29,12 +29,12 @@ export interface SimKernelServices {
   /** An unexpected error was thrown: a broken invariant or another bug. The process has ended. */
   onBug(process: SimProcess, error: unknown): void
   /** A hook for invariant checks. It is called each time that a process has run an action. */
-  ran?(process: SimProcess): void
+  afterAction?(process: SimProcess): void
 }
 
 /**
  * A process of a simulated cluster. It can crash and restart, pause while its clock keeps running, or be
- * slow, and its clock has its own rate. All its code runs inside `run`. Work that an incarnation has
+ * slow, and its clock has its own rate. Its code runs in *actions* (see `run`). Work that an incarnation has
  * scheduled is cancelled when that incarnation ends.
  */
 export class SimProcess {
@@ -55,7 +55,8 @@ export class SimProcess {
   readonly #pauseReasons = new Set<PauseReason>()
   #throttle: { readonly runUs: number; readonly everyUs: number } | null = null
   #cpuUs = 0
-  #suspendedAtUs: number | null = null
+  /** The true time at which the current suspension began, or null if the machine is awake. */
+  #suspendedSinceUs: number | null = null
   /** The length of all suspensions that have ended. */
   #suspendedUs = 0
   /** The time of the monotonic clock at the last suspension, or null if this incarnation has had none. */
@@ -64,12 +65,13 @@ export class SimProcess {
   #busyUntilUs = 0
   #costUs = 0
   #clockRate = 1
+  /** The monotonic clock and `awakeUs`, when the rate of the clock last changed. */
   #clockUs = 0
   #clockSinceUs = 0
   #wallSkewMs = 0
   /**
-   * The lowest skew of any wall time that the process has used. It is negative if that time was ever behind,
-   * and otherwise 0.
+   * The furthest that a wall time used by this process has ever been behind `unskewedWallMs`, as a negative
+   * number. It is 0 if no such time was behind.
    */
   leastWallSkewMs = 0
   readonly #iterationUs: number
@@ -105,7 +107,7 @@ export class SimProcess {
     return this.#alive && this.#pausedActions === null && this.#costUs === 0 && this.#throttle === null
   }
 
-  /** The CPU time that the process has used. Only `slowDown` and `occupy` make its work take any. */
+  /** The CPU time that the process has used. Work takes no time, except through `slowDown` and `occupy`. */
   cpuMs(): number {
     return this.#cpuUs / 1000
   }
@@ -118,7 +120,7 @@ export class SimProcess {
     this.#alive = true
     this.incarnation++
     this.note('start')
-    this.#guarded(main)
+    this.#runGuarded(main)
   }
 
   /**
@@ -165,17 +167,17 @@ export class SimProcess {
 
   /** Suspends the machine until `wake`. The process and its monotonic clock stop, but not its wall clock. */
   suspend(): void {
-    if (!this.#alive || this.#suspendedAtUs !== null) return
-    this.#suspendedAtUs = this.kernel.scheduler.nowUs
+    if (!this.#alive || this.#suspendedSinceUs !== null) return
+    this.#suspendedSinceUs = this.kernel.scheduler.nowUs
     this.suspendedAtMs = this.nowMs()
     this.pause('suspend')
   }
 
   wake(): void {
-    if (this.#suspendedAtUs === null) return
+    if (this.#suspendedSinceUs === null) return
     // The clock gains a microsecond, so that observers can tell the times before and after the suspension.
-    this.#suspendedUs += this.kernel.scheduler.nowUs - this.#suspendedAtUs - 1
-    this.#suspendedAtUs = null
+    this.#suspendedUs += this.kernel.scheduler.nowUs - this.#suspendedSinceUs - 1
+    this.#suspendedSinceUs = null
     this.resume('suspend')
   }
 
@@ -208,20 +210,20 @@ export class SimProcess {
     return fromUs
   }
 
-  /** The time until the process has done the work that it has. */
+  /** The time for which the process will still be busy. */
   get busyForUs(): number {
     return Math.max(0, this.#busyUntilUs - this.kernel.scheduler.nowUs)
   }
 
   /**
-   * Runs an action in the middle of long work, once the time passed to `occupy` so far is over. It is dropped
-   * if the process is paused or has ended by then.
+   * Runs an action in the middle of long work: after the work that `occupy` has added so far, and before any
+   * that it adds later. The action is dropped if the process is paused or has ended by then.
    */
-  inWork(action: () => void): void {
+  runDuringWork(action: () => void): void {
     const { incarnation } = this
     this.kernel.scheduler.after(this.busyForUs, () => {
       if (this.incarnation === incarnation && this.#alive && this.#pausedActions === null)
-        this.#guarded(action)
+        this.#runGuarded(action)
     })
   }
 
@@ -229,23 +231,23 @@ export class SimProcess {
    * Does work in a pool thread, which goes on while the process is paused or busy. The process gets the
    * result as soon as it runs. If the incarnation ends first, the promise never settles.
    *
-   * @param wait - calls `end` at the moment when the work takes effect.
+   * @param wait - simulates the duration of the work. When it calls `end`, `work` runs.
    */
   async inPoolThread<Result>(work: () => Result, wait: (end: () => void) => void): Promise<Result> {
     const { incarnation } = this
-    const isOver = () => this.incarnation !== incarnation || !this.#alive
+    const hasEnded = () => this.incarnation !== incarnation || !this.#alive
     const outcome = await new Promise<{ result: Result } | { error: unknown }>((resolve) =>
       wait(() => {
-        if (isOver()) return
-        const done = attempt(work)
+        if (hasEnded()) return
+        const workOutcome = attempt(work)
         this.run(() => {
-          resolve(done)
-          this.kernel.scheduler.expectPromises(() => isOver() || this.kernel.ran?.(this))
+          resolve(workOutcome)
+          this.kernel.scheduler.expectPromises(() => hasEnded() || this.kernel.afterAction?.(this))
         })
       }),
     )
     // The event that has resolved the promise may have gone on to crash the process.
-    if (isOver()) return new Promise(() => {})
+    if (hasEnded()) return new Promise(() => {})
     if ('error' in outcome) throw outcome.error
     return outcome.result
   }
@@ -269,7 +271,7 @@ export class SimProcess {
       if (phaseUs >= runUs) this.#busyUntilUs = Math.max(this.#busyUntilUs, nowUs - phaseUs + everyUs)
     }
     if (this.#costUs === 0 && this.#busyUntilUs <= nowUs) {
-      this.#guarded(action)
+      this.#runGuarded(action)
       return
     }
     this.#busyUntilUs = Math.max(this.#busyUntilUs, nowUs) + this.#costUs
@@ -278,19 +280,19 @@ export class SimProcess {
       if (this.incarnation !== incarnation || !this.#alive) return
       this.#cpuUs += costUs
       if (this.#pausedActions !== null) this.#pausedActions.push(action)
-      else this.#guarded(action)
+      else this.#runGuarded(action)
     })
   }
 
-  #guarded(action: () => void): void {
+  #runGuarded(action: () => void): void {
     const outermost = !this.#isInAction
     this.#isInAction = true
     if (this.usesPromises) this.kernel.scheduler.expectPromises()
     try {
       action()
-      this.kernel.ran?.(this)
+      this.kernel.afterAction?.(this)
       if (outermost && this.#iterationUs === 0 && this.#iterationEndCallbacks.length > 0)
-        this.#endIterations()
+        this.#endIterationsUntilIdle()
     } catch (error) {
       this.bug(error)
     } finally {
@@ -328,20 +330,20 @@ export class SimProcess {
     }
   }
 
-  #endIterations(): void {
+  #endIterationsUntilIdle(): void {
     for (let iterations = 0; this.#iterationEndCallbacks.length > 0; iterations++) {
       if (iterations === ITERATIONS_MAX)
-        throw new Error(`${this.name}: ${iterations} iterations, and no end to them`)
+        throw new Error(`${this.name}: endless loop, ${iterations} iterations at the same time`)
       this.#endIteration()
-      this.kernel.ran?.(this)
+      this.kernel.afterAction?.(this)
     }
   }
 
   // Time.
 
-  /** The true time for which the machine has not been suspended. */
+  /** The true time since the run began, minus the time for which the machine was suspended. */
   get awakeUs(): number {
-    return (this.#suspendedAtUs ?? this.kernel.scheduler.nowUs) - this.#suspendedUs
+    return (this.#suspendedSinceUs ?? this.kernel.scheduler.nowUs) - this.#suspendedUs
   }
 
   /** Time in ms on the process's own monotonic clock. */
@@ -359,7 +361,7 @@ export class SimProcess {
     return Math.floor(WALL_START_MS + this.nowMs() + suspendedMs)
   }
 
-  /** Creates the clock that real code measures leases with, on top of this machine's two clocks. */
+  /** Creates the clock with which production code measures leases. It reads `nowMs` and `wallMs`. */
   newClock(): SuspendDetector {
     return new SuspendDetector({ monotonicMs: () => this.nowMs(), wallMs: () => this.wallMs() })
   }
@@ -377,7 +379,7 @@ export class SimProcess {
     this.note('clock rate', () => `${rate}`)
   }
 
-  /** Notes that the process uses a wall time that is `offsetMs` behind its own clock. */
+  /** Records in `leastWallSkewMs` that the process uses a time that is `offsetMs` behind its `wallMs`. */
   noteWallOffset(offsetMs: number): void {
     this.leastWallSkewMs = Math.min(this.leastWallSkewMs, this.#wallSkewMs - Math.ceil(offsetMs))
   }
@@ -391,19 +393,20 @@ export class SimProcess {
    * Timers of this incarnation for synchronous code. They end with the incarnation, wait while the process is
    * paused, and run by its own clock.
    */
-  readonly timers: Timers = this.#createTimers({ settles: false })
+  readonly timers: Timers = this.#createTimers({ usesPromises: false })
 
   /** Timers of this incarnation for code that works with promises. */
-  readonly promiseTimers: Timers = this.#createTimers({ settles: true })
+  readonly promiseTimers: Timers = this.#createTimers({ usesPromises: true })
 
-  #createTimers({ settles }: Pick<TimerOptions, 'settles'>): Timers {
+  #createTimers({ usesPromises }: Pick<TimerOptions, 'usesPromises'>): Timers {
     return {
       nowMs: () => this.nowMs(),
-      after: (ms, run) => new ProcessTimer(this, { ms, run, repeats: false, settles }),
-      every: (ms, run) => new ProcessTimer(this, { ms, run, repeats: true, settles }),
+      after: (ms, run) => new ProcessTimer(this, { ms, run, repeats: false, usesPromises }),
+      every: (ms, run) => new ProcessTimer(this, { ms, run, repeats: true, usesPromises }),
     }
   }
 
+  /** Adds an event of this process to the trace. */
   note(what: string, details?: () => string): void {
     this.kernel.trace.add(this.kernel.scheduler.nowUs, this.name, what, details)
   }
@@ -425,7 +428,7 @@ interface TimerOptions {
    * Whether the timer's callback may resolve or reject promises, so that the scheduler must run their
    * callbacks afterwards.
    */
-  readonly settles: boolean
+  readonly usesPromises: boolean
 }
 
 /**
@@ -472,11 +475,11 @@ class ProcessTimer implements TimerHandle {
       this.#pending = this.#process.kernel.scheduler.after(leftUs, this.#fire)
       return
     }
-    const { run, repeats, settles } = this.#options
+    const { run, repeats, usesPromises } = this.#options
     // If the process was paused, the ticks that it missed are not repeated. The timer fires only once for all
     // of them.
     if (repeats) this.#pending = this.#schedule()
     run()
-    if (settles) this.#process.kernel.scheduler.expectPromises()
+    if (usesPromises) this.#process.kernel.scheduler.expectPromises()
   }
 }

@@ -1,5 +1,6 @@
-const FNV_OFFSET_BASIS = 0x811c9dc5
-const FNV_PRIME = 0x01000193
+/** The constants of the 32-bit FNV-1a hash. */
+export const FNV_OFFSET_BASIS = 0x811c9dc5
+export const FNV_PRIME = 0x01000193
 
 /**
  * A seeded random number generator (mulberry32): the same seed gives the same numbers on every machine.
@@ -38,7 +39,7 @@ export class Rng {
     return this.fraction()
   }
 
-  /** A whole number below `count`. */
+  /** A whole number from 0 to `count - 1`. */
   below(count: number): number {
     return Math.floor(this.fraction() * count)
   }
@@ -49,8 +50,8 @@ export class Rng {
   }
 
   /**
-   * A whole number on a logarithmic scale: it is as likely between 1 and 10 as between 10 and 100. This suits
-   * durations of unknown magnitude.
+   * A whole number from `from` to `to` on a logarithmic scale: it is as likely between 1 and 10 as between 10
+   * and 100. This suits durations of unknown magnitude. `from` must be above 0.
    */
   scale(from: number, to: number): number {
     return Math.round(from * (to / from) ** this.fraction())

@@ -3,7 +3,9 @@ import type { TimerHandle } from '../../../protocol/timers.ts'
 /** Something that happens at one moment of virtual time. */
 class ScheduledEvent implements TimerHandle {
   readonly atUs: number
+  /** Orders the events of one moment. */
   readonly order: number
+  /** The action, or null once the event has run or was cancelled. */
   run: (() => void) | null
 
   constructor(atUs: number, order: number, run: () => void) {
@@ -35,8 +37,9 @@ export class VirtualTimeScheduler {
   #order = 0
   #hasPromises = false
   #afterPromises: (() => void)[] = []
+  /** A binary min-heap. The casts of its elements are safe, because each index is below its length. */
   readonly #heap: ScheduledEvent[] = []
-  /** Number of events so far. */
+  /** The number of events that have run. */
   count = 0
   /**
    * An optional function that waits until no promise callback is left to run. If null, the scheduler waits
@@ -48,6 +51,7 @@ export class VirtualTimeScheduler {
     return this.#nowUs
   }
 
+  /** The number of queued events. It includes cancelled events that were not removed yet. */
   get pending(): number {
     return this.#heap.length
   }
@@ -73,7 +77,7 @@ export class VirtualTimeScheduler {
   }
 
   /**
-   * Runs the next event. Call `runPromises` after it.
+   * Runs the next event. If `hasPromises` is true afterwards, call `runPromises`.
    *
    * @returns false if no event is scheduled up to `untilUs`.
    */
@@ -126,7 +130,7 @@ export class VirtualTimeScheduler {
     if (!stop()) this.#nowUs = Math.max(this.#nowUs, untilUs)
   }
 
-  /** Lets time pass up to this moment or to the next event, whichever comes first. Nothing runs. */
+  /** Advances the time to `untilUs` or to the next event, whichever comes first. No event runs. */
   pass(untilUs: number): void {
     while (this.#heap[0]?.run === null) this.#pop()
     const nextUs = this.#heap[0]?.atUs ?? Number.POSITIVE_INFINITY

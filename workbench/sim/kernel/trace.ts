@@ -1,3 +1,5 @@
+import { FNV_OFFSET_BASIS, FNV_PRIME } from './rng.ts'
+
 /** Receives the trace of a run, line by line. */
 export type TraceLineCallback = (atUs: number, who: string, what: string) => void
 
@@ -7,7 +9,7 @@ export type TraceLineCallback = (atUs: number, who: string, what: string) => voi
  * callback does not change the hash.
  */
 export class HashedEventTrace {
-  #hashHigh = 0x811c9dc5
+  #hashHigh = FNV_OFFSET_BASIS
   #hashLow = 0x1b873593
   readonly #idsByName = new Map<string, number>()
   #onLine: TraceLineCallback | null
@@ -29,7 +31,7 @@ export class HashedEventTrace {
     this.#onLine?.(atUs, who, describe())
   }
 
-  /** Sends the callback one last line. Later events are still hashed. */
+  /** Sends the callback one last line, and detaches it. Later events are still hashed. */
   endWith(atUs: number, who: string, text: string): void {
     this.#onLine?.(atUs, who, text)
     this.#onLine = null
@@ -40,9 +42,9 @@ export class HashedEventTrace {
     return hex(this.#hashHigh) + hex(this.#hashLow)
   }
 
-  /** The high half is FNV-1a. The low half rotates and multiplies, like MurmurHash3. */
+  /** Adds a number to the hash. The high half works like FNV-1a, and the low half like MurmurHash3. */
   #mix(n: number): void {
-    this.#hashHigh = Math.imul(this.#hashHigh ^ n, 0x01000193)
+    this.#hashHigh = Math.imul(this.#hashHigh ^ n, FNV_PRIME)
     this.#hashLow = Math.imul((this.#hashLow << 13) | (this.#hashLow >>> 19), 5) ^ (n + 0x52dce729)
   }
 

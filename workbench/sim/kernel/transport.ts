@@ -3,14 +3,14 @@ import type { ConnectionEndpointHandlers, SimConnectionEndpoint } from './connec
 import type { Network } from './network.ts'
 import type { SimProcess } from './process.ts'
 
-/** The silence limit of a connection whose handshake took no time. */
+/** How long a sender waits on a silent connection before it closes it. The handshake counts as instant. */
 const SILENCE_LIMIT_MS = silenceLimitMs(0)
 
 /**
- * Events of a node's transport. They are `TransportEvents` of protocol/transport.ts, with any value as a
- * payload.
+ * The events of a simulated transport. They are like `TransportEvents` in protocol/transport.ts, but a
+ * payload may be any value.
  */
-interface MessageEvents {
+interface SimTransportEvents {
   onPayload(from: string, payload: unknown): void
   onDown(peer: string, reason: string, isRefused?: boolean): void
 }
@@ -20,6 +20,7 @@ interface MessageEvents {
  * it.
  */
 export interface MessageFaultRates {
+  /** Share of messages that arrive a second time, up to `lateUs` later. */
   readonly duplicate: number
   /**
    * Share of messages that arrive up to `lateUs` late. They may arrive after later messages, or after their
@@ -27,10 +28,11 @@ export interface MessageFaultRates {
    */
   readonly late: number
   readonly lateUs: number
+  /** Share of messages that never arrive. */
   readonly lose: number
   /**
    * A counter that `dropLate` increases. A delayed or duplicated message is dropped if the counter has
-   * changed since it was sent.
+   * changed since the message was sent.
    */
   readonly dropLateCount?: number
 }
@@ -72,11 +74,11 @@ export class SimTransport {
   readonly #process: SimProcess
   readonly #listenerName: string
   /**
-   * A client has a new name in each incarnation, as in production, so that replies to an earlier incarnation
-   * do not reach the next one.
+   * The name that peers see. A client has a new name in each incarnation, as in production, so that replies
+   * to an earlier incarnation do not reach the next one.
    */
   readonly #self: string
-  readonly #events: MessageEvents
+  readonly #events: SimTransportEvents
   readonly #dialled = new Map<string, SimConnectionEndpoint>()
   readonly #accepted = new Map<string, SimConnectionEndpoint>()
   readonly #silenceDetectors = new WeakMap<SimConnectionEndpoint, SilenceDetector>()
@@ -85,11 +87,11 @@ export class SimTransport {
   constructor(options: {
     network: Network
     process: SimProcess
-    /** Name of the listener that all nodes of this kind have, `peer` for example. */
+    /** The name of the listener that this transport dials, and opens if it `listens`, such as `peer`. */
     listener: string
-    /** True for servers, false for clients. */
+    /** Whether the process accepts connections. A client does not. */
     listens: boolean
-    events: MessageEvents
+    events: SimTransportEvents
     messageFaults?: MessageFaultRates | null
     /** The name that peers see. Default: the process's name, plus the incarnation number for a client. */
     self?: string
@@ -162,7 +164,8 @@ export class SimTransport {
       connection = this.#dial(to)
       this.#dialled.set(to, connection)
     }
-    // Keep-alives are not simulated. So we watch only a forgotten connection, on which none would arrive.
+    // Keep-alives are not simulated, so a healthy connection could look silent. Therefore only a connection
+    // that a firewall has forgotten gets a silence detector.
     if (connection.isForgotten) this.#silenceDetectorOf(connection).onSent()
     return connection
   }

@@ -11,7 +11,7 @@ const POLL_S = 0.1
 export interface SimWorldOptions {
   readonly rng: Rng
   readonly trace?: HashedEventTrace
-  /** Default: `LAN_TIMING_MODEL`. */
+  /** The latencies and timeouts of the network. Default: `LAN_TIMING_MODEL`. */
   readonly network?: NetworkTimingModel
   /** See `SimKernelServices.iterationUs`. */
   readonly iterationUs?: number
@@ -22,7 +22,7 @@ export interface SimWorldOptions {
  *
  * @example
  * const world = new SimWorld({ rng: new Rng(7) })
- * const [a, b] = ['a', 'b'].map((name) => world.addProcess(name))
+ * for (const name of ['a', 'b']) world.addProcess(name)
  * world.cut('a', 'b')
  * await world.runForSeconds(5)
  */
@@ -39,18 +39,18 @@ export class SimWorld {
   constructor({
     rng,
     trace = new HashedEventTrace(),
-    network = LAN_TIMING_MODEL,
+    network: timingModel = LAN_TIMING_MODEL,
     iterationUs,
   }: SimWorldOptions) {
     this.rng = rng
     this.trace = trace
-    this.network = new Network(this.scheduler, rng.fork('network'), network)
+    this.network = new Network(this.scheduler, rng.fork('network'), timingModel)
     this.#kernel = {
       scheduler: this.scheduler,
       trace,
       ...(iterationUs === undefined ? {} : { iterationUs }),
       onBug: (process, error) => this.onBug(process, error),
-      ran: (process) => this.onRan(process),
+      afterAction: (process) => this.afterAction(process),
     }
   }
 
@@ -79,7 +79,7 @@ export class SimWorld {
     for (const other of this.processes.keys()) if (other !== name) this.cut(name, other)
   }
 
-  /** Removes all cuts and delays from the links. */
+  /** Ends all cuts, slowdowns, delays and DNS faults. */
   heal(): void {
     this.network.healAll()
   }
@@ -92,7 +92,7 @@ export class SimWorld {
     return scheduler.runUntil(scheduler.nowUs + seconds * 1e6, () => this.isOver)
   }
 
-  /** Advances virtual time until a condition holds. @returns false if it did not hold within `seconds`. */
+  /** Advances virtual time until a condition holds. Returns false if `seconds` pass or the run ends first. */
   async until(holds: () => boolean, seconds = 60): Promise<boolean> {
     const { scheduler } = this
     const giveUpUs = scheduler.nowUs + seconds * 1e6
@@ -103,13 +103,13 @@ export class SimWorld {
     return !this.isOver
   }
 
-  /** True once the run has ended. Later events are irrelevant. */
+  /** Whether the run has ended, which stops `runForSeconds` and `until`. A subclass decides when it ends. */
   protected get isOver(): boolean {
     return false
   }
 
   /** Called after each action of a process. */
-  protected onRan(_process: SimProcess): void {}
+  protected afterAction(_process: SimProcess): void {}
 
   protected onBug({ name }: SimProcess, error: unknown): void {
     this.bugs.push({ process: name, error })

@@ -13,11 +13,13 @@ import { CLUSTER_ZNODE_PATHS } from '../../../runtime/cluster-znodes.ts'
 import { deriveZnodeAuthAndAcl } from '../../../runtime/security/znode-access.ts'
 import type { LocalCluster } from '../../../server/node/local/local-cluster.ts'
 
+/** The wait before a failed request is sent again. */
 const RETRY_MS = 500
 /**
  * The poll interval. Polling more often would take noticeable CPU time from the cluster on a small machine.
  */
 const POLL_MS = 200
+/** The time limit for the retries of one request, and for `waitForSlotMoves`. */
 const TIMEOUT_MS = 120_000
 
 export class LocalOperator {
@@ -37,6 +39,7 @@ export class LocalOperator {
     return this.#retry(() => submitChainCountOrder(this.#client, count))
   }
 
+  /** Orders a slot move, and does not wait for it. */
   async moveSlots(order: Omit<SlotMoveOrder, 'name'>): Promise<void> {
     await this.#retry(() => this.#client.multi([stepToCreateSlotMoveOrder(order)]))
   }
@@ -49,6 +52,7 @@ export class LocalOperator {
     )
   }
 
+  /** Polls until a condition holds. At the time limit, it throws an error that begins with `problem`. */
   async #until(problem: string, holds: () => Promise<boolean>): Promise<void> {
     const endMs = performance.now() + TIMEOUT_MS
     while (performance.now() < endMs) {
@@ -62,7 +66,10 @@ export class LocalOperator {
     return this.#client.close()
   }
 
-  /** Retries a request while the coordinators are unavailable. */
+  /**
+   * Retries a request after any coordinator error except `CLOSED`, for up to `TIMEOUT_MS`. After an
+   * indefinite error, the request may therefore take effect twice.
+   */
   async #retry<Result>(request: () => Promise<Result>): Promise<Result> {
     const endMs = performance.now() + TIMEOUT_MS
     for (;;) {

@@ -2,13 +2,14 @@
 import { spawn } from 'node:child_process'
 
 const RUN_MS = 2
-/** No pause is longer, so that the process is slow, and is not taken for dead. */
+/** The longest pause. With longer pauses, the peers of the process could consider it dead instead of slow. */
 const PAUSE_MS_MAX = 250
 
 /**
  * Makes a process `times` times slower. Timers fire late, so the length of each pause is computed from
  * how long the process really ran. The process continues when the caller exits or is killed.
  *
+ * @param options.times - must be greater than 1.
  * @param options.runMs - how long the process runs between two pauses. Default: 2.
  * @returns a function that lets the process run at full speed again.
  */
@@ -16,7 +17,7 @@ export function throttleProcess(
   pid: number,
   { times, runMs = RUN_MS }: { times: number; runMs?: number },
 ): () => void {
-  // The shell waits for the end of its input, which comes when the caller exits.
+  // This shell sends SIGCONT when its input ends, which happens when the caller exits or is killed.
   const guard = spawn('sh', ['-c', `read line; kill -CONT ${pid}`], {
     stdio: ['pipe', 'ignore', 'ignore'],
     detached: true,
@@ -25,14 +26,14 @@ export function throttleProcess(
   /** How long the process must still pause for the time that it has run. */
   let owedMs = 0
   const pause = (ranMs: number) => {
-    if (!signal(pid, 'SIGSTOP')) return stopThrottling()
+    if (!sendSignal(pid, 'SIGSTOP')) return stopThrottling()
     const pausedAtMs = performance.now()
     owedMs = Math.min(owedMs + ranMs * (times - 1), PAUSE_MS_MAX)
     timer = setTimeout(() => run(performance.now() - pausedAtMs), Math.max(0, owedMs))
   }
   const run = (pausedMs: number) => {
     const continuedAtMs = performance.now()
-    signal(pid, 'SIGCONT')
+    sendSignal(pid, 'SIGCONT')
     owedMs -= pausedMs
     // If the pause was too long, the process runs longer in return.
     const forMs = runMs + Math.max(0, -owedMs) / (times - 1)
@@ -41,15 +42,15 @@ export function throttleProcess(
   const stopThrottling = () => {
     clearTimeout(timer)
     if (guard.killed) return
-    signal(pid, 'SIGCONT')
+    sendSignal(pid, 'SIGCONT')
     guard.kill('SIGKILL')
   }
   pause(runMs)
   return stopThrottling
 }
 
-/** @returns false if the process has exited. */
-function signal(pid: number, name: NodeJS.Signals): boolean {
+/** Sends a signal. Returns false if that fails, usually because the process has exited. */
+function sendSignal(pid: number, name: NodeJS.Signals): boolean {
   try {
     return process.kill(pid, name)
   } catch {

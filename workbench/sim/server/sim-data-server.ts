@@ -370,12 +370,14 @@ export class SimDataServer {
         pausesHoldersWithoutLogin: false,
         // Only an extension does long work, during which the server must show that it is alive.
         ...(this.#extension && {
-          onWorkSign: () => process.inWork(() => wiring.agent?.keepAlive()),
+          onWorkSign: () => process.runDuringWork(() => wiring.agent?.keepAlive()),
           workSignCarrier: {
             send: (to, message) =>
-              process.inWork(() => server.outgoing.sender.toServer(to, [{ chain: NO_CHAIN_ID, message }])),
+              process.runDuringWork(() =>
+                server.outgoing.sender.toServer(to, [{ chain: NO_CHAIN_ID, message }]),
+              ),
             setAddress: () => {},
-            isOnlyWay: true,
+            replacesUsualLinks: true,
           },
         }),
       },
@@ -565,8 +567,8 @@ export class SimDataServer {
         transport.sendToClient(to, codec ? encodeServerToClientBatch(messages) : { type: 'server', messages })
         return true
       },
-      waitingBytes: (to) => network.transit?.waitingBytes(this.id, to) ?? 0,
-      receivedBytes: (from) => network.transit?.passedBytes(from, this.id) ?? 0,
+      waitingBytes: (to) => network.costModel?.waitingBytes(this.id, to) ?? 0,
+      receivedBytes: (from) => network.costModel?.passedBytes(from, this.id) ?? 0,
       flush: () => this.#checkConfigsStored(),
       setAddress: () => {},
       close: () => Promise.resolve(),

@@ -62,7 +62,7 @@ export class SimStore extends CrashableStore implements DurableStore {
   }
 
   #crash(): void {
-    const kept = this.#disk.survivors(this.sealed.length)
+    const kept = this.#disk.drawSurvivorCount(this.sealed.length)
     const firstLost = this.sealed[kept]?.number ?? this.sealCount + 1
     // If no batch of the new file survives, the store is empty: `startOver` has dropped the old file.
     if (firstLost <= this.#firstBatchOfNewFile) this.wipe()

@@ -25,10 +25,7 @@ const SEARCHED_CONFIGURATIONS_MAX = 20_000
  * one. The order in the verdict would mislead here: the search stops as soon as a failure is certain, so that
  * order can end long before the operation with the wrong answer.
  */
-export function explainFullHistory(
-  model: CheckerModelName,
-  part: HistoryPartVerdict,
-): ExplanationStep[] {
+export function explainFullHistory(model: CheckerModelName, part: HistoryPartVerdict): ExplanationStep[] {
   if (part.smallest !== null) return unorderedSteps(part.operations, part.smallest)
   return orderedSteps(model, part, part.longestPrefix)
 }

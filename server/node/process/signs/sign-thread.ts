@@ -43,7 +43,7 @@ export class SignThread {
     const encode = (message: WorkSign) =>
       new Uint8Array(encodePeerPayloads([{ chain: NO_CHAIN_ID, message }], clusterId)[0] ?? [])
     return {
-      isOnlyWay: this.#tlsSource !== null || this.#options.transport !== 'tcp',
+      replacesUsualLinks: this.#tlsSource !== null || this.#options.transport !== 'tcp',
       setAddress: (server, address) => void this.#addresses.set(server, address),
       onTick: () => void Atomics.add(this.#ticks, 0, 1),
       send: (server, { isResponsive: _, ...sign }) => {

@@ -63,20 +63,20 @@ describe('a CPU quota', () => {
   test('is refused with a reason on a machine without usable control groups', () => {
     const folder = mkdtempSync(join(tmpdir(), 'catenary-quota-'))
     onTestFinished(() => rmSync(folder, { recursive: true }))
-    const [mounts, ownGroups] = [join(folder, 'mounts'), join(folder, 'groups')]
-    const open = () => openCpuQuotaGroups({ mounts, ownGroups })
+    const [mountsPath, ownGroupsPath] = [join(folder, 'mounts'), join(folder, 'groups')]
+    const open = () => openCpuQuotaGroups({ mountsPath, ownGroupsPath })
 
     // The files that list the mounts and the groups do not exist.
     expect(open).toThrow('CPU cannot be limited: no control group with a cpu controller is mounted')
 
     // They exist, but no control group is mounted.
-    writeFileSync(mounts, '/dev/vda / ext4 rw 0 0\n')
-    writeFileSync(ownGroups, '0::/\n')
+    writeFileSync(mountsPath, '/dev/vda / ext4 rw 0 0\n')
+    writeFileSync(ownGroupsPath, '0::/\n')
     expect(open).toThrow('no control group with a cpu controller is mounted')
 
     // One is mounted, but at a path where not even root can create a folder.
-    writeFileSync(mounts, 'cgroup /proc/self/fdinfo cgroup rw,cpu 0 0\n')
-    writeFileSync(ownGroups, '1:cpu:/\n')
+    writeFileSync(mountsPath, 'cgroup /proc/self/fdinfo cgroup rw,cpu 0 0\n')
+    writeFileSync(ownGroupsPath, '1:cpu:/\n')
     expect(open).toThrow('no control group can be made here: version 1 at')
   })
 })

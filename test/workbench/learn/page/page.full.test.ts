@@ -26,14 +26,14 @@ const CLICK_ALL = `(async () => {
   }
   let clicked = 0
   const click = async (element) => { element.click(); clicked++; await settle() }
-  for (const dialog of ['setup', 'share', 'keys', 'source']) {
+  for (const dialog of ['setup', 'share', 'shortcuts', 'source']) {
     window.catenary.set({ dialog })
     await nextTask()
     for (const button of [...document.querySelectorAll('dialog button')].reverse()) await click(button)
     window.catenary.set({ dialog: null })
     await nextTask()
   }
-  const openers = '[aria-label$=": faults"], [aria-label="faults of everybody"]'
+  const openers = '[aria-label$=": faults"], [aria-label="faults of the cluster"]'
   for (const ariaLabel of [...document.querySelectorAll(openers)].map((opener) => opener.ariaLabel)) {
     const toggle = () => {
       document.querySelector('[aria-label="' + ariaLabel + '"]').dispatchEvent(new MouseEvent('click', { bubbles: true }))
@@ -62,7 +62,7 @@ const FIND_OVERLAPS = `(() => {
 })()`
 
 async function expectFaultMenusHaveNames(page: Page): Promise<void> {
-  for (const name of ['n2: faults', 'coordinator-1: faults', 'faults of everybody']) {
+  for (const name of ['n2: faults', 'coordinator-1: faults', 'faults of the cluster']) {
     await press(page, name)
     expect(await page.evaluate(FIND_UNNAMED_CONTROLS)).toEqual([])
     await page.keyboard.press('Escape')
@@ -109,7 +109,7 @@ describe('controls', () => {
 
     await page.locator('.source').click()
     await press(page, 'close', 'Lecture')
-    expect(await page.locator('.hall').count()).toBe(1)
+    expect(await page.locator('.presenting').count()).toBe(1)
     await press(page, 'End the lecture')
     expect(await page.evaluate(FIND_UNNAMED_CONTROLS)).toEqual([])
     expect(await page.locator('.notice').allTextContents()).toEqual([])

@@ -27,7 +27,7 @@ test('the checker answers while a bar is dragged and after a read is added, and 
   await waitForText(page, 'in the order W(A), R(A), W(B), R(B)')
   await page.mouse.up()
   await bar.press('ArrowRight')
-  await page.locator('[data-grip=whole][aria-valuenow="0.5"]').waitFor()
+  await page.locator('[data-handle=whole][aria-valuenow="0.5"]').waitFor()
   await page.getByRole('button', { name: 'Add a read' }).click()
   await waitForText(page, '✕ Not linearizable')
 })

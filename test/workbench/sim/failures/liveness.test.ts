@@ -25,7 +25,7 @@ test('a chain that goes on without the faulty member passes', async () => {
 
 test('a chain that waits for the faulty member fails, even if one coordinator is paused', async () => {
   const pauseFollower = (): Fault[] => [{ type: 'pause', target: { role: 'follower' }, forMs }]
-  expect(await failureOf({ hasManager: false }, pauseFollower)).toMatch(/could carry c0/)
+  expect(await failureOf({ hasManager: false }, pauseFollower)).toMatch(/is a viable member of c0/)
 })
 
 test.each<[string, (bench: Bench) => Fault[]]>([

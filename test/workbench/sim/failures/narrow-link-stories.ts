@@ -59,8 +59,8 @@ export async function startNarrowCluster(protocol: string, network: object) {
   /** Returns the bytes that the first replica has sent to the second, or has queued for it. */
   function replicatedBytes(): number {
     const [from = '', to = ''] = replicas.map(({ process }) => process.name)
-    const { transit } = cluster.network
-    return (transit?.passedBytes(from, to) ?? 0) + (transit?.waitingBytes(from, to) ?? 0)
+    const { costModel } = cluster.network
+    return (costModel?.passedBytes(from, to) ?? 0) + (costModel?.waitingBytes(from, to) ?? 0)
   }
   return { testbed, outcomes, write, replicatedBytes }
 }

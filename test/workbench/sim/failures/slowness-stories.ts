@@ -58,7 +58,7 @@ async function rejoinUnderLoad(shape: Shape, bytesPerSecond: Record<string, numb
   const joiner = serving().at(-1) ?? ''
   for (const server of cluster.servers) if (!staying.includes(server.name)) server.crash()
   const links = new NarrowLinks(cluster.scheduler)
-  cluster.network.transit = links
+  cluster.network.costModel = links
   for (const [to, rate] of Object.entries(bytesPerSecond))
     for (const from of staying) links.narrow(from, to, rate)
   await secondsUntil(() => cluster.config('c0')?.members.length === staying.length, 10)

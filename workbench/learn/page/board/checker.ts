@@ -17,10 +17,7 @@ export class IncrementalHistoryChecker {
    * The cached linearizability result of each key. `counts` holds the key's numbers of started and finished
    * operations at the time of the check. If they are unchanged, the cached result is still valid.
    */
-  readonly #verdictsByKey = new Map<
-    string,
-    { readonly counts: string; readonly part: HistoryPartVerdict }
-  >()
+  readonly #verdictsByKey = new Map<string, { readonly counts: string; readonly part: HistoryPartVerdict }>()
   #checkedEventCount = -1
   #verdict: SimulationCheckerVerdict = {
     conclusion: 'linearizable',

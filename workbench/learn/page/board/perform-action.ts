@@ -161,9 +161,13 @@ function changeLink(
         cluster.network.slow(from, to, action.factor)
         return null
       }
-      const change = action.type
-      cluster.network[change](from, to)
-      if (action.both) cluster.network[change](to, from)
+      const { type } = action
+      const change = (sender: string, receiver: string) => {
+        cluster.network[type](sender, receiver)
+        if (type === 'heal') cluster.network.slow(sender, receiver, 1)
+      }
+      change(from, to)
+      if (action.both) change(to, from)
       return null
     }),
   )

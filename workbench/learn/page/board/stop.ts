@@ -10,6 +10,8 @@ export type StopCondition = (view: SimulatedClusterView, verdict: SimulationChec
 export interface Stop {
   /** The sentence for the reader, in plain words. */
   readonly sentence: string
+  /** The colour in which the essay shows a sentence that calls a read right or wrong. Default: plain. */
+  readonly tone?: 'good' | 'bad'
   /**
    * The parts of the picture to highlight at this stop: processes (`n1`), the messages in one direction
    * (`n2>n1`), or `coordinators`. The coordinators' messages are drawn only if the next stop highlights

@@ -205,6 +205,7 @@ export const INCORRECT_READ_SCENARIOS = [
       }),
       createStop({
         sentence: 'Wrong: the next read, at the tail, gets A. The reader has gone back in time.',
+        tone: 'bad',
         highlights: [READING_CLIENT_NAME],
         when: operationReturnedValue('get x at n3', 'A'),
         claims: [checkerBlamesOperations('get x at n1', 'get x at n3')],
@@ -219,6 +220,7 @@ export const INCORRECT_READ_SCENARIOS = [
       ...STOPS_UNTIL_READ_AT_TAIL,
       createStop({
         sentence: 'Wrong: the head answers with its clean value, A. The reader has gone back in time.',
+        tone: 'bad',
         highlights: [READING_CLIENT_NAME],
         when: operationReturnedValue('get x at n1', 'A'),
         claims: [checkerBlamesOperations('put x=B', 'get x at n1')],
@@ -235,6 +237,7 @@ export const INCORRECT_READ_SCENARIOS = [
     }),
     createStop({
       sentence: 'Right: the reader gets B again.',
+      tone: 'good',
       highlights: [READING_CLIENT_NAME],
       when: operationReturnedValue('get x at n1', 'B'),
       claims: [isLinearizable],
@@ -308,6 +311,7 @@ export const REMOVED_MEMBER_LEASE_SCENARIOS = [
       STALE_MIDDLE_STOP,
       createStop({
         sentence: 'Wrong: the removed server answers A, although the write of B was done.',
+        tone: 'bad',
         highlights: [READING_CLIENT_NAME],
         when: operationReturnedValue('get x at n2', 'A'),
         claims: [checkerBlamesOperations('put x=B', 'get x at n2')],
@@ -332,6 +336,7 @@ export const REMOVED_MEMBER_LEASE_SCENARIOS = [
     createStop({
       sentence:
         'Right: without its lease, the removed server gives no answer. The reader can ask another one.',
+      tone: 'good',
       highlights: [READING_CLIENT_NAME],
       when: operationHasState('get x at n2', 'failed'),
       claims: [isLinearizable],

@@ -26,14 +26,15 @@ import {
 } from './conditions.ts'
 
 /**
- * Converts the parsed content of a file in workbench/compare/experiments/race.
+ * Returns the conditions of the race that a file in workbench/compare/experiments/race describes.
  *
  * @throws {RangeError} the experiment does not have exactly one request rate.
  */
 export function experimentToRaceConditions(description: ExperimentDescription): RaceConditions {
   const { seed, contenders, points } = buildExperiment(description)
   const [point] = points
-  if (point?.loop.type !== 'open' || points.length > 1) throw new RangeError('a race has one offered rate')
+  if (point?.loop.type !== 'open' || points.length > 1)
+    throw new RangeError('the experiment of a race must have exactly one request rate')
   const { replicas, faults, network, workload } = point
   const slow = faults.find((fault) => fault.type === 'slow')
   const kill = faults.find((fault) => fault.type === 'kill')
@@ -49,13 +50,13 @@ export function experimentToRaceConditions(description: ExperimentDescription): 
     readPercent: Math.round(100 * (workload.shares.read ?? 0)),
     valueBytes: workload.valueBytes,
     slowness: slow?.times ?? 1,
-    slow: positionAt(slow?.replica ?? 1),
+    slow: slow === undefined ? 'second' : positionAtIndex(slow.replica),
     distanceMs: firstToLastLink.delayMs - RACE_MACHINE_AND_NETWORK_TIMINGS.delayMs,
-    crash: kill === undefined ? null : { position: positionAt(kill.replica), atMs: kill.atMs },
+    crash: kill === undefined ? null : { position: positionAtIndex(kill.replica), atMs: kill.atMs },
   }
 }
 
-const positionAt = (index: number): ReplicaPosition => (['first', 'second'] as const)[index] ?? 'last'
+const positionAtIndex = (index: number): ReplicaPosition => (['first', 'second'] as const)[index] ?? 'last'
 
 /** Returns the machines and the network on which one protocol runs under these conditions. */
 export function raceConditionsToTestbedOptions(
@@ -63,7 +64,7 @@ export function raceConditionsToTestbedOptions(
   conditions: RaceConditions,
 ): Omit<TestbedOptions, 'rng'> {
   const { contenders, points, costs } = buildExperiment({
-    ...descriptionOf(conditions),
+    ...raceConditionsToDescription(conditions),
     protocols: [protocol],
   })
   const [contender] = contenders
@@ -73,7 +74,7 @@ export function raceConditionsToTestbedOptions(
   return { contender, point, costs }
 }
 
-function descriptionOf(conditions: RaceConditions): ExperimentDescription {
+function raceConditionsToDescription(conditions: RaceConditions): ExperimentDescription {
   const { replicas, rate, readPercent, slowness, slow, distanceMs, crash } = conditions
   const nameAt = (position: ReplicaPosition) =>
     replicaNameAtIndex(replicaIndexAtPosition(position, conditions))

@@ -22,9 +22,10 @@ import {
 } from './conditions.ts'
 import { experimentToRaceConditions } from './experiment.ts'
 
-/** A moment after the crash at which the lease of the crashed replica has not expired yet. */
+/** The time of the middle stop in the races with a crash. A lease of the dead replica is still valid then. */
 const DURING_OUTAGE_MS = 1240
 
+/** Creates a stop: a moment at which the race pauses, shows a sentence, and highlights some protocols. */
 const stop = (atMs: number, sentence: string, ...highlights: RaceProtocolName[]): RaceStop => ({
   atMs,
   sentence,
@@ -32,7 +33,7 @@ const stop = (atMs: number, sentence: string, ...highlights: RaceProtocolName[])
 })
 
 /**
- * The stops and their sentences for a run whose conditions the reader has changed. The sentences
+ * Returns the stops of a race whose conditions the reader has changed. Their sentences
  * are general, because the outcome is not known in advance.
  */
 export const stopsForCustomRace = (conditions: RaceConditions): readonly RaceStop[] => [
@@ -45,13 +46,13 @@ export const stopsForCustomRace = (conditions: RaceConditions): readonly RaceSto
 
 const race = (
   id: string,
-  file: { readonly title: string },
+  experiment: { readonly title: string },
   stops: readonly RaceStop[],
 ): ProtocolRaceScenario => ({
   kind: 'race',
   id,
-  title: file.title,
-  conditions: experimentToRaceConditions(parseExperimentDescription(file)),
+  title: experiment.title,
+  conditions: experimentToRaceConditions(parseExperimentDescription(experiment)),
   stops,
   watch: ['Predict the winner, and then press Play.', 'Move a slider, and the race runs again.'],
   outcome: stops.at(-1)?.sentence ?? '',
@@ -113,7 +114,7 @@ export const PROTOCOL_RACE_SCENARIOS: readonly ProtocolRaceScenario[] = [
   race('writes', writes, [
     stop(
       LOAD_START_MS,
-      'With five replicas, a single write takes half as long again in a chain. Who wins at 72 writes a second?',
+      'With five replicas, a single write takes 50% longer in a chain. Who wins at 72 writes a second?',
     ),
     stop(
       RACE_BASE_DURATION_MS,

@@ -13,6 +13,7 @@ export interface MessageBatchInFlight {
   readonly from: number
   readonly to: number
   readonly purpose: MessagePurpose
+  /** The number of messages in the batch. */
   readonly messages: number
   readonly sentMs: number
   readonly arrivesMs: number
@@ -20,10 +21,12 @@ export interface MessageBatchInFlight {
 
 export interface AnsweredRequest {
   readonly request: RaceWorkloadRequest
+  /** When the answer arrived. */
   readonly atMs: number
   readonly tookMs: number
 }
 
+/** A time during which a replica's CPU sent, received or stored something. */
 interface BusyInterval {
   readonly replica: number
   readonly purpose: MessagePurpose
@@ -31,8 +34,10 @@ interface BusyInterval {
   readonly untilMs: number
 }
 
+/** What happened in a lane, which is one protocol's part of a race. Times count from the race's start. */
 export interface LaneRecord {
   readonly requests: readonly RaceWorkloadRequest[]
+  /** Every batch that was sent, including those that have arrived. */
   readonly flights: MessageBatchInFlight[]
   readonly answers: AnsweredRequest[]
   readonly work: BusyInterval[]
@@ -71,11 +76,11 @@ export interface LaneTraffic {
 
 /** Everything that the page shows for one protocol at one moment, except its latency chart. */
 export interface LaneView extends LaneTraffic {
-  /** The name of this field is fixed by the files in stills/. */
+  /** The statistics up to this moment. The files in stills/ store them under this name. */
   readonly figures: LaneStatistics
   /** The result of `replicaBusyFractionsAtTime` for each replica. */
   readonly busy: readonly Readonly<Record<MessagePurpose, number>>[]
-  /** Each client's newest answer, `waits` if it has no recent one, or null before its first request. */
+  /** Each client's newest answer, `waits` (see `WAITING_AFTER_MS`), or null before its first request. */
   readonly clients: readonly (
     | { readonly kind: RaceWorkloadRequest['kind']; readonly tookMs: number }
     | 'waits'
@@ -96,8 +101,9 @@ export interface RaceLane {
   viewAt(nowMs: number): LaneView
 }
 
+/** By default, the load of a replica is averaged over this time. */
 const BUSY_WINDOW_MS = 1000
-/** A client with an open request is shown as waiting once its last answer is older than this. */
+/** A client with an open request is shown as waiting if it has got no answer within this time. */
 const WAITING_AFTER_MS = 600
 
 export function laneStatisticsAtTime(
@@ -105,7 +111,8 @@ export function laneStatisticsAtTime(
   nowMs: number,
 ): LaneStatistics {
   const answersSoFar = answers.filter(({ atMs }) => atMs <= nowMs)
-  const messages = flights.reduce((sum, flight) => sum + (flight.sentMs <= nowMs ? flight.messages : 0), 0)
+  const sentSoFar = flights.filter(({ sentMs }) => sentMs <= nowMs)
+  const messagesSent = sentSoFar.reduce((sum, { messages }) => sum + messages, 0)
   const answered = new Set(answersSoFar.map(({ request }) => request))
   const unanswered = requests
     .filter((request) => request.atMs < nowMs && !answered.has(request))
@@ -122,24 +129,24 @@ export function laneStatisticsAtTime(
     read: latenciesOfKind('read'),
     write: latenciesOfKind('write'),
     waiting: unanswered.length,
-    messagesPerAnswer: answersSoFar.length === 0 ? null : messages / answersSoFar.length,
+    messagesPerAnswer: answersSoFar.length === 0 ? null : messagesSent / answersSoFar.length,
   }
 }
 
-function summarizeLatencies(answers: AnsweredRequest[]): LaneLatencies {
-  answers.sort((a, b) => a.tookMs - b.tookMs)
+function summarizeLatencies(answers: readonly AnsweredRequest[]): LaneLatencies {
+  const fastestFirst = answers.toSorted((a, b) => a.tookMs - b.tookMs)
   const percentileMs = (sorted: readonly AnsweredRequest[], share: number) =>
     sorted[Math.ceil(sorted.length * share) - 1]?.tookMs ?? null
-  const answersToClient = (client: number) => answers.filter(({ request }) => request.client === client)
+  const answersToClient = (client: number) => fastestFirst.filter(({ request }) => request.client === client)
   return {
-    median: percentileMs(answers, 0.5),
-    p99: percentileMs(answers, 0.99),
+    median: percentileMs(fastestFirst, 0.5),
+    p99: percentileMs(fastestFirst, 0.99),
     medianAtA: percentileMs(answersToClient(0), 0.5),
     medianAtB: percentileMs(answersToClient(1), 0.5),
   }
 }
 
-/** Returns the fraction of the last `windowMs` that a replica spent on each kind of message. */
+/** Returns the fraction of the last `windowMs` for which a replica was busy, by the purpose of its work. */
 export function replicaBusyFractionsAtTime(
   record: LaneRecord,
   at: { replica: number; nowMs: number },

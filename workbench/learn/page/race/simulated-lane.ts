@@ -32,8 +32,9 @@ import {
   replicaBusyFractionsAtTime,
 } from './record.ts'
 
+/** The simulation advances by this much at a time. Between two steps, it yields and samples the members. */
 const STEP_MS = 50
-/** Long enough that no request times out during a race. */
+/** The timeout of a request. It is so long that no request times out during a race. */
 const TIMEOUT_MS = 60_000
 /**
  * A client has at most this many reads and this many writes in flight. Further requests wait in a queue, and
@@ -77,7 +78,11 @@ export class SimulatedLane implements RaceLane {
     this.history = new HistoryRecorder(this.#testbed.cluster.scheduler)
   }
 
-  /** Runs the race, and yields after each small piece of work. @throws {Error} a process has found a bug. */
+  /**
+   * Runs the race, and yields after each step.
+   *
+   * @throws {Error} a process has found a bug.
+   */
   async *run(): AsyncGenerator<void> {
     const { conditions, record } = this
     const testbed = this.#testbed
@@ -95,7 +100,11 @@ export class SimulatedLane implements RaceLane {
     }
   }
 
-  /** Runs only the beginning of the race. @throws {Error} a process has found a bug. */
+  /**
+   * Runs the race from its start until `untilMs` is recorded.
+   *
+   * @throws {Error} a process has found a bug.
+   */
   async runUntil(untilMs: number, yieldToBrowser: YieldToBrowser | null): Promise<void> {
     for await (const _ of this.run()) {
       if (this.recordedMs >= untilMs) return
@@ -120,7 +129,8 @@ export class SimulatedLane implements RaceLane {
     }
   }
 
-  get #nowMs(): number {
+  /** The time since the start of the race. */
+  get #raceTimeMs(): number {
     return this.#testbed.nowMs - (this.#startMs ?? 0)
   }
 
@@ -153,6 +163,7 @@ export class SimulatedLane implements RaceLane {
       if (this.#startMs === null) return
       this.record.work.push({
         replica: this.#names.indexOf(host),
+        // Work without a batch is the storing of values.
         purpose: batch === null ? 'write' : mainPurpose(purposesIn(batch, this.conditions)),
         fromMs: fromUs / 1000 - this.#startMs,
         untilMs: untilUs / 1000 - this.#startMs,
@@ -170,7 +181,8 @@ export class SimulatedLane implements RaceLane {
     }
     requestWindow.inFlight++
     this.#submit(request, () => {
-      this.record.answers.push({ request, atMs: this.#nowMs, tookMs: this.#nowMs - request.atMs })
+      const atMs = this.#raceTimeMs
+      this.record.answers.push({ request, atMs, tookMs: atMs - request.atMs })
       requestWindow.inFlight--
       const next = requestWindow.queue.shift()
       if (next !== undefined) this.#submitOrQueue(next)
@@ -182,6 +194,7 @@ export class SimulatedLane implements RaceLane {
     const { cluster, clients } = this.#testbed
     const { client, kind, key } = request
     const { valueBytes } = this.conditions
+    // Every write has its own value, so that the checker can tell which write a read has seen.
     const value = String(history.operations).padEnd(valueBytes, '.')
     const { input, command } = toCommandAndCheckerInput(
       kind === 'read' ? { type: 'get', key } : { type: 'put', key, value },
@@ -195,7 +208,7 @@ export class SimulatedLane implements RaceLane {
       failed: ({ code, outcome, message }) => {
         if (kind === 'read' || outcome === 'definite') return cluster.fail('bug', message)
         // In a leaderless protocol, the client does not repeat a write that it sent to a member that has
-        // died. So make a new write, as an application would.
+        // died. So submit it as a new write, as an application would.
         history.info(id, code)
         this.#submit(request, onAnswer)
       },
@@ -214,6 +227,7 @@ export class SimulatedLane implements RaceLane {
   }
 }
 
+/** The purposes of the messages between a client and a replica, by message type. */
 const CLIENT_PURPOSES: Readonly<Record<string, MessagePurpose>> = {
   read: 'read',
   'read-reply': 'read',
@@ -225,13 +239,15 @@ const CLIENT_PURPOSES: Readonly<Record<string, MessagePurpose>> = {
 /** Returns the purpose of each message in a batch. Between replicas, a message with a value is a write. */
 function purposesIn(batch: MessageBatch, { valueBytes }: RaceConditions): MessagePurpose[] {
   if (batch.type !== 'chain') return batch.messages.map(({ type }) => CLIENT_PURPOSES[type] ?? 'other')
-  // Probes serve the manager, and are the same in all protocols. So they are not shown.
+  // Health probes only inform the manager, and are the same in all protocols. So they are not shown.
   const items = batch.items.filter(({ message }) => !isHealthProbeOrReply(message))
   return items.map(({ message }) => {
     if (message.type === 'append') return message.entries.length > 0 ? 'write' : 'other'
+    // The other protocols send encoded messages. One that is as large as a value is assumed to carry one.
     return message.type === 'encoded' && message.payload.length >= valueBytes ? 'write' : 'other'
   })
 }
 
+/** Returns the purpose of a whole batch: that of its first read or write, or else `other`. */
 const mainPurpose = (purposes: readonly MessagePurpose[]): MessagePurpose =>
   purposes.find((each) => each !== 'other') ?? 'other'

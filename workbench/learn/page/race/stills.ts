@@ -11,11 +11,12 @@ import type { ProtocolRaceScenario } from '../chapters/chapter.ts'
 import { generateRaceRequests, type RaceProtocolName } from './conditions.ts'
 import type { LaneView, RaceLane } from './record.ts'
 
+/** One line of a file in stills/. A stop is a moment that the guide explains. */
 export interface RaceStills {
   readonly protocol: RaceProtocolName
   /** The view at each stop. */
   readonly views: readonly LaneView[]
-  /** The latency of each request in ms, within 5 %, for the chart. Null for a request without an answer. */
+  /** The latency of each request, for the chart. It is rounded by up to 5%, and null if no answer came. */
   readonly timesMs: readonly (number | null)[]
 }
 
@@ -26,6 +27,7 @@ export interface RaceStills {
 export function decodeStills({ conditions, stops }: ProtocolRaceScenario, text: string): RaceLane[] {
   const requests = generateRaceRequests(conditions)
   return (text.match(/.+/g) ?? []).flatMap((line) => {
+    // The files are our own and a test checks them, so they are not validated here.
     const { protocol, views, timesMs } = JSON.parse(line) as RaceStills
     const answers = requests
       .flatMap((request, i) => {

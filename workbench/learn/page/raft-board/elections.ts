@@ -5,7 +5,8 @@ import { ScriptedRaftCluster } from './scripted-raft-cluster.ts'
 
 const SERVERS_MIN = 2
 const SERVERS_MAX = 7
-const ENTRIES_MAX = 12
+const ENTRIES_PER_LOG_MAX = 12
+/** A term has at most two digits, which `parseTerms` checks. */
 const TERM_MAX = 99
 /** An error quotes at most this much of a word that is not a term. */
 const QUOTED_LENGTH_MAX = 12
@@ -14,7 +15,8 @@ const QUOTED_LENGTH_MAX = 12
  * Lets each server run for election once, each time in a new cluster with the same logs.
  *
  * @param texts - for each server, the terms in its log, such as `5 6 7`.
- * @throws {RangeError} such logs are impossible in Raft. The message is written for the reader.
+ * @throws {RangeError} the logs are malformed, too large for the board, or impossible in Raft. The message
+ * is written for the reader.
  */
 export function simulateElectionPerCandidate(
   texts: Readonly<Record<string, string>>,
@@ -37,7 +39,7 @@ export function simulateElectionPerCandidate(
     const voters = cluster
       .deliver(2)
       .flatMap(({ from, message }) => (message.type === 'vote-reply' && message.granted ? [from] : []))
-    cluster.settle(() => cluster.leaders.length > 0)
+    cluster.deliverUndrawn(() => cluster.leaders.length > 0)
     const won = cluster.leaders.includes(id)
     if (won) winners.push(id)
     const support =
@@ -57,8 +59,8 @@ export function simulateElectionPerCandidate(
 
 function parseTerms(id: string, text: string): readonly number[] {
   const words = text.trim() === '' ? [] : text.trim().split(/[\s,]+/)
-  if (words.length > ENTRIES_MAX)
-    throw new RangeError(`${id}: ${words.length} entries; the board has room for ${ENTRIES_MAX}`)
+  if (words.length > ENTRIES_PER_LOG_MAX)
+    throw new RangeError(`${id}: ${words.length} entries; the board has room for ${ENTRIES_PER_LOG_MAX}`)
   const terms = words.map((word) => {
     if (!/^\d{1,2}$/.test(word) || Number(word) === 0)
       throw new RangeError(
@@ -68,7 +70,7 @@ function parseTerms(id: string, text: string): readonly number[] {
   })
   for (const [i, term] of terms.entries())
     if (term < (terms[i - 1] ?? 0))
-      throw new RangeError(`${id}: ${term} follows ${terms[i - 1]}; terms never fall along a log`)
+      throw new RangeError(`${id}: ${term} follows ${terms[i - 1]}; terms never decrease along a log`)
   return terms
 }
 
@@ -88,7 +90,7 @@ function checkLogMatching(logs: Readonly<Record<string, readonly number[]>>): vo
       )
       if (laterMatchIndex !== -1)
         throw new RangeError(
-          `${a} and ${b} both have term ${ours[laterMatchIndex]} at ${laterMatchIndex + 1} but differ at ${firstDifferenceIndex + 1}: that cannot happen (log matching, Raft §5.3)`,
+          `${a} and ${b} both have term ${ours[laterMatchIndex]} at index ${laterMatchIndex + 1} but differ at index ${firstDifferenceIndex + 1}: that cannot happen (log matching, Raft §5.3)`,
         )
     }
 }

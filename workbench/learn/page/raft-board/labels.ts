@@ -1,13 +1,7 @@
+/** The label, the look and the tooltip with which a Raft message is drawn. */
 import type { RaftMessage } from '../../../../coordinator/raft/messages.ts'
 import { unreachable } from '../../../../protocol/invariants.ts'
 import type { MessageLook } from '../drawing/picture.ts'
-
-/** A message in flight, which is drawn as an arrow. */
-export interface RaftMessageInFlight {
-  readonly from: string
-  readonly to: string
-  readonly message: RaftMessage
-}
 
 /** Returns the text on the arrow of a message. */
 export function raftMessageLabel(message: RaftMessage): string {
@@ -40,26 +34,27 @@ export function raftMessageLabel(message: RaftMessage): string {
 }
 
 export function raftMessageLook(message: RaftMessage): MessageLook {
-  if (message.type.endsWith('vote-request')) return { tone: 'query', sign: '?' }
+  if (message.type === 'vote-request' || message.type === 'pre-vote-request')
+    return { tone: 'query', sign: '?' }
   if ('granted' in message) return { tone: 'query', sign: message.granted ? '✓' : '✕' }
   if (message.type === 'snapshot-chunk') return { tone: 'write', sign: '≡' }
   if (message.type === 'append-entries') {
     const last = message.entries.at(-1)
     return last === undefined ? { tone: 'other', sign: '♥' } : { tone: 'write', sign: String(last.term) }
   }
-  const fits = message.type !== 'append-reply' || message.outcome.type === 'matched'
-  return { tone: 'ack', sign: fits ? '✓' : '✕' }
+  const isConflict = message.type === 'append-reply' && message.outcome.type !== 'matched'
+  return { tone: 'ack', sign: isConflict ? '✕' : '✓' }
 }
 
 /** Returns the tooltip of a message: its fields with their values, except those that are too long to show. */
 export function raftMessageTooltipLines(message: RaftMessage): readonly string[] {
   const fields: string[] = []
   for (const [name, value] of Object.entries(message)) {
-    if (name === 'type') continue
-    if (name === 'outcome' || name === 'meta')
-      fields.push(...Object.entries(value as object).map(([part, partValue]) => `${part}: ${partValue}`))
-    else if (name === 'entries') fields.push(`entries: ${(value as readonly unknown[]).length}`)
-    else if (name !== 'bytes' && name !== 'membership') fields.push(`${name}: ${value}`)
+    if (name === 'type' || name === 'bytes' || name === 'membership') continue
+    if (name === 'entries' && Array.isArray(value)) fields.push(`entries: ${value.length}`)
+    else if ((name === 'outcome' || name === 'meta') && typeof value === 'object' && value !== null)
+      fields.push(...Object.entries(value).map(([part, partValue]) => `${part}: ${partValue}`))
+    else fields.push(`${name}: ${value}`)
   }
   return fields
 }

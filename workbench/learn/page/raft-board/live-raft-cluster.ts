@@ -3,15 +3,16 @@ import { quorumSize } from '../../../../coordinator/raft/state.ts'
 import { unreachable } from '../../../../protocol/invariants.ts'
 import type { SlideshowFrame } from '../slideshow/frame.ts'
 import type { LiveRaftSetup } from './live-setups.ts'
-import { countEntries, type Narration, news } from './narration/facts.ts'
+import { entryCountText, type Narration, news } from './narration/facts.ts'
 import { RaftNarrator } from './narration/narrator.ts'
 import { ScriptedRaftCluster } from './scripted-raft-cluster.ts'
 
 export type LiveRaftAction =
-  /** Delivers all messages in flight, and lets one tick pass. Without messages, it waits for the next timer. */
+  /** Delivers the messages in flight, and lets a tick pass. If there are none, skips to the next timer. */
   | { readonly type: 'advance' }
+  /** Crashes or restarts the server, lets its election timer run out, or gives it a client's command. */
   | { readonly type: 'stop' | 'start' | 'time-out' | 'submit'; readonly server: string }
-  | { readonly type: 'cut' | 'mend'; readonly server: string; readonly other: string }
+  | { readonly type: 'cut' | 'heal'; readonly server: string; readonly other: string }
   /** Drops the message with this index in the arrows of the current frame. */
   | { readonly type: 'drop'; readonly index: number }
 
@@ -22,6 +23,7 @@ export interface LiveRaftStep extends Narration {
   readonly leader: string | null
   /** False if no server is up, so that time changes nothing. */
   readonly canAdvance: boolean
+  /** Whether the setup has a challenge, and the reader has reached all its goals. */
   readonly isSolved: boolean
   /** The reason why the challenge can no longer be solved, or null. */
   readonly failure: string | null
@@ -35,12 +37,12 @@ export class LiveRaftCluster {
   #reachedGoalCount = 0
 
   constructor({ logs, preVotes = false, opening, prepare, challenge }: LiveRaftSetup) {
-    // Each message carries one entry, as in the lecture, so that the reader can stop a leader between two.
+    // Each message carries only one entry, so that the reader can stop a leader between two entries.
     const options = { logs, preVotes, timeouts: 'random', batchEntriesMax: 1 } as const
     this.#cluster = new ScriptedRaftCluster({ ...options, observer: this.#narrator })
     this.#challenge = challenge
     prepare?.(this.#cluster)
-    this.#narrator.takeNarration() // The opening replaces the sentences of the preparation.
+    this.#narrator.takeNarration() // Discard the sentences about `prepare`. The first step shows `opening`.
     this.firstStep = this.#currentStep({ sentences: [opening], rules: [] })
   }
 
@@ -70,9 +72,9 @@ export class LiveRaftCluster {
           news(action.server, `You cut the link between {who} and ${action.other}.`, 'silentFailure'),
         )
         return cluster.cut(action.server, action.other)
-      case 'mend':
+      case 'heal':
         this.#narrator.add(
-          news(action.server, `You mend the link between {who} and ${action.other}.`, 'retry'),
+          news(action.server, `You heal the link between {who} and ${action.other}.`, 'retry'),
         )
         return cluster.healLink(action.server, action.other)
       case 'drop':
@@ -108,7 +110,7 @@ export class LiveRaftCluster {
     const template =
       upCount === 0
         ? 'No server is up, so nothing happens until you start one.'
-        : `That leaves ${upCount} of ${raft.voters.length} servers, which is no majority.`
+        : `That leaves ${upCount} of ${raft.voters.length} servers, which is not a majority.`
     this.#narrator.add(news(server, template, 'majority'))
   }
 
@@ -116,7 +118,7 @@ export class LiveRaftCluster {
     this.#cluster.restart(server)
     const { term, votedFor, log } = this.#cluster.raft(server)
     const vote = votedFor === null ? 'no vote' : `a vote for ${votedFor}`
-    const template = `{who} starts as a follower. Its disk has term ${term}, ${vote} and ${countEntries(log.last)}, and its commit index is 0.`
+    const template = `{who} starts as a follower. Its disk has term ${term}, ${vote} and ${entryCountText(log.last)}, and its commit index is 0.`
     this.#narrator.add(news(server, template, 'persistence'))
   }
 

@@ -1,7 +1,7 @@
 import { type LiveRaftAction, LiveRaftCluster, type LiveRaftStep } from './live-raft-cluster.ts'
 import type { LiveRaftSetup } from './live-setups.ts'
 
-/** An action at an earlier step replays all steps before it. This limit keeps that replay short. */
+/** The most steps of a run. An action at an earlier step replays all steps before it, which must be fast. */
 export const LIVE_STEPS_MAX = 1000
 
 /**
@@ -13,51 +13,51 @@ export class LiveRaftRun {
   /** The cluster is always in the state after the last recorded step. */
   #cluster: LiveRaftCluster
   readonly #recorded: { readonly action: LiveRaftAction; readonly step: LiveRaftStep }[] = []
-  #at = 0
+  #stepIndex = 0
 
   constructor(setup: LiveRaftSetup) {
     this.#setup = setup
     this.#cluster = new LiveRaftCluster(setup)
   }
 
-  /** The number of the displayed step. The run begins at step 0. */
-  get at(): number {
-    return this.#at
+  /** The index of the displayed step. The run begins at step 0. */
+  get stepIndex(): number {
+    return this.#stepIndex
   }
 
   get step(): LiveRaftStep {
-    return this.#recorded[this.#at - 1]?.step ?? this.#cluster.firstStep
+    return this.#recorded[this.#stepIndex - 1]?.step ?? this.#cluster.firstStep
   }
 
-  /** Whether the displayed step is the last one for which there is room. */
+  /** Whether the displayed step is at `LIVE_STEPS_MAX`, so that no action can follow it. */
   get isFull(): boolean {
-    return this.#at === LIVE_STEPS_MAX
+    return this.#stepIndex === LIVE_STEPS_MAX
   }
 
   get canGoForward(): boolean {
-    return this.#at < this.#recorded.length || (this.step.canAdvance && !this.isFull)
+    return this.#stepIndex < this.#recorded.length || (this.step.canAdvance && !this.isFull)
   }
 
   goBack(): void {
-    this.#at = Math.max(0, this.#at - 1)
+    this.#stepIndex = Math.max(0, this.#stepIndex - 1)
   }
 
   /** Shows the next recorded step. After the last one, it lets the cluster advance. */
   goForward(): void {
-    if (this.#at < this.#recorded.length) this.#at++
+    if (this.#stepIndex < this.#recorded.length) this.#stepIndex++
     else if (this.canGoForward) this.perform({ type: 'advance' })
   }
 
   /** @throws {RangeError} the run is full. */
   perform(action: LiveRaftAction): void {
     if (this.isFull) throw new RangeError(`a live run has at most ${LIVE_STEPS_MAX} steps`)
-    if (this.#at < this.#recorded.length) {
-      // A core cannot go back, so a new cluster repeats the steps that stay.
-      this.#recorded.length = this.#at
+    if (this.#stepIndex < this.#recorded.length) {
+      // A core cannot undo an event, so a new cluster repeats the actions up to the displayed step.
+      this.#recorded.length = this.#stepIndex
       this.#cluster = new LiveRaftCluster(this.#setup)
       for (const earlier of this.#recorded) this.#cluster.perform(earlier.action)
     }
     this.#recorded.push({ action, step: this.#cluster.perform(action) })
-    this.#at++
+    this.#stepIndex++
   }
 }

@@ -11,6 +11,7 @@ export interface LiveRaftSetup {
   readonly preVotes?: boolean
   /** The sentence of the first step. */
   readonly opening: string
+  /** Brings the cluster into the state of the first step, for example by electing a leader. */
   readonly prepare?: (cluster: ScriptedRaftCluster) => void
   readonly challenge?: RaftChallenge
 }
@@ -20,7 +21,7 @@ interface RaftChallenge {
   readonly hint: string
   /** The sentence that appears when the challenge is solved. */
   readonly lesson: string
-  /** The conditions that must hold one after the other. */
+  /** The challenge is solved once each of these conditions has held, in this order. */
   readonly goals: readonly ((cluster: ScriptedRaftCluster) => boolean)[]
   /** Returns why the challenge can no longer be solved, or null. */
   readonly whyFailed?: (cluster: ScriptedRaftCluster) => string | null
@@ -28,7 +29,7 @@ interface RaftChallenge {
 
 function electS1(cluster: ScriptedRaftCluster): void {
   cluster.timeOut('S1')
-  cluster.settle()
+  cluster.deliverUndrawn()
 }
 
 export const FREE_PLAY: LiveRaftSetup = {
@@ -57,6 +58,7 @@ export const TWO_LEADERS: LiveRaftSetup = {
 }
 
 const FIGURE_8_SERVERS = ['S1', 'S2', 'S3', 'S4', 'S5']
+/** Returns the servers whose entry at log index 2 is from term 2. */
 const serversWithTerm2Entry = (cluster: ScriptedRaftCluster) =>
   FIGURE_8_SERVERS.filter((id) => cluster.termsOf(id)[1] === 2)
 const hasCommittedIndex2 = (cluster: ScriptedRaftCluster, id: string) => cluster.raft(id).commit >= 2
@@ -73,6 +75,7 @@ export const LOST_MAJORITY_ENTRY: LiveRaftSetup = {
     lesson: 'That is why a leader counts copies only for entries of its own term (Raft §5.4.2, Figure 8).',
     goals: [
       (cluster) => serversWithTerm2Entry(cluster).length > FIGURE_8_SERVERS.length / 2,
+      // Some server has committed another entry at index 2.
       (cluster) =>
         FIGURE_8_SERVERS.some(
           (id) => hasCommittedIndex2(cluster, id) && !serversWithTerm2Entry(cluster).includes(id),

@@ -1,23 +1,31 @@
-/** The reports of a `ScriptedRaftCluster` about its servers. The sentences of a live run are made from them. */
+/** The reports of a `ScriptedRaftCluster` about its servers, from which a live run is narrated. */
 import type { RaftEvent, RaftRoleName } from '../../../../coordinator/raft/events.ts'
+import type { RaftMessage } from '../../../../coordinator/raft/messages.ts'
 import type { RaftNodeState } from '../../../../coordinator/raft/state.ts'
 import type { RaftEffects } from '../../../sim/raft-node.ts'
-import type { RaftMessageInFlight } from './labels.ts'
+
+/** A message in flight, which is drawn as an arrow. */
+export interface RaftMessageInFlight {
+  readonly from: string
+  readonly to: string
+  readonly message: RaftMessage
+}
 
 export interface RaftObserver {
   onHandled(handled: HandledEvent): void
   onLost(lost: RaftMessageInFlight, cause: LossCause): void
 }
 
-/** `dropped` means that the reader has dropped this one message. */
+/** Why a message was lost. `dropped` means that the reader has dropped this one message. */
 export type LossCause = 'receiver-down' | 'sender-down' | 'link-cut' | 'dropped'
 
-/** An event that a server's core has handled, together with the disk writes that it caused. */
+/** An event that a server's core has handled, with the completions of the disk writes that it caused. */
 export interface HandledEvent {
   readonly event: RaftEvent
   readonly before: RaftStateCopy
   /** The core's own state. The next event changes it, so an observer must not keep it. */
   readonly after: RaftNodeState
+  /** The effects of the event and of those completions. */
   readonly effects: RaftEffects
 }
 

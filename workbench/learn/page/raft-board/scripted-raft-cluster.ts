@@ -1,10 +1,10 @@
 /**
  * A few servers that run the real Raft code step by step, for the guide's frames. Nothing happens
  * automatically, and disk writes take no time. All messages in flight are delivered together, as one wave. A
- * frame shows the servers, and the waves that `deliver` has passed on since the previous one.
+ * frame shows the servers, and the waves that `deliver` has delivered since the previous frame.
  *
  * Elections are those of the paper, unless a slideshow asks for our pre-votes. The core always holds a
- * pre-vote, so this class grants it at once, and lets every request for a vote through.
+ * pre-vote, so this class grants it at once. It also makes a server that has a leader consider vote requests.
  */
 
 import type { LogEntry } from '../../../../coordinator/raft/entry.ts'
@@ -25,23 +25,20 @@ import type {
   SlideshowNode,
   SlideshowWave,
 } from '../slideshow/frame.ts'
-import {
-  type RaftMessageInFlight,
-  raftMessageLabel,
-  raftMessageLook,
-  raftMessageTooltipLines,
-} from './labels.ts'
-import { copyRaftState, type LossCause, type RaftObserver } from './observations.ts'
+import { raftMessageLabel, raftMessageLook, raftMessageTooltipLines } from './labels.ts'
+import { copyRaftState, type LossCause, type RaftMessageInFlight, type RaftObserver } from './observations.ts'
 
 interface ScriptedRaftOptions {
   /** The terms of each log's entries, from index 1. */
   readonly logs: Readonly<Record<string, readonly number[]>>
   /**
-   * The election timeout that each server draws, in ticks.
+   * The election timeout of each server in ticks, or `random` for timeouts that are drawn from a fixed seed.
    * Default: the longest for all, so that the script decides which server becomes a candidate.
    */
   readonly timeouts?: Readonly<Record<string, number>> | 'random'
+  /** Whether the servers hold pre-votes, as our coordinators do. Default: the elections of the paper. */
   readonly preVotes?: boolean
+  /** The most entries in one AppendEntries message. */
   readonly batchEntriesMax?: number
   /** Switches off the rule that a higher last term wins against a longer log (Raft §5.4.1). */
   readonly longestLogWins?: boolean
@@ -54,6 +51,7 @@ interface ScriptedRaftOptions {
   readonly observer?: RaftObserver
 }
 
+/** A server retains no entries that its snapshot covers, so a follower that lacks them gets the snapshot. */
 const LIMITS = { ...DEFAULT_RAFT_LIMITS, retainedEntriesMax: 0, retainedBytesMax: 0 }
 /** Creates a fake random number generator, from which Raft always draws this election timeout. */
 const fixedTimeoutRng = (ticks = LIMITS.electionTicksMax) => ({
@@ -61,7 +59,8 @@ const fixedTimeoutRng = (ticks = LIMITS.electionTicksMax) => ({
   next: () =>
     (ticks - LIMITS.electionTicksMin + 0.5) / (LIMITS.electionTicksMax - LIMITS.electionTicksMin + 1),
 })
-const SETTLE_WAVES_MAX = 60
+/** One call of `deliverUndrawn` ends after this many waves, even if messages are still in flight. */
+const UNDRAWN_WAVES_MAX = 60
 const bytesOf = (text: string) => new TextEncoder().encode(text)
 
 export class ScriptedRaftCluster {
@@ -69,8 +68,10 @@ export class ScriptedRaftCluster {
   /** The invariant that has stopped a server's Raft code, by server. */
   readonly #violations = new Map<string, string>()
   readonly #servers = new Map<string, RaftNode>()
+  /** Both directions of each cut link, written as `from to`. */
   readonly #cutDirections = new Set<string>()
   #inFlight: RaftMessageInFlight[] = []
+  /** An entry that is in these logs, but no longer in the server's, is drawn as deleted. */
   #lastDrawnLogs = new Map<string, readonly SlideshowLogEntry[]>()
   #lastProposalId = 0
   /** The entries that each server's core has passed to its state machine since the server started. */
@@ -116,7 +117,7 @@ export class ScriptedRaftCluster {
     return this.#server(id).raft
   }
 
-  /** Returns the terms of a log's entries. */
+  /** Returns the terms of a log's entries. An entry that a snapshot has replaced counts as term 0. */
   termsOf(id: string): readonly number[] {
     return this.#logEntries(id).map(({ text }) => Number(text))
   }
@@ -185,15 +186,15 @@ export class ScriptedRaftCluster {
       if (other === id || !up || raft.role.type === 'leader') continue
       while (raft.electionElapsed < LIMITS.electionTicksMin) tick(other)
     }
-    this.timeOut(id, tick)
+    this.#tickUntilTimeout(id, tick)
   }
 
-  /**
-   * Lets the election timer of one server run out. No time passes at the others.
-   *
-   * @param tick - the result of `#beginTicks` for a wave that has already begun. Default: a new wave.
-   */
-  timeOut(id: string, tick = this.#beginTicks()): void {
+  /** Lets the election timer of one server run out. No time passes at the others. */
+  timeOut(id: string): void {
+    this.#tickUntilTimeout(id, this.#beginTicks())
+  }
+
+  #tickUntilTimeout(id: string, tick: (id: string) => void): void {
     const { electionTimeout, electionElapsed } = this.raft(id)
     for (let ticks = electionElapsed; ticks < electionTimeout; ticks++) tick(id)
   }
@@ -212,10 +213,10 @@ export class ScriptedRaftCluster {
     }
   }
 
-  /** Lets a server win an election, without drawing its messages. */
+  /** Lets a server win an election, without drawing the election's messages. */
   elect(id: string): void {
     this.startElection(id)
-    this.settle(() => this.leaders.includes(id))
+    this.deliverUndrawn(() => this.leaders.includes(id))
   }
 
   /** Lets time pass at all servers. No message is delivered meanwhile. */
@@ -244,8 +245,8 @@ export class ScriptedRaftCluster {
   }
 
   /** Puts a copy of an earlier message in flight. */
-  sendDuplicate(message: RaftMessageInFlight): void {
-    this.#inFlight.push(message)
+  sendDuplicate(sent: RaftMessageInFlight): void {
+    this.#inFlight.push(sent)
   }
 
   /**
@@ -253,31 +254,32 @@ export class ScriptedRaftCluster {
    *
    * @returns the messages, including the lost ones.
    */
-  deliver(waves: number): readonly RaftMessageInFlight[] {
+  deliver(waveCount: number): readonly RaftMessageInFlight[] {
     const sent: RaftMessageInFlight[] = []
-    for (let wave = 0; wave < waves && this.#inFlight.length > 0; wave++) {
+    for (let wave = 0; wave < waveCount && this.#inFlight.length > 0; wave++) {
       const nodes = this.#nodes()
       const messages = this.#inFlight.splice(0)
       sent.push(...messages)
-      this.#waves.push({ nodes, arrows: messages.map((each) => this.#deliver(each)), ticks: {} })
+      this.#waves.push({ nodes, arrows: messages.map((each) => this.#deliverOne(each)), ticks: {} })
     }
     return sent
   }
 
   /** Delivers waves that no frame shows, until no message is left or `until` returns true. */
-  settle(until: () => boolean = () => false): void {
-    for (let wave = 0; wave < SETTLE_WAVES_MAX && this.#inFlight.length > 0 && !until(); wave++)
-      for (const each of this.#inFlight.splice(0)) this.#deliver(each)
+  deliverUndrawn(until: () => boolean = () => false): void {
+    for (let wave = 0; wave < UNDRAWN_WAVES_MAX && this.#inFlight.length > 0 && !until(); wave++)
+      for (const each of this.#inFlight.splice(0)) this.#deliverOne(each)
   }
 
+  /** Adds a frame with the current state, and with the waves since the previous frame. */
   draw(caption: string, { tone = 'plain', cites = null }: Omit<SlideshowFrameOptions, 'arrows'> = {}): void {
     this.frames.push(this.#frame(this.#waves.splice(0), { caption, tone, cites }))
     for (const id of this.#servers.keys()) this.#lastDrawnLogs.set(id, this.#logEntries(id))
   }
 
   /**
-   * Begins a step of a live run, which keeps no waves. Deleted entries are drawn until the server knows that
-   * its whole log is committed.
+   * Begins a step of a live run. Such a run never calls `draw`, so the collected waves are discarded here. A
+   * server's deleted entries stay in the picture until it knows that its whole log is committed.
    */
   beginLiveStep(): void {
     this.#waves.length = 0
@@ -297,7 +299,10 @@ export class ScriptedRaftCluster {
     return ticksLeft.length === 0 ? 0 : Math.min(...ticksLeft)
   }
 
-  /** Returns the frame of this moment. In its one wave, the messages in flight travel and these ticks pass. */
+  /**
+   * Returns the frame of this moment. Its one wave previews the next step: the messages in flight travel, and
+   * `tickCount` ticks pass.
+   */
   currentFrame(caption: string, tickCount: number): SlideshowFrame {
     const arrows = this.#inFlight.map((each) => this.#arrowOf(each))
     const ticks = Object.fromEntries([...this.#servers.keys()].map((id) => [id, tickCount]))
@@ -316,9 +321,9 @@ export class ScriptedRaftCluster {
 
   #arrowOf(sent: RaftMessageInFlight): SlideshowMessageArrow {
     const { from, to, message } = sent
-    const isHint = (field: string) => /^x(Term|Index|Len):/.test(field)
+    const isBacktrackingHint = (field: string) => /^x(Term|Index|Len):/.test(field)
     const fields = raftMessageTooltipLines(message).filter(
-      (field) => !this.#options.backsUpByOneEntry || !isHint(field),
+      (field) => !this.#options.backsUpByOneEntry || !isBacktrackingHint(field),
     )
     const outcomeOnArrival = isRefusal(message) ? 'refused' : 'delivered'
     const outcome = this.#whyUndeliverable(sent) === null ? outcomeOnArrival : 'lost'
@@ -330,7 +335,7 @@ export class ScriptedRaftCluster {
     return this.#cutDirections.has(`${from} ${to}`) ? 'link-cut' : null
   }
 
-  #deliver(sent: RaftMessageInFlight): SlideshowMessageArrow {
+  #deliverOne(sent: RaftMessageInFlight): SlideshowMessageArrow {
     const { preVotes, backsUpByOneEntry, observer } = this.#options
     const arrow = this.#arrowOf(sent)
     const cause = this.#whyUndeliverable(sent)
@@ -443,8 +448,8 @@ const entriesOf = (terms: readonly number[]): readonly LogEntry[] =>
   terms.map((term, i) => ({ term: asTerm(term), index: asLogIndex(i + 1), command: bytesOf(`${term}`) }))
 
 /**
- * Takes the hints out of a refusal. Our core always uses them, so the refusal must look like that of a log
- * which ends just before the refused index. The leader then goes back by exactly one entry.
+ * Hides the backtracking hints of a refusal (XTerm, XIndex, XLen). Our core always uses them, so they now say
+ * that the follower's log ends just before the refused index. The leader then goes back by one entry.
  */
 function withoutBacktrackingHints(message: RaftMessage): RaftMessage {
   if (message.type !== 'append-reply' || message.outcome.type !== 'conflict') return message

@@ -8,7 +8,7 @@ import { ScriptedRaftCluster } from './scripted-raft-cluster.ts'
 const threeEmptyServers = () =>
   new ScriptedRaftCluster({ logs: { S1: [], S2: [], S3: [] }, timeouts: { S1: 15, S2: 12, S3: 18 } })
 
-/** Shows timers, a first election and heartbeats. Each request has a frame before that of its reply. */
+/** Shows timers, a first election and heartbeats. A request and its reply have separate frames. */
 export function firstElectionSlideshow(): readonly SlideshowFrame[] {
   const cluster = threeEmptyServers()
   cluster.draw(
@@ -35,7 +35,7 @@ export function firstElectionSlideshow(): readonly SlideshowFrame[] {
     cites: 'Raft §5.3',
   })
 
-  cluster.settle()
+  cluster.deliverUndrawn()
   cluster.tick(2)
   cluster.deliver(1)
   cluster.draw(
@@ -48,7 +48,7 @@ export function firstElectionSlideshow(): readonly SlideshowFrame[] {
 export function leaderCrashSlideshow(): readonly SlideshowFrame[] {
   const cluster = threeEmptyServers()
   cluster.timeOut('S2')
-  cluster.settle()
+  cluster.deliverUndrawn()
   cluster.draw('') // The messages of the setup go into this frame, which is dropped at the end.
 
   cluster.propose('S2', 'a')
@@ -62,7 +62,7 @@ export function leaderCrashSlideshow(): readonly SlideshowFrame[] {
     'They reply, and the leader commits the entry. The followers learn this from its next message.',
   )
 
-  cluster.settle()
+  cluster.deliverUndrawn()
   cluster.crash('S2')
   cluster.tick(14)
   cluster.draw('S2 crashes, and the heartbeats stop. The followers hear nothing, so their timers run on.')
@@ -84,7 +84,7 @@ export function preVoteSlideshow(): readonly SlideshowFrame[] {
   const clusterWithS3CutOff = ({ preVotes }: { readonly preVotes: boolean }) => {
     const cluster = new ScriptedRaftCluster({ logs: { S1: [], S2: [], S3: [] }, preVotes })
     cluster.elect('S1')
-    cluster.settle()
+    cluster.deliverUndrawn()
     for (const other of ['S1', 'S2']) cluster.cut('S3', other)
     cluster.draw('') // The messages of the setup go into this frame, which is dropped at the end.
     return cluster
@@ -139,7 +139,7 @@ export function longestLogMustNotWinSlideshow({
 
   cluster.elect('S2')
   cluster.deliver(2)
-  cluster.settle()
+  cluster.deliverUndrawn()
   cluster.draw(
     'S2 is elected in term 8. Its new entry is of its own term and on two of three disks, so it is committed.',
   )
@@ -187,7 +187,7 @@ export function longestLogMustNotWinSlideshow({
 
 /**
  * Shows the consistency check, with a leader that goes back by one entry after each refusal. The logs are
- * those of the 6.824 lecture.
+ * those of the Raft lecture of MIT's course 6.824.
  */
 export function consistencyCheckSlideshow(): readonly SlideshowFrame[] {
   const logs = { S1: [3], S2: [3, 3, 4], S3: [3, 3, 5] }
@@ -223,7 +223,7 @@ export function consistencyCheckSlideshow(): readonly SlideshowFrame[] {
 
   cluster.deliver(1)
   cluster.draw(
-    'All logs agree, but each entry back took a round trip. Our leader is faster, because a refusal carries hints. We hid them for this run, and the next three show them.',
+    'All logs agree, but each step back took a round trip. Our leader is faster, because a refusal carries hints. We hid them for this run, and the next three runs show them.',
     { tone: 'good' },
   )
   return cluster.frames
@@ -252,9 +252,9 @@ const BACKTRACKING_CASES = {
 
 /** Shows how S2, a leader with the log 4 6 6, finds the index where the log of S1 begins to differ. */
 export function fastLogBacktrackingSlideshow(
-  which: keyof typeof BACKTRACKING_CASES,
+  caseName: keyof typeof BACKTRACKING_CASES,
 ): readonly SlideshowFrame[] {
-  const { log, refusal, conclusion } = BACKTRACKING_CASES[which]
+  const { log, refusal, conclusion } = BACKTRACKING_CASES[caseName]
   const cluster = new ScriptedRaftCluster({
     logs: { S1: log, S2: [4, 6, 6], S3: [4, 6, 6] },
     showsNextIndex: true,
@@ -264,7 +264,7 @@ export function fastLogBacktrackingSlideshow(
 
   cluster.elect('S2')
   cluster.deliver(2)
-  cluster.settle()
+  cluster.deliverUndrawn()
   cluster.draw('S2 is elected in term 7. It does not know what S1 has, and assumes the same log as its own.')
 
   cluster.restart('S1')
@@ -286,7 +286,7 @@ export function fastLogBacktrackingSlideshow(
   return cluster.frames
 }
 
-/** S2 votes for S1, restarts, and is asked again in the same term. */
+/** S2 votes for S1, restarts, and is asked again in the same term. With `forgetful`, it has lost its vote. */
 export function forgottenVoteSlideshow({
   forgetful,
 }: {
@@ -352,7 +352,7 @@ export function volatileStateSlideshow(): readonly SlideshowFrame[] {
   const cluster = new ScriptedRaftCluster({ logs, showsStateMachine: true })
   cluster.elect('S1')
   for (let i = 0; i < 2; i++) cluster.propose('S1', 'add 1')
-  cluster.settle()
+  cluster.deliverUndrawn()
   cluster.draw(
     'After the empty entry of S1, two commands have each added 1 to x. All know that three entries are committed (commitIndex), and have applied them (lastApplied).',
   )
@@ -402,7 +402,7 @@ export function lateSnapshotSlideshow(): readonly SlideshowFrame[] {
 
   cluster.elect('S1')
   cluster.deliver(2)
-  cluster.settle()
+  cluster.deliverUndrawn()
   cluster.draw('S1 is elected in term 2, and commits three entries without S3.')
 
   cluster.compact('S1')
@@ -412,16 +412,16 @@ export function lateSnapshotSlideshow(): readonly SlideshowFrame[] {
 
   cluster.restart('S3')
   cluster.propose('S1', 'a')
-  const sent = cluster.deliver(1).filter(({ message }) => message.type === 'snapshot-chunk')
+  const snapshotChunks = cluster.deliver(1).filter(({ message }) => message.type === 'snapshot-chunk')
   cluster.draw(
     'S3 comes back, and a client adds a fourth entry. S1 no longer has entries 2 and 3, so it sends S3 the snapshot.',
   )
 
   cluster.deliver(2)
-  cluster.settle()
+  cluster.deliverUndrawn()
   cluster.draw('S3 confirms the snapshot, and gets the fourth entry in the usual way.')
 
-  for (const message of sent) cluster.sendDuplicate(message)
+  for (const chunk of snapshotChunks) cluster.sendDuplicate(chunk)
   cluster.deliver(2)
   cluster.draw(
     'A delayed copy of the snapshot arrives. S3 is already past it, so it changes nothing, and keeps the fourth entry.',

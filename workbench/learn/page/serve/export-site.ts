@@ -16,11 +16,11 @@ import { htmlSpan, type RenderedStop } from './pictures/parts.ts'
  * The files of docs/learning/guide as HTML, by their names on the site. workbench/learn/page/guide-text.ts
  * builds them.
  */
-type Texts = Readonly<Record<string, { readonly title: string; readonly html: string }>>
+type GuideTexts = Readonly<Record<string, { readonly title: string; readonly html: string }>>
 /** The files of workbench/learn/page/race/stills, by the ids of their races. */
 type Stills = Readonly<Record<string, string>>
 
-/** The explanation of each mark in the pictures, by its CSS classes. A chapter lists only its own marks. */
+/** The explanation of each mark, by its CSS classes. A chapter lists only the marks in its own pictures. */
 const LEGEND: Readonly<Record<string, string>> = {
   'value is-clean': `${htmlSpan('word is-clean', 'A')} is a clean value.`,
   'value is-dirty': `${htmlSpan('word is-dirty', 'B')} is a dirty value, which is not known here to be committed.`,
@@ -34,7 +34,8 @@ const LEGEND: Readonly<Record<string, string>> = {
 /**
  * Writes the site. Existing files with the same names are replaced, and other files are kept.
  *
- * @param options.umask - the permissions that the files and folders do not get, even if they exist already.
+ * @param options.umask - the permission bits to clear. Unlike a process's umask, it also applies to existing
+ * files and folders.
  * @returns the number of files written.
  */
 export async function exportSite(
@@ -46,21 +47,23 @@ export async function exportSite(
     await writeFile(join(directory, name), text)
     await setMode(join(directory, name), 0o666 & ~umask)
   }
-  const texts: Texts = JSON.parse(await readBuiltFile('guide.json'))
+  const texts: GuideTexts = JSON.parse(await readBuiltFile('guide.json'))
   const stills: Stills = JSON.parse(await readBuiltFile('stills.json'))
   await mkdir(join(directory, 'guide'), { recursive: true })
   await setMode(join(directory, 'guide'), 0o777 & ~umask)
-  // A folder that holds other files may be private on purpose, such as a home directory.
+  // A folder with other files, such as a home directory, may be private on purpose. It keeps its permissions.
   const holdsOnlyTheSite = (await readdir(directory)).every(
     (name) => name === 'guide' || name === 'index.html',
   )
   if (holdsOnlyTheSite) await setMode(directory, 0o777 & ~umask)
   await write('guide/site.css', await readBuiltFile('site.css'))
-  const hint = ' <a href="guide/index.html">The guide</a> can be read without them.</noscript>'
-  await write('index.html', (await readBuiltFile('index.html')).replace('</noscript>', hint))
+  // This sentence continues the page's note that it needs scripts.
+  const noscriptEnd = ' <a href="guide/index.html">The guide</a> can be read without scripts.</noscript>'
+  await write('index.html', (await readBuiltFile('index.html')).replace('</noscript>', noscriptEnd))
   for (const [name, { title, html }] of Object.entries(texts)) {
     const chapter = chapters.find(({ id }) => id === name)
     const scenariosHtml = chapter === undefined ? '' : await renderScenarios(chapter, stills)
+    // The scenarios go before the exercises, or at the end of a text that has none.
     const body = html.replace(/<h2>Exercises|$/, (heading) => scenariosHtml + heading)
     await write(`guide/${name}.html`, renderPage({ title, body }, chapter))
   }
@@ -77,12 +80,12 @@ function renderPage(
   { title, body }: { readonly title: string; readonly body: string },
   chapter?: Chapter,
 ): string {
-  const linkTo = (offset: number, text: string) => {
+  const linkToChapter = (offset: number, text: string) => {
     const to = chapter && CHAPTERS.find(({ number }) => number === chapter.number + offset)
     return to === undefined ? '' : `<a href="${to.id}.html">${text}</a>`
   }
-  const nav = `<nav>${linkTo(-1, '‹ Previous')} <a href="index.html">All chapters</a>
-<a href="../index.html#${chapter?.number ?? ''}">Run it in your browser</a> ${linkTo(1, 'Next ›')}</nav>`
+  const nav = `<nav>${linkToChapter(-1, '‹ Previous')} <a href="index.html">All chapters</a>
+<a href="../index.html#${chapter?.number ?? ''}">Run it in your browser</a> ${linkToChapter(1, 'Next ›')}</nav>`
   return `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">

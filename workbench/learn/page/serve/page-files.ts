@@ -22,7 +22,8 @@ const PLAIN_TEXT_HEADERS = { 'content-type': 'text/plain; charset=utf-8' }
 
 export async function readPageFileResponse(directory: string, path: string): Promise<PageFileResponse> {
   const wanted = path === '/' ? 'index.html' : path.slice(1)
-  // Serve only the names in this listing, so that a path with `..` can never match.
+  // Serve only the names in this listing, so that a path with `..` can never match. A folder that cannot be
+  // listed counts as a page that is not built.
   const files = await readdir(directory, { recursive: true, withFileTypes: true }).catch(() => [])
   const names = files
     .filter((entry) => entry.isFile())
@@ -39,6 +40,6 @@ export async function readPageFileResponse(directory: string, path: string): Pro
   return { status: 200, headers: { 'content-type': type }, body: await readFile(join(directory, wanted)) }
 }
 
-/** Returns the path of the built course, or of the page that shows a real cluster. */
+/** Returns the folder of the built teaching page (`page`), or of the page that shows a real cluster. */
 export const builtPageDirectory = (name: 'page' | 'live-page' = 'page'): string =>
   resolvePackageFilePath(`dist/${name}`)

@@ -56,7 +56,7 @@ export interface SlideshowNode {
   readonly term: number | null
   /** The entries of the node's log, oldest first. Empty if it has no log. */
   readonly log: readonly SlideshowLogEntry[]
-  /** The log entries that the node discarded in this frame. They are drawn struck out. */
+  /** The log entries that the node has just deleted. They are drawn struck out. */
   readonly dropped: readonly SlideshowLogEntry[]
   /** The values of the key x that the node holds. */
   readonly values: readonly SlideshowValue[]
@@ -71,7 +71,7 @@ export interface SlideshowNode {
 }
 
 export interface SlideshowValue {
-  /** Null if the place is empty. */
+  /** The value, or null if its place is empty. */
   readonly value: string | null
   /** Where the value is, such as `disk`. */
   readonly place?: string
@@ -81,11 +81,11 @@ export interface SlideshowValue {
 
 export interface SlideshowZnode {
   readonly path: string
-  /** Null for a znode that does not exist, but is watched or has just been deleted. */
+  /** The znode's data, or null for a znode that does not exist, but is watched or has just been deleted. */
   readonly value: string | null
-  /** Null if the scenario is not about versions. */
+  /** The znode's dataVersion, or null if the scenario is not about versions. */
   readonly version: number | null
-  /** The client with whose session an ephemeral znode ends. */
+  /** The client whose session owns this ephemeral znode, or null if the znode is not ephemeral. */
   readonly owner: string | null
   /** The clients that watch the znode at this coordinator. */
   readonly watchers: readonly string[]
@@ -94,8 +94,9 @@ export interface SlideshowZnode {
 export interface SlideshowLogEntry {
   /** The log index of the entry, counted from 1. */
   readonly index: number
+  /** The text in the entry's box. For a Raft server, it is the entry's term. */
   readonly text: string
-  /** `open`: the node does not know that it is committed. `snapshot`: a snapshot has replaced it. */
+  /** `open`: the node does not know the entry to be committed. `snapshot`: a snapshot has replaced it. */
   readonly mark: 'open' | 'committed' | 'snapshot'
 }
 
@@ -123,8 +124,8 @@ export interface SlideshowClientOperation {
 }
 
 /**
- * Orders the messages of one frame into rounds. A message goes into the first round in which its sender has
- * already received its own incoming messages from earlier in `arrows`.
+ * Groups messages into rounds that are animated one after another, so that a reply follows its request. A
+ * message leaves in the first round after its sender has received all that precede it in `arrows`.
  *
  * @returns the round of each message, counted from 0.
  */

@@ -1,4 +1,4 @@
-/** One server with one value, in memory or on a disk: chapter 1. */
+/** The slideshows of chapter 1, in which one server keeps one value, in memory or on a disk. */
 import type { SlideshowFrame, SlideshowValue } from './frame.ts'
 import {
   COMMON_MESSAGES,
@@ -8,6 +8,7 @@ import {
 } from './slideshow-builder.ts'
 
 interface OneServer {
+  /** Whether the server also writes the value to its disk. */
   readonly durable: boolean
   memory: string | null
   disk: string | null
@@ -40,9 +41,7 @@ export function oneServerSlideshow({ durable }: { readonly durable: boolean }): 
     durable
       ? 'The server writes to its disk, waits until the data is safe there, and only then answers.'
       : 'The server keeps the value in memory, and answers.',
-    {
-      arrows: [createSlideshowArrow('server', 'client', COMMON_MESSAGES.ok)],
-    },
+    { arrows: [createSlideshowArrow('server', 'client', COMMON_MESSAGES.ok)] },
   )
 
   server.memory = null

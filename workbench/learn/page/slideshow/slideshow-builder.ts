@@ -32,16 +32,19 @@ export type MessageContent = MessageLook & { readonly label: string }
 /** The messages that many slideshows have. */
 export const COMMON_MESSAGES = {
   put: (value: string): MessageContent => ({ label: `put x = ${value}`, tone: 'write', sign: value }),
+  /** A written value on its way to one of its copies. */
   copy: (value: string): MessageContent => ({ label: `x = ${value}`, tone: 'write', sign: value }),
   ok: { label: 'ok', tone: 'ack', sign: '✓' },
   get: { label: 'get x', tone: 'read', sign: '?' },
+  /** The answer to `get`. */
   got: (value: string | null): MessageContent => ({
     label: value === null ? 'nothing' : `x = ${value}`,
     tone: 'read',
     sign: value ?? '∅',
   }),
   heartbeat: { label: 'heartbeat', tone: 'other', sign: '♥' },
-  other: (label: string): MessageContent => ({ label, tone: 'lease', sign: '!' }),
+  /** A message that carries no value but steers the system, such as a new configuration. */
+  control: (label: string): MessageContent => ({ label, tone: 'lease', sign: '!' }),
 } as const
 
 export const createSlideshowArrow = (
@@ -70,13 +73,14 @@ export class SlideshowBuilder {
     for (const node of nodes) this.#nodes.set(node.id, node)
   }
 
-  change(id: string, part: Partial<Omit<SlideshowNode, 'id'>>): void {
+  /** Changes the state of a node, from the next frame on. */
+  change(id: string, changes: Partial<Omit<SlideshowNode, 'id'>>): void {
     const node = this.#nodes.get(id)
-    if (node === undefined) throw new RangeError(`no ${id} in this slideshow`)
-    this.#nodes.set(id, { ...node, ...part })
+    if (node === undefined) throw new RangeError(`no node ${id} in this slideshow`)
+    this.#nodes.set(id, { ...node, ...changes })
   }
 
-  /** Records that a client calls an operation in the next frame. @returns the id to pass to `answer`. */
+  /** Records that a client calls an operation in the next frame. Returns the id to pass to `answer`. */
   call(client: string, text: string, input: KvInput): number {
     this.#operations.push({ client, text, input, output: null, from: this.frames.length, to: null })
     return this.#operations.length - 1
@@ -95,13 +99,13 @@ export class SlideshowBuilder {
   }
 
   draw(caption: string, { arrows = [], tone = 'plain', cites = null }: SlideshowFrameOptions = {}): void {
-    const nodes = [...this.#nodes.values()].map((node) => this.#withOperations(node))
+    const nodes = [...this.#nodes.values()].map((node) => this.#withOperationNotes(node))
     const { links } = this
     this.frames.push({ caption, cites, nodes, arrows, links, tone, operations: [...this.#operations] })
   }
 
-  /** Gives a client a note for each of its operations. */
-  #withOperations(node: SlideshowNode): SlideshowNode {
+  /** Replaces the notes of a client by one note for each of its operations, if it has any. */
+  #withOperationNotes(node: SlideshowNode): SlideshowNode {
     const notes = this.#operations.flatMap(({ client, input, output }) => {
       if (client !== node.id) return []
       if (input.f === 'put') return output === null ? `writes ${input.value}…` : `wrote ${input.value}`

@@ -15,7 +15,7 @@ const holding = (value: string) => ({ values: [{ value }] })
 const serverLinks = ({ isCut }: { readonly isCut: boolean }) => [{ from: 'n1', to: 'n2', isCut }]
 
 /** Draws the frames that both slideshows share, and then cuts the link. */
-function drawFirstWrite({ hasManager }: { readonly hasManager: boolean }): SlideshowBuilder {
+function drawFirstWriteAndCutLink({ hasManager }: { readonly hasManager: boolean }): SlideshowBuilder {
   const slideshow = new SlideshowBuilder([
     createSlideshowNode('Ann', 'client'),
     ...(hasManager
@@ -55,7 +55,7 @@ function drawFirstWrite({ hasManager }: { readonly hasManager: boolean }): Slide
 
 /** Each server decides alone, and assumes that the other one is dead because it is silent. */
 export function splitBrainSlideshow(): readonly SlideshowFrame[] {
-  const slideshow = drawFirstWrite({ hasManager: false })
+  const slideshow = drawFirstWriteAndCutLink({ hasManager: false })
   slideshow.draw(
     'The link between n1 and n2 breaks. Both are alive, but neither can tell a dead server from a broken link.',
     {
@@ -102,7 +102,7 @@ export function splitBrainSlideshow(): readonly SlideshowFrame[] {
 
 /** A third party, the manager, decides which server is the primary. */
 export function managerPicksPrimarySlideshow(): readonly SlideshowFrame[] {
-  const slideshow = drawFirstWrite({ hasManager: true })
+  const slideshow = drawFirstWriteAndCutLink({ hasManager: true })
   slideshow.draw('The link between n1 and n2 breaks. Both can still reach the manager.', {
     arrows: [
       createSlideshowArrow('n1', 'n2', COMMON_MESSAGES.heartbeat, 'lost'),
@@ -124,7 +124,7 @@ export function managerPicksPrimarySlideshow(): readonly SlideshowFrame[] {
   slideshow.draw('Bob asks n2. n2 is a backup, so it refuses, whatever it believes about n1.', {
     arrows: [
       createSlideshowArrow('Bob', 'n2', COMMON_MESSAGES.get),
-      createSlideshowArrow('n2', 'Bob', { label: 'I am no primary', tone: 'bad', sign: '✕' }, 'refused'),
+      createSlideshowArrow('n2', 'Bob', { label: 'not the primary', tone: 'bad', sign: '✕' }, 'refused'),
     ],
   })
 
@@ -132,9 +132,9 @@ export function managerPicksPrimarySlideshow(): readonly SlideshowFrame[] {
   slideshow.change('n2', { role: 'removed' })
   slideshow.draw('Both report the broken link. The manager decides: configuration 2 contains only n1.', {
     arrows: [
-      createSlideshowArrow('n1', 'manager', COMMON_MESSAGES.other('n2 is silent')),
-      createSlideshowArrow('manager', 'n1', COMMON_MESSAGES.other('2: n1')),
-      createSlideshowArrow('manager', 'n2', COMMON_MESSAGES.other('2: n1')),
+      createSlideshowArrow('n1', 'manager', COMMON_MESSAGES.control('n2 is silent')),
+      createSlideshowArrow('manager', 'n1', COMMON_MESSAGES.control('2: n1')),
+      createSlideshowArrow('manager', 'n2', COMMON_MESSAGES.control('2: n1')),
     ],
     cites: 'CR §3',
   })

@@ -17,12 +17,15 @@ interface RunTrace {
 }
 
 const FORMAT_VERSION = '1'
+/** The longest encoded trace, in characters. */
 const URL_LENGTH_MAX = 200_000
 const STEPS_MAX = 2_000
+/** The text of a step or of the failure is cut to this length in a URL. */
 const TEXT_LENGTH_MAX = 2_000
 
 /**
- * Returns `1.` followed by base64url of JSON. If the run is too long for a URL, only its last steps are kept.
+ * Returns the format version, a dot, and the trace as JSON in base64url. If the run is too long for a URL,
+ * only its last steps are kept.
  */
 export function encodeRunTraceForUrl({ title, failure, steps }: RunTrace): string {
   const kept = steps.slice(-STEPS_MAX).map((step) => step.slice(0, TEXT_LENGTH_MAX))
@@ -41,14 +44,15 @@ export function decodeRunTraceFromUrl(text: string): RunTrace | { readonly error
   if (text.length > URL_LENGTH_MAX || !text.startsWith(`${FORMAT_VERSION}.`)) return damaged
   const data = decodeBase64UrlJson(text.slice(FORMAT_VERSION.length + 1))
   if (!Array.isArray(data) || data.length !== 3) return damaged
-  const [title, failure, steps] = data as unknown[]
+  const [title, failure, steps]: readonly unknown[] = data
   if (typeof title !== 'string' || typeof failure !== 'string' || !Array.isArray(steps)) return damaged
   if (steps.length > STEPS_MAX || !steps.every((step) => typeof step === 'string')) return damaged
   return { title, failure, steps }
 }
 
 /**
- * Patterns that extract the sender and the receiver from a step's text. Steps that match none get no arrow.
+ * Patterns that extract the sender and the receiver from a step's text. A link holds only these texts, as the
+ * grader prints them, so the patterns must follow its wording. Steps that match none get no arrow.
  */
 const MESSAGE_STEP_PATTERNS: readonly {
   readonly pattern: RegExp
@@ -59,14 +63,15 @@ const MESSAGE_STEP_PATTERNS: readonly {
   { pattern: /^\s+(?<from>\S+) answers #(?<request>\d+)(?<label>.*)$/s, outcome: 'delivered' },
   { pattern: /^\s+(?<from>\S+) refuses #(?<request>\d+)(?<label>)$/, outcome: 'refused' },
 ]
+/** Matches a step that concerns one node, such as `n2 crashes`. The step becomes that node's note. */
 const SINGLE_NODE_STEP = /^\s*(?<node>\S+?):? (?:learns|reports|crashes|prints|nextIndex|\{)/
 const LABEL_LENGTH_MAX = 40
 
-/** Returns one frame for each step, from the beginning of the run to its failure. */
+/** Returns one frame for each step, and a last frame for the failure. */
 export function runTraceToSlideshowFrames({ failure, steps }: RunTrace): readonly SlideshowFrame[] {
   const clientsByRequest = new Map<string, string>()
   const arrows = steps.map((step) => parseArrow(step, clientsByRequest))
-  const names = namesIn(steps, arrows)
+  const names = nodeNamesIn(steps, arrows)
   const notes = new Map<string, string>()
   const down = new Set<string>()
   const frames = steps.map((step, i): SlideshowFrame => {
@@ -79,7 +84,7 @@ export function runTraceToSlideshowFrames({ failure, steps }: RunTrace): readonl
     return {
       caption: `${i + 1}. ${step.trim()}`,
       cites: null,
-      nodes: names.map((name) => nodeOf(name, down.has(name), notes.get(name))),
+      nodes: names.map((name) => createTraceNode(name, down.has(name), notes.get(name))),
       arrows: arrow === null || arrow === undefined ? [] : [arrow],
       links: [],
       tone: 'plain',
@@ -134,26 +139,26 @@ function parseArrow(step: string, clientsByRequest: Map<string, string>): Slides
 function summarizeJson(text: string): string {
   if (!text.startsWith('{')) return text
   try {
-    const message = JSON.parse(text) as object
-    return wordsOf(Object.entries(message)).join(' ')
+    return fieldsToWords(Object.entries(JSON.parse(text))).join(' ')
   } catch {
     return text
   }
 }
 
+/** The fields in which a student's message may name its kind. */
 const KIND_FIELDS: ReadonlySet<string> = new Set(['type', 'kind'])
 
-const wordsOf = (fields: readonly (readonly [string, unknown])[]): string[] =>
+const fieldsToWords = (fields: readonly (readonly [string, unknown])[]): string[] =>
   [...fields]
     .sort(([a], [b]) => Number(KIND_FIELDS.has(b)) - Number(KIND_FIELDS.has(a)))
     .flatMap(([name, value]) => {
       if (KIND_FIELDS.has(name)) return [String(value)]
       if (typeof value !== 'object' || value === null) return [`${name} ${value}`]
-      return wordsOf(Object.entries(value))
+      return fieldsToWords(Object.entries(value))
     })
 
-/** Returns the names of all nodes: first the clients and then the servers, each sorted by name. */
-function namesIn(
+/** Returns the names of all nodes from left to right. Each of the two sides is sorted by name. */
+function nodeNamesIn(
   steps: readonly string[],
   arrows: readonly (SlideshowMessageArrow | null)[],
 ): readonly string[] {
@@ -163,13 +168,15 @@ function namesIn(
     const nodeName = /^(?<node>n\d+) /.exec(step)?.groups?.['node']
     if (nodeName !== undefined) names.add(nodeName)
   }
-  return [...names].sort((a, b) => Number(isServer(a)) - Number(isServer(b)) || (a < b ? -1 : 1))
+  return [...names].sort((a, b) => Number(isOnRightSide(a)) - Number(isOnRightSide(b)) || (a < b ? -1 : 1))
 }
 
-const isServer = (name: string) => /^n\d+$/.test(name) || name === 'follower'
+const isReplica = (name: string) => /^n\d+$/.test(name)
+/** The clients are drawn to the left of the replicas, and a Raft leader to the left of its follower. */
+const isOnRightSide = (name: string) => isReplica(name) || name === 'follower'
 
-function nodeOf(id: string, isDown: boolean, note: string | undefined): SlideshowNode {
-  const chainRole = isServer(id) ? 'replica' : 'client'
+function createTraceNode(id: string, isDown: boolean, note: string | undefined): SlideshowNode {
+  const chainRole = isReplica(id) ? 'replica' : 'client'
   const role = id === 'leader' || id === 'follower' ? id : chainRole
   return createSlideshowNode(id, role, {
     notes: note === undefined ? [] : [note],

@@ -45,30 +45,26 @@ export function twoOrdersSlideshow(): readonly SlideshowFrame[] {
   slideshow.answer(puts.Bob, {})
   slideshow.draw(
     `Both writes are answered with ok. n1 has ${valueAt.n1}, and n2 has ${valueAt.n2}: each copy keeps the write that arrived last.`,
-    {
-      tone: 'bad',
-    },
+    { tone: 'bad' },
   )
-  for (const [reader, copy] of [
+  for (const [client, copy] of [
     ['Ann', 'n1'],
     ['Ann', 'n2'],
     ['Bob', 'n2'],
     ['Bob', 'n1'],
   ] as const) {
-    const get = slideshow.call(reader, `get x at ${copy}`, { f: 'get', key: 'x' })
-    slideshow.draw(`${reader} reads at ${copy}.`, {
-      arrows: [createSlideshowArrow(reader, copy, COMMON_MESSAGES.get)],
+    const get = slideshow.call(client, `get x at ${copy}`, { f: 'get', key: 'x' })
+    slideshow.draw(`${client} reads at ${copy}.`, {
+      arrows: [createSlideshowArrow(client, copy, COMMON_MESSAGES.get)],
     })
     slideshow.answer(get, { found: { value: valueAt[copy] } })
-    slideshow.draw(`${reader} gets ${valueAt[copy]}.`, {
-      arrows: [createSlideshowArrow(copy, reader, COMMON_MESSAGES.got(valueAt[copy]))],
+    slideshow.draw(`${client} gets ${valueAt[copy]}.`, {
+      arrows: [createSlideshowArrow(copy, client, COMMON_MESSAGES.got(valueAt[copy]))],
     })
   }
   slideshow.draw(
     'Ann sees B and then A. Bob sees A and then B. No server has failed, but the copies stay different for ever.',
-    {
-      tone: 'bad',
-    },
+    { tone: 'bad' },
   )
   return slideshow.frames
 }

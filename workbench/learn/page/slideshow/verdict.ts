@@ -19,7 +19,7 @@ function operationsOf(frames: readonly SlideshowFrame[]): readonly HistoryOperat
 }
 
 /**
- * Checks the clients' history in a slideshow for linearizability. Returns null if it has no client
+ * Checks the clients' history in a slideshow for linearizability. Returns null if the slideshow has no client
  * operations.
  */
 export function checkSlideshowLinearizable(frames: readonly SlideshowFrame[]): LinearizabilityVerdict | null {

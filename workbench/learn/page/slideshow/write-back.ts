@@ -1,10 +1,11 @@
 /**
- * The quorum runs of chapter 14: three members run the real ABD core, with or without the write-back of a
- * read. Disk writes take no time, and no timer fires, so a lost message is not repeated during the run.
+ * The quorum slideshows of chapter 14. Three members run the real ABD core, with or without the write-back of
+ * a read. Disk writes take no time. No timer fires, so a lost message is never sent again.
  */
 import { MemoryStore } from '../../../../chain/store/memory-store.ts'
 import { asKey, asRequestId } from '../../../../protocol/ids.ts'
 import type { AbdMessage } from '../../../protocols/abd/core/messages.ts'
+import { PROBE_ROUND } from '../../../protocols/abd/core/rounds.ts'
 import {
   type AbdEvent,
   type AbdOutbox,
@@ -23,27 +24,29 @@ import {
 } from './slideshow-builder.ts'
 import { checkSlideshowLinearizable } from './verdict.ts'
 
-const NAMES = ['n1', 'n2', 'n3']
-const nameOf = (member: number) => NAMES[member] ?? ''
+const MEMBER_NAMES = ['n1', 'n2', 'n3']
+const nameOf = (member: number) => MEMBER_NAMES[member] ?? ''
 const KEY = asKey('x')
 
 const textOf = (value: Uint8Array | null | undefined) => (value ? new TextDecoder().decode(value) : 'nothing')
 
+/** An ABD cluster whose messages move only when the script delivers them. It records a slideshow. */
 class ScriptedAbdCluster {
   readonly slideshow = new SlideshowBuilder([
     createSlideshowNode('Ann', 'client'),
-    ...NAMES.map((name) => createSlideshowNode(name, 'replica')),
+    ...MEMBER_NAMES.map((name) => createSlideshowNode(name, 'replica')),
     createSlideshowNode('Bob', 'client'),
   ])
   readonly #members: readonly AbdState[]
   /** The client of each request. The index is the id of the request, and of the slideshow's operation. */
   readonly #clients: string[] = []
-  #inFlight: { readonly from: number; readonly to: number; readonly message: AbdMessage }[] = []
-  #arrows: SlideshowMessageArrow[] = []
+  readonly #inFlight: { readonly from: number; readonly to: number; readonly message: AbdMessage }[] = []
+  /** The arrows of the next frame. */
+  readonly #arrows: SlideshowMessageArrow[] = []
 
-  constructor(writesBack: boolean) {
-    const options = { memberCount: NAMES.length, incarnation: 1, isFounder: true, writesBack }
-    this.#members = NAMES.map((_, self) =>
+  constructor({ writesBack }: { readonly writesBack: boolean }) {
+    const options = { memberCount: MEMBER_NAMES.length, incarnation: 1, isFounder: true, writesBack }
+    this.#members = MEMBER_NAMES.map((_, self) =>
       createAbdState({ ...options, self, registers: new RegisterStore(new MemoryStore()) }),
     )
   }
@@ -54,7 +57,7 @@ class ScriptedAbdCluster {
     )
     this.#clients.push(client)
     this.#arrows.push(createSlideshowArrow(client, memberName, COMMON_MESSAGES.put(value)))
-    this.#step(NAMES.indexOf(memberName), {
+    this.#step(MEMBER_NAMES.indexOf(memberName), {
       type: 'write',
       request,
       key: KEY,
@@ -66,22 +69,28 @@ class ScriptedAbdCluster {
     const request = asRequestId(this.slideshow.call(client, 'get x', { f: 'get', key: KEY }))
     this.#clients.push(client)
     this.#arrows.push(createSlideshowArrow(client, memberName, COMMON_MESSAGES.get))
-    this.#step(NAMES.indexOf(memberName), { type: 'read', request, key: KEY })
+    this.#step(MEMBER_NAMES.indexOf(memberName), { type: 'read', request, key: KEY })
   }
 
-  /** Delivers or loses the messages in flight, and then those that they cause, `waves` times in all. */
-  deliver(waves: number, outcome: SlideshowMessageArrow['outcome'] = 'delivered'): void {
-    for (let wave = 0; wave < waves; wave++)
-      for (const { from, to, message } of this.#inFlight.splice(0)) {
-        // Round 0 is a probe, which only measures the link.
-        if (message.header.round > 0)
-          this.#arrows.push(
-            createSlideshowArrow(nameOf(from), nameOf(to), describeAbdMessage(message), outcome),
-          )
-        if (outcome === 'delivered') this.#step(to, { type: 'message', from, message })
-      }
+  /** Delivers or loses the messages that are in flight now. The messages that they cause stay in flight. */
+  transmit(outcome: 'delivered' | 'lost' = 'delivered'): void {
+    for (const { from, to, message } of this.#inFlight.splice(0)) {
+      // A probe only measures the link, so it is not drawn.
+      if (message.header.round !== PROBE_ROUND)
+        this.#arrows.push(
+          createSlideshowArrow(nameOf(from), nameOf(to), describeAbdMessage(message), outcome),
+        )
+      if (outcome === 'delivered') this.#step(to, { type: 'message', from, message })
+    }
   }
 
+  /** Delivers the requests that are in flight, and then their replies. */
+  roundTrip(): void {
+    this.transmit()
+    this.transmit()
+  }
+
+  /** Adds a frame that shows each member's value, and the messages since the previous frame. */
   draw(caption: string, options: SlideshowFrameOptions = {}): void {
     for (const { self, registers } of this.#members) {
       const { value, tag } = registers.synced(KEY)
@@ -92,13 +101,14 @@ class ScriptedAbdCluster {
     this.slideshow.draw(caption, { ...options, arrows: this.#arrows.splice(0) })
   }
 
-  /** Runs one event at a member as a whole iteration, in which its disk syncs at once. */
+  /** Lets a member handle one event, send its messages, and sync its disk at once. */
   #step(member: number, event: AbdEvent): void {
     const abd = this.#members[member]
     if (abd === undefined) throw new RangeError(`no member ${member} in this slideshow`)
     const out: AbdOutbox = {
       send: (to, message) => this.#inFlight.push({ from: member, to, message }),
       reply: (request, result) => {
+        // The value is null for a write. No request of this slideshow fails.
         const value = result.type === 'values' ? textOf(result.values[0]?.value) : null
         this.slideshow.answer(request, value === null ? {} : { found: { value } })
         this.#arrows.push(
@@ -118,33 +128,37 @@ class ScriptedAbdCluster {
   }
 }
 
-/** A write reaches only n1. Bob reads from n1 and n2, and then from n2 and n3. */
+/**
+ * Returns the frames in which Ann's write of B reaches only n1. Bob then reads from the quorum of n1 and n2,
+ * and after that from the quorum of n2 and n3. Without the write-back, his second read is stale.
+ */
 export function writeBackSlideshow({
   writesBack,
 }: {
   readonly writesBack: boolean
 }): readonly SlideshowFrame[] {
-  const cluster = new ScriptedAbdCluster(writesBack)
+  const cluster = new ScriptedAbdCluster({ writesBack })
 
   cluster.write('Ann', 'n1', 'A')
-  cluster.deliver(2)
+  cluster.roundTrip()
   cluster.draw(
     'Three replicas have no leader, and any two are a quorum. Ann writes A at n1. The value gets a tag: a number above the highest one that n1 and n2 have.',
   )
-  cluster.deliver(2)
+  cluster.roundTrip()
   cluster.draw('n1 sends the value to the others, and answers Ann as soon as a quorum has stored it.')
 
   cluster.write('Ann', 'n1', 'B')
-  cluster.deliver(2)
-  cluster.deliver(1, 'lost')
+  cluster.roundTrip()
+  cluster.transmit('lost')
   cluster.draw('Ann writes B, but both copies are lost on the way. Only n1 has B, and Ann waits.')
 
   cluster.read('Bob', 'n1')
-  cluster.deliver(1)
+  cluster.transmit()
   cluster.draw(
     'Bob reads at n1. A read asks a quorum, here n1 and n2, and takes the value with the highest tag.',
   )
-  cluster.deliver(writesBack ? 3 : 1)
+  cluster.transmit()
+  if (writesBack) cluster.roundTrip()
   cluster.draw(
     writesBack
       ? 'The tags differ, so n1 first writes B back to the others. It answers Bob only when a quorum has stored it.'
@@ -152,9 +166,9 @@ export function writeBackSlideshow({
   )
 
   cluster.read('Bob', 'n2')
-  cluster.deliver(1)
+  cluster.transmit()
   cluster.draw('Bob reads again, now at n2. This time the quorum is n2 and n3, without n1.')
-  cluster.deliver(1)
+  cluster.transmit()
   cluster.draw(
     writesBack
       ? 'n2 and n3 have B, so Bob gets it again. After the write-back, every quorum would find it.'

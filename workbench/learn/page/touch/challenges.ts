@@ -1,5 +1,6 @@
 /**
- * The challenges of the interactive chain. test/workbench/learn/page/touch.full.test.ts solves each one as
+ * The challenges of the interactive cluster (`TouchFigure`). In their texts, "the reader" is the client that
+ * the figure shows under that title. test/workbench/learn/page/touch.full.test.ts solves each challenge as
  * its hint says.
  */
 import type { ClientOperationView, SimulatedClusterView, SimulationCheckerVerdict } from '../board/view.ts'
@@ -7,6 +8,7 @@ import { CHAIN_VARIANTS, type Variant } from './variants.ts'
 
 export interface Challenge {
   readonly title: string
+  /** The variant of the protocol that the cluster runs during the challenge. */
   readonly variant: Variant
   readonly task: string
   readonly hint: string
@@ -18,18 +20,19 @@ export interface Challenge {
 const violatesLinearizability: Challenge['isSolved'] = (_, { conclusion }) =>
   conclusion === 'not-linearizable'
 
+/** The servers with which the cluster starts. Any other server was added by the visitor. */
 const ORIGINAL_SERVERS = ['n1', 'n2', 'n3']
 
-const isReadAtAddedServer = ({ state, chosenServer }: ClientOperationView): boolean =>
+const isAnsweredReadAtAddedServer = ({ state, chosenServer }: ClientOperationView): boolean =>
   state === 'ok' && chosenServer !== undefined && !ORIGINAL_SERVERS.includes(chosenServer)
 
 const hasReadAtAddedServer: Challenge['isSolved'] = ({ clients }) =>
-  clients.some(({ operations }) => operations.some(isReadAtAddedServer))
+  clients.some(({ operations }) => operations.some(isAnsweredReadAtAddedServer))
 
 export const CHALLENGES: readonly Challenge[] = [
   {
     title: 'Go back in time',
-    variant: CHAIN_VARIANTS.dirty,
+    variant: CHAIN_VARIANTS.dirtyReads,
     task: 'Here a server answers with its dirty value, and never asks the tail. Make the reader get a new value, and after that an older one.',
     hint: 'Write B, and press it between two servers to hold it. Read at the head, and wait for the answer. Then read at the tail.',
     lesson: 'That is why a server with a dirty value asks the tail.',

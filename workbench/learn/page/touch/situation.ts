@@ -1,22 +1,24 @@
-/** Says in words what the interactive cluster is doing, or is waiting for. */
+/** Says in words what the interactive cluster (`TouchFigure`) is doing, or is waiting for. */
 import { isLeaderless } from '../../../../protocol/replication.ts'
 import type { BoardOptions } from '../board/options.ts'
 import { remainingLeaseFraction, type SimulatedClusterView } from '../board/view.ts'
 
-export const isHolding = ({ messages }: SimulatedClusterView): boolean =>
+export const isVisitorHoldingMessage = ({ messages }: SimulatedClusterView): boolean =>
   messages.some(({ held }) => held === 'visitor')
 
 export const hasOpenOperation = ({ clients }: SimulatedClusterView): boolean =>
   clients.some(({ operations }) => operations.some(({ state }) => state === 'open'))
 
+/** Whether the links from the server to all coordinators are cut. */
 export const isCutOff = ({ links, coordinators }: SimulatedClusterView, server: string): boolean =>
   coordinators.every(({ name }) => links.some(({ from, to, cut }) => cut && from === server && to === name))
 
+/** Returns the servers that are up and not cut off. */
 const workingServers = (view: SimulatedClusterView) =>
   view.servers.filter(({ name, state }) => state === 'up' && !isCutOff(view, name))
 
 /** Says which repair of the first chain is under way, or returns null if none is. */
-export function repairInWords(view: SimulatedClusterView, wantedMembers: number): string | null {
+export function describeRepair(view: SimulatedClusterView, replicationFactor: number): string | null {
   const [config] = view.configs
   if (config === undefined) return null
   const members = config.members.map(({ server }) => server)
@@ -27,27 +29,27 @@ export function repairInWords(view: SimulatedClusterView, wantedMembers: number)
     return `The coordinator hears nothing from ${silent.join(' and ')}. It waits until the lease has ended, and then shortens the chain.`
   if (config.joining !== null) return `${config.joining} copies the data from the tail.`
   const spare = working.find(({ name }) => !members.includes(name))
-  if (spare !== undefined && members.length < wantedMembers)
+  if (spare !== undefined && members.length < replicationFactor)
     return `The chain is too short, so the coordinator will let ${spare.name} join.`
-  const isSettled = working.every(
-    ({ name, replicas: [replica] }) =>
-      !members.includes(name) || (replica?.serving === true && replica.epoch === config.epoch),
-  )
-  const hasRestarted = working.some(
-    ({ name, replicas: [replica] }) => members.includes(name) && (replica?.role ?? 'outside') === 'outside',
-  )
-  if (hasRestarted)
+  const memberReplicas = working
+    .filter(({ name }) => members.includes(name))
+    .map(({ replicas }) => replicas[0])
+  // After a restart, the configuration still lists the server, but the server has no role in the chain.
+  const hasRestartedMember = memberReplicas.some((replica) => (replica?.role ?? 'outside') === 'outside')
+  if (hasRestartedMember)
     return 'A server that has restarted is not trusted at once. The coordinator checks its data, and forms the chain anew.'
-  return isSettled && config.members.every(({ serving }) => serving)
-    ? null
-    : 'The servers learn of the new chain.'
+  const isRepaired =
+    config.members.every(({ serving }) => serving) &&
+    memberReplicas.every((replica) => replica?.serving === true && replica.epoch === config.epoch)
+  return isRepaired ? null : 'The servers learn of the new chain.'
 }
 
-export function situationInWords(view: SimulatedClusterView, options: BoardOptions): string {
-  return isLeaderless(options.replication) ? leaderlessInWords(view, options) : chainInWords(view, options)
+/** Returns the text below the figure. If nothing is wrong, it explains a part of the figure instead. */
+export function describeSituation(view: SimulatedClusterView, options: BoardOptions): string {
+  return isLeaderless(options.replication) ? describeQuorum(view, options) : describeChain(view, options)
 }
 
-function chainInWords(view: SimulatedClusterView, { replicationFactor }: BoardOptions): string {
+function describeChain(view: SimulatedClusterView, { replicationFactor }: BoardOptions): string {
   const members = view.configs[0]?.members.map(({ server }) => server) ?? []
   const working = workingServers(view).map(({ name }) => name)
   const spare = working.find((name) => !members.includes(name))
@@ -60,14 +62,14 @@ function chainInWords(view: SimulatedClusterView, { replicationFactor }: BoardOp
   if (serverWithoutLease !== undefined && hasOpenOperation(view))
     return `The lease of ${serverWithoutLease.name} has ended, so it may not answer by itself. The read waits.`
   return (
-    repairInWords(view, replicationFactor) ??
+    describeRepair(view, replicationFactor) ??
     (spare === undefined
       ? 'The bar of a server is its lease.'
       : `${spare} waits as a spare, because the chain wants only ${replicationFactor} members. It joins when one of them fails.`)
   )
 }
 
-function leaderlessInWords(view: SimulatedClusterView, { replication }: BoardOptions): string {
+function describeQuorum(view: SimulatedClusterView, { replication }: BoardOptions): string {
   if (2 * workingServers(view).length <= view.servers.length)
     return 'No majority works, so nothing is answered. Bring a server back.'
   if (view.clients.some(({ operations }) => operations.at(-1)?.state === 'unknown'))

@@ -1,25 +1,28 @@
-/** The start of the interactive cluster, and its variants. Each incorrect variant leaves out one rule. */
+/**
+ * The variants of the protocols that the interactive cluster (`TouchFigure`) can run, and how its runs begin.
+ * Each incorrect variant leaves out one rule.
+ */
 import { isLeaderless } from '../../../../protocol/replication.ts'
 import type { TimedVisitorAction } from '../board/action.ts'
 import type { BoardOptions } from '../board/options.ts'
 import { WRITING_CLIENT_NAME } from '../essay/scenarios.ts'
 
 export interface Variant {
-  /** Its name in the menu, which says what the servers do wrong, if anything. */
+  /** The name of the variant in the menu. It says what the servers do wrong, if anything. */
   readonly title: string
   readonly options: Pick<BoardOptions, 'replication' | 'mutant'>
 }
 
-const chain = (title: string, mutant: BoardOptions['mutant']): Variant => ({
+const chainVariant = (title: string, mutant: BoardOptions['mutant']): Variant => ({
   title,
   options: { replication: 'craq', mutant },
 })
 
 export const CHAIN_VARIANTS = {
-  correct: chain('All rules are kept', null),
-  dirty: chain('Answer with the dirty value', 'dirty-reads'),
-  oldClean: chain('Answer with the old clean value', 'old-clean-value'),
-  noLease: chain('Answer without a lease', 'no-lease-check'),
+  correct: chainVariant('All rules are kept', null),
+  dirtyReads: chainVariant('Answer with the dirty value', 'dirty-reads'),
+  oldCleanValue: chainVariant('Answer with the old clean value', 'old-clean-value'),
+  noLease: chainVariant('Answer without a lease', 'no-lease-check'),
 }
 
 export const QUORUM_VARIANTS = {
@@ -38,8 +41,8 @@ const FIRST_WRITE: TimedVisitorAction = {
 /** Every server has the first write by this time. */
 const FIRST_WRITE_DONE_MS = 600
 
-/** Returns the beginning of a run, in which A is written to all servers. */
-export const startOf = ({ options }: Variant) => ({
+/** Returns the argument of `SimulationPlayer.load` for a new run, in which all servers already have A. */
+export const initialRunOf = ({ options }: Variant) => ({
   // Exactly-once writes let the writer repeat a write that it has sent to a dead head.
   options: { ...options, exactlyOnce: !isLeaderless(options.replication) },
   actions: [FIRST_WRITE],

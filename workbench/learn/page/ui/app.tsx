@@ -1,4 +1,4 @@
-import { Component, type ComponentChildren, type ErrorInfo } from 'preact'
+import { Component, type ComponentChildren } from 'preact'
 import { useLayoutEffect } from 'preact/hooks'
 import { DocumentView } from './document-view.tsx'
 import { CraqIntroEssay } from './essay/essay.tsx'
@@ -28,25 +28,28 @@ import {
 const DIALOGS = {
   setup: SetupDialog,
   share: ShareDialog,
-  keys: ShortcutsDialog,
+  shortcuts: ShortcutsDialog,
   source: SourceDialog,
 } as const
 
 const FONT_SIZE_PX = 14
 const FULL_HD = { width: 1920, height: 1080 }
-/** The factor by which presented text grows in a window of `FULL_HD`, and its lower bound in a small one. */
+/**
+ * The factors by which `FONT_SIZE_PX` is multiplied in a lecture or an embedded page, for a slide and for a
+ * document. The factor is `atFullHd` in a window of `FULL_HD`. It follows the window's size, down to `min`.
+ */
 const SLIDE_TEXT_SCALE = { atFullHd: 2, min: 0.75 }
 const DOCUMENT_TEXT_SCALE = { atFullHd: 1.5, min: 1 }
 
 /**
- * Returns the size of the text. In a lecture, and when the page is embedded in another site, this is the
- * largest size at which a slide fits into the window.
+ * Returns the size of the text. In a lecture, and when the page is embedded in another site, the text
+ * grows with the window, so that a slide fills it.
  */
 function fontSizePx({ lecture, embed, route }: PageState): number {
   if ((!lecture && !embed) || isPhone() || route.type === 'essay') return FONT_SIZE_PX
-  const share = Math.min(innerWidth / FULL_HD.width, innerHeight / FULL_HD.height)
+  const windowScale = Math.min(innerWidth / FULL_HD.width, innerHeight / FULL_HD.height)
   const { atFullHd, min } = route.type === 'board' ? SLIDE_TEXT_SCALE : DOCUMENT_TEXT_SCALE
-  return FONT_SIZE_PX * Math.max(min, atFullHd * share)
+  return FONT_SIZE_PX * Math.max(min, atFullHd * windowScale)
 }
 
 export function App({ page }: { readonly page: PageStore }) {
@@ -55,7 +58,7 @@ export function App({ page }: { readonly page: PageStore }) {
   const isPresenting = embed || (lecture && route.type === 'board')
   const sizePx = fontSizePx(page.state)
   useLayoutEffect(() => {
-    document.documentElement.classList.toggle('hall', isPresenting)
+    document.documentElement.classList.toggle('presenting', isPresenting)
     document.documentElement.classList.toggle('embedded', embed)
     document.documentElement.style.fontSize = `${sizePx}px`
   }, [isPresenting, embed, sizePx])
@@ -82,18 +85,20 @@ export function App({ page }: { readonly page: PageStore }) {
   )
 }
 
+/** A slide of the course with the text of its chapter, or the board, which belongs to no chapter. */
 function Slide({ isPresenting }: { readonly isPresenting: boolean }) {
   const chapter = findChapter(usePageStore().state.chapter)
   return (
     <>
-      <Notice />
+      <ErrorNotice />
       <SlideContent />
       {chapter !== null && !isPresenting && <ChapterText key={chapter.id} chapter={chapter} />}
     </>
   )
 }
 
-function Notice() {
+/** Shows the player's error, such as why an action was refused, until the visitor dismisses it. */
+function ErrorNotice() {
   const { player } = usePageStore()
   if (player.error === null) return null
   return (
@@ -107,8 +112,8 @@ function Notice() {
 }
 
 function SlideContent() {
-  const { scenario, quiz, chapter: id } = usePageStore().state
-  const chapter = findChapter(id)
+  const { scenario, quiz, chapter: chapterId } = usePageStore().state
+  const chapter = findChapter(chapterId)
   if (quiz !== null && chapter !== null) return <Quiz chapter={chapter} />
   if (scenario?.kind === 'slideshow' && scenario.live !== undefined)
     return <LiveRaft key={scenario.id} setup={scenario.live} title={scenario.title} />
@@ -126,7 +131,7 @@ class ErrorBoundary extends Component<
 > {
   override state = { error: null }
 
-  override componentDidCatch(error: Error, _info: ErrorInfo): void {
+  override componentDidCatch(error: Error): void {
     console.error(error)
     this.setState({ error: error.message })
   }

@@ -168,7 +168,7 @@ export class ScriptedEnsemble {
       identities: identitiesOfIpAddress('127.0.0.1'),
     })
     this.#arrows.push(
-      createSlideshowArrow(client, to, COMMON_MESSAGES.other(`go on from zxid ${clientState.zxid}`)),
+      createSlideshowArrow(client, to, COMMON_MESSAGES.control(`go on from zxid ${clientState.zxid}`)),
     )
     clientState.member = member
     clientState.connection = connection

@@ -30,7 +30,7 @@ const WIDEN_MARGIN_MS = 2
  */
 const REQUEST_OVERHEAD_BYTES = 1024
 /** Rounds count from 1, so this number in a header marks a probe. */
-const PROBE_ROUND = 0
+export const PROBE_ROUND = 0
 const NO_MEMBERS: MemberBitmask = 0
 
 export function openRound(

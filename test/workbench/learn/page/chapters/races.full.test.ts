@@ -143,7 +143,7 @@ const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
     },
   },
   writes: {
-    'half as long again in a chain. Who wins at 72 writes': {
+    '50% longer in a chain. Who wins at 72 writes': {
       [CHAINS]: { write: median(90), conditions: { replicas: 5, rate: 80, readPercent: 10 } },
       [LEADER_BASED]: { write: { median: within(50, 65) } },
     },

@@ -157,7 +157,7 @@ describe('Raft', () => {
 
   test.each([
     [{ S1: '5 6 x', S2: '5', S3: '5' }, 'S1: "x" is not a term'],
-    [{ S1: '5 4', S2: '5', S3: '5' }, 'terms never fall along a log'],
+    [{ S1: '5 4', S2: '5', S3: '5' }, 'terms never decrease along a log'],
     [{ S1: '5 6 8', S2: '5 8 8', S3: '5' }, 'that cannot happen'],
     [{ S1: '1 '.repeat(13), S2: '1', S3: '1' }, '13 entries'],
     [{ S1: '1' }, '1 servers'],

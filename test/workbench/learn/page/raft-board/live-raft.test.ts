@@ -157,7 +157,7 @@ test('an action at an earlier step replaces the later ones, as if they had never
   for (let i = 0; i < 3; i++) run.goBack()
   play(run, 'start S1')
   run.goForward()
-  expect(run.at, 'the four actions of the direct run').toBe(4)
+  expect(run.stepIndex, 'the four actions of the direct run').toBe(4)
   expect(run.step).toEqual(direct.step)
 })
 
@@ -168,6 +168,6 @@ test('a run does not go on without servers, or beyond its limit', () => {
 
   play(run, 'start S1')
   for (let i = 0; i < LIVE_STEPS_MAX; i++) run.goForward()
-  expect(run.at).toBe(LIVE_STEPS_MAX)
+  expect(run.stepIndex).toBe(LIVE_STEPS_MAX)
   expect(() => play(run, 'start S2')).toThrow('at most')
 })

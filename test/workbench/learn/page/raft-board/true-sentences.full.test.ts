@@ -82,7 +82,7 @@ function randomAction(rng: Rng, { frame, canAdvance }: LiveRaftStep): LiveRaftAc
   if (rng.chance(0.5)) return { type: role === 'leader' ? 'submit' : 'time-out', server }
   const cutLink = frame.links[0]
   if (cutLink !== undefined && rng.chance(0.5))
-    return { type: 'mend', server: cutLink.from, other: cutLink.to }
+    return { type: 'heal', server: cutLink.from, other: cutLink.to }
   return { type: 'cut', server, other }
 }
 

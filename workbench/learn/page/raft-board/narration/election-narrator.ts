@@ -12,8 +12,12 @@ import type {
 } from '../../../../../coordinator/raft/messages.ts'
 import { quorumSize } from '../../../../../coordinator/raft/state.ts'
 import { listOf } from '../../../../../runtime/list-text.ts'
-import type { RaftMessageInFlight } from '../labels.ts'
-import { copyRaftState, type HandledEvent, type LossCause } from '../observations.ts'
+import {
+  copyRaftState,
+  type HandledEvent,
+  type LossCause,
+  type RaftMessageInFlight,
+} from '../observations.ts'
 import type { ScriptedRaftCluster } from '../scripted-raft-cluster.ts'
 import { decisive, type Fact, mergeStatements, news, routine } from './facts.ts'
 import { explainRefusal, type Refusal } from './refusals.ts'
@@ -43,6 +47,7 @@ interface VoteCount {
   readonly isFinal: boolean
 }
 
+/** The reason for a missing vote if the request was lost. `{who}` is the voter, and "its" the candidate. */
 const LOST_REQUEST_SUMMARIES: Readonly<Record<LossCause, string>> = {
   'receiver-down': '{who} {was|were} down',
   'sender-down': 'its {request|requests} to {who} {was|were} lost',
@@ -51,6 +56,7 @@ const LOST_REQUEST_SUMMARIES: Readonly<Record<LossCause, string>> = {
 }
 
 export class ElectionNarrator {
+  /** The open candidacies, by the name of the candidate. */
   readonly #candidacies = new Map<string, Candidacy>()
 
   /** Returns the facts of an event that changed a server's role or term, or that belongs to an election. */
@@ -67,6 +73,7 @@ export class ElectionNarrator {
     return facts
   }
 
+  /** Remembers why a vote is missing, if the lost message is a request for a vote or a granted vote. */
   noteLoss(lost: RaftMessageInFlight, cause: LossCause): void {
     const exchange = voteExchangeOf(lost)
     const { message } = lost
@@ -110,11 +117,11 @@ export class ElectionNarrator {
       const template = `With ${upCount} of ${raft.voters.length} servers up, nobody can get a majority.`
       return [decisive(candidate, template, 'majority')]
     }
-    // A rival has lost if its role is still candidate in this term, but its `Candidacy` has ended.
-    const hasLost = (rival: string) =>
-      cluster.raft(rival).role.type === 'candidate' &&
-      cluster.raft(rival).term === term &&
-      !this.#candidacies.has(rival)
+    // A server has lost if its role is still candidate in this term, but its `Candidacy` has ended.
+    const hasLost = (id: string) =>
+      cluster.raft(id).role.type === 'candidate' &&
+      cluster.raft(id).term === term &&
+      !this.#candidacies.has(id)
     const rivals = [...missingVotes.values()].flatMap(({ rival }) => rival ?? [])
     const candidates = raft.voters.filter(
       (id) => cluster.raft(id).term === term && cluster.raft(id).votedFor === id,
@@ -140,6 +147,7 @@ export class ElectionNarrator {
       const template = `{who} {steps|step} down: no majority has answered {it|them} for ${limits.electionTicksMin} ticks.`
       return [decisive(who, template, 'checkQuorum')]
     }
+    // The core begins every candidacy with a pre-vote request, even where the cluster skips the pre-vote.
     if (!effects.of('send').some(({ message }) => message.type === 'pre-vote-request')) return []
     const abandoned = this.#candidacies.get(who)
     this.#beginCandidacy(handled)
@@ -235,6 +243,7 @@ function factOfDefeat(
   return decisive(candidate, template, candidacy.isPreVote ? 'preVote' : 'majority')
 }
 
+/** Names the election of a candidacy for a sentence, such as `the election of term 3`. */
 const electionName = ({ term, isPreVote }: Candidacy): string =>
   isPreVote ? 'the pre-vote' : `the election of term ${term}`
 

@@ -3,20 +3,23 @@ import { listOf } from '../../../../../runtime/list-text.ts'
 import { RAFT_RULES, type RaftRule, type RaftRuleName } from './rules.ts'
 
 /**
- * A `routine` fact, such as a heartbeat, is shown only if the step has no other kind. The rules of `decisive`
- * facts are named before those of `news`.
+ * How much a fact matters to the reader.
+ * - `decisive`, such as a won election: it is always shown, and its rule is named first.
+ * - `news`, such as a stored entry: it is always shown.
+ * - `routine`, such as a heartbeat: it is shown only if all facts of the step are routine.
  */
 type Importance = 'decisive' | 'news' | 'routine'
 
 /**
- * A statement about one server, in a form that also fits several: `{who} {votes|vote} for S3.` In the template,
- * `{who}` stands for the names of the servers, and `{a|b}` for a singular and a plural.
+ * A statement about one server, in a form that also fits several: `{who} {votes|vote} for S3.` In the
+ * template, `{who}` stands for the names of the servers, and `{a|b}` for a singular and a plural.
  */
 interface Statement {
   readonly who: string
   readonly template: string
 }
 
+/** Something that happened in a step, with the rule of Raft that explains it. */
 export interface Fact extends Statement {
   readonly rule: RaftRule
   readonly importance: Importance
@@ -28,6 +31,7 @@ export interface Narration {
   readonly rules: readonly RaftRule[]
 }
 
+/** The narration of one step names at most this many rules. */
 const RULES_MAX = 2
 
 const factCreator =
@@ -53,7 +57,7 @@ export function narrate(facts: readonly Fact[], previous: readonly Fact[]): Narr
   }
 }
 
-/** Leaves out routine facts if there are others, and repeated ones if there are new ones. */
+/** Returns the facts that are not routine. If all are routine, it prefers those that `previous` lacks. */
 function chooseFacts(facts: readonly Fact[], previous: readonly Fact[]): readonly Fact[] {
   const notable = facts.filter(({ importance }) => importance !== 'routine')
   if (notable.length > 0) return notable
@@ -62,8 +66,8 @@ function chooseFacts(facts: readonly Fact[], previous: readonly Fact[]): readonl
 }
 
 /**
- * Returns one text for each template, in the order of their last use. So "S3 and S4 vote" follows "S4 becomes
- * a follower", although S3 has voted before that.
+ * Merges the statements with the same template into one text, at the position of the last of them. So "S3
+ * votes", "S4 becomes a follower", "S4 votes" give "S4 becomes a follower", "S3 and S4 vote".
  */
 export function mergeStatements(statements: readonly Statement[]): string[] {
   const templates = statements.map(({ template }) => template)
@@ -77,4 +81,4 @@ export function mergeStatements(statements: readonly Statement[]): string[] {
     })
 }
 
-export const countEntries = (count: number): string => (count === 1 ? '1 entry' : `${count} entries`)
+export const entryCountText = (count: number): string => (count === 1 ? '1 entry' : `${count} entries`)

@@ -1,12 +1,11 @@
 /** Watches the servers of a live run, and says after each step what happened, and by which rule. */
 import type { RaftMessage } from '../../../../../coordinator/raft/messages.ts'
 import { unreachable } from '../../../../../protocol/invariants.ts'
-import type { RaftMessageInFlight } from '../labels.ts'
-import type { HandledEvent, LossCause, RaftObserver } from '../observations.ts'
+import type { HandledEvent, LossCause, RaftMessageInFlight, RaftObserver } from '../observations.ts'
 import type { ScriptedRaftCluster } from '../scripted-raft-cluster.ts'
 import { ElectionNarrator } from './election-narrator.ts'
 import { type Fact, type Narration, narrate, news, routine } from './facts.ts'
-import { appendName, replicationFacts } from './replication-facts.ts'
+import { appendEntriesName, replicationFacts } from './replication-facts.ts'
 
 export class RaftNarrator implements RaftObserver {
   readonly #elections = new ElectionNarrator()
@@ -48,6 +47,7 @@ function factOfLoss({ from, to, message }: RaftMessageInFlight, cause: LossCause
     case 'dropped':
       return news(to, `You drop ${name} on its way to {who}.`, 'lostMessage')
     case 'sender-down':
+      // This sentence follows "You stop the leader S1", so "its" refers to the stopped server.
       return news(to, 'Its {message|messages} to {who} {is|are} lost.', 'lostMessage')
     case 'receiver-down':
       return routine(to, `{who} {is|are} down, and {misses|miss} ${name}.`, 'lostMessage')
@@ -61,7 +61,7 @@ function factOfLoss({ from, to, message }: RaftMessageInFlight, cause: LossCause
 }
 
 function messageName(message: RaftMessage): string {
-  if (message.type === 'append-entries') return appendName(message)
+  if (message.type === 'append-entries') return appendEntriesName(message)
   if (message.type === 'vote-request') return 'the vote request'
   if (message.type === 'pre-vote-request') return 'the pre-vote request'
   if (!('granted' in message)) return 'the reply'

@@ -2,10 +2,10 @@
 import { hasLiveLeader, isCandidateLogUpToDate } from '../../../../../coordinator/raft/election.ts'
 import type { PreVoteRequest, VoteRequest } from '../../../../../coordinator/raft/messages.ts'
 import type { RaftNodeState } from '../../../../../coordinator/raft/state.ts'
-import { countEntries } from './facts.ts'
+import { entryCountText } from './facts.ts'
 import type { RaftRuleName } from './rules.ts'
 
-/** The reason for a missing vote. Both texts are templates about the voter, as in a `Statement`. */
+/** The reason for a missing vote. Both texts are templates about the voter, as facts.ts explains. */
 export interface Refusal {
   /** The reason, for the step in which the voter refuses. */
   readonly reason: string
@@ -31,7 +31,8 @@ export function explainRefusal(voter: RaftNodeState, request: VoteRequest | PreV
       summary: `{who} {is|are} in the higher term ${term}`,
       rule: 'staleTerm',
     }
-  // The core checks for a live leader in a pre-vote, and before it adopts the term of a real election.
+  // The core checks for a live leader in a pre-vote, and before it adopts the term of a real election. If the
+  // request's term is still higher than the voter's, then that check has prevented the adoption.
   const checksForLeader = request.type === 'pre-vote-request' || request.term > term
   if (checksForLeader && hasLiveLeader(voter)) {
     const rule = 'liveLeader'
@@ -68,13 +69,13 @@ function explainStaleLog(
   const rule = 'upToDate'
   if (lastTerm === log.lastTerm)
     return {
-      reason: `the last terms are equal, but {it has|they have} ${countEntries(log.last)}, and the candidate has only ${lastIndex}`,
+      reason: `the last terms are equal, but {it has|they have} ${entryCountText(log.last)}, and the candidate has only ${lastIndex}`,
       summary: '{who} {has a longer log|have longer logs}',
       rule,
     }
-  const candidateLog = lastIndex === 0 ? 'log is empty' : `has term ${lastTerm}`
+  const candidateEnding = lastIndex === 0 ? 'log is empty' : `has term ${lastTerm}`
   return {
-    reason: `{its|their} last entry has term ${log.lastTerm}, and the candidate’s ${candidateLog}`,
+    reason: `{its|their} last entry has term ${log.lastTerm}, and the candidate’s ${candidateEnding}`,
     summary: '{who} {has a log that ends|have logs that end} in a higher term',
     rule,
   }

@@ -16,7 +16,7 @@ export function replicationFacts(handled: HandledEvent): Fact[] {
   if (event.type === 'tick') {
     const sent = effects.of('send')[0]?.message
     return sent?.type === 'append-entries'
-      ? [routine(after.self, `{who} {sends|send} ${appendName(sent)}.`, 'heartbeat')]
+      ? [routine(after.self, `{who} {sends|send} ${appendEntriesName(sent)}.`, 'heartbeat')]
       : []
   }
   if (event.type !== 'message') return []
@@ -26,7 +26,7 @@ export function replicationFacts(handled: HandledEvent): Fact[] {
 }
 
 /** Names an AppendEntries message, such as `entry 3` or `heartbeat 7`. */
-export function appendName({ prevIndex, entries, round }: AppendEntries): string {
+export function appendEntriesName({ prevIndex, entries, round }: AppendEntries): string {
   return entries.length === 0 ? `heartbeat ${round}` : entriesName(prevIndex + 1, prevIndex + entries.length)
 }
 
@@ -39,12 +39,13 @@ function factsOfAppend(
   append: AppendEntries,
 ): Fact[] {
   const who = after.self
-  const name = `${appendName(append)} of ${leader}`
+  const name = `${appendEntriesName(append)} of ${leader}`
   if (append.term < before.term) {
     const template = `{who} {refuses|refuse} ${name}: {it is|they are} in term ${before.term} already, and ${leader} sent it in term ${append.term}.`
     return [decisive(who, template, 'staleTerm')]
   }
   const reply = effects.of('send').find(({ to }) => to === leader)?.message
+  // A follower answers every AppendEntries of its leader, unless it considers that leader stalled.
   if (reply?.type !== 'append-reply')
     return [
       news(
@@ -55,8 +56,8 @@ function factsOfAppend(
     ]
   if (reply.outcome.type === 'conflict') {
     const { prevIndex, xTerm } = reply.outcome
-    const found = xTerm === null ? 'no entry' : `term ${xTerm}`
-    const template = `{who} {refuses|refuse} ${name}: {it has|they have} ${found} at index ${prevIndex}, where the leader has term ${append.prevTerm}.`
+    const ownEntry = xTerm === null ? 'no entry' : `term ${xTerm}`
+    const template = `{who} {refuses|refuse} ${name}: {it has|they have} ${ownEntry} at index ${prevIndex}, where the leader has term ${append.prevTerm}.`
     return [decisive(who, template, 'consistencyCheck')]
   }
   const facts: Fact[] = []
@@ -111,7 +112,7 @@ function factOfReply({ before, after }: HandledEvent, who: string, reply: Append
   )
 }
 
-/** Returns the servers that have a leader's entry, as far as the leader knows. */
+/** Returns the servers that have the leader's entry at `index`, as far as the leader knows. */
 function holdersOf(leader: RaftNodeState, index: number): readonly string[] {
   const { followers } = copyRaftState(leader)
   return leader.voters.filter((id) => id === leader.self || (followers.get(id)?.match ?? 0) >= index)

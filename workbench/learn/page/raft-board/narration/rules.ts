@@ -3,6 +3,7 @@ import { DEFAULT_RAFT_LIMITS } from '../../../../../coordinator/raft/limits.ts'
 
 export interface RaftRule {
   readonly text: string
+  /** The source of the rule, such as `Raft §5.2`. */
   readonly cites: string
 }
 

@@ -15,15 +15,21 @@ import { decodeStills } from '../../race/stills.ts'
 import type { SlideshowFrame } from '../../slideshow/frame.ts'
 import { cssPercent, htmlSpan, type RenderedStop, renderCheckerVerdict } from './parts.ts'
 
-const writeElement: MakeElement<EscapedHtml> = (tag, { key: _, ...attributes }, ...children) =>
-  htmlElement(tag, attributes as Record<string, string | number>, ...children)
+/** Makes an element as HTML text. It leaves out `key`, which only the browser's renderer needs. */
+const makeHtmlElement: MakeElement<EscapedHtml> = (tag, { key: _, ...attributes }, ...children) =>
+  htmlElement(
+    tag,
+    Object.fromEntries(Object.entries(attributes).map(([name, value]) => [name, String(value)])),
+    ...children,
+  )
 
 /** Draws the pictures of one scenario. They are narrow, so that one file serves a desktop and a phone. */
 function drawAll(pictures: readonly Picture[]): string[] {
-  const heights = heightsForAll(pictures, true)
+  const isNarrow = true
+  const heights = heightsForAll(pictures, isNarrow)
   return pictures.map(
     (picture) =>
-      drawPicture(writeElement, picture, layOut(picture, { isNarrow: true, heights }), 'the machines').markup,
+      drawPicture(makeHtmlElement, picture, layOut(picture, { isNarrow, heights }), 'the machines').markup,
   )
 }
 
@@ -64,7 +70,7 @@ export function renderRacePictures(race: ProtocolRaceScenario, stills: string): 
     const cards = lanes.map((lane, i) => {
       const title = escapeHtml(RACE_PROTOCOLS[lane.protocol].title)
       const classes = highlights.includes(lane.protocol) ? 'lane lane-highlighted' : 'lane'
-      return `<div class="${classes}"><b>${title}</b>${svgs[i]}${drawMedians(lane, longestMs)}</div>`
+      return `<div class="${classes}"><b>${title}</b>${svgs[i]}${drawStatistics(lane, longestMs)}</div>`
     })
     return { sentence, picture: `<div class="lanes">${cards.join('')}</div>` }
   })
@@ -83,7 +89,8 @@ function mediansOf(lane: RaceLane) {
   })
 }
 
-function drawMedians(lane: RaceLane, longestMs: number): string {
+/** Draws the median latencies as bars, and the number of waiting requests. `longestMs` is a full bar. */
+function drawStatistics(lane: RaceLane, longestMs: number): string {
   const bars = mediansOf(lane).map(({ kind, name, ms }) => {
     if (ms === null) return `<p>${htmlSpan('soft', `${name}: no answer yet`)}</p>`
     const bar = `<i class="time is-${kind}" style="width:${cssPercent(ms / longestMs)}"></i>`

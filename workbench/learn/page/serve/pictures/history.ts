@@ -23,18 +23,21 @@ export function renderOperationHistoryPictures(bars: readonly OperationTimeBar[]
   ]
 }
 
+/** With a verdict, it also marks the operations at fault, and the moments at which operations took effect. */
 function drawBars(bars: readonly OperationTimeBar[], verdict: OperationBarsVerdict | null): string {
   const rows = bars.map((bar, i) => {
     const { client, kind, value, from, to } = bar
     const classes = `span is-${verdict?.culprits.includes(i) ? 'bad' : kind}`
     const style = `margin-left:${cssPercent(from / TIME_AXIS_END)};width:${cssPercent((to - from) / TIME_AXIS_END)}`
-    const at = verdict?.points.find(({ index }) => index === i)?.at
+    const pointTime = verdict?.points.find(({ index }) => index === i)?.at
     const point =
-      at === undefined ? '' : `<i class="point" style="left:${cssPercent(at / TIME_AXIS_END)}"></i>`
+      pointTime === undefined
+        ? ''
+        : `<i class="point" style="left:${cssPercent(pointTime / TIME_AXIS_END)}"></i>`
     const text =
       htmlSpan('name', formatOperationBarLabel(bar)) + htmlSpan('spoken', `, from time ${from} to time ${to}`)
-    const drawn = `<div class="${classes}" style="${style}">${text}</div>`
-    return `${htmlSpan('soft', `${client} ${kind}s ${value}`)}<div class="track">${drawn}${point}</div>`
+    const barHtml = `<div class="${classes}" style="${style}">${text}</div>`
+    return `${htmlSpan('soft', `${client} ${kind}s ${value}`)}<div class="track">${barHtml}${point}</div>`
   })
   return `<div class="history">${rows.join('')}</div>`
 }

@@ -1,4 +1,4 @@
-/** The parts of the exported guide's pictures. They need no script. */
+/** Pieces of HTML that the pictures of the exported guide share. They work without JavaScript. */
 import { escapeHtml } from '../../../../sim/checker/explain/text.ts'
 
 /** One stop of a run: its sentence as plain text, and its picture as HTML. */
@@ -11,8 +11,9 @@ export interface RenderedStop {
 export const htmlSpan = (classes: string, text: string | number): string =>
   `<span class="${classes}">${escapeHtml(String(text))}</span>`
 
+/** Formats a share from 0 to 1 as a percentage with one decimal. A larger share gives 100%. */
 export const cssPercent = (share: number): string => `${Math.round(1000 * Math.min(1, share)) / 10}%`
 
-/** Writes the checker's verdict beneath a picture. */
+/** Returns the paragraph with the checker's verdict, which goes beneath a picture. */
 export const renderCheckerVerdict = (isLinearizable: boolean): string =>
   `<p class="verdict">${isLinearizable ? htmlSpan('word is-good', '✓ Linearizable') : htmlSpan('word is-bad', '✕ Not linearizable')}</p>`

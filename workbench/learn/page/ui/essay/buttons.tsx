@@ -1,5 +1,6 @@
 interface ChoiceButtonsProps {
   readonly choices: readonly { readonly title: string }[]
+  /** The index of the choice whose run is shown. */
   readonly chosen: number
   readonly onChoose: (index: number) => void
 }
@@ -20,11 +21,11 @@ export function ChoiceButtons({ choices, chosen, onChoose }: ChoiceButtonsProps)
 interface PlayButtonProps {
   readonly isPlaying: boolean
   readonly onToggle: () => void
-  /** Goes on to the answer. It is given only while playback waits at a question. */
+  /** Continues to the answer. Pass this callback only while playback waits at a question. */
   readonly onReveal?: (() => void) | undefined
 }
 
-/** Pauses, resumes, or reveals an answer. One button does all three, so that the keyboard's focus stays. */
+/** Pauses, resumes, or reveals an answer. One button does all three, so that it keeps the keyboard focus. */
 export function PlayButton({ isPlaying, onToggle, onReveal }: PlayButtonProps) {
   const toggleText = isPlaying ? 'Pause' : 'Play'
   return (

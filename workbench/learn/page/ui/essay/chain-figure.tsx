@@ -24,13 +24,14 @@ import { StepButtons } from '../parts/step-buttons.tsx'
 import { ChoiceButtons, PlayButton } from './buttons.tsx'
 import { createRecordingHook, type Recorded } from './use-recording.ts'
 
-/** The speed of playback. A message of 20 ms travels for 0.8 s. */
-const SPEED = 1 / 40
+/** Simulated time per real time. A message that takes 20 ms in the simulation is shown for 0.8 s. */
+const PLAYBACK_SPEED = 1 / 40
 /** The opening figure rests at its last stop for this long, in real time, before it begins again. */
 const OPENING_REST_MS = 1500
+/** The index of the stop that the opening figure shows if it starts paused: the one with the dirty read. */
 const OPENING_DIRTY_READ_STOP = 1
 
-// The reader is waiting for the opening figure, so its recording does not yield to the browser.
+// The visitor is waiting for the opening figure, so its recording does not yield to the browser.
 const useGuidedRun = createRecordingHook((scenario: EssayScenario) =>
   recordGuidedRun(scenario, scenario === OPENING_FIGURE_SCENARIO ? null : yieldToBrowser),
 )
@@ -38,21 +39,21 @@ const useGuidedRun = createRecordingHook((scenario: EssayScenario) =>
 /** Plays one write and one dirty read again and again. With reduced motion, it only shows the dirty read. */
 export function OpeningFigure() {
   const { element, isInView } = useVisibility()
-  const shown = useGuidedRun(OPENING_FIGURE_SCENARIO)
+  const recorded = useGuidedRun(OPENING_FIGURE_SCENARIO)
   const [isPlaying, setPlaying] = useState(!prefersReducedMotion())
-  // Null means that playback has not begun, or begins again.
-  const [progress, setProgress] = useState<{ ms: number; restedMs: number } | null>(null)
-  const { stops, advance } = timelineOf(shown?.recording)
+  // The simulated time that is shown, and the real time spent at the last stop. Null selects `initialStop`.
+  const [progress, setProgress] = useState<{ nowMs: number; restedMs: number } | null>(null)
+  const { stops, advance } = timelineOf(recorded?.recording)
   const initialStop = stops[isPlaying ? 0 : OPENING_DIRTY_READ_STOP]
-  const nowMs = progress?.ms ?? initialStop?.atMs ?? 0
-  useAnimationFrames(isPlaying && isInView && shown !== null, (realMs) => {
+  const nowMs = progress?.nowMs ?? initialStop?.atMs ?? 0
+  useAnimationFrames(isPlaying && isInView && recorded !== null, (realMs) => {
     const isAtEnd = nowMs === stops.at(-1)?.atMs
     const restedMs = isAtEnd ? (progress?.restedMs ?? 0) + realMs : 0
-    setProgress(restedMs > OPENING_REST_MS ? null : { ms: advance({ nowMs, realMs }), restedMs })
+    setProgress(restedMs > OPENING_REST_MS ? null : { nowMs: advance({ nowMs, realMs }), restedMs })
   })
   return (
     <figure class="opening" ref={element}>
-      <Scene shown={shown} nowMs={nowMs} layers={{ dirty: true }} />
+      <Scene recorded={recorded} nowMs={nowMs} layers={{ dirty: true }} />
       <PlayButton isPlaying={isPlaying} onToggle={() => setPlaying(!isPlaying)} />
     </figure>
   )
@@ -66,17 +67,19 @@ interface ChainFigureProps {
 /** A figure with one button for each scenario. While it is in view, it plays the scenarios in order. */
 export function ChainFigure({ scenarios, layers = {} }: ChainFigureProps) {
   const { element, isNearViewport, isInView } = useVisibility()
-  const start = (chosen: number, { playsAll = false } = {}) =>
+  const playbackForScenario = (chosen: number, { playsAll = false } = {}) =>
     startPlayback({ chosen, playsAll, isPlaying: !prefersReducedMotion() })
-  const [playback, setPlayback] = useState(() => start(0, { playsAll: true }))
+  const [playback, setPlayback] = useState(() => playbackForScenario(0, { playsAll: true }))
   const { chosen, isPlaying, playsAll } = playback
   const scenario = scenarios[chosen] ?? null
-  const shown = useGuidedRun(isNearViewport ? scenario : null)
-  const isRecorded = shown?.script === scenario
-  const timeline = timelineOf(shown?.recording)
+  const recorded = useGuidedRun(isNearViewport ? scenario : null)
+  // Just after another scenario has been chosen, `recorded` still belongs to the previous one.
+  const isRecorded = recorded?.input === scenario
+  const timeline = timelineOf(recorded?.recording)
   const position = playbackPosition(playback, timeline)
   const { nowMs, stopIndex, isAtStop, isAtQuestion, restedShare } = position
   const sentence = isRecorded ? position.sentence : ''
+  const tone = recorded?.recording.stops[stopIndex]?.tone ?? 'plain'
   useAnimationFrames(isPlaying && isInView && isRecorded && !isAtQuestion, (realMs) =>
     setPlayback(advancePlayback(playback, timeline, { realMs, runCount: scenarios.length })),
   )
@@ -84,12 +87,13 @@ export function ChainFigure({ scenarios, layers = {} }: ChainFigureProps) {
   const reveal = () => setPlayback(revealAnswer(playback, timeline, { jumps: prefersReducedMotion() }))
   return (
     <figure ref={element}>
-      <ChoiceButtons choices={scenarios} chosen={chosen} onChoose={(i) => setPlayback(start(i))} />
-      <Scene shown={shown} nowMs={nowMs} layers={layers} showsHighlights />
-      <figcaption
-        class={`is-${toneOfSentence(sentence)} ${isAtStop ? '' : 'is-past'}`}
-        aria-live={playsAll ? 'off' : 'polite'}
-      >
+      <ChoiceButtons
+        choices={scenarios}
+        chosen={chosen}
+        onChoose={(i) => setPlayback(playbackForScenario(i))}
+      />
+      <Scene recorded={recorded} nowMs={nowMs} layers={layers} showsHighlights />
+      <figcaption class={`is-${tone} ${isAtStop ? '' : 'is-past'}`} aria-live={playsAll ? 'off' : 'polite'}>
         {sentence}
       </figcaption>
       <div class="pills steps" style={{ '--rested': isPlaying ? restedShare : 0 }}>
@@ -107,29 +111,26 @@ export function ChainFigure({ scenarios, layers = {} }: ChainFigureProps) {
 
 const timelineOf = (run: GuidedRun | undefined): Timeline => ({
   stops: run?.stops ?? [],
-  advance: (step) => (run === undefined ? step.nowMs : advancePlaybackTime(run, { ...step, speed: SPEED })),
+  advance: (step) =>
+    run === undefined ? step.nowMs : advancePlaybackTime(run, { ...step, speed: PLAYBACK_SPEED }),
 })
 
-/** The sentences of essay/scenarios.ts begin with these words when they grade an answer. */
-function toneOfSentence(sentence: string): 'bad' | 'good' | 'plain' {
-  if (sentence.startsWith('Wrong:')) return 'bad'
-  return sentence.startsWith('Right:') ? 'good' : 'plain'
-}
-
 interface SceneProps {
-  /** Null until the first run is recorded. */
-  readonly shown: Recorded<EssayScenario, GuidedRun> | null
+  /** The run to draw, or null until the figure's first run has been recorded. */
+  readonly recorded: Recorded<EssayScenario, GuidedRun> | null
   readonly nowMs: number
   readonly layers: Layers
   readonly showsHighlights?: boolean
 }
 
-function Scene({ shown, nowMs, layers, showsHighlights = false }: SceneProps) {
-  const { board, stops = [] } = shown?.recording ?? {}
-  const fromMs = shown?.script.fromMs ?? 0
+/** Draws a run at the simulated time `nowMs`. Without a run, it draws the cluster as every run begins. */
+function Scene({ recorded, nowMs, layers, showsHighlights = false }: SceneProps) {
+  const { board, stops = [] } = recorded?.recording ?? {}
+  const fromMs = recorded?.input.fromMs ?? 0
   const relatedPictures = useMemo(
-    () => stops.map(({ view }) => essayPicture(withoutPreparation(view, fromMs), { nowMs, layers })),
-    [shown],
+    () =>
+      stops.map(({ view, atMs }) => essayPicture(withoutPreparation(view, fromMs), { nowMs: atMs, layers })),
+    [recorded],
   )
   // `seek` changes the board's state, so it must come before `board.view` and `board.verdict` are read.
   board?.seek(nowMs)

@@ -1,4 +1,4 @@
-/** The first screen, and below it the essay "CRAQ in five minutes". */
+/** The front page: a title with an opening figure, and below them the essay "CRAQ in five minutes". */
 import type { ComponentChildren } from 'preact'
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks'
 import { GAIN_DELAYS_MS } from '../../essay/gain.ts'
@@ -11,7 +11,7 @@ import {
   PLAIN_CHAIN_REPLICATION_SCENARIOS,
   REMOVED_MEMBER_LEASE_SCENARIOS,
 } from '../../essay/scenarios.ts'
-import { openChapter } from '../guide/navigation.ts'
+import { openBoard } from '../guide/navigation.ts'
 import { useVisibility } from '../parts/animation.ts'
 import { memo } from '../parts/memo.tsx'
 import { usePageStore, useRedrawOnPageChange } from '../run/page-store.ts'
@@ -21,25 +21,27 @@ import { GainFigure } from './gain-figure.tsx'
 import { LoadFigure } from './load-figure.tsx'
 import './essay.css'
 
-/** The address of the essay's first section. */
+/** The id of the essay's first section. A URL with this fragment scrolls past the title to that section. */
 export const ESSAY_URL_FRAGMENT = 'five-minutes'
 
 /** Creates a component that shows a word in the colour that the figures use for the same thing. */
-const word = (tone: string) => (props: { readonly children: ComponentChildren }) => (
+const colouredWord = (tone: string) => (props: { readonly children: ComponentChildren }) => (
   <span class={`word is-${tone}`}>{props.children}</span>
 )
-const Write = word('write')
-const Read = word('read')
-const Ack = word('ack')
-const Query = word('query')
-const Clean = word('clean')
-const Dirty = word('dirty')
-const Lease = word('lease')
+const Write = colouredWord('write')
+const Read = colouredWord('read')
+const Ack = colouredWord('ack')
+const Query = colouredWord('query')
+const Clean = colouredWord('clean')
+const Dirty = colouredWord('dirty')
+const Lease = colouredWord('lease')
 
 export const CraqIntroEssay = memo(() => {
   useLayoutEffect(() => {
+    // The section did not exist yet when the browser looked for the URL's fragment, so scroll there now.
     if (location.hash === `#${ESSAY_URL_FRAGMENT}`)
       document.getElementById(ESSAY_URL_FRAGMENT)?.scrollIntoView()
+    // The view that replaces the essay must not inherit its scroll position.
     return () => scrollTo(0, 0)
   }, [])
   return (
@@ -73,8 +75,8 @@ export const CraqIntroEssay = memo(() => {
         <MirrorSection />
         <QuorumSection />
         <YourTurnSection />
-        <Questions />
-        <NextSteps />
+        <QuestionsSection />
+        <NextStepsSection />
       </main>
     </div>
   )
@@ -232,7 +234,7 @@ const QuorumSection = () => (
     </p>
     <LoadFigure loads={CRAQ_VERSUS_RAFT_LOADS} />
     <details>
-      <summary>The result, for after your guesses</summary>
+      <summary>The result (guess first)</summary>
       <p>A chain suits many reads on healthy servers, and a quorum suits writes that must not wait.</p>
     </details>
     <p>
@@ -243,19 +245,20 @@ const QuorumSection = () => (
   </section>
 )
 
+/** Shows the interactive cluster. It starts when the visitor has scrolled near it. */
 function YourTurnSection() {
   const page = usePageStore()
   const { element, isNearViewport } = useVisibility()
   const [isStarted, setStarted] = useState(false)
   useRedrawOnPageChange(page)
   useEffect(() => {
-    if (isNearViewport && !isStarted) void openChapter(page, null).then(() => setStarted(true))
+    if (isNearViewport && !isStarted) void openBoard(page).then(() => setStarted(true))
   }, [isNearViewport])
   return (
     <section>
       <h2>Your turn</h2>
       <p>
-        This chain is no recording. <Write>Write</Write> a value, <Read>read</Read> at any server, hold a
+        This chain is not recorded. <Write>Write</Write> a value, <Read>read</Read> at any server, hold a
         message back, or kill a server. A checker says at once whether all that the clients saw is
         linearizable. The quorum here is ABD, a protocol without a leader, in which a read asks a majority,
         too.
@@ -267,7 +270,7 @@ function YourTurnSection() {
   )
 }
 
-const QUESTIONS = [
+const QUESTIONS_AND_ANSWERS = [
   [
     'The head holds a clean A and a dirty B. The tail has committed B already. What does a read at the head return?',
     'B. The head asks the tail, which says that B is committed. If B had not reached the tail, the answer would be A.',
@@ -282,10 +285,10 @@ const QUESTIONS = [
   ],
 ] as const
 
-const Questions = () => (
+const QuestionsSection = () => (
   <section>
     <h2>Check yourself</h2>
-    {QUESTIONS.map(([question, answer]) => (
+    {QUESTIONS_AND_ANSWERS.map(([question, answer]) => (
       <details key={question}>
         <summary>{question}</summary>
         <p>{answer}</p>
@@ -294,7 +297,7 @@ const Questions = () => (
   </section>
 )
 
-const NextSteps = () => (
+const NextStepsSection = () => (
   <section>
     <h2>Where to go next</h2>
     <ul class="next-steps">

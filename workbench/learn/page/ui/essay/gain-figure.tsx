@@ -1,4 +1,7 @@
-/** The essay's figure of how CRAQ's gain over a plain chain shrinks as a slider raises the write rate. */
+/**
+ * A figure of the essay that compares the read times of CRAQ and a plain chain, at a write rate that the
+ * visitor sets with a slider. The more writes there are, the less CRAQ gains.
+ */
 import { useState } from 'preact/hooks'
 import {
   describeGain,
@@ -19,12 +22,12 @@ import { Slider } from '../parts/slider.tsx'
 import { PlayButton } from './buttons.tsx'
 import { createRecordingHook } from './use-recording.ts'
 
-/** The speed of playback. A message of 10 ms travels for a quarter of a second. */
-const SPEED = 1 / 25
+/** Simulated time per real time. A message that takes 10 ms in the simulation is shown for 250 ms. */
+const PLAYBACK_SPEED = 1 / 25
 const INITIAL_WRITES_PER_SECOND = 2
 /** Playback begins at this time, so that even a paused figure shows a write under way (at any rate but 0). */
 const FIRST_SHOWN_MS = 50
-/** A bar of this many milliseconds fills the width of the figure. */
+/** The mean read time at which a lane's bar fills the width of the figure. */
 const FULL_BAR_MS = 120
 
 const useGainRun = createRecordingHook((writesPerSecond: number) =>
@@ -36,13 +39,13 @@ export function GainFigure() {
   const [writesPerSecond, setWritesPerSecond] = useState(INITIAL_WRITES_PER_SECOND)
   const [isPlaying, setPlaying] = useState(!prefersReducedMotion())
   const [nowMs, setNowMs] = useState(FIRST_SHOWN_MS)
-  const shown = useGainRun(isNearViewport ? writesPerSecond : null)
-  const run = shown?.recording
+  const recorded = useGainRun(isNearViewport ? writesPerSecond : null)
+  const run = recorded?.recording
   useAnimationFrames(isPlaying && isInView && run !== undefined, (realMs) =>
-    setNowMs((nowMs + realMs * SPEED) % GAIN_RUN_MS),
+    setNowMs((nowMs + realMs * PLAYBACK_SPEED) % GAIN_RUN_MS),
   )
   return (
-    <figure class="gain" ref={element} aria-busy={shown?.script !== writesPerSecond}>
+    <figure class="gain" ref={element} aria-busy={recorded?.input !== writesPerSecond}>
       <Slider
         label="Writes"
         values={GAIN_WRITE_RATES}
@@ -53,8 +56,8 @@ export function GainFigure() {
       <figcaption aria-live="polite">
         {run === undefined ? 'The servers start…' : describeGain(run)}
       </figcaption>
-      <Lane title="CRAQ" recorded={run?.craq} nowMs={nowMs} />
-      <Lane title="Plain chain" recorded={run?.chain} nowMs={nowMs} />
+      <Lane title="CRAQ" result={run?.craq} nowMs={nowMs} />
+      <Lane title="Plain chain" result={run?.chain} nowMs={nowMs} />
       <div class="pills steps">
         <PlayButton isPlaying={isPlaying} onToggle={() => setPlaying(!isPlaying)} />
       </div>
@@ -64,12 +67,14 @@ export function GainFigure() {
 
 interface LaneProps {
   readonly title: string
-  readonly recorded: GainLane | undefined
+  /** The protocol's simulated cluster and its mean read time. Undefined until the first run is recorded. */
+  readonly result: GainLane | undefined
   readonly nowMs: number
 }
 
-function Lane({ title, recorded, nowMs }: LaneProps) {
-  const { lane = null, meanReadMs = 0 } = recorded ?? {}
+/** Draws one protocol at the simulated time `nowMs`, below a bar that shows its mean read time. */
+function Lane({ title, result, nowMs }: LaneProps) {
+  const { lane = null, meanReadMs = 0 } = result ?? {}
   return (
     <>
       <p class="lane-title">

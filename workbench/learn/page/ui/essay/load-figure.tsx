@@ -58,7 +58,7 @@ export function LoadFigure({ loads }: { readonly loads: readonly [EssayLoad, ...
   const { conditions, shows, quiz } = load
   const recorded = useLanes(isNearViewport ? load : null)
   // Just after the reader has chosen another load, `recorded` still belongs to the previous one.
-  const lanes = recorded?.script === load ? recorded.recording : null
+  const lanes = recorded?.input === load ? recorded.recording : null
   const timeline = timelineOf(load)
   const { nowMs, sentence, isAtEnd, isAtQuestion } = playbackPosition(playback, timeline)
   useAnimationFrames(isPlaying && isInView && lanes !== null && !isAtQuestion, (realMs) =>

@@ -1,35 +1,37 @@
 import { useEffect, useRef, useState } from 'preact/hooks'
 
-export interface Recorded<Script, Recording> {
-  readonly script: Script
+/** A recording, and the input of the simulation that made it, such as a scenario or a write rate. */
+export interface Recorded<Input, Recording> {
+  readonly input: Input
   readonly recording: Recording
 }
 
 /**
- * Creates a hook that simulates a script in the background, and caches the recording. Until that is done, or
- * while the script is null, the hook returns the previous recording. The hook throws if a simulation fails.
+ * Creates a hook that calls `record` with its input in the background, and caches the recording. Until that
+ * is done, or while the input is null, the hook returns the previous recording, or null if there is none. If
+ * `record` fails, the hook throws the error while rendering, so that the page's error boundary shows it.
  *
- * A figure runs one simulation at a time. It skips a script that is replaced before its simulation begins.
+ * Each component makes one recording at a time. It skips an input that is replaced before it is recorded.
  */
-export function createRecordingHook<Script, Recording>(record: (script: Script) => Promise<Recording>) {
-  const recordings = new Map<Script, Recording>()
-  return function useRecording(script: Script | null): Recorded<Script, Recording> | null {
-    const [result, setResult] = useState<Recorded<Script, Recording> | Error | null>(null)
+export function createRecordingHook<Input, Recording>(record: (input: Input) => Promise<Recording>) {
+  const recordings = new Map<Input, Recording>()
+  return function useRecording(input: Input | null): Recorded<Input, Recording> | null {
+    const [result, setResult] = useState<Recorded<Input, Recording> | Error | null>(null)
     const queue = useRef(Promise.resolve())
     useEffect(() => {
-      if (script === null) return
+      if (input === null) return
       let isWanted = true
       const recordIfWanted = async () => {
         if (!isWanted) return
-        const recording = recordings.get(script) ?? (await record(script))
-        recordings.set(script, recording)
-        if (isWanted) setResult({ script, recording })
+        const recording = recordings.get(input) ?? (await record(input))
+        recordings.set(input, recording)
+        if (isWanted) setResult({ input, recording })
       }
       queue.current = queue.current.then(recordIfWanted).catch(setResult)
       return () => {
         isWanted = false
       }
-    }, [script])
+    }, [input])
     if (result instanceof Error) throw result
     return result
   }

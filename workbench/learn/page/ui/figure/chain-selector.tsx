@@ -3,6 +3,7 @@ import type { ChainConfigView } from '../../board/view.ts'
 /** Lets the visitor choose which chain is drawn. It is hidden if there is only one chain. */
 export function ChainSelector(props: {
   readonly configs: readonly ChainConfigView[]
+  /** The name of the chain that the visitor has chosen. Null selects the first chain. */
   readonly chosen: string | null
   readonly onChoose: (chain: string) => void
 }) {

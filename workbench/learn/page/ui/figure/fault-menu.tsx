@@ -64,7 +64,7 @@ export function FaultMenu({ target, isServer, onClose }: FaultMenuProps) {
           <MenuItem onChoose={() => act({ type: 'undrain', node: name })}>Add to the chain again</MenuItem>
         </>
       )}
-      <LinkFaults name={name} act={act} />
+      <LinkFaults name={name} />
     </MenuPanel>
   )
 }
@@ -72,30 +72,37 @@ export function FaultMenu({ target, isServer, onClose }: FaultMenuProps) {
 interface LinkFaultsProps {
   /** The process at one end of the link. The visitor chooses the other end. */
   readonly name: string
-  readonly act: (action: VisitorAction) => void
 }
 
 /** The part of the menu that cuts, slows or heals the link between two processes. */
-function LinkFaults({ name, act }: LinkFaultsProps) {
+function LinkFaults({ name }: LinkFaultsProps) {
   const { view } = usePageStore().player
   const processes = view === null ? [] : [...view.servers, ...view.coordinators, ...view.clients]
   const others = processes.map((each) => each.name).filter((each) => each !== name)
   const [other, setOther] = useState(others[0] ?? '')
-  const link = { from: name, to: other }
   return (
     <fieldset class="link-faults">
       <legend>Its link with</legend>
       <Select name={`other end of ${name}'s link`} value={other} options={others} onChange={setOther} />
-      <div class="choices">
-        <MenuItem onChoose={() => act({ type: 'cut', ...link, both: true })}>Cut both ways</MenuItem>
-        <MenuItem onChoose={() => act({ type: 'cut', ...link, both: false })}>
-          {`Cut ${name} → ${other}`}
-        </MenuItem>
-        <MenuItem onChoose={() => act({ type: 'slow-link', ...link, factor: SLOW_LINK_FACTOR })}>
-          {`Slow ×${SLOW_LINK_FACTOR}`}
-        </MenuItem>
-        <MenuItem onChoose={() => act({ type: 'heal', ...link, both: true })}>Heal</MenuItem>
-      </div>
+      <LinkFaultItems from={name} to={other} />
     </fieldset>
+  )
+}
+
+/** The menu items that cut, slow or heal one link. */
+export function LinkFaultItems({ from, to }: { readonly from: string; readonly to: string }) {
+  const { player } = usePageStore()
+  const act = (action: VisitorAction) => void player.act(action)
+  return (
+    <div class="choices">
+      <MenuItem onChoose={() => act({ type: 'cut', from, to, both: true })}>Cut both ways</MenuItem>
+      <MenuItem onChoose={() => act({ type: 'cut', from, to, both: false })}>
+        {`Cut ${from} → ${to}`}
+      </MenuItem>
+      <MenuItem onChoose={() => act({ type: 'slow-link', from, to, factor: SLOW_LINK_FACTOR })}>
+        {`Slow ${from} → ${to} ×${SLOW_LINK_FACTOR}`}
+      </MenuItem>
+      <MenuItem onChoose={() => act({ type: 'heal', from, to, both: true })}>Heal</MenuItem>
+    </div>
   )
 }

@@ -4,6 +4,7 @@ import { drawPicture, type MakeElement } from '../../drawing/draw.ts'
 import { type Heights, heightsForAll, type Layout, layOut } from '../../drawing/layout.ts'
 import type { Picture } from '../../drawing/picture.ts'
 
+/** A window that is narrower than this gets the layout for phones. */
 const PHONE_BELOW_PX = 700
 
 export const isPhone = (): boolean => innerWidth < PHONE_BELOW_PX
@@ -14,15 +15,18 @@ interface FigureProps {
   readonly label: string
   /** Whether to use the layout that needs little width. By default, only phones use it. */
   readonly isNarrow?: boolean
-  /** The other pictures of the same run. Each box is made tall enough for all of them. */
+  /** The other pictures of the same run. The box of each machine is made tall enough for all of them. */
   readonly relatedPictures?: readonly Picture[] | undefined
   /** The initial heights of the boxes. They replace those computed from `relatedPictures`. */
   readonly heights?: Heights
-  /** Draws something above the picture, such as a menu. */
+  /** Draws something on top of the picture, such as a menu. */
   readonly renderOverlay?: (layout: Layout) => ComponentChildren
 }
 
-/** Shows a picture as large as figure.css allows. A box that has grown does not shrink again. */
+/**
+ * Shows a picture as large as figure.css allows. The box of a machine grows with its content but does not
+ * shrink again, so that the figure does not jump during playback.
+ */
 export function Figure({
   picture,
   label,
@@ -38,18 +42,22 @@ export function Figure({
   )
   const layout = layOut(picture, { isNarrow, heights: tallest.heights })
   tallest.heights = layout.heights
+  // `drawPicture` does not depend on Preact, so it takes `h` under a simpler type than Preact's overloads.
+  const makeElement = h as MakeElement<ComponentChild>
   return (
     <div class="figure" style={{ '--width': layout.width, '--height': layout.height }}>
-      {drawPicture(h as MakeElement<ComponentChild>, picture, layout, label)}
+      {drawPicture(makeElement, picture, layout, label)}
       {renderOverlay?.(layout)}
     </div>
   )
 }
 
-/** A panel that points at a place of a figure. It stays inside the figure's width. */
+/** A panel on top of a figure, for use in `renderOverlay`. It stays inside the figure's width. */
 export function Popover(props: {
+  /** The position of the panel, in the coordinates of `layout`. */
   readonly at: { readonly x: number; readonly y: number }
   readonly layout: Layout
+  /** The name of the panel, for screen readers. */
   readonly label: string
   readonly class: string
   readonly children: ComponentChildren

@@ -1,22 +1,31 @@
-import type { VisitorAction } from '../../board/action.ts'
+import { DEFAULT_MESSAGE_DELAY_MS, type VisitorAction } from '../../board/action.ts'
 import type { MessageView } from '../../board/view.ts'
 import { usePageStore } from '../run/page-store.ts'
 
-const FIELDS_MAX = 14
-const LISTED_MAX = 8
+const FIELDS_SHOWN_MAX = 14
+const OTHER_MESSAGES_SHOWN_MAX = 8
+
+const HELD_REASONS: Readonly<Record<NonNullable<MessageView['held']>, string>> = {
+  visitor: 'held by you',
+  behind: 'waits behind a held message',
+  cut: 'waits because its link is cut',
+  connecting: 'waits for its link to open',
+}
 
 /**
- * Shows the fields of a message. If the visitor has pinned the message, it also offers actions,
- * such as dropping it.
+ * Shows the fields of the message under the pointer. A click *pins* the message. The inspector then stays
+ * open, and also offers actions, such as dropping the message.
  */
 export function MessageInspector(props: {
   readonly message: MessageView
-  /** All messages in flight. Those on the same link may be hidden behind this one. */
-  readonly all: readonly MessageView[]
-  readonly pinned: boolean
+  readonly messagesInFlight: readonly MessageView[]
+  readonly isPinned: boolean
 }) {
-  const { message, all, pinned } = props
-  const onLink = all.filter(({ from, to, routine }) => from === message.from && to === message.to && !routine)
+  const { message, messagesInFlight, isPinned } = props
+  const othersOnLink = messagesInFlight.filter(
+    ({ id, from, to, routine }) =>
+      id !== message.id && from === message.from && to === message.to && !routine,
+  )
   return (
     <>
       <p class="inspector-title">
@@ -26,33 +35,28 @@ export function MessageInspector(props: {
         </span>
       </p>
       <dl>
-        {message.fields.slice(0, FIELDS_MAX).map(({ name, value }, i) => (
+        {message.fields.slice(0, FIELDS_SHOWN_MAX).map(({ name, value }, i) => (
           <div key={`${name} ${i}`}>
             <dt>{name}</dt>
             <dd>{value}</dd>
           </div>
         ))}
       </dl>
-      {message.fields.length > FIELDS_MAX && (
-        <p class="hint">and {message.fields.length - FIELDS_MAX} more</p>
+      {message.fields.length > FIELDS_SHOWN_MAX && (
+        <p class="hint">and {message.fields.length - FIELDS_SHOWN_MAX} more</p>
       )}
       <p class="hint">
         sent at {message.sentMs.toFixed(1)} ms
-        {heldSuffix(message)}
+        {message.held !== null && `, ${HELD_REASONS[message.held]}`}
       </p>
-      {pinned ? (
+      {isPinned ? (
         <MessageActions id={message.id} />
       ) : (
-        <p class="hint">Click it, or press Enter, to stop, delay or drop it.</p>
+        <p class="hint">Click it, or press Enter, to hold, delay or drop it.</p>
       )}
-      {pinned && <OtherMessagesOnLink messages={onLink.filter(({ id }) => id !== message.id)} />}
+      {isPinned && <OtherMessagesOnLink messages={othersOnLink} />}
     </>
   )
-}
-
-function heldSuffix({ held }: MessageView): string {
-  if (held === null) return ''
-  return held === 'visitor' ? ', held by you' : `, waits: ${held}`
 }
 
 /** Offers the actions for the message that the visitor has pinned, such as dropping it. */
@@ -69,8 +73,8 @@ function MessageActions({ id }: Pick<MessageView, 'id'>) {
       <button type="button" onClick={() => act({ do: 'hold' })}>
         Hold
       </button>
-      <button type="button" onClick={() => act({ do: 'delay', byMs: 100 })}>
-        Delay 100 ms
+      <button type="button" onClick={() => act({ do: 'delay', byMs: DEFAULT_MESSAGE_DELAY_MS })}>
+        Delay {DEFAULT_MESSAGE_DELAY_MS} ms
       </button>
       <button type="button" class="danger" onClick={() => act({ do: 'drop' })}>
         Drop
@@ -82,19 +86,21 @@ function MessageActions({ id }: Pick<MessageView, 'id'>) {
   )
 }
 
-/** Lists the messages with the same sender and receiver. Some of them are hidden behind the displayed one. */
+/** Lets the visitor pin another message of the same link. In the figure, they may cover each other. */
 function OtherMessagesOnLink({ messages }: { readonly messages: readonly MessageView[] }) {
   const page = usePageStore()
   if (messages.length === 0) return null
   return (
     <div class="choices">
-      <span class="hint">also on this way:</span>
-      {messages.slice(0, LISTED_MAX).map(({ id, label }) => (
+      <span class="hint">also on this link:</span>
+      {messages.slice(0, OTHER_MESSAGES_SHOWN_MAX).map(({ id, label }) => (
         <button key={id} type="button" class="link" onClick={() => page.set({ pinned: id })}>
           {label}
         </button>
       ))}
-      {messages.length > LISTED_MAX && <span class="hint">and {messages.length - LISTED_MAX} more</span>}
+      {messages.length > OTHER_MESSAGES_SHOWN_MAX && (
+        <span class="hint">and {messages.length - OTHER_MESSAGES_SHOWN_MAX} more</span>
+      )}
     </div>
   )
 }

@@ -9,9 +9,10 @@ import { FaultMenu } from './fault-menu.tsx'
 import { Figure, Popover } from './figure.tsx'
 import { MessageInspector } from './message-inspector.tsx'
 
-/** The distance from the middle of a link down to the inspector of its message. */
+/** The distance from the middle of a link down to the inspector of its message, in the layout's units. */
 const INSPECTOR_OFFSET = 30
 
+/** `label`, `isNarrow`, `relatedPictures` and `heights` are passed on to `Figure`. */
 interface RunFigureProps extends Omit<ClusterPictureOptions, 'nowMs' | 'culprits' | 'showsRoutine'> {
   readonly label: string
   readonly isNarrow?: boolean
@@ -23,25 +24,29 @@ interface RunFigureProps extends Omit<ClusterPictureOptions, 'nowMs' | 'culprits
   readonly messageControl?: (message: Message) => Control
 }
 
+/** Draws the cluster at the displayed moment. The detailed view adds fault menus and a message inspector. */
 export function RunFigure(props: RunFigureProps) {
   const { layers, withControls = (machine) => machine, messageControl } = props
   const page = usePageStore()
   const { board } = page.player
-  const { pinned, routine } = page.state
+  const { pinned: pinnedId, routine } = page.state
   const nowMs = useShownTime()
-  const [hovered, setHovered] = useState<number | null>(null)
+  const [hoveredId, setHoveredId] = useState<number | null>(null)
+  // The name of the process whose fault menu is open.
   const [menuOwner, setMenuOwner] = useState<string | null>(null)
   const findMessage = (id: number | null) => board?.view.messages.find((message) => message.id === id)
+  // Unpin a message that is no longer in flight.
   useEffect(() => {
-    if (pinned !== null && findMessage(pinned) === undefined) page.set({ pinned: null })
+    if (pinnedId !== null && findMessage(pinnedId) === undefined) page.set({ pinned: null })
   })
   if (board === null) return null
   const { view, verdict } = board
-  // The `logs` layer belongs to the detailed view, which also has the fault menus and the message inspector.
+  // Only the detailed view has the `logs` layer.
   const isDetailed = layers.logs === true
   const showsRoutine = routine && isDetailed
   const basePicture = clusterPicture(view, { ...props, nowMs, culprits: verdict.culprits, showsRoutine })
 
+  /** Makes a client selectable as the sender of requests. Any other machine gets a button for its faults. */
   const withDetailControls = (machine: Machine): Machine => {
     const { name, kind, label, rows } = machine
     if (kind === 'client') {
@@ -64,9 +69,9 @@ export function RunFigure(props: RunFigureProps) {
   }
   const inspectorControl = ({ id, hint = '' }: Message): Control => ({
     label: hint,
-    isOn: id === pinned,
-    press: () => page.set({ pinned: id === pinned ? null : Number(id) }),
-    hover: (isOver) => setHovered(isOver ? Number(id) : null),
+    isOn: id === pinnedId,
+    press: () => page.set({ pinned: id === pinnedId ? null : Number(id) }),
+    hover: (isOver) => setHoveredId(isOver ? Number(id) : null),
   })
   const controlOf = isDetailed ? inspectorControl : messageControl
   const picture: Picture = {
@@ -80,34 +85,38 @@ export function RunFigure(props: RunFigureProps) {
   }
 
   const renderPopovers = (layout: Layout) => {
-    const message = findMessage(pinned) ?? findMessage(hovered)
+    const message = findMessage(pinnedId) ?? findMessage(hoveredId)
     const from = layout.boxes.get(message?.from ?? '')
     const to = layout.boxes.get(message?.to ?? '')
     const middle = from && to && pointOnCurve(curveBetween(layout, from, to), 0.5)
-    const node = [...view.servers, ...view.coordinators].find(({ name }) => name === menuOwner)
+    const menuTarget = [...view.servers, ...view.coordinators].find(({ name }) => name === menuOwner)
     const box = layout.boxes.get(menuOwner ?? '')
     return (
       <>
         {message && middle && (
           <Popover
-            class={message.id === pinned ? 'inspector pinned' : 'inspector'}
+            class={message.id === pinnedId ? 'inspector pinned' : 'inspector'}
             label={`message ${message.id}`}
             at={{ x: middle.x, y: middle.y + INSPECTOR_OFFSET }}
             layout={layout}
           >
-            <MessageInspector message={message} all={view.messages} pinned={message.id === pinned} />
+            <MessageInspector
+              message={message}
+              messagesInFlight={view.messages}
+              isPinned={message.id === pinnedId}
+            />
           </Popover>
         )}
-        {node && box && (
+        {menuTarget && box && (
           <Popover
             class="faults"
-            label={`faults of ${node.name}`}
+            label={`faults of ${menuTarget.name}`}
             at={{ x: box.x, y: box.y + box.height / 2 }}
             layout={layout}
           >
             <FaultMenu
-              key={node.name}
-              target={node}
+              key={menuTarget.name}
+              target={menuTarget}
               isServer={box.machine.kind === 'server'}
               onClose={() => setMenuOwner(null)}
             />

@@ -10,6 +10,7 @@ import {
   TIME_AXIS_STEP,
 } from '../../chapters/bars.ts'
 import type { DraggableHistoryScenario } from '../../chapters/chapter.ts'
+import type { Tone } from '../../drawing/picture.ts'
 import { Select } from '../parts/select.tsx'
 import { usePageStore } from '../run/page-store.ts'
 import { ScenarioNotes } from './chapter-text.tsx'
@@ -17,10 +18,12 @@ import { NarrationBar } from './narration-bar.tsx'
 import '../style/bars.css'
 
 const BARS_MAX = 9
+/** The initial value and times of an operation that the visitor adds. It lies near the end of the axis. */
 const NEW_BAR = { value: 'A', from: 17, to: 23 }
 /** A linearization point is drawn this far down its row, as a share of the row's height. */
 const POINT_OFFSET_IN_ROW = 0.82
 const AXIS_LABELS = [0, 4, 8, 12, 16, 20, TIME_AXIS_END]
+/** The values that the visitor can give to an operation. */
 const VALUES = ['A', 'B', 'C', 'D']
 /** The parts of a bar that can be dragged, each with the beginning of its label for screen readers. */
 const DRAG_HANDLES = [
@@ -28,9 +31,16 @@ const DRAG_HANDLES = [
   ['whole', ''],
   ['to', 'the answer of '],
 ] as const
-const KEY_STEPS: Readonly<Record<string, number>> = { ArrowLeft: -TIME_AXIS_STEP, ArrowRight: TIME_AXIS_STEP }
+/** How far a key moves the focused handle along the time axis. */
+const MOVE_BY_KEY: Readonly<Record<string, number>> = {
+  ArrowLeft: -TIME_AXIS_STEP,
+  ArrowRight: TIME_AXIS_STEP,
+}
+/** The slide has two stops. The first asks whether the history is linearizable, and the second answers. */
+const QUESTION_STOP = 0
+const VERDICT_STOP = 1
 
-const percent = (time: number) => `${(100 * time) / TIME_AXIS_END}%`
+const percentOfAxis = (time: number) => `${(100 * time) / TIME_AXIS_END}%`
 
 /**
  * Draws client operations as bars that the visitor can drag. Whether the history is linearizable stays hidden
@@ -39,15 +49,15 @@ const percent = (time: number) => `${(100 * time) / TIME_AXIS_END}%`
 export function DraggableHistoryView({ scenario }: { readonly scenario: DraggableHistoryScenario }) {
   const [bars, setBars] = useState(scenario.bars)
   const page = usePageStore()
-  // The slide has two stops: the question, and the verdict.
-  const showsVerdict = page.state.stopIndex > 0
-  const showVerdict = () => page.set({ stopIndex: 1 })
+  const showsVerdict = page.state.stopIndex >= VERDICT_STOP
+  const revealVerdict = () => page.set({ stopIndex: VERDICT_STOP })
   const verdict = useMemo(() => (showsVerdict ? checkBarsLinearizable(bars) : null), [bars, showsVerdict])
   const change = (next: readonly OperationTimeBar[]) => {
     setBars(next)
-    if (!showsVerdict) showVerdict()
+    if (!showsVerdict) revealVerdict()
   }
   const add = (kind: OperationTimeBar['kind']) => {
+    // Each new operation gets its own client, with the first free name: R1, R2, … or W1, W2, …
     const letter = kind === 'read' ? 'R' : 'W'
     let number = 1
     while (bars.some(({ client }) => client === `${letter}${number}`)) number++
@@ -59,13 +69,13 @@ export function DraggableHistoryView({ scenario }: { readonly scenario: Draggabl
         <HistoryBars bars={bars} verdict={verdict} {...(page.state.details && { onChange: change })} />
       </div>
       <NarrationBar
-        at={showsVerdict ? 1 : 0}
-        count={2}
+        at={showsVerdict ? VERDICT_STOP : QUESTION_STOP}
+        count={VERDICT_STOP + 1}
         onGo={(stopIndex) => page.set({ stopIndex })}
         tone={toneOf(verdict)}
         detailsTitle="Change the history"
       >
-        <Verdict verdict={verdict} />
+        <VerdictSentence verdict={verdict} />
       </NarrationBar>
       {page.state.details && (
         <div class="details">
@@ -89,17 +99,19 @@ export function DraggableHistoryView({ scenario }: { readonly scenario: Draggabl
 
 interface HistoryBarsProps {
   readonly bars: readonly OperationTimeBar[]
+  /** The checker's verdict, or null to hide it. */
   readonly verdict: OperationBarsVerdict | null
-  /** Without it, the bars cannot be changed. */
+  /** Receives the bars after each edit. If it is absent, the bars cannot be edited. */
   readonly onChange?: (bars: readonly OperationTimeBar[]) => void
 }
 
+/** Draws each operation as a bar from its call to its answer, above a time axis. */
 export function HistoryBars({ bars, verdict, onChange }: HistoryBarsProps) {
   return (
     <div class="history">
       <div class="bars-rows">
         {bars.map((bar, index) => (
-          <Row
+          <BarRow
             key={index}
             bar={bar}
             isCulprit={verdict?.culprits.includes(index) ?? false}
@@ -107,7 +119,7 @@ export function HistoryBars({ bars, verdict, onChange }: HistoryBarsProps) {
             onRemove={bars.length > 1 ? () => onChange?.(bars.toSpliced(index, 1)) : null}
           />
         ))}
-        <LinearizationLine points={verdict?.points ?? []} rows={bars.length} />
+        <LinearizationLine points={verdict?.points ?? []} rowCount={bars.length} />
       </div>
       <p class="bars-axis" aria-hidden="true">
         {AXIS_LABELS.map((time) => (
@@ -118,13 +130,14 @@ export function HistoryBars({ bars, verdict, onChange }: HistoryBarsProps) {
   )
 }
 
-function toneOf(verdict: OperationBarsVerdict | null): 'plain' | 'good' | 'bad' {
+function toneOf(verdict: OperationBarsVerdict | null): Tone {
   if (verdict === null) return 'plain'
   return verdict.isLinearizable ? 'good' : 'bad'
 }
 
-function Verdict({ verdict }: { readonly verdict: OperationBarsVerdict | null }) {
-  if (verdict === null) return <>Is this history linearizable? Decide first. Next asks the checker.</>
+function VerdictSentence({ verdict }: { readonly verdict: OperationBarsVerdict | null }) {
+  if (verdict === null)
+    return <>Is this history linearizable? Decide first. Then press Next to ask the checker.</>
   return (
     <>
       <b>{verdict.isLinearizable ? '✓ Linearizable' : '✕ Not linearizable'}</b>: {verdict.why}.
@@ -132,19 +145,21 @@ function Verdict({ verdict }: { readonly verdict: OperationBarsVerdict | null })
   )
 }
 
-interface RowProps {
+interface BarRowProps {
   readonly bar: OperationTimeBar
+  /** Whether the operation is one of those that contradict each other. */
   readonly isCulprit: boolean
   readonly onChange: ((bar: OperationTimeBar) => void) | undefined
+  /** Null disables the button that removes the bar. A history must keep at least one bar. */
   readonly onRemove: (() => void) | null
 }
 
-function Row({ bar, isCulprit, onChange, onRemove }: RowProps) {
-  const line = useRef<HTMLDivElement>(null)
+function BarRow({ bar, isCulprit, onChange, onRemove }: BarRowProps) {
+  const track = useRef<HTMLDivElement>(null)
   const dragStart = useRef({ bar, x: 0 })
   const name = `${formatOperationBarLabel(bar)} by ${bar.client}`
   const onKey = (event: KeyboardEvent, handle: BarDragHandle) => {
-    const by = KEY_STEPS[event.key]
+    const by = MOVE_BY_KEY[event.key]
     if (by === undefined) return
     event.preventDefault()
     onChange?.(dragOperationBar(bar, handle, by))
@@ -164,10 +179,10 @@ function Row({ bar, isCulprit, onChange, onRemove }: RowProps) {
           />
         )}
       </span>
-      <div class="bars-line" ref={line}>
+      <div class="bars-line" ref={track}>
         <div
           class={`bars-bar is-${isCulprit ? 'bad' : bar.kind}`}
-          style={{ left: percent(bar.from), width: percent(bar.to - bar.from) }}
+          style={{ left: percentOfAxis(bar.from), width: percentOfAxis(bar.to - bar.from) }}
         >
           {onChange === undefined && formatOperationBarLabel(bar)}
           {onChange &&
@@ -176,7 +191,7 @@ function Row({ bar, isCulprit, onChange, onRemove }: RowProps) {
                 key={handle}
                 role="slider"
                 tabIndex={0}
-                data-grip={handle}
+                data-handle={handle}
                 aria-label={labelPrefix + name}
                 aria-valuemax={TIME_AXIS_END}
                 aria-valuenow={handle === 'to' ? bar.to : bar.from}
@@ -186,9 +201,10 @@ function Row({ bar, isCulprit, onChange, onRemove }: RowProps) {
                   dragStart.current = { bar, x: event.clientX }
                 }}
                 onPointerMove={(event) => {
-                  if (line.current === null || !event.currentTarget.hasPointerCapture(event.pointerId)) return
+                  if (track.current === null || !event.currentTarget.hasPointerCapture(event.pointerId))
+                    return
                   const by =
-                    ((event.clientX - dragStart.current.x) / line.current.clientWidth) * TIME_AXIS_END
+                    ((event.clientX - dragStart.current.x) / track.current.clientWidth) * TIME_AXIS_END
                   onChange?.(dragOperationBar(dragStart.current.bar, handle, by))
                 }}
               >
@@ -218,11 +234,11 @@ function Row({ bar, isCulprit, onChange, onRemove }: RowProps) {
  */
 function LinearizationLine({
   points,
-  rows,
-}: Pick<OperationBarsVerdict, 'points'> & { readonly rows: number }) {
+  rowCount,
+}: Pick<OperationBarsVerdict, 'points'> & { readonly rowCount: number }) {
   const positions = points.map(({ index, at }) => ({
-    x: percent(at),
-    y: `${(100 * (index + POINT_OFFSET_IN_ROW)) / rows}%`,
+    x: percentOfAxis(at),
+    y: `${(100 * (index + POINT_OFFSET_IN_ROW)) / rowCount}%`,
   }))
   return (
     <svg class="bars-order" aria-hidden="true">

@@ -1,17 +1,27 @@
 import type { Layout } from '../../drawing/layout.ts'
+import { haveSameEnds } from '../../drawing/picture.ts'
 import type { LiveRaftAction } from '../../raft-board/live-raft-cluster.ts'
 import type { SlideshowFrame } from '../../slideshow/frame.ts'
 import { Popover } from '../figure/figure.tsx'
 import { MenuItem, MenuPanel } from '../parts/menu.tsx'
 
 /**
- * The thing that a menu acts on. If `to` is null, it is the server `from`. Otherwise it is all messages from
- * `from` to `to`, which share one menu because they cover each other in the figure.
+ * The thing that a menu acts on: a server, or all messages from one server to another. These messages share
+ * one menu, because they cover each other in the figure.
  */
-export interface MenuSubject {
+export type MenuSubject = { readonly type: 'server'; readonly server: string } | MessagesSubject
+
+interface MessagesSubject {
+  readonly type: 'messages'
   readonly from: string
-  readonly to: string | null
+  readonly to: string
 }
+
+/** Returns the name of a menu for screen readers. Two subjects are equal if their labels are. */
+export const menuLabelOf = (subject: MenuSubject): string =>
+  subject.type === 'server'
+    ? `actions of ${subject.server}`
+    : `messages from ${subject.from} to ${subject.to}`
 
 interface Choice {
   readonly text: string
@@ -27,20 +37,21 @@ interface LiveRaftMenuProps {
   readonly onClose: () => void
 }
 
-/** The distance from the middle of a server, or of a link, down to its menu. */
+/** The distance from the middle of a server, or of a link, down to its menu, in the layout's units. */
 const MENU_OFFSET = 20
 
-/** Offers what the reader can do to a server or a message of a live Raft cluster. */
+/** Offers what the visitor can do to a server or a message of a live Raft cluster. */
 export function LiveRaftMenu({ subject, frame, layout, onChoose, onClose }: LiveRaftMenuProps) {
-  const { from, to } = subject
+  const { from, to } = subject.type === 'server' ? { from: subject.server, to: subject.server } : subject
   const start = layout.boxes.get(from)
-  const end = layout.boxes.get(to ?? from)
+  const end = layout.boxes.get(to)
   if (start === undefined || end === undefined) return null
-  const choices = to === null ? serverChoices(from, frame) : messageChoices(subject, frame)
+  const choices =
+    subject.type === 'server' ? serverChoices(subject.server, frame) : messageChoices(subject, frame)
   return (
     <Popover
       class="live-raft-menu"
-      label={to === null ? `actions of ${from}` : `messages from ${from} to ${to}`}
+      label={menuLabelOf(subject)}
       at={{ x: (start.x + end.x) / 2, y: (start.y + end.y) / 2 + MENU_OFFSET }}
       layout={layout}
     >
@@ -60,10 +71,10 @@ function serverChoices(server: string, { nodes, links }: SlideshowFrame): Choice
   const { state, role } = nodes.find(({ id }) => id === server) ?? {}
   if (state === 'down') return [{ text: `Start ${server}`, action: { type: 'start', server } }]
   const isCut = (other: string) =>
-    links.some(({ from, to }) => [from, to].includes(server) && [from, to].includes(other))
+    links.some((link) => link.isCut && haveSameEnds(link, { from: server, to: other }))
   const linkChoice = (other: string): Choice =>
     isCut(other)
-      ? { text: `Mend the link to ${other}`, action: { type: 'mend', server, other } }
+      ? { text: `Heal the link to ${other}`, action: { type: 'heal', server, other } }
       : { text: `Cut the link to ${other}`, action: { type: 'cut', server, other } }
   return [
     { text: `Stop ${server}`, action: { type: 'stop', server } },
@@ -74,7 +85,7 @@ function serverChoices(server: string, { nodes, links }: SlideshowFrame): Choice
   ]
 }
 
-function messageChoices(subject: MenuSubject, { arrows }: SlideshowFrame): Choice[] {
+function messageChoices(subject: MessagesSubject, { arrows }: SlideshowFrame): Choice[] {
   return arrows.flatMap(({ from, to, label, fields }, index): Choice[] =>
     from === subject.from && to === subject.to
       ? [{ text: `Drop “${label}” to ${to}`, detail: fields.join(', '), action: { type: 'drop', index } }]

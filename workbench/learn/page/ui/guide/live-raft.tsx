@@ -1,4 +1,4 @@
-/** Shows Raft servers that the reader drives. */
+/** Shows a Raft cluster that runs step by step. The visitor can stop servers, cut links and drop messages. */
 import { useState } from 'preact/hooks'
 import { framePicture } from '../../drawing/frame-picture.ts'
 import type { Layout } from '../../drawing/layout.ts'
@@ -10,38 +10,40 @@ import { Figure } from '../figure/figure.tsx'
 import { prefersReducedMotion, useAnimationFrames } from '../parts/animation.ts'
 import { ChallengeTask } from '../parts/challenge-task.tsx'
 import { Checkbox } from '../parts/checkbox.tsx'
-import { LiveRaftMenu, type MenuSubject } from './live-raft-menu.tsx'
+import { LiveRaftMenu, type MenuSubject, menuLabelOf } from './live-raft-menu.tsx'
 import { NarrationBar } from './narration-bar.tsx'
 
 /** During playback, a step takes `STEP_MS`, plus `CHARACTER_MS` for each character of its caption. */
 const STEP_MS = 600
 const CHARACTER_MS = 25
-/** While playback is paused, each message is drawn at this share of its way. */
-const RESTING_SHARE = 0.4
+/** After the visitor steps or acts, the new step is shown at this progress, with its messages under way. */
+const PAUSED_PROGRESS = 0.4
 
 export function LiveRaft({ setup, title }: { readonly setup: LiveRaftSetup; readonly title: string }) {
   const { challenge } = setup
   const [run, setRun] = useState(() => new LiveRaftRun(setup))
   const [wantsToPlay, setWantsToPlay] = useState(challenge === undefined && !prefersReducedMotion())
-  // `run` changes in place. Setting a new object here redraws the figure, even if `share` stays the same.
-  const [{ share }, setMotion] = useState({ share: RESTING_SHARE })
+  // `progress` is the part of the step's animation that has been played, from 0 to 1. It is wrapped in an
+  // object because `run` changes in place: a new object redraws the figure even if `progress` stays the same.
+  const [{ progress }, setAnimation] = useState({ progress: PAUSED_PROGRESS })
   const [menuSubject, setMenuSubject] = useState<MenuSubject | null>(null)
   const [showsNextIndex, setShowsNextIndex] = useState(false)
-  const { step, at, canGoForward, isFull } = run
+  const { step, stepIndex, canGoForward, isFull } = run
   const { frame, leader } = step
   const isPlaying = wantsToPlay && canGoForward
   const togglePlaying = () => setWantsToPlay(!isPlaying)
   const showCurrentStep = () => {
     setMenuSubject(null)
-    setMotion({ share: RESTING_SHARE })
+    setAnimation({ progress: PAUSED_PROGRESS })
   }
   const perform = (action: LiveRaftAction) => {
     run.perform(action)
     showCurrentStep()
   }
+  // The narration bar only ever asks for the previous or the next step.
   const go = (to: number) => {
     setWantsToPlay(false)
-    if (to < at) run.goBack()
+    if (to < stepIndex) run.goBack()
     else run.goForward()
     showCurrentStep()
   }
@@ -51,29 +53,34 @@ export function LiveRaft({ setup, title }: { readonly setup: LiveRaftSetup; read
     if (challenge !== undefined) setWantsToPlay(false)
   }
   useAnimationFrames(isPlaying && menuSubject === null, (realMs) => {
-    const next = share + realMs / (STEP_MS + CHARACTER_MS * frame.caption.length)
+    const next = progress + realMs / (STEP_MS + CHARACTER_MS * frame.caption.length)
     if (next >= 1) run.goForward()
-    setMotion({ share: next >= 1 ? 0 : next })
+    setAnimation({ progress: next >= 1 ? 0 : next })
   })
 
   const menuControl = (label: string, subject: MenuSubject): Control => {
-    const isOn = menuSubject?.from === subject.from && menuSubject.to === subject.to
+    const isOn = menuSubject !== null && menuLabelOf(menuSubject) === menuLabelOf(subject)
     return { label, isOn, isDisabled: isFull, press: () => setMenuSubject(isOn ? null : subject) }
   }
   // A step without messages animates the timers. While playback is paused, show them at the step's start.
-  const picture = framePicture({ ...frame, showsNextIndex }, isPlaying || frame.arrows.length > 0 ? share : 0)
+  const picture = framePicture(
+    { ...frame, showsNextIndex },
+    isPlaying || frame.arrows.length > 0 ? progress : 0,
+  )
   const machines = picture.machines.map((machine) => ({
     ...machine,
-    control: menuControl(`choose ${machine.name}`, { from: machine.name, to: null }),
+    control: menuControl(`choose ${machine.name}`, { type: 'server', server: machine.name }),
   }))
   const messages = picture.messages.map((message, i) => {
     const { from, to } = message
-    return { ...message, control: menuControl(`${from} to ${to}: ${frame.arrows[i]?.label}`, { from, to }) }
+    const label = `${from} to ${to}: ${frame.arrows[i]?.label}`
+    return { ...message, control: menuControl(label, { type: 'messages', from, to }) }
   })
+  const lastKnownStepIndex = canGoForward ? stepIndex + 1 : stepIndex
   const renderMenu = (layout: Layout) =>
     menuSubject !== null && (
       <LiveRaftMenu
-        key={`${menuSubject.from} ${menuSubject.to}`}
+        key={menuLabelOf(menuSubject)}
         subject={menuSubject}
         frame={frame}
         layout={layout}
@@ -105,7 +112,13 @@ export function LiveRaft({ setup, title }: { readonly setup: LiveRaftSetup; read
         </button>
         <Checkbox text="Show nextIndex" on={showsNextIndex} onChange={setShowsNextIndex} />
       </div>
-      <NarrationBar isOpenEnded at={at} count={at + (canGoForward ? 2 : 1)} onGo={go} onPlay={togglePlaying}>
+      <NarrationBar
+        isOpenEnded
+        at={stepIndex}
+        count={lastKnownStepIndex + 1}
+        onGo={go}
+        onTogglePlaying={togglePlaying}
+      >
         <span class="what-happened">
           {step.sentences.map((sentence) => (
             <span key={sentence}>{sentence} </span>
@@ -121,24 +134,22 @@ export function LiveRaft({ setup, title }: { readonly setup: LiveRaftSetup; read
   )
 }
 
-/** Says what the reader can do, or why nothing is left to do. */
+/** Says what the visitor can do, or else that the run is at its step limit or the challenge has failed. */
 function Task(props: {
   readonly challenge: LiveRaftSetup['challenge']
   readonly step: LiveRaftStep
   readonly isFull: boolean
 }) {
   const { challenge, step, isFull } = props
-  const obstacle = isFull
-    ? `A run ends after ${LIVE_STEPS_MAX} steps. Go back, or start again.`
-    : step.failure
-  if (obstacle !== null)
+  const problem = isFull ? `A run ends after ${LIVE_STEPS_MAX} steps. Go back, or start again.` : step.failure
+  if (problem !== null)
     return (
       <p class="task is-bad" role="status">
-        {obstacle}
+        {problem}
       </p>
     )
   if (challenge !== undefined) return <ChallengeTask challenge={challenge} isSolved={step.isSolved} />
   return (
-    <p class="task">Press a server to stop it, cut a link or end its timer. Press a message to drop it.</p>
+    <p class="task">Press a server to stop it, cut a link or expire its timer. Press a message to drop it.</p>
   )
 }

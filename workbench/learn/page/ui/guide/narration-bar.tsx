@@ -13,46 +13,52 @@ interface NarrationBarProps {
    * is a fraction.
    */
   readonly at?: number
+  /** The number of stops. */
   readonly count?: number
   /**
    * Whether each step adds a stop, so that there is no last one. The main button then only steps, and a
    * second button leads to the next slide.
    */
   readonly isOpenEnded?: boolean
+  /** Jumps to the stop with this index. */
   readonly onGo?: (to: number) => void
-  /** Plays to the next stop. Without it, Next jumps there. */
-  readonly onAdvance?: () => void
-  /** Ends a transition that is still running at the displayed stop. @returns whether there was one. */
-  readonly onSkip?: () => boolean
+  /** Plays to the next stop. If this callback is absent, the Next button jumps there. */
+  readonly onPlayToNextStop?: () => void
+  /**
+   * Ends the animation that leads to the displayed stop. The Next button calls this first.
+   * @returns whether an animation was running. If so, the button does nothing more.
+   */
+  readonly onSkipAnimation?: () => boolean
   readonly playing?: boolean
-  /** Plays or pauses. Without it, there is no such button. */
-  readonly onPlay?: () => void
+  /** Plays or pauses. The details have a Play button only if this callback is present. */
+  readonly onTogglePlaying?: () => void
+  /** The colour of the sentence. */
   readonly tone?: Tone
-  /** The title of the button that shows all details and controls. Without it, there is no such button. */
+  /** The title of the button that shows all details and controls. If absent, there is no such button. */
   readonly detailsTitle?: string
   /** The sentence that explains the current stop of the scenario. */
   readonly children?: ComponentChildren
 }
 
 /** Up to this many stops get a numbered button each. With more stops, a slider is shown instead. */
-const NUMBERED_MAX = 8
+const STOP_BUTTONS_MAX = 8
 /**
  * The page records a neighbouring slide's scenario in the background, but only after this delay. So a
- * reader who pages quickly through the slides starts no needless recordings.
+ * visitor who pages quickly through the slides starts no needless recordings.
  */
 const RECORD_AFTER_MS = 150
 
-const nameOf = ({ chapter, slide }: GuidePosition): string =>
+const titleOf = ({ chapter, slide }: GuidePosition): string =>
   slide === 'question' ? `Chapter ${chapter.number}` : slideTitle(slide)
 
-/** After a question, the title of the run is hidden, because it may give the answer away. */
+/** Labels the Next button. At a question, it omits the run's title, which may give the answer away. */
 const nextSlideLabel = (next: GuidePosition, { quiz }: PageState): string =>
-  `Next: ${quiz === 'question' ? 'The run' : nameOf(next)}`
+  `Next: ${quiz === 'question' ? 'The run' : titleOf(next)}`
 
 /**
  * Displays the current sentence, and the buttons that step through a slide and on to the next one. The arrow
- * keys, Space and a presentation remote work like the buttons. Next plays to the next stop. It jumps there
- * if the run is playing already, or if the reader prefers reduced motion.
+ * keys, Space and a presentation remote work like the buttons. The Next button plays to the next stop. It
+ * jumps there if the run is playing already, or if the visitor prefers reduced motion.
  */
 export function NarrationBar(props: NarrationBarProps) {
   const {
@@ -60,10 +66,10 @@ export function NarrationBar(props: NarrationBarProps) {
     count = 1,
     isOpenEnded = false,
     onGo,
-    onAdvance,
-    onSkip,
+    onPlayToNextStop,
+    onSkipAnimation,
     playing,
-    onPlay,
+    onTogglePlaying,
     tone = 'plain',
     detailsTitle,
     children,
@@ -71,7 +77,7 @@ export function NarrationBar(props: NarrationBarProps) {
   const page = usePageStore()
   const previousSlide = slidePositionAdjacentToCurrent(page, -1)
   const nextSlide = slidePositionAdjacentToCurrent(page, 1)
-  const isLast = at >= count - 1
+  const isAtLastStop = at >= count - 1
   const openSlide = (position: GuidePosition | null) => {
     if (position !== null) void openGuidePosition(page, position)
   }
@@ -83,24 +89,24 @@ export function NarrationBar(props: NarrationBarProps) {
     else openSlide(previousSlide)
   }
   const goForward = () => {
-    const hasSkippedTransition = onSkip?.()
-    if (hasSkippedTransition) return
+    const hasSkippedAnimation = onSkipAnimation?.()
+    if (hasSkippedAnimation) return
     const to = Math.floor(at) + 1
     if (!isStop(to)) {
       if (!isOpenEnded) openNextSlide()
       return
     }
-    const playsToStop = onAdvance !== undefined && !playing && !prefersReducedMotion()
-    if (playsToStop) onAdvance()
+    const playsToStop = onPlayToNextStop !== undefined && !playing && !prefersReducedMotion()
+    if (playsToStop) onPlayToNextStop()
     else onGo?.(to)
   }
   const move = (by: -1 | 1) => (by > 0 ? goForward() : goBack())
-  // Record only the slide that is fewer stops away. Record nothing during playback, which would slow down.
+  // Record only the neighbouring slide that is fewer stops away. Wait during playback, to keep it smooth.
   const middleStop = (count - 1) / 2
   usePrerecordedSlide(at >= middleStop && !playing ? nextSlide?.slide : undefined)
   usePrerecordedSlide(at <= middleStop && !playing ? previousSlide?.slide : undefined)
   useLayoutEffect(() => {
-    page.playbackKeys = { move, openNextSlide, toggle: onPlay ?? null }
+    page.playbackKeys = { move, openNextSlide, toggle: onTogglePlaying ?? null }
     return () => {
       if (page.playbackKeys?.move === move) page.playbackKeys = null
     }
@@ -128,24 +134,24 @@ export function NarrationBar(props: NarrationBarProps) {
           </span>
         )}
         {isOpenEnded ? (
-          <OpenEndedButtons at={at} canStep={!isLast} onStep={() => move(1)} nextSlide={nextSlide} />
+          <OpenEndedButtons at={at} canStep={!isAtLastStop} onStep={() => move(1)} nextSlide={nextSlide} />
         ) : (
           <button
             type="button"
             class="primary next"
             title="next (→)"
-            disabled={isLast && nextSlide === null}
+            disabled={isAtLastStop && nextSlide === null}
             onClick={() => move(1)}
           >
-            {isLast && nextSlide !== null ? nextSlideLabel(nextSlide, page.state) : 'Next'} ›
+            {isAtLastStop && nextSlide !== null ? nextSlideLabel(nextSlide, page.state) : 'Next'} ›
           </button>
         )}
         {detailsTitle !== undefined && <DetailsButton title={detailsTitle} />}
       </div>
       {page.state.details && detailsTitle !== undefined && (
         <div class="pills stops">
-          {onPlay !== undefined && (
-            <button type="button" title="play or pause (Space)" onClick={onPlay}>
+          {onTogglePlaying !== undefined && (
+            <button type="button" title="play or pause (Space)" onClick={onTogglePlaying}>
               {playing ? 'Pause' : 'Play'}
             </button>
           )}
@@ -220,20 +226,23 @@ function usePrerecordedSlide(slide: ChapterSlide | undefined): void {
 }
 
 function StopSelector({ at, count, onGo }: Required<Pick<NarrationBarProps, 'at' | 'count' | 'onGo'>>) {
-  if (count > NUMBERED_MAX)
+  if (count > STOP_BUTTONS_MAX)
     return (
       <input
         type="range"
         min="0"
         max={count - 1}
         value={at}
-        aria-label="picture"
+        aria-label="stop"
         aria-valuetext={`${at + 1} of ${count}`}
         onInput={(event) => onGo(Number(event.currentTarget.value))}
       />
     )
   return <StepButtons noun="stop" count={count} at={at} onGo={onGo} />
 }
+
+/** Added to a stop's index to tell `NarrationBar` that playback is between that stop and the next. */
+const BETWEEN_STOPS = 0.5
 
 /** The bar with the sentence and the step buttons, for a scenario that runs in the simulated cluster. */
 export function SimulationNarrationBar() {
@@ -243,23 +252,24 @@ export function SimulationNarrationBar() {
   const position = currentGuidePosition(page)
   if (position === null || board === null) return null
   const onGo = (to: number) => void openGuidePosition(page, { ...position, stop: to })
+  // An action of the visitor turns a guided run into a free one.
   if (guidedRun === null)
     return (
       <NarrationBar detailsTitle="Details">
-        This run has left the story, so it has no stops. The checker still watches it.{' '}
+        This run no longer follows the story, so it has no stops. The checker still watches it.{' '}
         <button type="button" class="link" onClick={() => onGo(0)}>
           Begin the story again
         </button>
       </NarrationBar>
     )
-  const isWrong = board.verdict.conclusion === 'not-linearizable' || board.verdict.violations.length > 0
+  const hasViolation = board.verdict.conclusion === 'not-linearizable' || board.verdict.violations.length > 0
   return (
     <NarrationBar
-      at={isAtStop ? stopIndex : stopIndex + 0.5}
+      at={isAtStop ? stopIndex : stopIndex + BETWEEN_STOPS}
       count={guidedRun.stops.length}
-      tone={isWrong ? 'bad' : 'plain'}
+      tone={hasViolation ? 'bad' : 'plain'}
       onGo={onGo}
-      onAdvance={() => player.play()}
+      onPlayToNextStop={() => player.play()}
       playing={playing}
       detailsTitle="Details"
     >

@@ -1,13 +1,13 @@
 import type { Chapter } from '../../chapters/chapter.ts'
 import { CHAPTERS } from '../../chapters/chapters.ts'
 import { adjacentSlidePosition, type GuidePosition } from '../../chapters/position.ts'
-import { CHAIN_VARIANTS, startOf } from '../../touch/variants.ts'
-import type { PageStore } from '../run/page-store.ts'
+import { CHAIN_VARIANTS, initialRunOf } from '../../touch/variants.ts'
+import { DEFAULT_CLIENT, type PageStore } from '../run/page-store.ts'
 
 export const findChapter = (id: string | null): Chapter | null =>
   CHAPTERS.find((chapter) => chapter.id === id) ?? null
 
-/** Returns the displayed position in the guide, or null on the board. */
+/** Returns the displayed position in the guide, or null if no slide of a chapter is displayed. */
 export function currentGuidePosition({ state, player }: PageStore): GuidePosition | null {
   const chapter = findChapter(state.chapter)
   const slide = state.quiz ?? chapter?.scenarios.find((each) => each === state.scenario)
@@ -20,20 +20,27 @@ export function currentGuidePosition({ state, player }: PageStore): GuidePositio
   }
 }
 
-/** Opens a chapter at its quiz question. With null, it opens the board with a new run. */
+/** Opens a chapter at its quiz question. If `id` is null or unknown, it opens the board instead. */
 export function openChapter(page: PageStore, id: string | null): Promise<void> {
   const chapter = findChapter(id)
-  if (chapter !== null) return openGuidePosition(page, { chapter, slide: 'question', stop: 0 })
-  page.set({ chapter: null, scenario: null, quiz: null, pinned: null, chain: null })
-  return page.player.load(startOf(CHAIN_VARIANTS.correct))
+  return chapter === null ? openBoard(page) : openGuidePosition(page, { chapter, slide: 'question', stop: 0 })
 }
 
+/** Leaves the guide, and starts a new run of a correct chain that the visitor controls. */
+export function openBoard(page: PageStore): Promise<void> {
+  page.set({ chapter: null, scenario: null, quiz: null, pinned: null, chain: null })
+  return page.player.load(initialRunOf(CHAIN_VARIANTS.correct))
+}
+
+/** Opens a slide of the guide at one of its stops. It resolves when the slide's run, if any, is shown. */
 export async function openGuidePosition(
   page: PageStore,
   { chapter, slide, stop, changes = '' }: GuidePosition,
 ): Promise<void> {
   const { player, state } = page
-  const [quiz, scenario] = typeof slide === 'string' ? [slide, null] : [null, slide]
+  const quiz = typeof slide === 'string' ? slide : null
+  const scenario = typeof slide === 'string' ? null : slide
+  // If the player already has this scenario's run, it only needs to move to the stop.
   const loadedRun = scenario === state.scenario && !player.loading ? player.guidedRun : null
   page.set({
     chapter: chapter.id,
@@ -43,7 +50,7 @@ export async function openGuidePosition(
     changes,
     pinned: null,
     chain: null,
-    client: 'client-1',
+    client: DEFAULT_CLIENT,
     route: { type: 'board' },
     revealed: quiz === 'answer' ? new Set([...state.revealed, chapter.id]) : state.revealed,
   })

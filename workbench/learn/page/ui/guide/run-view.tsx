@@ -1,4 +1,4 @@
-/** The simulated cluster on the page: a guided run of a chapter, or the board. */
+/** The simulated cluster on the page: a guided run of a chapter, or a run that the visitor controls. */
 import { useMemo } from 'preact/hooks'
 import type { Board } from '../../board/board.ts'
 import { demonstrationOf } from '../../board/mutants.ts'
@@ -22,7 +22,7 @@ import { ScenarioNotes } from './chapter-text.tsx'
 import { DetailsButton, SimulationNarrationBar } from './narration-bar.tsx'
 import { findChapter } from './navigation.ts'
 
-const TABS = { 'space-time': 'Space and time', znodes: 'Znodes and sessions', story: 'What happened' }
+const TABS = { 'space-time': 'Space and time', znodes: 'Znodes and sessions', marks: 'What happened' }
 
 export function RunView() {
   const page = usePageStore()
@@ -30,13 +30,14 @@ export function RunView() {
   const { board } = player
   const chapterNumber = findChapter(state.chapter)?.number
   const isGuided = state.scenario !== null && chapterNumber !== undefined
-  // While a run loads, the player still holds the previous one. Show that only if neither run is guided.
+  // While a run loads, the player still holds the previous one. Keep showing it only if neither is guided.
   const isEnteringOrLeavingGuidedRun = player.loading && (isGuided || player.guidedRun !== null)
   if (board === null || isEnteringOrLeavingGuidedRun)
     return <p class="loading">{player.error === null ? 'The servers start…' : ''}</p>
   const { configs } = board.view
   return (
     <>
+      {/* Chains that share no server are drawn together, so there is nothing to choose. */}
       {!areChainsDisjoint(configs) && (
         <ChainSelector configs={configs} chosen={state.chain} onChoose={(chain) => page.set({ chain })} />
       )}
@@ -85,7 +86,7 @@ function GuidedRunView({ board, chapterNumber }: { readonly board: Board; readon
           layers={layers}
           relatedPictures={relatedPictures}
           chain={state.chain}
-          highlights={(player.isAtStop && stop?.highlights) || []}
+          highlights={player.isAtStop ? (stop?.highlights ?? []) : []}
           showsCoordinatorMessages={showsCoordinatorMessages}
         />
       </div>
@@ -95,10 +96,14 @@ function GuidedRunView({ board, chapterNumber }: { readonly board: Board; readon
   )
 }
 
-/** Joins the names, because `memo` compares props with `===`. A new array would cause a redraw each time. */
-const namesOf = (processes: readonly { readonly name: string }[]): string =>
+/**
+ * Joins the names of processes with spaces, for a prop of a `memo` component. `memo` compares props with
+ * `===`, so a new array would cause a redraw each time.
+ */
+const joinNames = (processes: readonly { readonly name: string }[]): string =>
   processes.map(({ name }) => name).join(' ')
 
+/** The controls and panels that the Details button opens below the figure. */
 function Details({
   board,
   hidesCoordinators,
@@ -114,10 +119,14 @@ function Details({
       <TimeBar />
       <ScenarioNotes />
       <VerdictDetails verdict={verdict} clients={view.clients} />
-      <ClientOperationForm clients={namesOf(view.clients)} servers={namesOf(view.servers)} chosen={client} />
-      <RunButtons names={namesOf([...view.servers, ...view.coordinators, ...view.clients])} />
+      <ClientOperationForm
+        clients={joinNames(view.clients)}
+        servers={joinNames(view.servers)}
+        chosenClient={client}
+      />
+      <RunButtons processes={joinNames([...view.servers, ...view.coordinators, ...view.clients])} />
       <CaptionBar caption={view.caption} />
-      <Tabs label="more" tabs={TABS} chosen={tab} onChoose={(tab) => page.set({ tab })} />
+      <Tabs label="more" tabs={TABS} chosen={tab} onChoose={(chosen) => page.set({ tab: chosen })} />
       <div class="tab" role="tabpanel">
         {tab === 'space-time' && (
           <SpaceTimeDiagram
@@ -126,7 +135,7 @@ function Details({
           />
         )}
         {tab === 'znodes' && <ZnodesAndSessionsPanel view={view} />}
-        {tab === 'story' && <TimelineMarkList marks={timeline.marks} />}
+        {tab === 'marks' && <TimelineMarkList marks={timeline.marks} />}
       </div>
     </div>
   )

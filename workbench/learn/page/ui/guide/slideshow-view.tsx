@@ -12,11 +12,20 @@ import { ScenarioNotes } from './chapter-text.tsx'
 import { NarrationBar } from './narration-bar.tsx'
 import { SlideshowSpaceTimeDiagram } from './slideshow-space-time.tsx'
 
-/** A frame is animated in waves. In one wave, either messages travel or timers run down. */
+/** A frame is animated in waves (`SlideshowWave`). A wave in which messages travel takes this long. */
 const MESSAGE_WAVE_MS = 900
+/** A wave without messages, in which timers run down, takes this long. */
 const TIMER_WAVE_MS = 1800
 /** Playback rests at each frame for this long. */
 const REST_MS = 2600
+
+const LOG_TEXT_CHARACTERS_MAX = 60
+
+interface FrameAnimation {
+  readonly frameIndex: number
+  /** The number of waves that have been played. Its fraction is the progress of the current wave. */
+  readonly wavesPlayed: number
+}
 
 /** Displays a precomputed scenario frame by frame, like slides. */
 export function SlideshowView({ scenario }: { readonly scenario: SlideshowScenario }) {
@@ -24,35 +33,36 @@ export function SlideshowView({ scenario }: { readonly scenario: SlideshowScenar
   const pictures = useMemo(() => frames.map((each) => framePicture(each)), [frames])
   const page = usePageStore()
   const [playing, setPlaying] = useState(false)
-  const [animation, setAnimation] = useState<{ readonly at: number; readonly wavesPlayed: number } | null>(
-    null,
-  )
+  const [animation, setAnimation] = useState<FrameAnimation | null>(null)
   const lastIndex = frames.length - 1
-  const at = Math.min(page.state.stopIndex, lastIndex)
-  const frame = frames[at]
+  const frameIndex = Math.min(page.state.stopIndex, lastIndex)
+  const frame = frames[frameIndex]
   const waves = frame === undefined ? [] : wavesOf(frame)
-  const wavesPlayed = animation?.at === at ? animation.wavesPlayed : Infinity
+  // A frame that is not being animated is shown after all its waves.
+  const wavesPlayed = animation?.frameIndex === frameIndex ? animation.wavesPlayed : Infinity
   const isAnimating = wavesPlayed < waves.length
   const go = (to: number) => {
-    setAnimation(to === at + 1 && !prefersReducedMotion() ? { at: to, wavesPlayed: 0 } : null)
+    const isAnimated = to === frameIndex + 1 && !prefersReducedMotion()
+    setAnimation(isAnimated ? { frameIndex: to, wavesPlayed: 0 } : null)
     page.set({ stopIndex: Math.max(0, Math.min(lastIndex, to)) })
   }
   useAnimationFrames(isAnimating, (realMs) => {
     const waveMs = waves[Math.floor(wavesPlayed)]?.arrows.length === 0 ? TIMER_WAVE_MS : MESSAGE_WAVE_MS
-    setAnimation({ at, wavesPlayed: wavesPlayed + realMs / waveMs })
+    setAnimation({ frameIndex, wavesPlayed: wavesPlayed + realMs / waveMs })
   })
+  // Going back from the next slide, or a URL, may ask for a stop after the last. Store the real index.
   useEffect(() => {
     if (page.state.scenario === scenario && page.state.stopIndex > lastIndex)
       page.set({ stopIndex: lastIndex })
   })
   useEffect(() => {
     if (!playing || isAnimating) return
-    if (at >= lastIndex) return setPlaying(false)
-    const timer = setTimeout(() => go(at + 1), REST_MS)
+    if (frameIndex >= lastIndex) return setPlaying(false)
+    const timer = setTimeout(() => go(frameIndex + 1), REST_MS)
     return () => clearTimeout(timer)
-  }, [playing, isAnimating, at, lastIndex])
+  }, [playing, isAnimating, frameIndex, lastIndex])
   if (frame === undefined) return null
-  const skip = () => {
+  const skipAnimation = () => {
     setAnimation(null)
     return isAnimating
   }
@@ -73,12 +83,12 @@ export function SlideshowView({ scenario }: { readonly scenario: SlideshowScenar
         ))}
       </ol>
       <NarrationBar
-        at={at}
+        at={frameIndex}
         count={frames.length}
         onGo={go}
-        onSkip={skip}
+        onSkipAnimation={skipAnimation}
         playing={playing}
-        onPlay={() => setPlaying(!playing)}
+        onTogglePlaying={() => setPlaying(!playing)}
         tone={frame.tone}
         detailsTitle="Details"
       >
@@ -97,9 +107,9 @@ export function SlideshowView({ scenario }: { readonly scenario: SlideshowScenar
         <div class="details">
           <ScenarioNotes />
           {frames.every(({ operations }) => operations.length === 0) ? (
-            <SlideshowSpaceTimeDiagram frames={frames} at={at} onGo={go} />
+            <SlideshowSpaceTimeDiagram frames={frames} currentIndex={frameIndex} onGo={go} />
           ) : (
-            <History frame={frame} until={frames.length} />
+            <HistoryChart frame={frame} frameCount={frames.length} />
           )}
         </div>
       )}
@@ -107,7 +117,7 @@ export function SlideshowView({ scenario }: { readonly scenario: SlideshowScenar
   )
 }
 
-/** Lets the reader edit the logs. The frames are recomputed whenever the edited logs are valid in Raft. */
+/** Lets the visitor edit the logs. The frames are recomputed whenever the edited logs are valid in Raft. */
 function LogEditor(props: {
   readonly logs: EditableRaftLogs
   readonly onFrames: (frames: readonly SlideshowFrame[]) => void
@@ -125,14 +135,14 @@ function LogEditor(props: {
     }
   }
   return (
-    <fieldset class="pills own-logs" aria-label="logs to begin with">
+    <fieldset class="pills own-logs" aria-label="initial logs">
       {Object.entries(texts).map(([name, text]) => (
         <TextField
           key={name}
           label={name}
           value={text}
           onChange={(to) => change({ ...texts, [name]: to })}
-          charactersMax={60}
+          charactersMax={LOG_TEXT_CHARACTERS_MAX}
         />
       ))}
       {error !== null && (
@@ -144,8 +154,15 @@ function LogEditor(props: {
   )
 }
 
-function History({ frame, until }: { readonly frame: SlideshowFrame; readonly until: number }) {
+/** Draws the clients' operations up to `frame` as bars, on a time axis that spans the whole slideshow. */
+function HistoryChart({
+  frame,
+  frameCount,
+}: {
+  readonly frame: SlideshowFrame
+  readonly frameCount: number
+}) {
   if (frame.operations.length === 0) return null
   const operations = frame.operations.map((operation, id) => ({ id, ...operation }))
-  return renderHistoryChart<ComponentChild>(h, { operations, culprits: new Set(), until })
+  return renderHistoryChart<ComponentChild>(h, { operations, culprits: new Set(), until: frameCount })
 }

@@ -12,7 +12,8 @@ import { Slider } from '../parts/slider.tsx'
 
 const REGION_OPTIONS = REGION_NAMES.map((name) => [name, withLocations(name)] as const)
 
-const OWN_WORKLOAD = 'own'
+/** The entry of the workload list that selects the sliders instead of a published workload. */
+const OWN_WORKLOAD_OPTION = 'own'
 
 function describeWorkload(name: string): string {
   const { rate, reads, skew } = findPublishedWorkload(name)
@@ -24,6 +25,7 @@ interface MapControlsProps {
   readonly onChoose: (change: Partial<MapChoice>) => void
 }
 
+/** Lets the visitor choose the regions, the workload, and the kind of Raft that CRAQ is compared with. */
 export function MapControls({ choice: { regions, rival, load }, onChoose }: MapControlsProps) {
   return (
     <div class="map-controls">
@@ -40,20 +42,20 @@ export function MapControls({ choice: { regions, rival, load }, onChoose }: MapC
         ))}
         <Select
           name="workload"
-          value={'workload' in load ? load.workload : OWN_WORKLOAD}
+          value={'workload' in load ? load.workload : OWN_WORKLOAD_OPTION}
           options={[
-            [OWN_WORKLOAD, 'Your own workload'],
+            [OWN_WORKLOAD_OPTION, 'Your own workload'],
             ...PUBLISHED_WORKLOAD_NAMES.map((name) => [name, describeWorkload(name)] as const),
           ]}
           onChange={(workload) =>
-            onChoose({ load: workload === OWN_WORKLOAD ? DEFAULT_OWN_WORKLOAD : { workload } })
+            onChoose({ load: workload === OWN_WORKLOAD_OPTION ? DEFAULT_OWN_WORKLOAD : { workload } })
           }
         />
         <Select
           name="rival"
           value={rival}
-          options={MAP_RIVALS.map((rival) => [rival, `Against ${nameMapRival(rival)}`] as const)}
-          onChange={(rival) => onChoose({ rival })}
+          options={MAP_RIVALS.map((each) => [each, `Against ${nameMapRival(each)}`] as const)}
+          onChange={(chosen) => onChoose({ rival: chosen })}
         />
       </div>
       {!('workload' in load) && (

@@ -1,4 +1,7 @@
-/** Draws the map in the colours of the page, with a legend that moves below it on a phone. */
+/**
+ * Draws the chart that the page calls the *map* (map/choice.ts). Its axes are the write rate and the skew.
+ * The colour of a cell compares the mean read times of CRAQ and Raft there. Each dot is a published workload.
+ */
 import { useEffect, useState } from 'preact/hooks'
 import { PUBLISHED_WORKLOAD_NAMES } from '../../../../compare/description/published-workloads.ts'
 import { formatCount } from '../../../../compare/report/captions.ts'
@@ -27,14 +30,20 @@ interface MapContent {
   readonly dots: readonly MapDot[]
 }
 
+/** The size of the SVG, and the area between its axes, in the units of its `viewBox`. */
 const SIZE = { width: 360, height: 270 }
 const PLOT = { left: 42, top: 8, width: 297, height: 224 }
-/** The fine grid takes seconds on a slow machine, so the coarse one is shown until then. */
+/** The distances from an axis to the labels of its ticks, and to its title. */
+const TICK_LABEL_OFFSET = 14
+const TITLE_OFFSET = { below: 30, left: 35 }
+/** The radii of the invisible circle in which a click chooses a dot, and of the chosen dot's ring. */
+const RADIUS = { clickArea: 6, ring: 9 }
+/** The coarse grid is computed and shown first, because the fine one takes seconds on a slow machine. */
 const GRIDS: readonly MapGrid[] = [
   { columns: 11, rows: 7 },
   { columns: 44, rows: 28 },
 ]
-/** The shapes are those of the map in the documents: a circle, a diamond and a triangle. */
+/** The SVG paths of the dots: a circle, a diamond and a triangle, as in docs/comparing/COMPARISON.md. */
 const DOT_PATHS: Readonly<Record<MapWinner, string>> = {
   craq: 'M-3.2 0a3.2 3.2 0 1 0 6.4 0a3.2 3.2 0 1 0 -6.4 0',
   tie: 'M0 -4L4 0L0 4L-4 0Z',
@@ -42,8 +51,9 @@ const DOT_PATHS: Readonly<Record<MapWinner, string>> = {
 }
 
 interface MapFigureProps {
+  /** The regions, and the kind of Raft that CRAQ is compared with. */
   readonly subject: MapSubject
-  /** The workload that gets a ring. */
+  /** The dot of the chosen workload, which is drawn with a ring around it. */
   readonly chosen: MapDot
   /** Receives the name of the published workload whose dot was clicked. */
   readonly onChoose: (workload: string) => void
@@ -68,16 +78,21 @@ export function MapFigure({ subject, chosen, onChoose }: MapFigureProps) {
             return (
               dot && (
                 // biome-ignore lint/a11y/noStaticElementInteractions: keyboard users have a drop-down list
-                <g key={workload} class="workload" transform={moveTo(dot)} onClick={() => onChoose(workload)}>
+                <g
+                  key={workload}
+                  class="workload"
+                  transform={translationTo(dot)}
+                  onClick={() => onChoose(workload)}
+                >
                   <title>{workload}</title>
-                  <circle class="reach" r={6} />
+                  <circle class="reach" r={RADIUS.clickArea} />
                   <Dot winner={dot.winner} />
                 </g>
               )
             )
           })}
-          <g class="chosen" transform={moveTo(chosen)}>
-            <circle r={9} />
+          <g class="chosen" transform={translationTo(chosen)}>
+            <circle r={RADIUS.ring} />
             <Dot winner={chosen.winner} />
           </g>
         </svg>
@@ -87,8 +102,12 @@ export function MapFigure({ subject, chosen, onChoose }: MapFigureProps) {
   )
 }
 
-/** Computes the map in the background. Until the first grid is done, it returns the previous map. */
+/**
+ * Computes the map in the background. Until the first grid is done, it returns the previous map, or null, and
+ * `isCurrent` is false. It throws if the computation fails, so that the page's error boundary shows why.
+ */
 function useMapContent(subject: MapSubject): { content: MapContent | null; isCurrent: boolean } {
+  // `subject` is a new object in each render, so the effect depends on its content instead.
   const key = `${subject.regions} ${subject.rival}`
   const [result, setResult] = useState<{ key: string; content: MapContent } | Error | null>(null)
   useEffect(() => {
@@ -121,7 +140,7 @@ function useMapContent(subject: MapSubject): { content: MapContent | null; isCur
 
 const toSvg = ({ x, y }: MapPosition) => ({ x: PLOT.left + x * PLOT.width, y: PLOT.top + y * PLOT.height })
 
-function moveTo(position: MapPosition): string {
+function translationTo(position: MapPosition): string {
   const { x, y } = toSvg(position)
   return `translate(${x} ${y})`
 }
@@ -130,11 +149,12 @@ const Dot = ({ winner }: { readonly winner: MapWinner }) => (
   <path class={`dot winner-${winner}`} d={DOT_PATHS[winner]} />
 )
 
+/** Draws the coloured background. Neighbouring cells of one colour share a rectangle. */
 function Cells({ grid: { columns, rows }, cells }: MapContent) {
   return (
     <g
       class="cells"
-      transform={`${moveTo({ x: 0, y: 0 })} scale(${PLOT.width / columns} ${PLOT.height / rows})`}
+      transform={`${translationTo({ x: 0, y: 0 })} scale(${PLOT.width / columns} ${PLOT.height / rows})`}
     >
       {mergeMapCells(cells).map(({ first: { column, row, band }, count }) => (
         <rect key={`${row} ${column}`} class={`band-${band}`} x={column} y={row} width={count} height={1} />
@@ -150,23 +170,29 @@ function Axes() {
     <g class="is-soft">
       <rect class="frame" x={PLOT.left} y={PLOT.top} width={PLOT.width} height={PLOT.height} />
       {MAP_WRITE_TICKS.map((writesPerSecond) => (
-        <text key={writesPerSecond} x={toSvg(mapPositionOf({ writesPerSecond, skew: 0 })).x} y={bottom + 14}>
+        <text
+          key={writesPerSecond}
+          x={toSvg(mapPositionOf({ writesPerSecond, skew: 0 })).x}
+          y={bottom + TICK_LABEL_OFFSET}
+        >
           {formatCount(writesPerSecond)}
         </text>
       ))}
       {MAP_SKEW_TICKS.map((skew) => (
         <text
           key={`skew ${skew}`}
-          x={PLOT.left - 14}
+          x={PLOT.left - TICK_LABEL_OFFSET}
           y={toSvg(mapPositionOf({ writesPerSecond: 1, skew })).y}
         >
           {skew}
         </text>
       ))}
-      <text x={centre.x} y={bottom + 30}>
+      <text x={centre.x} y={bottom + TITLE_OFFSET.below}>
         writes a second
       </text>
-      <text transform={`translate(7 ${centre.y}) rotate(-90)`}>skew (high: a few hot keys)</text>
+      <text transform={`translate(${PLOT.left - TITLE_OFFSET.left} ${centre.y}) rotate(-90)`}>
+        skew (high: a few hot keys)
+      </text>
     </g>
   )
 }
@@ -189,7 +215,7 @@ function Legend({ dots }: { readonly dots: readonly MapDot[] }) {
       </ul>
       <ul>
         <li>
-          <b>{PUBLISHED_WORKLOAD_NAMES.length} caches at Twitter, by all their requests</b>
+          <b>{PUBLISHED_WORKLOAD_NAMES.length} caches at Twitter, mean of all requests</b>
         </li>
         {MAP_WINNERS.map(({ winner, text }) => (
           <li key={winner}>

@@ -1,4 +1,7 @@
-/** The slide on which a reader chooses regions and a workload, and gets the map and the estimate for them. */
+/**
+ * The slide on which the visitor chooses regions and a workload. It shows where CRAQ is faster than Raft (the
+ * *map* of map/choice.ts), and a table of the estimated latencies.
+ */
 import { Fragment } from 'preact'
 import { useMemo } from 'preact/hooks'
 import { estimateMapDot, type MapWinner, nameMapRival } from '../../../../compare/report/map-estimates.ts'
@@ -25,6 +28,7 @@ export function MapView() {
   const choice = parsed.type === 'valid' ? parsed.choice : DEFAULT_MAP_CHOICE
   const choose = (change: Partial<MapChoice>) =>
     page.set({ changes: formatMapChoice({ ...choice, ...change }) })
+  // `choice` is a new object in each render, but it depends only on the text in `changes`.
   const dot = useMemo(() => estimateMapDot(choice, choice.load), [changes])
   const table = useMemo(() => estimateChoice(choice), [changes])
   const rivalName = nameMapRival(choice.rival)
@@ -37,7 +41,7 @@ export function MapView() {
     <div class="map">
       {parsed.type === 'invalid' && (
         <p class="notice" role="alert">
-          {parsed.error} It shows its first settings instead.
+          {parsed.error} It shows its default settings instead.
         </p>
       )}
       <MapControls choice={choice} onChoose={choose} />
@@ -46,18 +50,20 @@ export function MapView() {
         <Estimate table={table} command={compareCommand(choice)} />
       </div>
       <NarrationBar>
-        The ring marks the chosen workload. By the mean of all its requests, {verdicts[dot.winner]}.
+        The ring marks the chosen workload. On average over all its requests, {verdicts[dot.winner]}.
       </NarrationBar>
     </div>
   )
 }
 
+/** Shows the estimated latencies, their assumptions, and the command that checks them in the simulator. */
 function Estimate({ table, command }: { readonly table: ReportTable; readonly command: string }) {
   return (
     <section class="estimate" aria-label="the estimate">
       <table>
         <thead>
           <tr>
+            {/* The first column, which holds the titles of the rows, has an empty title. */}
             {table.head.map((title) => (
               <th key={title} scope="col">
                 {title || 'Estimate'}

@@ -5,6 +5,7 @@ import { Select } from '../parts/select.tsx'
 import { TextField } from '../parts/text-field.tsx'
 import { usePageStore } from '../run/page-store.ts'
 
+/** The options of a `Select`: each is a value, or a pair of a value and its display text. */
 const OPERATION_TYPES = ['put', 'get', 'increment', ['cas', 'compare-and-set'], 'append', 'delete'] as const
 const CONSISTENCY_LEVELS: readonly (readonly [ReadConsistency, string])[] = [
   ['strong', 'strong'],
@@ -13,15 +14,21 @@ const CONSISTENCY_LEVELS: readonly (readonly [ReadConsistency, string])[] = [
   ['eventual', 'eventual'],
 ]
 
+/** A suggested number wraps around to 0 here, long before it could lose precision. */
+const SUGGESTED_NUMBER_LIMIT = 1e9
+
+/** The content of the form. Each type of operation uses only some of the fields. */
 interface Draft {
   readonly type: ClientOperation['type']
   readonly key: string
+  /** The value to write or append, or the amount of an increment. */
   readonly value: string
   /** The value that a compare-and-set expects, or '' if the key must be absent. */
   readonly expect: string
   /** The replica that answers a read, or '' for any replica. */
   readonly at: string
   readonly consistency: ReadConsistency
+  /** How stale a bounded read may be: in ms for `bounded-age`, in versions for `bounded-versions`. */
   readonly bound: number
 }
 
@@ -35,11 +42,14 @@ const INITIAL_DRAFT: Draft = {
   bound: 100,
 }
 
+const isBounded = (consistency: ReadConsistency): boolean =>
+  consistency === 'bounded-age' || consistency === 'bounded-versions'
+
 function operationOf({ type, key, value, expect, at, consistency, bound }: Draft): ClientOperation {
   if (type === 'get') {
-    const bounded = consistency === 'bounded-age' || consistency === 'bounded-versions' ? { bound } : {}
-    return { type, key, consistency, ...bounded, ...(at === '' ? {} : { at }) }
+    return { type, key, consistency, ...(isBounded(consistency) && { bound }), ...(at !== '' && { at }) }
   }
+  // An amount that is 0 or not a number becomes 1.
   if (type === 'increment') return { type, key, by: Number.parseInt(value, 10) || 1 }
   if (type === 'cas') return { type, key, expect: expect === '' ? null : expect, value }
   return type === 'delete' ? { type, key } : { type, key, value }
@@ -48,7 +58,7 @@ function operationOf({ type, key, value, expect, at, consistency, bound }: Draft
 /** Suggests the next value to write, so that repeated writes have different values. */
 function suggestNextValue(value: string): string {
   if (/^[A-Z]$/.test(value)) return value === 'Z' ? 'A' : String.fromCharCode(value.charCodeAt(0) + 1)
-  return /^\d+$/.test(value) ? String((Number(value) + 1) % 1e9) : value
+  return /^\d+$/.test(value) ? String((Number(value) + 1) % SUGGESTED_NUMBER_LIMIT) : value
 }
 
 interface ClientOperationFormProps {
@@ -56,15 +66,17 @@ interface ClientOperationFormProps {
   readonly clients: string
   /** The names of the servers, joined by spaces. */
   readonly servers: string
-  readonly chosen: string
+  /** The client that sends the operation. If the run has no such client, the first one sends it. */
+  readonly chosenClient: string
 }
 
-export const ClientOperationForm = memo(({ clients, servers, chosen }: ClientOperationFormProps) => {
+/** The form with which the visitor lets a client send one operation to the simulated cluster. */
+export const ClientOperationForm = memo(({ clients, servers, chosenClient }: ClientOperationFormProps) => {
   const page = usePageStore()
   const [draft, setDraft] = useState(INITIAL_DRAFT)
   const change = (part: Partial<Draft>) => setDraft({ ...draft, ...part })
   const clientNames = clients.split(' ')
-  const client = clientNames.find((name) => name === chosen) ?? clientNames[0]
+  const client = clientNames.find((name) => name === chosenClient) ?? clientNames[0]
   const send = (event: Event) => {
     event.preventDefault()
     if (client === undefined) return
@@ -102,7 +114,7 @@ export const ClientOperationForm = memo(({ clients, servers, chosen }: ClientOpe
           onChange={(value) => change({ value })}
         />
       )}
-      {type === 'get' && <ReadChoices draft={draft} change={change} servers={servers} />}
+      {type === 'get' && <ReadFields draft={draft} change={change} servers={servers} />}
       <button type="submit" class="primary">
         Send
       </button>
@@ -110,7 +122,8 @@ export const ClientOperationForm = memo(({ clients, servers, chosen }: ClientOpe
   )
 })
 
-function ReadChoices(props: {
+/** The fields that only a read has: the replica that answers, the consistency, and its bound. */
+function ReadFields(props: {
   readonly draft: Draft
   readonly change: (part: Partial<Draft>) => void
   readonly servers: string
@@ -130,7 +143,7 @@ function ReadChoices(props: {
         options={CONSISTENCY_LEVELS}
         onChange={(consistency) => change({ consistency })}
       />
-      {draft.consistency.startsWith('bounded') && (
+      {isBounded(draft.consistency) && (
         <TextField
           label={draft.consistency === 'bounded-age' ? 'ms' : 'versions'}
           value={String(draft.bound)}

@@ -4,40 +4,47 @@ import { type BoardOptions, DEFAULT_BOARD_OPTIONS } from '../../board/options.ts
 import { Checkbox } from '../parts/checkbox.tsx'
 import { Dialog } from '../parts/dialog.tsx'
 import { Select } from '../parts/select.tsx'
-import { usePageStore } from '../run/page-store.ts'
+import { DEFAULT_CLIENT, usePageStore } from '../run/page-store.ts'
 
 type NumericOptionName = {
   [Name in keyof BoardOptions]: BoardOptions[Name] extends number ? Name : never
 }[keyof BoardOptions]
 
-type NumberField = readonly [name: NumericOptionName, label: string, min: number, max: number, step: number]
+interface NumberField {
+  readonly name: NumericOptionName
+  readonly label: string
+  readonly min: number
+  readonly max: number
+  readonly step: number
+}
 
+/** The fields for the numeric options. Their ranges must lie within those of `BOARD_OPTIONS_SCHEMA`. */
 const NUMBER_FIELDS: readonly NumberField[] = [
-  ['seed', 'seed', 0, 2 ** 31, 1],
-  ['servers', 'servers', 1, 7, 1],
-  ['replicationFactor', 'members of a chain', 1, 7, 1],
-  ['chains', 'chains', 1, 3, 1],
-  ['coordinators', 'coordinators', 1, 5, 2],
-  ['clients', 'clients', 1, 8, 1],
-  ['latencyMs', 'ms on a link, one way', 0.1, 200, 0.1],
-  ['fsyncMs', 'ms to reach the disk', 0.05, 500, 0.05],
-  ['sessionTimeoutMs', 'ms until a silent session ends', 500, 60_000, 100],
-  ['snapshotEntries', 'entries between two snapshots', 20, 100_000, 1],
+  { name: 'seed', label: 'seed', min: 0, max: 2 ** 32 - 1, step: 1 },
+  { name: 'servers', label: 'servers', min: 1, max: 7, step: 1 },
+  { name: 'replicationFactor', label: 'members of a chain', min: 1, max: 7, step: 1 },
+  { name: 'chains', label: 'chains', min: 1, max: 3, step: 1 },
+  { name: 'coordinators', label: 'coordinators', min: 1, max: 5, step: 2 },
+  { name: 'clients', label: 'clients', min: 1, max: 8, step: 1 },
+  { name: 'latencyMs', label: 'ms on a link, one way', min: 0.1, max: 200, step: 0.1 },
+  { name: 'fsyncMs', label: 'ms to reach the disk', min: 0.05, max: 500, step: 0.05 },
+  { name: 'sessionTimeoutMs', label: 'ms until a silent session ends', min: 500, max: 60_000, step: 100 },
+  { name: 'snapshotEntries', label: 'entries between two snapshots', min: 20, max: 100_000, step: 1 },
 ]
 
-const READ_MODES: readonly (readonly [BoardOptions['replication'], string])[] = [
+const REPLICATION_CHOICES: readonly (readonly [BoardOptions['replication'], string])[] = [
   ['craq', 'at any replica (CRAQ)'],
   ['chain', 'only at the tail (chain replication)'],
   ['abd', 'at a quorum (ABD)'],
   ['abd-no-write-back', 'at a quorum, without write-back'],
 ]
-const DURABILITIES: readonly (readonly [BoardOptions['durability'], string])[] = [
+const DURABILITY_CHOICES: readonly (readonly [BoardOptions['durability'], string])[] = [
   ['sync', 'sync: a write waits for the disks'],
   ['interval', 'interval: the disks follow within about 100 ms'],
   ['memory', 'memory: a write waits for no disk'],
 ]
 
-/** A dialog that starts a new run from a seed and options. It can also switch off a protocol rule. */
+/** A dialog that starts a new run from a seed and options. It can also leave out a protocol rule. */
 export function SetupDialog({ onClose }: { readonly onClose: () => void }) {
   const page = usePageStore()
   const [options, setOptions] = useState<BoardOptions>(page.player.board?.options ?? DEFAULT_BOARD_OPTIONS)
@@ -52,7 +59,7 @@ export function SetupDialog({ onClose }: { readonly onClose: () => void }) {
       quiz: null,
       pinned: null,
       chain: null,
-      client: 'client-1',
+      client: DEFAULT_CLIENT,
     })
     void page.player.load({ options })
   }
@@ -60,7 +67,7 @@ export function SetupDialog({ onClose }: { readonly onClose: () => void }) {
     <Dialog title="A new run" onClose={onClose}>
       <form class="setup" onSubmit={start}>
         <div class="setup-numbers">
-          {NUMBER_FIELDS.map(([name, label, min, max, step]) => (
+          {NUMBER_FIELDS.map(({ name, label, min, max, step }) => (
             <label key={name}>
               <span>{label}</span>
               <input
@@ -76,7 +83,7 @@ export function SetupDialog({ onClose }: { readonly onClose: () => void }) {
             </label>
           ))}
         </div>
-        <Choices options={options} change={change} />
+        <ProtocolAndClientFields options={options} change={change} />
         <label class="what-if">
           <span>Leave out a rule</span>
           <Select
@@ -107,7 +114,8 @@ export function SetupDialog({ onClose }: { readonly onClose: () => void }) {
   )
 }
 
-function Choices(props: {
+/** The fields for the replication protocol, the durability, and the behaviour of the clients. */
+function ProtocolAndClientFields(props: {
   readonly options: BoardOptions
   readonly change: (part: Partial<BoardOptions>) => void
 }) {
@@ -118,7 +126,7 @@ function Choices(props: {
         <span>reads</span>
         <Select
           value={options.replication}
-          options={READ_MODES}
+          options={REPLICATION_CHOICES}
           onChange={(replication) => change({ replication })}
         />
       </label>
@@ -126,7 +134,7 @@ function Choices(props: {
         <span>durability</span>
         <Select
           value={options.durability}
-          options={DURABILITIES}
+          options={DURABILITY_CHOICES}
           onChange={(durability) => change({ durability })}
         />
       </label>

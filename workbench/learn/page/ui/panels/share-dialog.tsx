@@ -1,9 +1,13 @@
-import { useState } from 'preact/hooks'
+import { useRef, useState } from 'preact/hooks'
 import { Dialog } from '../parts/dialog.tsx'
 import { showsBoard, usePageStore } from '../run/page-store.ts'
 import { shareableUrlFragment } from '../run/url-sync.ts'
 
-async function copy(text: string, fallbackArea: HTMLTextAreaElement | null): Promise<boolean> {
+/**
+ * Copies a text, and returns whether that worked.
+ * @param fallbackArea - a text area with the same text. It is selected if the Clipboard API fails.
+ */
+async function copyToClipboard(text: string, fallbackArea: HTMLTextAreaElement | null): Promise<boolean> {
   try {
     await navigator.clipboard.writeText(text)
     return true
@@ -14,7 +18,7 @@ async function copy(text: string, fallbackArea: HTMLTextAreaElement | null): Pro
   }
 }
 
-function save(text: string, name: string): void {
+function downloadTextFile({ name, text }: { readonly name: string; readonly text: string }): void {
   const anchor = document.createElement('a')
   anchor.href = URL.createObjectURL(new Blob([text], { type: 'text/plain' }))
   anchor.download = name
@@ -22,18 +26,19 @@ function save(text: string, name: string): void {
   URL.revokeObjectURL(anchor.href)
 }
 
-/** Offers the run as a link, and as a scenario that the test suite can run. */
+/** Offers the run as a link, and as a scenario file that the test suite can replay. */
 export function ShareDialog({ onClose }: { readonly onClose: () => void }) {
   const page = usePageStore()
   const [copyStatus, setCopyStatus] = useState('')
+  const linkArea = useRef<HTMLTextAreaElement>(null)
+  const scenarioArea = useRef<HTMLTextAreaElement>(null)
   const board = showsBoard(page.state) ? page.player.board : null
   // A `file:` URL would not work on another computer.
   const isFile = location.protocol === 'file:'
   const link = `${isFile ? '' : location.href.replace(/#.*/, '')}#${shareableUrlFragment(page)}`
-  const scenario = board?.toScenario() ?? ''
-  const onCopy = async (event: Event, text: string) => {
-    const area = (event.currentTarget as HTMLElement).closest('section')?.querySelector('textarea') ?? null
-    setCopyStatus((await copy(text, area)) ? 'copied' : 'press Ctrl+C to copy what is selected')
+  const scenarioText = board?.toScenario() ?? ''
+  const onCopy = async (text: string, area: HTMLTextAreaElement | null) => {
+    setCopyStatus((await copyToClipboard(text, area)) ? 'copied' : 'press Ctrl+C to copy what is selected')
   }
   return (
     <Dialog title="Share this run" onClose={onClose}>
@@ -45,21 +50,24 @@ export function ShareDialog({ onClose }: { readonly onClose: () => void }) {
             page, on any computer that has the page.
           </p>
         )}
-        <textarea readOnly rows={3} value={link} aria-label="link to this run" />
+        <textarea ref={linkArea} readOnly rows={3} value={link} aria-label="link to this run" />
         <p class="dialog-buttons">
-          <button type="button" class="primary" onClick={(event) => void onCopy(event, link)}>
+          <button type="button" class="primary" onClick={() => void onCopy(link, linkArea.current)}>
             Copy the link
           </button>
         </p>
       </section>
       <section hidden={board === null}>
-        <p>As a scenario:</p>
-        <textarea readOnly rows={10} value={scenario} aria-label="scenario" />
+        <p>The same run as a scenario file, which the test suite can replay:</p>
+        <textarea ref={scenarioArea} readOnly rows={10} value={scenarioText} aria-label="scenario" />
         <p class="dialog-buttons">
-          <button type="button" onClick={(event) => void onCopy(event, scenario)}>
+          <button type="button" onClick={() => void onCopy(scenarioText, scenarioArea.current)}>
             Copy it
           </button>
-          <button type="button" onClick={() => save(scenario, 'run.scenario.txt')}>
+          <button
+            type="button"
+            onClick={() => downloadTextFile({ name: 'run.scenario.txt', text: scenarioText })}
+          >
             Save it
           </button>
         </p>

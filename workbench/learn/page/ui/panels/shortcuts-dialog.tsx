@@ -1,30 +1,34 @@
 import { Dialog } from '../parts/dialog.tsx'
 
-const KEYS: readonly (readonly [string, string])[] = [
-  ['→, Page Down', 'play to the next stop (press again to jump there); after the last one, the next slide'],
-  ['←, Page Up', 'the stop before'],
-  ['n', 'the next slide, also from a live run of Raft, which has no last stop'],
-  ['Space', 'play to the next stop, or pause; after Tab, use the selected control'],
-  ['.', 'step: the next event that matters'],
-  ['[ and ]', 'slower and faster'],
-  ['r, d, e', 'run to the next reconfiguration, dirty read, election'],
-  ['f', 'full screen, for a lecture'],
+/** The shortcuts as the dialog lists them. Most are implemented in ui/run/keyboard.ts. */
+const SHORTCUTS: readonly (readonly [keys: string, effect: string])[] = [
+  [
+    '→, Page Down',
+    'play to the next stop (press again to jump there); after the last stop, open the next slide',
+  ],
+  ['←, Page Up', 'go back to the previous stop'],
+  ['n', 'open the next slide at once'],
+  ['Space', 'play to the next stop, or pause; press a control that you have reached with Tab'],
+  ['.', 'step to the next event that matters'],
+  ['[ and ]', 'play slower or faster'],
+  ['r, d, e', 'run to the next reconfiguration (r), dirty read (d) or election (e)'],
+  ['f', 'enter or leave full screen, for a lecture'],
   ['i', 'show or hide the details'],
-  ['Tab, then Enter', 'select the next message or process; keep a message selected'],
-  ['Escape', 'end the selection, or close what is open'],
-  ['?', 'this list'],
+  ['Tab, then Enter', 'move to the next message or process, then pin the message or press the control'],
+  ['Escape', 'unpin the message, or close a dialog or menu'],
+  ['?', 'show this list'],
 ]
 
 export function ShortcutsDialog({ onClose }: { readonly onClose: () => void }) {
   return (
     <Dialog title="Keys" onClose={onClose}>
       <dl class="keys-list">
-        {KEYS.map(([key, text]) => (
-          <div key={key}>
+        {SHORTCUTS.map(([keys, effect]) => (
+          <div key={keys}>
             <dt>
-              <kbd>{key}</kbd>
+              <kbd>{keys}</kbd>
             </dt>
-            <dd>{text}</dd>
+            <dd>{effect}</dd>
           </div>
         ))}
       </dl>

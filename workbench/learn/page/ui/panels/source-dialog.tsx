@@ -2,7 +2,8 @@ import { useEffect, useRef } from 'preact/hooks'
 import { Dialog } from '../parts/dialog.tsx'
 import { usePageStore } from '../run/page-store.ts'
 
-const ROOT = '../../../../../'
+/** The start of each key of `SOURCES`. The patterns repeat it, because Vite needs literals. */
+const REPOSITORY_ROOT = '../../../../../'
 /**
  * The source files of the protocols that captions refer to. They are bundled with the page, so that they are
  * available offline. The code of clients, listeners and connections is left out, to keep the page small.
@@ -18,7 +19,9 @@ const SOURCES: Readonly<Record<string, string>> = import.meta.glob(
 
 /** Returns the index of the line that declares a function or method, or -1. */
 function findDeclarationLine(lines: readonly string[], name: string): number {
+  // Keep only the characters of an identifier, so that none has a special meaning in the pattern.
   const identifier = name.replace(/[^\w#]/g, '')
+  // A method is recognised by its indentation of two spaces.
   const functionOrMethod = new RegExp(`(function |^ {2}(async )?)${identifier}\\b`)
   return lines.findIndex((line) => functionOrMethod.test(line))
 }
@@ -28,17 +31,18 @@ export function SourceDialog({ onClose }: { readonly onClose: () => void }) {
   const { player } = usePageStore()
   const markedLine = useRef<HTMLElement>(null)
   const caption = player.view?.caption ?? null
-  const text = caption === null ? undefined : SOURCES[ROOT + caption.file]
+  const text = caption === null ? undefined : SOURCES[REPOSITORY_ROOT + caption.file]
   const lines = text?.split('\n') ?? []
-  const name = caption?.handler ?? ''
-  const markedIndex = findDeclarationLine(lines, name)
+  const markedIndex = caption === null ? -1 : findDeclarationLine(lines, caption.handler)
   const lineSuffix = markedIndex < 0 ? '' : `, line ${markedIndex + 1}`
   useEffect(() => markedLine.current?.scrollIntoView({ block: 'center' }), [])
   return (
     <Dialog title={caption === null ? 'Source' : `${caption.file}${lineSuffix}`} onClose={onClose}>
       {text === undefined ? (
         <p>
-          {name} is in {caption?.file ?? 'no file'}, in the repository.
+          {caption === null
+            ? 'There is no function to show at this moment.'
+            : `This page does not include the file. You find ${caption.handler} in ${caption.file} in the repository.`}
         </p>
       ) : (
         // biome-ignore lint/a11y/noNoninteractiveTabindex: keyboard users need the focus here to scroll

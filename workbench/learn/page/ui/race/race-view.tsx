@@ -51,9 +51,9 @@ export function RaceView({ scenario }: { readonly scenario: ProtocolRaceScenario
         count={stops.length}
         playing={player.playing}
         onGo={(to) => player.goTo(stops[to]?.atMs ?? 0)}
-        onAdvance={() => player.advance()}
+        onPlayToNextStop={() => player.advance()}
         detailsTitle="Change the race"
-        onPlay={() => player.toggle()}
+        onTogglePlaying={() => player.toggle()}
       >
         <span class={isAtStop ? '' : 'passed'}>{stops[stopIndex]?.sentence} </span>
         {player.isChanged && (

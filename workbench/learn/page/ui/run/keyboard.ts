@@ -44,7 +44,7 @@ function handleKey(page: PageStore, key: string): boolean {
   else if (key === 'n' && playbackKeys !== null) playbackKeys.openNextSlide()
   else if (key === 'f') setLectureMode(page, !state.lecture)
   else if (key === 'i') page.set({ details: !state.details })
-  else if (key === '?') page.set({ dialog: 'keys' })
+  else if (key === '?') page.set({ dialog: 'shortcuts' })
   else if (key === 'Escape') page.set({ pinned: null })
   else return false
   return true

@@ -50,9 +50,12 @@ export interface PageState {
   readonly routine: boolean
   /** The id of the message whose inspector stays open. */
   readonly pinned: number | null
-  readonly dialog: 'setup' | 'share' | 'keys' | 'source' | null
-  readonly tab: 'space-time' | 'znodes' | 'story'
+  readonly dialog: 'setup' | 'share' | 'shortcuts' | 'source' | null
+  readonly tab: 'space-time' | 'znodes' | 'marks'
 }
+
+/** The client that sends the visitor's requests until the visitor chooses another. Every run has it. */
+export const DEFAULT_CLIENT = 'client-1'
 
 const INITIAL_STATE: PageState = {
   route: { type: 'board' },
@@ -68,7 +71,7 @@ const INITIAL_STATE: PageState = {
   quiz: null,
   predictions: {},
   revealed: new Set(),
-  client: 'client-1',
+  client: DEFAULT_CLIENT,
   chain: null,
   routine: false,
   pinned: null,

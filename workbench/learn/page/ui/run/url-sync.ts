@@ -6,13 +6,13 @@ import type { ChapterScenario } from '../../chapters/chapter.ts'
 import { formatGuideUrlFragment, parseGuideUrlFragment } from '../../chapters/position.ts'
 import { PAGE_DOCUMENTS } from '../../documents.ts'
 import { decodeRunTraceFromUrl, runTraceToSlideshowFrames } from '../../slideshow/trace.ts'
-import { CHAIN_VARIANTS, startOf } from '../../touch/variants.ts'
+import { CHAIN_VARIANTS, initialRunOf } from '../../touch/variants.ts'
 import { ESSAY_URL_FRAGMENT } from '../essay/essay.tsx'
 import { currentGuidePosition, findChapter, openChapter, openGuidePosition } from '../guide/navigation.ts'
 import { type PageStore, type Route, showsBoard } from './page-store.ts'
 
 /** The run that `#board` opens. */
-const FIRST_RUN = startOf(CHAIN_VARIANTS.correct)
+const FIRST_RUN = initialRunOf(CHAIN_VARIANTS.correct)
 /** Browsers limit how often a page may change its URL. */
 const WRITE_EVERY_MS = 350
 

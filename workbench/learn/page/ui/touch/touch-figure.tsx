@@ -12,8 +12,8 @@ import type { Heights } from '../../drawing/layout.ts'
 import type { Control, Item, Machine, Message } from '../../drawing/picture.ts'
 import { CLIENT_TITLES, READING_CLIENT_NAME, WRITING_CLIENT_NAME } from '../../essay/scenarios.ts'
 import { CHALLENGES, type Challenge } from '../../touch/challenges.ts'
-import { isCutOff, isHolding, situationInWords } from '../../touch/situation.ts'
-import { CHAIN_VARIANTS, QUORUM_VARIANTS, startOf, type Variant } from '../../touch/variants.ts'
+import { describeSituation, isCutOff, isVisitorHoldingMessage } from '../../touch/situation.ts'
+import { CHAIN_VARIANTS, initialRunOf, QUORUM_VARIANTS, type Variant } from '../../touch/variants.ts'
 import { isPhone } from '../figure/figure.tsx'
 import { RunFigure } from '../figure/run-figure.tsx'
 import { VerdictLine } from '../panels/verdict.tsx'
@@ -44,7 +44,7 @@ export function TouchFigure({ isInColumn = false, isDetailed = false }) {
   const leaderless = isLeaderless(options.replication)
   const start = (variant: Variant, next: Challenge | null = null) => {
     setChallenge(next)
-    void player.load(startOf(variant))
+    void player.load(initialRunOf(variant))
   }
   const variants: readonly Variant[] = Object.values(leaderless ? QUORUM_VARIANTS : CHAIN_VARIANTS)
   const isRunning = ({ options: { mutant, replication } }: Variant) =>
@@ -155,7 +155,7 @@ function Situation({ board, isDetailed }: { readonly board: Board; readonly isDe
   return (
     <p class="situation" aria-live="polite">
       {essayError ??
-        (isHolding(view) ? (
+        (isVisitorHoldingMessage(view) ? (
           <>
             You hold a message, and all that follows it on its link. You can still read and write.{' '}
             <button type="button" class="link" onClick={() => actOnHeldMessages('deliver')}>
@@ -169,7 +169,7 @@ function Situation({ board, isDetailed }: { readonly board: Board; readonly isDe
           </>
         ) : (
           <>
-            {situationInWords(view, options)} <b>{instructions}</b>
+            {describeSituation(view, options)} <b>{instructions}</b>
           </>
         ))}
     </p>
