@@ -176,8 +176,8 @@ const SECTIONS = {
     ['coordinator', 'pendingBytesPause', 'unanswered requests at which a connection is no longer read'],
     ['coordinator', 'OUTPUT_BYTES_MAX', 'unsent data at which a connection is closed'],
     ['coordinator', 'HANDSHAKE_MS', 'the time for the first packet of a connection'],
-    ['coordinator', 'SNAPSHOT_ENTRIES', 'log entries after which a snapshot is taken'],
-    ['coordinator', 'SNAPSHOT_BYTES', 'the size of log entries after which a snapshot is taken'],
+    ['coordinator', 'DEFAULT_SNAPSHOT_ENTRIES', 'log entries after which a snapshot is taken'],
+    ['coordinator', 'DEFAULT_SNAPSHOT_BYTES', 'the size of log entries after which a snapshot is taken'],
   ],
   Nodes: [
     ['server/node', 'JOIN_TOKEN_TTL_MS', 'the time after which a join token expires'],
