@@ -15,7 +15,7 @@ import { type NetworkConditions, replicaNameAtIndex } from '../description/netwo
 import { buildOutputPath, nodeOptionsWithPreload } from '../systems/built-files.ts'
 import type { RelayControlRequest } from './relay-process.ts'
 
-/** The socket openDirectories of the emulators that are still open. They are removed when we exit. */
+/** The socket folders of the emulators that are still open. They are removed when we exit. */
 const openDirectories = new Set<string>()
 const remove = (directory: string) => rmSync(directory, { recursive: true, force: true })
 process.on('exit', () => {
