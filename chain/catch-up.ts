@@ -1,8 +1,8 @@
 /**
- * Paces a joiner that lacks committed entries. The joiner confirms entries only as fast as its disk stores
- * them, which bounds its memory. Its *sender*, the member that sends it the entries, commits fewer bytes than
- * the joiner confirms. So the joiner catches up however much clients write. While at least two members serve,
- * `join-pace.ts` limits the slowdown of writes.
+ * Paces a joiner that lacks committed entries. The joiner *confirms* entries (reports them as received) only
+ * as fast as its disk stores them, which bounds its memory. Its *sender*, the member whose successor it is,
+ * commits fewer bytes than the joiner confirms. So the joiner catches up however much clients write. While at
+ * least two members serve, `join-pace.ts` limits the slowdown of writes.
  */
 import { asSeq, type Seq } from '../protocol/ids.ts'
 import { unreachable } from '../protocol/invariants.ts'

@@ -18,7 +18,7 @@ import { applyDuringRecounts } from './recovery/recount.ts'
 import { storePagesAtCommitPoint } from './recovery/snapshot-incoming.ts'
 import { durableSeqFromHeadToHere, isHead, isTail, type Replica } from './state.ts'
 
-/** Starts writing the log's new entries to the disk. They are dirty until they commit. */
+/** Starts writing the log's new entries to the disk, and tells the extensions about them. */
 export function persistNewEntries(replica: Replica, entries: EntryBatch, out: ReplicaOutbox): void {
   out.persist({ type: 'entries', entries })
   replica.hooks.onEntries(replica, entries, out)

@@ -129,7 +129,7 @@ function reportServingAgain(replica: Replica, previous: ChainConfig | null, out:
   failAllWaitingReads(replica, 'waits for its predecessor to hand off again', out)
 }
 
-/** Stops serving or standing by. The links to the neighbours are kept. */
+/** Stops serving or standing by, and forgets `upstreamDurable`. The links to the neighbours are kept. */
 function leaveChain(replica: Replica, reason: string, out: ReplicaOutbox): void {
   replica.standsBy = false
   replica.upstreamDurable = NO_SEQ

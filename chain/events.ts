@@ -56,7 +56,7 @@ export type ReplicaEvent =
   | { readonly type: 'message'; readonly from: ServerId; readonly message: ChainMessage }
   | ({ readonly type: 'write' } & ClientWrite)
   | ({ readonly type: 'read' } & ClientRead)
-  /** The scheduler resumes a strong read that has finished waiting (see `ReplicaOutbox.defer`). */
+  /** The scheduler resumes a *cleared* read: one that has finished waiting (see `ReplicaOutbox.defer`). */
   | ({ readonly type: 'cleared-read' } & ClearedRead)
   /**
    * The write-ahead log is on the disk up to this position.
@@ -77,8 +77,8 @@ export type ReplicaEvent =
   /** A new coordinator session has begun a new incarnation. The replica must join the chain again. */
   | { readonly type: 'incarnation'; readonly incarnation: Incarnation }
   /**
-   * The link to this server broke, so messages in flight may be lost. `decodeFailure` is set if the cause was
-   * a message that could not be decoded.
+   * The link to this server broke, so messages in flight may be lost. `server` may also be the id of a client
+   * that has disconnected. `decodeFailure` is set if the cause was a message that could not be decoded.
    */
   | { readonly type: 'peer-down'; readonly server: ServerId; readonly decodeFailure?: DecodeFailure }
   /** The disk has failed or is full, so nothing more may be acknowledged. */
@@ -169,6 +169,7 @@ export interface WaitingRead {
   readonly request: RequestId
   readonly command: ReadCommand
   readonly options: ReadOptions
+  /** When the read began to wait. */
   readonly since: Millis
   readonly verdictAtWallMs?: ClientRead['verdictAtWallMs']
   /**
@@ -186,7 +187,8 @@ export type CleanStoreRead = ClientRead & {
    */
   readonly hasQueryReply?: boolean
   /**
-   * See `WaitingRead`. If the read has found a dirty key, its reply may name a replica that needs no wait.
+   * The seq of the newest dirty version for which the read has waited, or 0 if its keys were clean. After
+   * such a wait, the reply to a `get` of one key names the member at which that key is always clean.
    */
   readonly newestDirtySeq?: WaitingRead['newestDirtySeq']
   /**
@@ -206,7 +208,7 @@ export type ClearedRead = Omit<CleanStoreRead, 'holder'> & { readonly epoch: Epo
 export type ResumedRequestEvent = Extract<ReplicaEvent, { type: 'read' | 'cleared-read' | 'released-write' }>
 
 /** A record of the write-ahead log. Recovery replays the records in order. */
-export type WriteAheadLogRecord =
+export type ReplicaRecord =
   | {
       readonly type: 'entries'
       /** The batch has at least one entry. */
@@ -246,7 +248,7 @@ export interface ReplicaOutbox {
    * Appends a record to the write-ahead log. A `durable` event later reports the position of an `entries`,
    * `truncate`, `reset` or `encoded` record.
    */
-  persist(record: WriteAheadLogRecord): void
+  persist(record: ReplicaRecord): void
   /** Starts to read the first entries of a range from the log on the disk. One `log-read` event follows. */
   readLog?(range: { readonly after: Seq; readonly upTo: Seq }): void
   send(to: ServerId, message: ChainMessage): void

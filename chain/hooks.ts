@@ -33,7 +33,7 @@ export type ValuesReadResult = Extract<ReadResult, { type: 'values' }>
 export interface WriteEvaluationContext extends EvaluationContext {
   /** The keys that the write has read and that `admitVersion` has hidden, or null if there are none. */
   readonly hiddenKeys: readonly Key[] | null
-  /** All keys that a program has used, or null if it has declared them all. `runProgram` sets it. */
+  /** A read of all keys that a program has used, or null if it declared them all. Set by `runProgram`. */
   usedKeys: Extract<ReadCommand, { type: 'get' | 'scan' }> | null
 }
 
@@ -116,6 +116,7 @@ export interface ReplicaExtensionHooks<Replica> {
   /**
    * Decides whether the core reads the clean store now. Extensions take over all scans and programs here.
    *
+   * @param holder - the client that asks to cache the values, if there is one. `admitAnswer` gets it too.
    * @returns the commit point, as the version that clients see.
    */
   admitCleanRead(
@@ -145,7 +146,7 @@ export interface ReplicaExtensionHooks<Replica> {
    * Called when `server` may have dropped messages from this replica, because the two were in different
    * epochs.
    */
-  onFenced(replica: Replica, server: ServerId): void
+  onEpochMismatch(replica: Replica, server: ServerId): void
   /** Called at each tick, after the core has handled its own timeouts. */
   onTick(replica: Replica, out: ReplicaOutbox): void
   /**

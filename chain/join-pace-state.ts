@@ -1,4 +1,4 @@
-/** The state of `join-pace.ts`. */
+/** The state of `join-pace.ts`. The *sender* is the member that sends a joiner its data. */
 import type { ServerIncarnation } from '../protocol/chain-config.ts'
 import type { Millis, Seq } from '../protocol/ids.ts'
 
@@ -29,6 +29,7 @@ export interface Round {
 /** The sums of several rounds, from which the sender decides whether the joiner can catch up. */
 export interface Trial {
   rounds: number
+  /** The rounds that ended with a lag for which the sender was not the bottleneck. */
   laggingRounds: number
   committedBytes: number
   confirmedBytes: number

@@ -1,10 +1,11 @@
 /**
  * Limits how much a lagging joiner slows down writes, while two members serve (docs/internals/failover.md).
  *
- * The clients' natural write rate cannot be measured while writes are throttled. So the sender works in
- * rounds. In a *free* round it delays no commit, and measures that rate. In the following *limited* rounds it
- * commits at a slightly lower rate. A joiner that is as fast as the members thus catches up, however much
- * clients write. A joiner that does not get closer in a *trial* of several rounds is reported to the manager.
+ * The clients' natural write rate cannot be measured while writes are throttled. So the *sender* (in a chain,
+ * the tail) works in rounds. In a *free* round it delays no commit, and measures that rate. In the following
+ * *limited* rounds it commits at a slightly lower rate. A joiner that is as fast as the members thus catches
+ * up, however much clients write. A joiner that does not get closer in a *trial* of several rounds is
+ * reported to the manager.
  */
 import type { ServerIncarnation } from '../protocol/chain-config.ts'
 import { NO_SEQ } from '../protocol/ids.ts'
@@ -34,6 +35,7 @@ const PLAUSIBLE_ROUND_TRIP_MS = 300
 /** A round trip is steady if it changes by less than this share during a round. */
 const STEADY_SHARE = 0.05
 
+/** Returns the total size of the entries that were added to this log and are no longer dirty. */
 export const committedBytes = ({ log }: Replica): number => log.addedBytes - log.dirtyBytes
 
 /** Returns the measurements of the joiner at the end of a link, or null if there are none. */
@@ -138,6 +140,7 @@ function waitsForSender({ nowMs }: Replica, link: DownstreamLink, out: ReplicaOu
 function nextRate(replica: Replica, round: Round): CommitRate {
   const { rate, confirmedBytes } = round
   const lastedMs = replica.nowMs - round.beganAt
+  // The sender is the bottleneck if the joiner has waited for it for most of the round.
   if (round.starvedMs > lastedMs / 2) return { type: 'below-confirmed' }
   if (rate.type === 'limited') {
     const hasGained = confirmedBytes > committedBytes(replica) - round.committedBytes
@@ -152,7 +155,7 @@ function nextRate(replica: Replica, round: Round): CommitRate {
   return { type: 'limited', bytesPerMs, roundsLeft: LIMITED_ROUNDS_MAX }
 }
 
-/** Adds the round that ends to the trial, and gives a verdict after the trial's last round. */
+/** Adds the round that ends to the trial, and sets `isOutrun` after the trial's last round. */
 function addRoundToTrial(pace: JoinPace, next: Round, lags: boolean): void {
   const { trial, round } = pace
   trial.committedBytes += next.committedBytes - round.committedBytes

@@ -31,10 +31,11 @@ interface CoreLimits {
   /** Most version queries and barriers that a replica has in flight (`query-pace.ts`). */
   readonly queriesInFlightMax: number
   /**
-   * Least time between a query in flight and the next one. Between near servers the reply takes less time
+   * Least time between a query in flight and the next one. Between nearby servers the reply takes less time
    * than this, so only one query is in flight, and it serves many reads.
    */
   readonly queryGapMsMin: number
+  /** The largest `limit` that a client may give for one page of a scan or of the changefeed. */
   readonly scanLimitMax: number
   /**
    * Most bytes of committed entries that stay in memory. A successor, a joining replica or a changefeed
@@ -64,13 +65,14 @@ interface CoreLimits {
    * load.
    */
   readonly linkBytesMax: number
+  /** Size limit of one page of a snapshot or of a slot move. */
   readonly snapshotPageBytes: number
-  /** Most unconfirmed snapshot pages in flight to a near joiner. The limit grows with the distance. */
+  /** Most unconfirmed snapshot pages in flight to a nearby joiner. The limit grows with the distance. */
   readonly snapshotPagesInFlight: number
   /** Least share of the time that a snapshot gets while clients keep its sender busy (above 0, up to 1). */
   readonly copyShare: number
   /**
-   * A link request or query that was not answered is repeated after this long. The answer to the earlier copy
+   * A link request or query that was not answered is repeated after this long. The answer to the earlier one
    * still counts (`round-trip.ts`).
    */
   readonly retryMs: number

@@ -93,7 +93,7 @@ export function sendEntriesDownstream(replica: Replica, out: ReplicaOutbox, last
     downstream.unconfirmedBytes += bytes
   }
   // Read the next entries from the disk while the last ones are in flight. This replaces any read that a
-  // watch has requested, because the link has priority.
+  // changefeed client has requested, because the link has priority.
   if (log.mustRead(downstream.sent)) log.wantedAfter = downstream.sent
   trackCatchUp(replica, downstream)
   const hasNewDurable = Math.min(durableSeqFromHeadToHere(replica), last) > downstream.sentDurable
@@ -158,6 +158,7 @@ export function updateLinkFromAck(replica: Replica, downstream: DownstreamLink, 
   downstream.heardAt = replica.nowMs
   downstream.belowMs = Math.min(message.belowMs, replica.limits.stallMs)
   downstream.readsPerSecond = message.readsPerSecond
+  // `echo` is the time at which we sent the successor's newest append. It is negative before the first one.
   if (message.echo >= 0 && message.echo <= replica.nowMs) {
     const hopMs = replica.nowMs - message.echo
     downstream.hopMs = downstream.hopMs * HOP_AVERAGE_WEIGHT + hopMs * HOP_SAMPLE_WEIGHT

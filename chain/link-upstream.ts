@@ -38,7 +38,10 @@ type Append = Extract<ChainMessage, { type: 'append' }>
 
 // Entries and acks.
 
-/** Appends the predecessor's entries as dirty entries, and records how far the log is durable upstream. */
+/**
+ * Appends the predecessor's entries as dirty entries, records how far the log is durable upstream, and
+ * commits what it then can. If entries are missing or out of order, it begins a new handshake instead.
+ */
 export function onAppend(replica: Replica, from: ServerId, message: Append, out: ReplicaOutbox): void {
   const { upstream, log } = replica
   if (
@@ -136,7 +139,7 @@ export function sendAck(replica: Replica, out: ReplicaOutbox): void {
     received: upstream.ackedReceived,
     echo: upstream.echo,
     belowMs: Math.floor(roundTripToTailMs(replica)),
-    readsPerSecond: 0,
+    readsPerSecond: 0, // an extension fills this in
   })
   out.send(upstream.server, ack)
   upstream.ackedCommit = log.commit.seq
@@ -248,7 +251,7 @@ export function onLinkAccept(
     replica.standsBy = false
     if (message.scrub !== undefined) offerRightRows(replica, message.scrub, out)
     if (needsRebuild(replica) && mayHoldOnlyGoodCopy(replica, message.scrub, out)) {
-      // The handshake is repeated later. Under its old number, it would get the old scrub findings again.
+      // The handshake is repeated later. With the old `attempt`, it would get the old scrub findings again.
       upstream.attempt = ++replica.attempts
       return
     }
@@ -284,6 +287,7 @@ function dropAbove(replica: Replica, { from }: LinkAccept, out: ReplicaOutbox): 
   persistRewrite(replica, { type: 'truncate', to: from }, out)
 }
 
+/** Takes the next page of a snapshot. The page is stored once the commit point has reached its position. */
 export function onSnapshotPage(
   replica: Replica,
   from: ServerId,
@@ -347,9 +351,9 @@ function hasCaughtUp(replica: Replica): boolean {
 
 /**
  * Called when all entries that the predecessor had at the handshake are durable here. A joiner reports that
- * to the manager. A new member starts to serve: this is the *handoff*. It is safe for two reasons. The
- * predecessor has adopted this epoch, so it no longer commits as the tail. And `target` is its last entry,
- * not its commit point, so it covers all that a failed tail may have committed.
+ * to the manager. A new member starts to serve, or to stand by: this is the *handoff*. It is safe for two
+ * reasons. The predecessor has adopted this epoch, so it no longer commits as the tail. And `target` is its last
+ * entry, not its commit point, so it covers all that a failed tail may have committed.
  */
 function onCaughtUp(replica: Replica, out: ReplicaOutbox): void {
   const { upstream, config } = replica
@@ -365,8 +369,9 @@ function onCaughtUp(replica: Replica, out: ReplicaOutbox): void {
     replica.reportState = 'serving'
     out.persist({ type: 'member', epoch: config.epoch })
     replica.store.setMeta({ memberEpoch: config.epoch })
+    const outcome = replica.serving ? 'serves' : 'stands by'
     out.note(
-      `got the handoff from ${upstream.server} at seq ${upstream.target}, epoch ${config.epoch}: serves`,
+      `got the handoff from ${upstream.server} at seq ${upstream.target}, epoch ${config.epoch}: ${outcome}`,
     )
   }
 }
@@ -378,7 +383,7 @@ const SILENT_LINK_RETRIES = 4
 const STUCK_SNAPSHOT_RETRIES = 8
 
 /**
- * Repeats a handshake that was not answered, under the same number. Begins a new handshake if the link is
+ * Repeats a handshake that was not answered, with the same `attempt`. Begins a new handshake if the link is
  * silent or a snapshot is stuck. That discards the appends and pages in flight.
  */
 export function retryUpstreamHandshake(replica: Replica, out: ReplicaOutbox): void {

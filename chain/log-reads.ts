@@ -1,6 +1,6 @@
 /**
- * Reads the older part of the log from the disk, for a successor or a watch that is far behind. The code that
- * needs such entries sets `log.wantedAfter`, and tries again when the read has completed.
+ * Reads the older part of the log from the disk, for a successor or a changefeed client that is far behind.
+ * The code that needs such entries sets `log.wantedAfter`, and tries again when the read has completed.
  */
 import { invariant } from '../protocol/invariants.ts'
 import type { LogReadEvent, ReplicaOutbox } from './events.ts'
@@ -15,6 +15,7 @@ export function beginLogRead({ log }: Replica, out: ReplicaOutbox): void {
   if (log.readingAfter !== null) out.readLog?.({ after, upTo: log.commit.seq })
 }
 
+/** Adds the entries of a completed read to the log's cache, if they still belong to this log. */
 export function onLogRead({ log, chain, self }: Replica, { batches }: LogReadEvent): void {
   const after = log.readingAfter
   const last = batches.at(-1)?.lastPosition

@@ -35,11 +35,11 @@ export interface LogOnDisk {
   readonly start: LogPosition | null
   /** Returns the epoch of an entry or of `start`, or null if the disk does not have that seq. */
   epochAt(seq: number): Epoch | null
-  /** Returns the offset between the seq and the version of an entry, or null if the disk lacks it. */
+  /** Returns an entry's shift, which turns its seq into a version, or null if the disk lacks it. */
   shiftAt(seq: number): number | null
 }
 
-/** Decoded entries are cached up to this size, because all watches read the same ones. */
+/** Decoded entries are cached up to this size, because all changefeed clients read the same ones. */
 const DECODED_BYTES_MAX = 1024 * 1024
 /**
  * A *piece* holds the entries of one read from the disk. The log caches up to `countMax` pieces, and drops
@@ -56,7 +56,7 @@ const PIECE_LIMITS = { countMax: 4, idleTicksMax: 10 } as const
  * the entries must be read first (`log-reads.ts`).
  */
 export class InMemoryChainLog {
-  /** The entries from `#base` to `#last`. No batch is empty. */
+  /** The entries after `#base`, up to `#last`. No batch is empty. */
   #batches: EntryBatch[] = []
   readonly #packer = new EntryPacker()
   /** Position of the entry before the oldest one that the log still has. */
@@ -69,6 +69,7 @@ export class InMemoryChainLog {
   addedBytes = 0
   /** The last entry, if this replica has made it. The head reads its header to make the next entry. */
   #newest: EntryHeader | null = null
+  /** The cache of `entryAt`, with its size and its lowest seq. */
   #decoded = { entries: new Map<Seq, Entry>(), bytes: 0, leastSeq: Infinity }
   /**
    * When the dirty entries arrived. Each element covers the seqs after the previous element, up to `upTo`.
@@ -148,6 +149,7 @@ export class InMemoryChainLog {
     if (this.#pieces.length > PIECE_LIMITS.countMax) this.#pieces.shift()
   }
 
+  /** Drops the cached pieces once they have been unused for too long. */
   onTick(): void {
     if (this.#pieces.length === 0) return
     this.#idleTicks++
@@ -171,12 +173,12 @@ export class InMemoryChainLog {
     return batches[low] as EntryBatch
   }
 
-  /** Returns the entries after a seq, up to `upTo` or to the end of their buffer. */
+  /** Returns the entries after a seq, up to `upTo` or to the end of their batch. */
   batchAfter(after: number, upTo: number): EntryBatch {
     return this.#batchAt(after + 1)?.between(after, upTo) ?? NO_ENTRIES
   }
 
-  /** Returns all entries after a seq. */
+  /** Returns the entries after a seq, up to `upTo`, batch by batch. */
   *batchesAfter(after: number, upTo: number = this.#last): Generator<EntryBatch, void> {
     for (let next = this.batchAfter(after, upTo); next.length > 0; next = this.batchAfter(next.lastSeq, upTo))
       yield next
@@ -212,7 +214,7 @@ export class InMemoryChainLog {
     return epoch === null ? null : { epoch, seq }
   }
 
-  /** Returns the offset between the seq and the version of an entry, or null if the log does not hold it. */
+  /** Returns an entry's shift, which turns its seq into a version, or null if the log does not hold it. */
   shiftAt(seq: Seq): number | null {
     if (seq <= this.#base.seq) return this.reaches(seq - 1) ? (this.#disk?.shiftAt(seq) ?? null) : null
     return seq > this.#last ? null : (this.headerAt(seq)?.shift ?? 0)
@@ -231,7 +233,7 @@ export class InMemoryChainLog {
    * Returns the newest position of this log that may also be in another log, which ends at `last`. Returns
    * null if there is no such position.
    *
-   * The two ends of a link use this in turns to find the first entry that differs (Raft §5.3 backs up by
+   * The two ends of a link use this alternately to find the first entry that differs (Raft §5.3 backs up by
    * terms in the same way). A few rounds are enough, because a log holds a prefix of each epoch's entries.
    */
   newestPossiblyShared(last: LogPosition): LogPosition | null {
@@ -260,7 +262,8 @@ export class InMemoryChainLog {
 
   #add(entries: EntryBatch, atMs: Millis): EntryBatch {
     const { firstSeq, lastSeq, size } = entries
-    if (firstSeq !== this.#last + 1) throw new RangeError(`log: entry ${firstSeq} behind ${this.#last}`)
+    if (firstSeq !== this.#last + 1)
+      throw new RangeError(`log: entry ${firstSeq} cannot follow ${this.#last}`)
     const batches = this.#batches
     const joined = batches.at(-1)?.joinedWith(entries) ?? null
     if (joined === null) batches.push(entries)

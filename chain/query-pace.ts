@@ -2,9 +2,9 @@
  * Decides when the next version query or barrier may leave while earlier ones are in flight.
  *
  * A read may use only a query that left after it began. With one query in flight, a read would wait for up to
- * two round trips. With one query for each read, a burst would reach the limit at once, and the reads after
- * it would wait just as long. So the queries are spread over the round trip, and each one serves all reads
- * that have arrived since the previous one.
+ * two round trips. With one query for each read, a burst would reach `queriesInFlightMax` at once, and the
+ * reads after it would wait just as long. So the queries are spread over the round trip, and each one serves
+ * all reads that have arrived since the previous one.
  */
 import { asMillis, type Millis } from '../protocol/ids.ts'
 import type { ReplicaOutbox } from './events.ts'

@@ -4,7 +4,7 @@
  *
  * Departs: a version query names no key. The tail replies with its commit point, which is valid for all keys,
  * so one query serves many reads (`query-pace.ts`). A read is also answered if the acks are faster than the
- * reply. Both replicas also need a lease. Reads without a lease are in `barrier.ts`.
+ * reply. The asking replica and the tail both need a lease. Reads without a lease are in `barrier.ts`.
  */
 
 import { headOf, tailOf } from '../protocol/chain-config.ts'
@@ -137,6 +137,7 @@ function readAndReply(
   const { hooks, store } = replica
   const { request, command } = read
   const at = hooks.admitCleanRead(replica, read, out, holder)
+  // A null means that an extension has taken the read over. That happens to every scan and program.
   if (at === null || command.type !== 'get') return
   // Mutant: expired-key-hidden
   const values = readValuesWithinLimit(replica, command.keys, (key) => store.get(key))

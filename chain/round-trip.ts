@@ -1,8 +1,8 @@
 /**
  * A distant member must not count as a slow one (CRAQ §3). Two rules keep a timer from discarding an answer
  * that is under way:
- * - A request is repeated under its own number, so the answer to any of its copies counts. Such a repeat may
- *   use a fixed interval.
+ * - A request keeps its number when it is repeated, so the answer to any of its copies counts. Such a repeat
+ *   may use a fixed interval.
  * - A timeout that gives something up grows with the chain's measured round trip.
  *
  * Each replica measures the round trip to its successor. Appends carry the sum of these times down the chain,

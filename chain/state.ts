@@ -41,6 +41,7 @@ interface UpstreamLink {
   /** The number of the current handshake. Messages with an older number are ignored. */
   attempt: number
   linked: boolean
+  /** When the last `link-request` was sent. */
   requestedAt: Millis
   heardAt: Millis
   /**
@@ -67,9 +68,10 @@ interface UpstreamLink {
   /** The commit point at the last ack, and the part of it that the ack named (`commitToAck`). */
   ackedCommit: Seq
   ackedDurableCommit: Seq
+  /** The last seq whose receipt an ack has confirmed, and the log's `addedBytes` at that time. */
   ackedReceived: Seq
-  /** The log's `addedBytes` at the last ack. */
   ackedBytes: number
+  /** Whether the next flush sends an ack even if there is nothing new to report. */
   ackWanted: boolean
   /** When the last ack was sent. */
   ackedAt: Millis
@@ -160,6 +162,7 @@ export interface Replica extends ReplicaExtensionState {
    * of two, but the primary decides what has committed.
    */
   readonly hasPrimary: boolean
+  /** The monotonic time and the wall-clock time of the last `clock` event. */
   nowMs: Millis
   wallMs: Millis
   readonly counters: ReplicaCounters

@@ -159,8 +159,8 @@ function dispatch(
 }
 
 /**
- * Ends an iteration of the event loop. It sends the appends, the query and the ack for all events of the
- * iteration together.
+ * Ends an iteration of the event loop. It retries a commit that was held back for a joiner. Then it sends the
+ * appends, snapshot pages, query, ack and report for all events of the iteration together.
  */
 function flush(replica: Replica, out: ReplicaOutbox): void {
   if (replica.isCommitHeld) {
@@ -182,7 +182,7 @@ function flush(replica: Replica, out: ReplicaOutbox): void {
   sendReplicaReportIfChanged(replica, out)
 }
 
-/** Handles timeouts: it retries requests, and detects silent neighbours. */
+/** Does the periodic work: it retries requests, continues the recounts, and detects silent neighbours. */
 function onTick(replica: Replica, out: ReplicaOutbox): void {
   retryUpstreamHandshake(replica, out)
   const { queries, nowMs, limits } = replica
@@ -253,7 +253,7 @@ export function resendAfterEpochMismatch(
   // notices that it has missed some.
   if (downstream?.server === from) downstream.sentDurable = FORCE_APPEND
   if (tailOf(config)?.server === from) resendVersionQueryOrBarrier(replica, out)
-  replica.hooks.onFenced(replica, from)
+  replica.hooks.onEpochMismatch(replica, from)
   if (upstream?.server !== from) return
   if (upstream.linked) upstream.ackWanted = true
   else requestUpstreamLink(replica, out)

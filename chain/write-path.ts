@@ -152,7 +152,7 @@ export function appendAtHead(replica: Replica, proposedEntry: ProposedEntry, out
   invariant(
     'EpochFence',
     epoch !== undefined && replica.serving,
-    () => `${replica.self} appends without a configuration`,
+    () => `${replica.self} appends without a configuration, or while it does not serve`,
   )
   const { log, hooks, nowMs } = replica
   const entry = hooks.entryOf(replica, epoch, asSeq(log.last + 1), proposedEntry)

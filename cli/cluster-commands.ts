@@ -11,8 +11,8 @@ const ALIASES = new Map([
 ])
 
 /**
- * The commands that run, use or administer a cluster. They load nothing from the simulator, the comparison or
- * the course.
+ * The commands that run, use or administer a cluster. They load nothing from the simulator, the comparison of
+ * protocols or the teaching page.
  */
 export const CLUSTER_COMMAND_LOADERS = {
   node: async () => (await import('./commands/node.ts')).nodeCommand,

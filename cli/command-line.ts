@@ -45,6 +45,7 @@ export async function refuseCommandLine(
 
 function createParser(given: readonly string[], commands: Command[]) {
   const words = escapeDashArguments(given).map((word) => (word === HELP_ALL_FLAG ? '--help' : word))
+  // `true` makes the middleware run before the validation, and makes a check apply to subcommands too.
   return yargs(words)
     .scriptName('catenary')
     .command(commands)

@@ -72,6 +72,7 @@ export function defineCommand<
 
 function build(yargs: Argv, definition: Definition<OptionTable, OptionTable>): Argv {
   const { positionals = {}, options = {}, examples = {}, epilogue, commands = [], handler } = definition
+  // The command's own `--version`, as in `cas`, replaces the built-in one.
   if ('version' in options) yargs.version(false)
   else if (commands.length === 0) yargs.hide('version')
   for (const subcommand of commands) yargs.command(subcommand)

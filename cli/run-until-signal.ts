@@ -11,8 +11,9 @@ interface Stoppable {
 }
 
 /**
- * Runs a server process until SIGTERM or SIGINT, and then stops it cleanly. A second signal ends the
- * process immediately. So does an uncaught error, because it is better to stop than to give wrong answers.
+ * Runs a server process until SIGTERM or SIGINT, or until the parent that forked it exits, and then stops it
+ * cleanly. A second signal ends the process immediately. So does an uncaught error, because it is better to
+ * stop than to give wrong answers.
  *
  * @param level - the lowest level that is logged, as pino names it.
  * @param destination - gets the log as JSON lines. Default: standard output.

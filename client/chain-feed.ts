@@ -159,14 +159,14 @@ export class ChainFeed {
    * The seq from which a later watch must start, so that it misses no change that the caller has not handled
    * yet. Null if it is not known yet.
    */
-  position: number | null
+  resumeSeq: number | null
   /** Entries that this feed has read. Requests name them, so that a replica notices if its log lacks them. */
   readonly seen: SeenPositions
 
   constructor({ chain, fromSeq, seen, snapshot }: ChainFeedStartPosition, source: ChainFeedSource) {
     this.chain = chain
     this.#source = source
-    this.position = fromSeq
+    this.resumeSeq = fromSeq
     this.seen = new SeenPositions(seen)
     this.#after = fromSeq === null ? null : { epoch: NO_EPOCH, seq: asSeq(fromSeq - 1) }
     this.#hasMoreSnapshotPages = snapshot
@@ -200,7 +200,7 @@ export class ChainFeed {
     // A later watch normally resumes after the last entry that was read. There is one exception: that entry
     // moved keys here from another chain, and we still wait for that chain's older changes (`#awaitedMove`).
     // Then the later watch must read the entry again, so that it also waits for those changes.
-    this.position = this.#after.seq + (this.#awaitedMove === null ? 1 : 0)
+    this.resumeSeq = this.#after.seq + (this.#awaitedMove === null ? 1 : 0)
   }
 
   /** Returns the next buffered item, or null. Until it is handled, a later watch would deliver it again. */
@@ -208,7 +208,7 @@ export class ChainFeed {
     const item = this.#buffer[this.#takenCount]
     if (item === undefined) return null
     this.#takenCount++
-    if (!item.snapshot) this.position = item.change.seq
+    if (!item.snapshot) this.resumeSeq = item.change.seq
     return item
   }
 
@@ -243,8 +243,7 @@ export class ChainFeed {
 
   /**
    * Ends the feed of a chain that was removed from the cluster. `end` is the seq of the chain's last change.
-   * The feed keeps its position, so that a later watch can resume there and know that it has missed no
-   * change.
+   * The feed keeps `resumeSeq`, so that a later watch can resume there and know that it has missed no change.
    */
   async #endAt(end: number): Promise<void> {
     this.#after ??= { epoch: NO_EPOCH, seq: asSeq(end) }
@@ -291,7 +290,7 @@ export class ChainFeed {
     const { changes, next, move } = await this.#askChanges(this.#after, this.#source.waitMs())
     const newChanges = changes.map(decodeChange).filter((change) => !this.#isInSnapshot(change))
     this.#setBuffer(newChanges.map((change) => ({ chain: this.chain, change, snapshot: false })))
-    if (this.#after === null) this.position = next.seq + 1
+    if (this.#after === null) this.resumeSeq = next.seq + 1
     this.#after = next
     this.seen.advanceTo(next)
     if (this.#snapshotRanges.every(({ readAtSeq }) => readAtSeq <= next.seq)) this.#snapshotRanges = []

@@ -30,14 +30,17 @@ export const isRefusedLogin = (error: unknown): boolean =>
 
 export class ChangeFeed {
   /** One `ChainFeed` for each chain that is read. */
-  #feeds: ChainFeed[] = []
+  #chainFeeds: ChainFeed[] = []
   readonly #source: ChainFeedSource
-  readonly #snapshot: boolean
-  #nextFeed = 0
+  /** Whether the caller has asked for the existing keys first. */
+  readonly #wantsSnapshot: boolean
+  /** Chooses the chain that `take` tries next, modulo the number of chains. */
+  #roundRobinCounter = 0
   #error: unknown = null
   #closed = false
   /** Whether the caller has taken a change, and has not asked for the next one yet. */
   #isHandling = false
+  /** The calls of `ready` and `next` that wait for the next page. */
   #wakers: (() => void)[] = []
 
   constructor(starts: readonly ChainFeedStartPosition[], source: ChangeFeedSource) {
@@ -51,7 +54,7 @@ export class ChangeFeed {
       // A chain that is not read has no changes to wait for.
       hasDelivered: (chain, upTo) => this.#find(chain)?.hasDelivered(upTo) ?? true,
     }
-    this.#snapshot = starts.some(({ snapshot }) => snapshot)
+    this.#wantsSnapshot = starts.some(({ snapshot }) => snapshot)
     for (const start of starts) this.add(start)
   }
 
@@ -62,9 +65,9 @@ export class ChangeFeed {
   /** Starts to read the changes of a chain, unless this feed reads them already. */
   add(start: ChainFeedStartPosition): void {
     if (this.has(start.chain)) return
-    const feed = new ChainFeed(start, this.#source)
-    this.#feeds.push(feed)
-    this.#startFilling(feed)
+    const chainFeed = new ChainFeed(start, this.#source)
+    this.#chainFeeds.push(chainFeed)
+    this.#startFilling(chainFeed)
   }
 
   /**
@@ -75,7 +78,7 @@ export class ChangeFeed {
   }
 
   remove(chain: ChainId): void {
-    this.#feeds = this.#feeds.filter((feed) => feed.chain !== chain)
+    this.#chainFeeds = this.#chainFeeds.filter((chainFeed) => chainFeed.chain !== chain)
   }
 
   /**
@@ -89,7 +92,11 @@ export class ChangeFeed {
   /** Resolves once the feed knows its starting position in the log of every chain. */
   async ready(): Promise<void> {
     this.#resumeAfterRefusedLogin()
-    while (!this.#closed && this.#error === null && !this.#feeds.every((feed) => feed.hasBegun))
+    while (
+      !this.#closed &&
+      this.#error === null &&
+      !this.#chainFeeds.every((chainFeed) => chainFeed.hasBegun)
+    )
       await this.#untilWoken()
     if (this.#error !== null) throw this.#error
   }
@@ -102,20 +109,20 @@ export class ChangeFeed {
   async caughtUp(): Promise<boolean> {
     this.#resumeAfterRefusedLogin()
     const goals = new Map<ChainFeed, number>()
-    const hasReached = async (feed: ChainFeed) => {
+    const hasReached = async (chainFeed: ChainFeed) => {
       try {
-        const goal = goals.get(feed) ?? (await feed.commitPoint())
-        goals.set(feed, goal)
-        return await feed.isCaughtUpTo(goal)
+        const goal = goals.get(chainFeed) ?? (await chainFeed.commitPoint())
+        goals.set(chainFeed, goal)
+        return await chainFeed.isCaughtUpTo(goal)
       } catch (error) {
         if (isNeverRetried(error) && !this.#closed) throw error
         return false
       }
     }
     while (!this.#closed && this.#error === null) {
-      const reached = await Promise.all(this.#feeds.map(hasReached))
+      const reached = await Promise.all(this.#chainFeeds.map(hasReached))
       const hasAllChains = this.#source.map.chains.every((chain) => this.has(chain))
-      const haveFeedsChanged = reached.length !== this.#feeds.length // a chain was added or removed while we asked
+      const haveFeedsChanged = reached.length !== this.#chainFeeds.length // a chain was added or removed while we asked
       if (reached.every(Boolean) && !haveFeedsChanged && hasAllChains && !this.#isHandling)
         return !this.#closed
       await this.#source.pause()
@@ -126,8 +133,8 @@ export class ChangeFeed {
 
   /** The positions from which a later watch can resume, in the form that `fromSeq` takes. */
   get positions(): Readonly<Record<string, number>> {
-    const known = this.#feeds.flatMap(({ chain, position, seen }) =>
-      position === null ? [] : toSavedFields(chain, position, seen.all),
+    const known = this.#chainFeeds.flatMap(({ chain, resumeSeq, seen }) =>
+      resumeSeq === null ? [] : toSavedFields(chain, resumeSeq, seen.all),
     )
     return Object.fromEntries(known)
   }
@@ -149,9 +156,10 @@ export class ChangeFeed {
       // Start to read a new chain as soon as the cluster map lists it. A chain keeps only its recent entries,
       // and a new chain writes many entries while it copies keys from other chains. If we started later, its
       // first entries would already be deleted.
-      if (this.#feeds.every((feed) => feed.isFollowing))
+      if (this.#chainFeeds.every((chainFeed) => chainFeed.isFollowing))
         for (const chain of this.#source.map.chains) this.addNew(chain)
-      for (const feed of this.#feeds) if (!feed.isFilling && !feed.hasEnded) this.#startFilling(feed)
+      for (const chainFeed of this.#chainFeeds)
+        if (!chainFeed.isFilling && !chainFeed.hasEnded) this.#startFilling(chainFeed)
       await this.#untilWoken()
     }
     return null
@@ -162,8 +170,8 @@ export class ChangeFeed {
    * starve the others.
    */
   take(): ChangeFeedItem | null {
-    for (let i = 0; i < this.#feeds.length; i++) {
-      const item = this.#feeds[this.#nextFeed++ % this.#feeds.length]?.take() ?? null
+    for (let i = 0; i < this.#chainFeeds.length; i++) {
+      const item = this.#chainFeeds[this.#roundRobinCounter++ % this.#chainFeeds.length]?.take() ?? null
       if (item === null) continue
       this.#isHandling = true
       return item
@@ -171,9 +179,10 @@ export class ChangeFeed {
     return null
   }
 
+  /** Records that the caller has handled all changes that it has taken, so that `positions` passes them. */
   markHandled(): void {
     this.#isHandling = false
-    for (const feed of this.#feeds) feed.markHandled()
+    for (const chainFeed of this.#chainFeeds) chainFeed.markHandled()
   }
 
   close(): void {
@@ -184,37 +193,38 @@ export class ChangeFeed {
   #resumeAfterRefusedLogin(): void {
     if (!isRefusedLogin(this.#error)) return
     this.#error = null
-    for (const feed of this.#feeds) if (!feed.isFilling && !feed.hasBegun) this.#startFilling(feed)
+    for (const chainFeed of this.#chainFeeds)
+      if (!chainFeed.isFilling && !chainFeed.hasBegun) this.#startFilling(chainFeed)
   }
 
   #find(chain: ChainId): ChainFeed | undefined {
-    return this.#feeds.find((feed) => feed.chain === chain)
+    return this.#chainFeeds.find((chainFeed) => chainFeed.chain === chain)
   }
 
-  #startFilling(feed: ChainFeed): void {
-    feed.isFilling = true
-    void this.#fill(feed).then(() => {
-      feed.isFilling = false
+  #startFilling(chainFeed: ChainFeed): void {
+    chainFeed.isFilling = true
+    void this.#fill(chainFeed).then(() => {
+      chainFeed.isFilling = false
       this.#wake()
     })
   }
 
   /** Reads the next page of one chain. While that chain is unavailable, this retries without a deadline. */
-  async #fill(feed: ChainFeed): Promise<void> {
-    while (!this.#closed && this.#feeds.includes(feed)) {
+  async #fill(chainFeed: ChainFeed): Promise<void> {
+    while (!this.#closed && this.#chainFeeds.includes(chainFeed)) {
       try {
-        return await feed.fill()
+        return await chainFeed.fill()
       } catch (error) {
         if (isNeverRetried(error)) {
-          if (!this.#closed && this.#feeds.includes(feed)) this.#error ??= error
+          if (!this.#closed && this.#chainFeeds.includes(chainFeed)) this.#error ??= error
           return
         }
         await this.#source.pause()
         // Keys have moved between chains while this chain's feed was starting, perhaps to a chain that is
         // not read yet. So add every chain of the current map.
-        if (error instanceof StoreError && error.code === 'WRONG_CHAIN' && !feed.isFollowing)
+        if (error instanceof StoreError && error.code === 'WRONG_CHAIN' && !chainFeed.isFollowing)
           for (const chain of this.#source.map.chains)
-            this.add({ chain, fromSeq: null, snapshot: this.#snapshot })
+            this.add({ chain, fromSeq: null, snapshot: this.#wantsSnapshot })
       }
     }
   }

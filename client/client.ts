@@ -77,6 +77,7 @@ import { View, type ViewOptions } from './view.ts'
 import { type Change, Watch, watchWaitMs } from './watch.ts'
 
 const NO_OPTIONS = {}
+/** The number of keys in a page of a watch's snapshot, and by default in a page of a scan. */
 const PAGE_SIZE = 256
 /** Pause before a watch retries a failed request to a chain. */
 const WATCH_PAUSE_MS = 100
@@ -105,6 +106,7 @@ export class Client extends EventEmitter<ClientEvents> {
   readonly #engine: ClientEngine
   readonly #submitter: OperationSubmitter
   readonly #updates: UpdateRunner
+  /** The number of open watches. It decides how long a server may hold a request for changes. */
   #watchCount = 0
 
   /** Applications do not call this constructor. They get a client from `connect`. @internal */
@@ -157,7 +159,7 @@ export class Client extends EventEmitter<ClientEvents> {
    * @param options.timeoutMs - gives up after this long. Default: the option of `connect`.
    * @returns the value, or null if the key is absent, deleted or expired.
    * @throws {StoreError} `TIMEOUT`: no replica answered. It is safe to repeat, because a read has no effect.
-   * `WRONG_TYPE`: the key holds a hash; see `client.hash`.
+   * `WRONG_TYPE`: the key holds a collection; see `client.hash` and `client.members`.
    *
    * @example
    * const user = await client.get('user:42')
@@ -507,8 +509,9 @@ export class Client extends EventEmitter<ClientEvents> {
 
   #commandsOn(key: Bytes): CollectionCommandSender {
     const parsedKey = parseKeyArgument(key)
-    return new CollectionCommandSender(parsedKey, (requests, options) =>
-      this.#submitter.runRequests([parsedKey], requests, { refusal: 'TOO_LARGE', ...options }),
+    // `refusal` is the code of the error that is thrown if the server refuses the commands as a whole.
+    return new CollectionCommandSender(parsedKey, (commands, options) =>
+      this.#submitter.runProgram([parsedKey], commands, { refusal: 'TOO_LARGE', ...options }),
     )
   }
 
@@ -539,7 +542,7 @@ export class Client extends EventEmitter<ClientEvents> {
     const { keys = [], args = [], ...callOptions } = options
     const request = ['EVAL', source, String(keys.length), ...keys, ...args]
     const runOptions = { writes: true, refusal: 'SCRIPT_FAILED', ...callOptions } as const
-    const [reply] = await this.#submitter.runRequests(keys.map(parseKeyArgument), [request], runOptions)
+    const [reply] = await this.#submitter.runProgram(keys.map(parseKeyArgument), [request], runOptions)
     return toScriptValue(reply ?? new Uint8Array())
   }
 

@@ -15,8 +15,8 @@ import { addFieldValueMethods, type FieldValue } from './value-formats.ts'
  * @returns one reply per command.
  * @throws {StoreError} if the commands were refused; then none has run.
  */
-type RunRequests = (
-  requests: readonly (readonly Bytes[])[],
+type RunCommands = (
+  commands: readonly (readonly Bytes[])[],
   options: CallOptions & { readonly writes: boolean },
 ) => Promise<readonly Uint8Array[]>
 
@@ -28,9 +28,9 @@ const copyBytes = (bytes: Buffer): Buffer => Buffer.from(bytes)
 /** Sends Redis commands for one key that holds a collection. */
 export class CollectionCommandSender {
   readonly #key: Buffer
-  readonly #run: RunRequests
+  readonly #run: RunCommands
 
-  constructor(key: Key, run: RunRequests) {
+  constructor(key: Key, run: RunCommands) {
     this.#key = Buffer.from(key, 'latin1')
     this.#run = run
   }
@@ -46,20 +46,20 @@ export class CollectionCommandSender {
   /**
    * Runs Redis commands that change the key, in one atomic step.
    *
-   * @param refusal - the error code to throw if the server rejects an argument.
+   * @param errorCode - the error code to throw if the server rejects an argument.
    * @returns the reply to the last command.
    */
   write(
     commands: readonly CollectionKeyCommand[],
     options: CallOptions,
-    refusal: ErrorCode = 'BAD_ARGUMENT',
+    errorCode: ErrorCode = 'BAD_ARGUMENT',
   ): Promise<unknown> {
     const name = commands.at(-1)?.[0] ?? ''
     return runTracedOperation(name, this.#key, async () => {
       checkOptionFields(name, options, COMMON_CALL_OPTION_FIELDS)
-      const requests = commands.map((command) => this.#withKey(command))
-      const replies = await this.#run(requests, { writes: true, ...options })
-      return replies.map((reply) => this.#decodeReply(reply, refusal)).at(-1)
+      const commandsWithKey = commands.map((command) => this.#withKey(command))
+      const replies = await this.#run(commandsWithKey, { writes: true, ...options })
+      return replies.map((reply) => this.#decodeReply(reply, errorCode)).at(-1)
     })
   }
 
@@ -71,14 +71,17 @@ export class CollectionCommandSender {
    * Decodes a Redis reply.
    *
    * @throws {StoreError} if the reply is an error. Its code is `WRONG_TYPE` if the key holds another type,
-   * and otherwise `refusal`.
+   * and otherwise `errorCode`.
    */
-  #decodeReply(reply: Uint8Array | undefined, refusal: ErrorCode): unknown {
+  #decodeReply(reply: Uint8Array | undefined, errorCode: ErrorCode): unknown {
     const value = parseRedisReply(reply ?? new Uint8Array(), copyBytes)
     if (!(value instanceof RedisErrorReply)) return value
     const isWrongType = value.text.startsWith('WRONGTYPE ')
     const why = isWrongType ? 'the key holds another type' : value.text.replace(/^ERR /, '')
-    throw new StoreError(isWrongType ? 'WRONG_TYPE' : refusal, `${JSON.stringify(String(this.#key))}: ${why}`)
+    throw new StoreError(
+      isWrongType ? 'WRONG_TYPE' : errorCode,
+      `${JSON.stringify(String(this.#key))}: ${why}`,
+    )
   }
 }
 
@@ -114,7 +117,7 @@ const memberOf = (fieldBytes: Buffer, value: Buffer): Member => ({
 
 /** Yields the members of a collection. It reads page by page, as members are consumed. */
 export async function* scanCollectionMembers(
-  commands: CollectionReader,
+  reader: CollectionReader,
   type: CollectionType,
   given: MembersOptions,
 ): AsyncGenerator<Member, void, void> {
@@ -126,7 +129,7 @@ export async function* scanCollectionMembers(
   const { pageSize = PAGE_SIZE, ...options } = given
   checkPageSize(pageSize)
   for (let cursor: string | null = START_CURSOR; cursor !== null; ) {
-    const page: MembersPage = await PAGE_READERS[type](commands, { cursor, pageSize }, options)
+    const page: MembersPage = await PAGE_READERS[type](reader, { cursor, pageSize }, options)
     for (const member of page.members) {
       throwIfAborted('members', options.signal)
       yield member
@@ -144,7 +147,7 @@ interface MembersPage {
 type CollectionReader = Pick<CollectionCommandSender, 'read'>
 
 type ReadPage = (
-  commands: CollectionReader,
+  reader: CollectionReader,
   at: { readonly cursor: string; readonly pageSize: number },
   options: GetOptions,
 ) => Promise<MembersPage>
@@ -152,8 +155,8 @@ type ReadPage = (
 /** @param width - elements of the reply per member: 1 for only its name, 2 for its name and value. */
 const scanPageReader =
   (command: string, width: 1 | 2): ReadPage =>
-  async (commands, { cursor, pageSize }, options) => {
-    const reply = await commands.read([command, cursor, 'COUNT', String(pageSize)], options)
+  async (reader, { cursor, pageSize }, options) => {
+    const reply = await reader.read([command, cursor, 'COUNT', String(pageSize)], options)
     const [next, found] = reply as [Buffer, Buffer[]]
     const members: Member[] = []
     for (let i = 0; i < found.length; i += width)
@@ -161,17 +164,17 @@ const scanPageReader =
     return { members, next: next.toString() === START_CURSOR ? null : next.toString() }
   }
 
-const readListPage: ReadPage = async (commands, { cursor, pageSize }, options) => {
+const readListPage: ReadPage = async (reader, { cursor, pageSize }, options) => {
   const end = Number(cursor) + pageSize
   try {
-    const values = (await commands.read(['LRANGE', cursor, String(end - 1)], options)) as Buffer[]
+    const values = (await reader.read(['LRANGE', cursor, String(end - 1)], options)) as Buffer[]
     const next = values.length < pageSize ? null : String(end)
     return { members: values.map((value) => memberOf(EMPTY, value)), next }
   } catch (error) {
     // LRANGE fails if its reply would be too large, whereas the scan commands return fewer items. So retry
-    // with a smaller page.
+    // with a quarter of the page size.
     if (!(error instanceof StoreError && error.code === 'TOO_LARGE') || pageSize === 1) throw error
-    return readListPage(commands, { cursor, pageSize: Math.ceil(pageSize / 4) }, options)
+    return readListPage(reader, { cursor, pageSize: Math.ceil(pageSize / 4) }, options)
   }
 }
 

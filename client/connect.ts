@@ -181,19 +181,26 @@ export async function connect(
       'connect: a URL is for tcp; over another transport, give the ids of servers as servers',
     )
   const options = servers === undefined ? mergeUrlOptions(url, given) : { ...given, servers }
-  const timeoutMs = parseTimeoutOption(options.connectTimeoutMs ?? DEFAULT_CONNECT_TIMEOUT_MS)
+  const connectTimeoutMs = parseTimeoutOption(options.connectTimeoutMs ?? DEFAULT_CONNECT_TIMEOUT_MS)
   const beganMs = nodeEventLoop.timers.nowMs()
   const needsSurvey = transport === 'tcp' && options.servers.length > 1
   // Let the transport wait for slow logins at these addresses. If it gave up and dialled again, no login
-  // might finish within `timeoutMs` on a slow machine.
+  // might finish within `connectTimeoutMs` on a slow machine.
   const open = createTransportOpener(options, { isPatientWithAliases: true })
   if (!needsSurvey) return connectOverTransport(options, open, { maps: [], beganMs })
   const refusals = new Refusals(addressesOf(options.servers).keys())
-  const maps = mapsOfOneCluster(await surveyServers(options, timeoutMs, refusals, open), options.clusterId)
+  const maps = mapsOfOneCluster(
+    await surveyServers(options, connectTimeoutMs, refusals, open),
+    options.clusterId,
+  )
   return connectOverTransport(options, open, { maps, refusals, beganMs })
 }
 
-/** Asks each address in `servers` for its map, over tcp. Returns the answers by address. @internal */
+/**
+ * Asks each address in `servers` for its map, over tcp. Returns the answers by address.
+ * @param refusals - collects the reasons of the servers that refuse the connection.
+ * @internal
+ */
 export function surveyServers(
   options: ConnectOptions,
   timeoutMs: number,
@@ -213,6 +220,7 @@ export function surveyServers(
 interface SurveyResult {
   /** Maps of one cluster, which servers have sent. */
   readonly maps: readonly ClusterMap[]
+  /** Why servers have refused the connection so far. */
   readonly refusals?: Refusals
   /** When `connect` began. The survey's time counts against its timeout. */
   readonly beganMs: number
@@ -240,8 +248,8 @@ function checkOptions(options: Partial<ConnectOptions>): void {
  * Returns a function that opens the configured transport, each time under a new random client id. These
  * transports share their credentials, so that the key is derived from the password only once.
  *
- * @param isPatientWithAliases - whether the transport waits for a slow login at an address in `servers`,
- * instead of dialling again. Such an address is an alias of a server whose id is not known yet.
+ * @param isPatientWithAliases - whether the transport waits for a slow login at a bootstrap peer (an address
+ * in `servers`), instead of dialling again. The transport calls such a peer an alias.
  * @internal
  */
 export function createTransportOpener(

@@ -62,6 +62,7 @@ export interface ClientEngineObserver {
 /** Observes one mirror. It must not call the engine back. */
 interface MirrorObserver {
   onChange(key: Key, item: MirrorItem | null): void
+  /** Reports that the mirror has handled an event, which may have changed its status. */
   onAdvance(): void
   onEnd(error: StoreError): void
 }
@@ -80,6 +81,8 @@ const SLOW_TICK_MS = 700
  * Connects the client's state machine (`core/`) to the outside: it sends the messages, supplies the time, and
  * reports each operation's result. All requests that are issued in one iteration of the event loop are sent
  * as one batch per server.
+ *
+ * A *peer* is the transport's name for a server: its id, or a bootstrap address while the id is not known.
  */
 export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
   readonly loop: EventLoop
@@ -111,6 +114,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
   /** The latest failure at any server. `connect` reports it if no map arrives. */
   lastFailure: ConnectionFailure | null = null
   observer: ClientEngineObserver | null = null
+  /** The call of `start` that still waits for the first map. */
   #pendingStart: {
     readonly deadlineMs: number
     readonly endsIfNothingListens: boolean
@@ -223,7 +227,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
 
   /** Adopts the newer parts of a map that the caller got from another source. */
   learnMap(map: ClusterMap): void {
-    // No request has the id 0 and no peer has an empty name, so this counts as a map that nobody asked for.
+    // No `call` is 0 and no peer has an empty name, so this counts as a map that nobody asked for.
     const message = { type: 'map-reply', call: 0, map } as const
     this.#fastPath.step({ type: 'message', nowMs: this.nowMs(), from: '', message })
   }
@@ -337,6 +341,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
     callbacks.found(found)
   }
 
+  /** Stores the callbacks of a read that leaves the fast path, and returns the id under which it will end. */
   register(callbacks: OperationResultCallbacks, id = this.newId()): RequestId {
     this.#callbacks.set(id, callbacks)
     return id
@@ -382,7 +387,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
 
   unsend(to: string, call: number): boolean {
     const batch = this.#batches.get(to) ?? []
-    // A `returned` message is not the request itself. It only quotes the id of an earlier one.
+    // A `returned` message is not the request itself. It only quotes the `call` of an earlier one.
     const index = batch.findIndex((message) => message.call === call && message.type !== 'returned')
     if (index >= 0) batch.splice(index, 1)
     return index >= 0
@@ -402,7 +407,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
     this.#disconnect(peer, this.#bootstrap.get(peer))
   }
 
-  /** A transport closes a connection when it loses the peer's address. Over nats there are no addresses. */
+  /** Closes a connection by removing the peer's address for a moment. Peers over nats have no address. */
   #disconnect(peer: string, address: Address | undefined): void {
     if (address === undefined) return
     this.#transport?.setAddress(peer, null)
@@ -467,7 +472,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
 
   /**
    * Handles a server that has refused our login or our protocol version. That may end the wait of `start`.
-   * Otherwise a refusal is treated like a broken connection, because other servers may still accept us.
+   * The transport calls `onDown` next, so requests are retried at other servers, which may still accept us.
    */
   #onRefused(peer: string, refusal: Refusal): void {
     this.#pendingStart?.refusals.add(peer, refusal)
@@ -509,6 +514,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
     this.#ticker = null
   }
 
+  /** Ends the wait of `start` if a map has arrived, or if there is no reason to wait any longer. */
   #checkReady(): void {
     const pendingStart = this.#pendingStart
     if (pendingStart === null) return

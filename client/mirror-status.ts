@@ -6,12 +6,12 @@ import type { ClientMirror } from './core/state.ts'
 /** Tells whether a mirror has a copy, how old the copy may be, and how large it is. */
 export interface MirrorStatus {
   /**
-   * The mirror is `current` while it follows its chains, with or without a lease. It is `cut-off` if it has a
+   * The mirror is `current` while it follows its chains, even with no delegation. It is `cut-off` if it has a
    * copy that its chains do not confirm, as in an outage. With `no-copy`, only `get` works, and the mirror
    * keeps trying to get a new copy. Only `closed` is final.
    */
   readonly state: 'current' | 'cut-off' | 'no-copy' | 'closed'
-  /** A sentence that explains the state, a refused lease, or that the limit is near. Null if all is well. */
+  /** Explains the state, a refused delegation, or that the limit is near. Null if all is well. */
   readonly reason: string | null
   /** The cause of any other state than `current`. */
   readonly error: StoreError | null

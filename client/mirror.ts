@@ -1,6 +1,7 @@
 /**
  * Implements `view.mirror`: all keys of a view in the application's own memory. The core stores each key
  * under its *name*: the key without the prefix, as one character per byte. The application sees UTF-8 text.
+ * A `wholeKey` includes the prefix. A *delegation* is the time for which the mirror may answer by itself.
  */
 import { EventEmitter } from 'node:events'
 import { decodeCollectionRoot } from '../protocol/collections.ts'
@@ -98,7 +99,7 @@ type MirrorEntries<Value> = readonly (readonly [key: string, value: MirrorValue<
 interface MirrorEnvironment<Value> {
   readonly engine: ClientEngine
   readonly submitter: OperationSubmitter
-  /** Decodes a value as the view does. */
+  /** Decodes a value as the view does. `type` is that of a collection, or null for a plain value. */
   decode(wholeKey: string, type: string | null, bytes: Uint8Array): Value
 }
 
@@ -168,10 +169,10 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     const handle = { prefix: parsePrefixArgument(prefix), bytesMax }
     const { loop } = environment.engine
     this.#state = environment.engine.openMirror(handle, {
-      onChange: (key, item) => {
-        const changed = this.#lastEntries?.changed.add(this.#state.items.nameOf(key))
+      onChange: (wholeKey, item) => {
+        const changed = this.#lastEntries?.changed.add(this.#state.items.nameOf(wholeKey))
         if (changed !== undefined && changed.size > PATCHED_ENTRIES_MAX) this.#lastEntries = null
-        if (this.#areListenersInStep) this.#enqueue(() => this.#emitChange(key, item))
+        if (this.#areListenersInStep) this.#enqueue(() => this.#emitChange(wholeKey, item))
       },
       onAdvance: () => this.#onAdvance(),
       onEnd: (error) => {
@@ -212,7 +213,7 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
    * Until your next `await`, `peek` and `keys` are then linearizable, and show one snapshot of each chain. It
    * does not wait for a promise that a listener returns.
    *
-   * It normally sends no message. It takes one or two round trips if the mirror has no lease, or if some key
+   * It normally sends no message. It takes one or two round trips if the mirror has no delegation, or a key
    * is being written, is a collection, or may have expired.
    *
    * @throws {StoreError} as `view.scan` does, or the reason why the mirror has no copy.
@@ -244,6 +245,7 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     })
   }
 
+  /** Waits until the copy is current. */
   async #catchUp(options: CallOptions): Promise<void> {
     const { handle } = this.#state
     const scan = { type: 'scan', prefix: handle.prefix, after: null, limit: Infinity } as const
@@ -257,7 +259,11 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     }
   }
 
-  /** Reads at the chain. With `ageMsMax`, an outage ends the wait, and a recent enough copy answers. */
+  /**
+   * Reads at the chain. With `ageMsMax`, an outage ends the wait, and a recent enough copy answers.
+   *
+   * @param read.mayChainAnswer - whether the chain is worth asking if the mirror is cut off and too old.
+   */
   async #readOrFallBack<Result>(
     { ageMsMax, signal }: MirrorReadOptions,
     read: { atChain(): Promise<Result>; fromCopy(): Result; mayChainAnswer(): boolean },
@@ -308,7 +314,7 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
    * Reads one value, linearizably. Returns null if the key is absent.
    *
    * The answer comes from memory, also for an absent key. It comes from the chain while the key is being
-   * written, when it is about to expire, and while the mirror has no lease or no copy.
+   * written, when it is about to expire, and while the mirror has no delegation or no copy.
    *
    * @throws {StoreError} as `view.get` does.
    *
@@ -424,7 +430,7 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     return this.#tracker.status
   }
 
-  /** Tells how many calls of `sync`, `get` and `entries` sent no message, and why a lease is refused. */
+  /** Tells how many calls of `sync`, `get` and `entries` sent no message, and why caching is refused. */
   get stats(): CacheStats {
     const refusal = this.#engine.isLockedOut ? 'locked-out' : this.#state.refusal
     return { hits: this.#hits, misses: this.#misses, refusal: describeCacheRefusal(refusal) }
@@ -459,8 +465,8 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     return parseKeyArgument(this.#prefix + key).slice(length)
   }
 
-  #textOf(key: Key): string {
-    return nameToText(this.#state.items.nameOf(key))
+  #textOf(wholeKey: Key): string {
+    return nameToText(this.#state.items.nameOf(wholeKey))
   }
 
   #entryOf(name: string): MirrorEntries<Value>[number] {
@@ -477,11 +483,11 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     return item.decoded as MirrorValue<Value>
   }
 
-  #decode(key: Key, { value }: VersionedValue): MirrorValue<Value> {
+  #decode(wholeKey: Key, { value }: VersionedValue): MirrorValue<Value> {
     const type = decodeCollectionRoot(value)?.type ?? null
     // The codec gets a copy, because its result may be a view of the bytes, which the caller could modify.
     return freezeDeeply(
-      this.#environment.decode(this.#prefix + this.#textOf(key), type, new Uint8Array(value)),
+      this.#environment.decode(this.#prefix + this.#textOf(wholeKey), type, new Uint8Array(value)),
     )
   }
 

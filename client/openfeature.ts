@@ -38,7 +38,7 @@ export interface CatenaryProviderOptions {
   readonly timeoutMs?: number
 }
 
-/** The provider's state, in OpenFeature's terms. */
+/** The provider's state, in OpenFeature's terms. After `remainingMs`, a stale copy is too old to be used. */
 type ProviderState =
   | { readonly type: 'ready' }
   | { readonly type: 'stale'; readonly message: string; readonly remainingMs: number }
@@ -107,7 +107,7 @@ export class CatenaryProvider<Flag = unknown> implements Provider {
     this.#stop()
     this.#closing = new AbortController()
     const state = await this.#open(this.#closing.signal, RETRY_PAUSE_MS_MIN)
-    // The SDK emits the first event itself, according to the outcome of this call.
+    // The SDK emits the first event itself, according to the outcome of this call. `stale` rejects too.
     this.#reported = state.type === 'stale' ? 'error' : state.type
     if (state.type === 'fatal') throw new ProviderFatalError(state.message)
     if (state.type !== 'ready') throw new GeneralError(state.message)
@@ -200,7 +200,10 @@ export class CatenaryProvider<Flag = unknown> implements Provider {
     return evaluator
   }
 
-  /** Tries to open the mirror, and schedules a retry if that fails. An open mirror recovers by itself. */
+  /**
+   * Tries to open the mirror. If that fails, it schedules a retry in about `pauseMs`. An open mirror recovers
+   * by itself.
+   */
   async #open(signal: AbortSignal, pauseMs: number): Promise<ProviderState> {
     try {
       const mirror = await this.#view.mirror({ ...this.#mirrorOptions, signal })
@@ -222,6 +225,7 @@ export class CatenaryProvider<Flag = unknown> implements Provider {
     if (this.#mirror !== null) this.#reportChanges(knownKeys(this.#mirror))
   }
 
+  /** Uses an open mirror from now on, and forwards its events to the SDK. */
   #follow(mirror: Mirror<Flag>): void {
     this.#mirror = mirror
     let keys = new Set(knownKeys(mirror))
@@ -244,6 +248,7 @@ export class CatenaryProvider<Flag = unknown> implements Provider {
     return this.#mirror && stateOfMirror(this.#mirror.status, this.#readOptions.ageMsMax)
   }
 
+  /** Tells the SDK about a new state. A stale state is checked again when its copy becomes too old. */
   #report(state: ProviderState | null): void {
     if (state?.type === 'stale') this.#setTimer(state.remainingMs, () => this.#report(this.#currentState()))
     if (state === null || state.type === this.#reported) return

@@ -203,7 +203,11 @@ export class OperationSubmitter {
     }
   }
 
-  /** Checks the options of a call, and submits its write. If anything throws, the promise rejects. */
+  /**
+   * Checks the options of a call, and submits its write. If anything throws, the promise rejects.
+   *
+   * @param call - the method's name and key, for errors and tracing, and the option fields that it accepts.
+   */
   write<Outcome>(
     call: { readonly name: string; readonly key: unknown; readonly fields: OptionsSchema<CallOptions> },
     options: CallOptions,
@@ -238,26 +242,27 @@ export class OperationSubmitter {
    * Runs Redis commands atomically, as one program: at the head if they write, otherwise at any replica.
    *
    * @param keys - all keys that the commands declare. They must belong to one chain.
+   * @param options.writes - whether any of the commands may write.
    * @param options.refusal - the error code to use if the server refuses the whole program.
    * @returns one reply per command.
    */
-  async runRequests(
+  async runProgram(
     keys: readonly Key[],
-    requests: readonly (readonly Bytes[])[],
+    redisCommands: readonly (readonly Bytes[])[],
     options: GetOptions & { readonly writes: boolean; readonly refusal: ErrorCode },
   ): Promise<readonly Uint8Array[]> {
     checkTotalKeyBytes('script', keys)
     if (keys.length > 0) this.checkOneChain(keys)
-    const command = encodeProgram(requests.map(packRedisArguments), {
+    const program = encodeProgram(redisCommands.map(packRedisArguments), {
       keys,
       protocol: RESP_VERSION,
       watched: new Map(),
     })
     const answer = await (options.writes
       ? new Promise<ProgramAnswer>((resolve, reject) =>
-          this.#submitWrite(command, options, new PendingWrite(programAnswerFromResult, resolve, reject)),
+          this.#submitWrite(program, options, new PendingWrite(programAnswerFromResult, resolve, reject)),
         )
-      : this.#readProgram(command, options))
+      : this.#readProgram(program, options))
     if (answer.type === 'replies') return answer.replies
     const reason = answer.type === 'refused' ? Buffer.from(answer.reason).toString('utf8') : answer.type
     throw new StoreError(options.refusal, reason.replace(/^ERR /, ''), { outcome: 'definite' })
@@ -271,6 +276,7 @@ export class OperationSubmitter {
     })
   }
 
+  /** Asks a server for its status. A failure is part of the result; only an abort or a bad option rejects. */
   status(server: ServerId, options: CallOptions): Promise<ServerStatus> {
     return new Promise((resolve, reject) => {
       const operation = { type: 'status', id: this.#engine.newId(), server, bytes: 0 } as const
@@ -307,7 +313,7 @@ export class OperationSubmitter {
     return [...groups.values()]
   }
 
-  /** @throws {StoreError} `CROSS_CHAIN`: the keys of a transaction belong to different chains. */
+  /** @throws {StoreError} `CROSS_CHAIN`: the keys of a transaction or program belong to different chains. */
   checkOneChain(keys: readonly Key[]): void {
     const [first] = keys
     if (first === undefined) throw badArgumentError('name at least one key')

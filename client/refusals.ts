@@ -53,6 +53,7 @@ export class Refusals {
       .join('; ')
   }
 
+  /** Builds the error if a proved peer, or enough peers, have refused. Mixed codes give `UNAUTHENTICATED`. */
   #errorIf(haveEnoughRefused: boolean): StoreError | null {
     const all = [...this.byPeer.values()]
     const proved = all.find(({ isProved }) => isProved)

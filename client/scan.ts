@@ -31,8 +31,10 @@ export const nextPageCursor = ({ keys, skippedTo }: Page): Key | null => keys.at
 class ChainScan {
   readonly #chain: ChainId
   readonly #readPage: ScanPageReader
+  /** The first page begins after this key, or at the first key if this is null. */
   readonly #from: Key | null
   #page: Page | null = null
+  /** The index of the next key in `#page`. */
   #at = 0
 
   constructor(chain: ChainId, readPage: ScanPageReader, from: Key | null) {
@@ -128,7 +130,7 @@ export async function* scanAllChains(
   for (;;) {
     const chains = map.chains.filter((chain) => map.endOf(chain) === null)
     const moves = new Map(chains.map((chain) => [chain, map.lastMoveOf(chain)]))
-    const read: ScanPageReader = (chain, from) => readPage(chain, from, moves.get(chain) ?? 0)
+    const read: ScanPageReader = (chain, cursor) => readPage(chain, cursor, moves.get(chain) ?? 0)
     try {
       for await (const item of mergeScans(chains, read, after)) {
         after = item.key

@@ -28,7 +28,7 @@ export class StoredValue {
   readonly version: number
   /**
    * False if the write is not committed yet, and may still be lost if the head fails. Only eventual and
-   * bounded reads can return such a value (PROTOCOL, trap 19).
+   * bounded reads can return such a value (docs/internals/PROTOCOL.md, trap 19).
    */
   readonly committed: boolean
   readonly #expiresAtWallMs: number
@@ -104,6 +104,7 @@ export const expiryDate = (atWallMs: number): Date | null =>
 export class ScanItem extends StoredValue {
   /** The key read as UTF-8. */
   readonly key: string
+  /** The key as one character per byte. */
   readonly #keyBytes: string
 
   /** @internal */

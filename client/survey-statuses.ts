@@ -37,7 +37,7 @@ export async function askServersForStatus(
   const survey = new Survey(
     [...ticketRequests, { type: 'status-request', call: CALLS.status }],
     options,
-    (message, server) => readStatus(message, server, options),
+    (message, server) => readAnswer(message, server, options),
   )
   const peers = hasAddresses ? addressesOf(servers) : new Map(servers.map((id) => [id, null]))
   const open = createTransportOpener(connectOptions)
@@ -54,7 +54,8 @@ export async function askServersForStatus(
   return survey.all
 }
 
-function readStatus(
+/** Returns what a message says about its sender: its ticket, its status, or its map. */
+function readAnswer(
   message: ServerToClientMessage,
   server: SurveyedServer,
   options: SurveyOptions,

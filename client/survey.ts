@@ -23,7 +23,10 @@ import { resolveWildcardsInMap } from './wildcard-addresses.ts'
 export interface SurveyedServer {
   /** `host:port`, or the server's id if the transport needs no addresses. */
   readonly address: string
-  /** `down`: a connection has failed. `refused`: it rejects our login, or belongs to another cluster. */
+  /**
+   * `down`: the connection has failed, or the server has replied without a map; it is asked again.
+   * `refused`: the server rejects our login, or belongs to another cluster.
+   */
   state: 'waiting' | 'down' | 'refused' | 'answered'
   /** The reason why the server has not answered. */
   error: string
@@ -102,7 +105,10 @@ export class Survey {
   #transport: Transport | null = null
   #end = () => {}
 
-  /** @param requests - the requests to send ahead of the request for the map. */
+  /**
+   * @param requests - the requests to send ahead of the request for the map.
+   * @param read - turns each message into changes of its sender's record.
+   */
   constructor(requests: readonly ClientToServerMessage[], options: SurveyOptions, read = readMap) {
     this.#requests = requests
     this.#read = read
@@ -114,8 +120,9 @@ export class Survey {
   }
 
   /**
-   * @param onChange - is called with each server whose state has changed. It returns whether the survey is
-   * over.
+   * Asks the peers, and waits until the survey is over or has timed out. Then it closes the transport.
+   *
+   * @param onChange - is called after each update of a server's record. Returns whether the survey is over.
    */
   async run(peers: Peers, open: OpenTransport, onChange: (server: SurveyedServer) => boolean): Promise<void> {
     if (peers.size === 0) return
@@ -161,8 +168,8 @@ export class Survey {
   /** Adds a server to the running survey, and asks it. A known server is ignored. */
   add(peer: string, address: Address | null): void {
     if (this.#transport === null || this.servers.has(peer)) return
-    const unknown = { state: 'waiting', error: 'no answer', map: null, status: null, ticket: null } as const
-    this.servers.set(peer, { address: describePeer(peer), ...unknown })
+    const initial = { state: 'waiting', error: 'no answer', map: null, status: null, ticket: null } as const
+    this.servers.set(peer, { address: describePeer(peer), ...initial })
     if (address !== null) this.#transport.setAddress(peer, address)
     this.#ask(peer)
   }

@@ -78,8 +78,8 @@ function toMutation(write: TransactionWrite): Mutation {
 }
 
 /**
- * Returns the hash slot of a command's keys, which decides the chain that gets the command. A script without
- * keys may go to any chain.
+ * Returns the hash slot of a command's keys, which decides the chain that gets the command. A program (the
+ * command `call`) without keys may go to any chain.
  *
  * @throws {StoreError} `BAD_ARGUMENT` if any other command has no keys.
  */

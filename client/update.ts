@@ -108,11 +108,12 @@ export class UpdateRunner {
       if (outcome.applied)
         return value === null ? null : toWrittenValue(value, outcome.version, expiry, current)
 
-      // A failed compare-and-set returns the newest value. Every other retry uses that value at once, because
-      // a retry after a pause and a read would almost always lose to a client that writes the key constantly.
+      // A failed compare-and-set returns the newest value. Every second retry uses it at once, because a
+      // retry after a pause and a read would almost always lose to a client that writes the key constantly.
       current = outcome.current
       const isCollection = current !== null && current.type !== 'string' // the next `get` throws WRONG_TYPE
       if (conflicts % 2 === 0 && !isCollection) continue
+      // Only every second conflict pauses, so the limit doubles from one pause to the next.
       const pauseMs = Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** (conflicts / 2)) * Math.random()
       await deadline.wait(sleep(this.#timers, pauseMs), timeoutReason)
       current = await this.#store.get(key, deadline.nextCallOptions(timeoutReason))
@@ -126,7 +127,7 @@ function toWrittenValue(value: Uint8Array, version: number, options: ExpiryOptio
   return new StoredValue({ value, version: asSeq(version), expiresAtWallMs: asMillis(atWallMs) }, true)
 }
 
-/** Returns the wall time at which the written value expires, or `NEVER_EXPIRES`. */
+/** Returns when the written value expires, or `NEVER_EXPIRES`. For `expiresInMs`, this is an estimate. */
 function expiryAfterWrite(options: ExpiryOptions, old: StoredValue | null): number {
   const expiry = parseExpiryOptions(options)
   if (expiry.type === 'keep') return old?.expiresAt?.getTime() ?? NEVER_EXPIRES
@@ -149,7 +150,7 @@ class Deadline {
     this.#atMs = options.timers.nowMs() + options.timeoutMs
   }
 
-  /** Returns the options for the next read or write. @param timeoutReason - explains a timeout. */
+  /** Returns the options for the next read or write. If no time is left, it throws with `timeoutReason`. */
   nextCallOptions(timeoutReason: string): CallOptions {
     const timeoutMs = Math.floor(this.#atMs - this.#timers.nowMs())
     if (timeoutMs <= 0) throw this.#timeout(timeoutReason)

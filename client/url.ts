@@ -5,7 +5,7 @@
  *
  * `catenarys://` is the same with TLS. The `URL` class cannot parse a list of hosts, so it is not used here.
  *
- * No error quotes the text before the `?`. In a URL with a mistake, any part of that text may be a password.
+ * No error quotes the text between `://` and `?`. In a URL with a mistake, any part of it may be a password.
  */
 import { formatAddress, parseHostPort } from '../protocol/address.ts'
 import { StoreError } from '../protocol/errors.ts'

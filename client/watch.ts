@@ -165,6 +165,7 @@ export class Watch<Item = Change> implements AsyncIterableIterator<Item, void, v
     starts: readonly ChainFeedStartPosition[],
     source: ChangeFeedReadFunctions,
     options: {
+      /** Converts each change to what the watch yields. Default: the change itself. */
       readonly toItem?: (change: Change) => Item
       readonly signal?: AbortSignal | undefined
       readonly onClose?: () => void
@@ -212,7 +213,7 @@ export class Watch<Item = Change> implements AsyncIterableIterator<Item, void, v
 
   /**
    * The position that this watch has reached in each chain. Pass it as `fromSeq` to resume in a later watch.
-   * Save all of its fields: those with an underscore let that watch notice that a chain was set back.
+   * Save all of its fields: those with an underscore let that watch notice that a chain has lost writes.
    *
    * A change counts as handled only when the next one is requested. So the later watch may deliver the last
    * change again, together with the rest of its transaction. Use `chain` and `seq` to drop duplicates. A

@@ -28,7 +28,10 @@ export interface AccessGrant {
  */
 export interface Principal {
   readonly name: string
-  /** Whether the peer is a server of the cluster. Chain messages are accepted only from servers. */
+  /**
+   * Whether the peer counts as a process of the cluster, and not as a user. Chain messages are accepted only
+   * from such peers. The field says nothing about the members of a chain.
+   */
   readonly member: boolean
   readonly grants: readonly AccessGrant[]
   /**
@@ -125,7 +128,7 @@ export function whyAccessDenied(principal: Principal, message: ClientToServerMes
     case 'status-request':
     case 'ticket-request':
     case 'returned':
-    case 'listen': // the member checks the session's owner
+    case 'listen': // the replica checks the session's owner
       return null
   }
 }
@@ -145,6 +148,7 @@ const prefixesOfRead = (command: ReadCommand): readonly Key[] =>
  * right to read.
  */
 function whyWriteDenied(principal: Principal, command: WriteCommand): string | null {
+  // These commands name no key, so the right to write any prefix is enough.
   if (command.type === 'open-session' || (command.type === 'call' && command.keys.length === 0)) {
     if (principal.grants.some(({ role }) => role !== 'read')) return null
     return `user ${principal.name} may not write anything${command.type === 'call' ? '' : ', and needs no session'}`
@@ -181,7 +185,7 @@ export function grantFromText(text: string): AccessGrant | null {
   const match = GRANT.exec(text)
   if (match?.[1] === undefined) return null
   const utf8 = new TextEncoder().encode(match[2] ?? '')
-  const prefix = asKey(String.fromCharCode(...utf8))
+  const prefix = asKey(String.fromCharCode(...utf8)) // a key has one character for each byte
   return match[1] === 'read+cache'
     ? { role: 'read', prefix, mayCache: true }
     : { role: match[1] as Role, prefix }

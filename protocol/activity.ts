@@ -3,8 +3,8 @@
  * `catenary top` merges the reports of a cluster. It never holds a value. A key or a name is a string with
  * one character for each byte. A client chooses it, so it must be escaped before it is shown.
  *
- * A *holder* is a client that holds delegations, which are leases to cache or mirror keys. A write of such a
- * key waits for it.
+ * A *holder* is a client that holds delegations, which let it cache or mirror keys. A write of such a key
+ * waits for the holder.
  */
 
 import * as v from 'valibot'
@@ -79,7 +79,7 @@ const oldPasswordClientSchema = v.object({
   lastSeenMsAgo: v.number(),
 })
 
-/** A holder, and how long writes have waited for it. The times leave out the head's own delay. */
+/** A holder, and how long writes have waited for it. Delays that the head has caused do not count. */
 export type DelegationHolder = SchemaOutput<typeof holderSchema>
 const holderSchema = v.object({
   /** The client's id, which is the same at all servers. */

@@ -18,7 +18,10 @@ export interface BroadcastPosition {
   readonly seq: number
 }
 
-/** The messages that one server's clients have published in a short time. An empty batch is a probe. */
+/**
+ * The messages that one server's clients have published in a short time. A server that has received nothing
+ * for a while submits an empty batch, to check that batches still reach it.
+ */
 export interface BroadcastBatch {
   /** A name that no other batch has. */
   readonly id: string

@@ -63,8 +63,8 @@ export interface SlotMove {
 /**
  * The members of a chain in one epoch, head first. Only the chain manager writes a configuration, by
  * compare-and-set on its znode. Every process follows the highest epoch that it has seen. No server decides
- * by itself who is a member, because it cannot tell a dead peer from a partitioned one (PROTOCOL, traps 1 and
- * 21).
+ * by itself who is a member, because it cannot tell a dead peer from a partitioned one
+ * (docs/internals/PROTOCOL.md, traps 1 and 21).
  */
 export interface ChainConfig {
   readonly chain: ChainId
@@ -146,8 +146,8 @@ export const hasNeverOwnedSlots = ({ slots, givenUpTo }: ChainConfig): boolean =
  * Returns the `protocolVersion` of a chain's configuration or of a server's registration. If the field is
  * absent, returns the first version that can be upgraded.
  */
-export const protocolVersionOf = (of: { readonly protocolVersion?: number }): number =>
-  of.protocolVersion ?? FIRST_UPGRADABLE_PROTOCOL_VERSION
+export const protocolVersionOf = (record: { readonly protocolVersion?: number }): number =>
+  record.protocolVersion ?? FIRST_UPGRADABLE_PROTOCOL_VERSION
 export const toServerIds = (list: readonly { readonly server: ServerId }[]): ServerId[] =>
   list.map(({ server }) => server)
 export const servingMembers = (config: ChainConfig) => config.members.filter((member) => member.serving)

@@ -11,6 +11,9 @@ import type { MemberSpaceLimit } from './space.ts'
  * than the receiver's, the message changes nothing and is answered with the newer configuration. If it is
  * higher, the receiver fetches that configuration first. Any message may be lost when a link breaks, but the
  * transport neither reorders nor duplicates.
+ *
+ * The `slots-` messages travel between two chains while slots (hash ranges of keys) move. The *old chain*
+ * gives the keys up, and the *new chain* takes them.
  */
 export type ChainMessage =
   /**
@@ -32,11 +35,13 @@ export type ChainMessage =
        * that answers an earlier attempt.
        */
       readonly attempt: number
+      /** The sender's newest entry. */
       readonly last: LogPosition
+      /** The sender's commit point. */
       readonly commit: LogPosition
       /**
        * Says whether the sender needs a snapshot. It needs one if the number is negative:
-       * - 0 means that its data is complete.
+       * - 0 (`NO_SNAPSHOT`) means that its data is complete.
        * - -1 (`NEEDS_SNAPSHOT`) means that its data is damaged, or that its last snapshot was interrupted.
        * - -2 (`NEEDS_SNAPSHOT_AFTER_RECOUNT`) means that the last snapshot from the receiver had the wrong
        *   number of rows.
@@ -103,8 +108,8 @@ export type ChainMessage =
     }
   /**
    * Successor to predecessor: all entries up to `commit` have committed. Acks are cumulative, so a later ack
-   * makes up for a lost one (PROTOCOL, trap 5). The entries up to `received` need not be sent again. A
-   * joiner's `commit` ends at its last durable entry.
+   * makes up for a lost one (docs/internals/PROTOCOL.md, trap 5). The entries up to `received` need not be
+   * sent again. A joiner's `commit` ends at its last durable entry.
    */
   | {
       readonly type: 'ack'
@@ -112,6 +117,7 @@ export type ChainMessage =
       readonly attempt: number
       readonly commit: Seq
       readonly received: Seq
+      /** The `sentAt` of the newest `append`, to measure the round trip. Negative if none has arrived. */
       readonly echo: Millis
       /** The measured round trip between the sender and the tail, in whole ms. Only timeouts use it. */
       readonly belowMs: number
@@ -158,6 +164,7 @@ export type ChainMessage =
       readonly rowCount: number
       readonly sessionCount: number
     }
+  /** The receiver of a snapshot confirms the pages up to `page`, so that the sender can send more. */
   | { readonly type: 'snapshot-ack'; readonly epoch: Epoch; readonly attempt: number; readonly page: number }
   /** Dirty replica to tail: "what has committed?" (CRAQ §2.3). A repeated query keeps its number. */
   | { readonly type: 'version-query'; readonly epoch: Epoch; readonly query: number }
@@ -175,7 +182,7 @@ export type ChainMessage =
   /**
    * Lets a replica answer strong reads without a lease. The replica sends the barrier to the head, and the
    * barrier travels down the chain like a write. That proves that the configuration is still current. The
-   * tail replies with its commit point (docs/internals/leases.md).
+   * tail sends its commit point to `origin`, the server that has asked (docs/internals/leases.md).
    */
   | { readonly type: 'barrier'; readonly epoch: Epoch; readonly query: number; readonly origin: string }
   | { readonly type: 'barrier-reply'; readonly epoch: Epoch; readonly query: number; readonly commit: Seq }
@@ -227,8 +234,8 @@ export type ChainMessage =
       readonly isBusy: boolean
       /**
        * Set by a server whose store is marked as damaged, even if it is not a member. Its earlier votes no
-       * longer count, except its votes for sound rows that no other server has. If an operator has marked the
-       * store, those votes are withdrawn, too. Such a message answers no request. Its `request` is 0, so
+       * longer count, except its votes for undamaged rows that no other server has. If an operator has marked
+       * the store, those votes are withdrawn, too. Such a message answers no request. Its `request` is 0, so
        * release 0.4.0 drops it.
        */
       readonly withdraws?: { readonly isOperatorDecision: boolean }
@@ -243,9 +250,9 @@ export type ChainMessage =
    */
   | { readonly type: 'row-request'; readonly epoch: Epoch; readonly row: RowId }
   /**
-   * The row as it is at the sender's commit point `at`. `copy` is null if the sender has no sound row. A late
-   * reply still counts, as long as the receiver's log has the entries after `at`. From protocol version 11
-   * on, a joiner also sends it unasked, for a row that a scrub has found stale at the receiver.
+   * The row as it is at the sender's commit point `at`. `copy` is null if the sender has no undamaged row. A
+   * late reply still counts, as long as the receiver's log has the entries after `at`. From protocol version
+   * 11 on, a joiner also sends it unasked, for a row that a scrub has found stale at the receiver.
    */
   | {
       readonly type: 'row-reply'
@@ -259,14 +266,13 @@ export type ChainMessage =
   /** Requests the configuration from a replica that has a newer epoch. */
   | { readonly type: 'config-request'; readonly epoch: Epoch }
   /**
-   * Requests the next page of keys while slots (hash ranges of keys) move between two chains. The head of the
-   * chain that takes the slots (the target) sends it to the head of the chain that gives them away (the
-   * source). The epoch is that of the target. The reply repeats `request`.
+   * The new chain's head asks the old chain's head for the next page of keys. The epoch is that of the new
+   * chain. The reply repeats `request`.
    */
   | {
       readonly type: 'slots-request'
       readonly epoch: Epoch
-      /** The chain that takes over the keys, and sends this request. */
+      /** The new chain. */
       readonly chain: ChainId
       readonly request: number
       /** Identifies the move of keys between the two chains (`SlotMove.number`). */
@@ -284,10 +290,9 @@ export type ChainMessage =
       readonly isChecked: boolean
     }
   /**
-   * The reply to `slots-request`, from the chain that gives keys away to the chain that takes them. It has
-   * keys with their versions as of position `upTo` in the sender's log. The epoch is that of the sender's
-   * chain. After the receiver has applied the page, its copy of the keys up to `after` equals the sender's
-   * committed state.
+   * The reply to `slots-request`, from the old chain. It has keys with their versions as of position `upTo`
+   * in the sender's log. The epoch is that of the old chain. After the receiver has applied the page, its
+   * copy of the keys up to `after` equals the sender's committed state.
    */
   | {
       readonly type: 'slots-page'
@@ -307,12 +312,12 @@ export type ChainMessage =
       readonly after: Key | null
       readonly hasAll: boolean
       /**
-       * Whether this is the last page of the move. That is so once the sending chain has committed the entry
+       * Whether this is the last page of the move. That is so once the old chain has committed the entry
        * with which it gives up the keys.
        */
       readonly isLast: boolean
       /**
-       * An upper bound for the versions of all moved keys. The receiving chain needs it because a key's
+       * An upper bound for the versions of all moved keys. The new chain needs it because a key's
        * version must never decrease.
        */
       readonly version: Seq

@@ -204,6 +204,7 @@ export interface StoredChainData {
   readonly last: number
   /** The epoch of its last entry. Absent if the protocol has no log that the members share. */
   readonly lastEpoch?: Epoch
+  /** Its commit point. */
   readonly commit: number
   /**
    * The seq of an entry in the server's log that cannot be decoded. If this is set, the chain is not restored
@@ -297,7 +298,7 @@ export interface ServerRegistration {
 /**
  * A replica's report to the chain manager, in the ephemeral znode
  * `/catenary/chains/<id>/synced/<server>`. The manager ignores a report from another epoch than the current
- * one, because an old "caught up" may no longer be true (PROTOCOL, trap 14).
+ * one, because an old "caught up" may no longer be true (docs/internals/PROTOCOL.md, trap 14).
  */
 export interface ReplicaReport {
   readonly server: ServerId
@@ -316,7 +317,7 @@ export interface ReplicaReport {
   readonly state: 'member' | 'synced' | 'serving' | 'left' | 'yielded' | 'failed'
   /**
    * The predecessor or successor with which replication has stalled, or null. The manager acts on this only
-   * if no health report explains the stall (PROTOCOL, trap 15).
+   * if no health report explains the stall (docs/internals/PROTOCOL.md, trap 15).
    */
   readonly suspects: ServerId | null
   /** Why the replica's data is damaged. The manager then drops the member, and lets it join again. */
@@ -369,11 +370,11 @@ export interface ClusterMap {
   /** Which members of a chain accept writes. Default: `head`. */
   readonly writers?: MembersAcceptingWrites
   /**
-   * Whether replicas grant delegations: short leases that let a client answer reads of a key from its cache.
+   * Whether replicas grant delegations, which let a client answer reads of a key from its cache for a while.
    * Default: false.
    */
   readonly delegates?: boolean
-  /** Whether a second member can answer a client's writes (see the message `listen`). Default: false. */
+  /** Whether members send early answers to a client's writes (see the message `listen`). Default: false. */
   readonly answersEarly?: boolean
   readonly addresses: Readonly<Record<ServerId, ServerAddressAndLocation>>
 }

@@ -25,8 +25,7 @@ export const RESERVED_KEYS_START = asKey(RESERVED_PREFIX)
  */
 export const RESERVED_KEYS_END = asKey('\0catenary\x01')
 const PART_PREFIX = `${RESERVED_PREFIX}p`
-const TOMBSTONE_PREFIX = `${RESERVED_PREFIX}g`
-export const TOMBSTONE_KEY_PREFIX = asKey(TOMBSTONE_PREFIX)
+export const TOMBSTONE_KEY_PREFIX = asKey(`${RESERVED_PREFIX}g`)
 /** The prefix of the keys of all trim records (see `trimRecordKey`). */
 export const TRIM_RECORD_KEY_PREFIX = asKey(`${RESERVED_PREFIX}t`)
 const HINT_PREFIX = `${RESERVED_PREFIX}n`
@@ -159,14 +158,14 @@ export const partKeyPrefixOfAnyCollection = (key: Key): Key =>
 
 /** Given the key of a part, returns that of its collection's tombstone. */
 export const tombstoneKeyForPart = ({ partKeyPrefix }: DecodedCollectionPartKey): Key =>
-  asKey(TOMBSTONE_PREFIX + partKeyPrefix.slice(PART_PREFIX.length))
+  asKey(TOMBSTONE_KEY_PREFIX + partKeyPrefix.slice(PART_PREFIX.length))
 
 /**
  * Returns the key of a tombstone: the record that a collection was deleted, and that its parts still have
  * to be removed from the store.
  */
 export const tombstoneKey = (key: Key, born: Seq): Key =>
-  asKey(TOMBSTONE_PREFIX + encodeCollectionId(key, born))
+  asKey(TOMBSTONE_KEY_PREFIX + encodeCollectionId(key, born))
 
 /**
  * Returns the key of a trim record. It exists while a collection that was not deleted has parts that a
@@ -188,7 +187,7 @@ export function collectionOfTrimRecord(record: Key): { readonly key: Key; readon
 
 /** Given the key of a tombstone or of a trim record, returns the common prefix of its collection's parts. */
 export const partPrefixOfTombstoneOrTrim = (record: Key): Key =>
-  asKey(PART_PREFIX + record.slice(TOMBSTONE_PREFIX.length)) // both prefixes have the same length
+  asKey(PART_PREFIX + record.slice(TOMBSTONE_KEY_PREFIX.length)) // both prefixes have the same length
 
 /** Given the common prefix of a collection's parts, returns the key of its trim record. */
 export const trimRecordKeyForPartPrefix = (partKeyPrefix: Key): Key =>
@@ -232,7 +231,7 @@ export const MEMBER_KEY_TYPE_TAGS = { hash: 'm', set: 's', zset: 'z', list: 'l' 
 >
 /**
  * The size of the hash of a member's name. In the key of a member's part, this hash and then the name follow
- * the letter from `MEMBER_KEY_TYPE_TAGS`. In a list, the member's number follows the letter instead.
+ * the letter from `MEMBER_KEY_TYPE_TAGS`. In a list, the item's number follows the letter instead.
  */
 export const MEMBER_NAME_HASH_BYTES = 4
 

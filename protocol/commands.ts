@@ -59,7 +59,8 @@ export type Mutation =
  * version, dirty or not. The type of their `WriteResult` is:
  * - `written` for `put`, `delete`, `append`, `prepend` and `increment`, or `unmatched` if `condition` did not
  *   hold.
- * - `read-back` for `get-and-set` and `transaction`.
+ * - `written` for `expire` and `expire-in`, or `unmatched` if the key is absent.
+ * - `read-back` for `get-and-set`, `transaction` and `call`.
  * - `written` for `open-session`. Its version is the session id.
  */
 export type WriteCommand =
@@ -82,7 +83,7 @@ export type WriteCommand =
       readonly value: Uint8Array | null
       readonly expiry: Expiry
     }
-  /** Sets or clears the expiry of a key. The result has the type `unmatched` if the key is absent. */
+  /** Sets the expiry of a key, or clears it if `atWallMs` is 0. */
   | { readonly type: 'expire'; readonly key: Key; readonly atWallMs: Millis }
   /** Sets the expiry to some time after the write. */
   | { readonly type: 'expire-in'; readonly key: Key; readonly ms: Millis }
@@ -151,7 +152,7 @@ export type ReadCommand =
       readonly after: Key | null
       readonly limit: number
       /**
-       * The id of the last move of keys to or from this chain, as far as the client knows. If there was a
+       * The number of the last move of keys to or from this chain, as far as the client knows. If there was a
        * later move, the scan is refused, because the client would miss keys or see them twice. If absent, the
        * scan returns the keys that this chain has now.
        */
@@ -168,8 +169,8 @@ export type ReadCommand =
 export interface ReadOptions {
   readonly consistency: Consistency
   /**
-   * The session token: the highest seq that the client has seen on this chain, or 0. A replica that is behind
-   * it delays the read.
+   * The highest seq that the client has seen on this chain, or 0. A replica that is behind it delays the
+   * read.
    */
   readonly atLeast: Seq
 }
@@ -207,7 +208,7 @@ export interface ChangefeedCommand {
    */
   readonly withEvents?: true
   /**
-   * The id of the last move of keys to or from this chain, as far as the client knows. It is used only if
+   * The number of the last move of keys to or from this chain, as far as the client knows. It is used only if
    * `after` is null, or for a mirror.
    */
   readonly lastMove?: number
@@ -297,8 +298,9 @@ type Refusal = 'NOT_A_NUMBER' | 'TOO_LARGE' | 'WRONG_TYPE' | 'WRONG_CHAIN' | 'DI
  * deletion of an absent key.
  */
 export type WriteResult =
+  /** `number` is the sum of an increment, or the new length after an append or prepend. Otherwise null. */
   | { readonly type: 'written'; readonly version: Seq; readonly number: number | null }
-  /** A condition did not hold, and nothing changed. `current` is the key's version, or null if absent. */
+  /** A condition did not hold, and nothing changed. `current` is what the key holds; null if absent. */
   | { readonly type: 'unmatched'; readonly current: VersionedValue | null }
   /**
    * The command cannot be applied to the current value (an increment of text, an append to a hash). Nothing
@@ -342,7 +344,7 @@ export type ReadResult =
       readonly values: readonly (VersionedValue | null)[]
       /**
        * False if any value is uncommitted, and may still be lost if the head fails. Only eventual and bounded
-       * reads return such values (PROTOCOL, trap 19).
+       * reads return such values (docs/internals/PROTOCOL.md, trap 19).
        */
       readonly committed: boolean
       /**

@@ -52,7 +52,7 @@ export interface SessionTableChange {
 /**
  * An entry of a chain's log. It is identified by epoch and seq together, because the seq alone is ambiguous:
  * after a failover, the new head may reuse the seq of an entry that never committed. At most one of the two
- * entries survives (PROTOCOL, trap 6).
+ * entries survives (docs/internals/PROTOCOL.md, trap 6).
  */
 export interface Entry {
   readonly epoch: Epoch
@@ -100,6 +100,7 @@ const READ_OVERHEAD_BYTES = 40
 /** Returns the approximate size of an entry in memory, for memory limits. */
 export const entryBytes = (entry: Entry): number => bytesBesideWrites(entry) + bytesOfWrites(entry.writes)
 
+/** Returns the approximate size of an entry without its writes. */
 export function bytesBesideWrites({ copied, events, origin }: EntryHeader): number {
   const bytes = ENTRY_OVERHEAD_BYTES + VERSION_BYTES * (copied?.length ?? 0) + (events?.length ?? 0)
   return origin === null ? bytes : bytes + bytesOfWriteResult(origin.result)

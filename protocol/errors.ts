@@ -5,8 +5,15 @@ import { shareInstanceofAcrossCopies } from './shared-class.ts'
  * message. The client's retries, the linearizability checker and the reference documentation all use this
  * table.
  *
+ * `outcome` says whether the operation took effect:
  * - `definite`: the operation did not happen and never will.
  * - `indefinite`: it may have happened, or may yet; only a read can tell.
+ *
+ * `retry` says when the client library tries again, unless it is `never`:
+ * - `after-refresh`: after it has asked for a newer map.
+ * - `after-backoff`: after a pause.
+ * - `after-earlier`: after it has resent the earlier writes.
+ * - `if-idempotent`: if that cannot apply the operation twice, as with a read, or a write in a session.
  */
 export const ERRORS = {
   BAD_ARGUMENT: { outcome: 'definite', retry: 'never' },

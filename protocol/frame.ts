@@ -151,6 +151,7 @@ export class FrameSplitter {
     return partial.subarray(0, length)
   }
 
+  /** Returns `#partial`, grown to at least `bytes`. `length` is the size of the whole payload. */
   #roomFor(bytes: number, length: number): Uint8Array {
     const old = this.#partial
     if (old !== null && old.length >= bytes) return old
@@ -200,8 +201,10 @@ export interface Hello {
 const MAGIC = 0x43544e59
 /** Longest frame that is accepted during a connection's handshake: the hello and the authentication. */
 export const HANDSHAKE_FRAME_BYTES_MAX = 1024
+// Offsets in a hello (see `encodeHello`).
 const NEWEST_VERSION_AT = 4
 const FLAGS_AT = 5
+/** The size of a hello before its names. */
 const FIXED_BYTES = 6
 const FLAGS = { listens: 1, scram: 2 } as const
 

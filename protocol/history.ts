@@ -10,6 +10,7 @@ import { asEpoch, type Epoch, type LogPosition, NO_EPOCH } from './ids.ts'
 /** A configuration lists at most this many histories. A position in an earlier history counts as lost. */
 export const HISTORIES_MAX = 32
 
+/** The id of a history has 32 bits for the seconds and 20 random bits, so it is a safe integer. */
 const IDS_PER_SECOND = 2 ** 20
 
 /**
@@ -34,7 +35,10 @@ export function stampOfEpoch(config: ChainConfig | null, epoch: Epoch): Epoch {
   return asEpoch(epoch + (historyIdAt(config, epoch) ?? 0))
 }
 
-/** Whether the chain was set back to a state before the configuration `known`, and then reached `heard`. */
+/**
+ * Whether the chain was set back to a state before the configuration `known`, and then reached `heard`, the
+ * configuration that has just arrived.
+ */
 export function isSetBackSince({ known, heard }: { known: ChainConfig; heard: ChainConfig }): boolean {
   const epoch = Math.min(known.epoch, heard.epoch)
   const knownId = historyIdAt(known, epoch)

@@ -26,7 +26,7 @@ export type Incarnation = Brand<number, 'Incarnation'>
 export type SessionId = Brand<number, 'SessionId'>
 /** Number of a write within its session: consecutive, from 1. */
 export type SessionRequestNumber = Brand<number, 'SessionRequestNumber'>
-/** Milliseconds of a monotonic clock, unless the name says `wall`. */
+/** A duration or a time in milliseconds. A time is that of a monotonic clock, unless its name says `wall`. */
 export type Millis = Brand<number, 'Millis'>
 /**
  * A key as a byte string. Each character is one byte (0 to 255), so string order is byte order, and any bytes
@@ -69,7 +69,10 @@ export const isSameLogPosition = (a: LogPosition, b: LogPosition) => a.epoch ===
 
 const NODE_ID = /^[A-Za-z0-9_-]{1,64}$/
 
-/** Whether an id is safe in every transport. A dot, a space, `*` or `>` would change a NATS subject. */
+/**
+ * Whether the name of a server, chain, site or cluster is safe in every transport. A dot, a space, `*` or `>`
+ * would change a NATS subject.
+ */
 export const isValidNodeId = (id: string): boolean => NODE_ID.test(id)
 
 /** Names a row of a store: an item by its key, or a client session by its id. */

@@ -1,6 +1,6 @@
 /**
  * All safety properties that we claim. docs/internals/INVARIANTS.md has one section for each name, and a
- * script compares the two.
+ * script compares the two. In the first property, "history" is the paper's word for a replica's log.
  */
 export const INVARIANTS = {
   UpdatePropagation: 'a successor’s history is a prefix of its predecessor’s',

@@ -4,7 +4,7 @@
 export const BASE_LEASE_MS = 250
 /** A lease grows with the round trip to the coordinators, up to this length. */
 export const HIGH_LATENCY_LEASE_MS_MAX = 2_000
-/** The highest bound that an operator may set for delegations. The bound is added to a lease's length. */
+/** The longest delegation that an operator may allow. A lease is longer by the allowed time. */
 export const CACHE_DELEGATION_MS_MAX = 3_000
 /** No server states a longer lease. The manager assumes this length if it cannot read the stated one. */
 export const LEASE_MS_MAX = HIGH_LATENCY_LEASE_MS_MAX + CACHE_DELEGATION_MS_MAX
@@ -23,7 +23,7 @@ export interface PublishedLease {
 
 /**
  * The content of `/catenary/fences/<server>`, which the manager changes. The znode is never deleted, so its
- * version differs each time that the fence is raised.
+ * dataVersion differs each time that the fence is raised.
  */
 export interface LeaseFence {
   /** While the fence is raised, the server gets no lease. */

@@ -13,6 +13,7 @@ import { type CollectionRoot, encodeSortableNumber, MEMBER_KEY_TYPE_TAGS } from 
 
 /** The counters of a list's root. */
 export interface ListRootCounters {
+  /** How many items the list has. */
   readonly size: number
   /** The number of the first item. */
   readonly first: number

@@ -155,5 +155,6 @@ export function splitBatch<Message>(
   return parts
 }
 
+/** Cuts a client's batch into parts. Only its writes count towards their size. */
 export const splitClientBatch = (messages: readonly ClientToServerMessage[]) =>
   splitBatch(messages, (message) => (message.type === 'write' ? commandBytes(message.command) : 0))

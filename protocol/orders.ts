@@ -1,4 +1,4 @@
-/** The orders that operators give to the chain manager, and the notes that it writes for them. */
+/** The orders that operators give to the chain manager, and the manager's notes for operators. */
 import type { ChainId, Incarnation, ServerId } from './ids.ts'
 import type { SlotRange } from './slots.ts'
 
@@ -16,7 +16,7 @@ export interface ChainResetOrder {
  * An operator can drain a server, which removes it from all its chains. This type says when the server leaves
  * each chain.
  * - `once-replaced`: when the chain has enough members without it.
- * - `at-once`: as soon as another fit member is serving, without waiting for a replacement.
+ * - `at-once`: as soon as another member serves and can commit, without waiting for a replacement.
  */
 export type ServerDrainMode = 'once-replaced' | 'at-once'
 

@@ -1,6 +1,6 @@
 /**
- * The body of a packed hash or set. It begins with an index for binary search, which has two numbers for each
- * member: its position (a hash of its name, four bytes) and its start (its offset after the index, two
+ * The body of a packed hash or set. It begins with a table for binary search, which has two numbers for each
+ * member: its position (a hash of its name, four bytes) and its offset (from the end of the table, two
  * bytes). The members follow. Like the parts of a large collection, they are sorted by position and then by
  * name.
  *
@@ -9,8 +9,8 @@
  */
 import { MEMBER_NAME_HASH_BYTES } from './collections.ts'
 
-const START_BYTES = 2
-const INDEX_ENTRY_BYTES = MEMBER_NAME_HASH_BYTES + START_BYTES
+const OFFSET_BYTES = 2
+const TABLE_ROW_BYTES = MEMBER_NAME_HASH_BYTES + OFFSET_BYTES
 const CRLF_BYTES = 2
 const CR = 13
 const LF = 10
@@ -29,6 +29,7 @@ export interface PackedCollectionMember {
 /** The members in a body. The body is never modified: a change returns a new instance. */
 export class PackedCollectionMembers {
   readonly body: Uint8Array
+  /** The number of members. */
   readonly size: number
   readonly #hasValues: boolean
 
@@ -81,8 +82,8 @@ export class PackedCollectionMembers {
   startOf(index: number): number {
     const { body, size } = this
     if (index === size) return body.length
-    const at = index * INDEX_ENTRY_BYTES + MEMBER_NAME_HASH_BYTES
-    return size * INDEX_ENTRY_BYTES + (((body[at] ?? 0) << 8) | (body[at + 1] ?? 0))
+    const at = index * TABLE_ROW_BYTES + MEMBER_NAME_HASH_BYTES
+    return size * TABLE_ROW_BYTES + (((body[at] ?? 0) << 8) | (body[at + 1] ?? 0))
   }
 
   /** Returns where the bulk string of a member's name ends, and that of its value begins. */
@@ -97,7 +98,7 @@ export class PackedCollectionMembers {
   /** Returns the length that the body would have after a call of `with` with the same arguments. */
   bytesWith(found: number, { name, value }: PackedCollectionMember): number {
     const bytes = this.body.length + this.#bytesOf(name, value)
-    if (found < 0) return bytes + INDEX_ENTRY_BYTES
+    if (found < 0) return bytes + TABLE_ROW_BYTES
     const replacedBytes = this.startOf(found + 1) - this.startOf(found)
     return bytes - replacedBytes
   }
@@ -114,27 +115,27 @@ export class PackedCollectionMembers {
   /** Returns a copy in which `member`, if any, replaces the members from `from` to `to` (exclusive). */
   #spliced(from: number, to: number, member: PackedCollectionMember | null): PackedCollectionMembers {
     const old = this.body
-    const oldIndexBytes = this.size * INDEX_ENTRY_BYTES
+    const oldTableBytes = this.size * TABLE_ROW_BYTES
     const start = this.startOf(from)
     const end = this.startOf(to)
     const firstShifted = member === null ? from : from + 1
     const size = firstShifted + this.size - to
     const growth = (member === null ? 0 : this.#bytesOf(member.name, member.value)) - (end - start)
-    const body = new Uint8Array(size * INDEX_ENTRY_BYTES + old.length - oldIndexBytes + growth)
-    // Copy the index. The members after the replaced ones start `growth` bytes later.
-    body.set(old.subarray(0, from * INDEX_ENTRY_BYTES))
+    const body = new Uint8Array(size * TABLE_ROW_BYTES + old.length - oldTableBytes + growth)
+    // Copy the table. The members after the replaced ones start `growth` bytes later.
+    body.set(old.subarray(0, from * TABLE_ROW_BYTES))
     for (let i = to; i < this.size; i++)
-      writeIndexEntry(
+      writeTableRow(
         body,
         firstShifted + i - to,
         this.#positionAt(i),
-        this.startOf(i) - oldIndexBytes + growth,
+        this.startOf(i) - oldTableBytes + growth,
       )
     // Copy the members, and put the new one between them.
-    body.set(old.subarray(oldIndexBytes, start), size * INDEX_ENTRY_BYTES)
-    let at = size * INDEX_ENTRY_BYTES + start - oldIndexBytes
+    body.set(old.subarray(oldTableBytes, start), size * TABLE_ROW_BYTES)
+    let at = size * TABLE_ROW_BYTES + start - oldTableBytes
     if (member !== null) {
-      writeIndexEntry(body, from, member.position, start - oldIndexBytes)
+      writeTableRow(body, from, member.position, start - oldTableBytes)
       at = writeBulk(body, at, member.name)
       if (this.#hasValues) at = writeBulk(body, at, member.value)
     }
@@ -148,7 +149,7 @@ export class PackedCollectionMembers {
 
   #positionAt(index: number): number {
     const { body } = this
-    const at = index * INDEX_ENTRY_BYTES
+    const at = index * TABLE_ROW_BYTES
     const low = ((body[at + 1] ?? 0) << 16) | ((body[at + 2] ?? 0) << 8) | (body[at + 3] ?? 0)
     return (body[at] ?? 0) * 2 ** 24 + low
   }
@@ -175,11 +176,11 @@ function contentAt(body: Uint8Array, at: number): number {
 
 const bulkBytes = (length: number): number => '$'.length + String(length).length + length + 2 * CRLF_BYTES
 
-function writeIndexEntry(body: Uint8Array, index: number, position: number, start: number): void {
-  const at = index * INDEX_ENTRY_BYTES
+function writeTableRow(body: Uint8Array, index: number, position: number, offset: number): void {
+  const at = index * TABLE_ROW_BYTES
   for (let i = 0; i < MEMBER_NAME_HASH_BYTES; i++) body[at + i] = position >>> (24 - 8 * i)
-  body[at + MEMBER_NAME_HASH_BYTES] = start >>> 8
-  body[at + MEMBER_NAME_HASH_BYTES + 1] = start
+  body[at + MEMBER_NAME_HASH_BYTES] = offset >>> 8
+  body[at + MEMBER_NAME_HASH_BYTES + 1] = offset
 }
 
 /** Writes a bulk string at `start`, and returns the offset that follows it. */

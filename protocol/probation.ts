@@ -18,8 +18,9 @@ export interface ServerDemotionRecord {
   /** Whether the probation has ended. The record is kept for a while, to make the next probation longer. */
   readonly isOver: boolean
   /**
-   * The number of consecutive demotions, including this one, after which a slow or hung member soon looked
-   * healthy. It is absent if this server did not recover that soon. Release 0.4.0 ignores it.
+   * How many slow or hung members of this chain in a row, including this one, looked healthy soon after their
+   * demotion. That suggests that replacing them gains nothing. It is absent if this server did not recover
+   * that soon. Release 0.4.0 ignores it.
    */
   readonly streak?: number
   /**

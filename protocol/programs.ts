@@ -46,6 +46,7 @@ const writer = new FieldWriter()
 
 /** The flags of a program. One byte holds the version of the Redis protocol, and one bit for each boolean. */
 export interface ProgramFlags {
+  /** The version of the Redis protocol (RESP) in which the replies are encoded. */
   readonly protocol: 2 | 3
   /** Whether the answer names the keys that were read and changed. */
   readonly reportsKeys?: boolean
@@ -71,6 +72,7 @@ const MAY_END_EARLY = 0b10000
  * Encodes requests as the call of a program.
  *
  * @param options.keys - all keys that the requests declare. They must belong to one chain.
+ * @param options.watched - no command is run if one of these keys has changed since its WATCH.
  * @param options.grants - the user's access grants, if a Redis listener makes the call. Without them, the
  * program cannot publish messages.
  */
@@ -154,7 +156,7 @@ export function readProgramAccessGrants(reader: FieldReader): readonly AccessGra
   if (reader.done) return null
   return reader.list((from) => {
     const role = ROLES[from.byte()]
-    if (role === undefined) throw new CodecError('a right without a known role')
+    if (role === undefined) throw new CodecError('an access grant has an unknown role')
     return { role, prefix: from.key() }
   })
 }
@@ -167,6 +169,7 @@ const KIND = {
   watchedKeyChanged: 0,
   /** The end offset of each reply follows, and then all replies. */
   replies: 1,
+  /** The rest is the reason for the refusal. */
   refused: 2,
   /** The rest is the reply to the only request, so it needs no offsets. */
   singleReply: 3,

@@ -1,17 +1,18 @@
 /**
  * The list of replication protocols and their traits. The manager, the servers, the command line and the
- * simulator look up traits here, and never compare a protocol's name. The list is data only, because every
- * process imports it. The code of the protocols is in workbench/protocols/.
+ * simulator look up traits here. The list is data only, because every process imports it. The code of the
+ * chain protocols is in chain/, and that of the others is in workbench/protocols/.
  */
 import type { ChangefeedCommand, Expiry, ReadCommand, WriteCommand } from './commands.ts'
+import { NEVER_EXPIRES } from './ids.ts'
 
 export interface ReplicationProtocolTraits {
   /** A description of the protocol in a few words. */
   readonly summary: string
   /**
    * Which members accept writes. `head` means that only one member does: a chain's head, a primary, or Raft's
-   * leader. The replicas list that member first. `any` means that the protocol has no leader,
-   * and so no common log: clients spread their writes, open no session, and never repeat a write.
+   * leader. The replicas list that member first. `any` means that the protocol has no leader, and so no
+   * common log: clients spread their writes, open no session, and never repeat a write.
    */
   readonly writers: MembersAcceptingWrites
   readonly readers: MembersServingStrongReads
@@ -228,7 +229,7 @@ export function findUnsupportedFeature(
 }
 
 const setsTimeToLive = (expiry: Expiry): boolean =>
-  expiry.type === 'span' || (expiry.type === 'set' && expiry.atWallMs !== 0)
+  expiry.type === 'span' || (expiry.type === 'set' && expiry.atWallMs !== NEVER_EXPIRES)
 
 /** Explanations for error messages, because users do not know the internal names of these features. */
 const FEATURE_DESCRIPTIONS: Partial<Record<ReplicationFeature, string>> = {

@@ -76,7 +76,7 @@ export interface UserDirectory {
    * Registers a callback for changes of a user. `grants` means that the user's rights have changed. `gone`
    * means that the user was removed, or that this principal's password is no longer valid.
    */
-  onChange?(listener: (principal: Principal, change: 'grants' | 'gone') => void): () => void
+  onChange?(callback: (principal: Principal, change: 'grants' | 'gone') => void): () => void
 }
 
 /**
@@ -131,7 +131,7 @@ const CLIENT_FINAL = /^(c=([^,]+),r=([^,]+)),p=([^,]+)$/
 const encoder = new TextEncoder()
 const utf8 = (text: string): Uint8Array => encoder.encode(text)
 
-/** The data that a proof covers in addition to SCRAM's own messages. Both are null in plain SCRAM. */
+/** The data that a proof covers besides SCRAM's own messages. Without channel binding, both are null. */
 interface Bindings {
   /**
    * Data that both sides have exchanged before the login, or null. The proof covers it (channel binding), so
@@ -162,13 +162,13 @@ const bindingText = (bindings: Bindings): string =>
 
 interface ScramOptions extends Bindings {
   readonly primitives: ScramCrypto
-  /** Whether this side of the connection has TLS. Default: that is not known, and not checked. */
+  /** Whether this side of the connection has TLS. If absent, `PLAIN_NONCE_PREFIX` is not used. */
   readonly isEncrypted?: boolean
   /** SCRAM's nonce. Only tests set it. Default: a random one. */
   readonly nonce?: string
 }
 
-/** Creates the record of a password from its derived key. */
+/** Creates the record of a password from `salted`, the key that PBKDF2 has derived from it. */
 export function createScramPasswordRecord(
   primitives: ScramCrypto,
   {
@@ -237,7 +237,10 @@ export class ScramClient {
     return { salt, iterations }
   }
 
-  /** @param salted - PBKDF2-HMAC-SHA-256 of the password, 32 bytes. */
+  /**
+   * Returns the client's final message, which contains the proof.
+   * @param salted - PBKDF2-HMAC-SHA-256 of the password, 32 bytes.
+   */
   proof(salted: Uint8Array): string {
     const primitives = this.#primitives
     const clientKey = primitives.hmac(salted, utf8('Client Key'))
@@ -266,7 +269,10 @@ export class ScramClient {
   }
 }
 
-/** The server's decision. */
+/**
+ * The server's decision. `text` is its final message to the client. `reason` continues a sentence that begins
+ * with the client, and is not sent.
+ */
 export type ScramVerdict =
   | { readonly type: 'proved'; readonly principal: Principal; readonly text: string }
   | { readonly type: 'refused'; readonly code: ScramRefusalCode; readonly reason: string }
@@ -287,6 +293,7 @@ export class ScramServer {
   /** The record whose salt the challenge has named. */
   #record: ScramPasswordRecord | null = null
   #bindingText = ''
+  /** The client's first message without its header. */
   #firstBare = ''
   #challenge = ''
   #wholeNonce = ''

@@ -40,7 +40,9 @@ export const scrubRangeSchema = v.variant('type', [
 /** One member's summary of a range. `last` is null if the range is empty. */
 export type ScrubSummary = SchemaOutput<typeof scrubSummarySchema>
 export const scrubSummarySchema = v.object({
+  /** The number of rows in the range. */
   count: countSchema,
+  /** A hash of those rows. Members with equal rows have equal digests. */
   digest: countSchema,
   last: v.nullable(rowIdSchema),
   /** The version of the last row. It is 0 in the expiry index. */
@@ -126,6 +128,7 @@ export const scrubProgressSchema = v.object({
   stale: v.exactOptional(v.array(v.object({ server: serverIdSchema, text: v.string() }))),
   /** The members that may be wrong in rows that did not fit into `differences`. */
   unlisted: v.exactOptional(v.array(serverIdSchema)),
+  /** The ranges of keys that the members refuse as a whole. */
   refusedRanges: v.exactOptional(v.array(refusedRangeSchema)),
   /**
    * The seq from which all members refuse the listed keys. A mirror or a slot move from before that seq
@@ -195,11 +198,12 @@ const WITHOUT = ' without '
  * Returns an order by which the operator also gives up the rows of a server that is gone.
  *
  * An order is one string: `<id>`, or `<id> without <server>`. The format must stay, because the command line
- * and the servers may run different releases. Servers of 0.4.0 take
- * the string as an id and report it back, so the command still recognises its scrub.
+ * and the servers may run different releases. Servers of 0.4.0 take the string as an id and report it back,
+ * so the command still recognises its scrub.
  */
 export const orderWithout = (id: string, server: string): string => id + WITHOUT + server
 
+/** Returns the server that `orderWithout` has put into an order, or null if the order names none. */
 export function serverGivenUpBy(order: string): ServerId | null {
   const [, server] = order.split(WITHOUT)
   return server === undefined ? null : asServerId(server)

@@ -16,14 +16,15 @@ const TOO_FEW_SERVERS_NOTE = new RegExp(
   `^c\\d+ (${WAITS_FOR} \\d+ servers ${TO_REGISTER}|${SHORTAGE}${NO_SPARE_SERVER})`,
 )
 
+/** Returns a note such as "c0 is 1 short of 3 members; there is no spare server". */
 export const shortageNote = (
   chain: ChainId,
   { missing, wanted, why }: { readonly missing: number; readonly wanted: number; readonly why: string },
 ): string => `${chain} is ${missing} ${SHORT_OF} ${wanted} ${MEMBERS}${why}`
 
-/** @param missing - describes the servers that a new chain needs, such as "3 servers". */
-export const awaitedServersNote = (chain: ChainId, missing: string): string =>
-  `${chain} ${WAITS_FOR} ${missing} ${TO_REGISTER}`
+/** @param servers - describes the servers that a new chain needs, such as "3 servers". */
+export const awaitedServersNote = (chain: ChainId, servers: string): string =>
+  `${chain} ${WAITS_FOR} ${servers} ${TO_REGISTER}`
 
 export const isShortageNote = (note: string): boolean => SHORTAGE_NOTE.test(note)
 

@@ -15,7 +15,8 @@ export interface ScoredMember {
 }
 
 export const SCORE_BYTES = 8
-export const MEMBER_NAME_OFFSET = SCORE_BYTES + 2
+const NAME_LENGTH_BYTES = 2
+export const MEMBER_NAME_OFFSET = SCORE_BYTES + NAME_LENGTH_BYTES
 export const TREE_NODE_ID_BYTES = 6
 export const SUBTREE_SIZE_BYTES = 4
 /** The letter in the keys of nodes. */

@@ -20,7 +20,7 @@ export type SpaceLevel = (typeof SPACE_LEVELS)[number]
 export const isSpaceAtOrBelow = (level: SpaceLevel, bound: SpaceLevel): boolean =>
   SPACE_LEVELS.indexOf(level) >= SPACE_LEVELS.indexOf(bound)
 
-/** A member that is low on space leaves its chain if this many others have ample room. */
+/** A member whose disk is full leaves its chain if at least this many others have ample room. */
 export const AMPLE_MEMBERS_TO_LEAVE = 2
 
 /** The limits that one member's disk sets for the writes of a chain. A member with a large disk has none. */

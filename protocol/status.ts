@@ -52,7 +52,7 @@ const replicaStatusSchema = v.object({
    */
   sessions: number,
   waitingReads: number,
-  /** Counts since the process started. */
+  /** Counts since the process started. `barrierReads` counts the reads that a barrier served, and so on. */
   counters: v.object({
     writes: number,
     localReads: optional(number),
@@ -66,8 +66,11 @@ const replicaStatusSchema = v.object({
   }),
 
   // Only for replication protocols that put all writes into one ordered log.
+  /** The seq of the newest entry. */
   last: optional(number),
+  /** The seq of the newest entry that is durable at this replica. */
   durable: optional(number),
+  /** The commit point. */
   commit: optional(number),
   /** Number of entries that wait for their commit. */
   dirty: optional(number),
@@ -80,11 +83,18 @@ const replicaStatusSchema = v.object({
   leaseMs: optional(number),
 
   // Only for chain replication and for primary/backup replication.
+  /** The chain's joiner, or null. */
   joining: optional(v.nullable(serverIncarnationSchema)),
+  /** Whether the configuration marks this member as leaving the chain. */
   leaving: optional(flag),
+  /** The highest seq that is durable at all members before this one. */
   upstreamDurable: optional(number),
-  /** The replica's successor. `lag` is the number of entries that it is not yet known to have. */
+  /**
+   * The replica's successor. `lag` is the number of entries that it is not yet known to have. `hopMs` is the
+   * average round trip to it.
+   */
   successor: optional(v.nullable(v.object({ server: serverIdSchema, lag: number, hopMs: number }))),
+  /** The replica's predecessor. `linked` is true once the handshake with it is complete. */
   predecessor: optional(v.nullable(v.object({ server: serverIdSchema, linked: flag }))),
   /** The predecessor or successor with which replication has stalled, or null. */
   suspects: optional(v.nullable(serverIdSchema)),
@@ -151,6 +161,7 @@ const scrubStatusSchema = v.object({
 export type HostedReplicaStatus = SchemaOutput<typeof hostedReplicaSchema>
 const hostedReplicaSchema = v.object({
   ...replicaStatusSchema.entries,
+  /** Whether the server's disk has data of the chain. */
   holdsData: flag,
   /**
    * The last epoch in which this server was a member of the chain, according to the data on its disk. It is 0
@@ -258,7 +269,7 @@ export const dataServerStatusSchema = v.object({
   /** Whether the server is registered, and connected to a coordinator of its cluster. */
   hearsCoordinators: flag,
   /** Says what the server cannot reach, if it refuses clients for that reason. Otherwise null. */
-  cutOff: v.optional(v.nullable(v.string())),
+  cutOff: v.optional(v.nullable(text)),
   /**
    * The time left on the server's lease, which lets it answer strong reads by itself. It is 0 if the server
    * has no lease, which is normal while it has no readers.
@@ -268,6 +279,7 @@ export const dataServerStatusSchema = v.object({
    * The time that was left on the lease when it was last renewed. It is negative if the lease had expired.
    */
   leaseMarginMs: number,
+  /** How often the lease had expired when it was renewed, since the process started. */
   leaseExpiries: number,
 
   /** The time on the server's wall clock. Keys expire by the clock of their chain's head. */
@@ -280,6 +292,7 @@ export const dataServerStatusSchema = v.object({
   /** Number of records of the log that a power cut would lose. */
   unsyncedRecords: number,
   disk: v.nullable(diskSpaceSchema),
+  /** Whether the disk has no room for another chain. */
   isFull: flag,
   space: optional(v.nullable(spaceStatusSchema)),
   damage: optional(damageStatusSchema),

@@ -39,6 +39,7 @@ export const TRANSPORT_LIMITS: TransportLimits = {
  * order. When it breaks, all payloads in flight may be lost. Nothing is ever reordered or duplicated.
  */
 export interface Transport {
+  /** The name of this node. */
   readonly self: string
   /**
    * Queues one payload, which the caller must not modify afterwards. Everything queued for one peer in one
@@ -138,8 +139,8 @@ export interface TransportEvents {
    */
   onRefused?(peer: string, reason: string, code: HandshakeRefusal, isProved?: boolean): void
   /**
-   * This peer has refused a user's password, and `onRefused` follows. None of the payloads that have waited for
-   * the login was sent, and none will be.
+   * This peer has refused a user's password, and `onRefused` follows. None of the payloads that have waited
+   * for the login was sent, and none will be.
    */
   onLoginRefused?(peer: string, reason: string): void
   /**

@@ -36,12 +36,12 @@ export function checkBoundPorts({ ports }: Binding, advertised: readonly number[
 }
 
 /**
- * The default distance between the first and the second Redis port. Redis Cluster uses the same offset for
- * its cluster bus, so firewalls often allow that port already.
+ * The default distance between `--redis-port` and `--redis-replica-port`. Redis Cluster uses the same offset
+ * for its cluster bus, so firewalls often allow that port already.
  */
 const REPLICA_PORT_OFFSET = 10_000
 
-/** Returns the default for the second Redis port, given the first. Port 0 means a free port for both. */
+/** Returns the default of `--redis-replica-port`, given `--redis-port`. Port 0 means a free port for both. */
 export const replicaPortFor = (port: number): number => {
   if (port === 0) return 0
   return port + REPLICA_PORT_OFFSET <= PORT_MAX ? port + REPLICA_PORT_OFFSET : port - REPLICA_PORT_OFFSET

@@ -24,6 +24,7 @@ const challengeSchema = v.object({
 
 interface ServerCopy {
   readonly server: string
+  /** An id that differs between copies of the server's data directory. */
   readonly copyId: string
 }
 
@@ -48,9 +49,9 @@ export async function findRunningOriginal(
     if (registered?.copyId === undefined || registered.copyId === copyId) return null
     // Read the challenge only after we have written it, so that an answer to an old one does not count.
     const challengeZnode = challengedCopyId === registered.copyId ? await readIfExists(client, path) : null
-    const pending = challengeZnode && parseChallenge(challengeZnode.data)
-    if (pending?.original === registered.copyId) {
-      if (pending.isAnswered) return registered
+    const written = challengeZnode && parseChallenge(challengeZnode.data)
+    if (written?.original === registered.copyId) {
+      if (written.isAnswered) return registered
       continue
     }
     const challenge: Challenge = { host, original: registered.copyId, isAnswered: false }
@@ -60,7 +61,10 @@ export async function findRunningOriginal(
   }
 }
 
-/** Answers the challenges to this server for as long as the session lasts. */
+/**
+ * Answers the challenges to this server for as long as the session lasts.
+ * @param onClone - called after each answer, with the host of the clone.
+ */
 export function answerCloneChallenges(
   client: CoordinatorClient,
   { server, copyId }: ServerCopy,

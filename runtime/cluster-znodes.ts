@@ -55,7 +55,7 @@ export const CLUSTER_ROOT_PATH = '/catenary'
 export const CLUSTER_ZNODE_PATHS = {
   cluster: '/catenary/cluster',
   servers: '/catenary/servers',
-  incarnations: '/catenary/lives',
+  incarnations: '/catenary/lives', // an older word for incarnations, which existing trees use
   health: '/catenary/health',
   leases: '/catenary/leases',
   fences: '/catenary/fences',
@@ -98,6 +98,7 @@ export const chainResetOrderPath = (chain: string) => `${chainConfigPath(chain)}
 
 /** An operator's order to change a chain's head is a znode. Its name is this prefix plus the chain's id. */
 const HEAD_ORDER_PREFIX = 'head-'
+/** The name of an order to end a server's probation is this prefix plus the server's id. */
 const LIFT_ORDER_PREFIX = 'lift-'
 const BALANCE_ORDER = 'balance'
 export const BALANCE_ORDER_PATH = `${CLUSTER_ZNODE_PATHS.orders}/${BALANCE_ORDER}`
@@ -199,7 +200,7 @@ const registrationSchema: Schema<ServerRegistration> = lenientObjectSchema({
   protocolVersion: optionalIfValid(countSchema),
 })
 
-/** Parses `/catenary/servers/<id>`. Returns null if it is not a valid registration. */
+/** Parses `/catenary/servers/<server>`. Returns null if it is not a valid registration. */
 export const serverRegistrationFromJson = (json: string): ServerRegistration | null =>
   parseJsonWithSchema(registrationSchema, json)
 
@@ -226,7 +227,7 @@ export const clusterOptionsFromJson = (json: string): ClusterOptions | null =>
 export const clusterIdInZnodeData = (data: Uint8Array | null): string | null =>
   (data && clusterOptionsFromJson(new TextDecoder().decode(data))?.clusterId) ?? null
 
-const reportSchema: Schema<ReplicaReport> = lenientObjectSchema({
+const replicaReportSchema: Schema<ReplicaReport> = lenientObjectSchema({
   server: anyServerIdSchema,
   incarnation: incarnationSchema,
   epoch: epochSchema,
@@ -244,17 +245,18 @@ const reportSchema: Schema<ReplicaReport> = lenientObjectSchema({
   caughtUp: optionalIfValid(countSchema),
 })
 
-/** Parses `/catenary/chains/<id>/synced/<server>`. Returns null if it is not a valid report. */
+/** Parses `/catenary/chains/<chain>/synced/<server>`. Returns null if it is not a valid report. */
 export const replicaReportFromJson = (json: string): ReplicaReport | null =>
-  parseJsonWithSchema(reportSchema, json)
+  parseJsonWithSchema(replicaReportSchema, json)
 
 /** Parses `/catenary/health/<server>`. Returns null if it is not a valid report. */
 export const healthReportFromJson = (json: string): HealthReport | null =>
   parseJsonWithSchema(healthReportSchema, json)
 
 /**
- * The range of a floor for zxids: a clock in microseconds between the years 2001 and 2096. So a zxid stays far
- * below 2^52, and fits into a JavaScript number and into the version of `/zookeeper/config`.
+ * The range of the zxid floor, to which the zxids skip after a restore (coordinator/process/zxid-floor.ts).
+ * It is a time in microseconds between the years 2001 and 2096. So a zxid stays below 2^52, and fits into a
+ * JavaScript number and into the version of `/zookeeper/config`.
  */
 export const ZXID_FLOOR_MIN = 1e15
 const ZXID_FLOOR_MAX = 4e15
@@ -266,8 +268,10 @@ export function zxidFloorFromText(text: string): number | null {
 }
 
 const FORCE = 'force'
-export const drainOrderToZnodeData = (order: ServerDrainMode): string | null =>
-  order === 'at-once' ? FORCE : null
+
+/** Encodes `/catenary/drain/<server>`. Null means a znode without data. */
+export const drainOrderToZnodeData = (mode: ServerDrainMode): string | null =>
+  mode === 'at-once' ? FORCE : null
 
 /**
  * Parses `/catenary/drain/<server>`, an operator's order that a server leave all its chains. With the content
@@ -281,7 +285,7 @@ const resetSchema = v.object({
   incarnation: v.fallback(v.nullable(incarnationSchema), null),
 })
 
-/** Parses `/catenary/chains/<id>/reset`. Returns null if it is not a valid order. */
+/** Parses `/catenary/chains/<chain>/reset`. Returns null if it is not a valid order. */
 export const chainResetOrderFromJson = (json: string): ChainResetOrder | null =>
   parseJsonWithSchema(resetSchema, json)
 
@@ -320,7 +324,10 @@ const notesSchema = lenientArraySchema(
 export const chainStatusNotesFromJson = (json: string): ChainStatusNote[] =>
   parseJsonWithSchema(notesSchema, json) ?? []
 
-/** Encodes `/catenary/probations`. If there are too many, the last ones are kept. */
+/**
+ * Encodes `/catenary/probations`: the records of demoted servers, which say how long each must stay out. If
+ * there are too many, the last ones are kept.
+ */
 export const serverProbationsToJson = (probations: readonly ServerDemotionRecord[]): string =>
   JSON.stringify(probations.slice(-LIST_ITEMS_MAX))
 

@@ -26,6 +26,7 @@ export function fromBase64(text: string): Buffer | null {
 export const isExpiryOnlyChange = ({ type, field }: Change): boolean =>
   type !== null && type !== 'string' && field === null
 
+/** Returns the JSON form of a change. `keysOnly` leaves out the value. */
 export function keyChangeToJson(change: Change, { keysOnly = false } = {}): Record<string, unknown> {
   const { chain, seq, keyBytes, fieldBytes, type, value, snapshot, expiresAt } = change
   const showsValue = value !== null && !keysOnly && !isExpiryOnlyChange(change)
@@ -42,6 +43,7 @@ export function keyChangeToJson(change: Change, { keysOnly = false } = {}): Reco
   }
 }
 
+/** Returns the JSON form of a read's result. `keysOnly` leaves out `value` and `committed`. */
 export function storedValueToJson(
   stored: StoredValue | null,
   { keysOnly = false } = {},

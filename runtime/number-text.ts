@@ -29,7 +29,7 @@ export function formatFactor(ratio: number): string {
   return `${threeDigits(ratio)}×`
 }
 
-/** Formats a size. Returns an empty string for null, which means not measured. */
+/** Formats a size in powers of 1000, such as `1.50 kB`. Null means not measured, and gives an empty string. */
 export function formatDecimalBytes(bytes: number | null): string {
   if (bytes === null) return ''
   if (bytes >= 1e6) return `${threeDigits(bytes / 1e6)} MB`
@@ -42,7 +42,7 @@ function threeDigits(value: number): string {
   return value.toFixed(value >= 10 ? 1 : 2)
 }
 
-/** Formats a size: `48 KiB`, `595.2 MiB`, `1.5 GiB`. */
+/** Formats a size in powers of 1024: `48 KiB`, `595.2 MiB`, `1.5 GiB`. */
 export function formatBinaryBytes(bytes: number): string {
   if (bytes < 1024 ** 2) return `${Math.round(bytes / 1024)} KiB`
   return bytes < 1024 ** 3 ? `${(bytes / 1024 ** 2).toFixed(1)} MiB` : `${(bytes / 1024 ** 3).toFixed(1)} GiB`

@@ -1,6 +1,7 @@
 /**
- * The standard output and error of a server. Their reader may be gone or stuck, and their disk may be full.
- * None of that may end or delay the server, so lines that cannot be written are dropped and counted.
+ * The standard output and error of a server, or of any other process that runs until it is stopped. Their
+ * reader may be gone or stuck, and their disk may be full. None of that may end or delay the process, so lines
+ * that cannot be written are dropped and counted.
  */
 import { escapeOutput } from '../protocol/escape-text.ts'
 
@@ -27,7 +28,7 @@ export class LossyOutput {
   constructor(stream: NodeJS.WriteStream) {
     this.#stream = stream
     // The CLI listens for errors, to end the process when the reader is gone. A server must keep running, so
-    // remove that listener. The callback of `write` handles errors instead.
+    // remove that handler. The callback of `write` handles errors instead.
     stream.removeAllListeners('error').on('error', () => {})
     // Node.js writes to a terminal synchronously, so Ctrl-S would block the server. Only a private method can
     // change that.

@@ -47,8 +47,8 @@ function buildCode(format, extension) {
 }
 
 /**
- * Replaces the getters by which a shared CommonJS file exports its names to the others. They take kilobytes,
- * and only a variable that changes would need one.
+ * Turns the getters by which a shared CommonJS file exports its names into plain assignments. The getters take
+ * kilobytes, and only a variable that changes would need one.
  */
 function withPlainExports(code) {
   const getter =

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { filesBelow, readArguments, SOURCE_FOLDERS } from './source-files.mjs'
 
 /** The last file that the compiler writes. Its modification time is taken as the time of the build. */
-const STAMP = 'dist/.tsbuildinfo'
+const BUILD_INFO = 'dist/.tsbuildinfo'
 /** Folders with programs that only this project's developers run. */
 const TOOL_FOLDERS = ['test/bench', 'test/explore', 'test/fuzz', 'test/mutants', 'test/torture']
 const PAGE_SOURCE = 'workbench/learn/page/index.html'
@@ -21,10 +21,10 @@ if (reason !== null) {
 }
 
 function whyBuild() {
-  if (!existsSync(join(root, STAMP))) return 'there is no dist/ yet'
+  if (!existsSync(join(root, BUILD_INFO))) return 'there is no dist/ yet'
   if (existsSync(join(root, PAGE_SOURCE)) && !PAGES.every((page) => existsSync(join(root, page))))
     return 'there is no page yet'
-  const built = statSync(join(root, STAMP)).mtimeMs
+  const built = statSync(join(root, BUILD_INFO)).mtimeMs
   const inputs = ['package.json', 'tsconfig.json', 'tsconfig.build.json'].filter((path) =>
     existsSync(join(root, path)),
   )
@@ -35,16 +35,16 @@ function whyBuild() {
 }
 
 /**
- * Builds, and sets the stamp's time explicitly. The compiler does not touch the stamp if nothing changed, and
- * updates it even after errors.
+ * Builds, and returns the exit status. It sets the time of `BUILD_INFO` to now, or to 1970 after a failure,
+ * because the compiler does not touch that file if nothing changed, and updates it even after errors.
  */
 function build() {
   const { status, error } = spawnSync('npm', ['run', '--silent', 'build'], {
     cwd: root,
-    stdio: ['ignore', 2, 2],
+    stdio: ['ignore', 2, 2], // all output goes to stderr, so that stdout stays free for the next command
   })
   if (error) console.error(`cannot run npm: ${error.message}`)
   const time = status === 0 ? new Date() : new Date(0)
-  if (existsSync(join(root, STAMP))) utimesSync(join(root, STAMP), time, time)
+  if (existsSync(join(root, BUILD_INFO))) utimesSync(join(root, BUILD_INFO), time, time)
   return status ?? 1
 }

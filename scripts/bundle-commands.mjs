@@ -62,6 +62,7 @@ await build({
   output: { dir: 'dist/bundle', cleanDir: true, chunkFileNames: '[name].js', comments: { jsdoc: false } },
 })
 
+/** Returns the licence texts of the npm packages that these paths belong to. */
 function licensesOf(modules) {
   const packages = new Set(
     modules.flatMap((path) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? []),

@@ -25,7 +25,7 @@ report({ name: 'invariants', checked: `${table?.size ?? 0} names`, offences })
 /** Reads the `INVARIANTS` object literal. Returns the statement and the line of each invariant, by name. */
 function readTable() {
   if (!existsSync(join(root, TABLE)))
-    return missing(TABLE, 'there is no such file; it exports the table INVARIANTS')
+    return offendAsMissing(TABLE, 'there is no such file; it exports the table INVARIANTS')
   const { visit, lineOf } = syntaxOf(TABLE, readSource(root, TABLE))
   let literal
   visit({
@@ -33,7 +33,7 @@ function readTable() {
       if (id.name === 'INVARIANTS') literal = init?.expression ?? init // unwraps the `as const`
     },
   })
-  if (literal?.type !== 'ObjectExpression') return missing(TABLE, 'found no `INVARIANTS = {`')
+  if (literal?.type !== 'ObjectExpression') return offendAsMissing(TABLE, 'found no `INVARIANTS = {`')
   const entries = new Map()
   for (const { key, value } of literal.properties) {
     const [name, statement, line] = [key.name ?? key.value, textOf(value), lineOf(key)]
@@ -56,7 +56,7 @@ function textOf({ type, value, left, right }) {
 
 function checkPage(invariants) {
   if (!existsSync(join(root, PAGE))) {
-    return missing(
+    return offendAsMissing(
       PAGE,
       `there is no such file; it needs a section "## Name" for each of: ${[...invariants.keys()].join(', ')}`,
     )
@@ -84,23 +84,23 @@ function checkPage(invariants) {
   }
 }
 
-/** The page's `##` sections: name, first paragraph, and the files that they mention in backticks. */
+/** Returns the page's `##` sections: name, first paragraph (`opening`), and the files named in backticks. */
 function readSections(markdown) {
   const sections = []
   const mention = new RegExp(`\`((?:${[...SOURCE_FOLDERS, 'test'].join('|')})/[\\w./-]+\\.\\w+)\``, 'g')
-  let fenced = false
+  let isInCodeBlock = false
   markdown.split('\n').forEach((text, i) => {
-    if (text.startsWith('```')) fenced = !fenced
-    if (fenced) return
+    if (text.startsWith('```')) isInCodeBlock = !isInCodeBlock
+    if (isInCodeBlock) return
     const heading = /^##\s+(.*?)\s*$/.exec(text)
     if (heading !== null) {
-      sections.push({ name: heading[1], line: i + 1, opening: '', opened: false, mentions: [] })
+      sections.push({ name: heading[1], line: i + 1, opening: '', hasOpeningEnded: false, mentions: [] })
       return
     }
     const section = sections.at(-1)
     if (section === undefined) return
-    if (text.trim() === '') section.opened ||= section.opening !== ''
-    else if (!section.opened) section.opening = `${section.opening} ${text.trim()}`.trim()
+    if (text.trim() === '') section.hasOpeningEnded ||= section.opening !== ''
+    else if (!section.hasOpeningEnded) section.opening = `${section.opening} ${text.trim()}`.trim()
     for (const [, path] of text.matchAll(mention)) section.mentions.push({ path, line: i + 1 })
   })
   return sections
@@ -125,15 +125,15 @@ function normalized(text) {
  * `invariant('Name', ...)`. A name in a comment does not count.
  */
 function checkAsserted(invariants) {
-  const said = new Set()
+  const literals = new Set()
   for (const folder of SOURCE_FOLDERS) {
     for (const path of filesBelow({ root, folder, matches: /\.ts$/ })) {
       if (path === TABLE) continue
-      syntaxOf(path, readSource(root, path)).visit({ Literal: ({ value }) => said.add(value) })
+      syntaxOf(path, readSource(root, path)).visit({ Literal: ({ value }) => literals.add(value) })
     }
   }
   for (const [name, { line }] of invariants) {
-    if (!said.has(name))
+    if (!literals.has(name))
       offend(
         TABLE,
         line,
@@ -153,7 +153,8 @@ function checkTested(invariants) {
   }
 }
 
-function missing(path, what) {
+/** Records that a file or its table is missing. Returns null, which the caller passes on. */
+function offendAsMissing(path, what) {
   offend(path, 1, what)
   return null
 }

@@ -1,10 +1,10 @@
-// Checks the structure that docs/internals/ARCHITECTURE.md describes: imports point one way, cores are pure, and each
-// file is named for one concept. It also reports long files and functions.
+// Checks the structure that docs/internals/ARCHITECTURE.md describes: imports point one way, cores are pure,
+// and each file is named for one concept. It also reports long files and functions.
 // Usage: node scripts/check-layers.mjs [--root <folder>]
 
 import { isBuiltin } from 'node:module'
 import { posix } from 'node:path'
-import { impureWords } from './purity.mjs'
+import { findImpureUses } from './purity.mjs'
 import { filesBelow, readArguments, readSource, report } from './source-files.mjs'
 import { importsOf, syntaxOf } from './syntax.mjs'
 
@@ -60,8 +60,8 @@ const MAY_IMPORT = {
 const WHY = {
   'runtime workbench/sim': 'what is deployed must not depend on what tests it',
   'server/data server/redis': 'server/node/ puts a server and its Redis listener together',
-  'chain coordinator': 'the two planes meet only in the server',
-  'coordinator chain': 'the two planes meet only in the server',
+  'chain coordinator': 'the chains and the coordinators meet only in server/',
+  'coordinator chain': 'the chains and the coordinators meet only in server/',
 }
 
 /** The rest of `chain/` is its core, which may call the extensions only through hooks. */
@@ -137,13 +137,13 @@ const USES_NODE = {
  * Folders in which a variable may be named `process`, because there it can mean a simulated process and not
  * the global of Node.js.
  */
-const SIMULATED = ['workbench']
+const WITH_SIMULATED_PROCESSES = ['workbench']
 
 /**
  * The script prints a notice for a file or function with more lines than this, not counting comments. A
  * notice does not fail the check.
  */
-const LINES_NOTICED = { file: 500, function: 70 }
+const LINES_WITHOUT_NOTICE_MAX = { file: 500, function: 70 }
 const KEBAB_FOLDER = /^[a-z0-9]+(-[a-z0-9]+)*$/
 const KEBAB_FILE = /^[a-z0-9]+(-[a-z0-9]+)*(\.[a-z0-9]+(-[a-z0-9]+)*)*$/
 const CODE = /\.(ts|mts|cts|tsx|js|mjs|cjs)$/
@@ -154,7 +154,7 @@ const offences = []
 const sources = readSources()
 
 for (const source of sources.values()) {
-  checkShape(source)
+  checkPath(source)
   if (source.folder !== 'test') noticeLengths(source)
   for (const edge of source.edges) checkEdge(source, edge)
 }
@@ -191,12 +191,13 @@ function resolve(from, specifier) {
   return specifier.startsWith('.') ? posix.join(posix.dirname(from), specifier) : null
 }
 
-function checkShape({ path, folder }) {
+/** Checks that a file belongs to a known layer, and that its path follows the naming rules. */
+function checkPath({ path, folder }) {
   if (folder !== 'test' && !Object.hasOwn(MAY_IMPORT, layerOf(path))) {
     offend(
       path,
       1,
-      `${layerOf(path)}/ is not a folder of the plan; if it should be one, say in scripts/check-layers.mjs what it may import`,
+      `${layerOf(path)}/ is not a known layer; if it should be one, say in scripts/check-layers.mjs what it may import`,
     )
   }
   const segments = path.split('/')
@@ -205,7 +206,7 @@ function checkShape({ path, folder }) {
     offend(path, 1, 'names are kebab-case, such as version-store.ts')
   }
   if (/^utils?\./.test(name))
-    offend(path, 1, 'a file is named for the one concept that it holds; "utils" is none')
+    offend(path, 1, 'a file is named for the one concept that it holds; "utils" is not a concept')
 }
 
 function noticeLengths({ path, text, syntax: { visit, lineOf, comments } }) {
@@ -215,7 +216,8 @@ function noticeLengths({ path, text, syntax: { visit, lineOf, comments } }) {
     .flatMap(({ text, line }) => text.split('\n').map((_, i) => line + i))
   const notice = (kind, first, last) => {
     const count = last - first + 1 - commentLines.filter((line) => line >= first && line <= last).length
-    if (count > LINES_NOTICED[kind]) console.log(`${path}:${first}: notice: a ${kind} of ${count} lines`)
+    if (count > LINES_WITHOUT_NOTICE_MAX[kind])
+      console.log(`${path}:${first}: notice: a ${kind} of ${count} lines`)
   }
   notice('file', 1, lines.length)
   const check = (node) => notice('function', lineOf(node), lineOf({ start: node.end - 1 }))
@@ -243,15 +245,15 @@ function isChainCore(path) {
 }
 
 function layerOf(path) {
-  if (homeOf(path, COORDINATOR_PROCESS) !== null) return 'coordinator/process'
-  return homeOf(path, Object.keys(MAY_IMPORT)) ?? path.split('/')[0]
+  if (enclosingFolder(path, COORDINATOR_PROCESS) !== null) return 'coordinator/process'
+  return enclosingFolder(path, Object.keys(MAY_IMPORT)) ?? path.split('/')[0]
 }
 
-/** Finds the files of these folders and all their run-time imports, each with the file that imports it. */
+/** Maps the files of these folders and all their run-time imports to the file in `folders` that led there. */
 function sourcesReachedFrom(folders) {
   const reached = new Map()
   const queue = [...sources.values()]
-    .filter(({ path }) => homeOf(path, folders) !== null)
+    .filter(({ path }) => enclosingFolder(path, folders) !== null)
     .map((source) => [source, source.path])
   for (const [source, from] of queue) {
     if (reached.has(source)) continue
@@ -264,19 +266,21 @@ function sourcesReachedFrom(folders) {
   return reached
 }
 
+/** @param folders - the list whose rules apply: `CORES`, `PORTABLE` or `PORTABLE_IN_NODE`. */
 function checkPurity(source, reachedFrom, folders) {
   const kind = folders === CORES ? 'a core' : 'portable code'
-  const home = homeOf(source.path, folders)
-  const place = home === null ? `code that ${kind} runs (reached from ${reachedFrom})` : `${kind} (${home}/)`
-  const allowed = { promises: folders !== CORES, processes: SIMULATED.includes(source.folder) }
-  const ofNode = folders === PORTABLE_IN_NODE ? ['Buffer', ...(USES_NODE[source.path] ?? [])] : []
-  for (const { line, name, what } of impureWords(source.syntax, allowed))
-    if (!ofNode.includes(name)) offend(source.path, line, `${what} inside ${place}`)
+  const folder = enclosingFolder(source.path, folders)
+  const where =
+    folder === null ? `code that ${kind} runs (reached from ${reachedFrom})` : `${kind} (${folder}/)`
+  const allowed = { promises: folders !== CORES, processes: WITH_SIMULATED_PROCESSES.includes(source.folder) }
+  const allowedNodeApis = folders === PORTABLE_IN_NODE ? ['Buffer', ...(USES_NODE[source.path] ?? [])] : []
+  for (const { line, name, what } of findImpureUses(source.syntax, allowed))
+    if (!allowedNodeApis.includes(name)) offend(source.path, line, `${what} inside ${where}`)
   // Any pure package may be imported. Whether a package is pure is decided in review, when it is added.
   const why = 'a core has no files, sockets or clock; it tells its runtime what to do'
   for (const { specifier, line, typeOnly } of source.edges)
-    if (isNodeModule(specifier) && !typeOnly && !ofNode.includes(specifier))
-      offend(source.path, line, `imports '${specifier}' inside ${place}: ${why}`)
+    if (isNodeModule(specifier) && !typeOnly && !allowedNodeApis.includes(specifier))
+      offend(source.path, line, `imports '${specifier}' inside ${where}: ${why}`)
 }
 
 /** The prefix also catches the modules of a newer Node.js than the one that runs this script. */
@@ -284,7 +288,8 @@ function isNodeModule(specifier) {
   return specifier.startsWith('node:') || isBuiltin(specifier)
 }
 
-function homeOf(path, folders) {
+/** Returns the first of `folders` that is or contains the path, or null. */
+function enclosingFolder(path, folders) {
   return folders.find((folder) => path === folder || path.startsWith(`${folder}/`)) ?? null
 }
 

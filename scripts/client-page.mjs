@@ -15,7 +15,10 @@ This reference is generated from the docstrings by \`npm run docs\`. For a first
 
 The package \`catenary-client\` has the same entries as \`catenary\`, except \`testing\`.`
 
-/** A page has the exports of its entry that match `names`. The page without `names` has the entry's other exports. */
+/**
+ * `entry` is a key of `exports` in package.json. A page has the exports of its entry that match `names`. The
+ * page without `names` has the entry's other exports.
+ */
 const PAGES = [
   {
     file: 'connecting.md',
@@ -35,17 +38,28 @@ const PAGES = [
 ]
 
 /** Within a page, functions come first, then constants and whatever has methods, and then plain types. */
-const RANKS = { TSDeclareFunction: 0, ClassDeclaration: 1, VariableDeclaration: 1 }
-const rankOf = (item) => RANKS[item.node.type] ?? (methodsOf(item).length > 0 ? 1 : 2)
-const inOrder = (a, b) => rankOf(a) - rankOf(b) || methodsOf(b).length - methodsOf(a).length
+const RANK = { function: 0, object: 1, plainType: 2 }
+const RANK_BY_NODE_TYPE = {
+  TSDeclareFunction: RANK.function,
+  ClassDeclaration: RANK.object,
+  VariableDeclaration: RANK.object,
+}
+const rankOf = (item) =>
+  RANK_BY_NODE_TYPE[item.node.type] ?? (methodsOf(item).length > 0 ? RANK.object : RANK.plainType)
+const compareItems = (a, b) => rankOf(a) - rankOf(b) || methodsOf(b).length - methodsOf(a).length
+/** A class or interface with more methods gets a line of links to them. */
+const METHODS_WITHOUT_INDEX_MAX = 3
 
 const folder = process.argv[2] ?? join(ROOT, 'docs/using')
 const { exports } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'))
 const entries = Object.keys(exports).filter((path) => exports[path].import !== undefined)
-/** Every export, with its entry and its page. Two entries may export different things under one name. */
+/**
+ * One item for each export, with its `entry` and `page`, its syntax `node`, its docstring `doc`, and the `file`
+ * that declares it. Two entries may export different things under one name.
+ */
 const items = entries.flatMap((entry) =>
   exportsOf(join(ROOT, exports[entry].import.default))
-    .sort(inOrder)
+    .sort(compareItems)
     .map((item) => ({ entry, page: choosePage(entry, item.name), ...item })),
 )
 
@@ -54,7 +68,7 @@ const contents = ['| Page | Import from | Main exports |', '| --- | --- | --- |'
 for (const page of PAGES) {
   const module = `\`catenary${page.entry.slice(1)}\``
   const own = items.filter((item) => item.page === page)
-  const main = new Set(own.filter((item) => rankOf(item) < 2).map(({ name }) => `\`${name}\``))
+  const main = new Set(own.filter((item) => rankOf(item) < RANK.plainType).map(({ name }) => `\`${name}\``))
   contents.push(`| [${page.title}](api/${page.file}) | ${module} | ${[...main].join(', ')} |`)
   writePage(`api/${page.file}`, [
     `# ${page.title}`,
@@ -110,8 +124,9 @@ function methodsOf(item) {
 function describe(item) {
   const { name, node, doc, file } = item
   if (node.type !== 'ClassDeclaration' && node.type !== 'TSInterfaceDeclaration') {
+    // The type of a constant table repeats all its rows, so only its docstring is printed.
     const isTable = node.declarations?.[0].id.typeAnnotation?.typeAnnotation.type === 'TSTypeLiteral'
-    return isTable ? prose(doc) : signed(file.textOf(node), doc, item)
+    return isTable ? prose(doc) : describeSignature(file.textOf(node), doc, item)
   }
   const parents = node.superClass ? [node.superClass] : (node.extends ?? [])
   const fields = membersOf(item).filter(({ kind }) => kind !== 'method' && kind !== 'constructor')
@@ -126,30 +141,31 @@ function describe(item) {
       ? ''
       : `It extends ${parents.map((parent) => linkTo(file.textOf(parent), item.entry)).join(', ')}.`,
     fields.map((field) => fieldLine(file.textOf(field), file.docOf(field), item)).join('\n'),
-    methods.size > 3 ? `Methods: ${[...methods].join(', ')}.` : '',
+    methods.size > METHODS_WITHOUT_INDEX_MAX ? `Methods: ${[...methods].join(', ')}.` : '',
     ...methodsOf(item).flatMap((method, i, all) => [
       i > 0 && titleOf(all[i - 1]) === titleOf(method) ? '' : `### ${titleOf(method)}`,
-      ...signed(file.textOf(method), file.docOf(method), item),
+      ...describeSignature(file.textOf(method), file.docOf(method), item),
     ]),
   ]
 }
 
 /** Returns a signature, its docstring, and links to the types that it names. */
-function signed(signature, doc, owner) {
+function describeSignature(signature, doc, owner) {
   const text = signature.replace(/^declare |;$/gm, '').replaceAll('    ', '  ')
-  return [code(text), ...prose(doc), seeAlso(signature, owner)]
+  return [codeBlock(text), ...prose(doc), seeAlso(signature, owner)]
 }
 
-/** Returns the item of a list that describes one field. */
+/** Returns the bullet point that describes one field. */
 function fieldLine(signature, doc, owner) {
   const text = signature
     .replace(/\/\*\*.*?\*\/|readonly (?=\w+\??:)|;$/gs, '')
     .replace(/^get (\w+)\(\)/, '$1')
     .replace(/\s+/g, ' ')
-  const said = `${prose(doc).join('\n\n')} ${seeAlso(signature, owner)}`.trim()
-  return `- \`${text}\`${said === '' ? '' : `: ${said.replace(/\n(?=.)/g, '\n  ')}`}`
+  const description = `${prose(doc).join('\n\n')} ${seeAlso(signature, owner)}`.trim()
+  return `- \`${text}\`${description === '' ? '' : `: ${description.replace(/\n(?=.)/g, '\n  ')}`}`
 }
 
+/** Returns links to the exported types in a signature, except its owner and the very frequent `Bytes`. */
 function seeAlso(signature, owner) {
   const named = new Set(signature.replace(/\/\*\*.*?\*\//gs, '').match(/\b[A-Z]\w+/g))
   const types = [...named].filter(
@@ -164,7 +180,7 @@ function prose(doc) {
   return text.split(/(?<!\S)(?=@\w)/).map((part) => {
     const [, tag, rest] = /^(?:@(\w+))?\s*(.*?)\s*$/s.exec(part)
     if (tag === undefined) return rest.replace(/docs\/(\w+)\/([\w-]+\.md)/g, '[$2](../../$1/$2)')
-    if (tag === 'example') return code(rest)
+    if (tag === 'example') return codeBlock(rest)
     if (tag === 'param') return rest.replace(/^(\S+) - /, '`$1`: ')
     if (tag === 'returns') return `**Returns** ${rest}`
     if (tag === 'throws') return `**Throws** ${rest.replace(/^\{(\w+)\}/, (_, name) => linkTo(name))}`
@@ -172,7 +188,7 @@ function prose(doc) {
   })
 }
 
-function code(text) {
+function codeBlock(text) {
   return `\`\`\`ts\n${text}\n\`\`\``
 }
 

@@ -1,4 +1,4 @@
-// Draws the maps of docs/comparing/COMPARISON.md from the built formulas.
+// Draws the heat maps of docs/comparing/COMPARISON.md from the built formulas.
 // Usage: npm run docs
 
 import { writeFileSync } from 'node:fs'

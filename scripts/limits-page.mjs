@@ -16,7 +16,7 @@ const SECTIONS = {
     ],
     ['protocol', 'MULTI_GET_BYTES_MAX', 'all values of one `getMany`'],
     ['protocol', 'COMMAND_KEY_BYTES_MAX', 'all keys of one command or transaction'],
-    ['protocol', 'KEY_COST_BYTES_MIN', 'the least that each of those keys counts'],
+    ['protocol', 'KEY_COST_BYTES_MIN', 'the least size that each key counts towards that limit'],
     ['chain', 'writesPerEntryMax', 'items that one write may change'],
     ['chain', 'LAYOUT_BYTES_MAX', 'what one write may rewrite of its collections, besides its values'],
     ['protocol', 'PACKED_COLLECTION_MEMBERS_MAX', 'members of a collection that is stored as one value'],
@@ -63,7 +63,7 @@ const SECTIONS = {
   ],
   Leases: [
     ['protocol', 'BASE_LEASE_MS', 'the shortest lease'],
-    ['protocol', 'HIGH_LATENCY_LEASE_MS_MAX', 'a lease where the coordinators are far'],
+    ['protocol', 'HIGH_LATENCY_LEASE_MS_MAX', 'the longest lease if the coordinators are far away'],
     ['protocol', 'CACHE_DELEGATION_MS_MAX', 'what `--delegation-time` may add to a lease'],
     [
       'server/data',
@@ -91,8 +91,8 @@ const SECTIONS = {
   ],
   'A move of slots': [
     ['coordinator', 'moveStalledMs', 'the time without progress after which it is reported as stalled'],
-    ['coordinator', 'copyDeadlineMs', 'the time without progress after which its copy is taken back'],
-    ['coordinator', 'handoverDeadlineMs', 'the time for which writes wait before it is taken back'],
+    ['coordinator', 'copyDeadlineMs', 'the time without progress in its copy after which it is undone'],
+    ['coordinator', 'handoverDeadlineMs', 'the time for which writes wait before the move is undone'],
     ['coordinator', 'moveBackoffMs', 'the pause before its second attempt'],
   ],
   'Automatic compaction of a store': [
@@ -128,7 +128,7 @@ const SECTIONS = {
     [
       'server/data',
       'QUEUED_MS_MAX',
-      'the wait for its turn after which a read or write is answered `OVERLOADED`',
+      'the time in a queue after which a read or write is answered `OVERLOADED`',
     ],
     ['protocol', 'PEER_MESSAGES_PER_PAYLOAD_MAX', 'messages of a server in one payload'],
     ['protocol', 'PAYLOAD_LIST_ITEMS_MAX', 'the items of all lists in one payload'],
@@ -192,17 +192,19 @@ const SECTIONS = {
   ],
 }
 
+/** For each pattern of a constant's name: its units and their sizes, the largest first. */
 const UNITS = [
   [/bytes|memory/i, { GiB: 1024 ** 3, MiB: 1024 ** 2, KiB: 1024, bytes: 1 }],
   [/_MS(_|$)|Ms([A-Z]|$)/, { min: 60_000, s: 1000, ms: 1 }],
 ]
 
 const { root } = readArguments()
-const folders = new Map()
+/** The files of each folder that has been read. */
+const filesByFolder = new Map()
 
 const sections = Object.entries(SECTIONS).map(([title, rows]) => {
   const lines = rows.map(
-    ([folder, name, what]) => `| ${what} | ${textOf(name, valueIn(folder, name))} | \`${name}\` |`,
+    ([folder, name, what]) => `| ${what} | ${formatValue(name, valueIn(folder, name))} | \`${name}\` |`,
   )
   return [`## ${title}`, '', '| What | Limit | Name in the code |', '| --- | --- | --- |', ...lines].join(
     '\n',
@@ -223,17 +225,20 @@ console.log(`# Limits
 
 ${sections.join('\n\n')}`)
 
-/** @throws unless the folder gives this name exactly one value. */
+/**
+ * Returns the value of the constant or field with this name.
+ * @throws unless the folder gives this name exactly one value.
+ */
 function valueIn(folder, name) {
-  if (!folders.has(folder)) {
+  if (!filesByFolder.has(folder)) {
     const paths = filesBelow({ root, folder, matches: /\.ts$/ })
-    folders.set(
+    filesByFolder.set(
       folder,
       paths.map((path) => ({ path, source: readSource(root, path) })),
     )
   }
   const values = new Set()
-  for (const { path, source } of folders.get(folder)) {
+  for (const { path, source } of filesByFolder.get(folder)) {
     if (!source.includes(name)) continue
     const constants = new Map()
     const found = []
@@ -241,7 +246,7 @@ function valueIn(folder, name) {
       VariableDeclarator: ({ id, init }) => constants.set(id.name, init),
       Property: ({ key, value }) => key.name === name && found.push(value),
     })
-    for (const node of [constants.get(name), ...found]) values.add(computed(node, constants))
+    for (const node of [constants.get(name), ...found]) values.add(evaluate(node, constants))
   }
   values.delete(Number.NaN)
   if (values.size === 1) return [...values][0]
@@ -249,11 +254,11 @@ function valueIn(folder, name) {
 }
 
 /** Computes an expression such as `64 * MiB`. @returns NaN if it is not a product or power of constants. */
-function computed(node, constants) {
+function evaluate(node, constants) {
   if (typeof node?.value === 'number') return node.value
-  if (node?.type === 'Identifier') return computed(constants.get(node.name), constants)
+  if (node?.type === 'Identifier') return evaluate(constants.get(node.name), constants)
   if (node?.type !== 'BinaryExpression') return Number.NaN
-  const [left, right] = [computed(node.left, constants), computed(node.right, constants)]
+  const [left, right] = [evaluate(node.left, constants), evaluate(node.right, constants)]
   return { '*': left * right, '**': left ** right }[node.operator] ?? Number.NaN
 }
 
@@ -261,7 +266,7 @@ function computed(node, constants) {
  * Formats a value in the largest unit that divides it. The constant's name shows whether the value is a size,
  * a time or a count.
  */
-function textOf(name, value) {
+function formatValue(name, value) {
   const units = UNITS.find(([pattern]) => pattern.test(name))?.[1] ?? { '': 1 }
   const [unit, size] = Object.entries(units).find(([, size]) => value % size === 0)
   return `${(value / size).toLocaleString('en')} ${unit}`.trim()

@@ -1,4 +1,5 @@
-// Runs all that CI leaves out, and keeps a record of what has passed on which commit (docs/internals/TESTING.md).
+// Runs the checks that take too long for CI, and keeps a record of what has passed on which commit
+// (docs/internals/TESTING.md).
 
 import { execFileSync, spawn } from 'node:child_process'
 import { createHash, randomInt } from 'node:crypto'
@@ -22,6 +23,7 @@ import { parseArgs } from 'node:util'
 const FOLDER = '.long-checks'
 const RECORD = join(FOLDER, 'record.json')
 const TEST_SUFFIX = '.long.test.ts'
+const SIMULATION_WORKERS_MAX = 8
 
 const HELP = `Usage: npm run test:long -- [AREA...] [--minutes N]
 
@@ -32,9 +34,13 @@ an interrupted run goes on where it was. The record and the logs are in ${FOLDER
   --minutes N  the time for all fresh seeds, half of it for large ones. Default: 60`
 
 const { areas, minutes } = readCommandLine()
+/**
+ * A check has a `name` and the `args` of Node.js. With `sharesMachine`, it may run beside another one. A search
+ * of seeds also has `minutes`, the value of `--minutes`.
+ */
 const checks = [
   ...testChecks(),
-  { name: 'mutants', words: ['dist/test/mutants/main.js'] },
+  { name: 'mutants', args: ['dist/test/mutants/main.js'] },
   ...(await seedChecks()),
 ]
 const isInArea = ({ name }, area) => `${name}/`.startsWith(join(area, '/'))
@@ -57,6 +63,7 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
 const due = chosen.filter((check) => !hasPassed(check))
 console.log(`${due.length} of ${chosen.length} checks have yet to pass on ${revision}.`)
 const sharing = due.filter(({ sharesMachine }) => sharesMachine)
+// Two workers take their checks from the same queue.
 await Promise.all([runQueue(sharing), runQueue(sharing)])
 await runQueue(due.filter(({ sharesMachine }) => !sharesMachine))
 printRecord()
@@ -88,11 +95,12 @@ function testChecks() {
   const files = readdirSync('test', { recursive: true }).filter((file) => file.endsWith(TEST_SUFFIX))
   return files.sort().map((file) => ({
     name: file.replace(TEST_SUFFIX, ''),
-    words: ['node_modules/vitest/vitest.mjs', 'run', `test/${file}`],
+    args: ['node_modules/vitest/vitest.mjs', 'run', `test/${file}`],
     sharesMachine: !file.startsWith('cluster/timed/'),
   }))
 }
 
+/** Returns the searches of fresh seeds. The profiles share half of the time, and large seeds get the rest. */
 async function seedChecks() {
   const { PROFILE_NAMES } = await import(pathToFileURL('dist/workbench/sim/profiles.js'))
   const sim = [
@@ -101,11 +109,11 @@ async function seedChecks() {
     '--from',
     randomInt(2 ** 31),
     '--workers',
-    Math.min(availableParallelism(), 8),
+    Math.min(availableParallelism(), SIMULATION_WORKERS_MAX),
   ]
   const check = (name, share, ...options) => ({
     name: `seeds/${name}`,
-    words: [...sim, '--minutes', (minutes * share).toPrecision(3), ...options],
+    args: [...sim, '--minutes', (minutes * share).toPrecision(3), ...options],
     minutes,
   })
   return [
@@ -116,8 +124,8 @@ async function seedChecks() {
 
 /** Names the commit. Uncommitted changes add their hash, so that a result counts only for the same code. */
 function describeRevision() {
-  const git = (words, input) =>
-    execFileSync('git', words.split(' '), { input, encoding: 'utf8', maxBuffer: 2 ** 30 })
+  const git = (command, input) =>
+    execFileSync('git', command.split(' '), { input, encoding: 'utf8', maxBuffer: 2 ** 30 })
   const commit = git('rev-parse --short=8 HEAD').trim()
   const newFiles = git('ls-files --others --exclude-standard')
   const changes = git('diff HEAD --binary') + newFiles + git('hash-object --stdin-paths', newFiles)
@@ -125,7 +133,7 @@ function describeRevision() {
   return `${commit} with changes ${createHash('sha256').update(changes).digest('hex').slice(0, 8)}`
 }
 
-/** A shorter search of seeds does not stand for a longer one. */
+/** Whether a check has passed on the present code. A search of seeds must also have been long enough. */
 function hasPassed({ name, minutes = 0 }) {
   const last = record[name]
   return last?.outcome === 'passed' && last.revision === revision && last.minutes >= minutes
@@ -135,14 +143,15 @@ async function runQueue(queue) {
   while (queue.length > 0 && !isInterrupted) await run(queue.shift())
 }
 
-async function run({ name, words, minutes = 0 }) {
+/** Runs a check, and saves its result in the record. */
+async function run({ name, args, minutes = 0 }) {
   const [log, report] = ['log', 'json'].map((ending) =>
     join(FOLDER, `${name.replaceAll('/', '.')}.${ending}`),
   )
   rmSync(report, { force: true })
-  console.log(`${name} begins: node ${words.join(' ')}`)
+  console.log(`${name} begins: node ${args.join(' ')}`)
   const beganMs = performance.now()
-  const status = await runNode(words, { log, report })
+  const status = await runNode(args, { log, report })
   if (isInterrupted) return
   const outcome = status === 0 ? 'passed' : 'FAILED'
   if (status !== 0) console.log(readFileSync(log, 'utf8'))
@@ -159,11 +168,11 @@ async function run({ name, words, minutes = 0 }) {
 }
 
 /** Runs Node.js, and returns its exit status. Vitest also writes a report. */
-async function runNode(words, { log, report }) {
+async function runNode(args, { log, report }) {
   const output = openSync(log, 'w')
   const env = { ...process.env, CATENARY_TEST_BUILT: '1', CATENARY_TEST_REPORT: report }
   // A process group of its own lets an interruption also reach the processes that the check has started.
-  const child = spawn(process.execPath, words, { env, detached: true, stdio: ['ignore', output, output] })
+  const child = spawn(process.execPath, args, { env, detached: true, stdio: ['ignore', output, output] })
   closeSync(output)
   running.add(child)
   const [status] = await once(child, 'exit')

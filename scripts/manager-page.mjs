@@ -9,8 +9,8 @@ const { DEFAULT_PLANNER_LIMITS } = await load('limits')
 
 const seconds = (limit) => `${DEFAULT_PLANNER_LIMITS[limit] / 1000} s`
 const link = (path) => `[${path}](../../coordinator/manager/${path})`
-const table = (heads, rows) =>
-  [heads, heads.map(() => '---'), ...rows].map((cells) => `| ${cells.join(' | ')} |`).join('\n')
+const table = (headings, rows) =>
+  [headings, headings.map(() => '---'), ...rows].map((cells) => `| ${cells.join(' | ')} |`).join('\n')
 const numbered = (aims) => aims.map(({ name, aim }, i) => `${i + 1}. *${name}*: ${aim}`).join('\n')
 
 console.log(`# The manager: assess, choose, step

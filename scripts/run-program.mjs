@@ -30,6 +30,7 @@ const PROGRAMS = {
   },
 }
 
+// `kind` is `bench` or `fuzz`. The npm script of that name passes it.
 const [kind, name = '', ...options] = process.argv.slice(2)
 const programs = PROGRAMS[kind]
 if (!Object.hasOwn(programs, name)) {
@@ -40,12 +41,12 @@ if (!Object.hasOwn(programs, name)) {
 }
 
 const folder = join(import.meta.dirname, '../dist/test', kind)
-const words = programs[name][0].split(' ').map((word) => (word.endsWith('.js') ? join(folder, word) : word))
+const args = programs[name][0].split(' ').map((word) => (word.endsWith('.js') ? join(folder, word) : word))
 runNode([join(import.meta.dirname, 'build-if-needed.mjs')])
-runNode([...words, ...options])
+runNode([...args, ...options])
 
 /** Runs Node.js, and ends this process too if it fails. */
-function runNode(words) {
-  const { status } = spawnSync(process.execPath, words, { stdio: 'inherit' })
+function runNode(args) {
+  const { status } = spawnSync(process.execPath, args, { stdio: 'inherit' })
   if (status !== 0) process.exit(status ?? 1)
 }

@@ -19,16 +19,12 @@ export const SOURCE_FOLDERS = [
 /** Folders without source files of ours. Those that start with a dot are skipped as well. */
 const SKIPPED = new Set(['node_modules', 'dist', 'coverage'])
 
-/**
- * Parses the command line: `--root <folder>`, the checkout to check, and optional names of folders or files
- * in it. The default root is the checkout that holds these scripts.
- */
+/** Parses `--root <folder>`, the checkout to work on. The default is the one that holds these scripts. */
 export function readArguments() {
-  const { values, positionals } = parseArgs({
+  const { values } = parseArgs({
     options: { root: { type: 'string', default: join(import.meta.dirname, '..') } },
-    allowPositionals: true,
   })
-  return { root: values.root, places: positionals }
+  return { root: values.root }
 }
 
 /**
@@ -48,13 +44,17 @@ export function filesBelow({ root, folder = '', matches }) {
     .sort()
 }
 
-/** @param {string} root @param {string} path */
+/**
+ * @param {string} root
+ * @param {string} path - relative to `root`
+ */
 export function readSource(root, path) {
   return readFileSync(join(root, path), 'utf8')
 }
 
 /**
- * Prints each rule violation (offence) as `file:line: explanation`, then a summary, and sets the exit status.
+ * Prints each offence against a rule as `path:line: what`, then a summary, and sets the exit status. `name`
+ * is the name of the check, and `checked` says how much it has looked at, such as "12 files".
  * @param {{ name: string, checked: string, offences: { path: string, line: number, what: string }[] }} found
  */
 export function report({ name, checked, offences }) {

@@ -15,6 +15,7 @@ export function keepUsedDeclarations(files, entries) {
   const statements = new Map([...files].map(([module, text]) => [module, splitStatements(module, text)]))
   const used = new Set()
   const kept = new Set()
+  // A kept statement uses further names, so repeat until a pass keeps nothing new.
   for (let count = -1; count !== kept.size; ) {
     count = kept.size
     for (const [module, all] of statements)
@@ -30,7 +31,10 @@ export function keepUsedDeclarations(files, entries) {
   return new Map([...statements].map(([module, all]) => [module, print(all, kept)]))
 }
 
-/** Each statement's text begins with the comment above it. */
+/**
+ * Returns the statements of a file. Each has its `text`, which begins with the comment above it, the `names`
+ * that it declares, and all `words` of its code, which include the names that it uses.
+ */
 function splitStatements(module, text) {
   const { body } = parseSync(`${module}.d.ts`, text).program
   return body.map((node, i) => {
@@ -53,6 +57,7 @@ function importedNames({ node }) {
   return node.specifiers.map(({ imported, local }) => ({ imported: imported?.name, local: local.name }))
 }
 
+/** Returns the text of a file: its kept statements, and the imports that they use. */
 function print(statements, kept) {
   const words = new Set(statements.filter((one) => kept.has(one)).flatMap((one) => [...one.words]))
   const texts = statements.map((statement) => {

@@ -39,7 +39,7 @@ export type SetAsideCause = Exclude<FilesSetAside['cause'], 'log'>
 
 /**
  * A server's records of damage, outside its log and its stores. Every change is durable when the method
- * returns. The methods throw if the disk fails. Only `DamageTracker` calls them.
+ * returns. The methods throw if the disk fails.
  */
 export interface DamageStorage {
   /** Returns the marked chains, each with its reason. */
@@ -53,8 +53,9 @@ export interface DamageStorage {
   /** Deletes the logs that were set aside. */
   deleteLogs(): void
   /**
-   * Replaces a chain's store, open or not, by an empty one, and sets the old one aside with `entries`.
+   * Replaces a chain's store, open or not, by an empty one, and sets the old one aside.
    *
+   * @param entries - entries of the chain to keep in a file beside the old store, for an operator.
    * @returns the folder of the old store, or null if that store was not set aside.
    */
   setAside(chain: ChainId, cause: SetAsideCause, entries: readonly Entry[]): string | null
@@ -92,6 +93,7 @@ export class DamageFiles implements DamageStorage {
   marks(): Map<ChainId, string> {
     const folder = joinPath(this.#options.path, MARKS_FOLDER)
     const reasonIn = (name: string) => readTextFile(this.#files, joinPath(folder, name)).trim() || 'unknown'
+    // A `.tmp` file is left from an atomic write that a crash has interrupted.
     const names = namesIn(this.#files, folder).filter((name) => !name.endsWith('.tmp'))
     return new Map(names.map((name) => [asChainId(name), reasonIn(name)]))
   }
@@ -170,6 +172,7 @@ export function createAsideFolder(
   suffix: string,
 ): string {
   const parent = createFolder(files, dataPath, ASIDE_FOLDER)
+  // If the name is taken, try the next millisecond.
   for (let atMs = wallMs(); ; atMs++) {
     const name = `${timeInName(atMs)}.${suffix}`
     if (files.size(joinPath(parent, name)) === null) return createFolder(files, parent, name)

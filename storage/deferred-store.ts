@@ -32,7 +32,8 @@ const DEFERRED_BYTES_MAX = 128 * 1024
  * an ack would wait for the store of each replica on its way back to the head.
  *
  * The deferred entries are applied by `endIteration`, by `catchUp`, and before each *use* of the store: any
- * read or change of its data. The exceptions say so, or describe only the wrapped store's memory and file.
+ * read or change of its data. A method that reads without applying them says so. The getters for the wrapped
+ * store's sizes, waiting batches and file do not apply them either.
  */
 export class DeferredStore implements DurableStore {
   readonly #store: DurableStore

@@ -77,6 +77,7 @@ export interface DeviceScrub {
    * @param onRewritten - is called when pages on the device were repaired.
    */
   follow(scrub: ScrubProgress, conditions: ScrubConditions, onRewritten: (reason: string) => void): void
+  /** Returns the progress of the pass that belongs to `scrub`. */
   progressIn(scrub: ScrubProgress): DeviceScrubProgress
 }
 
@@ -109,6 +110,7 @@ export interface DurableStoreCallbacks {
    * is no longer needed. `memberEpoch` is the stored last epoch in which the replica was a member.
    */
   onFlushed(applied: LogPosition, memberEpoch: Epoch): void
+  /** Called once if a batch could not be written. Nothing more is written after that. */
   onFailure(error: Error): void
   /**
    * Called whenever the open store meets damage in its file, also in the middle of a read or a write.
@@ -116,8 +118,6 @@ export interface DurableStoreCallbacks {
    * @param where - the key and the row that are damaged, as far as they are known.
    */
   onDamage(reason: string, where?: Pick<DamagedRowError, 'key' | 'row'>): void
-  /**
-   * Called while the store applies or encodes writes, with the units of that work (see `WorkSigns`).
-   */
+  /** Called while the store applies or encodes writes, with the units of that work (see `WorkSigns`). */
   onWork?(units: number): void
 }

@@ -78,6 +78,7 @@ export class AdmissionQueue {
     this.#loop.nextIteration(() => this.#onIteration({ sinceMs, deferrals: 0 }))
   }
 
+  /** Begins handshakes, or puts them off. They have waited since `sinceMs`, for `deferrals` iterations. */
   #onIteration({ sinceMs, deferrals }: { sinceMs: number; deferrals: number }): void {
     const { deferralsMax, deferralMsMax, timeShare } = ADMISSION_LIMITS
     const nowMs = this.#loop.timers.nowMs()
@@ -100,7 +101,7 @@ export class AdmissionQueue {
     const timer = timers.after(ADMISSION_LIMITS.slowHandshakeMs, () => this.remove(caller))
     this.#unfinished.set(caller, timer)
     caller.beginHandshake()
-    // Node.js does the cryptography in the next tick, so read the clock after that.
+    // Node.js does the cryptography in a `nextTick` callback, so read the clock after that.
     nextTick(() => (timers.nowMs() < endMs ? this.#beginUntil(endMs) : this.#endIteration()))
   }
 

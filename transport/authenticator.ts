@@ -38,8 +38,8 @@ const REFUSAL_MS = 1000
 const TRY_AGAIN_LATER: ScramRefusalCode = 'other-error'
 /**
  * The most failed logins from one address (in IPv6: one network) whose replies may be delayed at the same
- * time. While this limit is reached, users' logins from that address are refused without checking the
- * password.
+ * time. While this limit is reached, a user's login from that address is refused even with the right
+ * password, unless that password was generated.
  */
 const FAILURES_PER_NETWORK_MAX = 16
 /**
@@ -118,7 +118,7 @@ export class ScramAuthenticator {
   }
 
   /** Reports the outcome of a login for the metrics. */
-  count(outcome: LoginOutcome): void {
+  reportOutcome(outcome: LoginOutcome): void {
     this.#options.onLogin?.(outcome)
   }
 
@@ -161,7 +161,7 @@ export class InboundConnectionLogin {
   /**
    * Handles the peer's next SCRAM message.
    * @returns null until the peer is authenticated.
-   * @throws {FrameError} the frame is not a valid SCRAM message.
+   * @throws {FrameError} the frame is not a valid SCRAM message, or the peer's address is throttled.
    */
   onFrame(payload: Uint8Array): ProvedLogin | null {
     try {
@@ -192,7 +192,7 @@ export class InboundConnectionLogin {
     const verdict = this.#scram.onFinal(text, { onlyGenerated })
     // A wrong proof for an exempt user gets this answer too. Another answer would show that the user exists.
     if (isThrottled && verdict.type === 'refused') {
-      this.#authenticator.count('busy')
+      this.#authenticator.reportOutcome('busy')
       connection.sendLoginMessage(loginRefusalMessage(TRY_AGAIN_LATER))
       throw new FrameError('too many wrong logins have come from its address')
     }
@@ -201,11 +201,11 @@ export class InboundConnectionLogin {
       const isIntercepted = verdict.code === 'channel-bindings-dont-match'
       const isTooEarly = !this.#wereUsersLoaded && !isIntercepted
       const maySucceedLater = isTooEarly || verdict.code === TRY_AGAIN_LATER
-      this.#authenticator.count(maySucceedLater ? 'busy' : 'refused')
+      this.#authenticator.reportOutcome(maySucceedLater ? 'busy' : 'refused')
       this.#refuse(isTooEarly ? 'came before this process had read its users' : verdict.reason, verdict.code)
       return null
     }
-    this.#authenticator.count('accepted')
+    this.#authenticator.reportOutcome('accepted')
     return { principal: verdict.principal, welcome: () => connection.sendLoginMessage(verdict.text) }
   }
 
@@ -213,6 +213,7 @@ export class InboundConnectionLogin {
     return { network: this.#network, user: this.#scram.user }
   }
 
+  /** Reports the failure now. After the delay, it sends the refusal and closes the connection. */
   #refuse(why: string, code: ScramRefusalCode): void {
     const { connection, onFailed } = this.#context
     const reason = `user ${JSON.stringify(this.#scram.user.slice(0, QUOTED_NAME_LENGTH_MAX))} ${why}`

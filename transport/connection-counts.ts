@@ -7,8 +7,9 @@ export class ConnectionCounts {
   open = 0
   /** The open connections that have not finished their TLS handshake. */
   waiting = 0
+  /** The number of refused connections, by reason. */
   readonly refused = {
-    /** The port, the address or the user had too many connections. */
+    /** The connection exceeded a limit, such as the number of connections of its port, address or user. */
     limit: 0,
     /** Too many connections waited, and this was the oldest. */
     'queue-full': 0,

@@ -10,14 +10,17 @@ import type { TlsOptions } from './tls-options.ts'
 
 export const isDeno = (): boolean => 'deno' in process.versions
 
-/** Destroys the socket unless a certificate in `ca` has directly signed the server's certificate. */
+/**
+ * Destroys the socket unless the server's certificate is unexpired, has a subjectAltName, and is signed
+ * directly by a certificate in `ca`.
+ */
 export function requireIssuerInCa(socket: TLSSocket, { ca }: TlsOptions): void {
   if (ca === undefined) socket.destroy(new WrongCaError(DENO_NEEDS_CA))
-  else if (!isSignedByOneOf(socket, Buffer.from(ca).toString().match(PEM_CERTIFICATE) ?? []))
+  else if (!isValidAndSignedByOneOf(socket, Buffer.from(ca).toString().match(PEM_CERTIFICATE) ?? []))
     socket.destroy(new WrongCaError(DENO_NEEDS_ISSUER))
 }
 
-function isSignedByOneOf(socket: TLSSocket, issuers: readonly string[]): boolean {
+function isValidAndSignedByOneOf(socket: TLSSocket, issuers: readonly string[]): boolean {
   try {
     const server = new X509Certificate(socket.getPeerCertificate().raw)
     const isUnexpired = Date.parse(server.validTo) >= Date.now()

@@ -41,7 +41,8 @@ export function cachedTlsContext(options: TlsOptions): SecureContext {
 }
 
 /**
- * A command may set `open` to route the TLS connections of its process through streams of its own.
+ * A `catenary` command sets `open` to send its TLS connections through tunnels (tunnel.ts). `open` returns
+ * the stream to use, or undefined to dial the address directly.
  * @internal
  */
 export const dialRoute: { open?: (address: Address) => Duplex | undefined } = {}
@@ -123,7 +124,7 @@ export const socketConnectEventName = (tls: TlsSource | null) => (tls === null ?
 /** Whether this is a TLS connection whose server has shown a certificate that could not be verified. */
 const isUnverified = (socket: Socket): boolean => socket instanceof TLSSocket && !socket.authorized
 
-/** Whether the server has shown a certificate of a cluster's own CA, and we have asked for that CA. */
+/** Whether a cluster's own CA has signed the server's certificate, and we trust that CA. */
 export const isProvedByClusterCa = (socket: Socket, tls: TlsOptions | null): boolean =>
   socket instanceof TLSSocket &&
   (socket.authorized || tls?.fingerprint !== undefined) &&

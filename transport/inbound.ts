@@ -35,7 +35,7 @@ interface InboundHandlers {
 
 interface InboundOptions {
   readonly socket: Socket
-  /** The name of the listening node. */
+  /** The name of this process. */
   readonly self: string
   readonly cluster: string
   readonly versions: ProtocolVersionRange
@@ -56,7 +56,7 @@ interface InboundOptions {
 }
 
 /**
- * A connection that another node or a client has opened to this node. The peer may send payloads after its
+ * A connection that a peer, such as a server or a client, has opened to us. It may send payloads after its
  * hello and, if the listener requires it, after authentication.
  */
 export class InboundConnection {
@@ -136,6 +136,10 @@ export class InboundConnection {
     else this.#accept(login.principal)
   }
 
+  /**
+   * Accepts an authenticated peer, unless the listener refuses it.
+   * @param welcome - sends the last login message, if there is one.
+   */
   #accept(principal: Principal, welcome: () => void = () => {}): void {
     this.#principal = principal
     const { handlers } = this.#options
@@ -148,6 +152,7 @@ export class InboundConnection {
   }
 }
 
+/** Returns why two hellos disagree on the protocol version or on the login, or null if they agree. */
 function mismatchOf(theirs: Hello, own: Hello): string | null {
   if (newestCommonProtocolVersion(own.versions, theirs.versions) === null)
     return describeVersionMismatch(own.versions, theirs.from, theirs.versions)

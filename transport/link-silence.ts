@@ -17,7 +17,7 @@ export interface LinkActivityObserver {
 
 /** The listener sends something at most this long after bytes have arrived. */
 const SIGN_OF_LIFE_MS = 250
-/** This allows for a peer whose process pauses, and for several retransmissions by TCP. */
+/** The shortest limit on silence. It allows for a peer that pauses, and for several TCP retransmissions. */
 const SILENCE_MS_MIN = 3000
 /** A peer that is known to be busy (see `excuse`) may be silent for at most this much longer. */
 const EXCUSED_MS_MAX = 30_000

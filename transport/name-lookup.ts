@@ -55,6 +55,7 @@ export function isAddressOfHost({ address, host }: { address: string; host: stri
   return host === unmapped || (lastGood.get(host)?.some((known) => known.address === unmapped) ?? false)
 }
 
+/** Starts a lookup. If the name server fails, its result is the name's last good addresses, if any. */
 function begin(host: string, hints: number): Lookup {
   const result = lookUpHereOrInChild(host, hints)
     .then((addresses) => remember(host, addresses))
@@ -76,7 +77,7 @@ function remember(host: string, addresses: Addresses): Addresses {
   return addresses
 }
 
-/** Waits until a lookup has ended or counts as hanging. */
+/** Resolves with true when a lookup has ended, or with false when it counts as hanging. */
 function endsInTime({ result, beganMs }: Lookup): Promise<boolean> {
   return new Promise((resolve) => {
     const timer = setTimeout(resolve, Math.max(0, beganMs + SLOW_MS - performance.now()), false)
@@ -112,7 +113,7 @@ type ChildAnswer = { readonly found: Addresses } | { readonly code: string }
 const CHILD_SCRIPT = `const [host, hints] = JSON.parse(process.argv[1])
 dns.lookup(host, { all: true, hints }, (error, found) => console.log(JSON.stringify(error ? { code: error.code } : { found })))`
 
-/** Looks a name up in a child process. Returns null if none can run, as in a program that embeds Node.js. */
+/** Looks a name up in a child process. Returns null if none can run, as when Node.js is embedded. */
 async function lookUpInChild(host: string, hints: number): Promise<Addresses | null> {
   if (!/^node(js)?[\d.]*(\.exe)?$/.test(basename(process.execPath))) return null
   const answer = await new Promise<string>((resolve) => {

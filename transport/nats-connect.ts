@@ -45,7 +45,7 @@ export async function connectNats(options: NatsConnectOptions): Promise<NatsConn
     maxReconnectAttempts: UNLIMITED_ATTEMPTS,
     ignoreAuthErrorAbort: true,
     // The delay before reconnecting is short, so that a broker's restart causes only a short pause. It is
-    // random, so that the nodes do not all reconnect at the same moment.
+    // random, so that the processes do not all reconnect at the same moment.
     reconnectDelayHandler: () => RECONNECT_DELAY.minMs + Math.random() * RECONNECT_DELAY.jitterMs,
     ...authenticatorOf(nats, parsedUrl),
     ...(wantsTls ? { tls: tlsOf(parsedUrl) } : {}),
@@ -80,7 +80,9 @@ async function loadNatsLibrary(): Promise<NatsLibrary> {
 /**
  * Connects with a short timeout. If that expires, it tries again with a longer one, for distant brokers. The
  * NATS library has one timeout for all round trips together, and keeps it for reconnections. So a long one
- * from the start would make a node wait longer for a nearby broker that has vanished.
+ * from the start would make us wait longer for a nearby broker that has vanished.
+ *
+ * The connection that it returns redials when it goes silent.
  */
 async function connectWithLongerRetry(
   nats: NatsLibrary,
@@ -136,11 +138,11 @@ function authenticatorFromFile(
   path: string,
   make: (bytes: Uint8Array) => Authenticator,
 ): { authenticator: Authenticator } {
-  let latest = readSecret(path)
+  let latest = readCredentialsFile(path)
   return {
     authenticator: (nonce) => {
       try {
-        latest = readSecret(path)
+        latest = readCredentialsFile(path)
       } catch {
         // The file is being replaced, or was deleted. Its earlier content may still be valid.
       }
@@ -149,7 +151,7 @@ function authenticatorFromFile(
   }
 }
 
-function readSecret(path: string): Uint8Array {
+function readCredentialsFile(path: string): Uint8Array {
   try {
     return readFileSync(path)
   } catch (cause) {
@@ -164,7 +166,7 @@ const trimmedText = (bytes: Uint8Array): string => Buffer.from(bytes).toString('
 
 /** Reads the TLS files now, so that an unreadable file is reported before any connection attempt. */
 function tlsOf({ servers, files: { ca, cert, key } = {} }: ParsedNatsUrl) {
-  const text = (path: string) => Buffer.from(readSecret(path)).toString('utf8')
+  const text = (path: string) => Buffer.from(readCredentialsFile(path)).toString('utf8')
   const hosts = servers.map((server) => server.replace(/:\d+$/, '').replace(/^\[|\]$/g, ''))
   return {
     ...(ca === undefined ? {} : { ca: text(ca) }),

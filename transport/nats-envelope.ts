@@ -1,7 +1,7 @@
 /**
  * The envelope that the nats transport puts around a payload. Unlike TCP, a broker has no connection
- * between two nodes, and does not report lost messages. So each message carries three things: its sender, a
- * random id of the sender's current stream to this peer (the *incarnation*), and its number in that stream.
+ * between two peers, and does not report lost messages. So each message carries three things: its sender, a
+ * random id of the sender's current stream to this peer, and its number in that stream.
  * With these, the receiver detects a loss and drops late messages.
  *
  * The layout never changes, so that any two releases can exchange their protocol versions.
@@ -18,12 +18,11 @@ export interface Envelope {
    */
   readonly versions: ProtocolVersionRange
   /**
-   * A random number that identifies the sender's stream to this peer. It changes when the stream restarts
-   * after a loss.
+   * The random id of the sender's stream to this peer. After a loss, the sender starts a new stream.
    */
-  readonly incarnation: number
-  /** The sequence number of the message in the sender's current stream, from 0. */
-  readonly id: number
+  readonly streamId: number
+  /** The number of the message in the sender's current stream, from 0. */
+  readonly messageNumber: number
   /** The index of this fragment, from 0. `count` is the number of fragments of the message. */
   readonly index: number
   readonly count: number
@@ -33,15 +32,15 @@ export interface Envelope {
 }
 
 /** The fields that all fragments of a message have in common. */
-type MessageHeader = Pick<Envelope, 'from' | 'versions' | 'incarnation' | 'id'>
+type MessageHeader = Pick<Envelope, 'from' | 'versions' | 'streamId' | 'messageNumber'>
 
 /** The offsets of the fixed fields, which are big-endian. The sender's name and the fragment follow them. */
 const OFFSETS = {
   newestVersion: 0,
   bye: 1,
   fromLength: 2,
-  incarnation: 3,
-  id: 11,
+  streamId: 3,
+  messageNumber: 11,
   index: 19,
   count: 23,
   oldestVersion: 27,
@@ -80,8 +79,8 @@ function encodeEnvelope(envelope: Envelope): Uint8Array {
   bytes[OFFSETS.newestVersion] = envelope.versions.newest
   bytes[OFFSETS.bye] = envelope.bye ? 1 : 0
   bytes[OFFSETS.fromLength] = from.length
-  view.setFloat64(OFFSETS.incarnation, envelope.incarnation)
-  view.setFloat64(OFFSETS.id, envelope.id)
+  view.setFloat64(OFFSETS.streamId, envelope.streamId)
+  view.setFloat64(OFFSETS.messageNumber, envelope.messageNumber)
   view.setUint32(OFFSETS.index, envelope.index)
   view.setUint32(OFFSETS.count, envelope.count)
   bytes[OFFSETS.oldestVersion] = envelope.versions.oldest
@@ -97,19 +96,19 @@ export function decodeEnvelope(bytes: Uint8Array): Envelope {
   if (bytes.length < start || versions.oldest > versions.newest)
     throw new FrameError('not a Catenary message, or one from a release before 0.3.0')
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  const incarnation = view.getFloat64(OFFSETS.incarnation)
-  const id = view.getFloat64(OFFSETS.id)
+  const streamId = view.getFloat64(OFFSETS.streamId)
+  const messageNumber = view.getFloat64(OFFSETS.messageNumber)
   const index = view.getUint32(OFFSETS.index)
   const count = view.getUint32(OFFSETS.count)
-  if (!Number.isSafeInteger(incarnation) || !Number.isSafeInteger(id) || id < 0)
-    throw new FrameError('bad message number')
+  if (!Number.isSafeInteger(streamId)) throw new FrameError('bad stream id')
+  if (!Number.isSafeInteger(messageNumber) || messageNumber < 0) throw new FrameError('bad message number')
   if (index >= count || count > FRAGMENTS_MAX) throw new FrameError(`bad fragment ${index} of ${count}`)
   const from = String.fromCharCode(...bytes.subarray(FIXED_BYTES, start))
   return {
     from,
     versions,
-    incarnation,
-    id,
+    streamId,
+    messageNumber,
     index,
     count,
     bye: bytes[OFFSETS.bye] === 1,

@@ -4,15 +4,15 @@ import { newestCommonProtocolVersion, type ProtocolVersionRange } from '../proto
 import { decodeEnvelope, type Envelope } from './nats-envelope.ts'
 
 /**
- * A sender's stream of messages gets a new incarnation whenever the stream restarts. We remember this
- * many old incarnations for each sender, so that we can drop late messages from its old streams.
+ * A sender starts a new stream after a loss or a restart. Its earlier streams are then *retired*. We remember
+ * this many of their ids for each sender, so that we can drop their late messages.
  */
 const RETIRED_MAX = 8
 /** A sender that has been silent for this long is forgotten. */
 const FORGET_AFTER_MS = 10 * 60_000
-/** An incomplete message is dropped if its next fragment has not arrived within this time. */
+/** A partial message is dropped if its next fragment has not arrived within this time. */
 const FRAGMENT_TIMEOUT_MS = 30_000
-/** All incomplete messages together may use as much memory as this many frames of the largest size. */
+/** All partial messages together may use this many times `frameBytesMax`, the size of the largest payload. */
 const PARTIAL_FRAMES_MAX = 4
 
 interface InboxEvents {
@@ -25,20 +25,21 @@ interface InboxEvents {
   onIncompatible(envelope: Envelope): void
 }
 
+/** A message of which only some fragments have arrived. */
 interface PartialMessage {
-  readonly id: number
+  readonly messageNumber: number
   readonly fragments: Uint8Array[]
   bytes: number
 }
 
 interface Sender {
-  incarnation: number
+  streamId: number
   /** The newest protocol version that both sides support. */
   version: number
-  /** The sender's earlier incarnations, the oldest first. */
+  /** The ids of the sender's retired streams, the oldest first. */
   readonly retired: number[]
   /** The number of the next message that we expect. */
-  nextId: number
+  nextMessageNumber: number
   /**
    * Whether a break in this sender's messages has already been reported with `onDown`. If so, a gap
    * before its next message is not reported again.
@@ -91,14 +92,14 @@ export class NatsInbox {
     if (envelope.index === 0) this.#events.onIncompatible(envelope)
   }
 
-  #addSender({ from, incarnation }: Envelope, version: number): Sender {
+  #addSender({ from, streamId }: Envelope, version: number): Sender {
     checkSender(from)
     // We expect the start of the sender's stream. If we have missed that, `#checkForLoss` reports the gap.
     const sender: Sender = {
-      incarnation,
+      streamId,
       version,
       retired: [],
-      nextId: 0,
+      nextMessageNumber: 0,
       interrupted: false,
       partial: null,
       heardMs: 0,
@@ -109,10 +110,11 @@ export class NatsInbox {
   }
 
   #onFirstFragment(sender: Sender, envelope: Envelope, version: number): void {
-    const { from, incarnation, id } = envelope
-    // Drop a late message from an earlier stream of this sender, which has since started a new one.
-    if (incarnation !== sender.incarnation && sender.retired.includes(incarnation)) return
-    if (incarnation === sender.incarnation && id < sender.nextId) return // a late or duplicate message
+    const { from, streamId, messageNumber } = envelope
+    // Drop a late message from a retired stream of this sender, which has since started a new one.
+    if (streamId !== sender.streamId && sender.retired.includes(streamId)) return
+    // Drop a late or duplicate message of the current stream.
+    if (streamId === sender.streamId && messageNumber < sender.nextMessageNumber) return
     if (envelope.bye) {
       this.#forget(from, sender)
       this.#events.onDown(from, 'it has left', true)
@@ -120,40 +122,43 @@ export class NatsInbox {
     }
     sender.version = version // the sender may have restarted with another release
     this.#checkForLoss(sender, envelope)
-    sender.nextId = id + 1
+    sender.nextMessageNumber = messageNumber + 1
     if (envelope.count === 1) this.#deliver(from, envelope.fragment)
     else this.#startMessage(sender, envelope)
   }
 
   /**
-   * Checks for a gap before this message, and reports it once with `onDown`. If the sender has restarted its
-   * stream under a new incarnation, this also switches to the new stream.
+   * Checks for a gap before this message, and reports it with `onDown`. If the break was already reported, it
+   * calls `onUp` instead. It also drops a partial message, and switches to the sender's new stream, if any.
    */
-  #checkForLoss(sender: Sender, { from, incarnation, id }: Envelope): void {
-    const restarted = incarnation !== sender.incarnation
-    const lost = restarted || id !== sender.nextId || sender.partial !== null
+  #checkForLoss(sender: Sender, { from, streamId, messageNumber }: Envelope): void {
+    const isNewStream = streamId !== sender.streamId
+    const lost = isNewStream || messageNumber !== sender.nextMessageNumber || sender.partial !== null
     if (sender.partial !== null) this.#dropPartial(sender)
-    if (restarted) {
-      sender.retired.push(sender.incarnation)
+    if (isNewStream) {
+      sender.retired.push(sender.streamId)
       if (sender.retired.length > RETIRED_MAX) sender.retired.shift()
-      sender.incarnation = incarnation
+      sender.streamId = streamId
     }
     if (sender.interrupted) this.#events.onUp(from)
-    else if (lost) this.#events.onDown(from, restarted ? 'it restarted' : 'messages were lost', false)
+    else if (lost) this.#events.onDown(from, isNewStream ? 'it restarted' : 'messages were lost', false)
     sender.interrupted = false
   }
 
-  #startMessage(sender: Sender, { from, id, fragment }: Envelope): void {
-    sender.partial = { id, fragments: [], bytes: 0 }
+  #startMessage(sender: Sender, { from, messageNumber, fragment }: Envelope): void {
+    sender.partial = { messageNumber, fragments: [], bytes: 0 }
     this.#addFragment(sender, sender.partial, from, fragment)
   }
 
-  #onLaterFragment(sender: Sender, { from, incarnation, id, index, count, fragment }: Envelope): void {
+  #onLaterFragment(
+    sender: Sender,
+    { from, streamId, messageNumber, index, count, fragment }: Envelope,
+  ): void {
     const partial = sender.partial
     if (
       partial === null ||
-      incarnation !== sender.incarnation ||
-      id !== partial.id ||
+      streamId !== sender.streamId ||
+      messageNumber !== partial.messageNumber ||
       index !== partial.fragments.length
     )
       return
@@ -227,7 +232,7 @@ export class NatsInbox {
   }
 
   /**
-   * Drops incomplete messages that have timed out, and forgets senders that have been silent for a long time.
+   * Drops partial messages that have timed out, and forgets senders that have been silent for a long time.
    */
   sweep(nowMs: number): void {
     for (const [from, sender] of this.#senders) {

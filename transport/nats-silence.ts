@@ -1,6 +1,6 @@
 /**
- * Finds a connection to a NATS broker that has gone silent, and makes the library dial again. A node that only
- * listens needs its connection, too, so it pings the broker even while it is idle.
+ * Finds a connection to a NATS broker that has gone silent, and makes the library dial again. A process that
+ * only receives needs its connection, too, so it pings the broker even while it is idle.
  */
 import type { Socket } from 'node:net'
 import type { NatsConnection } from 'nats'
@@ -30,13 +30,13 @@ export function redialWhenSilent(connection: NatsConnection, limitMs: number): v
   let confirmedBytes = 0
   let bytesPerMs = BYTES_PER_MS_MIN
   /**
-   * The ping in flight. Its times grow by `PING_EVERY_MS` at each tick and do not follow the clock, so that a
-   * pause of this process does not count as silence.
+   * The ping in flight. Its times grow by `PING_EVERY_MS` at each check and do not follow the clock, so that
+   * a pause of this process does not count as silence.
    */
   let ping: { readonly sentBytes: number; ageMs: number; silentMs: number } | null = null
 
-  const onTick = () => {
-    if (connection.isClosed()) return ticker.cancel()
+  const check = () => {
+    if (connection.isClosed()) return timer.cancel()
     if (socketOf(connection) !== socket) {
       socket = socketOf(connection)
       confirmedBytes = 0
@@ -49,9 +49,10 @@ export function redialWhenSilent(connection: NatsConnection, limitMs: number): v
     ping.ageMs += PING_EVERY_MS
     ping.silentMs = wasHeard ? 0 : ping.silentMs + PING_EVERY_MS
     const queueMs = Math.min(QUEUE_MS_MAX, (ping.sentBytes - confirmedBytes) / bytesPerMs)
-    // Adding half an interval rounds the deadline to the nearest tick.
+    // Adding half an interval rounds the deadline to the nearest check.
     if (ping.silentMs + PING_EVERY_MS / 2 >= limitMs + queueMs) socket.destroy()
   }
+  /** @param sentBytes - all bytes written to the socket before the ping. Its answer confirms them. */
   const sendPing = (sentBytes: number) => {
     const sent = { sentBytes, ageMs: PING_EVERY_MS, silentMs: 0 }
     ping = sent
@@ -67,6 +68,6 @@ export function redialWhenSilent(connection: NatsConnection, limitMs: number): v
       () => onEnded(false),
     )
   }
-  const ticker = nodeTimers.every(PING_EVERY_MS, onTick)
-  ticker.unref?.()
+  const timer = nodeTimers.every(PING_EVERY_MS, check)
+  timer.unref?.()
 }

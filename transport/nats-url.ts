@@ -3,6 +3,7 @@ import { withoutUrlLogin } from '../protocol/url-login.ts'
 
 /** The addresses of the brokers, and our credentials. A secret in a file is given by the file's path. */
 export interface ParsedNatsUrl {
+  /** The `host:port` of each broker. The NATS library calls brokers `servers`. */
   readonly servers: readonly string[]
   readonly user?: string
   readonly password?: string
@@ -31,7 +32,7 @@ const PORT_MAX = 65_535
 export function parseNatsUrl(url: string): ParsedNatsUrl {
   const match = /^nats:\/\/(?:([^@/?]*)@)?([^@/?]+)\/?(?:\?(.*))?$/.exec(url)
   const [, userInfo = '', hosts = '', query = ''] = match ?? []
-  const servers = hosts.split(',').map(parseServer)
+  const servers = hosts.split(',').map(parseBrokerAddress)
   if (match === null || servers.includes(null)) {
     throw new StoreError(
       'BAD_ARGUMENT',
@@ -57,7 +58,8 @@ function decodeLoginPart(text: string): string {
   }
 }
 
-function parseServer(text: string): string | null {
+/** Returns a broker's address as `host:port`, or null if the text is invalid. */
+function parseBrokerAddress(text: string): string | null {
   const match = /^([A-Za-z0-9._-]+|\[[0-9A-Fa-f:]+\])(?::(\d{1,5}))?$/.exec(text)
   if (match === null) return null
   const [, host, port = DEFAULT_PORT] = match

@@ -35,12 +35,13 @@ interface NatsOptions {
   /** Timeout of each round trip that opens a connection. Default: 2000 ms. */
   readonly connectTimeoutMs?: number
   /**
-   * The protocol versions that this node supports. Default: `SUPPORTED_PROTOCOL_VERSIONS`, those of this
+   * The protocol versions that this process supports. Default: `SUPPORTED_PROTOCOL_VERSIONS`, those of this
    * build.
    */
   readonly versions?: ProtocolVersionRange
 }
 
+/** `close` waits at most this long for the broker to read our last messages. */
 const CLOSE_GRACE_MS = 500
 /**
  * When this many sent bytes are unconfirmed, a ping asks the broker to confirm them. At most one ping is in
@@ -48,27 +49,28 @@ const CLOSE_GRACE_MS = 500
  */
 const CONFIRM_BYTES = 256 * 1024
 const NO_RESPONDERS_CODE = 503
+/** The interval at which idle streams, silent senders and stale fragments are dropped. */
 const SWEEP_MS = 10_000
 /**
  * If we send nothing to a peer for this long, we forget the numbering of our messages to it. The next message
- * starts a new stream, with a new incarnation.
+ * starts a new stream, with a new id.
  */
 const IDLE_MS = 10 * 60_000
-/** Invalid messages that the broker delivers to this node cause at most one log line in this interval. */
+/** Invalid messages that the broker delivers to us cause at most one log line in this interval. */
 const ERROR_REPORT_MS = 1000
 /** The limit on a message that we assume until the broker has announced its own. */
 const DEFAULT_ENVELOPE_BYTES_MAX = 1024 * 1024
 
-/** The sequence of messages from this node to one peer. */
+/** The sequence of messages from this process to one peer. */
 interface Stream {
   readonly peer: string
   readonly subject: string
-  readonly incarnation: number
-  nextId: number
+  readonly streamId: number
+  nextMessageNumber: number
   usedMs: number
 }
 
-const drawIncarnation = () => Math.floor(Math.random() * Number.MAX_SAFE_INTEGER)
+const drawStreamId = () => Math.floor(Math.random() * Number.MAX_SAFE_INTEGER)
 /**
  * Throws an error from the event loop, outside any callback of the NATS library. That library swallows the
  * errors of its callbacks, but an invariant violation must stop the process.
@@ -79,8 +81,8 @@ const throwFromEventLoop = (error: unknown) =>
   })
 
 /**
- * Carries messages over plain NATS: each node has one subject, and nothing is stored. Messages from one node
- * to another arrive in order, because each node publishes on one connection. The broker may lose messages
+ * Carries messages over plain NATS: each process has one subject, and nothing is stored. Messages from one
+ * process to another arrive in order, because each publishes on one connection. The broker may lose messages
  * silently. We detect a loss in three ways, and report it as a broken link: by the numbers in the envelopes,
  * by the broker's "no responders" reply, and by the state of the connection.
  */
@@ -94,7 +96,7 @@ class NatsTransport implements Transport {
   readonly #flusher = new IterationFlusher()
   readonly #sweeper: NodeJS.Timeout
   readonly #streams = new Map<string, Stream>()
-  readonly #streamsByIncarnation = new Map<number, Stream>()
+  readonly #streamsById = new Map<number, Stream>()
   #queue: { readonly stream: Stream; readonly payload: Uint8Array }[] = []
   #queueBytes = 0
   #unconfirmedBytes = 0
@@ -161,7 +163,7 @@ class NatsTransport implements Transport {
    * are lost, so the stream to that peer is ended and the peer is reported as down.
    */
   #onNoResponders(message: Msg): void {
-    const stream = this.#streamsByIncarnation.get(Number(message.subject.split('.').at(-1)))
+    const stream = this.#streamsById.get(Number(message.subject.split('.').at(-1)))
     // Ignore a "no responders" reply if our stream of messages to that peer has already ended. The
     // loss was reported when the stream ended.
     if (stream === undefined || message.headers?.code !== NO_RESPONDERS_CODE) return
@@ -172,14 +174,14 @@ class NatsTransport implements Transport {
 
   /**
    * Handles a peer that has no protocol version in common with us. We reply with a `bye` message,
-   * from which the peer learns our versions. We never reply to a `bye`, because the two nodes would then
+   * from which the peer learns our versions. We never reply to a `bye`, because the two peers would then
    * reply to each other forever.
    */
   #onIncompatible({ from, versions, bye }: Envelope): void {
     const reason = describeVersionMismatch(this.#versions, from, versions)
     this.#onProtocolError(reason)
     if (!bye) {
-      const header = { from: this.self, versions: this.#versions, incarnation: 0, id: 0 }
+      const header = { from: this.self, versions: this.#versions, streamId: 0, messageNumber: 0 }
       return this.#connection.publish(this.#subjectOf(from), encodeByeEnvelope(header))
     }
     this.#endStream(from)
@@ -187,13 +189,13 @@ class NatsTransport implements Transport {
     this.#options.events.onDown(from, reason)
   }
 
-  #subjectOf(node: string): string {
-    return `catenary.${this.#options.cluster}.node.${node}`
+  #subjectOf(name: string): string {
+    return `catenary.${this.#options.cluster}.node.${name}`
   }
 
   /** Returns the reply subject of a stream's messages, to which the broker sends "no responders". */
-  #noRespondersSubject(incarnation: number | '*'): string {
-    return `catenary.${this.#options.cluster}.gone.${this.self}.${incarnation}`
+  #noRespondersSubject(streamId: number | '*'): string {
+    return `catenary.${this.#options.cluster}.gone.${this.self}.${streamId}`
   }
 
   versionOf(peer: string): number {
@@ -230,24 +232,24 @@ class NatsTransport implements Transport {
     const stream: Stream = {
       peer,
       subject,
-      incarnation: drawIncarnation(),
-      nextId: 0,
+      streamId: drawStreamId(),
+      nextMessageNumber: 0,
       usedMs: performance.now(),
     }
     this.#streams.set(peer, stream)
-    this.#streamsByIncarnation.set(stream.incarnation, stream)
+    this.#streamsById.set(stream.streamId, stream)
     return stream
   }
 
   /**
    * Ends our stream of messages to this peer, and drops those that are still queued. The next `send` starts a
-   * new stream with a new incarnation, by which the peer notices the gap.
+   * new stream with a new id, by which the peer notices the gap.
    */
   #endStream(peer: string): void {
     const stream = this.#streams.get(peer)
     if (stream === undefined) return
     this.#streams.delete(peer)
-    this.#streamsByIncarnation.delete(stream.incarnation)
+    this.#streamsById.delete(stream.streamId)
   }
 
   flush(): void {
@@ -274,12 +276,12 @@ class NatsTransport implements Transport {
   }
 
   #publish(stream: Stream, payload: Uint8Array): void {
-    const reply = this.#noRespondersSubject(stream.incarnation)
+    const reply = this.#noRespondersSubject(stream.streamId)
     const header = {
       from: this.self,
       versions: this.#versions,
-      incarnation: stream.incarnation,
-      id: stream.nextId++,
+      streamId: stream.streamId,
+      messageNumber: stream.nextMessageNumber++,
     }
     for (const envelope of splitIntoEnvelopes(header, payload, this.#envelopeBytesMax)) {
       this.#unconfirmedBytes += envelope.length
@@ -324,7 +326,7 @@ class NatsTransport implements Transport {
     this.#unconfirmedBytes = 0
     const peers = new Set([...this.#streams.keys(), ...this.#inbox.interrupt()])
     this.#streams.clear()
-    this.#streamsByIncarnation.clear()
+    this.#streamsById.clear()
     for (const peer of [...peers].sort())
       this.#options.events.onDown(peer, 'the connection to the broker broke')
   }
@@ -358,7 +360,7 @@ class NatsTransport implements Transport {
     this.#inbox.refuse(peer, reason)
   }
 
-  /** Does nothing, because the broker routes messages by the node's name and needs no addresses. */
+  /** Does nothing, because the broker routes messages by the peer's name and needs no addresses. */
   setAddress(): void {}
 
   async close(): Promise<void> {
@@ -371,8 +373,8 @@ class NatsTransport implements Transport {
   }
 
   async #sayBye(): Promise<void> {
-    for (const { subject, incarnation, nextId } of this.#streams.values()) {
-      const header = { from: this.self, versions: this.#versions, incarnation, id: nextId }
+    for (const { subject, streamId, nextMessageNumber } of this.#streams.values()) {
+      const header = { from: this.self, versions: this.#versions, streamId, messageNumber: nextMessageNumber }
       this.#connection.publish(subject, encodeByeEnvelope(header))
     }
     let timer: NodeJS.Timeout | undefined

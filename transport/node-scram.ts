@@ -55,6 +55,7 @@ export class ScramCredentials {
     return credentials instanceof ScramCredentials ? credentials : new ScramCredentials(credentials)
   }
 
+  /** Returns SCRAM's salted password (RFC 5802 §3) for the salt and the count that a server has named. */
   salted({ salt, iterations }: Pick<ScramPasswordRecord, 'salt' | 'iterations'>): Promise<Uint8Array> {
     const challenge = `${iterations} ${Buffer.from(salt).toString('base64')}`
     if (this.#cached?.challenge !== challenge)
@@ -62,6 +63,7 @@ export class ScramCredentials {
     return this.#cached.salted
   }
 
+  /** The text that a log shows in place of this object. */
   [inspect.custom](): string {
     return `[proof of ${this.user}]`
   }

@@ -46,6 +46,7 @@ export class PerAddressConnectionLimiter {
     return true
   }
 
+  /** Stops counting a connection that `take` has counted. */
   leave(address: string): void {
     const network = networkOfAddress(address)
     const count = (this.#counts.get(network) ?? 0) - 1
@@ -64,8 +65,9 @@ export function networkOfAddress(address: string): string {
   if (!address.includes(':')) return address
   const [front = '', back = ''] = address.split('::')
   const groupsIn = (part: string) => part.split(':').filter((group) => group !== '')
-  const head = groupsIn(front)
-  const tail = groupsIn(back)
-  const zeros = Array.from({ length: Math.max(0, IPV6_GROUPS - head.length - tail.length) }, () => '0')
-  return [...head, ...zeros, ...tail].slice(0, IPV6_NETWORK_GROUPS).join(':')
+  const frontGroups = groupsIn(front)
+  const backGroups = groupsIn(back)
+  const omittedCount = Math.max(0, IPV6_GROUPS - frontGroups.length - backGroups.length)
+  const zeros = Array.from({ length: omittedCount }, () => '0')
+  return [...frontGroups, ...zeros, ...backGroups].slice(0, IPV6_NETWORK_GROUPS).join(':')
 }

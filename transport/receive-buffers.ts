@@ -30,6 +30,7 @@ export function sharedReadOptions(onChunk: (chunk: Uint8Array) => void): { onrea
 /** The references are weak, so that a burst of large replies does not cost memory for ever. */
 const freeBuffers: WeakRef<ArrayBufferLike>[] = []
 
+/** The buffers in which payloads that arrive in several chunks are joined. */
 export const sharedFrameBuffers: FrameBufferPool = {
   take(bytes) {
     const free = freeBuffers.pop()?.deref()

@@ -25,7 +25,7 @@ import { sharedFrameBuffers } from './receive-buffers.ts'
 import { adviceIfPeerUsesTls, outboundTlsFailureText } from './tls-mistakes.ts'
 
 /**
- * Payloads up to this size are copied together into one buffer before they are written. That is cheaper than
+ * Payloads up to this size are copied into the staging buffer, and written together. That is cheaper than
  * passing each of them to the socket as a separate buffer.
  */
 const COPY_BYTES_MAX = 32 * 1024
@@ -49,10 +49,9 @@ const FRAME_TIMEOUT_MS = 60_000
  */
 const READ_ITERATION_BYTES = 128 * 1024
 /**
- * We regularly pause reading from a connection, so that other connections get served. A connection from
- * another server is paused less often: only after both `READ_ITERATION_BYTES` and this much processing time.
- * With the byte limit alone, replication would be too slow, because each pause may last 100 ms under client
- * load.
+ * A connection from another server yields to the other connections less often: only after both
+ * `READ_ITERATION_BYTES` and this much processing time. With the byte limit alone, replication would be too
+ * slow, because each yield may last 100 ms under client load.
  */
 const SERVER_ITERATION_MS = 20
 
@@ -64,6 +63,7 @@ let staging = Buffer.allocUnsafeSlow(2 * STAGING_BYTES_MAX)
 /** The number of bytes at the start of `staging` that sockets may still need. */
 let stagingKept = 0
 
+/** Returns free bytes of the staging buffer. The next call reuses them, unless `keepStaging` is called. */
 function takeStaging(bytes: number): Buffer {
   if (staging.length - stagingKept < bytes) {
     staging = Buffer.allocUnsafeSlow(2 * STAGING_BYTES_MAX)
@@ -112,10 +112,11 @@ export class TcpConnection {
   /** The timeout for the frame that is being received. */
   #frameTimer: NodeJS.Timeout | null = null
   readonly #memoryLimit: BufferMemoryLimit | null
-  /** Bytes read since reading was last paused to let other connections run. */
+  /** Bytes read since this connection last yielded to the others. */
   #readBytes = 0
-  /** The time spent on handling payloads since reading was last paused to let other connections run. */
+  /** The time spent on handling payloads since this connection last yielded to the others. */
   #readMs = 0
+  /** Whether `setPaused` has stopped the reading. A yield does not count. */
   #isPaused = false
   #hello: Hello | null = null
   /** The name of the peer, or null until the connection is accepted. */
@@ -272,8 +273,8 @@ export class TcpConnection {
   }
 
   /**
-   * Closes the connection because it uses too much memory. The events are emitted later, not from inside this
-   * call.
+   * Closes the connection because it uses too much memory, and reports that as a protocol error. The events
+   * are emitted later, not from inside this call.
    */
   giveUp(reason: string): void {
     if (this.#isClosed || this.#failure !== null) return
@@ -301,8 +302,8 @@ export class TcpConnection {
   }
 
   /**
-   * Writes a run of queued payloads, beginning at index `start`. The run ends when the buffer for small
-   * payloads is full, or after the first payload that is too large to be copied into it.
+   * Writes a run of queued payloads, beginning at index `start`. The run ends when it has `STAGING_BYTES_MAX`
+   * bytes, or after the first payload that is too large to be copied into the staging buffer.
    * @returns the index of the first payload that was not written.
    */
   #writeRun(queue: readonly Uint8Array[], start: number): number {
@@ -478,7 +479,7 @@ export class TcpConnection {
     this.#failure = reason
     this.#queue = []
     this.#queueBytes = 0
-    this.#socket.destroy() // this emits `close` in a later tick
+    this.#socket.destroy() // this emits `close` later
   }
 
   #finish(): void {

@@ -86,6 +86,7 @@ interface DialledConnection {
 }
 
 const CONNECT_TIMEOUT_MS = 2000
+/** The longest id that `isValidNodeId` accepts. */
 const NODE_ID_LENGTH_MAX = 64
 /** The most doublings of a login's timeout. A server needs fewer, because it is admitted before clients. */
 const LOGIN_DOUBLINGS_MAX = { client: 2, server: 1 }
@@ -231,6 +232,7 @@ class TcpLink {
   #isUp = false
   #dialledMs = 0
   #upSinceMs = 0
+  /** The number of failed attempts and lost connections since the last stable connection (`STABLE_MS`). */
   #failures = 0
   /** The number of connections that the peer's machine has accepted since the last successful login. */
   #unfinishedLogins = 0
@@ -409,11 +411,13 @@ class TcpLink {
     })
   }
 
+  /** @param isProved - whether the peer has shown a certificate of the cluster's own CA. */
   #refuse(connection: TcpConnection, reason: string, code: HandshakeRefusal, isProved = false): void {
     this.#dialler.events.onRefused?.(this.#peer, reason, code, isProved)
     connection.refuse(reason)
   }
 
+  /** Ends the handshake and sends the queued payloads. It also ends the password backoff of every link. */
   #accept(connection: TcpConnection): void {
     // The login is mutual: the peer has proved that it has our password's record. Only the cluster's own
     // servers have such records. So after a login, the peer is known to be one of those servers.
@@ -455,6 +459,7 @@ class TcpLink {
       performance.now() + refusedLoginBackoffMs(this.#failuresSinceRefusal, Math.random())
   }
 
+  /** Drops the connection and the queued payloads, sets the backoff, and reports the link as down. */
   #fail(reason: string, isNobodyListening = false): void {
     const wasStable = this.#isUp && performance.now() - this.#upSinceMs >= STABLE_MS
     this.#failures = wasStable ? 0 : this.#failures + 1

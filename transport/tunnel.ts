@@ -11,7 +11,10 @@ import { FrameError } from '../protocol/frame.ts'
  */
 export const TUNNEL_ID_PREFIX = 'tunnel-'
 
-/** The first byte of each payload after the target. The rest of an `end` is an error's text, or is empty. */
+/**
+ * The first byte of each payload after the target. An `ack` here is flow control: it confirms one `data`
+ * payload. The rest of an `end` is an error's text, or is empty.
+ */
 const TYPES = { data: 0, ack: 1, end: 2 } as const
 /** The stream is sent in pieces of at most this size. Each piece is one `data` payload. */
 const PIECE_BYTES_MAX = 64 * 1024

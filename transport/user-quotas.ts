@@ -14,6 +14,9 @@ const DEFAULT_SHARE = 1 / 2
  * half of what the others have left. For example, if the limit is 100 and the others have 40, a user may have
  * 30. So one user cannot lock the others out. The quota does not apply to operators, or to clients of a
  * cluster without authentication: they may use all that is free.
+ *
+ * Amounts are counted by *owner*, a name from `sessionOwnerName`. Each user is one owner. All those without a
+ * quota share the owner `NON_USER_SESSION_OWNER`.
  */
 export class UserQuotas {
   readonly #max: number
@@ -22,8 +25,8 @@ export class UserQuotas {
   #total = 0
 
   /**
-   * @param mainShare - replaces the half for the main user, who has at least as much as all other users
-   * together. A sole user is always the main user. Default: half.
+   * @param mainShare - the share of the main user, in place of `DEFAULT_SHARE`. The main user has at least as
+   * much as all other users together, so a sole user is always the main user.
    */
   constructor(max: number, mainShare = DEFAULT_SHARE) {
     this.#max = max
@@ -31,7 +34,7 @@ export class UserQuotas {
   }
 
   /**
-   * Reserves `amount` of the resource for `owner`, a name from `sessionOwnerName`, until `release` is called.
+   * Reserves `amount` of the resource for `owner`, until `release` is called.
    * @returns false, and reserves nothing, if that exceeds the user's quota.
    */
   take(owner: string, amount = 1): boolean {

@@ -58,7 +58,8 @@ export function evaluateWriteCommand(command: WriteCommand, context: EvaluationC
     case 'open-session':
       return { writes: [], result: written(context.session ?? context.seq) }
     case 'settle':
-      // A `settle` is evaluated only if the write that it asks about has no stored result.
+      // A `settle` is evaluated only if the write that it asks about has no stored result. The code
+      // `WRONG_CHAIN` tells the client that it may send that write to the key's current chain.
       return refused('WRONG_CHAIN', 'this request never took effect here, and never will')
     case 'put':
     case 'delete':
@@ -113,8 +114,8 @@ function refuseIfCollection(
 }
 
 /**
- * Returns the result of a successful write. `number` is the sum of an increment, or the new length of a value
- * after an append or prepend.
+ * Returns the result of a successful write. `version` is `NO_SEQ` for the deletion of an absent key. `number`
+ * is the sum of an increment, or the new length of a value after an append or prepend.
  */
 const written = (version: Seq, number: number | null = null): WriteResult => ({
   type: 'written',
@@ -285,8 +286,8 @@ function mutationsToWrites(mutations: readonly Mutation[], context: EvaluationCo
 const REPLY_FRAMING_BYTES = 16 * 1024
 
 /**
- * Runs a program and returns its changes as one outcome. Refuses the program if they do not fit into an
- * entry.
+ * Runs a program and returns its changes as one outcome. The result carries the program's reply as its only
+ * value in `reads`. Refuses the program if its changes do not fit into an entry, or its reply is too large.
  */
 function evaluateProgram(call: ProgramCall, context: EvaluationContext): CommandOutcome {
   const { writes, reply, events } = context.call(call)

@@ -75,14 +75,14 @@ export function validateReadFields(command: ReadCommand, limits: ChainLimits): F
 
 /**
  * The most bytes that an entry may write for the layout of collections, in addition to its values: roots,
- * chunks of lists, nodes of sorted sets, and unchanged members that are stored in a new place.
+ * chunks of lists, nodes of sorted sets, and unchanged elements that are stored under a new key.
  */
 const LAYOUT_BYTES_MAX = 16 * 1024 * 1024
 
 /**
  * Refuses the changes of a transaction or program if they do not fit into one entry, or if a key's length or
- * an expiry is invalid. Changefeed hints repeat what the other writes store, so their number is counted
- * separately.
+ * an expiry is invalid. A *changefeed hint* is a write that only the changefeed reads. Hints repeat what the
+ * other writes store, so their number is counted separately.
  */
 export function validateMutationLimits(writes: readonly Mutation[], limits: ChainLimits): Failure | null {
   let hintCount = 0
@@ -133,8 +133,8 @@ function validateLargeEntry(
 }
 
 /**
- * Returns the size of the plain values and of the members of collections that are written. If a part has a
- * changefeed hint, the hint counts in place of the part.
+ * Returns the size of the plain values and of the elements of collections that are written. If a *part* (one
+ * stored row of a collection) has a changefeed hint, the hint counts in place of the part.
  */
 function valueBytesIn(writes: readonly Mutation[]): number {
   const hinted = new Set(
@@ -144,11 +144,11 @@ function valueBytesIn(writes: readonly Mutation[]): number {
   for (const write of writes) {
     if (write.type === 'delete' || hinted.has(write.key)) continue
     const { key, value } = write
-    // A part without a `type` belongs to the layout, and is not a member.
-    const isMemberOrPlainValue = isReservedKey(key)
+    // A part without a `type` belongs to the layout, and holds no element.
+    const isElementOrPlainValue = isReservedKey(key)
       ? isChangefeedHintKey(key) || decodeCollectionPartKey(key)?.type != null
       : !isCollectionRoot(value)
-    if (isMemberOrPlainValue) bytes += value.length
+    if (isElementOrPlainValue) bytes += value.length
   }
   return bytes
 }

@@ -3,7 +3,7 @@
  * It is chain replication of a short log in memory, along the members of the first chain.
  *
  * 1. A server submits a batch to the head, which gives it the next seq.
- * 2. The entry passes each member, and commits at the tail. Messages of an older epoch are refused.
+ * 2. The entry passes each member, and commits at the tail. A member refuses entries of an older epoch.
  * 3. The tail tells the other members, and sends the entry to the servers outside the chain.
  * 4. Each server delivers the committed entries in order. The sender of a batch then answers its clients.
  *
@@ -34,13 +34,13 @@ const RETRY_MS_MIN = 250
 const RETRY_MS_MAX = 2000
 /** The assumed speed of a link. A large batch gets the time for its transfer before it is repeated. */
 const LINK_BYTES_PER_MS = 4000
-/** The estimated memory of a message, in addition to its bytes. */
+/** The estimated memory of a published message, in addition to its bytes. */
 const MESSAGE_OVERHEAD_BYTES = 100
 
 type Message<Type> = Extract<BroadcastMessage, { type: Type }>
 
 export interface BroadcastOutbox {
-  /** Sends a message at most once. `outside` means all servers that are not members of its route. */
+  /** Sends a protocol message at most once. `outside` means all servers that are not in its route. */
   send(to: readonly ServerId[] | 'outside', message: RoutedBroadcastMessage): void
   /** Delivers the next committed entry. `isOwn` is true for the batch that this server waits for. */
   deliver(entry: BroadcastEntry, isOwn: boolean): void
@@ -148,8 +148,8 @@ export class BroadcastChain {
   }
 
   /** Repeats what may have been lost. A repeated batch also makes each member check for missing entries. */
-  onTick(stepMs: number): void {
-    this.#waitedMs += stepMs
+  onTick(elapsedMs: number): void {
+    this.#waitedMs += elapsedMs
     const sentBytes = this.#isLinked ? bytesOfMessages(this.#pending?.batch.messages ?? []) : 0
     if (this.#waitedMs < this.#retryMs + sentBytes / LINK_BYTES_PER_MS) return
     this.#waitedMs = 0
@@ -297,6 +297,7 @@ export class BroadcastChain {
     return { type: 'append', previous, entry, lastSeq: this.#lastSeq, committedSeq: this.#committedSeq }
   }
 
+  /** Delivers the entries up to `seq`, and then drops the oldest delivered ones while the log is full. */
   #commit(seq: number): void {
     for (const entry of this.#entriesAfter(this.#committedSeq)) {
       if (entry.seq > seq) break
@@ -370,6 +371,6 @@ const compareRoutes = (a: BroadcastRoute, b: BroadcastRoute): number => a.chain 
 
 const bytesOfEntry = (entry: BroadcastEntry | undefined): number => bytesOfMessages(entry?.messages ?? [])
 
-/** Estimates the memory that messages take. */
+/** Estimates the memory that published messages take. */
 export const bytesOfMessages = (messages: readonly Uint8Array[]): number =>
   messages.reduce((sum, { length }) => sum + length + MESSAGE_OVERHEAD_BYTES, 0)

@@ -63,7 +63,7 @@ import {
 import {
   newGroupCommitState,
   readsPerSecondFromHereToTail,
-  releaseBatchIfDue,
+  startBatchIfDue,
 } from './group-commit/group-commit.ts'
 import {
   beginLeavingOrYieldingIfOrdered,
@@ -304,7 +304,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
       case 'listen':
         return runUnlessDamaged(replica, out, () => onListen(replica, event))
       case 'peer-down':
-        return endEarlyAnswersTo(replica, event.server)
+        return endEarlyAnswersTo(replica, event.server) // the peer may be a client
       case 'released-write':
         return resumeWrite(replica, event.request, out)
       case 'store-flushed':
@@ -353,7 +353,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     }
   },
 
-  onFenced({ config, expiry }, server) {
+  onEpochMismatch({ config, expiry }, server) {
     if (config?.members[0]?.server === server) expiry.readsAwaitingVerdict.sendAgain()
   },
 
@@ -393,7 +393,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
       runUnlessDamaged(replica, out, flushMovedSlots)
       queryTargetForNewParkedReads(replica, out)
     }
-    return releaseBatchIfDue(replica, out)
+    return startBatchIfDue(replica, out)
   },
 
   // Hooks for the report to the manager.

@@ -36,7 +36,7 @@ export const PLAIN_CRAQ_HOOKS: ReplicaExtensionHooks<Replica> = {
 
   onEvent: doNothing,
   onMessage: doNothing,
-  onFenced: doNothing,
+  onEpochMismatch: doNothing,
   onTick: doNothing,
   onFlush: (replica) => replica.log.last,
 

@@ -14,17 +14,23 @@ export const readCountInExtensions = (replica: Replica): number =>
   replica.longReads.size +
   replica.parkedReads.length
 
-/** Counts the writes that wait for a configuration or for disk space. A new write may have to wait, too. */
+/**
+ * Counts the writes that wait for a configuration or for disk space. These causes may block a new write too,
+ * whereas unrelated writes pass one that waits because of a conflict.
+ */
 export const blockingWriteCount = ({ waitingWrites }: Replica): number =>
   waitingWrites.count - waitingWrites.usage('conflict').count
 
-/** Counts all waiting requests: reads, writes and watches. */
+/** Counts all waiting requests: reads, writes and changefeed requests. */
 export const waitingRequestCount = (replica: Replica): number =>
   waitingReadCount(replica) +
   replica.waitingWrites.count +
   replica.writesAwaitingCommit.length +
   replica.changefeed.requests.count
 
-/** Whether a request has waited so long for the next configuration that its client should ask elsewhere. */
+/**
+ * Whether a request has waited so long for the next configuration that its client should ask elsewhere. The
+ * bound is half of `stallMs`, the time after which a silent neighbour is reported.
+ */
 export const isNextConfigLate = ({ nowMs, limits }: Replica, since: Millis): boolean =>
   nowMs - since >= limits.stallMs / 2

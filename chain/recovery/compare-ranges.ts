@@ -15,7 +15,7 @@ import type { CleanStore, RowChecksum, StoredItem } from '../store/clean-store.t
 import { RowDigest } from '../store/row-digest.ts'
 import type { DescribedRanges, SnapshotPage, SnapshotRange } from './snapshot-state.ts'
 
-/** Most rows that are read at once, and their size. */
+/** The most rows (`limit`) and bytes that are read at once. */
 export interface RowBounds {
   readonly limit: number
   readonly bytesMax: number
@@ -68,7 +68,7 @@ export function describeNextRange(
     view.setInt32(index * FINGERPRINT_BYTES, hashOfKeyAndVersion(row))
     view.setInt32(index * FINGERPRINT_BYTES + CHECKSUM_OFFSET, row.checksum)
   })
-  described.open.push({ until, keys: rows.map(({ key }) => key), settled: 0 })
+  described.open.push({ until, keys: rows.map(({ key }) => key), passedCount: 0 })
   described.after = until
   described.hasLast = until === null
   return { range: described.count++, until, fingerprints }
@@ -151,7 +151,8 @@ function indexFingerprints(fingerprints: Uint8Array): (row: RowChecksum) => numb
 }
 
 /**
- * Deletes the receiver's rows that a page has passed without keeping or replacing them.
+ * Deletes the receiver's rows that a page has passed without keeping or replacing them. If the page ends the
+ * first open range, that range is closed.
  *
  * @returns the key up to which the page reaches, or null if it has passed no row.
  */
@@ -169,11 +170,11 @@ export function deleteRowsNotKept(
   const endsWithKeptRow = lastSent === undefined || (lastKept !== undefined && lastKept > lastSent)
   const last = (endsWithKeptRow ? lastKept : lastSent) ?? null
   const sent = new Set(items.map(({ key }) => key))
-  for (; range.settled < keys.length; range.settled++) {
-    const key = keys[range.settled] as Key
+  for (; range.passedCount < keys.length; range.passedCount++) {
+    const key = keys[range.passedCount] as Key
     if (!compared.endsRange && (last === null || key > last)) break
     // Mutant: missed-deletions-stay
-    if (!isKept(range.settled) && !sent.has(key)) store.deleteSnapshotItem(key)
+    if (!isKept(range.passedCount) && !sent.has(key)) store.deleteSnapshotItem(key)
   }
   if (!compared.endsRange) return last
   open.shift()

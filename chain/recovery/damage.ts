@@ -4,7 +4,7 @@
  * A store throws `DamagedRowError` instead of returning a damaged row, and tells the server. The server sends
  * the event `damaged-row` if only a value is damaged, and `damaged` otherwise. So the code that reads need
  * not report the error. The error is caught where nothing has changed yet: around one request, and around one
- * piece of the replica's own work. Both read first, and only then append or send.
+ * piece of background work. Both read first, and only then append or send.
  */
 import type { Failure, VersionedValue } from '../../protocol/commands.ts'
 import { asMillis, NEVER_EXPIRES, NO_SEQ, type RowId, type ServerId } from '../../protocol/ids.ts'
@@ -44,7 +44,10 @@ export function hasLostRow(replica: Replica): boolean {
   return damagedRows.size > 0 && [...damagedRows.keys()].some((row) => isRowLost(replica, row))
 }
 
-/** Marks a row for its repair. Only the requests that need this row are refused meanwhile. */
+/**
+ * Marks a row for its repair. Only the requests that need this row are refused meanwhile. After more than
+ * `damagedRowsMax` such rows, the whole store is reported as damaged instead.
+ */
 export function onDamagedRow(
   replica: Replica,
   { row, reason }: Extract<ReplicaEvent, { type: 'damaged-row' }>,

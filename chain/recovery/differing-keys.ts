@@ -3,7 +3,8 @@
  * stores the list, so that `GuardedStore` refuses these keys, and replaces a stale row by the right one.
  *
  * The list names the right row by its digest. So a copy may come from any server and at any time: it is right
- * until an entry writes the key, and that entry takes the key off the list.
+ * until an entry writes the key, and that entry takes the key off the list. The *witnesses* of a listed key
+ * are the members whose row may be the right one.
  */
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { asSeq, type Seq } from '../../protocol/ids.ts'
@@ -63,7 +64,10 @@ function hasRightRow(store: Replica['store'], { table, row, rightDigest }: Scrub
   return own !== null && digestOfItem(row.key, own) === rightDigest
 }
 
-/** Whether this damaged store must be kept, because it may have the only good copy of a key that differs. */
+/**
+ * Whether this damaged store must be kept, because it may have the only right row of a listed key. A store
+ * that the operator has marked as damaged need not be kept.
+ */
 // Mutant: damaged-only-copy-rebuilt
 export function mayHoldOnlyGoodCopy(
   replica: Replica,
@@ -81,7 +85,7 @@ export function mayHoldOnlyGoodCopy(
   return differences.some(isOnlyHere) || refusedRanges.some((range) => isOnlyHolder(range, self))
 }
 
-/** Whether a copy that is up to date until `seq` may hold a row that a scrub has since found to differ. */
+/** Whether a store that is up to date until `seq` may hold a row that a scrub has since found to differ. */
 // Mutant: copies-outlive-differences
 export function mayCopyHoldWrongRow({ store }: Replica, seq: Seq): boolean {
   return seq < (store.meta.scrub?.copiesFrom ?? 0)
@@ -130,7 +134,7 @@ export function replaceStaleRow(
   if (own === null || own.version >= copy.version) return false
   // Replacing a row that has another expiry time may reveal that the expiry index is wrong, and the whole
   // store is then marked as damaged. So wait until the scrub has compared all items, because this member may
-  // have the only good copy of some of them.
+  // be the only one with the right rows of some of them.
   if (own.expiresAtWallMs !== copy.expiresAtWallMs && store.meta.scrub?.cursor?.table === 'items')
     return false
   store.putSnapshotItem(copy)

@@ -1,7 +1,7 @@
 /**
  * A joiner may have writes that its chain lacks, for example because another member has gone on alone with a
- * log that was cut short. It must not stay out, or the chain would stay short. So it keeps its store and
- * those entries aside for the operator, and then joins by a snapshot (docs/internals/failover.md).
+ * log that was cut short. It should still join, or the chain would go on lacking a member. So it sets its
+ * store and those entries aside for the operator, and then joins by a snapshot (docs/internals/failover.md).
  */
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { Entry } from '../../protocol/entry.ts'
@@ -34,7 +34,7 @@ export function outranksMemberThatWentOnAlone({ config, log, incoming }: Replica
 /**
  * Keeps the replica's data aside if the snapshot that it is offered lacks some of its writes.
  *
- * @returns false if the disk has no room for that. The replica must then stay out.
+ * @returns false if the disk has no room for that. The replica must then not join, and reports why.
  */
 export function setAsideIfDiverged(replica: Replica, accept: LinkAccept, out: ReplicaOutbox): boolean {
   const { config, log, incoming } = replica

@@ -26,7 +26,7 @@ export function beginRecount(replica: Replica, name: string, includes?: (key: Ke
   replica.recounts.set(name, { after: null, rows: 0, isComplete: false, part })
 }
 
-/** Reads the next rows for each recount. Called at each tick. */
+/** Reads the next rows for each recount, at each tick. A complete recount is kept only if it has a `part`. */
 export function continueRecounts(replica: Replica, out: ReplicaOutbox): void {
   const { recounts, store, limits } = replica
   for (const [name, recount] of recounts) {

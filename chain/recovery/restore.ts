@@ -13,7 +13,7 @@ import {
   type Seq,
 } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
-import type { DecodeFailure, ReplicaOutbox, WriteAheadLogRecord } from '../events.ts'
+import type { DecodeFailure, ReplicaOutbox, ReplicaRecord } from '../events.ts'
 import type { Replica } from '../state.ts'
 import { mayHoldOnlyGoodCopy } from './differing-keys.ts'
 import { persistRewrite } from './rewrite.ts'
@@ -43,11 +43,7 @@ interface Replayed {
  * Everything that is restored counts as durable. So the caller must sync log and store first, because a
  * killed process may have left data that is only in the page cache.
  */
-export function restoreReplica(
-  replica: Replica,
-  records: Iterable<WriteAheadLogRecord>,
-  out: ReplicaOutbox,
-): void {
+export function restoreReplica(replica: Replica, records: Iterable<ReplicaRecord>, out: ReplicaOutbox): void {
   const replayed = replay(records)
   const { store, log } = replica
   const { applied, receivingSnapshot, snapshotProgress } = store.meta
@@ -101,7 +97,10 @@ function setAsideIfStoreLostEntries(replica: Replica, replayed: Replayed, out: R
   )
 }
 
-/** Empties a damaged replica that is not a member, and that its chain no longer needs. */
+/**
+ * Empties a damaged replica that is not a member, and that its chain no longer needs. If its store may have
+ * the only right row of a key, and the disk has no room to set that store aside, nothing changes.
+ */
 export function discardDamagedData(replica: Replica, out: ReplicaOutbox): void {
   if (mayHoldOnlyGoodCopy(replica, replica.store.meta.scrub, out)) {
     // A store that is set aside as `diverged` stays on the disk until the operator deletes it.
@@ -143,12 +142,12 @@ function emptyLog(replica: Replica, out: ReplicaOutbox): void {
  * Returns the records from which `restoreReplica` rebuilds this replica, once its store is on the disk: the
  * dirty entries. Returns null while an entry cannot be read, because only the log has its bytes.
  */
-export function buildCheckpointRecords({ log, store, decodeFailure }: Replica): WriteAheadLogRecord[] | null {
+export function buildCheckpointRecords({ log, store, decodeFailure }: Replica): ReplicaRecord[] | null {
   if (decodeFailure !== null || !isSameLogPosition(store.meta.applied, log.commit)) return null
   return Array.from(log.batchesAfter(log.commit.seq), (entries) => ({ type: 'entries', entries }))
 }
 
-function replay(records: Iterable<WriteAheadLogRecord>): Replayed {
+function replay(records: Iterable<ReplicaRecord>): Replayed {
   const state: Replayed = {
     base: null,
     batches: [],

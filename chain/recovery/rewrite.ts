@@ -1,5 +1,5 @@
 import { asSeq, NO_SEQ } from '../../protocol/ids.ts'
-import type { ReplicaOutbox, WriteAheadLogRecord } from '../events.ts'
+import type { ReplicaOutbox, ReplicaRecord } from '../events.ts'
 import type { Replica } from '../state.ts'
 
 /**
@@ -8,7 +8,7 @@ import type { Replica } from '../state.ts'
  */
 export function persistRewrite(
   replica: Replica,
-  record: Extract<WriteAheadLogRecord, { type: 'truncate' | 'reset' }>,
+  record: Extract<ReplicaRecord, { type: 'truncate' | 'reset' }>,
   out: ReplicaOutbox,
 ): void {
   replica.rewrites++

@@ -22,7 +22,10 @@ import type { IncomingSnapshot, SnapshotPage } from './snapshot-state.ts'
 
 type LinkAccept = Extract<ChainMessage, { type: 'link-accept' }>
 
-/** With more than one range per iteration, the ranges in flight can grow in number. Many would be slow. */
+/**
+ * Most ranges that are described in one iteration. It is more than one, so that the number of ranges in
+ * flight can grow. It is small, because reading many ranges would make the iteration long.
+ */
 const RANGES_PER_ITERATION = 2
 
 /** Returns the state of a snapshot that a restart has interrupted. It goes on with the next link. */
@@ -56,7 +59,8 @@ export const continuesSnapshot = ({ keptRows }: LinkAccept): boolean =>
   keptRows !== undefined && keptRows.rightUpTo !== null
 
 /**
- * Prepares for the pages of a new link. Unless they continue a snapshot, no stored row is trusted any more.
+ * Prepares for the pages of a new link. Unless they continue a snapshot, this resets the log and deletes the
+ * sessions. The rows are then deleted too, or are kept only to be compared. A damaged store is set aside.
  */
 export function expectSnapshotPages(replica: Replica, accept: LinkAccept, out: ReplicaOutbox): void {
   const { upstream, incoming: before, store } = replica
@@ -154,7 +158,7 @@ export function flushSnapshotIfComplete(replica: Replica, out: ReplicaOutbox): v
   out.flushStore()
 }
 
-/** Completes the snapshot once it is durable. */
+/** Completes the snapshot once it is durable. If it has replaced a damaged store, the damage is repaired. */
 export function onStoreFlushed(replica: Replica, out: ReplicaOutbox): void {
   replica.flushesPending = Math.max(0, replica.flushesPending - 1)
   if (replica.incoming?.state !== 'flushing' || replica.flushesPending > 0) return

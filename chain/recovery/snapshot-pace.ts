@@ -32,17 +32,19 @@ export function endOfSnapshotPause({ downstream, nowMs }: Replica): Millis | nul
 
 /** The least round trip of a far joiner. A shorter one may be only the waiting time in a busy server. */
 const FAR_MS = 10
+/** Each time the round trip to a joiner grows by this much, one more window of data may be in flight. */
+const ROUND_TRIP_MS_PER_WINDOW = 2 * FAR_MS
 
 /**
  * Returns the factor by which the limits on the data in flight to a joiner grow with its distance. With fixed
  * limits, the sender would spend most of each round trip waiting.
  */
 export const joinerSendWindowFactor = ({ leastHopMs }: DownstreamLink): number =>
-  1 + Math.floor((leastHopMs ?? 0) / (2 * FAR_MS))
+  1 + Math.floor((leastHopMs ?? 0) / ROUND_TRIP_MS_PER_WINDOW)
 
 /**
- * Notes the round trip of an append that was sent at `sentAt`. It counts as the distance only if no page was
- * in flight then, because the append would have waited behind that page.
+ * Records `hopMs`, the round trip of an append that was sent at `sentAt`. It counts as the distance only if
+ * no page was in flight then, because the append would have waited behind that page.
  */
 export function recordJoinerRoundTrip(snapshot: OutgoingSnapshot, sentAt: Millis, hopMs: number): void {
   if (sentAt <= snapshot.confirmedAt || sentAt >= (snapshot.unconfirmed[0]?.sentAt ?? Infinity)) return

@@ -15,6 +15,8 @@ const SESSION_BYTES = 32
  * Fills a snapshot page with client sessions and their origins. An origin's result can contain values, so
  * one session may be larger than a page, or even than the largest network message. So the page ends once it
  * has `bytesMax` bytes, even in the middle of a session.
+ *
+ * @returns the page's sessions, the cursor after them (`sent`), and whether no session is left (`isLast`).
  */
 export function sessionsPage(store: CleanStore, from: SnapshotCursor, bytesMax: number) {
   const sessions: SnapshotClientSession[] = []
@@ -30,15 +32,15 @@ export function sessionsPage(store: CleanStore, from: SnapshotCursor, bytesMax: 
     sessions.push(part.session)
     bytes += part.bytes
     session = record.session
-    partlySentUpTo = part.next
+    partlySentUpTo = part.partlySentUpTo
   }
   const isLast = partlySentUpTo === null && store.sessionsAfter(session, 1).length === 0
   return { sessions, sent: { ...from, session, partlySentUpTo }, isLast }
 }
 
 /**
- * Returns a session's origins after seq `after`, until they reach `bytesMax`. `next` is null if no origins
- * are left.
+ * Returns a session's origins after seq `after`, until they reach `bytesMax`. `partlySentUpTo` is the seq of
+ * the last of them, or null if no origins are left.
  */
 function partOf(record: ClientSessionRecord, after: Seq, bytesMax: number) {
   const { session, owner, lastSeq } = record
@@ -51,10 +53,10 @@ function partOf(record: ClientSessionRecord, after: Seq, bytesMax: number) {
     count++
   }
   const origins = unsent.slice(0, count)
-  const next = count < unsent.length ? (origins.at(-1)?.seq ?? null) : null
+  const partlySentUpTo = count < unsent.length ? (origins.at(-1)?.seq ?? null) : null
   // If only a part of the session is sent, `lastSeq` is the seq of the last origin in that part. A higher
   // value would lose origins, because for this session the receiver skips all entries up to `lastSeq`.
-  return { session: { session, owner, lastSeq: next ?? lastSeq, origins }, bytes, next }
+  return { session: { session, owner, lastSeq: partlySentUpTo ?? lastSeq, origins }, bytes, partlySentUpTo }
 }
 
 /**

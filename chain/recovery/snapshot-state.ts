@@ -33,6 +33,7 @@ export interface OutgoingSnapshot {
   nextPage: number
   /** The receiver's ranges that are not answered yet, in the order of their keys. Null if it has no rows. */
   readonly ranges: SnapshotRange[] | null
+  /** The number of the range that must arrive next. */
   nextRange: number
   unconfirmed: SentSnapshotPage[]
   /** Whether clients have made more than one request for each of the last confirmed pages. */
@@ -85,13 +86,15 @@ export interface IncomingSnapshot {
   nextPage: number
   /** The newest page that is in the store, unless it has been confirmed. */
   unconfirmedPage: number | null
+  /** When the snapshot last made progress. If that is too long ago, the replica links again. */
   progressAt: Millis
 }
 
 /** The ranges of rows whose fingerprints the receiver has sent (`compare-ranges.ts`). */
 export interface DescribedRanges {
-  /** The ranges that are not wholly answered yet. Pages have passed the first `settled` keys of a range. */
-  readonly open: { readonly until: Key | null; readonly keys: readonly Key[]; settled: number }[]
+  /** The ranges that are not wholly answered yet. Pages have passed the first `passedCount` keys of each. */
+  readonly open: { readonly until: Key | null; readonly keys: readonly Key[]; passedCount: number }[]
+  /** How many ranges have been described. This is also the number of the next one. */
   count: number
   /** The next range begins after this key. */
   after: Key | null

@@ -23,6 +23,7 @@ export interface ClientSessionRecord {
    * newer.
    */
   readonly lastSeq: Seq
+  /** One element for each write that the client may retry: the seq of its entry, its request and result. */
   readonly origins: readonly { readonly seq: Seq; readonly origin: EntryOriginRequest }[]
 }
 
@@ -43,7 +44,7 @@ export interface SessionQuotaUsage {
   readonly bytes: number
 }
 
-/** A clean version with its key, as snapshots and scans carry it. */
+/** An *item* is a clean version with its key. Each item is one row of the store, and so is each session. */
 export interface StoredItem extends VersionedValue {
   readonly key: Key
 }
@@ -101,7 +102,7 @@ export interface StoreMeta {
   readonly damagedRows?: readonly RowId[]
 }
 
-/** Returns the metadata after an item was added or deleted. */
+/** Returns the metadata with `countedRows` corrected for an item that was added (1) or deleted (-1). */
 export function withRowCounted<Meta extends Pick<StoreMeta, 'countedRows'>>(
   meta: Meta,
   key: Key,
@@ -139,7 +140,10 @@ export interface CleanStore {
   get(key: Key): VersionedValue | null
   /** Returns items in byte order. The cost does not depend on how many other keys share their prefix. */
   scan(options: ScanOptions): StoredItem[]
-  /** Describes the items that `scan` would return. A large value counts less towards `bytesMax`. */
+  /**
+   * Returns the checksums of the items after the key `after`, in byte order. A store may count less than the
+   * full size of a large value towards `bytesMax`.
+   */
   checksums(options: Pick<ScanOptions, 'after' | 'limit' | 'bytesMax'>): RowChecksum[]
   /**
    * Applies a committed entry, and moves `meta.applied` to it. Entries arrive in seq order. A write that is
@@ -182,7 +186,8 @@ export interface CleanStore {
    * Checks the file's rows of the sessions from `from` to `upTo`. Other methods read sessions and
    * `meta.applied` from memory. If `upTo` is null, this checks all further sessions, and `meta.applied`.
    *
-   * @throws {DamagedRowError} if it finds damage. A session whose value alone is damaged is only reported.
+   * @throws {DamagedRowError} if it finds damage. If only a session's value is damaged, the store tells the
+   * server instead, so that the row is repaired.
    */
   checkStoredSessions?(range: { from: SessionId; upTo: SessionId | null }): void
   /** Number of keys that clients see. */
@@ -194,7 +199,7 @@ export interface CleanStore {
   readonly rowCount: number
   /** The disk space used by keys and values, if the store knows it. */
   readonly storedBytes?: number
-  /** Whether there may be parts of collections. */
+  /** Whether the store may have *parts*: the items, hidden from clients, in which collections keep data. */
   readonly hasParts: boolean
   readonly sessionCount: number
   /** Counts all sessions, or those of one owner. */

@@ -2,7 +2,7 @@ import { asKey, type Key, type Millis, NEVER_EXPIRES } from '../../protocol/ids.
 import type { ExpiryIndexEntry } from './clean-store.ts'
 import { SortedList } from './sorted-list.ts'
 
-/** A position before all keys in the expiry index. */
+/** A position before all keys in the expiry index. `NEVER_EXPIRES` is 0, and so precedes every real time. */
 export const EXPIRY_INDEX_START: ExpiryIndexEntry = { key: asKey(''), at: NEVER_EXPIRES }
 
 export const expiresBefore = (a: ExpiryIndexEntry, b: ExpiryIndexEntry) =>

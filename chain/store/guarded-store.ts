@@ -30,7 +30,7 @@ import { digestOfItem } from './row-digest.ts'
 
 /** A read has met a key whose row is sound here, or absent, but is not known to be the right one. */
 export class DifferingKeyError extends DamagedRowError {
-  /** The key's entry in the list, or null if the key lies in a refused range. */
+  /** What the scrub has listed about the key, or null if the key lies in a refused range. */
   readonly difference: ScrubDifference | null
 
   constructor(key: Key, difference: ScrubDifference | null) {
@@ -106,6 +106,7 @@ export class GuardedStore implements CleanStore {
     const hasReachedEnd = () =>
       rows.length < limit &&
       this.unguarded.scan({ prefix, after: last, limit: 1, keysOnly: true }).length === 0
+    // This is the least key that the scan covers. Appending a zero byte gives the next key in byte order.
     const start = after === null || after < prefix ? prefix : asKey(`${after}\0`)
     const firstKeysOfRanges = this.#refusedRanges
       .filter((range) => range.last >= start)
@@ -123,15 +124,15 @@ export class GuardedStore implements CleanStore {
 
   apply(entry: Entry): void {
     this.unguarded.apply(entry)
-    if (this.#listed.size > 0) this.#releaseWrittenKeys(entry)
+    if (this.#listed.size > 0) this.#unlistWrittenKeys(entry)
   }
 
   applyBatch(entries: EntryBatch): void {
     this.unguarded.applyBatch(entries)
-    if (this.#listed.size > 0) for (const entry of entries) this.#releaseWrittenKeys(entry)
+    if (this.#listed.size > 0) for (const entry of entries) this.#unlistWrittenKeys(entry)
   }
 
-  #releaseWrittenKeys(entry: Entry): void {
+  #unlistWrittenKeys(entry: Entry): void {
     if (!entry.writes.some(({ key }) => this.#listed.has(key))) return
     this.#refusedCache = null
     const { scrub } = this.meta

@@ -48,6 +48,7 @@ export class MemoryStore implements CleanStore {
   readonly #expiries = new ExpiryIndex()
   readonly #sessions = new SessionTable()
   #meta = EMPTY_STORE_META
+  /** Number of items that clients do not see as keys, such as the parts of collections. */
   #partCount = 0
 
   get(key: Key): VersionedValue | null {
@@ -81,10 +82,10 @@ export class MemoryStore implements CleanStore {
   }
 
   apply(entry: Entry): void {
-    let i = 0
+    let writeIndex = 0
     for (const { key, value, expiresAtWallMs } of entry.writes) {
       const stored = this.#items.get(key)
-      const version = versionOfWrite(entry, i++)
+      const version = versionOfWrite(entry, writeIndex++)
       if (isChangefeedHintKey(key) || (stored !== undefined && stored.version > version)) continue
       if (value === null) this.#delete(key)
       else this.#put(key, { value: ownCopyOf(value), version, expiresAtWallMs })

@@ -55,7 +55,10 @@ export class SessionResultBuffer implements SessionWriteResults {
     return { session, owner, lastSeq, origins: this.#results.list() }
   }
 
-  /** Applies the entry at `seq`, or a run that begins with it. It skips the entries up to `lastSeq`. */
+  /**
+   * Stores the results of a run of `count` entries that begins at `seq` (see `BatchVisitor`), and drops those
+   * that the client has confirmed. It skips the entries up to `lastSeq`.
+   */
   apply(seq: Seq, origin: EntryOriginRequest, count: number): void {
     const skipped = Math.max(0, this.lastSeq + 1 - seq)
     if (skipped >= count) return

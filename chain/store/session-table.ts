@@ -35,6 +35,7 @@ export class SessionTable {
     return this.#sessions.get(session)?.record ?? null
   }
 
+  /** Returns copies of up to `limit` sessions whose ids are greater than `after`, in ascending order. */
   after(after: SessionId, limit: number): ClientSessionRecord[] {
     return takeFirstMatching(this.#ids.from(asSessionId(after + 1)), limit).flatMap(
       (id) => this.copy(id) ?? [],

@@ -114,8 +114,9 @@ export const countBackupKeys = (chains: readonly BackupChainHeader[]): number =>
   chains.reduce((sum, { keys }) => sum + keys, 0)
 
 interface BackupReadCallbacks {
-  /** Called with the number of bytes that were read. */
+  /** Called with the size of each block. */
   readonly onBytes?: (count: number) => void
+  /** Called with the number of keys in each block that has any. */
   readonly onKeys?: (count: number) => void
   readonly onBlock?: (block: BackupBlock) => Promise<void>
 }
@@ -161,7 +162,10 @@ class BlockSequenceChecker {
   #znodeCount = 0
   #trailer: BackupTrailer | null = null
 
-  /** Checks the next block, and returns the number of keys in it. */
+  /**
+   * Checks the next block, and returns the number of keys in it.
+   * @param sha256 - returns the hash of all bytes before this block.
+   */
   check(block: BackupBlock, sha256: () => string): number {
     if (this.#trailer !== null) throw new BackupDamagedError('there is data after its end')
     const expectsHeader = this.#header === null

@@ -1,6 +1,6 @@
 /**
- * Writes a backup. A file gets its final name only when it is complete and durable. A pipe gets its first byte
- * only when the backup is complete, because a chain may have to be copied again from another server.
+ * Writes a backup. A file gets its final name only when it is complete and durable. A pipe gets its first
+ * byte only when the backup is complete, because a chain may have to be copied again from another server.
  */
 
 import { createHash, type Hash } from 'node:crypto'
@@ -163,7 +163,7 @@ function openStream(path: string): Destination {
     ...draft,
     async finish() {
       for await (const chunk of createReadStream('', { fd, start: 0, autoClose: false })) {
-        // Node.js makes a piped standard output non-blocking, so only `process.stdout` can wait for its reader.
+        // A piped standard output is non-blocking in Node.js. Only `process.stdout` can wait for its reader.
         if (out === STDOUT_FD) await writeToStdout(chunk)
         else tryWrite(name, () => writeFileSync(out, chunk))
       }

@@ -14,7 +14,8 @@ import type { ClusterTarget } from '../connection/target.ts'
 const TRIES_MAX = 3
 
 /**
- * Records a whole backup that is durable. It looks for the coordinators anew, because a backup may take hours.
+ * Records a durable backup that is whole (`isWholeBackup`). It looks for the coordinators anew, because a
+ * backup may take hours.
  * @throws if the coordinators do not answer within the target's timeout.
  */
 export async function recordBackup(target: ClusterTarget, header: BackupHeader): Promise<void> {

@@ -8,6 +8,7 @@ import { BackupItemConverter } from './item-converter.ts'
 import { LegacyBackupItemConverter } from './legacy-item-converter.ts'
 
 interface RestoreCounts {
+  /** Number of keys that were stored, without the expired ones. */
   readonly stored: number
   /** Number of keys that have expired according to this machine's clock. */
   readonly expired: number
@@ -18,6 +19,7 @@ interface RestoreCounts {
  * @param options.prefix - leaves out the keys that do not begin with it.
  * @param options.overwrite - leaves out the keys that have expired, because writing one would delete a live
  * key of the same name. Without this option they are written, and the cluster's clock decides if they expire.
+ * @param options.outstandingMax - the most records whose writes may be in flight.
  * @throws if a write fails or the file is corrupt. Earlier writes are not undone.
  */
 export async function restoreKeys(

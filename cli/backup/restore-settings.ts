@@ -15,6 +15,7 @@ export interface RestoreTarget {
   readonly usesTls: boolean
 }
 
+/** What a backup says about the *old* cluster, from which it was taken. */
 export interface SavedSettings {
   readonly options: ClusterOptions
   readonly hasNodes: boolean
@@ -31,19 +32,19 @@ interface SettingsPlan {
 class DraftPlan implements SettingsPlan {
   readonly change: Partial<ClusterOptions> = {}
   readonly warnings: string[] = []
-  readonly #saved: ClusterOptions
+  readonly #old: ClusterOptions
 
-  constructor(saved: ClusterOptions) {
-    this.#saved = saved
+  constructor(old: ClusterOptions) {
+    this.#old = old
   }
 
   set(options: Partial<ClusterOptions>): void {
     Object.assign(this.change, options)
   }
 
-  /** Gives these options their saved values. */
+  /** Gives these options the values that they had in the old cluster. */
   restore(...names: (keyof ClusterOptions)[]): void {
-    for (const name of names) this.set({ [name]: this.#saved[name] })
+    for (const name of names) this.set({ [name]: this.#old[name] })
   }
 
   skipWithWarning(setting: string, why: string): void {
@@ -81,10 +82,12 @@ export function planSettings(saved: SavedSettings, target: RestoreTarget): Setti
   planNodeSettings(plan, saved, target)
 
   const { change, warnings } = plan
-  const loss = describeWeakerDurability(current, { ...current, ...change })
-  return { change, warnings: loss === null ? warnings : [...warnings, `as in the old cluster: ${loss}`] }
+  const weakerDurability = describeWeakerDurability(current, { ...current, ...change })
+  if (weakerDurability === null) return { change, warnings }
+  return { change, warnings: [...warnings, `as in the old cluster: ${weakerDurability}`] }
 }
 
+/** Plans the numbers of replicas, their placement, and whether the manager may move or demote members. */
 function planReplicasAndPlacement(plan: DraftPlan, old: ClusterOptions, target: RestoreTarget): void {
   const current = target.options
   const countsOfChains = Object.entries(old.chainReplicas ?? {}).map(
@@ -100,6 +103,7 @@ function planReplicasAndPlacement(plan: DraftPlan, old: ClusterOptions, target: 
   if (placementObstacle === null) plan.restore('placement')
   else {
     plan.skipWithWarning(`placement ${placementToText(old.placement ?? [])}`, placementObstacle)
+    // Remove the cluster's own placement if it does not fit the restored numbers of replicas.
     if (!placementFits({ ...current, ...plan.change })) plan.set({ placement: [] })
   }
 }

@@ -16,7 +16,7 @@ import { formatCount } from '../../runtime/number-text.ts'
 import { hasRotatedPassword, userFromJson } from '../../runtime/security/user-znode.ts'
 import type { BackupHeader, SavedZnode } from '../../server/data/backup/format.ts'
 import { childrenOf, readClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
-import { whyRotationMustWait } from '../cluster/users.ts'
+import { whyKeepOldMustWait } from '../cluster/users.ts'
 import type { DiscoveredClusterTarget } from '../connection/discover-cluster.ts'
 import { printErrorAndSetExitCode, printToStderr } from '../output/print.ts'
 import { planSettings } from './restore-settings.ts'
@@ -30,7 +30,7 @@ export interface SavedTree {
 
 /**
  * Catenary's coordinators raise the zxid at the leader's next tick. If it has not risen after this many
- * polls, the coordinators cannot raise it.
+ * polls, we assume that the coordinators are Apache ZooKeeper, which cannot raise it.
  */
 const ZXID_POLLS_MAX = 50
 const POLL_MS = 100
@@ -183,7 +183,7 @@ async function selectRestorableUsers(client: CoordinatorClient, users: SavedZnod
     const user = userFromJson(Buffer.from(data ?? '', 'base64').toString())
     return user !== null && hasRotatedPassword(user)
   })
-  const reason = rotated.length === 0 ? null : await repeatUntilAnswered(() => whyRotationMustWait(client))
+  const reason = rotated.length === 0 ? null : await repeatUntilAnswered(() => whyKeepOldMustWait(client))
   if (reason === null) return users
   const names = rotated.map(({ path }) => path.slice(USER_PATH_PREFIX.length)).join(', ')
   printErrorAndSetExitCode(

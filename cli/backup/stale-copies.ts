@@ -1,7 +1,7 @@
 /**
- * Decides what a *stale* backup copies, and from which servers. Such a backup is for a cluster that has lost so
- * many servers that no member can confirm its data. It takes the newest copies on the *survivors*, which are the
- * data servers that still answer.
+ * Decides what a *stale* backup copies, and from which servers. Such a backup is for a cluster that has lost
+ * so many servers that no member can confirm its data. It takes the newest copies on the *survivors*, which
+ * are the data servers that still answer.
  */
 
 import { type ChainConfig, lastSlotMoveNumber } from '../../protocol/chain-config.ts'

@@ -1,7 +1,7 @@
 /**
  * Takes a backup. It copies the chains one after another, each as a snapshot at one log position, from one of
- * the chain's serving replicas. If no member can confirm that it has all acknowledged writes, the operator may
- * allow a stale backup, which takes the newest copy that is left.
+ * the chain's serving replicas. If no member can confirm that it has all acknowledged writes, the operator
+ * may allow a stale backup, which takes the newest copy that is left.
  */
 
 import type { IncomingMessage } from 'node:http'
@@ -74,6 +74,7 @@ export interface TakeOptions {
 }
 
 export interface BackupProgressCallbacks {
+  /** Called with the number of keys in each block that arrives, also if its chain is later copied again. */
   onKeys?(count: number): void
   /** Called with the reason why a chain, or the entire backup, has to be copied again. */
   onTrouble?(text: string): void
@@ -109,7 +110,7 @@ export async function takeBackup(
   options: TakeOptions = {},
 ): Promise<BackupResult> {
   const writer = new BackupWriter(path)
-  // The first try is always for a confirmed backup. Once the survivors are known, every try is for a stale one.
+  // The first try is for a confirmed backup. Once the survivors are known, every try is for a stale one.
   let survivors: readonly DataServerStatus[] | null = null
   try {
     for (let tries = 1; ; tries++) {
@@ -197,7 +198,10 @@ function guardAgainstOlderReaders({ options }: BackupClusterInfo, header: Backup
     : { ...header, format: BACKUP_FORMAT_WITH_WARNINGS }
 }
 
-/** @throws if slots moved between two chains during the backup, so that keys may be missing or duplicated. */
+/**
+ * Checks that each slot is in exactly one copied chain, or among those of the chains that were `leftOut`.
+ * @throws if slots moved between two chains during the backup, so that keys may be missing or duplicated.
+ */
 function checkSlots(chainHeaders: readonly BackupChainHeader[], leftOut: readonly SlotRange[]): void {
   // Servers of earlier builds do not report their slots.
   if (chainHeaders.some(({ slots }) => slots === undefined)) return

@@ -1,7 +1,7 @@
 /**
  * A restore records each of its parts in a znode before it writes, and deletes that record when the part is
- * done. So the cluster knows of an unfinished restore, however the command has ended. A part is either the keys
- * with some prefix, or the *tree*: the users, settings and znodes.
+ * done. So the cluster knows of an unfinished restore, however the command has ended. A part is either the
+ * keys with some prefix, or the *tree*: the users, settings and znodes.
  */
 
 import { randomUUID } from 'node:crypto'
@@ -39,7 +39,8 @@ async function readRecordsByPath(client: CoordinatorClient): Promise<Map<string,
  *
  * @param inherited - the restores that were unfinished in the backup itself. Their data is incomplete in the
  * backup, so they are recorded in this cluster, too.
- * @returns a function to call when the part is done. It also deletes the earlier records that the part covers.
+ * @returns a function to call when the part is done. It records `inherited`, and then deletes the record of
+ * this part and the earlier records that the part covers.
  */
 export async function recordRestore(
   client: CoordinatorClient,

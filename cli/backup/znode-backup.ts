@@ -108,6 +108,7 @@ interface ZnodeRestoreResult {
   replaced: number
   /** Paths of znodes that existed and were not changed. */
   readonly kept: string[]
+  /** Paths of znodes that an access list or a quota has kept us from writing. */
   readonly refused: string[]
 }
 
@@ -169,7 +170,10 @@ export async function restoreZnodes(
 
 /** Maximum number of steps per transaction. With paths of usual length, this many fit into a packet. */
 const STEPS_MAX = 2000
+/** A child with this name is created and deleted, to advance the counter for sequential children. */
+const TEMPORARY_CHILD = '.restored'
 
+/** Creates or overwrites one znode, and raises its data version and its counter for sequential children. */
 async function restoreZnode(
   client: CoordinatorClient,
   { path, data: base64, acl, version, creates }: SavedZnode,
@@ -189,7 +193,7 @@ async function restoreZnode(
   }
   await advanceSequenceCounter(
     client,
-    childPath(path, '.restored'),
+    childPath(path, TEMPORARY_CHILD),
     creates - (stat === null ? 0 : countChildrenEverCreated(stat)),
   )
 }
@@ -198,6 +202,8 @@ async function restoreZnode(
  * Writes a znode `times` times, because that is the only way to raise its version to the one in the backup.
  * The writes are grouped into transactions. The last write of each transaction holds the data, so no reader
  * sees the znode empty.
+ *
+ * @param firstSteps - run at the beginning of the first transaction, even if `times` is 0.
  */
 async function writeRepeatedly(
   client: CoordinatorClient,

@@ -19,7 +19,9 @@ import { formatVerdictLines, verdictToJson } from './verdict-text.ts'
 interface CheckFilesOptions {
   /** The consistency model to check the histories against, or null to use the model that each file names. */
   readonly model: CheckerModelName | null
+  /** Whether independent keys are checked separately, which is faster. */
   readonly partition: boolean
+  /** The path of a page to write, which shows the operations on a time line, or null for no page. */
   readonly html: string | null
   readonly timeoutMs: number | null
   readonly cacheBytesMax: number

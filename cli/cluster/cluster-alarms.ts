@@ -28,7 +28,8 @@ export function listClusterAlarms(
 }
 
 function readinessAlarms(status: DataServerStatus): string[] {
-  // Without the cluster's options, a server is not reported only because a chain is waiting for it to join.
+  // Leave out the cluster's options. With them, a server would raise an alarm while a chain that lacks
+  // members is merely waiting for it to join.
   const reason = whyServerNotSynced({ ...status, cluster: null })
   if (reason === null) return []
   // The sentence about a server that is cut off already names the server.

@@ -31,7 +31,8 @@ export function checkChainCount(metadata: ClusterMetadata, count: number): void 
 /**
  * Asks the chain manager to change the number of chains to `count`. Call `checkChainCount` first.
  *
- * @param acl - the access list that this session gives to new znodes.
+ * @param acl - the access list that this session gives to new znodes. It only serves to estimate the
+ * size of the request.
  * @returns the names of the chains.
  * @throws if the cluster cannot add that many chains at once. The message names the limit.
  */

@@ -148,11 +148,12 @@ export class ScrubFollower {
     return this.#scrubs.reduce((sum, { share }) => sum + share / this.#scrubs.length, 0)
   }
 
-  /** The rows that were read. A row counts once, however many members have it. */
+  /** The number of rows that were read. A row counts once, however many members have it. */
   get rows(): number {
     return this.#scrubs.reduce((sum, { rows }) => sum + rows, 0)
   }
 
+  /** Returns one sentence for each server or replica that was left out of the comparison. */
   get skipped(): string[] {
     return [...this.#skipped]
   }
@@ -177,16 +178,16 @@ function listParticipants(
   order: string,
 ): Participants {
   if (reportedChain === undefined) return { members: [], nonMembers: [] }
-  const { chain, members, rows } = reportedChain
+  const { chain, members, rows: replicas } = reportedChain
   const damaged = servers
     .filter(({ status }) => status?.damage?.marks.some((mark) => mark.chain === chain))
     .map(({ server }) => server)
   const toParticipant = (server: string): Participant => {
-    const state = rows.find((row) => row.server === server)?.replica.scrub
+    const state = replicas.find((one) => one.server === server)?.replica.scrub
     return { server, state: state?.order === order ? state : null }
   }
   const serving: string[] = members.filter((member) => member.serving).map(({ server }) => server)
-  const others = rows
+  const others = replicas
     .filter(({ server, replica }) => replica.holdsData && !serving.includes(server))
     .map(({ server }) => server)
   const isUndamaged = (server: string) => !damaged.includes(server)
@@ -196,6 +197,7 @@ function listParticipants(
   }
 }
 
+/** Updates `scrub` with what the replicas have read, and notes the time if that has changed. */
 function recordProgress(scrub: ChainScrub, { members, nonMembers }: Participants, nowMs: number): void {
   const begun = members.flatMap(({ state }) => state ?? [])
   if (begun.length > 0) {

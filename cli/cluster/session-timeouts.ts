@@ -1,6 +1,6 @@
 import type { ClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
 
-/** Lists the servers whose session timeout differs from the cluster's setting, and says why. */
+/** Says which servers' session timeouts differ from the cluster's setting, and why. Empty if none does. */
 export function describeSessionTimeoutMismatches({
   options,
   servers,

@@ -171,7 +171,7 @@ export async function changeUser(
 }
 
 /** Returns why this cluster may not store the passwords of `--keep-old` yet, or null if it may. */
-export async function whyRotationMustWait(client: CoordinatorClient): Promise<string | null> {
+export async function whyKeepOldMustWait(client: CoordinatorClient): Promise<string | null> {
   const { options } = await readClusterMetadata(client)
   return mayGoBackToRelease04(options)
     ? describeWaitForUpgrade('A password that is set with --keep-old')
@@ -183,14 +183,14 @@ export async function whyRotationMustWait(client: CoordinatorClient): Promise<st
  * only be given one of them, which becomes the new one. So the command can be repeated, and can be undone.
  * @throws if the user would have three passwords, or the same one twice.
  */
-export async function withSecondPassword(user: UserZnode, password: string): Promise<UserZnode> {
-  const { grants, record, oldRecord } = user
+export async function withSecondPassword(znode: UserZnode, password: string): Promise<UserZnode> {
+  const { grants, record, oldRecord } = znode
   const hashed = await hashPassword(password, record)
   if (oldRecord === undefined) {
     if (isSamePassword(hashed, record)) throw new Error('the user has this password already: give a new one')
     return { grants, record: { ...hashed, id: randomUUID() }, oldRecord: record }
   }
-  if (isSamePassword(hashed, record)) return user
+  if (isSamePassword(hashed, record)) return znode
   if (isSamePassword(hashed, oldRecord)) return { grants, record: oldRecord, oldRecord: record }
   throw new Error(
     'the user still has an old password, and cannot have three. `catenary top` shows who uses it, and --drop-old ends it',

@@ -165,14 +165,17 @@ async function compactStore(client: CoordinatorClient, store: Store, timeoutMs: 
   }
 }
 
-/** Reads the server's report on an order. Returns null if there is none yet, or no coordinator answers. */
+/**
+ * Reads the server's report on an order. Returns null if there is none yet, or no coordinator answers. If the
+ * order is gone, or the server has stopped before it was done, returns a failure in place of the report.
+ */
 async function readReport(
   client: CoordinatorClient,
   path: string,
   { server, incarnation }: ServerRegistration,
 ): Promise<CompactionReport | null> {
   try {
-    const isAlive = (await client.exists(incarnationPath(server, incarnation))) !== null
+    const isServerAlive = (await client.exists(incarnationPath(server, incarnation))) !== null
     const order = await nullIfNoNode(client.getData(path))
     if (order === null)
       return {
@@ -181,7 +184,7 @@ async function readReport(
           'the request was deleted, or this command lost its session with the coordinators; repeat the command',
       }
     const report = compactionReportFromJson(new TextDecoder().decode(order.data))
-    if (isAlive || report?.state === 'done') return report
+    if (isServerAlive || report?.state === 'done') return report
     return { state: 'failed', reason: `${server} has stopped, or has lost the coordinators` }
   } catch (error) {
     if (isCoordinatorError(error, 'CONNECTION_LOSS', 'SESSION_EXPIRED', 'SESSION_MOVED')) return null

@@ -95,6 +95,7 @@ const MEASUREMENT_OPTIONS = inHelpGroup('Measurement:', {
   }),
 })
 
+/** A comparison has no `--timeout`: it connects with the default. */
 const { timeout: _timeout, ...CONNECTION_OPTIONS } = clusterTargetOptions
 const EXISTING_CLUSTER_OPTIONS = {
   ...CONNECTION_OPTIONS,

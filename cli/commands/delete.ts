@@ -29,7 +29,7 @@ export const deleteCommand = defineCommand({
     const ifVersion = args['if-version']
     const [key = ''] = args.keys
     if (ifVersion === undefined)
-      return await withStoreClient(args, (client) => deleteAll(client, args.keys, args.json))
+      return await withStoreClient(args, (client) => deleteEach(client, args.keys, args.json))
     if (args.keys.length > 1) throw new UsageError('--if-version works with only one key')
     const version = parseWholeNumber(ifVersion, '--if-version', 1)
     const outcome = await withStoreClient(args, (client) => client.delete(key, { ifVersion: version }))
@@ -37,7 +37,8 @@ export const deleteCommand = defineCommand({
   },
 })
 
-async function deleteAll(client: Client, keys: readonly string[], json: boolean): Promise<void> {
+/** Deletes the keys, and prints for each whether it existed. */
+async function deleteEach(client: Client, keys: readonly string[], json: boolean): Promise<void> {
   const lines = new BufferedLineWriter()
   for (let i = 0; i < keys.length; i += CONCURRENT_DELETES_MAX) {
     const batch = keys.slice(i, i + CONCURRENT_DELETES_MAX)
@@ -45,7 +46,7 @@ async function deleteAll(client: Client, keys: readonly string[], json: boolean)
     for (const [j, key] of batch.entries()) {
       const outcome = outcomes[j]
       const version = outcome?.applied ? outcome.version : 0
-      const deleted = version > 0
+      const deleted = version > 0 // the version is 0 if the key was absent
       if (json) await lines.writeLine(JSON.stringify({ key, deleted, version }))
       else await lines.writeLine(`${deleted ? 'deleted' : 'absent'}\t${escapeToOneLine(Buffer.from(key))}`)
     }

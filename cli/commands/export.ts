@@ -85,7 +85,7 @@ const JSON_FORMAT: Format = {
 function respFormat(): Format {
   const encoder = new RespRecordEncoder()
   return {
-    encoding: 'latin1',
+    encoding: 'latin1', // the encoder returns one character per byte
     encode: (record) => encoder.encode(record),
     failureMarker: INCOMPLETE_EXPORT_RESP_MARKER,
   }
@@ -98,6 +98,7 @@ interface ExportRun {
   readonly output: OutputFile | null
 }
 
+/** Writes all records. After an error or a signal, it ends the output with the format's failure marker. */
 async function exportAll(client: Client, { prefix, format, output }: ExportRun): Promise<void> {
   const fileStream = output && createWriteStream('', { fd: output.fd, autoClose: false })
   const lines = new BufferedLineWriter(fileStream ?? process.stdout, format.encoding)
@@ -105,6 +106,7 @@ async function exportAll(client: Client, { prefix, format, output }: ExportRun):
   const close = async (finalText: string) => {
     await lines.write(finalText)
     await lines.flush()
+    // The empty write resolves when all earlier output is written.
     await (fileStream === null ? writeToStdout('') : finished(fileStream.end()))
   }
   const describeIncomplete = () =>

@@ -65,12 +65,12 @@ export const getCommand = defineCommand({
 
       for (let i = 0; i < keys.length; i += BATCH_KEYS_MAX) {
         const batch = keys.slice(i, i + BATCH_KEYS_MAX)
-        const values = await client.getMany(batch, readOptions)
+        const items = await client.getMany(batch, readOptions)
         for (const [j, key] of batch.entries()) {
-          const value = values[j] ?? null
-          if (json) await lines.writeLine(JSON.stringify(storedItemToJson(Buffer.from(key), value)))
-          else if (value !== null) await printValue(key, value.value)
-          if (value === null) printErrorAndSetExitCode(`no such key: ${quoteForMessage(key)}`)
+          const item = items[j] ?? null
+          if (json) await lines.writeLine(JSON.stringify(storedItemToJson(Buffer.from(key), item)))
+          else if (item !== null) await printValue(key, item.value)
+          if (item === null) printErrorAndSetExitCode(`no such key: ${quoteForMessage(key)}`)
         }
       }
       await lines.flush()
@@ -79,13 +79,13 @@ export const getCommand = defineCommand({
 })
 
 /** Returns the JSON form in which `get`, `put` and `scan` print a key and its value. */
-export function storedItemToJson(key: Uint8Array, value: StoredValue | null): Record<string, unknown> {
-  if (value === null) return { ...bytesToJsonField('key', key), value: null }
+export function storedItemToJson(key: Uint8Array, item: StoredValue | null): Record<string, unknown> {
+  if (item === null) return { ...bytesToJsonField('key', key), value: null }
   return {
     ...bytesToJsonField('key', key),
-    ...(value.type === 'string' ? bytesToJsonField('value', value.value) : { type: value.type }),
-    version: value.version,
-    committed: value.committed,
-    ...(value.expiresAt === null ? {} : { expiresAt: value.expiresAt.toISOString() }),
+    ...(item.type === 'string' ? bytesToJsonField('value', item.value) : { type: item.type }),
+    version: item.version,
+    committed: item.committed,
+    ...(item.expiresAt === null ? {} : { expiresAt: item.expiresAt.toISOString() }),
   }
 }

@@ -140,7 +140,7 @@ async function restoreWithTree(restore: Restore): Promise<void> {
   if (missing !== null) printToStderr(`warning: ${backup.name} ${missing}`)
   await withDiscoveredCoordinatorSession({ ...args, endless: true }, async (session, target) => {
     await warnOfUnfinishedRestores(session)
-    // A whole restore always replaces the settings and users. With --tree, that needs --overwrite.
+    // A restore replaces the settings and users. With --tree, it does so only if --overwrite is given.
     const replaces = args.overwrite || !args.tree
     const treeStep: Step = {
       part: { type: 'tree', replaces },

@@ -38,7 +38,8 @@ export const scrubCommand = defineCommand({
     without: {
       type: 'string',
       requiresArg: true,
-      describe: 'Give up the rows of this lost server in keys that are tied',
+      describe:
+        'A server that is lost for good. Where the members disagree about a key without a majority, accept the rows of the others',
     },
     ...jsonOption,
     ...coordinatorConnectionOptions,
@@ -78,6 +79,7 @@ export const scrubCommand = defineCommand({
 interface ScrubOptions {
   readonly chains: string[]
   readonly stallTimeoutMs: number
+  /** The lost server that `--without` names. */
   readonly without: string | undefined
 }
 
@@ -108,7 +110,7 @@ async function scrubNow(
   return { findings, skipped, rows, tookMs: Math.round(performance.now() - begunMs) }
 }
 
-/** Creates the order as an ephemeral znode, so it ends with this command. Waits for any other order. */
+/** Creates the order as an ephemeral znode, so it ends with this command. Waits while another one exists. */
 async function placeOrder(session: CoordinatorClient, order: string): Promise<void> {
   for (let tries = 0; ; tries++) {
     try {

@@ -98,7 +98,9 @@ export const settingsCommand = defineCommand({
     '$0 settings --session-timeout 5000': 'applies to each server from its next start',
   },
   epilogue: [
-    'When a change takes effect: placement, auto-balance, demote-slow and alone-after: the manager begins at once. durability: at each server for the writes after it has synced all earlier ones; this command waits for that.',
+    'When a change takes effect:',
+    'placement, auto-balance, demote-slow and alone-after: the manager begins at once.',
+    'durability: at each server as soon as it has synced all earlier writes. This command waits for that.',
     'session-timeout: at each server from its next session, so usually from its next start. A server that was started with --session-timeout keeps its own.',
     'silence-timeout and auto-compact: at each server as soon as it learns of the change. Four round trips are added to the timeout.',
     'late-after, plain-redis, open-sentinel, split-mset, script-work and zookeeper-apps: at once, also for open connections.',

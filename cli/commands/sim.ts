@@ -125,6 +125,7 @@ function parseRunOptions(args: SimArguments): SimCommandOptions['options'] {
     ...(duration !== undefined && {
       faultSeconds: requireIntegerInRange(duration, '--duration', 1, FAULT_SECONDS_MAX),
     }),
+    // The messages of `parseFaultKinds` begin with "faults:", which the prefix turns into "--faults:".
     ...(faults !== undefined && { faults: withUsageError(() => parseFaultKinds(faults), '--') }),
     ...(plan !== undefined && { plan: readPlan(plan) }),
   }

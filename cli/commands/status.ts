@@ -47,7 +47,7 @@ export const statusCommand = defineCommand({
     'Servers that do not answer are listed. If none answers, the exit status is 1, and the coordinators are asked, if they are known.',
   ].join('\n'),
   handler: async (args) => {
-    if (!args.watch) return printToStdout(await statusText(args))
+    if (!args.watch) return printToStdout(await fetchStatusText(args))
     await runUntilInterrupt(() => refreshForever(args))
     process.exit(0) // do not wait for a pending status request
   },
@@ -57,7 +57,7 @@ export const statusCommand = defineCommand({
 async function refreshForever(args: Arguments): Promise<never> {
   for (;;) {
     try {
-      const text = await statusText(args)
+      const text = await fetchStatusText(args)
       if (process.stdout.isTTY && !args.json) clearTerminal()
       printToStdout(args.json ? text : `${new Date().toISOString()}\n${text}`)
     } catch (error) {
@@ -68,7 +68,8 @@ async function refreshForever(args: Arguments): Promise<never> {
   }
 }
 
-async function statusText(args: Arguments): Promise<string> {
+/** Asks the servers, and formats their answers. If none answers, it also sets the exit status to 1. */
+async function fetchStatusText(args: Arguments): Promise<string> {
   const target = resolveClusterTarget(args)
   const servers = await withoutRemovedNodes(await fetchServerStatuses(target), target)
   if (servers.every(({ error }) => error !== null)) process.exitCode = 1

@@ -12,7 +12,7 @@ import {
   parseUserName,
   removeUser,
   userPositional,
-  whyRotationMustWait,
+  whyKeepOldMustWait,
   withGrants,
   withoutGrants,
   withSecondPassword,
@@ -93,7 +93,7 @@ async function addSecondPassword(
   { name, password }: { readonly name: string; readonly password: string },
 ): Promise<void> {
   await withUserAdminSession(args, async (client) => {
-    const reason = await whyRotationMustWait(client)
+    const reason = await whyKeepOldMustWait(client)
     if (reason !== null) throw new Error(reason)
     await changeUser(client, name, (user) => withSecondPassword(user, password))
   })

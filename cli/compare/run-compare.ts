@@ -70,6 +70,7 @@ interface CompareOptions {
   readonly files: readonly string[]
   /** The fields of a description that the command line sets. */
   readonly flags: Readonly<Record<string, unknown>>
+  /** A running cluster to measure, or null if the experiments start their own processes. */
   readonly cluster: ExistingClusterOptions | null
   /** The machines of the replicas, as texts such as `10.0.0.1=ssh m1`. If there is none, they run here. */
   readonly hosts: readonly string[]
@@ -81,12 +82,16 @@ interface CompareOptions {
   readonly command: string
 }
 
+/** `remote` holds the parsed `hosts`. It is null if the replicas run on this machine. */
 type RunOptions = CompareOptions & { readonly remote: RemoteHosts | null }
+
+/** The `contender` of a problem that concerns the whole run. */
+const ALL_CONTENDERS = 'all'
 
 /**
  * Checks all experiments, and then runs one after the other.
  *
- * @returns the exit status.
+ * @returns the exit status: 0, 1 if something could not be measured, or that of an interrupt.
  * @throws {UsageError} an experiment is invalid, or cannot run here.
  */
 export async function runComparisonExperiments(options: CompareOptions): Promise<number> {
@@ -131,6 +136,7 @@ async function planExperiments(
   return planned
 }
 
+/** Writes the files of the results and of the report, and prints the report. */
 function saveResultsAndReport(
   results: ExperimentResults,
   { name, out }: { name: string; out: string },
@@ -160,6 +166,7 @@ async function experimentFrom(
 /**
  * Checks the hosts, and warns of machines that are busy or too small, before anything is measured.
  *
+ * @returns the descriptions of the remote hosts, for the results.
  * @throws {ExperimentError} a host cannot run this build of Catenary.
  */
 async function inspectMachines(
@@ -216,12 +223,14 @@ async function runExperiment(
   } catch (error) {
     // If something was measured, keep it and record the error. An interrupt is recorded below.
     if (!signal.aborted && slices.length === 0) throw error
-    if (!signal.aborted) recorder.problem({ contender: 'all', what: `the run ended early: ${error}` })
+    if (!signal.aborted)
+      recorder.problem({ contender: ALL_CONTENDERS, what: `the run ended early: ${error}` })
   } finally {
     progress.end()
     if (directory !== null) rmSync(directory, { recursive: true, force: true, maxRetries: 10 })
   }
-  if (signal.aborted) problems.push({ contender: 'all', what: 'the run was interrupted before its end' })
+  if (signal.aborted)
+    problems.push({ contender: ALL_CONTENDERS, what: 'the run was interrupted before its end' })
   return {
     version: RESULTS_FORMAT_VERSION,
     description: experiment.description,

@@ -11,8 +11,8 @@ const CELL_FRAME_WIDTH = 3
 export const formatParagraphs = (paragraphs: readonly string[]): string =>
   paragraphs.flatMap((text) => wrapText(text, TERMINAL_WIDTH)).join('\n')
 
-export function formatReportTable({ title, head, rows, notes }: ReportTable): string {
-  return [formatParagraphs([title]), formatCompactTable(head, rows), formatParagraphs(notes)]
+export function formatReportTable({ title, head: header, rows, notes }: ReportTable): string {
+  return [formatParagraphs([title]), formatCompactTable(header, rows), formatParagraphs(notes)]
     .join('\n')
     .trimEnd()
 }
@@ -21,9 +21,9 @@ export const formatAdvice = ({ caseName, sentences }: ComparisonReport['advice']
   formatParagraphs(caseName === '' ? sentences : [`${caseName}:`, ...sentences])
 
 /** Formats a table without lines between its rows. A cell that is too long continues in the next line. */
-export function formatCompactTable(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  const widths = fitWidths(head, rows)
-  const wrapped = [head, ...rows].map((row) => row.map((cell, column) => wrapText(cell, widths[column] ?? 0)))
+export function formatCompactTable(header: readonly string[], rows: readonly (readonly string[])[]): string {
+  const widths = fitWidths(header, rows)
+  const wrapped = [header, ...rows].map((row) => row.map((cell, i) => wrapText(cell, widths[i] ?? 0)))
   // The header is passed as a row, because `formatTable` allows several lines only in rows.
   const lines = formatTable([], wrapped).split('\n')
   const headerRuleIndex = lines.findIndex((line) => line.startsWith('├'))
@@ -34,14 +34,15 @@ export function formatCompactTable(head: readonly string[], rows: readonly (read
  * Returns column widths with which the table fits the terminal. It first wraps only the header, and then also
  * the cells, but never splits a word. Each step narrows the column that has the most width to spare.
  */
-function fitWidths(head: readonly string[], rows: readonly (readonly string[])[]): number[] {
+function fitWidths(header: readonly string[], rows: readonly (readonly string[])[]): number[] {
   const longest = (texts: readonly string[]) => Math.max(0, ...texts.map(({ length }) => length))
-  const columns = head.map((title, i) => {
+  const columns = header.map((label, i) => {
     const cells = rows.map((row) => row[i] ?? '')
-    const wordWidth = longest([title, ...cells].flatMap(wordsOf))
-    return { width: longest([title, ...cells]), cellWidth: Math.max(wordWidth, longest(cells)), wordWidth }
+    const wordWidth = longest([label, ...cells].flatMap(wordsOf))
+    return { width: longest([label, ...cells]), cellWidth: Math.max(wordWidth, longest(cells)), wordWidth }
   })
   const tableWidth = () => columns.reduce((sum, { width }) => sum + width + CELL_FRAME_WIDTH, 1)
+  // A column may shrink to `cellWidth` without wrapping a cell, and to `wordWidth` without splitting a word.
   for (const floor of ['cellWidth', 'wordWidth'] as const)
     while (tableWidth() > TERMINAL_WIDTH) {
       const [widest] = columns.toSorted((a, b) => b.width - b[floor] - (a.width - a[floor]))

@@ -17,6 +17,7 @@ export async function announceAction(args: ClusterTargetArguments, action: strin
   // If the cluster cannot be found, the command itself reports that.
   const target = await discoverCluster(resolveClusterTarget(args)).catch(() => null)
   if (target === null || !hasClusterLogin(chooseCoordinatorLoginAndAcl(target))) return
+  // The action travels as the text of a login, which our coordinators log and Apache ZooKeeper ignores.
   const { scheme, auth } = OPERATOR_ANNOUNCEMENT
   await withCoordinatorSession(target, {}, (client) => client.addAuth(scheme, auth + action)).catch(
     (error: Error) => printToStderr(`warning: this action has no audit line: ${error.message}`),

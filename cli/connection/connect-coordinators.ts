@@ -44,7 +44,10 @@ export const withDiscoveredCoordinatorSession = async <Result>(
   work: Work<Result>,
 ): Promise<Result> => withCoordinatorSession(await discoverCluster(resolveClusterTarget(args)), args, work)
 
-/** Opens a session with the target's coordinators, calls `work`, and closes the session in any case. */
+/**
+ * Opens a session with the target's coordinators, logs in, calls `work`, and closes the session in any case.
+ * @throws if connecting or `work` takes longer than `--timeout`. An error of the coordinators gets advice.
+ */
 export async function withCoordinatorSession<Result>(
   target: DiscoveredClusterTarget,
   { auth, endless = false }: CoordinatorSessionOptions,
@@ -178,7 +181,10 @@ async function logInWithTicket(client: CoordinatorClient, ticket: UserTicket | n
 
 /**
  * Creates the check that skips coordinators of other clusters. A data server may have named an address, such
- * as 127.0.0.1, at which an unrelated process listens here. `allAreForeign` rejects when all were skipped.
+ * as 127.0.0.1, at which an unrelated process listens here.
+ *
+ * @returns `refusalOf`, which says why a coordinator is skipped, or gives null if it may be used; and
+ * `allAreForeign`, which rejects once every coordinator has turned out to serve another cluster.
  */
 function createClusterCheck({ clusterId, coordinators }: DiscoveredClusterTarget, access: ZnodeAuthAndAcl) {
   const count = parseCoordinatorAddresses(coordinators).addresses.length

@@ -30,6 +30,10 @@ export async function withStoreClientForTarget<Result>(
   }
 }
 
+/**
+ * Connects to the data servers. If the target comes from the profile, it also updates the addresses there.
+ * @throws {RefusedError} a server does not accept the login, or belongs to another cluster.
+ */
 export async function connectStore(target: ClusterTarget): Promise<Client> {
   await useForwardedPortIfNeeded(target)
   // Discovery updates the addresses in the profile. Its errors are ignored, because `connect` reports them.

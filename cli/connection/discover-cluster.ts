@@ -32,7 +32,8 @@ const SERVER_WAIT_MS = 3000
 
 /**
  * Completes a target with its coordinators, its user's ticket and the CA. If no data server answers, the
- * result has what the profile remembers, and may have no coordinators.
+ * result has what the profile remembers, and may have no coordinators. If one answers, and the target comes
+ * from the profile, the profile is updated.
  *
  * @throws {RefusedError} a data server does not accept the login.
  */
@@ -156,7 +157,8 @@ async function discoverWithoutServer(
  * Finds out which cluster runs at the target's addresses, by asking all of them. That is skipped for a single
  * address, over nats, and for addresses in the profile, which the cluster itself has reported.
  *
- * @returns the id of the cluster there, and the addresses at which an older generation of it answers.
+ * @returns the id of the cluster there, and the addresses at which an older generation of it answers (see
+ * `ClusterOptions.generation`).
  * @throws {RefusedError} several clusters answer there, and the target names none.
  */
 async function identifyCluster(

@@ -38,6 +38,7 @@ export function useForwardedPortIfNeeded(target: ClusterTarget): Promise<void> {
   return choice
 }
 
+/** Sets `dialRoute` to tunnel through the address `given`, if that address is a forwarded port. */
 async function chooseRoute(target: ClusterTarget, given: string): Promise<void> {
   // A profile knows the advertised addresses, which saves a login.
   const known = target.profile?.servers.filter((address) => address !== given) ?? []

@@ -111,7 +111,7 @@ export function formatEnsembleConfig(
 ): string {
   const rows = ensembleConfigToJson(config).members.map(({ number, role, peer, client }) => [
     nameOf?.(client) ?? String(number),
-    role === 'observer' ? 'learner, no vote' : 'votes',
+    role === 'observer' ? 'learner, no vote' : 'votes', // `observer` is ZooKeeper's word for a learner
     peer,
     client,
     ...(stateOf ? [stateOf(client)] : []),

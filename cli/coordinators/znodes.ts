@@ -70,8 +70,8 @@ export const znodeToJson = (path: string, { data, stat }: Znode) => ({
   stat: statToJson(stat),
 })
 
-/** Parses the option `--version`. Without that option, any `dataVersion` matches. */
-export const parseDataVersionOption = (text: string | undefined): number =>
+/** Parses `--version`: the expected `dataVersion` or `aclVersion`. Without that option, any matches. */
+export const parseVersionOption = (text: string | undefined): number =>
   text === undefined ? ANY_VERSION : parseWholeNumber(text, '--version', 0)
 
 /**

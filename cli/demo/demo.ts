@@ -47,6 +47,8 @@ const READER_WRITER_PAIRS_PER_CLIENT = 8
 const IMPORT_WORKERS_PER_CLIENT = 128
 /** The workload runs for this long before each fault. */
 const PAUSE_BEFORE_FAULT_MS = 1000
+/** These limits are long, so that a request waits for the repair of a fault instead of failing. */
+const CLIENT_TIMEOUTS = { timeoutMs: 20_000, connectTimeoutMs: 60_000 } as const
 const CITIES_PER_PROGRESS_UPDATE = 1000
 const AMSTERDAM_KEY = 'city/NL/07/Amsterdam#1'
 
@@ -59,6 +61,7 @@ export async function runDemo(options: DemoOptions): Promise<number> {
   const directory = options.data ?? mkdtempSync(join(tmpdir(), 'catenary-demo-'))
   let cluster: LocalNodes | null = null
   let page: RunningLabServer | null = null
+  /** Why the page may not kill or restart nodes yet, or null once it may. */
   let busyReason: string | null = 'the demo breaks things by itself until it has printed its result'
   const stop = new AbortController()
   const interrupted = once(stop.signal, 'abort')
@@ -93,6 +96,7 @@ export async function runDemo(options: DemoOptions): Promise<number> {
     throw error
   } finally {
     await page?.close()
+    // Temporary data is removed anyway, so its nodes need no clean shutdown.
     await Promise.all(cluster?.nodes.map((node) => (options.data === null ? node.kill() : node.stop())) ?? [])
     if (options.data === null) await rm(directory, { recursive: true, force: true, maxRetries: 5 })
   }
@@ -109,8 +113,7 @@ async function runScenario(cluster: LocalNodes, cities: readonly CityRecord[]): 
   printToStdout(
     `Started ${NODE_COUNT} nodes with TLS. They form the chain ${members.join(' -> ')}, and repair it.`,
   )
-  const connectClient = () =>
-    connect({ ...cluster.connectOptions, timeoutMs: 20_000, connectTimeoutMs: 60_000 })
+  const connectClient = () => connect({ ...cluster.connectOptions, ...CLIENT_TIMEOUTS })
   // The first client is listed separately, so that the compiler knows that `clients[0]` exists.
   const clients = await Promise.all([
     connectClient(),

@@ -79,7 +79,9 @@ async function flipBit(cluster: LocalNodes, node: LocalNode, client: Client): Pr
     async () => flipBitInStore(storePath, BALANCE, BALANCE.indexOf('1')),
     STORED_WITHIN_MS,
   )
-  if (!wasFlipped || !(await becomesTrue(isRepaired, REPAIRED_WITHIN_MS)))
+  if (!wasFlipped)
+    throw new Error(`${node.name} never stored ${BALANCE}; logs are in ${cluster.options.directory}`)
+  if (!(await becomesTrue(isRepaired, REPAIRED_WITHIN_MS)))
     throw new Error(`${node.name} was not repaired; logs are in ${cluster.options.directory}`)
   await cluster.untilWhole()
   return `Its ${BALANCE} became 9000, which nobody read. ${node.name} got that row from another node.`

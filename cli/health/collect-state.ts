@@ -120,7 +120,10 @@ const readZnodeState = async (client: CoordinatorClient) => ({
   nodes: await readClusterNodes(client).catch(() => []), // Apache ZooKeeper may list no members
 })
 
-/** Returns the addresses at which a server of another cluster, or of an older generation, answers. */
+/**
+ * Returns the addresses at which a server of another cluster answers, or one of an older generation of our
+ * cluster (see `ClusterOptions.generation`).
+ */
 async function findForeignAddresses(target: DiscoveredClusterTarget): Promise<string[]> {
   if (target.clusterId === undefined || target.transport !== 'tcp' || target.servers.length < 2) return []
   // Leave out the cluster's id, so that the survey waits for all addresses. Require our CA, so that a server

@@ -98,7 +98,8 @@ function chainProblems({ chains, servers }: CollectedClusterState, absentCount: 
   const notes = newestChainStatusNotes(servers).filter(({ isProgress }) => !isProgress)
   const shortageNoteOf = (chain: ReportedChain) =>
     notes.find((note) => note.chain === chain.chain && isShortageNote(note.reason))
-  // Such a note is either part of `shortageProblem` or explained already, so it is not reported by itself.
+  // Do not report these notes by themselves: `shortageProblem` quotes them, or a node that is down or drained
+  // explains them.
   const shortageNotes = chains
     .filter((chain) => lacksMembers(chain) || isExplained(chain))
     .map(shortageNoteOf)
@@ -197,6 +198,7 @@ const CLONE_REPORT_MS = CLONE_REPORT_MINUTES * 60_000
 
 function cloneProblems({ clones = [], metadata, nodes = [] }: CollectedClusterState): string[] {
   // The server may since have moved to the clone's machine. The directory there is then the real one.
+  // `original` is the `copyId` of the server that was running when the clone was refused.
   const hasMovedThere = ({ server, host, original }: RefusedClone) => {
     const registered = metadata?.servers.get(server)
     const current = registered ?? nodes.find(({ name }) => name === server)

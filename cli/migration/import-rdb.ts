@@ -27,6 +27,7 @@ const DECISION_LABELS: readonly (readonly [RdbKeyDecision, string])[] = [
 
 /**
  * Checks a whole RDB file, and reports what will happen to its keys.
+ * @returns the reader with which `importRdb` stores the keys.
  * @throws if the file cannot be imported.
  */
 export function checkRdbAndReportImportPlan(
@@ -50,9 +51,10 @@ export function checkRdbAndReportImportPlan(
 }
 
 /**
- * Stores what a checked file holds, and lists everything that cannot be stored here.
+ * Stores what a checked file holds, and lists everything that cannot be stored here. After Ctrl-C, it says
+ * where to resume, and ends the process.
  *
- * @throws if a key could not be stored, or something was left out.
+ * @throws if reading or storing fails, or if something was left out and `skipBad` is off.
  */
 export async function importRdb(
   client: Client,
@@ -95,6 +97,7 @@ export async function importRdb(
   printToStderr(`imported ${progress.summary}${leftOutCount === 0 ? '' : `; left out: ${leftOutCount}`}`)
 
   if (readFailure !== null) throw new Error(`${name}: ${readFailure}\nImport all of it again`)
+  // An RDB file has no lines, so the importer and `--from-line` count its keys instead.
   const { storedBelow } = importer
   const resumeAdvice = `All keys before number ${storedBelow} are done; continue with --from-line ${storedBelow}`
   if (importer.error !== null) throw new Error(`${name}: ${importer.error.message}\n${resumeAdvice}`)

@@ -1,10 +1,10 @@
-/** Reports the items of another store that cannot be stored here. */
+/** Reports the items, such as znodes, that could not be copied from another store. */
 import { escapeLine } from '../../protocol/escape-text.ts'
 
-/** Maximum number of items that are listed at the end of an import. */
+/** Maximum number of items that are listed at the end of a copy. */
 const LISTED_MAX = 100
 
-/** Formats the items that the import could not store, one line for each. */
+/** Formats the items that were left out, one line for each. */
 function formatItemLines(leftOut: readonly string[]): string {
   const lines = leftOut.slice(0, LISTED_MAX)
   if (leftOut.length > LISTED_MAX) lines.push(`and ${leftOut.length - LISTED_MAX} more`)
@@ -12,7 +12,7 @@ function formatItemLines(leftOut: readonly string[]): string {
 }
 
 /**
- * Fails a finished import that has left items out, with an error that lists them.
+ * Fails a finished copy that has left items out, with an error that lists them.
  * @throws if any item was left out.
  */
 export function throwIfItemsLeftOut(leftOut: readonly string[]): void {

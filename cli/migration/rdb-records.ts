@@ -19,8 +19,8 @@ export interface RdbKeyFilter {
 }
 
 /**
- * The decision of the first pass about one key. `unwanted` means that the user's choice of database or
- * first key excludes it.
+ * The decision of the first pass about one key. A `refused` key cannot be stored here, and gets a `left-out`
+ * step. An `unwanted` key is excluded by the `RdbKeyFilter`.
  */
 export type RdbKeyDecision = 'to-store' | 'expired' | 'refused' | 'unwanted'
 
@@ -29,7 +29,7 @@ export type RdbKeyDecision = 'to-store' | 'expired' | 'refused' | 'unwanted'
  * with the same `keyNumber`.
  */
 type Step = {
-  /** The position of the key in the RDB file, counted from 1. */
+  /** The number of the key in the RDB file, counted from 1. */
   readonly keyNumber: number
 } & (
   | { readonly type: 'key-reached' }
@@ -46,11 +46,11 @@ export class RdbRecordReader {
    */
   readonly #nowMs = Date.now()
   /**
-   * The reason why a collection cannot be stored, by the position of its key in the file. The first pass over
-   * the file finds these reasons when it checks the members.
+   * The reason why a collection cannot be stored, by its `keyNumber`. The first pass over the file finds
+   * these reasons when it checks the members.
    */
   readonly #refusedCollections = new Map<number, string>()
-  /** The numbers of keys that are to be stored, expired, refused or unwanted, by Redis database. */
+  /** How many keys got each decision, by Redis database. */
   readonly counts = new Map<number, Record<RdbKeyDecision, number>>()
 
   /**

@@ -20,6 +20,7 @@ const EXCLUDED_PATHS: readonly string[] = ['/zookeeper', CLUSTER_ROOT_PATH]
 const SKIPPABLE_ERROR_CODES = new Set(['NO_AUTH', 'INVALID_ACL', 'QUOTA_EXCEEDED', 'BAD_ARGUMENTS'])
 /** A parent's sequence counter is not restored if that would take more than this many temporary children. */
 const TEMPORARY_CHILDREN_MAX = 100_000
+const TEMPORARY_CHILD_NAME = 'catenary-copy'
 
 /**
  * Apache ZooKeeper uses `ephemeralOwner` for more than session ids. A container has `CONTAINER_OWNER` there.
@@ -50,8 +51,8 @@ export class ZnodeCopier {
   }
 
   /**
-   * Copies a znode and everything below it, overwriting existing znodes. Ephemeral znodes are skipped,
-   * because they belong to their sessions.
+   * Copies a znode and everything below it, overwriting existing znodes, and then restores the sequence
+   * counters. Ephemeral znodes are skipped, because they belong to their sessions.
    * @throws if the source has no znode at `path`.
    */
   async copyTree(path: string): Promise<void> {
@@ -83,7 +84,7 @@ export class ZnodeCopier {
         return []
       }
       if (path !== '/') {
-        await this.#write(path, data, { ...containerOrTtlOptions(stat), acl })
+        await this.#createOrOverwrite(path, data, { ...containerOrTtlOptions(stat), acl })
         const createdCount = countChildrenEverCreated(stat)
         if (createdCount > 0) this.#createdChildCounts.set(path, createdCount)
         this.#onCopied()
@@ -97,7 +98,7 @@ export class ZnodeCopier {
     }
   }
 
-  async #write(
+  async #createOrOverwrite(
     path: string,
     data: Uint8Array,
     options: CreateOptions & { readonly acl: readonly Acl[] },
@@ -125,7 +126,7 @@ export class ZnodeCopier {
         )
         return
       }
-      await advanceSequenceCounter(this.#destination, childPath(parent, 'catenary-copy'), missing)
+      await advanceSequenceCounter(this.#destination, childPath(parent, TEMPORARY_CHILD_NAME), missing)
     } catch (error) {
       if (!isSkippable(error)) throw error
       this.leftOut.push(`the sequence counter of ${parent}: ${error.message}`)

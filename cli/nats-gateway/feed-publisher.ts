@@ -19,6 +19,7 @@ const HEADER_RESERVE_BYTES = 1024
 /**
  * Publishes changes on `catenary.<cluster>.feed.<chain>` when they are committed. The broker does not store
  * them: a client that needs every change asks the gateway for `changes`, or lets JetStream store them.
+ * Publishing begins in the constructor, and ends with `close`.
  */
 export class FeedPublisher {
   readonly #connection: NatsConnection
@@ -84,6 +85,7 @@ export class FeedPublisher {
     return this.#connection.flush()
   }
 
+  /** Publishes one message per change. A value that is too large for the broker is left out. */
   #publish(changes: readonly Change[]): void {
     const { client, cluster } = this.#options
     // One log entry may hold several changes. They are numbered, so that each gets its own message id.

@@ -12,7 +12,7 @@ import type { NatsGateway, NatsGatewayStatus } from './gateway.ts'
 const METRIC_FAMILIES: readonly MetricFamily<NatsGatewayStatus>[] = [
   defineGauge('catenary_ready', '1 if /readyz answers 200', ({ connected }) => (connected ? 1 : 0)),
   defineGauge('catenary_gateway_pending', 'Requests that are not answered yet', ({ atWork }) => atWork),
-  defineCounter('catenary_gateway_answered_total', 'Answered requests', ({ answered }) => answered),
+  defineCounter('catenary_gateway_answered_total', 'Successful requests', ({ answered }) => answered),
   defineCounter('catenary_gateway_failed_total', 'Requests answered with an error', ({ failed }) => failed),
 ]
 

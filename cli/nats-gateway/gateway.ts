@@ -180,6 +180,7 @@ class RequestHandler {
   }
 }
 
+/** Answers with the error as JSON. Its summary travels in a NATS header, so it must be one line. */
 function respondError(message: ServiceMsg, error: StoreError): void {
   const summary = `${error.code}: ${error.message}`.replace(/[\r\n]+/g, ' ')
   message.respondError(httpStatusOfError(error), summary, Buffer.from(JSON.stringify(errorToJson(error))))

@@ -10,7 +10,7 @@ export const payloadBytesMax = (connection: NatsConnection): number =>
 
 /**
  * Removes the values of the longest changes, until the changes that keep their values fit into `bytesMax`.
- * The others stay in the list, and their few remaining bytes are not counted.
+ * A change that loses its value stays in the list, and its few remaining bytes are not counted.
  */
 export function withoutLongestValues(changes: readonly JsonObject[], bytesMax: number): JsonObject[] {
   const lengthOf = (change: JsonObject) => Buffer.byteLength(JSON.stringify(change))

@@ -16,6 +16,8 @@ export type GatewayAnswer = Record<string, unknown>
 /** Default and longest time for which `readChanges` waits for a change. */
 const DEFAULT_WAIT_MS = 1_000
 const WAIT_MS_MAX = 30_000
+/** An error message quotes at most this many characters of an unknown field's name. */
+const QUOTED_NAME_LENGTH_MAX = 64
 
 export interface NatsGatewayEndpoint {
   /** A summary of the request and its answer, which `nats micro info` shows. */
@@ -222,7 +224,7 @@ export function parseGatewayRequest({ fields }: NatsGatewayEndpoint, data: Uint8
   const unknown = Object.keys(request).find((name) => !known.includes(name))
   if (unknown !== undefined)
     throw badArgument(
-      `there is no field ${JSON.stringify(unknown.slice(0, 64))}; use any of ${known.join(', ')}`,
+      `there is no field ${JSON.stringify(unknown.slice(0, QUOTED_NAME_LENGTH_MAX))}; use any of ${known.join(', ')}`,
     )
   for (const choice of fields) {
     const given = typeof choice === 'string' ? [] : choice.filter((name) => name in request)

@@ -39,8 +39,8 @@ export class StreamCheck {
       for (const stream of streams)
         this.#warnOnce(stream, `a stream answers requests in place of the gateway: ${advice}`)
     } catch (error) {
-      // Stop checking if we may not list the streams. Any other failure may pass: JetStream may be turned on
-      // later, or the broker may come back.
+      // Stop checking if we may not list the streams. Any other failure may be temporary: JetStream may be
+      // turned on later, or the broker may come back.
       if (error instanceof NatsError && error.isPermissionError()) this.close()
     }
   }

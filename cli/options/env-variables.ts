@@ -19,7 +19,8 @@ export function ignoreUnrelatedEnvVariables(argv: Arguments, yargs: Argv): void 
     if (!variable.startsWith(VARIABLE_PREFIX)) continue
     const name = variable.slice(VARIABLE_PREFIX.length).toLowerCase().replaceAll('_', '-')
     if (name in declared || onCommandLine.includes(name)) continue
-    // yargs also stores each option in camel case. The name of `CATENARY__X` begins with a dash.
+    // yargs also stores each option in camel case. A variable with two underscores, such as `CATENARY__X`,
+    // gives a name with a leading dash, so try that name without the dash too.
     for (const spelling of [name, camelCase(name), camelCase(name.replace(/^-+/, ''))]) delete argv[spelling]
   }
 }

@@ -30,7 +30,10 @@ export function addNatsOptionsToTransportUrl(argv: Arguments): void {
   for (const { option } of given) delete argv[option]
 }
 
-/** Refuses `--nats-...` options that were not moved into the URL, because the transport is not NATS. */
+/**
+ * Refuses `--nats-...` options that were not moved into the URL, because the transport is not NATS.
+ * @returns true, which yargs expects from a check that passes.
+ */
 export function refuseUnusedNatsOptions(argv: Arguments): true {
   const [first] = givenNatsOptions(argv)
   if (first === undefined) return true

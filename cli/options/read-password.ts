@@ -78,12 +78,12 @@ function promptWithoutEcho(prompt: string): Promise<string> {
   stdin.setEncoding('utf8')
   return new Promise((resolve, reject) => {
     let typed = ''
-    const endPrompt = (settle: () => void) => {
+    const endPrompt = (resolveOrReject: () => void) => {
       stdin.off('data', onData)
       stdin.setRawMode(false)
       stdin.pause()
       stderr.write('\n')
-      settle()
+      resolveOrReject()
     }
     const onData = (chunk: string) => {
       for (const char of chunk) {

@@ -4,7 +4,7 @@ import { UsageError } from './parse-values.ts'
 /** Options that yargs knows as single strings, but that may be repeated. Their values form one list. */
 const REPEATABLE_OPTIONS = new Set(['servers', 'coordinator', 'member', 'members'])
 
-/** The options of the running command, as yargs describes them to a check. yargs has named the fields. */
+/** The options of the running command, in the form in which yargs passes them to a check. */
 interface DeclaredOptions {
   /** The names of the options that are declared as arrays. */
   readonly array: readonly string[]

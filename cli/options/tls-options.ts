@@ -65,15 +65,15 @@ export function loadClientTls(
     cert === undefined || key === undefined
       ? null
       : { cert: readFileNamedByOption('--tls-cert', cert), key: readFileNamedByOption('--tls-key', key) }
-  // Instead of the cluster's secret, a command can use a certificate that was issued for a process of the
-  // cluster. It then connects only to processes that also have such a certificate.
-  const actsAsMember = certAndKey !== null && !hasSecret && isMemberCertificate(certAndKey.cert)
+  // Instead of the cluster's secret, a command can use a *member certificate* (OU=member), which is issued
+  // for a process of the cluster. It then connects only to processes that also have such a certificate.
+  const usesMemberCertificate = certAndKey !== null && !hasSecret && isMemberCertificate(certAndKey.cert)
   return {
     ...(ca !== undefined && { ca: readFileNamedByOption('--tls-ca', ca) }),
     ...certAndKey,
     ...(servername !== undefined && { servername }),
     ...(fingerprint !== undefined && { fingerprint }),
-    ...(actsAsMember && { unit: MEMBER_CERTIFICATE_OU }),
+    ...(usesMemberCertificate && { unit: MEMBER_CERTIFICATE_OU }),
   }
 }
 

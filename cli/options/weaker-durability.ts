@@ -22,7 +22,8 @@ export function describeWeakerDurability(before: ClusterOptions, after: ClusterO
 }
 
 /**
- * Prints a warning if the change makes acknowledged writes less safe, and the operator has confirmed it.
+ * Refuses a change that makes acknowledged writes less safe. If the operator has confirmed the change with
+ * `--yes`, only prints a warning.
  * @throws if the operator has not confirmed such a change.
  */
 export function refuseUnconfirmedWeakerDurability(

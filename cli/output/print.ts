@@ -1,6 +1,6 @@
 /**
  * Output of commands: data on standard output, everything else on standard error. Terminal controls are
- * escaped in all lines, but line breaks are kept. So a caller that prints untrusted text must escape those.
+ * escaped in all lines, but line breaks are kept. So the caller must escape the line breaks of untrusted text.
  * The functions at the end of this file handle the signals that interrupt a command.
  */
 
@@ -119,7 +119,7 @@ export const clearTerminal = (): void => {
 
 export const printJson = (data: unknown): void => printToStdout(JSON.stringify(data))
 
-/** Prints a message to standard error, so that it does not mix with the data. */
+/** Prints a message to standard error, so that it does not mix with the data. Passwords in it are hidden. */
 export const printToStderr = (text: string): void => {
   process.stderr.write(`${escapeOutput(withoutPasswords(text))}\n`)
 }
@@ -139,13 +139,13 @@ const cellText = (cell: Cell): string => [cell].flat().map(String).map(escapeLin
  * @param isRightAligned - tells whether a column is right-aligned. By default, columns of numbers are.
  */
 export function formatTable(
-  head: readonly string[],
+  columnNames: readonly string[],
   rows: readonly (readonly Cell[])[],
   isRightAligned = (column: number) =>
     rows.length > 0 && rows.every((row) => typeof row[column] === 'number' || row[column] === ''),
 ): string {
-  const colAligns = head.map((_, column) => (isRightAligned(column) ? 'right' : 'left'))
-  const table = new Table({ head: head.map(escapeLine), style: { head: [], border: [] }, colAligns })
+  const colAligns = columnNames.map((_, column) => (isRightAligned(column) ? 'right' : 'left'))
+  const table = new Table({ head: columnNames.map(escapeLine), style: { head: [], border: [] }, colAligns })
   table.push(...rows.map((row) => row.map(cellText)))
   return table.toString()
 }

@@ -177,6 +177,7 @@ export class RecordImporter {
     }, STOP_GRACE_MS).unref()
   }
 
+  /** Waits until a write has finished or the importer has stopped. Prints a warning if that takes long. */
   async #nextAnswer(): Promise<void> {
     const warningTimer = setTimeout(
       () => printToStderr('catenary: the cluster does not answer; waiting for it. See `catenary health`'),

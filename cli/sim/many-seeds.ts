@@ -14,7 +14,8 @@ const ERASE_LINE = '\r\x1b[K'
 
 /**
  * Simulates consecutive seeds, and prints the failures and the totals. It stops after `range.seeds` seeds or
- * `range.minutes` minutes, at Ctrl-C, or at the first failure unless `command.goOn` is set.
+ * `range.minutes` minutes, at Ctrl-C, or at the first failure unless `command.goOn` is set. If a run fails,
+ * the exit status is 1.
  * @param range.from - the first seed.
  * @param range.minutes - Infinity if there is no time limit.
  */
@@ -59,7 +60,8 @@ export async function simulateManySeeds(
     clearInterval(timer)
     if (isTerminal) process.stderr.write(ERASE_LINE)
   }
-  reportTotals(totals, performance.now() - startMs, command)
+  if (totals.failures.length > 0) process.exitCode = 1
+  printTotals(totals, performance.now() - startMs, command)
 }
 
 function printFailure(report: SoakRunReport, { options }: SimCommandOptions): void {
@@ -70,8 +72,7 @@ function printFailure(report: SoakRunReport, { options }: SimCommandOptions): vo
   printToStdout(`again:  ${replayCommandLine(seed, options)}`)
 }
 
-function reportTotals(totals: SoakTotals, elapsedMs: number, command: SimCommandOptions): void {
-  if (totals.failures.length > 0) process.exitCode = 1
+function printTotals(totals: SoakTotals, elapsedMs: number, command: SimCommandOptions): void {
   if (command.json) {
     const { failures, ...numbers } = totals
     printJson({ ...numbers, speed: totals.speed, elapsedMs, failures, commit: describeCodeRevision() })

@@ -33,12 +33,17 @@ export interface SimCommandOptions {
 }
 
 const PLAN_FILE_NAME = 'plan.json'
+/** The width of the column of the trace that names the simulated process. */
+const TRACE_NAME_WIDTH = 14
 
-/** Simulates one seed, and prints the result. If the run fails, the exit status is 1. */
+/**
+ * Simulates one seed, and prints the result. If the run fails, the exit status is 1, and the run is shrunk
+ * and saved if `command` asks for that.
+ */
 export async function simulateOneSeed(seed: number, command: SimCommandOptions): Promise<void> {
   const startMs = performance.now()
   const printTraceLine = (atUs: number, who: string, what: string) =>
-    printToStdout(`${(atUs / 1e6).toFixed(6)} ${who.padEnd(14)} ${truncateLongWords(what)}`)
+    printToStdout(`${(atUs / 1e6).toFixed(6)} ${who.padEnd(TRACE_NAME_WIDTH)} ${truncateLongWords(what)}`)
   let result = await simulate({
     ...command.options,
     seed,
@@ -97,18 +102,18 @@ function printResult(result: SimulationResult, seconds: number): void {
 
 /** Formats the faults that the simulation injected, each with its time as the trace shows it. */
 export function formatInjectedFaults({
-  plan: { actions },
+  plan: { actions: faults },
   faultsDone,
   faultsFromSeconds,
 }: Pick<SimulationResult, 'plan' | 'faultsDone' | 'faultsFromSeconds'>): readonly string[] {
-  const laterCount = actions.length - faultsDone
+  const laterCount = faults.length - faultsDone
   return [
     `  faults: ${faultsDone}${laterCount === 0 ? '' : ` (${laterCount} more were planned for after the failure)`}`,
-    ...actions
+    ...faults
       .slice(0, faultsDone)
       .map(
-        (action) =>
-          `    ${(faultsFromSeconds + action.atMs / 1000).toFixed(3)} s: ${describeScheduledFault(action)}`,
+        (fault) =>
+          `    ${(faultsFromSeconds + fault.atMs / 1000).toFixed(3)} s: ${describeScheduledFault(fault)}`,
       ),
   ]
 }
@@ -124,13 +129,15 @@ async function shrinkFailingRun(
   await shrinkFaultPlan(result.plan, async (plan: FaultPlan) => {
     const rerun = await simulate({ ...command.options, seed: result.seed, plan })
     const failsAlike = rerun.failure?.kind === failureKind
-    if (failsAlike && rerun.plan.actions.length <= smallestRun.plan.actions.length) smallestRun = rerun
+    if (failsAlike && countFaults(rerun) <= countFaults(smallestRun)) smallestRun = rerun
     tries++
-    printToStderr(`shrinking: ${tries} tries, ${smallestRun.plan.actions.length} faults left`)
+    printToStderr(`shrinking: ${tries} tries, ${countFaults(smallestRun)} faults left`)
     return failsAlike
   })
   return smallestRun
 }
+
+const countFaults = ({ plan }: SimulationResult): number => plan.actions.length
 
 function writeFailureFiles(directory: string, result: SimulationResult): void {
   mkdirSync(directory, { recursive: true })

@@ -6,8 +6,7 @@ import type { ClusterActivity } from './merge-reports.ts'
 /** One table of the output. */
 interface Section {
   readonly title: string
-  /** The names of the columns. */
-  readonly head: readonly string[]
+  readonly columnNames: readonly string[]
   readonly rows: readonly (readonly string[])[]
 }
 
@@ -21,7 +20,7 @@ const SECTION_HEADING_LINES = 3
  */
 const COLUMN_WEIGHTS: Readonly<Record<string, number>> = { key: 2, request: 2, port: 8, address: 8 }
 /** The columns that `clientCells` fills. `port` shows the client's listener, such as `redis`. */
-const CLIENT_HEAD = ['port', 'address', 'user', 'name']
+const CLIENT_COLUMNS = ['port', 'address', 'user', 'name']
 
 /** Formats the activity as tables that fit a screen of this size, and are at most `WIDTH_MAX` wide. */
 export function formatActivity(
@@ -44,10 +43,10 @@ export function formatActivity(
   // The cursor needs the last line of the screen.
   const linesPerSection = Math.floor((screen.rows - summary.length - 1) / sections.length)
   const rowsMax = Math.max(1, Math.min(SECTION_ROWS_MAX, linesPerSection - SECTION_HEADING_LINES))
-  const tables = sections.flatMap(({ title, head, rows }) =>
+  const tables = sections.flatMap(({ title, columnNames, rows }) =>
     rows.length === 0
       ? ['', `${title}: none`]
-      : ['', title, ...alignColumns([head, ...rows.slice(0, rowsMax)], widthMax)],
+      : ['', title, ...alignColumns([columnNames, ...rows.slice(0, rowsMax)], widthMax)],
   )
   return [...summary, ...tables].map((line) => shorten(line, widthMax)).join('\n')
 }
@@ -57,7 +56,7 @@ export const describeUnanswered = ({ kind, name, reason }: ClusterActivity['unan
 
 export const clientSection = ({ clients }: ClusterActivity): Section => ({
   title: 'Busiest clients',
-  head: [...CLIENT_HEAD, 'requests/s', 'writes/s', 'errors/s', 'password'],
+  columnNames: [...CLIENT_COLUMNS, 'requests/s', 'writes/s', 'errors/s', 'password'],
   rows: clients.map(({ client, requestsPerSecond, writesPerSecond, errorsPerSecond }) => [
     ...clientCells(client),
     ...[requestsPerSecond, writesPerSecond, errorsPerSecond].map(formatRate),
@@ -67,7 +66,7 @@ export const clientSection = ({ clients }: ClusterActivity): Section => ({
 
 const keySection = ({ keys }: ClusterActivity): Section => ({
   title: 'Hottest keys, each with its busiest client',
-  head: ['key', 'reads/s', 'dirty', 'writes/s', 'share', ...CLIENT_HEAD],
+  columnNames: ['key', 'reads/s', 'dirty', 'writes/s', 'share', ...CLIENT_COLUMNS],
   rows: keys.map(({ key, readsPerSecond, writesPerSecond, dirtyShare, clients: [busiest] }) => {
     const cells = [key, formatRate(readsPerSecond), formatShare(dirtyShare), formatRate(writesPerSecond)]
     if (busiest === undefined) return cells
@@ -78,7 +77,7 @@ const keySection = ({ keys }: ClusterActivity): Section => ({
 
 const slowRequestSection = ({ slowRequests }: ClusterActivity): Section => ({
   title: `Latest requests of ${ACTIVITY_LIMITS.slowMs} ms or more`,
-  head: ['ago', 'took', 'server', 'request', ...CLIENT_HEAD],
+  columnNames: ['ago', 'took', 'server', 'request', ...CLIENT_COLUMNS],
   rows: slowRequests.map(({ endedAtWallMs, durationMs, server, operation, key, client }) => [
     formatAge(Date.now() - endedAtWallMs),
     formatShortDuration(durationMs),
@@ -90,7 +89,7 @@ const slowRequestSection = ({ slowRequests }: ClusterActivity): Section => ({
 
 export const holderSection = ({ holders }: ClusterActivity): Section => ({
   title: 'Mirrors and caches, and how long writes have waited for them',
-  head: ['prefixes', 'waited', 'longest', 'late', 'paused', ...CLIENT_HEAD],
+  columnNames: ['prefixes', 'waited', 'longest', 'late', 'paused', ...CLIENT_COLUMNS],
   rows: holders.map(({ client, prefixes, hasCache, waitedMs, longestWaitMs, lateCount, pausedForMs }) => [
     [...prefixes.map((prefix) => prefix || '(all keys)'), ...(hasCache ? ['(cache)'] : [])].join(' '),
     formatShortDuration(waitedMs),
@@ -105,7 +104,7 @@ function oldPasswordSection({ oldPasswordClients: clients }: ClusterActivity): S
   const openCount = clients.reduce((sum, { openConnections }) => sum + openConnections, 0)
   return {
     title: `Clients with an old password: ${clients.length}. Open connections: ${openCount}. --json lists all.`,
-    head: [...CLIENT_HEAD, 'connections', 'last seen'],
+    columnNames: [...CLIENT_COLUMNS, 'connections', 'last seen'],
     rows: clients.map(({ client, openConnections, lastSeenMsAgo }) => [
       ...clientCells(client),
       String(openConnections),
@@ -135,13 +134,15 @@ function formatAge(ms: number): string {
 /** Aligns a table whose first row names its columns. If the table is too wide, its columns shrink. */
 function alignColumns(table: Section['rows'], widthMax: number): string[] {
   const rows = table.map((row) => row.map(escapeLine))
-  const [head = []] = rows
-  const widths = head.map((_, i) => Math.max(...rows.map((row) => displayWidth(row[i] ?? ''))))
+  const [columnNames = []] = rows
+  const widths = columnNames.map((_, i) => Math.max(...rows.map((row) => displayWidth(row[i] ?? ''))))
   const tableWidth = (gap: string) => widths.reduce((sum, width) => sum + gap.length + width)
   const gap = tableWidth('  ') <= widthMax ? '  ' : ' '
   for (let excess = tableWidth(gap) - widthMax; excess > 0; excess--) {
     // Shrink the column with the most slack: its width beyond its name, divided by its weight.
-    const slacks = head.map((name, i) => ((widths[i] ?? 0) - name.length) / (COLUMN_WEIGHTS[name] ?? 1))
+    const slacks = columnNames.map(
+      (name, i) => ((widths[i] ?? 0) - name.length) / (COLUMN_WEIGHTS[name] ?? 1),
+    )
     const column = slacks.indexOf(Math.max(...slacks))
     widths[column] = Math.max(1, (widths[column] ?? 0) - 1)
   }

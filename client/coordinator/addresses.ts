@@ -3,18 +3,19 @@ import type { Address } from '../../protocol/transport.ts'
 import { isUrlOrLogin } from '../../protocol/url-login.ts'
 import { CoordinatorError } from './errors.ts'
 
-const PORT_DEFAULT = 2181
+/** ZooKeeper's usual client port. */
+const DEFAULT_PORT = 2181
 
 /**
  * Parses the coordinators' addresses, given as a list or as one comma-separated string. An address is `host`,
  * `host:port` or `[::1]:port`. The last one may be followed by a chroot (a prefix for all paths), such as
  * `/app`.
  */
-export function parseCoordinatorAddresses(servers: string | readonly string[]): {
+export function parseCoordinatorAddresses(coordinators: string | readonly string[]): {
   readonly addresses: readonly Address[]
   readonly chroot: string
 } {
-  const joined = typeof servers === 'string' ? servers : servers.join(',')
+  const joined = typeof coordinators === 'string' ? coordinators : coordinators.join(',')
   // A chroot may contain `:` and `@`, so it is left out of this check. The `//` of a URL is not a chroot.
   const withoutChroot = joined.replace(/^([^/]*[^/:])\/.*/s, '$1')
   if (isUrlOrLogin(withoutChroot))
@@ -48,7 +49,7 @@ export function normalizedChroot(chroot: string): string {
 }
 
 function parseAddress(text: string): Address {
-  const address = parseHostPort(text, PORT_DEFAULT)
+  const address = parseHostPort(text, DEFAULT_PORT)
   if (address !== null && address.port > 0) return address
   throw new CoordinatorError('BAD_ARGUMENTS', `"${text}" is not host:port, or [address]:port for IPv6`)
 }

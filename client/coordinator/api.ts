@@ -116,7 +116,7 @@ export interface Identity {
   readonly user: string
 }
 
-/** One step of a `multi` transaction. A `check` only requires that a znode has a version. */
+/** One step of a `multi` transaction. A `check` only requires that a znode has the given dataVersion. */
 export type MultiStep =
   | ({ readonly type: 'create'; readonly path: string; readonly data: ZnodeData } & CreateOptions)
   | { readonly type: 'delete'; readonly path: string; readonly version?: number }

@@ -87,7 +87,12 @@ export class CoordinatorError extends Error {
 
 shareInstanceofAcrossCopies(CoordinatorError, 'catenary.CoordinatorError')
 
-/** Creates the error for a coordinator's numeric error code. */
+/**
+ * Creates the error for a coordinator's numeric error code.
+ *
+ * @param what - the name of the call in the message, such as `delete /a`.
+ * @param index - the index of the step that has failed, if the call is a `multi`.
+ */
 export function coordinatorErrorFromWireCode(number: number, what: string, index?: number): CoordinatorError {
   const code = codeByNumber.get(number) ?? 'SERVER_ERROR'
   return new CoordinatorError(code, `${what}: ${zkErrorName(number)}`, index === undefined ? {} : { index })

@@ -1,3 +1,4 @@
+import { ZK_ERRORS } from '../../protocol/zookeeper/errors.ts'
 import type { ZkRequestOfOp } from '../../protocol/zookeeper/ops.ts'
 import { type CoordinatorError, coordinatorErrorFromWireCode } from './errors.ts'
 
@@ -28,7 +29,7 @@ export class LoginList {
     credentials: { readonly scheme: string; readonly auth: Uint8Array },
     isOpen: boolean,
   ): { readonly request: ZkRequestOfOp<'auth'>; readonly done: Promise<void> } {
-    const request = { type: 'auth', authType: 0, ...credentials } as const
+    const request = { type: 'auth', authType: 0, ...credentials } as const // ZooKeeper ignores `authType`
     const done = new Promise<void>((onDone, onFail) => {
       const login: Login = { request, refusedBy: new Set(), onDone, onFail }
       this.#logins.push(login)
@@ -62,14 +63,14 @@ export class LoginList {
    * Handles the reply to the oldest pending auth request. A login that the ensemble refuses is not sent
    * again.
    *
-   * @param err - ZooKeeper's error code. It is 0 if the login was accepted.
+   * @param err - ZooKeeper's error code. It is `Ok` if the login was accepted.
    * @param unverified - set if the coordinator may belong to another cluster. It holds that coordinator's
    * address, and the number of all addresses. The login then fails only once most addresses have refused it.
    */
   onReply(err: number, unverified: { readonly address: string; readonly count: number } | null): void {
     const login = this.#sent.shift()
     if (login === undefined) return
-    if (err === 0) {
+    if (err === ZK_ERRORS.Ok) {
       login.refusedBy.clear()
       login.onDone()
       return

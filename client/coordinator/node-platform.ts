@@ -23,7 +23,7 @@ function dial(address: Address, tls: TlsSource | null, events: CoordinatorSocket
   const socket = dialSocket(address, tls)
   let isCorked = false
   socket.on(socketConnectEventName(tls), () => events.onConnect())
-  let closeReason = 'the member closed the connection'
+  let closeReason = 'the coordinator closed the connection'
   let isFirstChunk = true
   socket.on('data', (chunk) => {
     const tlsAdvice = isFirstChunk ? adviceIfPeerUsesTls(chunk) : null

@@ -61,20 +61,20 @@ export const RECONFIG_FIELDS: OptionsSchema<Reconfiguration> = {
   version: ['number'],
 }
 
-const STEP = { type: ['string'], path: ['string'] } as const
-const STEPS: { readonly [Step in MultiStep as Step['type']]: OptionsSchema<Step> } = {
-  create: { ...STEP, data: ZNODE_DATA_KINDS, ...ZNODE_CREATE_OPTION_FIELDS },
-  delete: { ...STEP, version: ['number'] },
-  setData: { ...STEP, data: ZNODE_DATA_KINDS, version: ['number'] },
-  check: { ...STEP, version: ['number'] },
+const COMMON_STEP_FIELDS = { type: ['string'], path: ['string'] } as const
+const STEP_FIELDS_BY_TYPE: { readonly [Step in MultiStep as Step['type']]: OptionsSchema<Step> } = {
+  create: { ...COMMON_STEP_FIELDS, data: ZNODE_DATA_KINDS, ...ZNODE_CREATE_OPTION_FIELDS },
+  delete: { ...COMMON_STEP_FIELDS, version: ['number'] },
+  setData: { ...COMMON_STEP_FIELDS, data: ZNODE_DATA_KINDS, version: ['number'] },
+  check: { ...COMMON_STEP_FIELDS, version: ['number'] },
 }
 
 /** @throws {CoordinatorError} `BAD_ARGUMENTS` if this is not a valid step of a `multi`. */
 export function checkMultiTransactionStep(step: MultiStep): void {
-  if (!Object.hasOwn(STEPS, step?.type))
+  if (!Object.hasOwn(STEP_FIELDS_BY_TYPE, step?.type))
     throw new CoordinatorError(
       'BAD_ARGUMENTS',
-      `multi: the type of a step must be one of ${Object.keys(STEPS).join(', ')}`,
+      `multi: the type of a step must be one of ${Object.keys(STEP_FIELDS_BY_TYPE).join(', ')}`,
     )
-  checkCoordinatorOptionFields(`multi: ${step.type}`, step, STEPS[step.type])
+  checkCoordinatorOptionFields(`multi: ${step.type}`, step, STEP_FIELDS_BY_TYPE[step.type])
 }

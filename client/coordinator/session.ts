@@ -1,12 +1,13 @@
 /**
  * Keeps one ZooKeeper session alive across reconnections. It decides when to ping, when to switch to another
  * coordinator, and which requests fail when a connection is lost. The individual operations, such as
- * `create`, are in `session-client.ts`.
+ * `create`, are in `session-client.ts`. As in ZooKeeper, a *server* here is a coordinator.
  */
 
 import { formatAddress } from '../../protocol/address.ts'
 import type { TimerHandle } from '../../protocol/timers.ts'
 import type { Address } from '../../protocol/transport.ts'
+import { ZK_ERRORS } from '../../protocol/zookeeper/errors.ts'
 import { JuteError, type JuteReader } from '../../protocol/zookeeper/jute.ts'
 import {
   type OpName,
@@ -43,6 +44,7 @@ export interface CallNameAndSignal {
 }
 
 interface PendingCall {
+  /** ZooKeeper's id of a request, which the reply repeats. */
   readonly xid: number
   readonly request: ZkRequest
   /**
@@ -56,6 +58,7 @@ const NO_SESSION_ID = 0n
 const NO_PASSWORD = new Uint8Array(16)
 /** Largest `setWatches` request. Other ZooKeeper clients use the same limit. */
 const SET_WATCHES_BYTES_MAX = 128 * 1024
+/** How long `close` waits for the reply to `closeSession`. */
 const CLOSE_WAIT_MS = 1_000
 /** The timeout of the first attempt at each of several addresses, so that a dead one delays us little. */
 const SHORT_ATTEMPT_MS = 1_000
@@ -80,7 +83,7 @@ export class CoordinatorSession {
   #connection: CoordinatorConnection | null = null
   /** Whether the connection has a session that we have accepted, so that requests can be sent. */
   #isSessionReady = false
-  #nextAddress: number
+  #nextAddressIndex: number
   /** The number of connections that have failed since the last reply. */
   #failures = 0
   /** How many more addresses get only `SHORT_ATTEMPT_MS`. */
@@ -91,7 +94,7 @@ export class CoordinatorSession {
   /** Whether long work has blocked the event loop since the last heartbeat. */
   #wasLoopBlocked = false
   #xid = 0
-  /** Requests without an answer, in order. */
+  /** The requests that were sent and have no reply yet, in order. */
   #sent: PendingCall[] = []
   /** Requests that wait for a connection. */
   #waiting: PendingCall[] = []
@@ -129,7 +132,7 @@ export class CoordinatorSession {
     const count = options.addresses().length
     this.#shortAttemptsLeft = count > 1 ? count : 0
     // Start with a random address, so that the clients are spread over all coordinators.
-    this.#nextAddress = Math.floor(this.#platform.random() * count)
+    this.#nextAddressIndex = Math.floor(this.#platform.random() * count)
     this.#dial()
   }
 
@@ -183,7 +186,7 @@ export class CoordinatorSession {
         request: { type: name, ...request } as unknown as ZkRequest,
         onReply: (err, body) =>
           finish(() =>
-            err === 0
+            err === ZK_ERRORS.Ok
               ? onResult(decodeResponseBody(name, body))
               : onError(coordinatorErrorFromWireCode(err, what)),
           ),
@@ -275,8 +278,8 @@ export class CoordinatorSession {
   /** Connects to the next address. It resumes our session, if any, unless an expiry is being checked. */
   #dial(): void {
     const addresses = this.#addresses()
-    const address = addresses[this.#nextAddress % addresses.length]
-    this.#nextAddress += 1
+    const address = addresses[this.#nextAddressIndex % addresses.length]
+    this.#nextAddressIndex += 1
     if (!address || this.#state === 'closed') return
     this.#offered = null
     const wantsTemporarySession = this.#checking !== null
@@ -332,6 +335,7 @@ export class CoordinatorSession {
     return Math.max(firstRoundMs, Math.min(this.#timeoutMs, firstRoundMs * 2 ** rounds))
   }
 
+  /** Handles the reply to the connect request: uses the session at once, or checks the ensemble first. */
   #onOpen(response: ConnectResponse, address: Address): void {
     const { ensembleCheck } = this.#platform
     const hasExpired = response.timeoutMs <= 0
@@ -368,7 +372,7 @@ export class CoordinatorSession {
       : { address: formatAddress(address), count: this.#addresses().length }
     this.#logins.onReply(err, unverified)
     if (unverified === null) return
-    if (err !== 0) this.#connection?.close('it has refused our login')
+    if (err !== ZK_ERRORS.Ok) this.#connection?.close('it has refused our login')
     else if (this.#offered !== null && !this.#logins.isWaiting) this.#useSession(this.#offered)
   }
 
@@ -376,7 +380,7 @@ export class CoordinatorSession {
   #verifyExpiry(): void {
     this.#drop('the session may have expired')
     this.#checking = 'expiry' // after `#drop`, which resets it
-    this.#nextAddress -= 1
+    this.#nextAddressIndex -= 1
     this.#dial()
   }
 
@@ -384,8 +388,9 @@ export class CoordinatorSession {
   #checkEnsemble(check: EnsembleCheck, response: ConnectResponse, address: Address): void {
     this.#checking ??= 'new-session'
     const onReply = (err: number, body: JuteReader) => {
-      const data = err === 0 ? decodeResponseBody('getData', body).data : null
-      const isForbidden = err !== 0 && coordinatorErrorFromWireCode(err, 'getData').code === 'NO_AUTH'
+      const data = err === ZK_ERRORS.Ok ? decodeResponseBody('getData', body).data : null
+      const isForbidden =
+        err !== ZK_ERRORS.Ok && coordinatorErrorFromWireCode(err, 'getData').code === 'NO_AUTH'
       const refusal = check.refusalOf(data, address, isForbidden)
       if (refusal !== null) this.#connection?.close(refusal)
       else if (this.#checking === 'expiry') this.#onExpired()
@@ -430,6 +435,7 @@ export class CoordinatorSession {
     if (batch !== null) this.#setWatches(batch)
   }
 
+  /** Fails the requests that were sent on a closed connection, and plans the next attempt to connect. */
   #onClose(connection: CoordinatorConnection, reason: string): void {
     if (connection !== this.#connection) return
     const wasSessionReady = this.#isSessionReady
@@ -538,7 +544,7 @@ export class CoordinatorSession {
       return
     }
     if (header.xid === RESERVED_XIDS.setWatches) {
-      if (header.err !== 0) this.#connection?.close(`setWatches was refused: ${header.err}`)
+      if (header.err !== ZK_ERRORS.Ok) this.#connection?.close(`setWatches was refused: ${header.err}`)
       return
     }
     const [call] = this.#sent

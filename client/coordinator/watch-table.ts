@@ -26,6 +26,7 @@ const TYPE_NAMES: Record<number, WatchEvent['type']> = {
   [WATCH_EVENT_TYPES.dataChanged]: 'data-changed',
   [WATCH_EVENT_TYPES.childrenChanged]: 'children-changed',
 }
+/** The kinds of one-shot watches that each type of event fires. */
 const FIRED_BY: Record<WatchEvent['type'], readonly OneShotWatchKind[]> = {
   created: ['data', 'exist'],
   'data-changed': ['data', 'exist'],
@@ -35,7 +36,8 @@ const FIRED_BY: Record<WatchEvent['type'], readonly OneShotWatchKind[]> = {
 
 /**
  * The watches of a session, by their full path at the server. A server forgets watches when the connection
- * closes, so they are kept here and registered again on the next connection.
+ * closes, so they are kept here and registered again on the next connection. As in ZooKeeper, a *server* here
+ * is a coordinator.
  *
  * Our own server can keep several kinds of watch on one path. Apache ZooKeeper (3.8) keeps only one for each
  * connection: an ordinary watch replaces a persistent one, and a recursive one replaces all others. To get
@@ -79,7 +81,7 @@ export class ClientWatchTable {
     return () => this.#beingAdded.delete(watch)
   }
 
-  /** Whether a persistent watch, confirmed or still being set, already reports all changes of this znode. */
+  /** Whether this path has a persistent watch of one of the kinds in `by`, confirmed or still being set. */
   isCovered(
     path: string,
     by: readonly PersistentWatchKind[] = ['persistent', 'persistentRecursive'],

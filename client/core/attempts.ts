@@ -16,12 +16,13 @@ import { slotOfKey } from '../../protocol/slots.ts'
 import type { ChainSession } from './chain-session.ts'
 import { keyOfStrongGet, seekDelegation } from './delegated-reads.ts'
 import { describeOperationForError } from './describe-operation.ts'
-import type {
-  ClientOutbox,
-  OperationResult,
-  ReadOperation,
-  SubmittedOperation,
-  WriteOperation,
+import {
+  type ClientOutbox,
+  NO_CALL,
+  type OperationResult,
+  type ReadOperation,
+  type SubmittedOperation,
+  type WriteOperation,
 } from './events.ts'
 import { chooseMemberForWrite } from './leaderless-writes.ts'
 import { requestClusterMapIfDue } from './map-refresh.ts'
@@ -168,6 +169,10 @@ function whyKeysCrossChains(
   return `slots ${first} and ${other} belong to different chains since slots were moved; give all keys one {tag}`
 }
 
+/**
+ * Sends a read to a replica, or backs off if there is none. Only a read that has not failed yet is redirected
+ * to the tail because its key is hot, or asks for a delegation of its key.
+ */
 function dispatchRead(
   state: ClientState,
   request: PendingRequest,
@@ -193,7 +198,7 @@ function dispatchRead(
   else sendRequestAttempt(state, request, head, out, ASK_FOR_DELEGATION)
 }
 
-/** Whether this is the request of a mirror that renews its delegation. */
+/** Whether this is a mirror's request for a delegation. Its other requests have no round, or round 0. */
 export const asksForPrefixDelegation = (operation: SubmittedOperation): boolean =>
   operation.type === 'read' &&
   operation.command.type === 'changes' &&
@@ -385,7 +390,8 @@ export function dispatchUnblockedWrites(state: ClientState, out: ClientOutbox): 
 
 /**
  * Admits the session's queued writes and sends them, for as long as the session has room. A write that has
- * waited too long to be answered in time gives way to a newer one.
+ * waited too long to be answered in time fails with OVERLOADED, if the window is half full and the newest
+ * queued write still has enough time.
  */
 function drainQueue(state: ClientState, session: ChainSession<PendingRequest>, out: ClientOutbox): void {
   const isLate = ({ deadlineMs, operation }: PendingRequest) =>
@@ -478,7 +484,9 @@ function buildAttemptMessage(
 
 /**
  * Backs off: the request waits for a pause to end or for a newer configuration of its chain, whichever comes
- * first.
+ * first. The backoff counts as a failure in `outages`.
+ *
+ * @param options.requestsMap - whether to ask for a newer map meanwhile.
  */
 export function backOffBeforeRetry(
   state: ClientState,
@@ -526,7 +534,7 @@ export function endRequestAttempt(
   { mayBeAnswered }: { readonly mayBeAnswered: boolean },
 ): void {
   if (mayBeAnswered) request.unanswered = [...(request.unanswered ?? []), request.call]
-  request.call = 0
+  request.call = NO_CALL
   request.phase = 'backing-off'
 }
 
@@ -568,6 +576,7 @@ export function releaseAdmission(state: ClientState, request: PendingRequest): v
   request.requestNumber = null
 }
 
+/** Ends a request that has succeeded. If it has opened a session, the session's queued writes are sent. */
 export function completeRequest(
   state: ClientState,
   request: PendingRequest,
@@ -586,7 +595,7 @@ export function completeRequest(
 
 /**
  * Fails a request. The error's `outcome` is `definite` (it did not happen) unless it is a write, and one of
- * its attempts may have been applied.
+ * its attempts may have been applied. If the request was to open a session, see `failQueue`.
  */
 export function failRequest(
   state: ClientState,
@@ -642,7 +651,7 @@ function failQueue(
 
 /** Removes a finished request from all tables, and lets the writes behind it go on. */
 function forget(state: ClientState, request: PendingRequest): void {
-  if (request.call !== 0) state.calls.delete(request.call)
+  if (request.call !== NO_CALL) state.calls.delete(request.call)
   if (request.unanswered !== null) for (const call of request.unanswered) state.calls.delete(call)
   state.waiting.delete(request)
   releaseAdmission(state, request)

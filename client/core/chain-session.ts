@@ -7,6 +7,7 @@ import {
   type SessionId,
   type SessionRequestNumber,
 } from '../../protocol/ids.ts'
+import { NO_CALL } from './events.ts'
 import { SendWindow } from './send-window.ts'
 
 /**
@@ -41,7 +42,7 @@ export class ChainSession<Request> {
   /** The state from which `resends.ts` decides whether a write is resent. */
   readonly progress = {
     /** The id of the newest attempt that was answered. */
-    call: 0,
+    call: NO_CALL,
     /** When the current wait for an answer began. */
     atMs: Number.NEGATIVE_INFINITY,
     /** The number of resends since the last answer. */
@@ -105,6 +106,8 @@ export class ChainSession<Request> {
   /**
    * Returns the identity of a write: the session id and request number by which the head recognises a retry.
    * A retry has the same request number, but may have a newer `answeredBelow`.
+   *
+   * @param after - the request numbers of the writes that must be applied first, or null if there are none.
    */
   identity(
     session: SessionId,

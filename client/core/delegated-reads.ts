@@ -30,7 +30,10 @@ const CACHE_FILLS_MAX = 1024
 const RENEW_BELOW_SHARE = 0.6
 const RENEW_INTERVAL_MS_MIN = 200
 
-/** Returns when a delegation of `ms` expires, if the request was sent at `sentAtMs`. */
+/**
+ * Returns until when we may use a delegation of `ms`, if the request was sent at `sentAtMs`. It leaves a
+ * margin for a slow clock, and for a suspension of the machine that is too short to be detected.
+ */
 export const delegatedUntilMs = (sentAtMs: number, ms: number): number =>
   sentAtMs + ms * (1 - CLOCK_DRIFT_FRACTION_MAX) - UNDETECTED_SUSPEND_MS_MAX
 
@@ -197,7 +200,7 @@ export function lookUpCachedValue(
   return cache.copyOf(cached.value.values[0])
 }
 
-/** Counts a hit of a key. @returns whether its delegation should be renewed. */
+/** Marks a key as used, and adds the credit of a hit. @returns whether its delegation should be renewed. */
 function noteHit(cache: ReadCache, cached: CachedKey, nowMs: number): boolean {
   cached.isUsed = true
   cache.addCredit('hit')
@@ -222,7 +225,7 @@ function renewDelegations(
   // Delegations cannot be renewed once newer ones from the same replica have replaced them.
   if (state.delegations.get(replicaName(server, chain)) !== expiry) return
   expiry.renewedAtMs = nowMs
-  state.nowMs = nowMs
+  state.nowMs = nowMs // `lookUpCachedValue` runs outside `step`, so the state's time may be old
   fillCache(state, { server, chain, command }, out)
 }
 

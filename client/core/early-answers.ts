@@ -8,7 +8,7 @@
  */
 import type { EarlyAnswer } from '../../protocol/client-messages.ts'
 import type { ChainId, ServerId, SessionId } from '../../protocol/ids.ts'
-import type { ClientOutbox } from './events.ts'
+import { type ClientOutbox, NO_CALL } from './events.ts'
 import type { ServerHealthTracker } from './health.ts'
 import type { ClientLimits } from './limits.ts'
 import type { ChainRoute, RequestRouter } from './routing.ts'
@@ -49,20 +49,23 @@ interface Registration {
   countsFromMs: number
 }
 
+/** What the client has measured and decided about listening at one chain. */
 interface ChainListening {
   registration: Registration | null
-  /** The write that is being timed. Its call is `NO_CALL` if there is none. */
+  /**
+   * The write that is being timed. Its call is `NO_CALL` if there is none. `earlyAtMs` is when its early
+   * answer arrived, or Infinity.
+   */
   readonly timed: { call: number; sentAtMs: number; earlyAtMs: number }
   /** The number of slow writes in a row while the client does not listen. */
   slowWrites: number
   /** Rates the time that early answers save. It starts at `slowWrites`, and listening ends at 0. */
   score: number
+  /** The length of the next pause. No write is timed during a pause. */
   pauseMs: number
   pausedUntilMs: number
 }
 
-/** The ids of calls begin at 1. */
-const NO_CALL = 0
 /** An early answer must save this share of a write's time. */
 const SAVED_SHARE_MIN = 1 / 8
 /** A faster write cannot save enough, because the ack's way to the head is only a part of its latency. */
@@ -80,8 +83,8 @@ const TIMED_MS_MAX = 5_000
 
 export class EarlyAnswers {
   readonly #options: EarlyAnswerOptions
-  readonly #chains = new Map<ChainId, ChainListening>()
-  /** The chains by the calls of their timed writes and of their registrations. */
+  readonly #byChain = new Map<ChainId, ChainListening>()
+  /** The values of `#byChain`, by the calls of their timed writes and of their registrations. */
   readonly #byCall = new Map<number, ChainListening>()
 
   constructor(options: EarlyAnswerOptions) {
@@ -93,22 +96,22 @@ export class EarlyAnswers {
     const { call, sessionId, requestNumber } = write
     const { listens } = this.#options
     if (sessionId === null || requestNumber === null || listens === 'never') return
-    const chain = this.#chainOf(route.config.chain)
+    const listening = this.#listeningAt(route.config.chain)
     const { nowMs } = state
-    const { registration, timed } = chain
+    const { registration, timed } = listening
     const isCurrent = registration?.route === route && registration.session === sessionId
     const wantsToListen =
-      registration !== null || listens === 'always' || chain.slowWrites >= SLOW_WRITES_TO_LISTEN
-    if (wantsToListen && !isCurrent) this.#listen(state, chain, { route, session: sessionId }, out)
-    if (chain.registration !== null) {
+      registration !== null || listens === 'always' || listening.slowWrites >= SLOW_WRITES_TO_LISTEN
+    if (wantsToListen && !isCurrent) this.#listen(state, listening, { route, session: sessionId }, out)
+    if (listening.registration !== null) {
       const index = requestNumber % state.limits.sessionWindowMax
-      chain.registration.numbers[index] = requestNumber
-      chain.registration.calls[index] = call
+      listening.registration.numbers[index] = requestNumber
+      listening.registration.calls[index] = call
     }
-    if (nowMs < chain.pausedUntilMs || (timed.call !== NO_CALL && nowMs - timed.sentAtMs < TIMED_MS_MAX))
+    if (nowMs < listening.pausedUntilMs || (timed.call !== NO_CALL && nowMs - timed.sentAtMs < TIMED_MS_MAX))
       return
     this.#byCall.delete(timed.call)
-    this.#byCall.set(call, chain)
+    this.#byCall.set(call, listening)
     timed.call = call
     timed.sentAtMs = nowMs
     timed.earlyAtMs = Number.POSITIVE_INFINITY
@@ -116,52 +119,55 @@ export class EarlyAnswers {
 
   /** Returns the call of the write that an early answer is for, or `NO_CALL` if the answer is outdated. */
   onEarlyAnswer(state: ListeningClient, from: string, answer: EarlyAnswer): number {
-    const chain = this.#byCall.get(answer.call)
-    const registration = chain?.registration
-    if (chain === undefined || registration?.call !== answer.call || registration.server !== from)
+    const listening = this.#byCall.get(answer.call)
+    const registration = listening?.registration
+    if (listening === undefined || registration?.call !== answer.call || registration.server !== from)
       return NO_CALL
     registration.countsFromMs = Math.min(registration.countsFromMs, state.nowMs)
     const index = answer.requestNumber % state.limits.sessionWindowMax
     // Mutant: early-answer-of-another-write
     if (registration.numbers[index] !== answer.requestNumber) return NO_CALL
     const call = registration.calls[index] ?? NO_CALL
-    if (call === chain.timed.call) chain.timed.earlyAtMs = state.nowMs
+    if (call === listening.timed.call) listening.timed.earlyAtMs = state.nowMs
     return call
   }
 
-  /** Notes the head's answer to a write. An early answer may have completed that write already. */
+  /**
+   * Notes the head's answer to a write, and stops listening if early answers save too little. An early answer
+   * may have completed that write already.
+   */
   onHeadAnswer(state: ListeningClient, call: number, out: ClientOutbox): void {
-    const chain = this.#byCall.get(call)
-    if (chain?.timed.call !== call) return
-    const { registration, timed } = chain
+    const listening = this.#byCall.get(call)
+    if (listening?.timed.call !== call) return
+    const { registration, timed } = listening
     this.#byCall.delete(call)
     timed.call = NO_CALL
     const latencyMs = state.nowMs - timed.sentAtMs
-    if (registration === null) chain.slowWrites = latencyMs < SLOW_WRITE_MS ? 0 : chain.slowWrites + 1
+    if (registration === null) listening.slowWrites = latencyMs < SLOW_WRITE_MS ? 0 : listening.slowWrites + 1
     else if (savesEnough(state.nowMs - timed.earlyAtMs, latencyMs, SAVED_SHARE_MIN)) {
-      chain.score = Math.min(SCORE_MAX, chain.score + 1)
-      if (chain.score === SCORE_MAX) chain.pauseMs = PAUSE_FIRST_MS
+      listening.score = Math.min(SCORE_MAX, listening.score + 1)
+      if (listening.score === SCORE_MAX) listening.pauseMs = PAUSE_FIRST_MS
     } else if (timed.sentAtMs >= registration.countsFromMs && this.#options.listens !== 'always') {
-      chain.score -= MISS_PENALTY
-      if (chain.score > 0) return
-      this.#stopListening(chain, out)
-      this.#pause(state, chain)
+      listening.score -= MISS_PENALTY
+      if (listening.score > 0) return
+      this.#stopListening(listening, out)
+      this.#pause(state, listening)
     }
   }
 
   /** Forgets the registrations at this peer, as the peer itself does when a connection breaks. */
   onDown(state: ListeningClient, peer: string): void {
-    for (const chain of this.#chains.values()) {
-      if (chain.registration?.server !== peer) continue
-      this.#forgetRegistration(chain)
-      this.#pause(state, chain)
+    for (const listening of this.#byChain.values()) {
+      if (listening.registration?.server !== peer) continue
+      this.#forgetRegistration(listening)
+      this.#pause(state, listening)
     }
   }
 
   /** Listens at our own server, or else at the tail. It runs again for each new route or session. */
   #listen(
     state: ListeningClient,
-    chain: ChainListening,
+    listening: ChainListening,
     { route, session }: Pick<Registration, 'route' | 'session'>,
     out: ClientOutbox,
   ): void {
@@ -169,47 +175,47 @@ export class EarlyAnswers {
     const others = config.members.slice(1).filter(({ serving, leaving }) => serving && !leaving)
     const ownMember = others.find((member) => member.server === this.#options.ownServer)
     const server = (ownMember ?? others.at(-1))?.server
-    const previousServer = chain.registration?.server
+    const previousServer = listening.registration?.server
     // A server that has left the chain may be dead, and has forgotten our registration anyway.
     const isStillMember = others.some((member) => member.server === previousServer)
-    if (isStillMember) this.#stopListening(chain, out)
-    else this.#forgetRegistration(chain)
+    if (isStillMember) this.#stopListening(listening, out)
+    else this.#forgetRegistration(listening)
     if (server === undefined || !state.routing.answersEarly || state.health.isSuspect(server)) {
-      chain.slowWrites = 0
+      listening.slowWrites = 0
       return
     }
-    if (previousServer === undefined) chain.score = chain.slowWrites
+    if (previousServer === undefined) listening.score = listening.slowWrites
     const call = state.nextCall++
     const countsFromMs = state.nowMs + state.limits.tryTimeoutMs
-    chain.registration = { server, call, session, route, numbers: [], calls: [], countsFromMs }
-    this.#byCall.set(call, chain)
+    listening.registration = { server, call, session, route, numbers: [], calls: [], countsFromMs }
+    this.#byCall.set(call, listening)
     out.send(server, { type: 'listen', call, chain: config.chain, session, isOn: true })
   }
 
   /** Ends the registration, and tells the member. */
-  #stopListening(chain: ChainListening, out: ClientOutbox): void {
-    if (chain.registration === null) return
-    const { server, call, route, session } = chain.registration
+  #stopListening(listening: ChainListening, out: ClientOutbox): void {
+    if (listening.registration === null) return
+    const { server, call, route, session } = listening.registration
     out.send(server, { type: 'listen', call, chain: route.config.chain, session, isOn: false })
-    this.#forgetRegistration(chain)
+    this.#forgetRegistration(listening)
   }
 
-  #forgetRegistration(chain: ChainListening): void {
-    if (chain.registration !== null) this.#byCall.delete(chain.registration.call)
-    chain.registration = null
+  #forgetRegistration(listening: ChainListening): void {
+    if (listening.registration !== null) this.#byCall.delete(listening.registration.call)
+    listening.registration = null
   }
 
-  #pause({ nowMs }: ListeningClient, chain: ChainListening): void {
-    chain.slowWrites = 0
-    chain.pausedUntilMs = nowMs + chain.pauseMs
-    chain.pauseMs = Math.min(PAUSE_MAX_MS, 2 * chain.pauseMs)
+  #pause({ nowMs }: ListeningClient, listening: ChainListening): void {
+    listening.slowWrites = 0
+    listening.pausedUntilMs = nowMs + listening.pauseMs
+    listening.pauseMs = Math.min(PAUSE_MAX_MS, 2 * listening.pauseMs)
   }
 
-  #chainOf(id: ChainId): ChainListening {
-    let chain = this.#chains.get(id)
-    if (chain === undefined) {
+  #listeningAt(chain: ChainId): ChainListening {
+    let listening = this.#byChain.get(chain)
+    if (listening === undefined) {
       const timed = { call: NO_CALL, sentAtMs: 0, earlyAtMs: 0 }
-      chain = {
+      listening = {
         registration: null,
         timed,
         slowWrites: 0,
@@ -217,8 +223,8 @@ export class EarlyAnswers {
         pauseMs: PAUSE_FIRST_MS,
         pausedUntilMs: 0,
       }
-      this.#chains.set(id, chain)
+      this.#byChain.set(chain, listening)
     }
-    return chain
+    return listening
   }
 }

@@ -20,6 +20,12 @@ import type { MirrorItem, MirrorItems } from './mirrors/items.ts'
 import type { ReadPolicy } from './read-policy.ts'
 
 /**
+ * A *call* is the id of a message to a server, which the reply repeats. Calls begin at 1, so this value
+ * stands for none.
+ */
+export const NO_CALL = 0
+
+/**
  * Where a request goes: to the chain that owns a slot (the hash bucket of the request's key), or to a named
  * chain, as for scans.
  */
@@ -30,6 +36,7 @@ export type RequestDestination =
 /** Identifies one mirror in events and effects. The caller creates it. Handles are compared by identity. */
 export interface MirrorHandle {
   readonly prefix: Key
+  /** The mirror drops its keys, with `TOO_LARGE`, if they need more memory than this. */
   readonly bytesMax: number
 }
 
@@ -156,6 +163,7 @@ export interface ClientOutbox {
   onMirrorChange?(mirror: MirrorHandle, key: Key, item: MirrorItem | null): void
   /** Reports that a mirror has handled an event, which may have changed its condition. */
   onMirrorAdvance?(mirror: MirrorHandle): void
+  /** Reports that a mirror has ended for good, and why. */
   onMirrorEnd?(mirror: MirrorHandle, error: StoreError): void
 }
 

@@ -1,7 +1,7 @@
 /**
  * The first attempt of a strong `get` bypasses the state machine (docs/internals/chain.md). It has no
- * operation, request or deadline. If the answer is late, an error or a collection, the state machine takes
- * the attempt over and treats it as its own. Writes always go through the state machine.
+ * operation, request or deadline. The state machine takes the attempt over if the answer is late, or if it is
+ * an error or a collection. Writes always go through the state machine.
  */
 
 import type { ServerToClientMessage } from '../../protocol/client-messages.ts'
@@ -70,7 +70,7 @@ export class FastPath<Caller> {
     this.#out = out
   }
 
-  /** The number of reads that the state machine does not know. */
+  /** The number of unanswered reads on the fast path. */
   get count(): number {
     return this.#ring.count
   }
@@ -80,7 +80,7 @@ export class FastPath<Caller> {
     return this.#sendTime !== null
   }
 
-  /** Sets the time before the first read of an iteration. */
+  /** Sets the client's time. The runtime calls it before the first read of an iteration. */
   setNow(nowMs: Millis): void {
     setClientTime(this.#state, nowMs)
   }
@@ -123,21 +123,21 @@ export class FastPath<Caller> {
     step(this.#state, event, this.#out)
   }
 
-  /** Hands over the reads that an event concerns. @returns true if the event is fully handled. */
+  /** Converts the reads that an event concerns to requests. @returns true if the event is fully handled. */
   #intercept(event: ClientStateMachineEvent): boolean {
     const { nowMs } = event
     // The last read of an unsent batch may have begun long after the first. It must not time out early.
     if (this.#sendTime !== null) this.#sendTime.atMs = nowMs
     if (event.type === 'message') return this.#onMessage(event.message, nowMs)
-    if (event.type === 'close') this.#handOver(() => true)
-    if (event.type === 'down') this.#handOver(({ server }) => server === event.peer)
+    if (event.type === 'close') this.#convertToRequests(() => true)
+    if (event.type === 'down') this.#convertToRequests(({ server }) => server === event.peer)
     if (event.type === 'abort') {
       const ids = new Set(event.ids)
-      this.#handOver(({ abortId }) => abortId !== undefined && ids.has(abortId))
+      this.#convertToRequests(({ abortId }) => abortId !== undefined && ids.has(abortId))
     }
     // Mutant: fast-read-waits-for-ever
     if (event.type === 'tick')
-      this.#handOver(({ sendTime, options }) => {
+      this.#convertToRequests(({ sendTime, options }) => {
         return nowMs - sendTime.atMs >= Math.min(this.#state.limits.hedgeMinMs, options.timeoutMs)
       })
     return false
@@ -147,13 +147,13 @@ export class FastPath<Caller> {
   #onMessage(message: ServerToClientMessage, nowMs: Millis): boolean {
     // A map may say that a server no longer answers reads.
     if (message.type === 'map-reply' || (message.type === 'failed' && message.map !== null))
-      this.#handOver(() => true)
+      this.#convertToRequests(() => true)
     const read = this.#ring.get(message.call)
     if (read === null) return false
     const result = message.type === 'read-reply' && message.result.type === 'values' ? message.result : null
     const found = result?.committed ? result.values[0] : undefined
     if (result === null || found === undefined || (found !== null && isCollectionRoot(found.value))) {
-      this.#handOverRead(read)
+      this.#convertToRequest(read)
       return false
     }
     const state = this.#state
@@ -171,12 +171,12 @@ export class FastPath<Caller> {
     return true
   }
 
-  #handOver(isDue: (read: FastRead<Caller>) => boolean): void {
-    for (const read of this.#ring.filter(isDue)) this.#handOverRead(read)
+  #convertToRequests(isDue: (read: FastRead<Caller>) => boolean): void {
+    for (const read of this.#ring.filter(isDue)) this.#convertToRequest(read)
   }
 
   /** Turns a read into a request of the state machine whose first attempt is in flight. */
-  #handOverRead(read: FastRead<Caller>): void {
+  #convertToRequest(read: FastRead<Caller>): void {
     const { call, key, caller, options, abortId, route, server, sendTime } = read
     this.#ring.remove(read)
     const operation: ReadOperation = {

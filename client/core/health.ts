@@ -1,4 +1,5 @@
 import type { Millis } from '../../protocol/ids.ts'
+import { NO_CALL } from './events.ts'
 
 /**
  * The state of the client's connection to a peer.
@@ -12,7 +13,7 @@ interface Peer {
   contact: Contact
   /**
    * The peer's read latency, as a moving average over about eight answers. It is 0 before the first answer,
-   * so that a new replica looks fastest and is tried soon.
+   * so that a new peer looks fastest and is tried soon.
    */
   latencyMs: number
   /** How much the latency varies, as TCP estimates it (RFC 6298). */
@@ -30,9 +31,9 @@ interface Peer {
   slowPauseMs: number
 }
 
-/** A replica that was slow once is avoided for this fraction of `suspectMs`. */
+/** A peer that was slow once is avoided for this fraction of `suspectMs`. */
 const SLOW_PAUSE_FACTOR_MIN = 1 / 8
-/** A replica that is slow again and again is avoided for up to this multiple of `suspectMs`. */
+/** A peer that is slow again and again is avoided for up to this multiple of `suspectMs`. */
 const SLOW_PAUSE_FACTOR_MAX = 4
 
 /** Each moving average covers about this many answers. */
@@ -43,7 +44,10 @@ const DEVIATION_SAMPLES = 4
 /** `latencyBoundMs` is this many times the latency, plus this many times its deviation (RFC 6298 uses 4). */
 const BOUND_FACTORS = { latency: 3, deviation: 4 } as const
 
-/** Tracks each peer's latency, and which peers have failed or been slow recently. */
+/**
+ * Tracks each peer's latency, and which peers have failed or been slow recently. A *peer* is a server, named
+ * by its id or by an address that was given to `connect`.
+ */
 export class ServerHealthTracker {
   /** The latency of reads at all peers together, as a moving average over about 64 answers, or 0. */
   readLatencyMs = 0
@@ -75,7 +79,7 @@ export class ServerHealthTracker {
   }
 
   answeredCall(name: string): number {
-    return this.#peers.get(name)?.answeredCall ?? 0
+    return this.#peers.get(name)?.answeredCall ?? NO_CALL
   }
 
   isSuspect(name: string): boolean {
@@ -137,7 +141,7 @@ export class ServerHealthTracker {
   }
 
   /** Notes an answer to a read, `latencyMs` after the read was sent. */
-  onReadReply(name: string, latencyMs: number, call = 0): void {
+  onReadReply(name: string, latencyMs: number, call = NO_CALL): void {
     const peer = this.#peer(name)
     this.#noteReply(peer, call)
     this.readLatencyMs += (latencyMs - this.readLatencyMs) / OVERALL_LATENCY_SAMPLES
@@ -147,7 +151,7 @@ export class ServerHealthTracker {
   }
 
   /** Records that the peer is alive, because it sent some reply. `call` names the attempt, if it is known. */
-  onReply(name: string, call = 0): void {
+  onReply(name: string, call = NO_CALL): void {
     this.#noteReply(this.#peer(name), call)
   }
 
@@ -170,7 +174,7 @@ export class ServerHealthTracker {
         latencyMs: 0,
         deviationMs: 0,
         heardAtMs: Number.NEGATIVE_INFINITY,
-        answeredCall: 0,
+        answeredCall: NO_CALL,
         hedgedToAtMs: Number.NEGATIVE_INFINITY,
         suspectUntilMs: 0,
         slowUntilMs: 0,

@@ -15,7 +15,7 @@ import type { ChainRoute } from './routing.ts'
 import { SAVED_MS_MIN, savesEnough } from './saved-time.ts'
 
 /** Statistics of the reads of one key at the replicas other than the tail. */
-interface HotKey {
+interface KeyStats {
   tail: ServerId
   /** The share of those reads that found the key dirty, and their latency, as moving averages. */
   dirtyShare: number
@@ -28,6 +28,8 @@ interface HotKey {
 const WEIGHT = 1 / 8
 /** A key is hot if more than this share of its reads find it dirty. */
 const HOT_DIRTY_SHARE = 0.5
+/** A key is forgotten once less than this share of its reads find it dirty. */
+const FORGET_DIRTY_SHARE = WEIGHT / 2
 const KEYS_MAX = 256
 /** The tail must save this share of a read's time. */
 const SAVED_SHARE_MIN = 0.25
@@ -38,7 +40,7 @@ const SAVED_SHARE_MIN = 0.25
 const PROBE_EVERY = 16
 
 export class HotKeys {
-  readonly #keys = new Map<Key, HotKey>()
+  readonly #keys = new Map<Key, KeyStats>()
   readonly #health: ServerHealthTracker
   readonly #isOn: boolean
 
@@ -52,41 +54,41 @@ export class HotKeys {
 
   /** Returns the tail if this strong read should go there, or null if the read policy chooses. */
   redirect(key: Key, route: ChainRoute, policy: ReadPolicy): ServerId | null {
-    const hot = this.#keys.size === 0 ? undefined : this.#keys.get(key)
+    const stats = this.#keys.size === 0 ? undefined : this.#keys.get(key)
     if (
-      hot === undefined ||
-      hot.dirtyShare <= HOT_DIRTY_SHARE ||
+      stats === undefined ||
+      stats.dirtyShare <= HOT_DIRTY_SHARE ||
       (policy !== 'spread' && policy !== 'nearest')
     )
       return null
-    const { tail, latencyMs } = hot
+    const { tail, latencyMs } = stats
     if (latencyMs < SAVED_MS_MIN || !route.allReaders.includes(tail) || this.#health.isAvoided(tail))
       return null
     const isSooner = savesEnough(latencyMs - this.#health.latencyMs(tail), latencyMs, SAVED_SHARE_MIN)
-    hot.reads++
-    const isProbe = hot.reads % PROBE_EVERY === 0
+    stats.reads++
+    const isProbe = stats.reads % PROBE_EVERY === 0
     const goesToTail = isProbe ? !isSooner : isSooner
     return goesToTail ? tail : null
   }
 
   /** Notes the answer to a strong read. `cleanAt` names the tail if the replica found the key dirty. */
   onReadReply(key: Key, server: string, latencyMs: number, cleanAt: ServerId | undefined): void {
-    const hot = this.#keys.size === 0 ? undefined : this.#keys.get(key)
-    if (hot === undefined) {
+    const stats = this.#keys.size === 0 ? undefined : this.#keys.get(key)
+    if (stats === undefined) {
       if (cleanAt !== undefined && this.#isOn)
         this.#add(key, { tail: cleanAt, dirtyShare: WEIGHT, latencyMs, reads: 0 })
       return
     }
-    if (cleanAt === undefined && server === hot.tail) return
-    hot.tail = cleanAt ?? hot.tail
-    hot.dirtyShare += WEIGHT * ((cleanAt === undefined ? 0 : 1) - hot.dirtyShare)
-    hot.latencyMs += WEIGHT * (latencyMs - hot.latencyMs)
-    if (hot.dirtyShare < WEIGHT / 2) this.#keys.delete(key)
+    if (cleanAt === undefined && server === stats.tail) return
+    stats.tail = cleanAt ?? stats.tail
+    stats.dirtyShare += WEIGHT * ((cleanAt === undefined ? 0 : 1) - stats.dirtyShare)
+    stats.latencyMs += WEIGHT * (latencyMs - stats.latencyMs)
+    if (stats.dirtyShare < FORGET_DIRTY_SHARE) this.#keys.delete(key)
   }
 
   /** Adds a key. A full table forgets its oldest key, which returns after a few reads if it is still hot. */
-  #add(key: Key, hot: HotKey): void {
+  #add(key: Key, stats: KeyStats): void {
     forgetOldest(this.#keys, KEYS_MAX - 1)
-    this.#keys.set(key, hot)
+    this.#keys.set(key, stats)
   }
 }

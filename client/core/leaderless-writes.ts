@@ -1,7 +1,7 @@
 /**
- * Chooses the member for a write in a cluster without a leader. Such a cluster has no table of results, and a
- * repeated write would get a second timestamp. So a write that may have arrived is never sent again, and one
- * that goes to a dead member ends with an unknown outcome.
+ * Chooses the member for a write in a cluster without a leader. Such a cluster cannot recognise a retry, and
+ * would apply the write again with a newer timestamp. So a write that may have arrived is never sent again,
+ * and one that goes to a dead member ends with an unknown outcome.
  *
  * Therefore a write is not used to find out whether a member is alive. It goes only to a member that has
  * answered on its present connection. The others are asked for the map, which is harmless.
@@ -13,7 +13,10 @@ import type { ClientState, PendingRequest } from './state.ts'
 
 const LARGE_WRITE_BYTES = 4096
 
-/** Returns the member that gets the write, or null if the write must wait until one answers. */
+/**
+ * Returns the member that gets the write, or null if the write must wait until one answers. Unless the
+ * preferred member is known to be alive, this also asks the members that may be dead for the map.
+ */
 export function chooseMemberForWrite(
   state: ClientState,
   request: PendingRequest,

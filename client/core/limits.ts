@@ -1,4 +1,4 @@
-/** All bounds and waiting times of the client's core, in milliseconds and bytes. */
+/** The adjustable bounds and waiting times of the client's core, in milliseconds and bytes. */
 export interface ClientLimits {
   /** Maximum number of requests that wait for an answer. Further requests fail with OVERLOADED. */
   readonly outstandingMax: number

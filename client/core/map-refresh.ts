@@ -7,10 +7,10 @@
  */
 import type { ClusterMap } from '../../protocol/cluster.ts'
 import type { ChainId } from '../../protocol/ids.ts'
-import type { ClientOutbox } from './events.ts'
+import { type ClientOutbox, NO_CALL } from './events.ts'
 import type { ClientState } from './state.ts'
 
-/** Requests a newer map, unless a request is pending or a map has just arrived. */
+/** Notes that a newer map is wanted. Requests it now, unless a request is pending or was just answered. */
 export function requestClusterMapIfDue(state: ClientState, out: ClientOutbox): void {
   state.mapWanted = true
   sendClusterMapRequest(state, out)
@@ -24,7 +24,7 @@ export function requestClusterMapIfDue(state: ClientState, out: ClientOutbox): v
 const IDLE_ATTEMPT_MS = 3_000
 
 /**
- * Runs on the slow timer. Requests a cluster map if ours is old, or if we have lost the connection to the
+ * Runs at each `slow-tick`. Requests a cluster map if ours is old, or if we have lost the connection to the
  * server that sends us updates.
  */
 export function refreshStaleClusterMap(state: ClientState, out: ClientOutbox): void {
@@ -84,7 +84,8 @@ export function onClusterMapRequestLost(state: ClientState, out: ClientOutbox): 
 }
 
 /**
- * Merges a received cluster map into the routing table.
+ * Merges a received cluster map into the routing table. Tells the outbox about changed addresses, and forgets
+ * the servers that are gone.
  *
  * @returns the chains that have a newer configuration now.
  */
@@ -101,14 +102,15 @@ export function mergeClusterMap(state: ClientState, map: ClusterMap, out: Client
 /**
  * Whether a map answers a request that has timed out. Such a map also ends the current request. Otherwise a
  * client of slow servers would ask for ever, and log in again and again at the addresses given to `connect`.
- * A map whose `call` is 0 answers no request.
+ * A map with `NO_CALL` answers no request.
  */
 export const isLateMapReply = (
   { mapRequest, mapFailures, routing }: ClientState,
   { call, map }: { readonly call: number; readonly map: ClusterMap },
 ): boolean =>
-  mapFailures > 0 && mapRequest !== null && call > 0 && call < mapRequest.call && routing.accepts(map)
+  mapFailures > 0 && mapRequest !== null && call > NO_CALL && call < mapRequest.call && routing.accepts(map)
 
+/** Ends the pending request for the map, which `from` has answered. `mergeClusterMap` adopts the map. */
 export function onClusterMapArrived(state: ClientState, from: string): void {
   const { nowMs, limits } = state
   state.mapRequest = null

@@ -64,7 +64,7 @@ export interface CachedKey extends KeyDelegation {
  */
 const KEPT_MS_MAX = 5_000
 /** The size of an answer without its key and value. */
-const ENTRY_BYTES = 256
+const ANSWER_BYTES = 256
 
 /**
  * The cache's gains and costs, in units of one read from a server. A hit saves one. A delegation costs
@@ -79,7 +79,7 @@ const DEBT_MAX = 4
 const CREDIT_LIMIT_MIN = 1024
 
 /**
- * The client's cache of strong reads. Each entry is valid while the delegation of its key lasts. When the
+ * The client's cache of strong reads. Each answer is valid while the delegation of its key lasts. When the
  * cache is full, it evicts a key that has had no hit for a while (the CLOCK algorithm).
  */
 export class ReadCache {
@@ -113,11 +113,12 @@ export class ReadCache {
     return this.#credit > 0
   }
 
+  /** Adds a gain to the credit, or subtracts a cost (see `CREDIT`). */
   addCredit(reason: keyof typeof CREDIT): void {
     this.#credit = Math.max(-DEBT_MAX, Math.min(this.#creditMax, this.#credit + CREDIT[reason]))
   }
 
-  /** Returns what is cached of a key, or null if it must be read from a replica. */
+  /** Returns what is cached of a key, or null if it must be read from a replica. Removes an expired key. */
   find(key: Key, nowMs: number): CachedKey | null {
     const cached = this.#keys.get(key)
     if (cached === undefined) return null
@@ -143,7 +144,7 @@ export class ReadCache {
    * lasted until now, because no write of the key can then have committed.
    *
    * @param program - the payload of the program that was answered, or null for a `get`.
-   * @returns the keys that were evicted.
+   * @returns the keys that were evicted. They include `key` itself if its answers exceed `bytesMax`.
    */
   keep(
     key: Key,
@@ -172,7 +173,7 @@ export class ReadCache {
     }
     const replaced = program === null ? value : (programs?.get(program) ?? null)
     if (replaced === null)
-      cached.bytes += ENTRY_BYTES + (program?.length ?? 0) + (copy.values[0]?.value.length ?? 0)
+      cached.bytes += ANSWER_BYTES + (program?.length ?? 0) + (copy.values[0]?.value.length ?? 0)
     if (program === null) cached.value = copy
     else cached.programs = (programs ?? new Map()).set(program, copy)
     const evicted = this.#makeRoom(cached.bytes)

@@ -12,7 +12,7 @@ const PAUSE_FACTOR_MAX = 8
 
 /**
  * Lets an attempt that has timed out go on waiting, if a resend would not help. For a write, this also
- * updates the session's `progress`, and may probe the server.
+ * updates the session's `progress`, and may ask for the map.
  *
  * @returns false if the caller must give the attempt up.
  */
@@ -34,8 +34,8 @@ export function tryExtendWait(state: ClientState, request: PendingRequest, out: 
   if (!state.mayLoseMessages && waitedMs < expectedSilenceMs(state, request)) return true
   progress.atMs = nowMs
   if (state.mayLoseMessages) {
-    // Resend only this write. If the resend is answered, `progress.call` passes the other writes, and they
-    // are resent too.
+    // Resend only this write. If the resend is answered, `progress.call` becomes higher than the calls of the
+    // other writes, so they are resent too.
     if (2 ** progress.resends < PAUSE_FACTOR_MAX) progress.resends++
     return false
   }
@@ -57,7 +57,7 @@ export function expectedSilenceMs({ outages, nowMs }: ClientState, request: Pend
   return Math.min(expectedMs, operation.timeoutMs / 2, OUTAGE_PAUSE_MS_MAX)
 }
 
-/** Notes that an attempt of a write was answered. */
+/** Notes that an attempt of a write was answered, and adapts the send window to its latency. */
 export function noteWriteProgress(state: ClientState, request: PendingRequest, call: number): void {
   const { session, operation } = request
   if (session === null) return

@@ -97,7 +97,7 @@ export class RequestRouter {
    * ignored.
    */
   clusterId: string | null
-  /** The newest generation of our cluster that any map has named. */
+  /** The newest generation of our cluster (see `ClusterOptions.generation`) that any map has named. */
   generation = 0
   /** Grows whenever all configurations are dropped, because a map has a newer generation or history. */
   resetCount = 0
@@ -146,7 +146,7 @@ export class RequestRouter {
     return [...this.#chains.values()].map(({ config }) => config)
   }
 
-  /** All servers that can be reached, in the order of their names. */
+  /** All servers whose addresses are known, in the order of their names. */
   get servers(): ServerId[] {
     return [...this.#addresses.keys()].sort()
   }
@@ -191,8 +191,8 @@ export class RequestRouter {
   }
 
   /**
-   * Whether a map is from our cluster, and not from servers that still run with its data from before a move
-   * or a recovery. Those have the same cluster id, but a lower generation.
+   * Whether a map is from our cluster, and not from servers that still run with old data of it, after a node
+   * has moved or the cluster was recovered. Those have the same cluster id, but a lower generation.
    */
   accepts({ clusterId, generation = 0 }: ClusterMap): boolean {
     return clusterId === (this.clusterId ?? clusterId) && generation >= this.generation
@@ -202,6 +202,7 @@ export class RequestRouter {
    * Adopts the newer parts of a map. A map may be newer for one chain and older for another, because servers
    * learn of configurations at different times.
    *
+   * @param setAddress - called for each address that has changed, with null if the server is gone.
    * @returns the chains that have a newer configuration now.
    */
   adopt(map: ClusterMap, setAddress: SetAddress): ChainId[] {
@@ -266,8 +267,8 @@ export class RequestRouter {
     const serving = config.members.filter((member) => member.serving)
     // A member that is about to be removed from the chain (`leaving`) stops answering reads. So send reads to
     // it only if no other member is serving.
-    const staying = serving.filter((member) => !member.leaving)
-    const allReaders = this.#readersAmong(toServerIds(staying.length > 0 ? staying : serving))
+    const remaining = serving.filter((member) => !member.leaving)
+    const allReaders = this.#readersAmong(toServerIds(remaining.length > 0 ? remaining : serving))
     const local = allReaders.filter((server) => this.#addresses.get(server)?.site === this.#site)
     const spread = this.#site !== undefined && local.length > 0 ? local : allReaders
     const near = spread.filter((server) => this.#addresses.get(server)?.zone === this.#zone)
@@ -291,6 +292,7 @@ export class RequestRouter {
     return this.#strongReadMembers === 'head' ? serving.slice(0, 1) : serving.slice(-1)
   }
 
+  /** Updates the owners of the slots, `hasOneChain` and `changeCount` after a configuration has changed. */
   #fillSlots(): void {
     this.changeCount++
     this.#slots.fill(null)
@@ -329,27 +331,27 @@ export class RequestRouter {
   /**
    * Chooses the replica for a read. It follows the last call of `planNextRead` or `planReplicaSwitch`.
    *
-   * @param avoid - the replica that has just failed this read. It is chosen only if there is no other.
+   * @param failedServer - the replica that has just failed this read. It is chosen only if there is no other.
    */
   chooseReader(
     route: ChainRoute,
     policy: ReadPolicy,
     health: ServerHealthTracker,
-    avoid: string | null,
+    failedServer: string | null,
   ): ServerId | null {
     const candidates = route.readers[policy]
     const first =
       policy === 'nearest'
-        ? this.#fastest(candidates, health, avoid)
-        : this.#roundRobin(candidates, health, avoid)
+        ? this.#fastest(candidates, health, failedServer)
+        : this.#roundRobin(candidates, health, failedServer)
     if (first !== null) return first
     // None of the policy's replicas is healthy. Fall back to other replicas rather than fail the read.
     const others = mustReadFromTail(route, policy) ? candidates : route.allReaders
     return (
-      (policy === 'nearest' ? this.#roundRobin(route.readers.spread, health, avoid) : null) ??
-      this.#roundRobin(others, health, avoid) ??
-      others.find((server) => server !== avoid && !health.isSuspect(server)) ??
-      others.find((server) => server !== avoid) ??
+      (policy === 'nearest' ? this.#roundRobin(route.readers.spread, health, failedServer) : null) ??
+      this.#roundRobin(others, health, failedServer) ??
+      others.find((server) => server !== failedServer && !health.isSuspect(server)) ??
+      others.find((server) => server !== failedServer) ??
       others[0] ??
       null
     )
@@ -364,18 +366,18 @@ export class RequestRouter {
   #roundRobin(
     candidates: readonly ServerId[],
     health: ServerHealthTracker,
-    avoid: string | null,
+    failedServer: string | null,
   ): ServerId | null {
     const count = candidates.length
     // Leave a replica that has failed a read. Otherwise the retries would alternate between two replicas.
-    if (!this.#staysWithReplica || candidates[(this.#cursor - 1) % count] === avoid) {
+    if (!this.#staysWithReplica || candidates[(this.#cursor - 1) % count] === failedServer) {
       this.#cursor++
       this.#switchedReplicaAtMs = this.#plannedAtMs
     }
     const start = this.#cursor - 1
     for (let i = 0; i < count; i++) {
       const server = candidates[(start + i) % count]
-      if (server !== undefined && server !== avoid && !health.isAvoided(server)) return server
+      if (server !== undefined && server !== failedServer && !health.isAvoided(server)) return server
     }
     return null
   }
@@ -383,13 +385,13 @@ export class RequestRouter {
   #fastest(
     candidates: readonly ServerId[],
     health: ServerHealthTracker,
-    avoid: string | null,
+    failedServer: string | null,
   ): ServerId | null {
     if (candidates.length > 1 && this.#rng.next() < EXPLORE_SHARE)
-      return this.#roundRobin(candidates, health, avoid)
+      return this.#roundRobin(candidates, health, failedServer)
     let best: ServerId | null = null
     for (const server of candidates) {
-      if (server === avoid || health.isAvoided(server)) continue
+      if (server === failedServer || health.isAvoided(server)) continue
       if (best === null || health.latencyMs(server) < health.latencyMs(best)) best = server
     }
     return best

@@ -4,6 +4,9 @@
  */
 export const SAVED_MS_MIN = 2
 
-/** Whether it is worth asking another member, if that saves `savedMs` of a request that takes `latencyMs`. */
+/**
+ * Whether it is worth asking another member, if that saves `savedMs` of a request that takes `latencyMs`. It
+ * must save at least the fraction `shareMin` of that latency.
+ */
 export const savesEnough = (savedMs: number, latencyMs: number, shareMin: number): boolean =>
   savedMs >= Math.max(SAVED_MS_MIN, shareMin * latencyMs)

@@ -13,7 +13,14 @@ import {
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import { ChainSession } from './chain-session.ts'
 import { type EarlyAnswerOptions, EarlyAnswers } from './early-answers.ts'
-import type { ClientOutbox, ClientRng, MirrorHandle, OperationResult, SubmittedOperation } from './events.ts'
+import {
+  type ClientOutbox,
+  type ClientRng,
+  type MirrorHandle,
+  NO_CALL,
+  type OperationResult,
+  type SubmittedOperation,
+} from './events.ts'
 import { ServerHealthTracker } from './health.ts'
 import { HotKeys } from './hot-keys.ts'
 import { type LanePosition, Lanes } from './lanes.ts'
@@ -33,11 +40,9 @@ export interface PendingRequest {
   wakeAtMs: number
   /** When the attempt in flight times out. */
   attemptUntilMs: number
-  /** The attempts of a read that were hedged (`unanswered-attempts.ts`), oldest first. */
+  /** The attempts of a read that were hedged (the read was also sent to another replica), oldest first. */
   hedged: readonly SentAttempt[]
-  /**
-   * The id of the attempt in flight, which the server's reply repeats. It is 0 while no attempt is in flight.
-   */
+  /** The id of the attempt in flight, which the server's reply repeats, or `NO_CALL` if there is none. */
   call: number
   /**
    * The ids of earlier attempts that got no answer, or null if there are none. Each may still have been
@@ -60,10 +65,12 @@ export interface PendingRequest {
   epoch: Epoch
   /** Number of immediate retries since the last backoff. */
   immediateRetries: number
+  /** How often the request has backed off. */
   backoffs: number
   /** The servers that have already discarded the changes that this request of a watch asks for. */
   serversWithoutChanges: readonly string[]
   session: ChainSession<PendingRequest> | null
+  /** The session id and request number are the *identity* of a write. They are null while it has none. */
   sessionId: SessionId | null
   requestNumber: SessionRequestNumber | null
   /** Whether the write was admitted to the send window of `session`. */
@@ -75,7 +82,7 @@ export interface PendingRequest {
   lastFailure: { readonly code: ErrorCode; readonly message: string } | null
   /** The session that an internal `open-session` request opens. It is null for all other requests. */
   readonly sessionToOpen: ChainSession<PendingRequest> | null
-  /** The outcome of a mirror's own read. It is null until the read ends, and for all other requests. */
+  /** The result or error of a mirror's own read. It is null until the read ends, and for other requests. */
   outcome: OperationResult | StoreError | null
 }
 
@@ -91,7 +98,7 @@ export interface CacheFill extends SentAttempt {
   readonly command: CacheableRead
 }
 
-/** The state of a mirror, and its cause. Only a mirror that is `current` or `cut-off` has a copy. */
+/** The condition of a mirror, and the error that has caused it. Only `current` and `cut-off` have a copy. */
 export type MirrorCondition =
   | { readonly type: 'opening' | 'current'; readonly error: null }
   | { readonly type: 'cut-off' | 'no-copy' | 'closed'; readonly error: StoreError }
@@ -205,6 +212,7 @@ export interface ClientState {
   tickedAtMs: number
   /** The id of the next attempt or other message that expects a reply. Ids begin at 1. */
   nextCall: number
+  /** The number and the size of the unfinished requests, without those that open a session. */
   outstandingCount: number
   outstandingBytes: number
   /** The unanswered request for a cluster map, or null. */
@@ -304,7 +312,7 @@ export const createPendingRequest = (
   wakeAtMs: 0,
   attemptUntilMs: 0,
   hedged: NO_ATTEMPTS,
-  call: 0,
+  call: NO_CALL,
   unanswered: null,
   inDoubt: false,
   isSettling: false,

@@ -1,7 +1,7 @@
 /**
  * The native client's core decides which server each request goes to, when it is tried again, and when its
  * outcome is unknown. It is pure: the runtime gives it events and the time, and does what it puts into the
- * outbox.
+ * outbox. A request has one or more attempts. The id of an attempt is named `call`, and its reply repeats it.
  *
  * A strong read may be tried anywhere, any number of times. A write is tried again only under its identity
  * (session and request number), for which the head repeats the first result (docs/internals/PROTOCOL.md,
@@ -272,7 +272,7 @@ function onLeaderlessMemberReached(state: ClientState, server: string, out: Clie
   }
 }
 
-/** Ends a write that another member has committed. The head's answer follows, and is ignored. */
+/** Ends a write whose commit a member other than the head reports. The head's later answer is ignored. */
 function onEarlyAnswer(state: ClientState, from: string, answer: EarlyAnswer, out: ClientOutbox): void {
   state.health.onReply(from)
   const call = state.earlyAnswers.onEarlyAnswer(state, from, answer)
@@ -367,7 +367,7 @@ function noteSeen({ session }: PendingRequest, result: ServerResult): void {
 
 /**
  * Adopts a map. Requests that wait for a newer configuration of their chain are sent at once, and so are
- * those that wait for a server which has lost its role.
+ * those that wait for a server which has lost its role. A reset of the cluster ends sessions and delegations.
  */
 function onMap(state: ClientState, map: ClusterMap, out: ClientOutbox): void {
   const { hasMap: hadMap, resetCount } = state.routing
@@ -402,7 +402,7 @@ function onMap(state: ClientState, map: ClusterMap, out: ClientOutbox): void {
 function distrustDelegations(state: ClientState, out: ClientOutbox): void {
   state.distrustedAtMs = state.nowMs
   returnAllDelegations(state, out)
-  // The next key from a replica would share that replica's old expiry time, which is now too late.
+  // Forget each replica's expiry time too. Otherwise its next cached key would share that time.
   state.delegations.clear()
   // Mutant: mirror-survives-suspension
   for (const mirror of state.mirrors.values()) mirror.returnDelegation(state, out)
@@ -537,7 +537,11 @@ function retryElsewhere(state: ClientState, request: PendingRequest, out: Client
   dispatchRequest(state, request, out)
 }
 
-/** Retries or fails a request whose attempt has failed. `lastFailure` holds the reason. */
+/**
+ * Retries or fails a request whose attempt has failed. `lastFailure` holds the reason.
+ *
+ * @param how - `refused`: the attempt had no effect. `lost`: its outcome is unknown.
+ */
 function onAttemptFailed(
   state: ClientState,
   request: PendingRequest,
@@ -562,7 +566,7 @@ function onAttemptLost(
   onAttemptFailed(state, request, 'lost', out)
 }
 
-/** Notes a refused password. The attempts that have waited for this login were never sent. */
+/** Notes a refused password, and retries the requests that have waited for this login. None was sent. */
 function onLoginRefused(
   state: ClientState,
   { peer, reason }: ClientStateMachineEvent & { type: 'login-refused' },
@@ -632,6 +636,7 @@ function onTick(state: ClientState, out: ClientOutbox): void {
   state.tickedAtMs = nowMs
 }
 
+/** Handles a request whose `wakeAtMs` has come: its deadline, the end of a backoff, or a silent server. */
 function onDue(state: ClientState, request: PendingRequest, out: ClientOutbox): void {
   const { nowMs } = state
   if (request.wakeAtMs > nowMs) return // the request was already resent during this tick
@@ -719,7 +724,7 @@ function onClose(state: ClientState, out: ClientOutbox): void {
   state.waiting.clear()
 }
 
-/** Returns the monotonic time. If the machine was suspended, this first empties the read cache. */
+/** Returns the monotonic time. If the machine was suspended, this first gives up all delegations. */
 export function readClockAndDetectSuspend(
   state: ClientState,
   clock: SuspendDetector,

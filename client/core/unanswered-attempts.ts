@@ -2,8 +2,8 @@
  * Decides what a request does when its server is silent, long before its attempt times out.
  *
  * A read is *hedged* (Dean and Barroso, "The Tail at Scale"): it asks another replica too, and the first
- * answer wins. Both attempts are ordinary reads that began after the call, so either answer keeps every
- * guarantee. Departs: a read is hedged only if its server has answered nothing else meanwhile. A
+ * answer wins. Both attempts are ordinary reads that began after the application asked, so either answer
+ * keeps every guarantee. Departs: a read is hedged only if its server has answered nothing else meanwhile. A
  * server that is overloaded, or that waits for the tail because of some keys, still answers other requests.
  *
  * A write can go only to the head, so the client asks the other members for the map instead. They send the
@@ -17,8 +17,10 @@ import { expectedSilenceMs } from './resends.ts'
 import { type ChainRoute, mustReadFromTail } from './routing.ts'
 import type { ClientState, PendingRequest } from './state.ts'
 
-/** A commit may take a sync of the disks and a trip to another site, so a write waits longer than a read. */
+/** A write waits this many times `hedgeMinMs`, because a commit may need a disk sync and a distant site. */
 const WRITE_SILENCE_FACTOR = 5
+/** A member of a leaderless chain is suspect after a silence of this many times the last write's latency. */
+const LEADERLESS_SILENCE_FACTOR = 2
 
 /** Runs at each tick for a request whose attempt is older than `hedgeMinMs`, and has not timed out. */
 export function checkUnansweredAttempt(state: ClientState, request: PendingRequest, out: ClientOutbox): void {
@@ -34,7 +36,8 @@ export function checkUnansweredAttempt(state: ClientState, request: PendingReque
       hedge(state, request, { operation, route, server }, out)
   } else if (route.isLeaderless) {
     // On a slow network, even a healthy member is silent for about as long as a write takes.
-    if (isLate && silentMs >= 2 * (request.session?.window.latencyMs ?? 0)) health.suspect(server)
+    if (isLate && silentMs >= LEADERLESS_SILENCE_FACTOR * (request.session?.window.latencyMs ?? 0))
+      health.suspect(server)
   } else if (
     silentMs >= Math.max(limits.hedgeMinMs * WRITE_SILENCE_FACTOR, expectedSilenceMs(state, request))
   )
@@ -44,6 +47,7 @@ export function checkUnansweredAttempt(state: ClientState, request: PendingReque
 const hasOtherReaders = (route: ChainRoute, { policy }: ReadOperation): boolean =>
   !mustReadFromTail(route, policy) && route.allReaders.length > 1
 
+/** Marks the silent `server` as suspect, and sends the read to the healthiest replica not yet asked. */
 function hedge(
   state: ClientState,
   request: PendingRequest,
@@ -70,6 +74,8 @@ function hedge(
 /**
  * Learns from the first answer to a hedged read. The replicas that were asked before the winner are slow. If
  * an earlier attempt wins, the hedge was wasted, and that attempt's latency delays the next hedge.
+ *
+ * @param winner - the id (`call`) of the attempt that was answered. Later attempts have higher ids.
  */
 export function recordHedgedReadWinner(state: ClientState, { hedged }: PendingRequest, winner: number): void {
   for (const { call, server, sentAtMs } of hedged) {

@@ -11,7 +11,7 @@ import { checkOptionsAndGetSignal, type RecipeOptions, retryOnConnectionLoss } f
  * called again after each lost race, so it must have no side effects. Null leaves the znode as it is.
  * @returns the new content, or null if `change` returned null.
  * @throws {CoordinatorError} `CONNECTION_LOSS` with outcome `indefinite`: the reply to the write was lost,
- * and others have written since, so we cannot tell whether our write was applied. `NO_NODE`: the parent is
+ * and the znode has changed since, either by our write or by another client's. `NO_NODE`: the parent is
  * missing.
  *
  * @example
@@ -48,7 +48,11 @@ async function read(client: CoordinatorClient, path: string): Promise<VersionedD
   }
 }
 
-/** Tries the conditional write once. Returns false if the caller must read and try again. */
+/**
+ * Tries the conditional write once. Returns false if the caller must read and try again.
+ *
+ * @param version - the znode's version when it was read, or null if there was no znode.
+ */
 async function tryWrite(
   client: CoordinatorClient,
   path: string,

@@ -124,7 +124,7 @@ export async function tryReadWithReady(
 }
 
 /**
- * Calls back with the configuration whenever a writer has completed one. If several follow each other
+ * Calls back with the configuration after each `publishWithReady`. If several follow each other
  * quickly, some may be skipped, but the latest is always delivered.
  */
 export function watchConfiguration(

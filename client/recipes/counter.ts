@@ -12,7 +12,7 @@ const numberOf = (data: Uint8Array | null): number => (data === null ? 0 : Numbe
  *
  * @returns the new sum. If all callers add the same positive `delta`, each gets a different sum.
  * @throws {CoordinatorError} as `update` does. After `CONNECTION_LOSS`, `delta` may have been added.
- * @throws {TypeError} the znode holds no whole number.
+ * @throws {TypeError} the znode holds no whole number, or the sum is not a safe integer.
  */
 export async function addTo(
   client: CoordinatorClient,

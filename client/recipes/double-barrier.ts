@@ -8,7 +8,7 @@
  *
  * The paper does not say how to keep one round apart from the next. Here the dataVersion of the barrier's
  * znode is the number of the round, and each process registers for one particular round. One transaction ends
- * a round: it deletes `ready` and raises the version.
+ * a round: it deletes `ready` and raises the dataVersion.
  */
 
 import type { CoordinatorClient, MultiStep } from '../coordinator/api.ts'
@@ -105,6 +105,7 @@ async function readRound(client: CoordinatorClient, path: string): Promise<numbe
   return (await client.getData(path)).stat.version
 }
 
+/** Returns whether `ready` exists, and the names of the processes' znodes in the order of their arrival. */
 async function readBarrier(
   client: CoordinatorClient,
   path: string,
@@ -144,6 +145,7 @@ function registrationCreator(
   }
 }
 
+/** Creates `ready` if `count` processes have registered, and waits until it exists. */
 async function waitUntilReady(
   client: CoordinatorClient,
   { path, round, count }: BarrierRound & { readonly count: number },
@@ -174,7 +176,8 @@ async function makeReady(
 
 /**
  * Ends a round of the barrier in one transaction, which deletes `ready` and raises the round number. It is
- * safe to repeat: if the round has already ended, nothing changes.
+ * safe to repeat: if the round has already ended, nothing changes. The last process to leave gives its znode
+ * as `ownPath`, which the transaction deletes too.
  */
 async function endRound(
   client: CoordinatorClient,

@@ -21,7 +21,7 @@ import { checkOptionsAndGetSignal, type RecipeOptions, retryOnConnectionLoss } f
  *
  * @example
  * const leadership = await becomeLeader(zk, '/app/leader', { data: 'host7:4000' })
- * await lead({ signal: leadership.signal, term: leadership.token })
+ * await lead({ signal: leadership.signal, fencingToken: leadership.token })
  */
 export async function becomeLeader(
   client: CoordinatorClient,

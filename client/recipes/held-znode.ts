@@ -14,7 +14,7 @@ import {
   waitUntilDeleted,
 } from './retry-and-wait.ts'
 
-/** ZooKeeper pads the number of a sequential znode to this length. */
+/** ZooKeeper pads the sequence number of a znode to this length. */
 const SEQUENCE_DIGITS = 10
 /**
  * A znode counts as lost after this share of the session timeout without a connection, before the session can
@@ -26,7 +26,7 @@ const DISCONNECTED_SHARE_MAX = 0.3
 /** Returns the sequence number that the coordinator appended to a name. It gives the order of creation. */
 export const parseSequenceNumber = (name: string): number => Number(name.slice(-SEQUENCE_DIGITS))
 
-/** Whether a name looks like `lock-<guid>-0000000007`. */
+/** Whether a name begins with this label, as `lock-<guid>-0000000007` begins with `lock`. */
 export const hasZnodeLabelPrefix = (name: string, label: string): boolean => name.startsWith(`${label}-`)
 
 /** Sorts names by their sequence numbers. */
@@ -83,6 +83,7 @@ export class HeldZnode implements AsyncDisposable {
     const { signal, keepWhileCutOff = false } = options
     let held: HeldZnode | null = null
     let isDeleted = false
+    // No recipe changes the data of a held znode, so any event of this watch counts as its deletion.
     const watch = () => {
       isDeleted = true
       held?.lose(new CoordinatorError('NO_NODE', `${path} was deleted`))
@@ -156,6 +157,7 @@ export class HeldZnode implements AsyncDisposable {
  * Creates a sequential znode, and waits until none of the earlier znodes blocks it. Locks and elections are
  * built on this.
  *
+ * @param options.label - the start of the znode's name, such as `lock`.
  * @param options.blockedBy - given the sorted names, returns the name whose deletion we must wait for, or
  * null if there is none.
  */

@@ -2,7 +2,7 @@
  * A znode that a recipe creates, and that must not stay behind if the recipe fails or is cancelled.
  *
  * The reply to a `create` may be lost, or come when it is no longer awaited. If the client simply retried, it
- * would be in the queue twice. If it gave up, its znode would block other clients until its session ends. So
+ * would create two znodes. If it gave up, its znode would block other clients until its session ends. So
  * each such znode has a unique id, in its name or in its data, by which its creator finds it. Apache Curator
  * calls this *protection*.
  */
@@ -13,7 +13,7 @@ import { retryOnConnectionLoss } from './retry-and-wait.ts'
 interface OwnZnode {
   readonly path: string
   /**
-   * The number of the transaction that created the znode. It distinguishes our znode from a later one with
+   * The zxid of the transaction that created the znode. It distinguishes our znode from a later one with
    * the same path. Null if the name is unique, so that no other znode can have that path.
    */
   readonly czxid: number | null

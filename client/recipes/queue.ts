@@ -76,6 +76,7 @@ export async function dequeue(
   for (const folder of ['items', 'claims'])
     await retryOnConnectionLoss(() => client.ensurePath(`${path}/${folder}`), options.signal)
   for (;;) {
+    // The watch may fire while we still try to claim items. `hasFired` then skips the wait below.
     let onChange = () => {}
     let hasFired = false
     const watch = () => {
@@ -114,6 +115,7 @@ async function listUnclaimedItems(
   return sortBySequenceNumber(items.filter((name) => !claims.has(name)))
 }
 
+/** Claims an item and reads it. Returns null if it is done or claimed already, or if our claim was lost. */
 async function tryClaim(
   client: CoordinatorClient,
   path: string,

@@ -102,7 +102,7 @@ function withResolvers() {
   return { promise, resolve, reject }
 }
 
-/** Waits until a znode is deleted. Returns at once if there is none. */
+/** Waits until a znode is deleted, if it exists. A change of its data ends the wait too, so check again. */
 export const waitUntilDeleted = (
   client: CoordinatorClient,
   path: string,

@@ -46,6 +46,7 @@ export async function submitChainCountOrder(client: CoordinatorClient, count: nu
     }
     const ownedSlots = new Map(chosen.map((chain) => [chain, znodes.get(chain)?.config?.slots ?? []]))
     steps.push(...planEvenSlotMoves(ownedSlots).map(stepToCreateSlotMoveOrder))
+    // `chainCount` never falls: it counts all chains that the cluster has ever had, also the removed ones.
     const chainCount = new Set([...chainIdsForCount(options.chainCount), ...chosen]).size
     return {
       chainCount,

@@ -2,7 +2,7 @@
  * The manager's cache of the tree. Each znode is read once, with a watch, and again only after the watch has
  * fired.
  *
- * The order of the reads makes the cache safe to plan from: first configurations, then servers, then the rest.
+ * The order of the reads makes the cache safe to plan from: configurations, then servers, then the rest.
  * The coordinator delivers a watch event before any reply that reflects a later state. So after the
  * configurations are read, every server that changed earlier is marked as changed, and is read again. If the
  * servers were older than the configurations, a new member could look dead:
@@ -130,18 +130,18 @@ export class ClusterZnodeCache {
   }
 
   async #readChain(chain: ChainId): Promise<Omit<ChainView, 'reports'> | null> {
-    const [config, reset] = await Promise.all([
+    const [configZnode, resetZnode] = await Promise.all([
       this.#read(chainConfigPath(chain)),
       this.#read(chainResetOrderPath(chain), 'also when missing'),
     ])
-    if (!config) return null // the chain was deleted after we listed the chains
+    if (!configZnode) return null // the chain was deleted after we listed the chains
     return {
-      ...this.#parse(config, (json) => ({
+      ...this.#parse(configZnode, (json) => ({
         config: chainConfigFromJson(chain, json),
         owner: clusterIdFromConfigJson(json),
       })),
-      dataVersion: config.stat.version,
-      reset: reset ? this.#parse(reset, chainResetOrderFromJson) : null,
+      dataVersion: configZnode.stat.version,
+      reset: resetZnode ? this.#parse(resetZnode, chainResetOrderFromJson) : null,
     }
   }
 
@@ -187,6 +187,7 @@ export class ClusterZnodeCache {
     return znode === null ? LEASE_MS_MAX : this.#parse(znode, leaseMsFromJson)
   }
 
+  /** Reads the health reports, and leaves out those that are not from a registered incarnation. */
   async #readHealth(servers: TreeView['servers']): Promise<Map<ServerId, HealthReport>> {
     const ids = await this.#listOrCreate(CLUSTER_ZNODE_PATHS.health)
     const znodes = await Promise.all(ids.map((id) => this.#read(healthReportPath(id))))

@@ -64,7 +64,7 @@ export async function ensureClusterParentZnodes(client: CoordinatorClient): Prom
 
 /**
  * Changes the options of a running cluster. The manager and the servers watch the znode, so they apply the
- * change immediately. Fields that this release does not know are kept.
+ * change immediately. Each call raises `revision` by one. Fields that this release does not know are kept.
  *
  * @param change - computes the new values from the present ones. It may be called several times. Steps that
  * it adds to `extraSteps` run in the same transaction.
@@ -94,7 +94,8 @@ export async function changeClusterOptions(
       ])
       return { ...options, ...changed }
     } catch (error) {
-      if (!isCoordinatorError(error, 'BAD_VERSION')) throw error // retry after a concurrent change
+      // BAD_VERSION means a concurrent change, so the loop reads the options again.
+      if (!isCoordinatorError(error, 'BAD_VERSION')) throw error
     }
   }
 }

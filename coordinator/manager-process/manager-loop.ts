@@ -120,6 +120,7 @@ interface SessionState {
   readonly cache: ClusterZnodeCache
   /** The cluster's options, as this session has last seen them. */
   cluster: VersionedClusterOptions | null
+  /** Whether `cluster` must be read: its znode has changed, or this session has not read it yet. */
   isClusterStale: boolean
   /** Whether the tree's ACLs have been restricted in this session (see `#restrictTreeAcls`). */
   areAclsRestricted: boolean
@@ -150,6 +151,7 @@ export class ManagerLoop implements Manager {
   #misplaced: readonly ChainStatusNote[] = []
   #demoted: readonly ChainStatusNote[] = []
   #move: SlotMoveStatusNote | null = null
+  /** The reason for the last configuration that this manager wrote. */
   #lastChange: string | null = null
   #lastLoggedProblem: string | null = null
   #changeCount = 0
@@ -265,7 +267,8 @@ export class ManagerLoop implements Manager {
     try {
       await this.#guardQuota(treeAcl)
     } catch (error) {
-      if (!isCoordinatorError(error)) throw error // the next round tries again
+      // After an error from the coordinators, the next round tries again.
+      if (!isCoordinatorError(error)) throw error
     }
   }
 
@@ -443,7 +446,7 @@ export class ManagerLoop implements Manager {
 
     const plan = planClusterChanges(view, leadership.state)
     this.#environment.onPlan?.(view, leadership.state, plan)
-    this.#logNewNotes(plan)
+    this.#logAndKeepNotes(plan)
     this.#move = plan.move
     const isMoveWaiting =
       plan.proposals.length === 0 && [...tree.chains.values()].some(({ config }) => config?.moving)
@@ -503,7 +506,7 @@ export class ManagerLoop implements Manager {
       await this.#client.multi(buildLeaseFenceTransaction(fence, cluster))
       this.#logger.debug(`the fence of ${fence.server} is ${fence.isRaised ? 'raised' : 'lifted'}`)
     } catch (error) {
-      if (!isCoordinatorError(error, 'BAD_VERSION', 'NODE_EXISTS', 'NO_NODE')) throw error // a stale view
+      if (!isStaleViewError(error)) throw error
     }
   }
 
@@ -512,7 +515,7 @@ export class ManagerLoop implements Manager {
     try {
       await this.#client.multi(buildConfigWriteTransaction(proposal, cluster))
     } catch (error) {
-      if (!isCoordinatorError(error, 'BAD_VERSION', 'NODE_EXISTS', 'NO_NODE')) throw error
+      if (!isStaleViewError(error)) throw error
       this.#logger.debug(
         { chain, epoch: config.epoch },
         `not written, because the manager’s view was stale: ${reason}`,
@@ -602,9 +605,9 @@ export class ManagerLoop implements Manager {
 
   /**
    * Logs why chains are waiting or are badly placed, and who is on probation. A reason that the previous plan
-   * already had is not logged again.
+   * already had is not logged again. The notes are kept for `status`.
    */
-  #logNewNotes({ waiting, misplaced, demoted }: ClusterChangePlan): void {
+  #logAndKeepNotes({ waiting, misplaced, demoted }: ClusterChangePlan): void {
     const logged = new Set(
       [...this.#waiting, ...this.#misplaced, ...this.#demoted].map(({ reason }) => reason),
     )
@@ -615,3 +618,7 @@ export class ManagerLoop implements Manager {
     this.#demoted = demoted
   }
 }
+
+/** Whether a compare-and-set has failed because the znodes have changed since the manager read them. */
+const isStaleViewError = (error: unknown): boolean =>
+  isCoordinatorError(error, 'BAD_VERSION', 'NODE_EXISTS', 'NO_NODE')

@@ -6,7 +6,10 @@ import type { Timers } from '../../protocol/timers.ts'
  */
 const ROUND_GAP_MIN_MS = 10
 
-/** Decides when the manager plans again: soon after a znode has changed, or when some time has passed. */
+/**
+ * Decides when the manager's next *round* begins, in which it makes and writes one plan: soon after a znode
+ * has changed, or when some time has passed.
+ */
 export class PlanScheduler {
   /**
    * Whether clients are waiting for the manager's next decision, as they do during a move of hash slots and
@@ -50,9 +53,9 @@ export class PlanScheduler {
     const nowMs = this.#timers.nowMs()
     const untilWakeAtMs = Math.max(0, Math.ceil(this.wakeAtMs - nowMs))
     this.wakeAtMs = Number.POSITIVE_INFINITY
-    const earliestPlanAtMs = nowMs + Math.min(this.isUrgent ? 0 : ROUND_GAP_MIN_MS, untilWakeAtMs)
+    const earliestRoundAtMs = nowMs + Math.min(this.isUrgent ? 0 : ROUND_GAP_MIN_MS, untilWakeAtMs)
     if (!this.#isWoken) await this.#untilWoken(Math.min(ms, untilWakeAtMs))
-    await this.pause(earliestPlanAtMs - this.#timers.nowMs())
+    await this.pause(earliestRoundAtMs - this.#timers.nowMs())
     this.#isWoken = false
   }
 
@@ -66,6 +69,7 @@ export class PlanScheduler {
     })
   }
 
+  /** Waits for `ms`, even if a znode changes meanwhile. After `stop`, a new call returns at once. */
   async pause(ms: number): Promise<void> {
     if (!this.#isStopped && ms > 0) await new Promise<void>((resolve) => this.#timers.after(ms, resolve))
   }

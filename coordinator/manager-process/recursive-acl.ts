@@ -18,7 +18,8 @@ interface AclChangeResult {
  * create children under a restricted znode, so no znode is missed. A znode that already has the ACL is only
  * read.
  *
- * @throws {CoordinatorError} if the connection broke. Changes made so far are kept.
+ * @throws {CoordinatorError} if the connection broke, or another client changed an ACL at the same time
+ * (`BAD_VERSION`). Changes made so far are kept.
  */
 export async function setAclRecursively(
   client: CoordinatorClient,

@@ -23,7 +23,9 @@ export function startManager({
   ...options
 }: ManagerOptions & {
   readonly logger: Logger
+  /** The credentials, ACL and TLS settings for the session with the coordinators. Default: none. */
   readonly access?: CoordinatorSecurityOptions
+  /** Supplies the current addresses of the coordinators, in place of the fixed ones in `coordinator`. */
   readonly source?: CoordinatorSource
 }): Manager {
   const environment = nodeControlPlaneEnvironment(logger, access, source)

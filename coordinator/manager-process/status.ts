@@ -10,8 +10,10 @@ import { chainStatusNoteSchema } from '../../protocol/status.ts'
 export type ManagerStatus = SchemaOutput<typeof managerStatusSchema>
 export const managerStatusSchema = v.object({
   name: v.string(),
+  /** The state of its session with the coordinators. */
   session: v.picklist(['connecting', 'connected', 'disconnected', 'expired', 'closed']),
   leads: v.boolean(),
+  /** The cluster's options, or null if they are not known yet. */
   cluster: v.nullable(clusterOptionsSchema),
   /** The chains that were waiting for something in the manager's last plan, each with the reason. */
   waiting: v.array(chainStatusNoteSchema),

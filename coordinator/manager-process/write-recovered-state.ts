@@ -36,6 +36,11 @@ interface ZnodesBeforeRecovery {
   readonly chains: readonly ChainZnode[]
 }
 
+/**
+ * Reads the znodes that a recovery overwrites. It first creates any parent znodes that are missing.
+ *
+ * @throws {Error} if the cluster's znode exists, but holds no valid options.
+ */
 export async function readZnodesBeforeRecovery(client: CoordinatorClient): Promise<ZnodesBeforeRecovery> {
   await ensureClusterParentZnodes(client)
   await client.sync(CLUSTER_ZNODE_PATHS.cluster)
@@ -53,7 +58,8 @@ export async function readZnodesBeforeRecovery(client: CoordinatorClient): Promi
 /**
  * Writes the recovered chain configurations first, and the cluster's options last. A server registers only
  * when the options name its cluster. So until everything is written, a manager sees no servers and changes
- * nothing. An interrupted run can be repeated. A configuration is not overwritten by an older one.
+ * nothing. An interrupted run can be repeated. A configuration of the same cluster is overwritten only by one
+ * with a higher epoch.
  *
  * @returns the configurations that were written.
  */

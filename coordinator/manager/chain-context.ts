@@ -43,7 +43,9 @@ export interface ChainConfigChange {
   readonly reason: string
   /** The new members. Absent if the members do not change. */
   readonly members?: readonly Member[]
+  /** The new joiner, or null for none. Absent if it does not change. */
   readonly joining?: ServerIncarnation | null
+  /** The chain's new protocol version. Absent if it does not change. */
   readonly protocolVersion?: number
   /** The new list of last members. Absent if it does not change. It is removed once two members serve. */
   readonly lastMembers?: readonly ServerId[]

@@ -57,6 +57,7 @@ export function hasFencedLeaseExpired(
  * that nothing waits for is lifted, even if another manager has raised it.
  *
  * @param leaving - the servers that are marked as leaving in a chain that can go on without them.
+ * @returns the proposals that may be written now, the fences to raise or lift, and when the next lease ends.
  */
 export function deferDropsUntilLeasesExpire(
   view: ManagerClusterView,

@@ -25,7 +25,8 @@ export interface PlannerLimits {
   readonly quietMs: number
   /**
    * If further reports could change which member is to blame for a stall, the manager waits for the cluster's
-   * silence timeout. It waits this much longer if the evidence is weak, or if only a spare can decide.
+   * silence timeout. That wait, the *hearing*, lasts this much longer if the evidence is weak, or if only a
+   * spare can decide.
    */
   readonly longerHearingMs: number
   /**
@@ -34,7 +35,7 @@ export interface PlannerLimits {
    */
   readonly spaceHearingMs: number
   /**
-   * A server or link is slow if its delay exceeds that of the quickest chain by this much, and is also
+   * A server or link is slow if its delay exceeds that of the baseline chain by this much, and is also
    * `slowFactor` times as long.
    */
   readonly slowMs: number
@@ -45,7 +46,10 @@ export interface PlannerLimits {
    */
   readonly slowPatienceMaxMs: number
   readonly slowPatienceMinMs: number
-  /** The first probation of a server that was unreachable, or whose disk hung. */
+  /**
+   * The first probation of a server that was unreachable, or whose disk hung or was full. It is also the
+   * least time for which a server must have good probes before any probation ends.
+   */
   readonly probationMs: number
   /** The first probation of a slow server. */
   readonly slowProbationMs: number

@@ -8,11 +8,11 @@ import { DEFAULT_PLANNER_LIMITS, type PlannerLimits } from './limits.ts'
 export interface SlownessRecord {
   /** The delay of the server or link when it was last found slow. */
   readonly delayMs: number
-  /** The delay of the quickest chain at that time. */
-  readonly quickestMs: number
+  /** The delay of the baseline chain at that time. */
+  readonly baselineMs: number
   /** The least delay that counted as slow. */
   readonly toleratedMs: number
-  /** The number of servers in the quickest chain. If it changes, `share` starts again from 0. */
+  /** The number of servers in the baseline chain. If it changes, `share` starts again from 0. */
   readonly size: number
   /** The part of the patience (assess/delays.ts) that was used up at `atMs`, from 0 to 1. */
   readonly share: number
@@ -30,7 +30,7 @@ export interface ProbationTimers {
   record: ServerDemotionRecord
   /** When the record was made or first read, or when its streak was last confirmed. */
   sinceMs: number
-  /** Since when the probes of this incarnation have been good, or null if they are not. */
+  /** Since when this incarnation has been well (assess/probation.ts), or null if it is not well now. */
   well: { readonly incarnation: Incarnation; readonly sinceMs: number } | null
   /** Whether the server was seen outside the chain since its demotion. */
   hasLeft: boolean
@@ -48,6 +48,7 @@ export interface SlotMoveProgress {
   copiedBytes: number
   /** How long the manager has watched the move without seeing progress. */
   idleMs: number
+  /** When `idleMs` was last updated. */
   seenAtMs: number
 }
 

@@ -21,6 +21,7 @@ export function updatePlannerTimers(view: ManagerClusterView, state: PlannerStat
     observeLeaving(view, state, chainView.config)
     observeFailedJoins(view, state, chainView.config, chainView)
     observeYielding(view, state, chainView.config)
+    // `rejoins` only chooses the next joiner, so it is no longer needed once a join has begun.
     if (chainView.config.joining) state.rejoins.delete(chainView.config.chain)
   }
   updateProbations(view, state)

@@ -49,7 +49,7 @@ import { planChainRemoval } from './slots/removal.ts'
 import { planSlotMoves } from './slots/slot-moves.ts'
 import { describeRunningJoin, joinStep } from './step/joining.ts'
 import { mayDropLeavers } from './step/leaving.ts'
-import { describeRotationBackoff, mustYield, whyHeadOrderEnds } from './step/reordering.ts'
+import { describeRotationBackoff, mustYield, whyHeadRequestEnds } from './step/reordering.ts'
 import { nextChainConfigChange } from './step/steps.ts'
 import {
   type ChainConfigProposal,
@@ -132,12 +132,12 @@ export function planClusterChanges(
     planBalance(view, state, draft)
 
   const probations = [...state.probations.values()].map(({ record }) => record)
-  const { assessed: _, leaving, proposals, ...notes } = draft
+  const { assessed: _, leaving, proposals, ...finished } = draft
   return {
     probations,
     lifted: liftedProbations(view),
     demoted: describeProbations(view, state),
-    ...notes,
+    ...finished,
     ...deferDropsUntilLeasesExpire(view, state, { proposals, leaving }),
   }
 }
@@ -162,6 +162,7 @@ function planChains(view: ManagerClusterView, state: PlannerState, draft: Draft)
   if (isAnyMissing) trackGatheringServers(view, state)
   const readyToCreate = isAnyMissing && isDoneWaitingForServers(view, state)
 
+  // The index of a chain decides its first servers and slots, if the chain must be created or reset.
   for (const [index, chain] of [...wantedChains, ...others].entries()) {
     const chainView = viewOf(chain)
     const { config, reset } = chainView
@@ -178,7 +179,10 @@ function planChains(view: ManagerClusterView, state: PlannerState, draft: Draft)
   }
 }
 
-/** Moves one member to balance the servers' load, if all chains are steady. */
+/**
+ * Moves one member to balance the servers' load, if all chains are steady. If no move helps, an operator's
+ * order to balance is done, unless a chain still waits to repeat an aborted rotation.
+ */
 function planBalance(view: ManagerClusterView, state: PlannerState, draft: Draft): void {
   const isSteady = ({ config }: ChainView) =>
     config !== null && (config.removed || isChainSteady(view, config))
@@ -298,6 +302,7 @@ function describeMissingServers(view: ManagerClusterView): string | null {
   return underfilled === undefined ? null : `${underfilled.wanted} of its servers in site ${underfilled.site}`
 }
 
+/** Proposes a chain's first configuration, or notes why the chain must wait for it. */
 function planCreation(
   view: ManagerClusterView,
   loads: ServerLoads,
@@ -338,6 +343,7 @@ function planCreation(
   addProposal(view, proposal, draft)
 }
 
+/** Proposes the reset that an operator has ordered, or notes why it is refused. */
 function planReset(
   view: ManagerClusterView,
   chain: ChainId,
@@ -361,6 +367,7 @@ function planReset(
   addProposal(view, proposal, draft)
 }
 
+/** Runs the three stages for an existing chain, and adds its proposal, notes and leavers to `draft`. */
 function planChange(context: ChainContext, draft: Draft): void {
   const { view, state, config } = context
   const ahead = [...view.servers.values()].filter(
@@ -384,7 +391,7 @@ function planChange(context: ChainContext, draft: Draft): void {
   draft.leaving.push(...serversToFence(chain, change))
   if (change) return propose(chain, change, draft)
   addNote(draft.joins, describeRunningJoin(chain))
-  addNote(draft.endedHeadOrders, whyHeadOrderEnds(chain))
+  addNote(draft.endedHeadOrders, whyHeadRequestEnds(chain))
   addNote(draft.misplaced, sitePlacementWarning(view, config) ?? zoneSpreadWarning(view, config))
 }
 

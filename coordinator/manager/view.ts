@@ -32,6 +32,7 @@ export const NO_OPERATOR_ORDERS: OperatorOrders = { heads: new Map(), balance: f
 /** Stands for the dataVersion of a znode that does not exist. */
 export const MISSING_ZNODE_VERSION = -1
 
+/** The content of one chain's znodes. */
 export interface ChainView {
   /** The configuration, or null if there is none yet or the znode's content is invalid. */
   readonly config: ChainConfig | null
@@ -40,6 +41,7 @@ export interface ChainView {
   /** dataVersion of the configuration's znode, or `MISSING_ZNODE_VERSION`. */
   readonly dataVersion: number
   readonly reports: readonly ReplicaReport[]
+  /** An operator's pending order to restart the chain from one server (restore/reset.ts), or null. */
   readonly reset: ChainResetOrder | null
 }
 
@@ -84,22 +86,23 @@ export interface ManagerClusterView {
   readonly slotOrders?: readonly SlotMoveOrder[]
 }
 
+/** The step that has produced a configuration. Operators see these names in the manager's log. */
 export type ChainConfigChangeKind =
   | 'create'
   | 'join'
   | 'cancel-join'
   | 'append'
   | 'serve'
-  | 'drop-gone'
-  | 'drop-left'
-  | 'leave'
-  | 'demote'
-  | 'stay'
-  | 'yield'
+  | 'drop-gone' // drops members whose sessions have expired
+  | 'drop-left' // drops other leaving members, whose leases are over
+  | 'leave' // asks members to leave
+  | 'demote' // asks a member to leave that has a fault, but could still serve
+  | 'stay' // withdraws a request to leave or to yield
+  | 'yield' // asks the head to stop accepting writes, before a rotation
   | 'rotate'
   | 'raise-version'
-  | 'return'
-  | 'go-alone'
+  | 'return' // a last member restores the chain
+  | 'go-alone' // that member stops waiting for a second one
   | 'reset'
   | 'begin-move'
   | 'hand-over'
@@ -121,7 +124,7 @@ export interface ChainConfigProposal extends ConfigWrite {
    * two chains at once.
    */
   readonly pair?: ConfigWrite
-  /** The fences of the dropped members. The transaction checks that they still have these versions. */
+  /** The fences of the dropped members. The transaction checks that they still have these dataVersions. */
   readonly fenced?: readonly { readonly server: ServerId; readonly version: number }[]
   readonly step: ChainConfigChangeKind
   /** A sentence that explains the change to operators. */
@@ -225,8 +228,8 @@ export function mayZnodesBeStale(
  * Whether a member is alive: its server is registered, and has the same incarnation (run of the process) as
  * when it entered the chain.
  */
-export const isMemberAlive = (view: ManagerClusterView, who: ServerIncarnation) =>
-  view.servers.get(who.server)?.incarnation === who.incarnation
+export const isMemberAlive = (view: ManagerClusterView, member: ServerIncarnation) =>
+  view.servers.get(member.server)?.incarnation === member.incarnation
 
 /**
  * Whether all members of a chain are alive, serve and stay, no server joins it, and no slots move to or from
@@ -291,19 +294,21 @@ export const isStoredEpochStale = ({ servers, chains }: ManagerClusterView): boo
 export const currentReplicaReport = (
   reports: readonly ReplicaReport[],
   config: ChainConfig,
-  who: ServerIncarnation,
+  member: ServerIncarnation,
 ): ReplicaReport | null =>
   reports.find(
     (report) =>
-      report.server === who.server && report.incarnation === who.incarnation && report.epoch === config.epoch,
+      report.server === member.server &&
+      report.incarnation === member.incarnation &&
+      report.epoch === config.epoch,
   ) ?? null
 
 /**
  * Returns why a member's or a joiner's replica is damaged, or null if it has reported no damage. Only a
  * rebuild ends damage, so a report of an earlier epoch counts, too.
  */
-export const reportedDamage = (reports: readonly ReplicaReport[], who: ServerIncarnation): string | null =>
-  reports.find(({ server, incarnation }) => server === who.server && incarnation === who.incarnation)
+export const reportedDamage = (reports: readonly ReplicaReport[], member: ServerIncarnation): string | null =>
+  reports.find(({ server, incarnation }) => server === member.server && incarnation === member.incarnation)
     ?.damage ?? null
 
 /**

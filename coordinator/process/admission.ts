@@ -1,7 +1,7 @@
 /**
  * Keeps a coordinator whose data directory is not admitted (raft/directories.ts) out of Raft. Each payload
  * names the sender's directory, and the one that the sender's log admits for the receiver. Both ends check:
- * - A member answers no request of a sender that has not admitted its directory.
+ * - A member answers no request if the sender's log has not admitted the member's directory.
  * - A member counts no reply from a directory that its own log has not admitted.
  *
  * A request from a directory that our log has not admitted is still handled. Our log may be old, and the
@@ -12,6 +12,7 @@ import { admittedDirectory, NO_DIRECTORY, notePeerDirectory } from '../raft/dire
 import type { RaftMemberId } from '../raft/ids.ts'
 import type { RaftMessageType } from '../raft/messages.ts'
 import type { RaftNodeState } from '../raft/state.ts'
+import { NO_ENSEMBLE_ID } from './ensemble.ts'
 import type { CoordinatorMessage, CoordinatorMessageBatch } from './peer-messages.ts'
 import { type AdmissionProblem, describeAdmissionProblem } from './status.ts'
 
@@ -19,8 +20,8 @@ import { type AdmissionProblem, describeAdmissionProblem } from './status.ts'
 export const GREETING: CoordinatorMessage = { type: 'heard', sessions: [] }
 
 /**
- * The kind of each Raft message. `election` and `replication` are requests, and `vote` and `ack` are their
- * replies. A `read` message is handled whichever directories the two members have.
+ * The kind of each Raft message. `election` and `replication` are requests. A `read` message is handled
+ * whichever directories the two members have.
  */
 const RAFT_MESSAGE_KINDS = {
   'pre-vote-request': 'election',
@@ -28,10 +29,10 @@ const RAFT_MESSAGE_KINDS = {
   'timeout-now': 'election',
   'append-entries': 'replication',
   'snapshot-chunk': 'replication',
-  'pre-vote-reply': 'vote',
-  'vote-reply': 'vote',
-  'append-reply': 'ack',
-  'snapshot-reply': 'ack',
+  'pre-vote-reply': 'election-reply',
+  'vote-reply': 'election-reply',
+  'append-reply': 'replication-reply',
+  'snapshot-reply': 'replication-reply',
   'read-index-request': 'read',
   'read-index-reply': 'read',
 } as const satisfies Record<RaftMessageType, string>
@@ -77,7 +78,7 @@ export class AdmissionGuard {
    * Decides which messages of a batch may be handled. It also records the sender's directory, and updates
    * `problem`.
    *
-   * @param own - our ensemble's id (empty if unknown), and whether our log lists the sender.
+   * @param own - our ensemble's id (or `NO_ENSEMBLE_ID`), and whether our log lists the sender.
    */
   screen(
     from: RaftMemberId,
@@ -87,9 +88,9 @@ export class AdmissionGuard {
     const raft = this.#raft
     const { ensembleId, directories } = batch
     if (directories !== undefined) notePeerDirectory(raft, from, directories.sender)
-    if (ensembleId !== '') this.#hasMetEnsemble = true
+    if (ensembleId !== NO_ENSEMBLE_ID) this.#hasMetEnsemble = true
     const isSenderAdmitted = this.#isAdmitted(from, batch)
-    const isSenderUnawareOfEnsemble = own.ensembleId !== '' && ensembleId === ''
+    const isSenderUnawareOfEnsemble = own.ensembleId !== NO_ENSEMBLE_ID && ensembleId === NO_ENSEMBLE_ID
     // Members with emptied disks may be founding another ensemble, whose entries must not get into our log.
     if (isSenderUnawareOfEnsemble && !(isSenderAdmitted && own.isSenderMember))
       return { messages: [], isOwnDirectoryRejected: false, needsGreeting: true }
@@ -107,9 +108,9 @@ export class AdmissionGuard {
 
     const messages = batch.messages.filter((message) => {
       const kind = kindOf(message)
-      if (skipsElections && (kind === 'election' || kind === 'vote')) return false
+      if (skipsElections && (kind === 'election' || kind === 'election-reply')) return false
       if (kind === 'election' || kind === 'replication') return !isOwnDirectoryRejected
-      if (kind === 'vote' || kind === 'ack') return isSenderAdmitted
+      if (kind === 'election-reply' || kind === 'replication-reply') return isSenderAdmitted
       return true
     })
     // If we drop the sender's requests, it gets no reply from which it could learn our directory.
@@ -138,7 +139,7 @@ export class AdmissionGuard {
   #noteProblem({ ensembleId, messages }: CoordinatorMessageBatch, admittedForUs: string | null): void {
     // If we have a log, only a leader's message shows a problem, because any other sender may be behind.
     const isFromLeader = messages.some((message) => kindOf(message) === 'replication')
-    if (!isFromLeader && (this.#raft.log.last > 0 || ensembleId === '')) return
+    if (!isFromLeader && (this.#raft.log.last > 0 || ensembleId === NO_ENSEMBLE_ID)) return
     // We are waiting if the sender admits no directory for us yet, and refused if it admits another one.
     const problem = admittedForUs === null || admittedForUs === NO_DIRECTORY ? 'waiting' : 'refused'
     // Only a leader can withdraw a refusal.

@@ -102,7 +102,8 @@ export interface CoordinatorProcess {
 /**
  * Opens the data directory, and starts all parts of the process. Resolves once they listen.
  *
- * @throws if the directory belongs to another process, a port is in use, or the log is corrupt.
+ * @throws if the directory belongs to another process, a port is in use, or the log is corrupt. The parts
+ * that have started are not closed, so the caller must then end the process.
  */
 export async function startCoordinatorProcess(
   options: CoordinatorProcessOptions,

@@ -251,8 +251,8 @@ class MemberHost implements Coordinator {
       // Only processes of the cluster may connect to the peer port, not users of the store.
       ...(proof === undefined && tls?.mutual && { certificates: new CertificateAuthenticator(null) }),
       events: {
-        onPayload: (from, payload, { member: isMember }) => {
-          if (!isMember) throw new FrameError('it is not a process of this cluster')
+        onPayload: (from, payload, { member: isClusterProcess }) => {
+          if (!isClusterProcess) throw new FrameError('it is not a process of this cluster')
           member.onPayload(asRaftMemberId(from), decodeCoordinatorMessageBatch(payload))
         },
         onDown: (peer, _reason, isRefused) => member.onLinkLost(asRaftMemberId(peer), isRefused),

@@ -23,6 +23,9 @@ export interface EnsembleIdentity {
   readonly secret: Uint8Array
 }
 
+/** Stands for the ensemble's id while a coordinator does not know it. It is sent in payloads, too. */
+export const NO_ENSEMBLE_ID = ''
+
 /** Creates an ensemble's identity and its session passwords. The simulator has a seeded replacement. */
 export interface EnsembleCrypto {
   newEnsemble(): EnsembleIdentity
@@ -32,6 +35,7 @@ export interface EnsembleCrypto {
 }
 
 const MAGIC = 0x43544e45 // "CTNE" in ASCII; no znode command begins with these bytes
+const MAGIC_BYTES = 4
 const FORMAT = 1
 
 const FOUNDING = defineRecordLayout('Founding', [
@@ -56,7 +60,7 @@ export function encodeFoundingEntry({ id, secret }: EnsembleIdentity): Uint8Arra
  * @throws {JuteError} if the founding entry has an unknown format.
  */
 export function decodeFoundingEntry(bytes: Uint8Array): EnsembleIdentity | null {
-  if (bytes.length < 4 || readInt32At(bytes, 0) !== MAGIC) return null
+  if (bytes.length < MAGIC_BYTES || readInt32At(bytes, 0) !== MAGIC) return null
   const { format, id, secret }: RecordOfLayout<typeof FOUNDING> = readRecord(new JuteReader(bytes), FOUNDING)
   if (format !== FORMAT || secret === null) throw new JuteError(`unknown founding entry: format ${format}`)
   return { id, secret: secret.slice() }

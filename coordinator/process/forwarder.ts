@@ -48,7 +48,9 @@ interface QueuedProposal {
 }
 
 interface OwnProposalOptions extends Pick<QueuedProposal, 'onRejected'> {
+  /** The command's wall clock time. Default: 0, for commands whose effect does not depend on it. */
   readonly timeWallMs?: number
+  /** The session that the command applies to. Default: `NO_SESSION`. */
   readonly session?: bigint
 }
 
@@ -85,6 +87,7 @@ export class CommandForwarder {
   /** Connections whose command to open a session may have been lost. */
   readonly #lostOpenings = new Set<number>()
 
+  /** @param options.number - the number at the end of this member's id. */
   constructor(options: { self: RaftMemberId; number: number; services: CommandForwarderServices }) {
     this.#self = options.self
     this.#memberNumber = options.number
@@ -213,7 +216,7 @@ export class CommandForwarder {
     this.#queuedProposals = []
     const wallMs = this.#services.wallMs()
     return this.#proposing.map(({ bytes, connection }, position) => {
-      // A client's command gets the leader's time. The leader's own commands have any time that they need.
+      // A client's command gets the leader's time. `#proposeOwn` has set the time of the leader's own.
       if (connection !== NO_CONNECTION) stampCommandWithWallTime(bytes, wallMs)
       return { id: asProposalId(position), command: bytes }
     })

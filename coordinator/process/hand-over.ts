@@ -10,8 +10,8 @@ const HAND_OVER_POLL_MS = 5
  * Transfers the leadership to the most up-to-date voter. This is much faster than letting the followers
  * time out and hold an election.
  *
- * @param done - called when this member no longer leads, or after `HAND_OVER_TIMEOUT_MS`. It may be called
- * synchronously.
+ * @param done - called when this member no longer leads, or after `HAND_OVER_TIMEOUT_MS`. It is called at
+ * once if this member does not lead, has stopped, or is the only voter.
  */
 export function handOverLeadership(raftHost: RaftHost, timers: Timers, done: () => void): void {
   const nextLeader = mostUpToDateVoter(raftHost.raft)

@@ -37,6 +37,7 @@ interface LeaderParts {
 export class LeaderDuties {
   readonly #parts: LeaderParts
   readonly #reconfigurer: EnsembleReconfigurer
+  /** When this leader last looked for expired container and TTL znodes. */
   #reapedAtMs = 0
   #ticks = 0
   /** Whether a tick has passed since the last check for expired sessions. */
@@ -146,8 +147,8 @@ export class LeaderDuties {
     }
     const withNewPorts = isMembershipCommitted ? this.#takeOwnPorts(members) : null
     if (withNewPorts !== null) return raftHost.changeMembership(withNewPorts)
-    const admitting = mayChangeMembers(raftHost.raft, role) ? this.#nextAdmission(members) : null
-    if (admitting !== null) return raftHost.changeMembership(admitting)
+    const withAdmission = mayChangeMembers(raftHost.raft, role) ? this.#nextAdmission(members) : null
+    if (withAdmission !== null) return raftHost.changeMembership(withAdmission)
     const step = this.#reconfigurer.next(raftHost.raft, machine.tree.reconfig, nowMs)
     if (step?.type === 'change') raftHost.changeMembership(step.members)
     else if (step?.type === 'abandon') forwarder.abandonReconfig(() => this.#reconfigurer.onAbandonRejected())

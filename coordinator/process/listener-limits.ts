@@ -53,7 +53,7 @@ export function zookeeperListenerLimits(
     checkTicket: settings.checkTicket,
     onTicketLogin: settings.onTicketLogin,
     describeChanges: settings.describeChanges,
-    isClosed: settings.isClosed ?? false,
+    restrictsApplications: settings.restrictsApplications ?? false,
     extendedTypesEnabled: settings.extendedTypesEnabled ?? true,
     heldBytesMax: settings.heldBytesMax ?? DEFAULT_HELD_BYTES_MAX,
     sessionsMax: settings.sessionsMax ?? DEFAULT_SESSIONS_MAX,

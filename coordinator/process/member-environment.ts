@@ -28,7 +28,10 @@ export interface CoordinatorMemberEnvironment {
   atIterationEnd(run: () => void): void
   readonly rng: Rng
   readonly crypto: EnsembleCrypto
-  /** The durable facts about the data directory: its id, its ensemble, its format and its counter. */
+  /**
+   * The durable facts about the data directory. For a coordinator, `clusterId` is the id of its ensemble, and
+   * `nextIncarnation` reserves connection numbers (connection-numbers.ts).
+   */
   readonly identity: Pick<
     DataDirectory,
     'dataId' | 'clusterId' | 'adoptCluster' | 'raiseFormatFor' | 'nextIncarnation'

@@ -13,8 +13,10 @@ export interface MemberStatusSource {
   readonly machine: CoordinatorStateMachine
   readonly watches: ConnectionWatchRegistry
   readonly listener: ZookeeperListener
+  /** The number of leaders that the member has seen since it started. */
   readonly elections: number
   readonly upMs: number
+  /** Whether the member can open sessions now. */
   readonly serving: boolean
   /** Why the member takes no part in Raft, or null if it does. */
   readonly admission: AdmissionProblem | null

@@ -34,7 +34,7 @@ import { ZookeeperListener, type ZookeeperListenerServices } from '../zookeeper/
 import { AdmissionGuard, GREETING } from './admission.ts'
 import { clusterOptionsInTree } from './cluster-options.ts'
 import { ConnectionNumberAllocator } from './connection-numbers.ts'
-import type { EnsembleIdentity } from './ensemble.ts'
+import { type EnsembleIdentity, NO_ENSEMBLE_ID } from './ensemble.ts'
 import { CommandForwarder, type CommandForwarderServices } from './forwarder.ts'
 import { handOverLeadership } from './hand-over.ts'
 import { LeaderDuties } from './leader-duties.ts'
@@ -217,11 +217,14 @@ export class CoordinatorMember {
 
   // Inputs.
 
-  /** @throws {FrameError} if the payload is malformed, or its sender is not a member of this ensemble. */
+  /**
+   * Handles those messages of a peer that pass the checks of admission.ts.
+   * @throws {FrameError} if the payload is malformed, or its sender cannot belong to this ensemble.
+   */
   onPayload(from: RaftMemberId, batch: CoordinatorMessageBatch): void {
     if (this.#isStopped) return
     const isMember = this.#isMember(from)
-    const ownEnsembleId = this.#environment.identity.clusterId ?? ''
+    const ownEnsembleId = this.#environment.identity.clusterId ?? NO_ENSEMBLE_ID
     this.#checkSender(from, { ensembleId: batch.ensembleId, ownEnsembleId, isMember })
     const screened = this.#admission.screen(from, batch, {
       ensembleId: ownEnsembleId,
@@ -237,7 +240,7 @@ export class CoordinatorMember {
   }
 
   /**
-   * Checks the sender of a payload. An ensemble id is empty while a coordinator does not know it yet.
+   * Checks the sender of a payload.
    * @throws {FrameError} if the sender cannot belong to this ensemble.
    */
   #checkSender(
@@ -245,15 +248,16 @@ export class CoordinatorMember {
     { ensembleId, ownEnsembleId, isMember }: { ensembleId: string; ownEnsembleId: string; isMember: boolean },
   ): void {
     // Reject members of another ensemble: one of them could win an election here, with its foreign log.
-    if (ensembleId !== '' && ownEnsembleId !== '' && ensembleId !== ownEnsembleId)
+    if (ensembleId !== NO_ENSEMBLE_ID && ownEnsembleId !== NO_ENSEMBLE_ID && ensembleId !== ownEnsembleId)
       throw new FrameError(`it belongs to ensemble ${ensembleId}, not ${ownEnsembleId}`)
     // Accept an unknown sender from our own ensemble, because it may have been added by a log entry that we
     // have not received yet. A coordinator that is joining has no ensemble id yet, so it accepts any sender.
     const mayBeUnknownMember =
-      ownEnsembleId === '' ? this.#settings.joins === true : ensembleId === ownEnsembleId
+      ownEnsembleId === NO_ENSEMBLE_ID ? this.#settings.joins === true : ensembleId === ownEnsembleId
     // Accept a coordinator that our settings list, even if it has been removed. If it has lost its data, our
     // greeting stops it from founding a new ensemble.
-    const isInSettings = ownEnsembleId !== '' && this.#settings.members.some(({ id }) => id === from)
+    const isInSettings =
+      ownEnsembleId !== NO_ENSEMBLE_ID && this.#settings.members.some(({ id }) => id === from)
     if (!isMember && !mayBeUnknownMember && !isInSettings)
       throw new FrameError('it is not a member of this ensemble')
   }
@@ -262,13 +266,14 @@ export class CoordinatorMember {
   headerFor(peer: RaftMemberId): CoordinatorPayloadHeader {
     const { clusterId, dataId } = this.#environment.identity
     const directories = { sender: dataId, receiver: admittedDirectory(this.raft, peer) }
-    return { ensembleId: clusterId ?? '', directories }
+    return { ensembleId: clusterId ?? NO_ENSEMBLE_ID, directories }
   }
 
   #isMember(peer: RaftMemberId): boolean {
     return newestMembership(this.raft.memberships).members.some(({ id }) => id === peer)
   }
 
+  /** @param isOwnDirectoryRejected - whether the sender has not admitted our data directory. */
   #onPeerMessage(from: RaftMemberId, message: CoordinatorMessage, isOwnDirectoryRejected: boolean): void {
     switch (message.type) {
       case 'raft':

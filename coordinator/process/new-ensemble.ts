@@ -93,6 +93,7 @@ export async function createEnsembleFromDataDirectory(options: NewEnsembleOption
       await snapshots.write(meta, slices)
       // If this function crashes after this point, a coordinator will refuse to start with the half-changed
       // directory. The operator can then run the command again.
+      // The ids of the two writes do not matter, because `wal.flush` waits for both.
       storage.persist({ write: asDiskWriteId(1), hardState: { term: meta.lastTerm, votedFor: null } })
       storage.persistSnapshotInstalled(asDiskWriteId(2), meta)
       await wal.flush()
@@ -160,7 +161,10 @@ class OfflineState {
     return this.machine.apply({ index, term: asTerm(this.#term), command })
   }
 
-  /** Runs `edit` in a temporary session, because every change of the tree needs a session. */
+  /**
+   * Runs `edit` in a temporary session, because every change of the tree needs a session. Then abandons any
+   * `reconfig` of the old ensemble, which must not go on in the new one.
+   */
   async editTree(edit: (tree: OfflineZnodeTree) => Promise<void>): Promise<void> {
     const { machine } = this
     // No real connection has this number.
@@ -192,7 +196,7 @@ class OfflineState {
     })
     run({ type: 'closeSession' })
     session = NO_SESSION
-    run({ type: 'abandon-reconfig' }) // a `reconfig` of the old ensemble must not go on in the new one
+    run({ type: 'abandon-reconfig' })
   }
 
   /** Encodes a whole snapshot at once. */

@@ -91,7 +91,7 @@ export interface CoordinatorMemberSettings {
    * Whether only `trusted` clients get a session, unless the cluster's option `zookeeperApps` allows other
    * applications. Default: false.
    */
-  readonly isClosed?: boolean
+  readonly restrictsApplications?: boolean
   /** Describes a write for the audit log. Default: no audit lines are logged. */
   readonly describeChanges?: DescribeChanges
   /** ZooKeeper's `extendedTypesEnabled`: clients may create TTL znodes. Default, unlike ZooKeeper's: true. */
@@ -136,7 +136,7 @@ export type ZookeeperListenerSettings = Pick<
   | 'extendedTypesEnabled'
   | 'containerCheckMs'
   | 'treeBytesMax'
-  | 'isClosed'
+  | 'restrictsApplications'
 >
 
 /** The options of a coordinator that runs in a real process. */

@@ -41,8 +41,8 @@ export function createProcessFacts(
       ['os.memory.max', `${megabytes(os.totalmem())}MB`],
       ['process.memory', `${megabytes(residentBytes())}MB`],
     ],
-    dataBytes: () => directoryBytes(snapshotsPath(options)),
-    logBytes: () => directoryBytes(walPath(options)),
+    snapshotDirectoryBytes: () => directoryBytes(snapshotsPath(options)),
+    logDirectoryBytes: () => directoryBytes(walPath(options)),
     fileDescriptors,
   }
 }

@@ -242,8 +242,8 @@ export class RaftHost implements RaftOutbox {
   }
 
   /**
-   * Stores the leader's snapshot on disk first, and only then deletes the log that it replaces. A crash
-   * between the two steps is harmless.
+   * Stores a chunk of the leader's snapshot. After the last chunk, restores the state machine from it. The
+   * snapshot is on disk before the log that it replaces is deleted, so a crash in between is harmless.
    */
   installSnapshot(chunk: SnapshotChunkData, write: DiskWriteId): void {
     const payload = this.#stage(chunk)

@@ -68,7 +68,7 @@ export class RaftStorage {
   /**
    * Replays the write-ahead log, and returns a storage that appends to it.
    *
-   * @param options.logName - the log's name, for error messages.
+   * @param options.logName - follows the words "the log" in error messages.
    * @param options.records - all records of the log, in order.
    * @param options.snapshot - the newest snapshot on disk, which the log is checked against.
    * @throws {WalCorruptError} if a record cannot be decoded, an entry is missing, or the log needs a newer
@@ -90,8 +90,7 @@ export class RaftStorage {
     let requiredSnapshot = EMPTY_SNAPSHOT_META
     for (const { type, payload, position } of records) {
       const record = decodeRaftRecord(type, payload)
-      if (record === null)
-        throw this.#corruptError(position, `record ${position} of type ${type} cannot be decoded`)
+      if (record === null) throw this.#corruptError(`record ${position} of type ${type} cannot be decoded`)
       switch (record.type) {
         case 'hard-state':
           this.#hardState = record.hardState
@@ -116,28 +115,28 @@ export class RaftStorage {
       }
     }
     if (requiredSnapshot.lastIndex > snapshot.lastIndex)
-      throw this.#corruptError(0, `the snapshot of entry ${requiredSnapshot.lastIndex} is missing`)
+      throw this.#corruptError(`the snapshot of entry ${requiredSnapshot.lastIndex} is missing`)
     const firstIndex = entries[0]?.index ?? 0
     if (firstIndex > snapshot.lastIndex + 1)
-      throw this.#corruptError(0, `entry ${firstIndex} follows the snapshot of entry ${snapshot.lastIndex}`)
+      throw this.#corruptError(`entry ${firstIndex} follows the snapshot of entry ${snapshot.lastIndex}`)
     return { hardState: this.#hardState, entries }
   }
 
   #recoverEntry(entries: LogEntry[], entry: LogEntry, position: number): void {
     const last = entries.at(-1)
     if (last !== undefined && entry.index !== last.index + 1)
-      throw this.#corruptError(position, `entry ${entry.index} follows entry ${last.index}`)
+      throw this.#corruptError(`entry ${entry.index} follows entry ${last.index}`)
     entries.push(entry)
     this.#ranges.push({ position, firstIndex: entry.index, lastIndex: entry.index })
   }
 
-  #corruptError(position: number, problem: string): WalCorruptError {
-    return new WalCorruptError(this.#logName, position, problem)
+  #corruptError(problem: string): WalCorruptError {
+    return new WalCorruptError(this.#logName, null, problem)
   }
 
   /**
-   * Appends one of Raft's writes to the log: first the term and vote, then the truncation, then the new
-   * entries. Each part is optional.
+   * Appends one of Raft's writes to the write-ahead log: first the term and vote, then the truncation, then
+   * the new entries. Each part is optional.
    */
   persist({ write, hardState, truncateFrom, entries = [] }: RaftDiskWrite): void {
     if (hardState !== undefined) {
@@ -162,7 +161,7 @@ export class RaftStorage {
     else for (const entry of entries) this.#append({ type: 'entry', entry })
   }
 
-  /** Records that the leader's snapshot, which is already on disk, has replaced the log. */
+  /** Records that the leader's snapshot, which is already on disk, has replaced all of Raft's entries. */
   persistSnapshotInstalled(write: DiskWriteId, meta: SnapshotMeta): void {
     this.#ranges = []
     this.#append({ type: 'installed', meta })
@@ -170,7 +169,7 @@ export class RaftStorage {
     this.#scheduleDrop(meta)
   }
 
-  /** Records that this member's own snapshot, which is already on disk, covers the log up to its index. */
+  /** Records that this member's own snapshot, which is already on disk, covers Raft's log up to its index. */
   persistLogCompacted(meta: SnapshotMeta): void {
     this.#append({ type: 'compacted', meta })
     this.#scheduleDrop(meta)

@@ -37,7 +37,7 @@ export function openRaftWal(
   })
   const recovered = RaftStorage.recover({
     log: wal,
-    logName: options.directory,
+    logName: `in ${options.directory}`,
     records: replay(),
     snapshot: newestSnapshot,
   })

@@ -105,8 +105,8 @@ export class SnapshotFiles implements SnapshotStore {
   }
 
   /**
-   * Writes a snapshot, and resolves once it would survive a power cut. The caller must not modify the slices
-   * until then.
+   * Writes a snapshot, and resolves once it would survive a power cut. `slices` are the consecutive parts of
+   * its payload. The caller must not modify them until then.
    */
   async write(meta: SnapshotMeta, slices: readonly Uint8Array[]): Promise<void> {
     const temporaryPath = `${this.#pathOf(meta)}.tmp`

@@ -82,6 +82,7 @@ const memberStatusSchema = v.object({
 export type CoordinatorStatus = SchemaOutput<typeof coordinatorStatusSchema>
 export const coordinatorStatusSchema = v.object({
   ...memberStatusSchema.entries,
+  /** The release of Catenary that this process runs. */
   version: text,
   /** The client addresses of all members. */
   ensemble: v.array(text),

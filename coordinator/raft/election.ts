@@ -256,7 +256,7 @@ export function onVoteReply(
   if (raft.role.grants.size >= quorumSize(raft)) becomeLeader(raft, out)
 }
 
-/** Counts a candidate's vote for itself, if that vote is on disk now. It is called after every disk write. */
+/** Runs after every disk write. Counts a candidate's own vote once it is on disk, which may elect it. */
 export function onOwnVoteDurable(raft: RaftNodeState, out: RaftOutbox): void {
   if (raft.role.type !== 'candidate' || !raft.writes.isDurable(raft.role.voteWrite)) return
   if (isSelfVoter(raft)) raft.role.grants.add(raft.self)

@@ -18,6 +18,7 @@ export class RaftLog {
    * of two of these totals.
    */
   #bytesThrough: number[] = []
+  /** The total size of the entries up to `base`, which are no longer in memory. */
   #bytesThroughBase = 0
 
   /**
@@ -121,7 +122,7 @@ export class RaftLog {
     this.#bytesThrough.length = this.#entries.length
   }
 
-  /** Deletes the entries up to `upTo`, which the snapshot covers (Raft §7). */
+  /** Records the newest `snapshot`, and deletes the entries up to `upTo`, which it covers (Raft §7). */
   compact(upTo: LogIndex, snapshot: SnapshotMeta): void {
     this.#snapshot = snapshot
     const term = this.termAt(upTo)
@@ -134,8 +135,8 @@ export class RaftLog {
   }
 
   /**
-   * Returns the index up to which `compact` should delete. The newest entries up to `index` are kept for
-   * lagging followers, as many as fit into `limits`.
+   * Returns the index up to which `compact` should delete. `index` is the snapshot's last index. The newest
+   * entries up to it are kept for lagging followers, as many as fit into `limits`.
    */
   lastIndexToCompact(
     index: LogIndex,
@@ -165,16 +166,16 @@ export class RaftLog {
   }
 
   /**
-   * Returns the first index from `base` on whose term fits, or `last + 1`. A binary search can find it,
-   * because terms never decrease along a log.
+   * Returns the first index from `base` on whose term satisfies `predicate`, or `last + 1`. A binary search
+   * can find it, because terms never decrease along a log.
    */
-  #firstWhere(fits: (term: Term) => boolean): LogIndex {
+  #firstWhere(predicate: (term: Term) => boolean): LogIndex {
     let low: number = this.#base.lastIndex
     let high = this.last + 1
     while (low < high) {
       const middle = Math.floor((low + high) / 2)
       const term = this.termAt(asLogIndex(middle))
-      if (term !== null && fits(term)) high = middle
+      if (term !== null && predicate(term)) high = middle
       else low = middle + 1
     }
     return asLogIndex(low)
@@ -182,7 +183,7 @@ export class RaftLog {
 }
 
 /**
- * Whether the log read from disk is obsolete, because this snapshot replaces it. An obsolete log disagrees
+ * Whether the log read from disk is stale, because this snapshot replaces it. A stale log disagrees
  * with the snapshot at the snapshot's last index. It is left on disk if the process crashes after storing the
  * leader's snapshot, but before deleting the old log.
  */

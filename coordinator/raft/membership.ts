@@ -96,37 +96,35 @@ function membershipsIn(entries: readonly LogEntry[]): Membership[] {
  */
 const KEPT_MEMBERSHIPS = 64
 
-/**
- * Adds the memberships in `entries` to a history. A history is ordered oldest first, and is never empty.
- */
-export function extendMembershipHistory(
-  history: readonly Membership[],
+/** Adds the memberships in `entries` to a list of memberships, which is oldest first and never empty. */
+export function extendMemberships(
+  memberships: readonly Membership[],
   entries: readonly LogEntry[],
 ): readonly Membership[] {
   const added = membershipsIn(entries)
-  return added.length === 0 ? history : [...history, ...added].slice(-KEPT_MEMBERSHIPS)
+  return added.length === 0 ? memberships : [...memberships, ...added].slice(-KEPT_MEMBERSHIPS)
 }
 
 /** Drops the memberships at index `from` and later, which were never committed. At least one is kept. */
-export function truncateMembershipHistory(
-  history: readonly Membership[],
+export function truncateMemberships(
+  memberships: readonly Membership[],
   from: LogIndex,
 ): readonly Membership[] {
-  const kept = history.filter(({ index }) => index < from)
-  return kept.length === 0 ? history.slice(0, 1) : kept
+  const kept = memberships.filter(({ index }) => index < from)
+  return kept.length === 0 ? memberships.slice(0, 1) : kept
 }
 
-/** Returns the newest membership of a history. */
-export function newestMembership(history: readonly Membership[]): Membership {
-  return history.at(-1) ?? { index: NO_LOG_INDEX, members: [] }
+/** Returns the newest membership of a list. */
+export function newestMembership(memberships: readonly Membership[]): Membership {
+  return memberships.at(-1) ?? { index: NO_LOG_INDEX, members: [] }
 }
 
 /**
- * Returns the membership in force at `lastIndex`. Returns null if it is no longer in the history, or is
+ * Returns the membership in force at `lastIndex`. Returns null if it is no longer in the list, or is
  * the initial membership.
  */
-export function membershipAt(history: readonly Membership[], lastIndex: LogIndex): Membership | null {
-  const at = history.filter(({ index }) => index <= lastIndex).at(-1)
+export function membershipAt(memberships: readonly Membership[], lastIndex: LogIndex): Membership | null {
+  const at = memberships.filter(({ index }) => index <= lastIndex).at(-1)
   return at === undefined || at.index === 0 ? null : at
 }
 

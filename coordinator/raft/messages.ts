@@ -1,6 +1,7 @@
 /**
  * The messages between Raft members, and their encoding as arrays. Every message carries its sender's term. A
- * message with a lower term than ours is stale. A message with a higher term makes us a follower (Raft §5.1).
+ * message with a lower term than ours is stale. A message with a higher term makes us a follower (Raft
+ * §5.1), except for the requests that `onMessage` in step.ts names.
  */
 
 import type { LogEntry, SnapshotMeta } from './entry.ts'
@@ -112,8 +113,10 @@ export interface SnapshotChunk {
    * receiver was given at startup.
    */
   readonly membership: Membership | null
+  /** The position of `bytes` in the snapshot. */
   readonly offset: number
   readonly bytes: Uint8Array
+  /** Whether this is the last chunk. */
   readonly done: boolean
 }
 
@@ -126,7 +129,7 @@ export interface SnapshotReply {
   readonly lastIndex: LogIndex
   /** Whether the follower durably holds everything up to `lastIndex`. */
   readonly installed: boolean
-  /** If not `installed`: the offset at which the next chunk must begin. 0 restarts the transfer. */
+  /** If not `installed`: the offset at which the next chunk must begin. 0 means from the start. */
   readonly nextOffset: number
 }
 

@@ -32,6 +32,7 @@ export class PendingDiskWrites {
     return this.#waitedTicks
   }
 
+  /** Returns the id for a new write, which is pending from now on. */
   issue(): DiskWriteId {
     this.#issued = asDiskWriteId(this.#issued + 1)
     return this.#issued
@@ -55,8 +56,8 @@ export class PendingDiskWrites {
   }
 
   /**
-   * Records that a snapshot replaces the log. No entry counts as durable until the snapshot's write is
-   * durable.
+   * Records that a snapshot up to index `last` replaces the log, and returns the id for the snapshot's write.
+   * No entry counts as durable until that write is durable.
    */
   replaced(last: LogIndex): DiskWriteId {
     this.#durableLast = NO_LOG_INDEX

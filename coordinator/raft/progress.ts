@@ -44,10 +44,10 @@ export interface FollowerProgress {
   mode: ReplicationMode
 }
 
-export function newFollowerProgress(last: LogIndex): FollowerProgress {
+export function newFollowerProgress(leaderLastIndex: LogIndex): FollowerProgress {
   return {
     match: NO_LOG_INDEX,
-    next: asLogIndex(last + 1),
+    next: asLogIndex(leaderLastIndex + 1),
     sentCommit: NO_LOG_INDEX,
     round: 0,
     heard: true, // so that a new leader does not step down at its first majority check

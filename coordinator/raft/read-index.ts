@@ -111,6 +111,7 @@ function answerConfirmed(raft: RaftNodeState, leader: LeaderState, out: RaftOutb
 function answer(raft: RaftNodeState, request: PendingReadIndex, index: LogIndex, out: RaftOutbox): void {
   if (request.type === 'local') return out.readReady(request.id, index)
   const { incarnation, batch } = request
+  // The follower serves the reads only once it knows that `index` is committed, so tell it that now.
   sendCommitIndexToFollower(raft, request.from, index, out)
   out.send(
     request.from,
@@ -159,7 +160,7 @@ export function onReadIndexReply(
   // because its index may be too old for their reads.
   // Mutant: index-answers-later-batches
   const count = reads.asked.findIndex(({ batch }) => batch === reply.batch) + 1
-  if (count === 0) return
+  if (count === 0) return // the batch is already answered or refused
   const ids = reads.asked.splice(0, count).flatMap((asked) => asked.ids)
   if (reply.index === null) for (const id of ids) out.readRefused(id)
   else reads.answered.push({ index: reply.index, ids, ticks: 0 })
@@ -192,8 +193,8 @@ function beginBatch(raft: RaftNodeState, leader: RaftMemberId, out: RaftOutbox):
 
 function sendNewestBatch(raft: RaftNodeState, leader: RaftMemberId, out: RaftOutbox): void {
   const { incarnation, batch } = raft.reads
-  const after = raft.readsSkipDisk ? NO_DISK_WRITE : newestPendingDiskWrite(raft)
-  out.send(leader, { type: 'read-index-request', term: raft.term, incarnation, batch }, after)
+  const afterWrite = raft.readsSkipDisk ? NO_DISK_WRITE : newestPendingDiskWrite(raft)
+  out.send(leader, { type: 'read-index-request', term: raft.term, incarnation, batch }, afterWrite)
 }
 
 /**

@@ -58,7 +58,10 @@ export function replicateToAll(raft: RaftNodeState, leader: LeaderState, out: Ra
   for (const to of leader.progress.keys()) replicateTo(raft, leader, to, out)
 }
 
-/** Sends a follower as many entries as the limits allow, and the commit index if it has advanced. */
+/**
+ * Sends a follower as many entries as the limits allow, or begins a snapshot transfer if the entries that it
+ * needs are compacted. With `hasEagerFollowers`, a new commit index is sent even if there is no new entry.
+ */
 export function replicateTo(
   raft: RaftNodeState,
   leader: LeaderState,
@@ -167,8 +170,8 @@ export function onAppendReply(
   if (outcome.type === 'conflict' && reply.round > progress.round && outcome.xLen < progress.match)
     progress.match = outcome.xLen
   recordFollowerContact(progress, reply.round)
-  if (reply.outcome.type === 'matched') onAppendMatched(raft, leader, from, reply.outcome.index, out)
-  else onConflict(raft, leader, from, reply.outcome, out)
+  if (outcome.type === 'matched') onAppendMatched(raft, leader, from, outcome.index, out)
+  else onConflict(raft, leader, from, outcome, out)
 }
 
 export function recordFollowerContact(progress: FollowerProgress, round: number): void {
@@ -177,8 +180,8 @@ export function recordFollowerContact(progress: FollowerProgress, round: number)
 }
 
 /**
- * The follower durably holds our log up to `index`. That stays true, so a late or repeated reply does no
- * harm.
+ * Records that the follower durably holds our log up to `index`, commits what that allows, and sends more
+ * entries. A late or repeated reply does no harm, because what it says stays true.
  */
 export function onAppendMatched(
   raft: RaftNodeState,

@@ -15,6 +15,7 @@ const HUNG_AFTER_ELECTION_TIMEOUTS = 5
 /** A follower ignores a stalled leader for at most this many of the longest election timeouts. */
 const IGNORE_FOR_ELECTION_TIMEOUTS = 3
 
+/** Runs on each tick. While our own disk stalls, a follower sends signs of life; a leader may step down. */
 export function onDiskWaitTick(raft: RaftNodeState, out: RaftOutbox): void {
   const waitedTicks = raft.writes.countTick()
   if (waitedTicks === 0) return

@@ -14,7 +14,7 @@ import type { FollowerProgress, SnapshotTransfer } from './progress.ts'
 import { becomeProbing } from './progress.ts'
 import { onAppendMatched, recordFollowerContact } from './replication.ts'
 import type { IncomingSnapshot, LeaderState, RaftNodeState } from './state.ts'
-import { commitUpTo, newestPendingDiskWrite, setMembershipHistory } from './state.ts'
+import { commitUpTo, newestPendingDiskWrite, setMemberships } from './state.ts'
 
 /** The fraction by which the retained entries may exceed their limit before they are trimmed. */
 const TRIM_SLACK = 1 / 8
@@ -183,7 +183,10 @@ export function onSnapshotChunk(
   )
 }
 
-/** Stores a chunk if it is needed. Returns whether we now hold everything that the snapshot covers. */
+/**
+ * Stores a chunk if it is needed. The last chunk installs the snapshot, which replaces our log and our
+ * memberships. Returns whether we now hold everything that the snapshot covers.
+ */
 function takeChunk(raft: RaftNodeState, chunk: SnapshotChunk, out: RaftOutbox): boolean {
   const { meta, offset, bytes, done } = chunk
   if (meta.lastIndex <= raft.commit) return true
@@ -204,7 +207,7 @@ function takeChunk(raft: RaftNodeState, chunk: SnapshotChunk, out: RaftOutbox): 
   }
   raft.incoming = null
   raft.log.reset(meta)
-  setMembershipHistory(raft, [chunk.membership ?? newestMembership(raft.memberships)])
+  setMemberships(raft, [chunk.membership ?? newestMembership(raft.memberships)])
   raft.staleLogFrom = null // installing the snapshot also deletes the stale log
   raft.commit = meta.lastIndex
   out.installSnapshot({ meta, offset, bytes, done }, raft.writes.replaced(meta.lastIndex))

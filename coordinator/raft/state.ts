@@ -7,10 +7,10 @@ import { checkRaftLimits } from './limits.ts'
 import { isLogReplacedBySnapshot, RaftLog } from './log.ts'
 import type { Membership, RaftMember } from './membership.ts'
 import {
-  extendMembershipHistory,
+  extendMemberships,
   initialMembership,
   newestMembership,
-  truncateMembershipHistory,
+  truncateMemberships,
   votersIn,
 } from './membership.ts'
 import { PendingDiskWrites } from './pending-disk-writes.ts'
@@ -45,7 +45,7 @@ export interface RaftNodeState {
   /** The directory that each other member has named last, whether it is admitted or not. */
   readonly peerDirectories: Map<RaftMemberId, string>
   /**
-   * The first index of an obsolete log that is still on disk, or null. Such a log is left if the process
+   * The first index of a stale log that is still on disk, or null. Such a log is left if the process
    * crashes after storing the leader's snapshot, but before deleting the old log. It is deleted when the next
    * entry is written.
    */
@@ -83,6 +83,7 @@ interface CommitWait {
   /** The term and the commit index when the wait began. It ends when either changes. */
   readonly term: Term
   readonly commit: LogIndex
+  /** Ticks since the wait began. */
   ticks: number
   /** The members that have asked for a pre-vote since then, and so do not hear the leader. */
   readonly leaderless: Set<RaftMemberId>
@@ -90,6 +91,7 @@ interface CommitWait {
   ignoredTicks: number
 }
 
+/** `grants` are the voters that have granted our pre-vote or vote. `voteWrite` stores our own vote. */
 export type RoleState =
   | { readonly type: 'follower' }
   | { readonly type: 'pre-candidate'; readonly grants: Set<RaftMemberId> }
@@ -104,8 +106,8 @@ export interface LeaderState {
    */
   readonly progress: Map<RaftMemberId, FollowerProgress>
   /**
-   * Index of this term's no-op. Once it is committed, our commit index covers everything that earlier leaders
-   * committed (Raft §8).
+   * Index of this term's first entry, normally a no-op. Once it is committed, our commit index covers
+   * everything that earlier leaders committed (Raft §8).
    */
   readonly noopIndex: LogIndex
   /** The number of the current round of heartbeats. Replies echo it. */
@@ -151,7 +153,7 @@ interface LeaderReads {
   }[]
 }
 
-/** Reads that a follower's clients asked for. */
+/** Reads that a follower's clients asked for. A batch counts its `ticks` since it was sent or answered. */
 interface ForwardedReads {
   /** A random number that tells this run of the process from earlier ones. */
   readonly incarnation: number
@@ -188,10 +190,11 @@ interface RaftOptions {
    */
   readonly voters: readonly RaftMemberId[]
   /**
-   * The id of our data directory, and `voters` with their addresses. If both are given, the first entry of a
-   * new ensemble is a membership that admits directories (directories.ts).
+   * The id of our data directory. If it and `founders` are given, the first entry of a new ensemble is a
+   * membership that admits directories (directories.ts).
    */
   readonly directory?: string | undefined
+  /** The members in `voters`, with their addresses. */
   readonly founders?: readonly RaftMember[] | undefined
   /** The membership stored with the snapshot. */
   readonly membership?: Membership | null
@@ -236,7 +239,7 @@ export function createRaftNodeState(options: RaftOptions): RaftNodeState {
     throw new RangeError(`voters: ${voters.join(', ')}: one is named twice`)
   const log = new RaftLog(snapshot, options.entries)
   const entries = log.slice(asLogIndex(log.base.lastIndex + 1), log.last)
-  const memberships = extendMembershipHistory([options.membership ?? initialMembership(voters)], entries)
+  const memberships = extendMemberships([options.membership ?? initialMembership(voters)], entries)
   return {
     self,
     limits,
@@ -318,7 +321,8 @@ export function persistHardState(raft: RaftNodeState, hardState: HardState, out:
 
 /**
  * Appends entries to the log in memory and on disk. If old entries must be deleted from disk first,
- * `truncateFrom` is the index of the first of them.
+ * `truncateFrom` is the index of the first of them. The same write deletes a stale log (see `staleLogFrom`).
+ * A membership among the entries takes effect at once.
  */
 export function appendToLog(
   raft: RaftNodeState,
@@ -327,7 +331,7 @@ export function appendToLog(
   truncateFrom: LogIndex | null = null,
 ): void {
   raft.log.append(entries)
-  setMembershipHistory(raft, extendMembershipHistory(raft.memberships, entries))
+  setMemberships(raft, extendMemberships(raft.memberships, entries))
   const write = raft.writes.issueLog(raft.log.last)
   const dropFrom = raft.staleLogFrom ?? truncateFrom
   raft.staleLogFrom = null
@@ -340,14 +344,14 @@ export function appendToLog(
 export function truncateLog(raft: RaftNodeState, from: LogIndex): void {
   raft.log.truncateFrom(from)
   raft.writes.truncated(asLogIndex(from - 1))
-  setMembershipHistory(raft, truncateMembershipHistory(raft.memberships, from))
+  setMemberships(raft, truncateMemberships(raft.memberships, from))
 }
 
 /**
- * Switches to the newest membership. A membership is used as soon as it is in the log, committed or
- * not.
+ * Stores the memberships and switches to the newest one, committed or not. It forgets the directories of
+ * removed members. At a leader, it begins to track the progress of new members.
  */
-export function setMembershipHistory(raft: RaftNodeState, memberships: readonly Membership[]): void {
+export function setMemberships(raft: RaftNodeState, memberships: readonly Membership[]): void {
   if (memberships === raft.memberships) return
   raft.memberships = memberships
   raft.voters = votersIn(newestMembership(memberships))
@@ -369,8 +373,8 @@ export function commitUpTo(raft: RaftNodeState, index: LogIndex, out: RaftOutbox
 }
 
 /**
- * Returns the newest write that is not durable yet, or 0. A message that depends on our persistent state must
- * wait for this write.
+ * Returns the newest write that is not durable yet, or `NO_DISK_WRITE`. A message that depends on our
+ * persistent state must wait for this write.
  */
 export const newestPendingDiskWrite = (raft: RaftNodeState): DiskWriteId =>
   raft.writes.lastPending ?? NO_DISK_WRITE

@@ -48,7 +48,7 @@ import {
 import { newestPendingDiskWrite, type RaftNodeState } from './state.ts'
 import { continueLeadershipTransfer, onLeadershipTransferTick, onTransferLeadership } from './transfer.ts'
 
-/** A message whose term is compared with ours. A pre-vote request names a term that may never begin. */
+/** A message whose term can raise ours. A pre-vote request never does. */
 type TermCheckedMessage = Exclude<RaftMessage, { readonly type: 'pre-vote-request' }>
 
 /**

@@ -19,17 +19,17 @@ export function onTransferLeadership(raft: RaftNodeState, to: RaftMemberId, out:
 }
 
 /**
- * Continues a leadership transfer. Once the target has our whole log, we send it `timeout-now`, which makes
- * it start an election. We send that again after each reply of the target, because it may have been lost.
+ * If `follower` is the target of a transfer and has our whole log, sends it `timeout-now`, which makes it
+ * start an election. This is called again after each reply, because that message may have been lost.
  */
 export function continueLeadershipTransfer(
   raft: RaftNodeState,
   leader: LeaderState,
-  from: RaftMemberId,
+  follower: RaftMemberId,
   out: RaftOutbox,
 ): void {
-  if (leader.transfer?.to !== from || leader.progress.get(from)?.match !== raft.log.last) return
-  out.send(from, { type: 'timeout-now', term: raft.term }, NO_DISK_WRITE)
+  if (leader.transfer?.to !== follower || leader.progress.get(follower)?.match !== raft.log.last) return
+  out.send(follower, { type: 'timeout-now', term: raft.term }, NO_DISK_WRITE)
 }
 
 /** Aborts the transfer if the target does not take over in time. We stay the leader. */

@@ -5,7 +5,7 @@
 import { invariant, unreachable } from '../../protocol/invariants.ts'
 import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
 import type { ZkResponse, ZkWriteRequest } from '../../protocol/zookeeper/ops.ts'
-import type { ZnodeCommand } from './command.ts'
+import { NO_SESSION, type ZnodeCommand } from './command.ts'
 import { deleteIfExpired } from './reaper.ts'
 import { abandonReconfig, beginReconfig, type ReconfigTransition } from './reconfig.ts'
 import type { ZnodeTransaction } from './transaction.ts'
@@ -24,8 +24,8 @@ export interface ZnodeCommandResult {
   /** The response to a client's request that succeeded. */
   readonly response: ZkResponse | null
   /**
-   * The id of the session that a `create-session` or `resume-session` command has opened; 0n for all other
-   * commands.
+   * The id of the session that a `create-session` or `resume-session` command has opened, or `NO_SESSION` for
+   * all other commands.
    */
   readonly opened: bigint
   /** The changes, in the order in which watches must fire. */
@@ -36,6 +36,7 @@ export interface ZnodeCommandResult {
   readonly reconfig?: ReconfigTransition
 }
 
+/** The fields of a result that differ from their defaults. */
 type Effects = Partial<Omit<ZnodeCommandResult, 'zxid'>>
 
 /**
@@ -51,7 +52,8 @@ export function applyCommandToTree(tree: ZnodeTree, zxid: number, command: Znode
   tree.zxid = zxid
   // List the fields one by one, instead of using `...`. An object built with a spread takes several times the
   // memory, and one result is created for every log entry.
-  const { status = 'applied', err = 0, response = null, opened = 0n, changes = [], closed = [] } = effects
+  const { status = 'applied', err = ZK_ERRORS.Ok, response = null } = effects
+  const { opened = NO_SESSION, changes = [], closed = [] } = effects
   const result: ZnodeCommandResult = { zxid, status, err, response, opened, changes, closed }
   return effects.reconfig === undefined ? result : { ...result, reconfig: effects.reconfig }
 }

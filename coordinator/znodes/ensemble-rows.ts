@@ -14,6 +14,7 @@ export interface EnsembleRow {
    * it (see `placeholderElectionPort`).
    */
   readonly electionPort: number
+  /** A participant votes. An observer only receives the log. */
   readonly role: 'participant' | 'observer'
   readonly clientHost: string
   readonly clientPort: number
@@ -91,7 +92,7 @@ export const formatEnsembleRows = (rows: readonly EnsembleRow[]): string =>
 /** The data of `/zookeeper/config`. */
 export interface EnsembleConfig {
   readonly rows: readonly EnsembleRow[]
-  /** zxid of the log entry that holds this configuration. */
+  /** The zxid of the log entry that set these rows. ZooKeeper's text calls it `version`. */
   readonly version: number
 }
 
@@ -101,6 +102,7 @@ export const ensembleConfigToText = ({ rows, version }: EnsembleConfig): string 
 /** Parses the data of `/zookeeper/config`, or returns null if it is invalid. */
 export function parseEnsembleConfig(text: string): EnsembleConfig | null {
   const lines = text.split('\n').filter((line) => line.trim() !== '')
+  // 13 hex digits are 52 bits, which a `number` holds exactly.
   const [, version] = /^version=([0-9a-f]{1,13})$/i.exec(lines.pop() ?? '') ?? []
   const rows = lines.map(parseEnsembleRow)
   if (version === undefined || !rows.every((row) => row !== null) || rows.length === 0) return null
@@ -126,7 +128,10 @@ export function parseEnsembleRows(text: string): readonly EnsembleRow[] | null {
   return new Set(rows.map(({ number }) => number)).size === rows.length ? rows : null
 }
 
-/** Returns the members that a `reconfig` request asks for, or null if the request is invalid. */
+/**
+ * Returns the members that a `reconfig` request asks for, or null if the request is invalid. `joining` and
+ * `newMembers` list rows, and `leaving` lists member numbers. An empty string means that none are given.
+ */
 export function rowsAfterReconfig(
   current: readonly EnsembleRow[],
   {

@@ -1,7 +1,7 @@
 import type { AclIdentity } from '../../protocol/zookeeper/records.ts'
 
 /**
- * The identities of a connection: a list of `scheme:id` entries, such as `ip:10.0.0.1`. The list is
+ * The identities of a connection: a list of `scheme:id` items, such as `ip:10.0.0.1`. The list is
  * kept as one string, because it is stored in the log with every write. It is parsed only if an ACL is not
  * open to everyone.
  */
@@ -27,9 +27,9 @@ const plainAddress = (address: string): string =>
 
 /** Adds an identity, unless it is there already. No part of `id` may hold a NUL. */
 export function withIdentity(identities: AuthIdentities, { scheme, id }: AclIdentity): AuthIdentities {
-  const entry = `${scheme}:${id}`
-  const entries = entriesOf(identities)
-  return entries.includes(entry) ? identities : asAuthIdentities([...entries, entry].join(SEPARATOR))
+  const item = `${scheme}:${id}`
+  const items = itemsOf(identities)
+  return items.includes(item) ? identities : asAuthIdentities([...items, item].join(SEPARATOR))
 }
 
 /** Casts the text that is stored in a log entry to `AuthIdentities`, without checking it. */
@@ -37,9 +37,9 @@ export const asAuthIdentities = (text: string): AuthIdentities => text as AuthId
 
 /** Parses the identities, in the order in which they were added. */
 export function parseIdentities(identities: AuthIdentities): AclIdentity[] {
-  return entriesOf(identities).map((entry) => {
-    const colon = entry.indexOf(':')
-    return { scheme: entry.slice(0, colon), id: entry.slice(colon + 1) }
+  return itemsOf(identities).map((item) => {
+    const colon = item.indexOf(':')
+    return { scheme: item.slice(0, colon), id: item.slice(colon + 1) }
   })
 }
 
@@ -48,7 +48,7 @@ export const hasAnyIdentity = (identities: AuthIdentities, wanted: readonly AclI
     wanted.some(({ scheme, id }) => identity.scheme === scheme && identity.id === id),
   )
 
-const entriesOf = (identities: AuthIdentities): string[] =>
+const itemsOf = (identities: AuthIdentities): string[] =>
   identities === NO_IDENTITIES ? [] : identities.split(SEPARATOR)
 
 /**

@@ -25,6 +25,7 @@ import type { ConnectionWatchRegistry, WatchNotification } from './watches.ts'
 export interface LocalReply {
   readonly err: ZkErrorCode
   readonly response: ZkResponse | null
+  /** Whether the connection is closed after this reply. */
   readonly thenClose: boolean
 }
 
@@ -33,7 +34,11 @@ export const errorReply = (err: ZkErrorCode, { thenClose } = { thenClose: false 
   response: null,
   thenClose,
 })
-export const successReply = (response: ZkResponse): LocalReply => ({ err: 0, response, thenClose: false })
+export const successReply = (response: ZkResponse): LocalReply => ({
+  err: ZK_ERRORS.Ok,
+  response,
+  thenClose: false,
+})
 
 /** The state needed to answer a request on this coordinator alone, without the leader. */
 interface LocalContext {
@@ -103,7 +108,7 @@ function readAndWatch(context: LocalContext, request: ZnodeReadRequest): LocalRe
   const reply: LocalReply = { thenClose: false, ...answerZnodeRead(tree, request, identities) }
   if (!request.watch) return reply
   // Only `exists` can set a watch on a znode that does not exist.
-  if (reply.err !== 0 && request.type !== 'exists') return reply
+  if (reply.err !== ZK_ERRORS.Ok && request.type !== 'exists') return reply
   const kind = request.type === 'exists' || request.type === 'getData' ? 'data' : 'child'
   return watches.add(kind, request.path, connection) ? reply : TOO_MANY_WATCHES
 }
@@ -117,7 +122,7 @@ function addWatch(
   if (!isRecursive && mode !== ADD_WATCH_MODES.persistent) return errorReply(ZK_ERRORS.MarshallingError)
   if (!watches.addPersistent(isRecursive ? 'recursive' : 'persistent', path, connection))
     return TOO_MANY_WATCHES
-  return successReply({ type: 'addWatch', err: 0 })
+  return successReply({ type: 'addWatch', err: ZK_ERRORS.Ok })
 }
 
 const watcherTypes: readonly number[] = Object.values(WATCHER_TYPES)

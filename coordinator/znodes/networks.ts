@@ -49,12 +49,13 @@ function ipv4Bytes(text: string): number[] | null {
 function ipv6Bytes(text: string): number[] | null {
   const halves = text.split('::')
   if (halves.length > 2) return null
-  const [head, tail] = halves.map(ipv6GroupBytes)
-  if (head === undefined || head === null || tail === null) return null
-  const given = [...head, ...(tail ?? [])]
-  if (tail === undefined) return given.length === IPV6_BYTES ? given : null
+  // The bytes before and after `::`, which stands for zeros. `after` is undefined if there is no `::`.
+  const [before, after] = halves.map(ipv6GroupBytes)
+  if (before === undefined || before === null || after === null) return null
+  const given = [...before, ...(after ?? [])]
+  if (after === undefined) return given.length === IPV6_BYTES ? given : null
   if (given.length > IPV6_BYTES - IPV6_GROUP_BYTES) return null // `::` stands for at least one group
-  return [...head, ...Array<number>(IPV6_BYTES - given.length).fill(0), ...tail]
+  return [...before, ...Array<number>(IPV6_BYTES - given.length).fill(0), ...after]
 }
 
 /** Converts colon-separated IPv6 groups to bytes. The last group may be an IPv4 address. */

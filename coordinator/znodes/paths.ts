@@ -56,7 +56,7 @@ export const hasSlashAndNoNul = (path: string): boolean => path.includes('/') &&
 export function isValidPath(path: string): boolean {
   if (path === ROOT_ZNODE_PATH) return true
   if (!path.startsWith('/')) return false
-  let dots = 0
+  let dots = 0 // number of dots in the current path segment
   let length = 0 // length of the current path segment
   for (let i = 1; i <= path.length; i += 1) {
     const unit = i === path.length ? SLASH : path.charCodeAt(i)
@@ -73,8 +73,8 @@ export function isValidPath(path: string): boolean {
 }
 
 /**
- * Whether ZooKeeper forbids this UTF-16 code unit in a path. It forbids surrogates, and so all characters
- * above U+FFFF, such as emoji.
+ * Whether ZooKeeper forbids this UTF-16 code unit in a path: control characters, surrogates, the private use
+ * area and the specials. Without surrogates, a path has no character above U+FFFF, such as an emoji.
  */
 function isForbidden(unit: number): boolean {
   return (

@@ -6,7 +6,10 @@ import type { ZnodeCommand } from './command.ts'
 import type { AuthIdentities } from './identities.ts'
 import type { ZnodeTree } from './tree.ts'
 
-/** An input of the request queue. `connection` numbers always increase, also across restarts. */
+/**
+ * An input of the request queue. `connection` numbers always increase, also across restarts. An `xid` is the
+ * number that a client gives to a request, and that the reply repeats.
+ */
 export type RequestQueueEvent =
   /**
    * A client's first packet (ConnectRequest), which opens or resumes a session. The listener has already
@@ -15,10 +18,11 @@ export type RequestQueueEvent =
   | {
       readonly type: 'connect'
       readonly connection: number
-      /** 0n: the client wants a new session. */
+      /** The session to resume, or `NO_SESSION` if the client wants a new one. */
       readonly session: bigint
       readonly passwordMatches: boolean
       readonly timeoutMs: number
+      /** The newest zxid that the client has seen, at any coordinator. */
       readonly lastZxidSeen: number
       readonly identities: AuthIdentities
     }
@@ -81,8 +85,9 @@ export interface RequestQueueOutbox {
    * timeout 0, session 0 and a password of zeros. `close` follows.
    */
   refused(connection: number): void
-  /** Answer a request. `response` is null if `err` is not 0. */
+  /** Answer a request. `zxid` is the tree's, or 0 if none applies. `response` is null for an error. */
   reply(connection: number, xid: number, zxid: number, err: ZkErrorCode, response: ZkResponse | null): void
+  /** Send a watch event. */
   notify(connection: number, event: WatcherEvent): void
   /** Stop reading the connection's socket. */
   pause(connection: number): void

@@ -27,10 +27,10 @@ const decoder = new TextDecoder()
 
 /** Whether the tree may grow by this much at `path`. A change that shrinks it is always allowed. */
 export function fitsQuota(tree: ZnodeTree, path: string, growth: Usage): boolean {
-  const quotaPath = nearestQuotaPath(tree, path)
-  if (quotaPath === null) return true
-  const limits = numbersIn(tree, `${QUOTA_ROOT}${quotaPath}/${QUOTA_LIMITS_ZNODE_NAME}`)
-  const used = numbersIn(tree, quotaStatsPath(quotaPath))
+  const subtree = nearestLimitedSubtree(tree, path)
+  if (subtree === null) return true
+  const limits = numbersIn(tree, `${QUOTA_ROOT}${subtree}/${QUOTA_LIMITS_ZNODE_NAME}`)
+  const used = numbersIn(tree, quotaStatsPath(subtree))
   if (limits === null || used === null) return true
   const fits = (increase: number, usedName: string, limitName: string) => {
     const limit = limits.get(limitName) ?? NO_LIMIT
@@ -42,15 +42,15 @@ export function fitsQuota(tree: ZnodeTree, path: string, growth: Usage): boolean
 /** Updates the quota's usage after a change at `path`. This update fires no watch and changes no version. */
 export function updateQuotaUsage(edit: TreeEdit, path: string, change: Usage): void {
   const { tree } = edit
-  const subtree = subtreeToRecount(path)
-  if (subtree !== null && change.count > 0) setStats(edit, subtree, usageOf(tree, subtree))
-  const quotaPath = nearestQuotaPath(tree, path)
-  if (quotaPath === null) return
-  const used = numbersIn(tree, quotaStatsPath(quotaPath))
+  const recounted = subtreeToRecount(path)
+  if (recounted !== null && change.count > 0) storeUsage(edit, recounted, usageOf(tree, recounted))
+  const subtree = nearestLimitedSubtree(tree, path)
+  if (subtree === null) return
+  const used = numbersIn(tree, quotaStatsPath(subtree))
   if (used === null) return
   const count = (used.get('count') ?? 0) + change.count
   const bytes = (used.get('bytes') ?? 0) + change.bytes
-  setStats(edit, quotaPath, { count, bytes })
+  storeUsage(edit, subtree, { count, bytes })
 }
 
 /**
@@ -61,10 +61,10 @@ const subtreeToRecount = (path: string): string | null =>
   subtreeOfQuotaLimitsZnode(path) ?? subtreeOfQuotaStatsZnode(path)
 
 /**
- * Returns the path whose quota applies to this znode: the nearest one at or above it that has limits. Returns
- * null if there is none.
+ * Returns the subtree whose quota applies to this znode: the nearest one at or above it that has limits.
+ * Returns null if there is none.
  */
-function nearestQuotaPath(tree: ZnodeTree, path: string): string | null {
+function nearestLimitedSubtree(tree: ZnodeTree, path: string): string | null {
   if (tree.quotaPaths.size === 0) return null
   for (let at = path; at !== ROOT_ZNODE_PATH; at = parentPath(at)) {
     if (tree.quotaPaths.has(at)) return at
@@ -72,19 +72,19 @@ function nearestQuotaPath(tree: ZnodeTree, path: string): string | null {
   return null
 }
 
-function setStats({ tree, undo }: TreeEdit, quotaPath: string, { count, bytes }: Usage): void {
-  const node = znodeAt(tree, quotaStatsPath(quotaPath))
+function storeUsage({ tree, undo }: TreeEdit, subtree: string, { count, bytes }: Usage): void {
+  const node = znodeAt(tree, quotaStatsPath(subtree))
   if (node === undefined) return
   const { data } = node
   replaceZnodeData(tree, node, encoder.encode(`count=${count},bytes=${bytes}`))
   undo.push(() => replaceZnodeData(tree, node, data))
 }
 
-/** Counts the znodes and bytes of a subtree, including `top` itself. */
-function usageOf(tree: ZnodeTree, top: string): Usage {
+/** Counts the znodes and bytes of a subtree, including its topmost znode. */
+function usageOf(tree: ZnodeTree, subtree: string): Usage {
   let count = 0
   let bytes = 0
-  const paths = [top]
+  const paths = [subtree]
   for (let path = paths.pop(); path !== undefined; path = paths.pop()) {
     const node = znodeAt(tree, path)
     if (node === undefined) continue
@@ -96,8 +96,8 @@ function usageOf(tree: ZnodeTree, top: string): Usage {
 }
 
 /**
- * Parses a znode's text such as `count=5,bytes=-1=;byteHardLimit=100`. A value that is not a number means no
- * limit. Returns `null` if the znode does not exist.
+ * Parses a znode's text such as `count=5,bytes=-1=;byteHardLimit=100`. ZooKeeper writes the `=` before the
+ * `;`. A value that is not a number means no limit. Returns `null` if the znode does not exist.
  */
 function numbersIn(tree: ZnodeTree, path: string): Map<string, number> | null {
   const node = tree.nodes.get(path)

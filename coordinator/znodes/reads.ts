@@ -15,6 +15,7 @@ export interface ZnodeReadResult {
 }
 
 const errorResult = (err: ZkErrorCode): ZnodeReadResult => ({ err, response: null })
+const successResult = (response: ZkResponse): ZnodeReadResult => ({ err: ZK_ERRORS.Ok, response })
 
 /**
  * Answers a read from the local tree, at `tree.zxid`. Paths are not validated: an invalid path is simply not
@@ -27,18 +28,15 @@ export function answerZnodeRead(
 ): ZnodeReadResult {
   const node = znodeAt(tree, request.path)
   if (node === undefined) return errorResult(ZK_ERRORS.NoNode)
-  if (request.type === 'exists') return { err: 0, response: { type: 'exists', stat: znodeStat(node) } }
+  if (request.type === 'exists') return successResult({ type: 'exists', stat: znodeStat(node) })
   if (!isAllowedByAcl(node.acl, ACL_PERMISSION_BITS.read, identities)) return errorResult(ZK_ERRORS.NoAuth)
   switch (request.type) {
     case 'getData':
-      return { err: 0, response: { type: 'getData', data: node.data, stat: znodeStat(node) } }
+      return successResult({ type: 'getData', data: node.data, stat: znodeStat(node) })
     case 'getChildren':
-      return { err: 0, response: { type: 'getChildren', children: [...node.children] } }
+      return successResult({ type: 'getChildren', children: [...node.children] })
     case 'getChildren2':
-      return {
-        err: 0,
-        response: { type: 'getChildren2', children: [...node.children], stat: znodeStat(node) },
-      }
+      return successResult({ type: 'getChildren2', children: [...node.children], stat: znodeStat(node) })
     default:
       return unreachable(request)
   }
@@ -62,13 +60,14 @@ export function answerMultiRead(
     bytes += response.type === 'getData' ? (response.data?.length ?? 0) : bytesOfNames(response.children)
     return response
   })
-  return { err: 0, response: { type: 'multiRead', results } }
+  return successResult({ type: 'multiRead', results })
 }
 
 const LENGTH_PREFIX_BYTES = 4
 const bytesOfNames = (names: readonly string[]) =>
   names.reduce((sum, { length }) => sum + length + LENGTH_PREFIX_BYTES, 0)
 
+/** Returns a znode's ACL. The password digests are hidden unless the client may administer the znode. */
 export function answerGetAcl(tree: ZnodeTree, path: string, identities: AuthIdentities): ZnodeReadResult {
   const node = znodeAt(tree, path)
   if (node === undefined) return errorResult(ZK_ERRORS.NoNode)
@@ -77,9 +76,10 @@ export function answerGetAcl(tree: ZnodeTree, path: string, identities: AuthIden
   const acl = isAllowedByAcl(node.acl, ACL_PERMISSION_BITS.admin, identities)
     ? node.acl
     : aclWithoutPasswordDigests(node.acl)
-  return { err: 0, response: { type: 'getACL', acl, stat: znodeStat(node) } }
+  return successResult({ type: 'getACL', acl, stat: znodeStat(node) })
 }
 
+/** Counts the znodes below `path`, at any depth. */
 export function answerGetAllChildrenNumber(
   tree: ZnodeTree,
   path: string,
@@ -88,20 +88,17 @@ export function answerGetAllChildrenNumber(
   const node = znodeAt(tree, path)
   if (node === undefined) return errorResult(ZK_ERRORS.NoNode)
   if (!isAllowedByAcl(node.acl, ACL_PERMISSION_BITS.read, identities)) return errorResult(ZK_ERRORS.NoAuth)
-  return { err: 0, response: { type: 'getAllChildrenNumber', total: node.descendants } }
+  return successResult({ type: 'getAllChildrenNumber', total: node.descendants })
 }
 
 /** Lists the session's own ephemeral znodes, in order of creation. */
 export function answerGetEphemerals(tree: ZnodeTree, session: bigint, prefix: string): ZnodeReadResult {
   const paths = [...(tree.sessions.get(session)?.ephemerals ?? [])]
-  return {
-    err: 0,
-    response: { type: 'getEphemerals', paths: paths.filter((path) => path.startsWith(prefix)) },
-  }
+  return successResult({ type: 'getEphemerals', paths: paths.filter((path) => path.startsWith(prefix)) })
 }
 
 /** Lists the client's identities. For a digest identity only the user name is returned. */
 export function answerWhoAmI(identities: AuthIdentities): ZnodeReadResult {
   const shown = parseIdentities(identities).map((id) => ({ scheme: id.scheme, user: identityUserName(id) }))
-  return { err: 0, response: { type: 'whoAmI', identities: shown } }
+  return successResult({ type: 'whoAmI', identities: shown })
 }

@@ -51,8 +51,8 @@ function currentConfig(tree: ZnodeTree): EnsembleConfig | null {
 }
 
 /**
- * Validates a `reconfig` request and records the requested members. If `identities` is null, no ACL is
- * checked (see `ZnodeCommand`).
+ * Validates a `reconfig` request and records the requested members. A request that changes nothing is
+ * answered at once. If `identities` is null, no ACL is checked (see `ZnodeCommand`).
  */
 export function beginReconfig(
   { tree, identities }: ZnodeTransaction,
@@ -107,7 +107,7 @@ export function applyEnsembleMembership(
   const changes: ZnodeChange[] = [{ type: 'data-changed', path: ENSEMBLE_CONFIG_PATH, acl: node.acl }]
   if (tree.reconfig !== formatEnsembleRows(rows)) return { changes }
   tree.reconfig = null
-  return { changes, reconfig: { type: 'ended', err: 0 } }
+  return { changes, reconfig: { type: 'ended', err: ZK_ERRORS.Ok } }
 }
 
 /** Abandons the running `reconfig`. Membership changes that were already made are not undone. */

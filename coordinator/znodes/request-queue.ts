@@ -23,7 +23,7 @@ import {
 } from '../../protocol/zookeeper/ops.ts'
 import { isAllowedByAcl } from './acl.ts'
 import type { ZnodeCommandResult } from './apply.ts'
-import type { ZnodeCommand } from './command.ts'
+import { NO_SESSION, type ZnodeCommand } from './command.ts'
 import { type AuthIdentities, NO_IDENTITIES } from './identities.ts'
 import { TREE_AND_CONNECTION_LIMITS } from './limits.ts'
 import { errorReply, type LocalReply, serveLocalRequest, successReply } from './local-requests.ts'
@@ -37,6 +37,7 @@ const RESUME_LOAD = 0.5
 const NO_SYNC_TOKEN = 0
 
 interface PendingRequest {
+  /** The client's number for the request, which the reply repeats. */
   readonly xid: number
   /** The request, or `null` if the listener has refused the packet, or it is an auth request. */
   readonly request: ZkRequest | null
@@ -172,7 +173,7 @@ export class RequestQueue {
     const { connection: id, session, timeoutMs, lastZxidSeen } = event
     // Departs: we check the session's password first. ZooKeeper first closes the session's older connection,
     // which lets anybody who knows a session's id disconnect its client again and again.
-    if (session !== 0n && !event.passwordMatches) {
+    if (session !== NO_SESSION && !event.passwordMatches) {
       this.#out.refused(id)
       this.#out.close(id)
       return
@@ -180,9 +181,9 @@ export class RequestQueue {
     const older = this.#bySession.get(session)
     if (older !== undefined) this.#close(older)
     const owner: SessionOwnerConnection = { member: this.#member, connection: id }
-    const type = session === 0n ? 'create-session' : 'resume-session'
+    const type = session === NO_SESSION ? 'create-session' : 'resume-session'
     const opening: ZnodeCommand = {
-      timeWallMs: 0,
+      timeWallMs: 0, // the leader sets it
       session,
       owner,
       order: 0,
@@ -192,7 +193,7 @@ export class RequestQueue {
     this.#connections.set(id, {
       id,
       opening,
-      session: 0n,
+      session: NO_SESSION,
       identities: event.identities,
       order: 0,
       syncs: 0,
@@ -200,7 +201,7 @@ export class RequestQueue {
       pendingBytes: 0,
       paused: false,
       ending: false,
-      zxid: session === 0n ? 0 : lastZxidSeen,
+      zxid: session === NO_SESSION ? 0 : lastZxidSeen,
     })
     this.#out.forward(opening)
   }
@@ -222,7 +223,7 @@ export class RequestQueue {
       return
     }
     this.#activeSessions.add(connection.session)
-    this.#out.reply(id, xid, 0, reply.err, reply.response)
+    this.#out.reply(id, xid, 0, reply.err, reply.response) // zxid 0: the reply shows no state of the tree
     if (reply.thenClose) this.#close(connection)
   }
 
@@ -283,7 +284,7 @@ export class RequestQueue {
   #forward(connection: Connection, item: PendingRequest, op: ZkWriteRequest): void {
     connection.order += 1
     item.command = {
-      timeWallMs: 0,
+      timeWallMs: 0, // the leader sets it
       session: connection.session,
       owner: { member: this.#member, connection: connection.id },
       order: connection.order,
@@ -296,13 +297,17 @@ export class RequestQueue {
   #onApplied(command: ZnodeCommand, result: ZnodeCommandResult): void {
     const { zxid } = result
     const isInOrder = zxid === this.#tree.zxid && zxid > this.#firedZxid
-    invariant('WatchBeforeRead', isInOrder, () => `heard of ${zxid} at ${this.#tree.zxid}`)
+    invariant(
+      'WatchBeforeRead',
+      isInOrder,
+      () => `applied ${zxid}, tree at ${this.#tree.zxid}, watches fired up to ${this.#firedZxid}`,
+    )
     this.#firedZxid = zxid
     // Mutant: watch-after-reply
     for (const change of result.changes) this.#watches.fire(change, this.#notify)
     const sender =
       command.owner?.member === this.#member ? this.#connections.get(command.owner.connection) : undefined
-    if (result.opened !== 0n) this.#closeOldConnection(sender, result.opened)
+    if (result.opened !== NO_SESSION) this.#closeOldConnection(sender, result.opened)
     if (sender !== undefined) this.#onOwnApplied(sender, command, result)
     if (result.reconfig?.type === 'ended') this.#onReconfigured(result.reconfig.err)
     for (const session of result.closed) {
@@ -316,7 +321,7 @@ export class RequestQueue {
    * there is at most one such client.
    */
   #onReconfigured(err: ZkErrorCode): void {
-    const response = err === 0 ? buildReconfigResponse(this.#tree) : null
+    const response = err === ZK_ERRORS.Ok ? buildReconfigResponse(this.#tree) : null
     for (const connection of [...this.#connections.values()]) {
       const item = connection.pending.find(
         ({ isReconfigRunning, reply }) => isReconfigRunning && reply === null,
@@ -330,13 +335,15 @@ export class RequestQueue {
 
   /**
    * Called when a client has resumed its session on a new connection, here or at another coordinator. Closes
-   * the session's old connection, if it is one of ours.
+   * the session's old connection, if it is one of ours. `newConnection` is undefined if it is not ours.
    */
-  #closeOldConnection(opener: Connection | undefined, session: bigint): void {
+  #closeOldConnection(newConnection: Connection | undefined, session: bigint): void {
     const connection = this.#bySession.get(session)
-    if (connection !== undefined && connection !== opener) this.#failAll(connection, ZK_ERRORS.SessionMoved)
+    if (connection !== undefined && connection !== newConnection)
+      this.#failAll(connection, ZK_ERRORS.SessionMoved)
   }
 
+  /** Handles the result of a command that one of our own connections has sent. */
   #onOwnApplied(connection: Connection, command: ZnodeCommand, result: ZnodeCommandResult): void {
     const { op } = command
     if (op.type === 'create-session' || op.type === 'resume-session') {
@@ -382,7 +389,7 @@ export class RequestQueue {
     connection.opening = null
     // Mutant: session-of-a-lost-history
     const isClientAhead = result.zxid <= connection.zxid
-    if (result.opened === 0n || isClientAhead) {
+    if (result.opened === NO_SESSION || isClientAhead) {
       // Tell the client that its session has expired, unless the session has only moved to a newer
       // connection. In that case, close this connection without a reply.
       if (result.err !== ZK_ERRORS.SessionMoved) this.#out.refused(connection.id)
@@ -398,11 +405,11 @@ export class RequestQueue {
     this.#pauseOrResume(connection)
   }
 
-  /** Drops the requests that came after a closeSession: they have no session. */
-  #endSession(connection: Connection, last: PendingRequest): void {
+  /** Detaches the connection from its closed session, and drops the requests after `closeRequest`. */
+  #endSession(connection: Connection, closeRequest: PendingRequest): void {
     connection.ending = true
     this.#bySession.delete(connection.session)
-    connection.pending.length = connection.pending.indexOf(last) + 1
+    connection.pending.length = connection.pending.indexOf(closeRequest) + 1
   }
 
   #onReadIndexReached(token: number): void {

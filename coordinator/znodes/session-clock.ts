@@ -3,11 +3,11 @@
  * a session, by proposing `expire-session`. The log then orders the expiry with the session's other commands.
  */
 
-/** Returns the session timeout that the server grants: the requested timeout, clamped to the bounds. */
+/** Returns the session timeout that a coordinator grants: the requested one, clamped to the bounds. */
 export const negotiateSessionTimeout = (
-  askedMs: number,
+  requestedMs: number,
   bounds: { readonly minMs: number; readonly maxMs: number },
-) => Math.min(bounds.maxMs, Math.max(bounds.minMs, askedMs))
+) => Math.min(bounds.maxMs, Math.max(bounds.minMs, requestedMs))
 
 interface SessionTimer {
   timeoutMs: number
@@ -27,12 +27,12 @@ export class SessionClock {
   }
 
   /**
-   * Extends every deadline by `forMs`, but to at most one timeout from now. The leader calls this after a
-   * stall, in which it could not receive heartbeats.
+   * Extends every deadline by `extraMs`, but to at most one timeout from now. The leader calls this after a
+   * stall, in which it could not learn of any activity.
    */
-  extendDeadlines(forMs: number, nowMs: number): void {
+  extendDeadlines(extraMs: number, nowMs: number): void {
     for (const timer of this.#sessions.values())
-      timer.lastActiveAtMs = Math.min(nowMs, timer.lastActiveAtMs + forMs)
+      timer.lastActiveAtMs = Math.min(nowMs, timer.lastActiveAtMs + extraMs)
   }
 
   /** Starts the timeout of a session that was created or resumed. */

@@ -10,6 +10,7 @@ import {
 } from '../../protocol/zookeeper/jute.ts'
 import { ACL } from '../../protocol/zookeeper/records.ts'
 import { deduplicateAcl } from './acl.ts'
+import { NO_SESSION } from './command.ts'
 import { BUILT_IN_PATHS, isValidPath, parentPath, ROOT_ZNODE_PATH } from './paths.ts'
 import {
   addZnodeToPathIndex,
@@ -108,7 +109,7 @@ export function decodeTreeSnapshot(bytes: Uint8Array): ZnodeTree {
   const tree = emptyTree(header.zxid)
   for (let left = header.sessionCount; left > 0; left -= 1) {
     const { newestConnections, ...session } = readRecord(reader, SESSION)
-    const newestConnection = new Map(newestConnections.map((c) => [c.member, c.connection]))
+    const newestConnection = new Map(newestConnections.map(({ member, connection }) => [member, connection]))
     tree.sessions.set(session.id, { ...session, newestConnection, ephemerals: new Set() })
   }
   for (let left = header.nodeCount; left > 0; left -= 1) restoreZnode(tree, readRecord(reader, NODE))
@@ -134,8 +135,9 @@ function restoredLifetime(stored: number): { lifetime: ZnodeLifetime; ttlMs: num
 
 function restoreZnode(tree: ZnodeTree, stored: RecordOfLayout<typeof NODE>): void {
   const { path, data, acl, lifetime, ...fields } = stored
-  if (!isValidPath(path) || acl.length === 0) throw new JuteError(`bad node in snapshot: ${path}`)
-  if (tree.nodes.has(path)) throw new JuteError(`node twice in snapshot: ${path}`)
+  if (!isValidPath(path) || acl.length === 0)
+    throw new JuteError(`znode with an invalid path or an empty ACL in snapshot: ${path}`)
+  if (tree.nodes.has(path)) throw new JuteError(`znode twice in snapshot: ${path}`)
   const node = newZnode({
     ...fields,
     ...restoredLifetime(lifetime),
@@ -146,8 +148,8 @@ function restoreZnode(tree: ZnodeTree, stored: RecordOfLayout<typeof NODE>): voi
     addZnodeToPathIndex(tree, path, node)
     return
   }
-  if (!tree.nodes.has(parentPath(path))) throw new JuteError(`node before its parent in snapshot: ${path}`)
-  if (node.ephemeralOwner !== 0n && !tree.sessions.has(node.ephemeralOwner)) {
+  if (!tree.nodes.has(parentPath(path))) throw new JuteError(`znode before its parent in snapshot: ${path}`)
+  if (node.ephemeralOwner !== NO_SESSION && !tree.sessions.has(node.ephemeralOwner)) {
     throw new JuteError(`ephemeral without its session in snapshot: ${path}`)
   }
   insertZnodeIntoTree(tree, path, node)

@@ -18,6 +18,7 @@ export interface ZnodeTransaction extends TreeEdit {
   readonly identities: AuthIdentities | null
 }
 
+/** The response to an operation, or its error code. An `err` of 0 is ZooKeeper's code for success. */
 export type ZnodeOpOutcome<Value> =
   | { readonly err: 0; readonly response: Value }
   | { readonly err: Exclude<ZkErrorCode, 0>; readonly response: null }
@@ -34,7 +35,7 @@ export function rollBackTreeEdit(edit: TreeEdit): void {
   edit.changes.length = 0
 }
 
-/** Puts a new znode into the tree. */
+/** Puts a new znode into the tree. Updates its parent and the quota, and records the change for watches. */
 export function addZnodeWithUndo(
   edit: TreeEdit,
   path: string,
@@ -53,13 +54,16 @@ export function addZnodeWithUndo(
   updateQuotaUsage(edit, path, { count: 1, bytes: node.data?.length ?? 0 })
 }
 
-/** Takes a znode without children out of the tree. */
+/**
+ * Takes a znode without children out of the tree. Updates its parent and the quota, and records the change
+ * for watches.
+ */
 export function removeZnodeWithUndo(edit: TreeEdit, path: string, node: Znode): void {
   const { tree, zxid } = edit
-  deleteZnodeFromTree(tree, path, node)
   const parent = znodeAt(tree, parentPath(path))
-  edit.changes.push({ type: 'deleted', path, acl: node.acl, parentAcl: parent?.acl ?? node.acl })
-  if (parent === undefined) return // cannot happen: a parent is deleted only after its children
+  if (parent === undefined) throw new Error(`${path} has no parent, although a parent outlives its children`)
+  deleteZnodeFromTree(tree, path, node)
+  edit.changes.push({ type: 'deleted', path, acl: node.acl, parentAcl: parent.acl })
   const { pzxid } = parent
   parent.pzxid = zxid
   edit.undo.push(() => {

@@ -19,7 +19,9 @@ export type ZnodeLifetime = 'endless' | 'container' | 'ttl'
 export interface Znode {
   data: Uint8Array | null
   acl: readonly Acl[]
+  /** The zxid of the entry that created this znode. */
   czxid: number
+  /** The zxid of the last entry that set its data. */
   mzxid: number
   /** The zxid of the last entry that created or deleted a child of this znode. */
   pzxid: number
@@ -60,8 +62,8 @@ export interface Session {
   timeoutMs: number
   owner: SessionOwnerConnection
   /**
-   * The order number of the last write that was applied from the session's current connection (`owner`). It
-   * restarts at 0 when the session moves to a new connection.
+   * A connection numbers its writes 1, 2, and so on. This is the number of the last write that was applied
+   * from the session's current connection (`owner`). It restarts at 0 when the session moves to another one.
    */
   order: number
   /**
@@ -190,7 +192,7 @@ export function znodeStat(node: Znode): Stat {
 /** Adds a znode to the index of paths, but not to its parent's children. */
 export function addZnodeToPathIndex(tree: ZnodeTree, path: string, node: Znode): void {
   tree.nodes.set(path, node)
-  tree.dataBytes += sizeOf(path, node)
+  tree.dataBytes += pathAndDataBytes(path, node)
   tree.aclBytes += aclMemoryBytes(node.acl)
 }
 
@@ -220,7 +222,7 @@ const ZNODE_BYTES = 600
 export const treeMemoryBytes = ({ dataBytes, aclBytes, nodes }: ZnodeTree): number =>
   dataBytes + aclBytes + nodes.size * ZNODE_BYTES
 
-const sizeOf = (path: string, { data }: Znode): number => path.length + (data?.length ?? 0)
+const pathAndDataBytes = (path: string, { data }: Znode): number => path.length + (data?.length ?? 0)
 
 function linkToParent(tree: ZnodeTree, path: string, node: Znode): void {
   node.parent = tree.nodes.get(parentPath(path)) ?? null
@@ -244,13 +246,13 @@ export function insertZnodeIntoTree(tree: ZnodeTree, path: string, node: Znode):
   if (quotaPath !== null) tree.quotaPaths.add(quotaPath)
   if (node.ephemeralOwner === 0n) return
   const session = tree.sessions.get(node.ephemeralOwner)
-  invariant('EphemeralOwner', session !== undefined, () => `${path} is of no session`)
+  invariant('EphemeralOwner', session !== undefined, () => `the owner of ${path} is not an open session`)
   session.ephemerals.add(path)
 }
 
 export function deleteZnodeFromTree(tree: ZnodeTree, path: string, node: Znode): void {
   tree.nodes.delete(path)
-  tree.dataBytes -= sizeOf(path, node)
+  tree.dataBytes -= pathAndDataBytes(path, node)
   tree.aclBytes -= aclMemoryBytes(node.acl)
   adjustDescendantCounts(node, -1)
   node.parent?.children.delete(lastPathSegment(path))

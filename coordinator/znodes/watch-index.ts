@@ -21,6 +21,7 @@ interface ConnectionWatches {
  * paths.
  */
 export class WatchIndex {
+  /** For each path, the mode bits of each connection that watches it. */
   readonly #byPath = new Map<string, Map<number, number>>()
   readonly #byConnection = new Map<number, ConnectionWatches>()
   #count = 0
@@ -58,7 +59,7 @@ export class WatchIndex {
     }
     const modes = watchers.get(connection)
     if (modes === undefined) this.#addToConnection(path, connection)
-    this.#countRecursive(modes ?? 0, (modes ?? 0) | mode)
+    this.#updateRecursiveCount(modes ?? 0, (modes ?? 0) | mode)
     watchers.set(connection, (modes ?? 0) | mode)
   }
 
@@ -80,7 +81,7 @@ export class WatchIndex {
     const before = watchers?.get(connection) ?? 0
     if (watchers === undefined || (before & modes) === 0) return false
     const after = before & ~modes
-    this.#countRecursive(before, after)
+    this.#updateRecursiveCount(before, after)
     if (after !== 0) watchers.set(connection, after)
     else {
       watchers.delete(connection)
@@ -100,9 +101,9 @@ export class WatchIndex {
     if (watches.paths.size === 0) this.#byConnection.delete(connection)
   }
 
-  #countRecursive(before: number, after: number): void {
-    if ((before & WATCH_MODES.recursive) !== 0) this.#recursiveCount -= 1
-    if ((after & WATCH_MODES.recursive) !== 0) this.#recursiveCount += 1
+  #updateRecursiveCount(modesBefore: number, modesAfter: number): void {
+    if ((modesBefore & WATCH_MODES.recursive) !== 0) this.#recursiveCount -= 1
+    if ((modesAfter & WATCH_MODES.recursive) !== 0) this.#recursiveCount += 1
   }
 
   /**
@@ -127,6 +128,7 @@ export class WatchIndex {
     return toNotify
   }
 
+  /** Removes all watches of a connection. */
   drop(connection: number): void {
     for (const path of [...(this.#byConnection.get(connection)?.paths ?? [])]) this.remove(path, connection)
   }

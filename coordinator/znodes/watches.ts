@@ -149,6 +149,7 @@ export class ConnectionWatchRegistry {
     return TABLES_OF_TYPE[type].some(({ kind, modes }) => this.#tables[kind].has(path, connection, modes))
   }
 
+  /** Removes all watches of a connection. */
   drop(connection: number): void {
     this.#tables.data.drop(connection)
     this.#tables.child.drop(connection)
@@ -209,7 +210,7 @@ export class ConnectionWatchRegistry {
 
   /**
    * Restores the watches of a client that has reconnected. One-shot watches fire at once for changes after
-   * `relativeZxid`. Persistent watches do not report missed changes.
+   * `relativeZxid`, the last zxid that the client has seen. Persistent watches do not report missed changes.
    * @returns false if the connection has too many watches. The client must then not assume that all are set.
    */
   restore(
@@ -257,6 +258,10 @@ export class ConnectionWatchRegistry {
   }
 }
 
+/**
+ * Returns the event that a watch has missed since `relativeZxid`, or null.
+ * @param changedZxid - the zxid of the znode's last change, or undefined if the znode no longer exists.
+ */
 function missedEvent(
   changedZxid: number | undefined,
   relativeZxid: number,

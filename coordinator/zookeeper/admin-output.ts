@@ -2,6 +2,7 @@
  * Formats the answers to ZooKeeper's admin commands (four-letter words such as `stat`). Clients and
  * monitoring tools parse them, so the format is ZooKeeper's.
  */
+import { NO_SESSION } from '../znodes/command.ts'
 import type { ClientConnectionInfo, NameValuePairs, ZookeeperServerView } from './server-view.ts'
 
 /** Clients match this line with a regular expression, so keep its format. */
@@ -10,7 +11,7 @@ export const ZOOKEEPER_VERSION_TEXT = '3.8.0-catenary, built on 01/01/2025 00:00
 export const hex = (value: number | bigint): string =>
   `0x${(typeof value === 'bigint' ? BigInt.asUintN(64, value) : value).toString(16)}`
 
-const outstanding = ({ connections }: ZookeeperServerView) =>
+const countOutstandingRequests = ({ connections }: ZookeeperServerView) =>
   connections.reduce((sum, { traffic }) => sum + traffic.outstanding, 0)
 
 /** Rounds to four decimal places. A whole number gets `.0`, as Java prints it. */
@@ -31,7 +32,7 @@ export function formatServerStats(view: ZookeeperServerView): string {
     `Received: ${traffic.received}`,
     `Sent: ${traffic.sent}`,
     `Connections: ${connections.length}`,
-    `Outstanding: ${outstanding(view)}`,
+    `Outstanding: ${countOutstandingRequests(view)}`,
     `Zxid: ${hex(facts.zxid)}`,
     `Mode: ${facts.mode}`,
     `Node count: ${facts.nodeCount}`,
@@ -56,18 +57,19 @@ export const formatConnectionDetails = ({ connections, wallOffsetMs }: Zookeeper
 
 function formatConnectionInFull(connection: ClientConnectionInfo, wallOffsetMs: number): string {
   const { session, timeoutMs, openedMs, traffic } = connection
-  if (session === 0n) return formatConnectionSummary(connection)
+  if (session === NO_SESSION) return formatConnectionSummary(connection)
   const { latency } = traffic
-  const wall = (ms: number) => (ms === 0 ? 0 : Math.round(ms + wallOffsetMs))
+  // A time of 0 means "never", and is printed as 0.
+  const toWallMs = (ms: number) => (ms === 0 ? 0 : Math.round(ms + wallOffsetMs))
   const parts = [
     formatConnectionSummary(connection),
     `sid=${hex(session)}`,
     `lop=${traffic.lastOperation}`,
-    `est=${wall(openedMs)}`,
+    `est=${toWallMs(openedMs)}`,
     `to=${timeoutMs}`,
     ...(traffic.lastXid >= 0 ? [`lcxid=${hex(traffic.lastXid)}`] : []),
     `lzxid=${hex(traffic.lastZxid)}`,
-    `lresp=${wall(traffic.lastReplyMs)}`,
+    `lresp=${toWallMs(traffic.lastReplyMs)}`,
     `llat=${Math.round(traffic.lastLatencyMs)}`,
     `minlat=${Math.round(latency.minMs)}`,
     `avglat=${Math.round(latency.meanMs)}`,
@@ -76,6 +78,7 @@ function formatConnectionInFull(connection: ClientConnectionInfo, wallOffsetMs: 
   return parts.join(',')
 }
 
+/** Answers the admin command `mntr`: one metric on each line, for monitoring tools. */
 export function formatMntrOutput(view: ZookeeperServerView): string {
   const { facts, traffic, watches, connections } = view
   const lines: (readonly [name: string, value: string | number])[] = [
@@ -88,7 +91,7 @@ export function formatMntrOutput(view: ZookeeperServerView): string {
     ['packets_received', traffic.received],
     ['packets_sent', traffic.sent],
     ['num_alive_connections', connections.length],
-    ['outstanding_requests', outstanding(view)],
+    ['outstanding_requests', countOutstandingRequests(view)],
     ['znode_count', facts.nodeCount],
     ['watch_count', watches.count],
     ['ephemerals_count', facts.ephemeralsCount],
@@ -124,7 +127,7 @@ export function formatMntrOutput(view: ZookeeperServerView): string {
  */
 export function formatSessionDump({ sessions, connections }: ZookeeperServerView): string {
   const owners = sessions.filter(({ ephemerals }) => ephemerals.size > 0)
-  const connected = connections.filter(({ session }) => session !== 0n)
+  const connected = connections.filter(({ session }) => session !== NO_SESSION)
   return [
     'SessionTracker dump:',
     `Global Sessions(${sessions.length}):`,

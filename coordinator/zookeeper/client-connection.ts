@@ -6,6 +6,7 @@ import { PacketSplitter } from '../../protocol/zookeeper/packet-splitter.ts'
 import type { AclIdentity } from '../../protocol/zookeeper/records.ts'
 import type { BufferMemoryLimit } from '../../transport/buffer-memory-limit.ts'
 import { adviceIfPeerUsesTls } from '../../transport/tls-mistakes.ts'
+import { NO_SESSION } from '../znodes/command.ts'
 import type { AuthIdentities } from '../znodes/identities.ts'
 import { argumentBytesOfWord, isFourLetterWord } from './four-letter-words.ts'
 import { ConnectionTrafficCounters } from './traffic.ts'
@@ -84,7 +85,9 @@ interface Handshake {
 
 /** One client's connection. It divides bytes into packets, sends packets, and limits both. */
 export class ClientConnection {
+  /** The client's `address:port`. */
   readonly remote: string
+  /** The client's IP address. */
   readonly address: string
   /** Whether the client, or its proxy, is on this machine. */
   readonly isLocal: boolean
@@ -99,8 +102,8 @@ export class ClientConnection {
   isOperatorCommand = false
   /** The ticket with which an admin has logged in. It is checked periodically, because it may be revoked. */
   ticket: string | null = null
-  /** Id of the session; 0n: none yet. */
-  session = 0n
+  session: bigint = NO_SESSION
+  /** The session's timeout, or 0 while there is no session. */
   timeoutMs = 0
   readonly traffic = new ConnectionTrafficCounters()
   readonly #socket: ClientSocket
@@ -226,29 +229,30 @@ export class ClientConnection {
     this.#events.closed(this)
   }
 
+  /** Reports malformed input, with advice if `chunk` looks like TLS. Rethrows any other error. */
   #onError(error: unknown, chunk?: Uint8Array): void {
     if (!(error instanceof JuteError)) throw error
     this.#events.failed(this, (chunk === undefined ? null : adviceIfPeerUsesTls(chunk)) ?? error.message)
   }
 
   /**
-   * Checks whether the first four bytes are a four-letter word. This is unambiguous: as a packet length,
-   * four letters would be far too large.
+   * Checks whether the first four bytes are a four-letter word, and if so calls `events.word`. This is
+   * unambiguous: as a packet length, four letters would be far too large.
    *
    * @returns the bytes if they begin a packet. Null if they were a word, or if more bytes are needed.
    */
-  #checkForFourLetterWord(head: Uint8Array): Uint8Array | null {
-    this.#firstBytes = head
-    if (head.length < WORD_BYTES) return null
-    const word = String.fromCharCode(...head.subarray(0, WORD_BYTES))
+  #checkForFourLetterWord(received: Uint8Array): Uint8Array | null {
+    this.#firstBytes = received
+    if (received.length < WORD_BYTES) return null
+    const word = String.fromCharCode(...received.subarray(0, WORD_BYTES))
     if (!isFourLetterWord(word)) {
       this.#firstBytes = null
-      return head
+      return received
     }
     const end = WORD_BYTES + argumentBytesOfWord(word)
-    if (head.length < end) return null
+    if (received.length < end) return null
     this.#firstBytes = null
-    this.#events.word(this, word, head.subarray(WORD_BYTES, end))
+    this.#events.word(this, word, received.subarray(WORD_BYTES, end))
     return null
   }
 
@@ -378,6 +382,7 @@ export class ClientConnection {
     this.#socket.end(rest)
   }
 
+  /** Closes at once, and discards the unsent replies. */
   destroy(): void {
     this.#isEnded = true
     this.#memoryLimit.forget(this)

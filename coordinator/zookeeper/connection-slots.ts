@@ -4,7 +4,8 @@
  * slots of that address, and the server's session would expire.
  *
  * A new connection has not authenticated yet. If no slot is free, it is *on trial*: it has a short time to
- * authenticate as a process of the cluster, and gets no replies until then.
+ * authenticate as a process of the cluster, and gets no replies until then. The listener also puts a
+ * connection on trial if it may get a session only after such a login.
  */
 import { PerAddressConnectionLimiter } from '../../transport/per-address-limiter.ts'
 import type { ClientConnection } from './client-connection.ts'
@@ -36,8 +37,8 @@ export class ConnectionSlots {
   readonly #networks: PerAddressConnectionLimiter
   readonly #holders = new Set<ClientConnection>()
   /**
-   * The connections on trial, each with its buffered packets. They found no free slot, and may stay only if
-   * they authenticate as a process of the cluster.
+   * The connections on trial, each with its buffered packets. They may stay only if they authenticate as a
+   * process of the cluster.
    */
   readonly #trials = new Map<ClientConnection, Uint8Array[]>()
 
@@ -58,6 +59,7 @@ export class ConnectionSlots {
     return true
   }
 
+  /** Begins a trial. If too many connections are on trial, closes the oldest of them. */
   putOnTrial(connection: ClientConnection): void {
     const [oldest] = this.#trials.keys()
     if (this.#trials.size >= this.#trialsMax && oldest !== undefined) {
@@ -81,7 +83,7 @@ export class ConnectionSlots {
     return packets.length > TRIAL_PACKETS_MAX || packet.length > TRIAL_PACKET_BYTES_MAX ? null : packets
   }
 
-  /** Frees the slot of a connection that has closed, or has authenticated as a process of the cluster. */
+  /** Frees the connection's slot, or ends its trial. */
   free(connection: ClientConnection): void {
     this.#trials.delete(connection)
     if (!this.#holders.delete(connection)) return

@@ -10,6 +10,7 @@ export class CountedWarning {
     this.#text = text
   }
 
+  /** Counts one occurrence. `remote` is the `address:port` of the client that has caused it. */
   add(remote: string): void {
     this.#remote = remote
     this.#count += 1

@@ -13,7 +13,7 @@ const PERIOD_MS = 1000
 
 export class DigestLoginLimiter {
   /** The digests of each network's current period, the oldest period first. */
-  readonly #periods = new Map<string, { readonly endMs: number; readonly ids: Set<string> }>()
+  readonly #periods = new Map<string, { readonly endMs: number; readonly digests: Set<string> }>()
 
   /**
    * Counts a login. Returns false if it has to wait. A login with a generated password never waits, because
@@ -28,10 +28,10 @@ export class DigestLoginLimiter {
       this.#periods.delete(network)
     }
     const network = networkOfAddress(address)
-    const period = this.#periods.get(network) ?? { endMs: nowMs + PERIOD_MS, ids: new Set() }
+    const period = this.#periods.get(network) ?? { endMs: nowMs + PERIOD_MS, digests: new Set() }
     this.#periods.set(network, period)
-    const id = aclDigestId(login)
-    if (period.ids.size < DIGESTS_PER_NETWORK_MAX) period.ids.add(id)
-    return period.ids.has(id)
+    const digest = aclDigestId(login)
+    if (period.digests.size < DIGESTS_PER_NETWORK_MAX) period.digests.add(digest)
+    return period.digests.has(digest)
   }
 }

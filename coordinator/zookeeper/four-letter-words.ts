@@ -42,6 +42,7 @@ export const DEFAULT_TRACE_MASK = 306n
 /** The words that are answered even while there is no leader. */
 const ANYTIME: Readonly<Record<string, Answer>> = {
   ruok: () => 'imok',
+  // "Is it read-only?" ZooKeeper answers the text `null` while it does not serve.
   isro: ({ facts }) => (facts.serving ? 'rw' : 'null'),
   envi: ({ facts: { admission }, processFacts }) => {
     const lines = formatNameValueLines([
@@ -69,7 +70,8 @@ const WHILE_SERVING: Readonly<Record<string, Answer>> = {
   wchc: formatWatchesBySession,
   wchp: formatWatchesByPath,
   dirs: ({ processFacts }) =>
-    `datadir_size: ${processFacts.dataBytes()}\nlogdir_size: ${processFacts.logBytes()}\n`,
+    `datadir_size: ${processFacts.snapshotDirectoryBytes()}\n` +
+    `logdir_size: ${processFacts.logDirectoryBytes()}\n`,
   srst: (_, effects) => {
     effects.resetServer()
     return 'Server stats reset.\n'

@@ -8,6 +8,7 @@ export type NameValuePairs = readonly (readonly [name: string, value: string | n
 
 /** A coordinator's role and counters, for ZooKeeper's admin commands such as `srvr`. */
 export interface ZookeeperServerFacts {
+  /** Whether the coordinator knows a leader, and can open sessions now. */
   readonly serving: boolean
   /** Why the ensemble has not admitted this coordinator's data directory. Absent if it is admitted. */
   readonly admission?: string
@@ -16,7 +17,7 @@ export interface ZookeeperServerFacts {
   readonly nodeCount: number
   readonly ephemeralsCount: number
   readonly sessionCount: number
-  /** Size of all paths and data. The value may be a few seconds old. */
+  /** Size of all paths and data. */
   readonly dataBytes: number
   /** Number of leaders that this coordinator has seen, including itself. */
   readonly elections: number
@@ -32,9 +33,8 @@ export interface ZookeeperServerFacts {
 export interface ProcessFacts {
   configuration(): NameValuePairs
   environment(): NameValuePairs
-  /** `dataBytes` and `logBytes` return the sizes of the snapshots and of the log on the disk. */
-  dataBytes(): number
-  logBytes(): number
+  snapshotDirectoryBytes(): number
+  logDirectoryBytes(): number
   /** File descriptors of this process, or null if the operating system does not report them. */
   fileDescriptors(): { readonly open: number; readonly max: number } | null
 }
@@ -42,8 +42,8 @@ export interface ProcessFacts {
 export const EMPTY_PROCESS_FACTS: ProcessFacts = {
   configuration: () => [],
   environment: () => [],
-  dataBytes: () => 0,
-  logBytes: () => 0,
+  snapshotDirectoryBytes: () => 0,
+  logDirectoryBytes: () => 0,
   fileDescriptors: () => null,
 }
 
@@ -57,6 +57,7 @@ export interface ClientConnectionInfo {
   readonly handshake: { readonly number: number } | null
   /** Id of the session; 0n: none yet. */
   readonly session: bigint
+  /** The session's timeout, or 0 while there is no session. */
   readonly timeoutMs: number
   readonly traffic: ConnectionTrafficCounters
 }
@@ -68,6 +69,6 @@ export interface ZookeeperServerView {
   readonly sessions: readonly Session[]
   readonly watches: ConnectionWatchRegistry
   readonly traffic: ListenerTrafficCounters
-  /** The difference between the wall clock and the monotonic clock. */
+  /** The wall clock minus the monotonic clock. */
   readonly wallOffsetMs: number
 }

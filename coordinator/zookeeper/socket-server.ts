@@ -51,6 +51,7 @@ export class ZookeeperSocketServer {
     socket.on('data', (chunk) => connection.onData(chunk))
     const beganOnTrial = this.#listener.isOnTrial(connection)
     socket.on('close', () => {
+      // It found no free connection slot, and has not authenticated since. So it counts as refused.
       if (beganOnTrial && !connection.isTrusted) refused.limit++
       connection.onClosed()
     })

@@ -41,6 +41,8 @@ const SHORT_NAMES: Partial<Record<OpName, string>> = {
 
 /** ZooKeeper shows this as the last operation of a connection that has had no reply yet. */
 const NO_OPERATION = 'NA'
+/** The `lastXid` of such a connection. An xid is the number that a client gives to a request. */
+const NO_XID = -1
 
 /** Answered requests are removed from a connection's list at the latest when there are this many. */
 const ANSWERED_KEPT_MAX = 1024
@@ -61,7 +63,7 @@ export class ConnectionTrafficCounters {
   errors = 0
   /** The abbreviated name of the last operation that was answered. */
   lastOperation = NO_OPERATION
-  lastXid = -1
+  lastXid: number = NO_XID
   lastZxid = 0
   lastReplyMs = 0
   lastLatencyMs = 0
@@ -74,6 +76,7 @@ export class ConnectionTrafficCounters {
     return this.#requests.length - this.#answeredCount
   }
 
+  /** Records the arrival of a request. */
   began(xid: number, op: OpName | null, nowMs: number): void {
     this.#requests.push({ xid, op, sinceMs: nowMs })
   }
@@ -116,7 +119,7 @@ export class ConnectionTrafficCounters {
     this.received = 0
     this.sent = 0
     this.lastOperation = NO_OPERATION
-    this.lastXid = -1
+    this.lastXid = NO_XID
     this.lastZxid = 0
     this.lastReplyMs = 0
     this.lastLatencyMs = 0
@@ -133,6 +136,7 @@ export class ListenerTrafficCounters {
   readonly errorsByCode = new Map<string, number>()
   readonly #byOperation = new Map<OpName, LatencyHistogram>()
 
+  /** Records the latency of one answered request. */
   add(op: OpName | null, ms: number): void {
     this.latency.add(ms)
     if (op === null) return
@@ -152,6 +156,7 @@ export class ListenerTrafficCounters {
     return this.#byOperation
   }
 
+  /** Resets the counters for the admin command `srst`. It keeps `errorsByCode`. */
   reset(): void {
     this.received = 0
     this.sent = 0

@@ -34,6 +34,7 @@ import {
 } from '../../runtime/cluster-znodes.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import { BufferMemoryLimit } from '../../transport/buffer-memory-limit.ts'
+import { NO_SESSION } from '../znodes/command.ts'
 import {
   type AuthIdentities,
   hasAnyIdentity,
@@ -109,6 +110,7 @@ export interface ListenerLimits {
   readonly packetBytesMax: number
   /** The enabled admin commands of ZooKeeper, such as `srvr`; `*` means all. */
   readonly fourLetterWords: readonly string[]
+  /** A connection is closed if its client reads none of its waiting replies for this long. */
   readonly slowClientMs: number
   /**
    * Number of sessions in the ensemble above which only clients with a `trusted` identity can open another
@@ -122,12 +124,12 @@ export interface ListenerLimits {
   /** Identities that only the cluster's processes and its operators can authenticate with. */
   readonly trusted: readonly AclIdentity[]
   /** Checks a user's ticket, which gives an admin the `trusted` identities. Default: all are refused. */
-  readonly checkTicket?: ((login: string) => TicketVerdict) | undefined
+  readonly checkTicket?: ((ticket: string) => TicketVerdict) | undefined
   readonly onTicketLogin?: ((verdict: TicketVerdict) => void) | undefined
   /** Default: no audit lines are logged. */
   readonly describeChanges?: DescribeChanges | undefined
   /** Whether only `trusted` clients get a session, unless the cluster's settings admit applications. */
-  readonly isClosed: boolean
+  readonly restrictsApplications: boolean
   /** Whether clients may create TTL znodes. */
   readonly extendedTypesEnabled: boolean
 }
@@ -211,7 +213,8 @@ export class ZookeeperListener {
   /**
    * Accepts a new connection.
    * @param initialIdentities - identities that are known before the client sends anything.
-   * @returns null if this address has too many connections. The caller must then close the socket.
+   * @returns null if no connection slot is free, and no login could make the connection trusted. The caller
+   * must then close the socket.
    */
   accept(socket: ClientSocket, initialIdentities: readonly AclIdentity[] = []): ClientConnection | null {
     const { environment, limits } = this.#options
@@ -233,24 +236,27 @@ export class ZookeeperListener {
     return connection
   }
 
-  /** Whether this connection may stay only if it authenticates as a process of the cluster. */
+  /** Whether this connection may stay only if its login makes it trusted. */
   isOnTrial(connection: ClientConnection): boolean {
     return this.#slots.isOnTrial(connection)
   }
 
   /** Whether a port with TLS now also takes plain connections. */
   get takesPlain(): boolean {
-    return this.#options.limits.isClosed && this.#apps === 'plain'
+    return this.#options.limits.restrictsApplications && this.#apps === 'plain'
   }
 
   /** The setting that says which applications, as opposed to trusted clients, may have sessions now. */
   get #apps(): ZookeeperApps {
-    if (!this.#options.limits.isClosed) return 'plain'
+    if (!this.#options.limits.restrictsApplications) return 'plain'
     const json = new TextDecoder().decode(this.#services.znodeData(CLUSTER_ZNODE_PATHS.cluster) ?? undefined)
     return clusterOptionsFromJson(json)?.zookeeperApps ?? 'off'
   }
 
-  /** Closes a connection that has not shown a `trusted` identity when it had to. */
+  /**
+   * Closes a connection that has not shown a `trusted` identity when it had to. Counts a warning if the
+   * setting `apps` is the reason.
+   */
   #closeUntrusted(connection: ClientConnection, apps = this.#apps): void {
     connection.destroy()
     if (!mayHaveSession(connection, apps)) this.#refusals.add(connection.remote)
@@ -260,9 +266,7 @@ export class ZookeeperListener {
     return hasAnyIdentity(identities, this.#options.limits.trusted)
   }
 
-  /**
-   * Gives processes of the cluster the rights of an administrator, so that no access list can lock them out.
-   */
+  /** Gives trusted clients the rights of an administrator, so that no access list can lock them out. */
   #withSuperuserIfTrusted(identities: AuthIdentities): AuthIdentities {
     return this.#hasTrustedIdentity(identities) ? withIdentity(identities, SUPERUSER) : identities
   }
@@ -383,7 +387,10 @@ export class ZookeeperListener {
       this.#options.logger.warn({ audit: true }, `${actorOf(connection)} asks to ${change}`)
   }
 
-  /** Marks the connection as an operator's command if this login is an `OPERATOR_ANNOUNCEMENT`. */
+  /**
+   * Marks the connection as an operator's command if this login is an `OPERATOR_ANNOUNCEMENT`. If a trusted
+   * connection announces an action, logs it for the audit.
+   */
   #recordAnnouncement(connection: ClientConnection, request: ZkRequestOfOp<'auth'>): void {
     if (request.scheme !== OPERATOR_ANNOUNCEMENT.scheme) return
     const text = loginText(request)
@@ -459,7 +466,7 @@ export class ZookeeperListener {
     const { sessionId, password, timeoutMs, lastZxidSeen, readOnly } = decodeConnectRequest(packet)
     const { sessionsMax, trusted } = this.#options.limits
     const exceedsSessionLimit =
-      sessionId === 0n && !connection.isTrusted && this.#services.sessionCount() >= sessionsMax
+      sessionId === NO_SESSION && !connection.isTrusted && this.#services.sessionCount() >= sessionsMax
     if (exceedsSessionLimit || !mayHaveSession(connection, this.#apps)) {
       if (trusted.length === 0) return connection.destroy()
       this.#slots.free(connection)
@@ -478,7 +485,7 @@ export class ZookeeperListener {
       type: 'connect',
       connection: connectionNumber,
       session: sessionId,
-      passwordMatches: sessionId === 0n || this.#services.isPasswordOf(sessionId, password),
+      passwordMatches: sessionId === NO_SESSION || this.#services.isPasswordOf(sessionId, password),
       timeoutMs: negotiateSessionTimeout(timeoutMs, this.#options.limits.sessionTimeout),
       lastZxidSeen,
       identities,
@@ -501,8 +508,9 @@ export class ZookeeperListener {
     this.#sendConnectResponse(connectionNumber, session, timeoutMs, this.#services.passwordOf(session))
   }
 
+  /** Tells the client that the session that it wants to resume does not exist. */
   refused(connectionNumber: number): void {
-    this.#sendConnectResponse(connectionNumber, 0n, 0, NO_PASSWORD)
+    this.#sendConnectResponse(connectionNumber, NO_SESSION, 0, NO_PASSWORD)
   }
 
   #sendConnectResponse(
@@ -649,7 +657,7 @@ export class ZookeeperListener {
 const mayHaveSession = ({ isTrusted, isEncrypted }: ClientConnection, apps: ZookeeperApps): boolean =>
   isTrusted || apps === 'plain' || (apps === 'tls' && isEncrypted)
 
-/** A ticket begins with `user:`. */
+/** Names the client for a line of the audit. A ticket begins with `user:`. */
 const actorOf = ({ ticket, remote }: ClientConnection): string =>
   describeActor(ticket?.split(':')[0] ?? null, remote)
 

@@ -6,7 +6,8 @@ import { type PeerMessageWithChainId, readPeerMessages } from './peer-codec.ts'
 
 /**
  * The decoded messages of one network frame, which are all of one kind. A data server receives the
- * batches of clients and of other servers on the same port.
+ * batches of clients and of other servers on the same port. The type `client` holds a client's requests,
+ * `server` the replies to a client, and `chain` the messages between servers.
  */
 export type MessageBatch =
   | (ClusterAddressed & { readonly type: 'client'; readonly messages: readonly ClientToServerMessage[] })
@@ -47,6 +48,7 @@ export function decodeClientOrPeerBatch(payload: Uint8Array): ClientOrPeerBatch 
  */
 export function decodeMessageBatch(payload: Uint8Array): MessageBatch {
   const reader = new FieldReader(payload)
+  // A payload may begin with the id of its cluster. The byte for its kind then follows that id.
   const first = reader.byte()
   const cluster = first === PAYLOAD_KIND.cluster ? reader.name() : undefined
   const kind = cluster === undefined ? first : reader.byte()
@@ -54,7 +56,7 @@ export function decodeMessageBatch(payload: Uint8Array): MessageBatch {
     case PAYLOAD_KIND.client:
       return { type: 'client', cluster, messages: readClientMessages(reader) }
     case PAYLOAD_KIND.server:
-      if (cluster !== undefined) throw new CodecError('replies that are meant for a cluster')
+      if (cluster !== undefined) throw new CodecError('a batch of replies must not name a cluster')
       return { type: 'server', messages: readServerToClientMessages(reader) }
     case PAYLOAD_KIND.chain:
       return { type: 'chain', cluster, items: readPeerMessages(reader) }

@@ -91,6 +91,7 @@ export function readChangefeedCommand(reader: FieldReader): ChangefeedCommand {
   return command
 }
 
+/** Writes the fields that every page has. `client-codec.ts` writes the optional ones after them. */
 export function writeChangefeedPage(to: FieldWriter, { next, changes }: ChangefeedPage): void {
   writeLogPositions(to, next)
   to.list(changes, writeChange)

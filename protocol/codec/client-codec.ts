@@ -175,7 +175,11 @@ export function decodeClientBatch(payload: Uint8Array): ClientToServerMessage[] 
   return readClientMessages(reader)
 }
 
-/** Encodes a server's pending replies to one client, split into payloads that fit the receiver's limits. */
+/**
+ * Encodes a server's pending replies to one client, split into payloads that fit the receiver's limits.
+ *
+ * @param expectedBytes - the estimated size of all replies, which saves copying a payload while it grows.
+ */
 export const encodeServerToClientPayloads = (
   messages: readonly ServerToClientMessage[],
   expectedBytes = 0,
@@ -293,7 +297,7 @@ function writeReadRequest(to: FieldWriter, message: ClientToServerMessage & { ty
   writeKindAndCall(to, CLIENT[command.type], call)
   to.name(chain)
   if (command.type === 'call') {
-    writeProgramCall(to, command)
+    writeProgramCall(to, command) // the options are not sent: a program is always a strong read
     if (message.delegate === true) writeAddedField(to, DELEGATE, true)
     return
   }

@@ -54,6 +54,7 @@ export function readVersionedValue(reader: FieldReader): VersionedValue | null {
   return { value, version: asSeq(reader.count()), expiresAtWallMs: reader.millis() }
 }
 
+/** Writes a value that cannot be null. The bytes differ from those of `writeVersionedValue`. */
 export function writeNonNullVersionedValue(
   to: FieldWriter,
   { value, version, expiresAtWallMs }: VersionedValue,
@@ -120,6 +121,7 @@ function writeCompare(to: FieldWriter, compare: KeyCondition): void {
 
 function readCompare(reader: FieldReader): KeyCondition {
   const key = reader.key()
+  // Unlike a put or a delete, a compare must have a condition.
   return { key, condition: readConditionOrNull(reader) ?? throwUnknownKind('condition', CONDITION.none) }
 }
 

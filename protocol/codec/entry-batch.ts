@@ -66,7 +66,7 @@ export interface BatchVisitor {
 /**
  * The columns of an entry's row in a block's index:
  * - `end`: the offset at which the entry ends.
- * - `size`: the sum of `entryBytes` over the block, up to and including this entry.
+ * - `size`: the sum of `entryBytes` (estimated memory) over the block, up to and including this entry.
  * - `items`: the same sum for list items, whose number in one payload is limited.
  * - `writesAt`: the offset of the entry's list of writes.
  * - `flags`: the bits `PLAIN` and `CONTINUES_RUN`.
@@ -149,6 +149,7 @@ class EntryBlock {
         source.get(i, COLUMN.size) + sizeDelta,
         source.get(i, COLUMN.items) + itemsDelta,
         source.get(i, COLUMN.writesAt) + offsetDelta,
+        // The first copied entry follows another entry than before, so it begins a new run.
         source.get(i, COLUMN.flags) & (i === from ? PLAIN : PLAIN | CONTINUES_RUN),
       )
   }
@@ -237,7 +238,7 @@ export class EntryBatch implements Iterable<Entry> {
     return this.#block.reader.payload.subarray(from, from + this.#sum(COLUMN.end, this.length))
   }
 
-  /** The sum of the `entryBytes` of the entries. */
+  /** The estimated memory of the entries (`entryBytes`). It is not the length of `bytes`. */
   get size(): number {
     return this.#sum(COLUMN.size, this.length)
   }
@@ -275,6 +276,7 @@ export class EntryBatch implements Iterable<Entry> {
   // The seq that is passed to `positionAt`, `headerAt` or `entryAt` must be in the batch.
 
   positionAt(seq: Seq): LogPosition {
+    // The epoch is the first field of an entry.
     return { epoch: asEpoch(this.#block.seek(seq - this.#block.firstSeq).count()), seq }
   }
 
@@ -389,6 +391,7 @@ export class EntryPacker {
   readonly #writer = new FieldWriter()
   #openBlock: EntryBlock | null = null
 
+  /** Encodes an entry into the packer's buffers, and returns it as a batch of one. */
   encode(entry: Entry): EntryBatch {
     const to = this.#writer
     to.begin()
@@ -400,6 +403,7 @@ export class EntryPacker {
     return new EntryBatch(block, length)
   }
 
+  /** Returns the same entries in the packer's buffers, without decoding them. */
   copy(entries: EntryBatch): EntryBatch {
     const { bytes } = entries
     let block: EntryBlock

@@ -13,7 +13,7 @@ import {
   type SessionId,
 } from '../ids.ts'
 import { readWriteResult, writeWriteResult } from './command-fields.ts'
-import { CodecError, type FieldReader, throwUnknownKind, UndecodableMessageError } from './field-reader.ts'
+import { CodecError, type FieldReader, UndecodableMessageError } from './field-reader.ts'
 import type { FieldWriter } from './field-writer.ts'
 
 /**
@@ -30,6 +30,7 @@ const FLAGS = {
   hasSessionOwner: 8,
   /** The entry has the fields `shift` and `copied`, which only a move of keys between chains sets. */
   hasMoveFields: 16,
+  /** The entry has keyspace events (`Entry.events`). */
   hasEvents: 32,
 } as const
 const ALL_FLAGS = 0b11_1111
@@ -133,7 +134,7 @@ function writeOptionalFields(to: FieldWriter, { sessions, shift = 0, copied, eve
 function readOptionalFields(reader: FieldReader): OptionalFields {
   const flags = reader.byte()
   if (flags === 0) return NO_OPTIONAL_FIELDS
-  if (flags > ALL_FLAGS) return throwUnknownKind('session change', flags)
+  if (flags > ALL_FLAGS) throw new CodecError(`an entry has the unknown flags ${flags}`)
   const sessions: SessionTableChange | null =
     (flags & FLAGS.changesSessions) === 0
       ? null

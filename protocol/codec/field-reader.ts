@@ -38,7 +38,7 @@ export function throwUnknownKind(what: string, kind: number): never {
   throw new CodecError(`unknown ${what} kind ${kind}`)
 }
 
-/** Keys and names below this length have a fast path (`codesByLength`, `lastNames`). */
+/** Keys up to this length, and shorter names, have a fast path (`codesByLength`, `lastNames`). */
 const SHORT_BYTES = 64
 /** The most characters that are passed to one call of `String.fromCharCode`. */
 const CHARS_PER_CALL_MAX = 4096
@@ -163,7 +163,7 @@ export class FieldReader {
     return negative && magnitude !== 0 ? -magnitude : magnitude
   }
 
-  /** Reads a time. It is not negative, and may have a fraction. */
+  /** Reads a time: a flag that is false for 0, and otherwise a 64-bit float that is not negative. */
   millis(): Millis {
     if (!this.flag()) return asMillis(0)
     const at = this.#advance(8)
@@ -233,6 +233,7 @@ export class FieldReader {
     return this.#readValue(this.count())
   }
 
+  /** Reads a value that may be null. The count before it is 0 for null, and otherwise the length plus one. */
   bytesOrNull(): Uint8Array | null {
     const length = this.count() - 1
     return length < 0 ? null : this.#readValue(length)
@@ -289,6 +290,7 @@ export class FieldReader {
     if (!this.done) this.#throwExpected('the end')
   }
 
+  /** Moves the read position forward, and returns its old value. */
   #advance(bytes: number): number {
     const at = this.#at
     if (bytes > this.payload.length - at) return this.#throwExpected(`${bytes} bytes`)

@@ -22,7 +22,9 @@ const NO_MEMORY = new Uint8Array(0)
 export class FieldWriter {
   #memory = NO_MEMORY
   #view = new DataView(NO_MEMORY.buffer)
+  /** The offset in `#memory` at which the current payload begins. */
   #start = 0
+  /** The offset in `#memory` of the next byte to write. */
   #at = 0
   /**
    * Total number of items in all lists written since `begin`. The sender tracks it because the receiver

@@ -102,6 +102,8 @@ const KIND = {
 /**
  * Encodes the messages for one server that one iteration of the event loop has produced. They are split into
  * several payloads if one would exceed the receiver's limits.
+ *
+ * @param cluster - the id of the sender's cluster, or '' if the sender does not know it yet.
  */
 export const encodePeerPayloads = (items: readonly PeerMessageWithChainId[], cluster = ''): Uint8Array[] =>
   encodePayloads(PAYLOAD_KIND.chain, items, PEER_MESSAGES_PER_PAYLOAD_MAX, writePeerMessage, cluster)
@@ -129,7 +131,7 @@ function writePeerMessage(to: FieldWriter, { chain, message }: PeerMessageWithCh
   writeChainMessage(to, message)
 }
 
-/** @throws {CodecError} the payload was not made by `encodePeerBatch`. */
+/** @throws {CodecError} the payload is malformed, or does not hold messages between servers. */
 export function decodePeerBatch(payload: Uint8Array): PeerMessageWithChainId[] {
   const reader = new FieldReader(payload)
   if (readPayloadKind(reader) !== PAYLOAD_KIND.chain) throw new CodecError('not messages of a chain')
@@ -312,6 +314,7 @@ function writeAck(to: FieldWriter, message: ChainMessage & { type: 'ack' }): voi
   to.list(message.space ?? NO_SPACE_LIMITS, writeSpaceLimit)
 }
 
+/** The `echo` of an ack whose sender has received no `append` yet. */
 const NO_ECHO = asMillis(-1)
 const NO_SPACE_LIMITS: readonly MemberSpaceLimit[] = []
 
@@ -429,6 +432,7 @@ const PROBE_REPLY_CLOCK: AddedMessageField<WallClockReading> = {
   read: (reader) => ({ wallMs: reader.millis(), trustedMs: reader.millis() }),
 }
 
+/** Encodes `isResponsive`. The field has no content, because its presence means true. */
 const WORK_SIGN_RESPONSIVE: AddedMessageField<true> = {
   tag: 0,
   isRequired: false,
@@ -685,6 +689,7 @@ function readSnapshotPage(reader: FieldReader, epoch: Epoch): ChainMessage {
   }
 }
 
+/** The fields of `slots-request` and `slots-page` that say how far the copy of the slots has got. */
 type CopyProgress = Pick<ChainMessage & { type: 'slots-request' }, 'upTo' | 'after' | 'hasAll'>
 
 function writeCopyProgress(to: FieldWriter, { upTo, after, hasAll }: CopyProgress): void {
@@ -715,7 +720,7 @@ function writeStoredItem(to: FieldWriter, item: { readonly key: Key } & Versione
   writeNonNullVersionedValue(to, item)
 }
 
-/** Does not copy the value out of the payload, because the store writes all values of a page together. */
+/** Reads a key and its value. The value is not copied, because the store writes a page's values together. */
 function readStoredItem(reader: FieldReader): { readonly key: Key } & VersionedValue {
   const key = reader.key()
   const length = reader.count()

@@ -91,8 +91,8 @@ export const ZK_OPERATIONS = {
 } as const satisfies Record<string, OpRow>
 
 export type OpName = keyof typeof ZK_OPERATIONS
-// The request and response types of operation `N`. For several operations, each is a union that a `switch`
-// can narrow.
+// The request and response types of operation `N`. If `N` names several operations, the type is a union
+// that a `switch` can narrow.
 export type ZkRequestOfOp<N extends OpName> = N extends OpName
   ? { readonly type: N } & RecordOfLayout<(typeof ZK_OPERATIONS)[N]['request']>
   : never

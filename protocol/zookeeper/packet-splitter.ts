@@ -19,7 +19,7 @@ export const PACKET_LENGTH_BYTES = 4
 export class PacketSplitter {
   readonly #packetBytesMax: number
   #buffer = new Uint8Array(0)
-  #length = 0
+  #bufferedBytes = 0
 
   constructor(packetBytesMax = DEFAULT_PACKET_BYTES_MAX) {
     this.#packetBytesMax = packetBytesMax
@@ -33,7 +33,7 @@ export class PacketSplitter {
   /** Discards the incomplete packet. The splitter must not be used afterwards. */
   forget(): void {
     this.#buffer = new Uint8Array(0)
-    this.#length = 0
+    this.#bufferedBytes = 0
   }
 
   /**
@@ -44,20 +44,20 @@ export class PacketSplitter {
    */
   push(chunk: Uint8Array): Uint8Array[] {
     const packets: Uint8Array[] = []
-    if (this.#length === 0) {
+    if (this.#bufferedBytes === 0) {
       // Fast path: most chunks consist of whole packets, so cut the packets straight from the chunk without
       // buffering it.
       const taken = this.#cut(chunk, chunk.length, packets)
       if (taken < chunk.length) this.#append(chunk.subarray(taken))
     } else {
       this.#append(chunk)
-      this.#drop(this.#cut(this.#buffer, this.#length, packets))
+      this.#drop(this.#cut(this.#buffer, this.#bufferedBytes, packets))
     }
     return packets
   }
 
   /**
-   * Appends the complete packets in `bytes` to `packets`.
+   * Appends the complete packets in the first `end` bytes of `bytes` to `packets`.
    * @returns the number of bytes consumed.
    */
   #cut(bytes: Uint8Array, end: number, packets: Uint8Array[]): number {
@@ -77,21 +77,21 @@ export class PacketSplitter {
   // Buffers a chunk. The buffer grows by doubling, so that the work stays linear even if a packet arrives
   // byte by byte.
   #append(chunk: Uint8Array): void {
-    const needed = this.#length + chunk.length
+    const needed = this.#bufferedBytes + chunk.length
     if (needed > this.#buffer.length) {
       const grown = new Uint8Array(Math.max(needed, this.#buffer.length * 2))
-      grown.set(this.#buffer.subarray(0, this.#length))
+      grown.set(this.#buffer.subarray(0, this.#bufferedBytes))
       this.#buffer = grown
     }
-    this.#buffer.set(chunk, this.#length)
-    this.#length = needed
+    this.#buffer.set(chunk, this.#bufferedBytes)
+    this.#bufferedBytes = needed
   }
 
   #drop(bytes: number): void {
     if (bytes === 0) return
-    this.#length -= bytes
+    this.#bufferedBytes -= bytes
     // An idle connection keeps no buffer.
-    if (this.#length === 0) this.#buffer = new Uint8Array(0)
-    else this.#buffer.copyWithin(0, bytes, bytes + this.#length)
+    if (this.#bufferedBytes === 0) this.#buffer = new Uint8Array(0)
+    else this.#buffer.copyWithin(0, bytes, bytes + this.#bufferedBytes)
   }
 }

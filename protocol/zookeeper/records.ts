@@ -119,6 +119,10 @@ export const CHILDREN2_RESPONSE = defineRecordLayout('Children2Response', [
   ['children', vectorOf('ustring')],
   ['stat', ZNODE_STAT_RECORD],
 ])
+/**
+ * The request with which a client registers its watches again after it has reconnected. Each list has the
+ * paths of one kind of watch. The server reports the changes that the client has missed since `relativeZxid`.
+ */
 export const SET_WATCHES_REQUEST = defineRecordLayout('SetWatchesRequest', [
   ['relativeZxid', 'long'],
   ['data', vectorOf('ustring')],
@@ -126,8 +130,8 @@ export const SET_WATCHES_REQUEST = defineRecordLayout('SetWatchesRequest', [
   ['child', vectorOf('ustring')],
 ])
 /**
- * The request with which a client registers its watches again after it has reconnected. The last two lists
- * are persistent watches. For those, the server does not send the events that the client has missed.
+ * Extends `SET_WATCHES_REQUEST` by two lists of persistent watches. For those, the server does not send the
+ * events that the client has missed.
  */
 export const SET_WATCHES2_REQUEST = defineRecordLayout('SetWatches2Request', [
   ['relativeZxid', 'long'],

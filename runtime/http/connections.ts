@@ -7,6 +7,7 @@ import { networkOfAddress } from '../../transport/per-address-limiter.ts'
 interface Connection {
   readonly socket: Socket
   readonly remote: string
+  /** The client's IPv4 address or IPv6 subnet. */
   readonly network: string
   /** The requests without an answer. */
   readonly unanswered: Set<IncomingMessage>
@@ -64,6 +65,7 @@ export class HttpConnectionLimiter {
     return true
   }
 
+  /** Closes a connection if the listener or this network is at its limit. Returns whether there is room. */
   #makeRoom({ network }: Connection): boolean {
     if (this.#open.size < this.#networkMax) return true
     const counted = [...this.#open.values()].filter(
@@ -112,8 +114,9 @@ export class HttpConnectionLimiter {
 }
 
 /**
- * Chooses an idle connection, or else an unauthenticated one. An idle connection that has never sent a
- * request is probably new, with its first request in flight. So it is chosen last, unless most are like that.
+ * Chooses an idle connection, or else an unauthenticated one. An unused connection, which has never sent a
+ * request, is probably new and has its first request in flight. So other idle connections are chosen before
+ * it, unless most candidates are unused.
  */
 function chooseConnectionToClose(candidates: readonly Connection[]): Connection | undefined {
   const idle = candidates.filter((connection) => !awaitsAnswer(connection))

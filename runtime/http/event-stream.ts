@@ -29,7 +29,10 @@ const statusOfFailedStream = new WeakMap<ServerResponse, number>()
 export const effectiveStatus = (response: ServerResponse): number =>
   statusOfFailedStream.get(response) ?? response.statusCode
 
-/** @param id - the event id at which the caller resumes. If it is empty, the event gets no id. */
+/**
+ * Ends a stream with the event `failure`, and remembers the error's status for `effectiveStatus`.
+ * @param id - the event id at which the caller resumes. If it is empty, the event gets no id.
+ */
 export function endWithFailureEvent(response: ServerResponse, error: StoreError, id = ''): void {
   statusOfFailedStream.set(response, httpStatusOfError(error))
   const idLine = id === '' ? '' : `id: ${id}\n`

@@ -21,7 +21,7 @@ const REQUEST_TIMEOUT_MS = 10_000
 /** A connection without traffic for this long is closed. */
 const IDLE_TIMEOUT_MS = 60_000
 const CONNECTIONS_MAX = 256
-/** A port that serves keys keeps this many connections open. In a burst, it accepts twice as many. */
+/** A port that serves keys keeps this many connections alive. In a burst, it accepts twice as many. */
 const KEPT_CONNECTIONS_MAX = 2048
 /** The URL of a listing may hold two of the longest keys, with three characters for each byte. */
 const HEADER_BYTES_MAX = 32 * 1024
@@ -38,7 +38,8 @@ export const PLAIN_TEXT = { 'content-type': 'text/plain; charset=utf-8' }
 export interface GuardedHttpOptions extends Address {
   /**
    * Maximum number of connections. Beyond it, an idle connection is closed. One address may use half of the
-   * connections, or nine tenths at a port that serves keys. Default: 256, or 4096 at such a port.
+   * connections, or nine tenths at a port that serves keys. Default: 256, or 4096 at such a port, and less
+   * if the process has few file descriptors.
    */
   readonly connectionsMax?: number
   /** Default: null, no TLS. */
@@ -144,8 +145,8 @@ export async function openGuardedHttpServer(
 function createConnectionLimiter({ connectionsMax, servesKeys }: GuardedHttpOptions & PathRules) {
   if (!servesKeys)
     return new HttpConnectionLimiter(connectionsMax ?? unidentifiedConnectionsMax(CONNECTIONS_MAX))
-  // Behind a proxy, all applications have one address.
   const max = connectionsMax ?? 2 * unidentifiedConnectionsMax(KEPT_CONNECTIONS_MAX)
+  // Behind a proxy, all applications have one address, so one address may use most of the connections.
   return new HttpConnectionLimiter(max, { networkShare: MAIN_CONNECTION_SHARE })
 }
 
@@ -162,9 +163,9 @@ function splitUrl(url: string): Pick<RequestTarget, 'path' | 'query'> {
  * 127.0.0.1, and its page may then read our answers (DNS rebinding). A request without the `Host` header is
  * harmless, because browsers always send it.
  */
-function isForeignHost(header: string | undefined, own: string): boolean {
+function isForeignHost(header: string | undefined, boundHost: string): boolean {
   if (header === undefined) return false
   const name = parseHostPort(header.toLowerCase(), 80)?.host ?? ''
   const isLoopback = isIP(name) !== 0 && /^127\.|^::1$/.test(name)
-  return !isLoopback && name !== 'localhost' && name !== own.toLowerCase()
+  return !isLoopback && name !== 'localhost' && name !== boundHost.toLowerCase()
 }

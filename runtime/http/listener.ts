@@ -35,6 +35,7 @@ export interface KeyRoutes {
   ): Promise<void>
 }
 
+/** The additional headers of a response that reports an error. */
 export const HEADERS_OF_ERRORS: Partial<Record<StoreError['code'], Record<string, string>>> = {
   UNAUTHENTICATED: { 'www-authenticate': 'Basic realm="catenary", charset="UTF-8"' },
   OVERLOADED: { 'retry-after': '1' },
@@ -44,7 +45,7 @@ export const HEADERS_OF_ERRORS: Partial<Record<StoreError['code'], Record<string
 export const USERS_NOT_LOADED = 'this server has not loaded the users yet'
 
 interface HttpListenerOptions extends GuardedHttpOptions {
-  /** The content of `/status`. The version of the program is added to it. */
+  /** The content of `/status`. The version of the package is added to it. */
   readonly status: () => object
   /**
    * The answer to `/healthz`: null if the process is healthy, otherwise a problem that will not go away by
@@ -74,7 +75,7 @@ interface HttpListenerOptions extends GuardedHttpOptions {
   readonly posts?: Readonly<Record<string, RouteHandler>> | undefined
   /** Serves `/kv` and `/changes`. Default: there are no such paths. */
   readonly keys?: KeyRoutes | undefined
-  /** Checks logins (HTTP Basic) for all paths except the three checks. Default: no login is needed. */
+  /** Checks logins (HTTP Basic), except for `CHECK_PATHS` and `posts`. Default: no login is needed. */
   readonly logins?: Pick<LoginChecker, 'check' | 'users'> | null
   /** Authenticates clients by their certificates. Default: certificates are ignored. */
   readonly certificates?: CertificateAuthenticator | null
@@ -105,7 +106,8 @@ const CHECK_PATHS = ['/healthz', '/readyz', '/syncedz']
 
 /**
  * Serves the checks `/healthz`, `/readyz` and `/syncedz` (200 `ok`, or 503 and the reason), `/metrics` (for
- * Prometheus) and `/status` (JSON). The last two need a login if `logins` or `certificates` is set.
+ * Prometheus) and `/status` (JSON). The last two need a login if `logins` or `certificates` is set. It also
+ * serves the paths of `routes`, `posts` and `keys`.
  * @throws as `listen` does, for example `EADDRINUSE`.
  */
 export function openHttpListener(options: HttpListenerOptions): Promise<HttpListener> {

@@ -28,7 +28,7 @@ export type MetricSample = readonly [{ readonly [Name in (typeof LABELS)[number]
 /** Reads a metric's values: samples with labels, a single number, or null if it has no value. */
 type ReadSamples<View> = (view: View) => number | null | readonly MetricSample[]
 
-/** The definition of one metric, and how to read it from a `View`. */
+/** The definition of one metric, and how to read it from a `View`, the data that a process reports. */
 export type MetricFamily<View> =
   | {
       readonly type: 'counter' | 'gauge'
@@ -41,6 +41,7 @@ export type MetricFamily<View> =
       /** By Prometheus's convention, the name must end in `_seconds`. */
       readonly name: string
       readonly help: string
+      /** Reads one histogram of latencies for each set of labels. */
       readonly times: (view: View) => readonly (readonly [Labels, CumulativeLatencyHistogram])[]
     }
 
@@ -141,9 +142,10 @@ export class PrometheusMetricsPage<View> {
     for (const family of this.#families) {
       if (family.type === 'histogram') {
         const collected = this.#histograms.get(family.name)
-        if (collected !== undefined) collected.samples = family.times(view)
+        if (collected !== undefined) collected.times = family.times(view)
       } else {
         const metric = this.#countersAndGauges.get(family.name)
+        // A counter has no `set`, so reset the metric and then add its value.
         metric?.reset()
         const samples = family.samples(view)
         if (typeof samples === 'number') metric?.inc(samples)
@@ -156,10 +158,10 @@ export class PrometheusMetricsPage<View> {
 
 /**
  * A Prometheus histogram that does not count observations itself. It prints the counts of our own latency
- * histograms, which are put into `samples`.
+ * histograms, which are put into `times`.
  */
 class CollectedHistogram extends Histogram {
-  samples: readonly (readonly [Labels, CumulativeLatencyHistogram])[] = []
+  times: readonly (readonly [Labels, CumulativeLatencyHistogram])[] = []
   readonly #name: string
   readonly #help: string
 
@@ -170,11 +172,11 @@ class CollectedHistogram extends Histogram {
   }
 
   override async get(): ReturnType<Histogram['get']> {
-    const values = this.samples.flatMap(([labels, times]) => this.#valuesOf(labels, times))
+    const values = this.times.flatMap(([labels, times]) => this.#valuesOf(labels, times))
     return {
       name: this.#name,
       help: this.#help,
-      type: 'histogram' as never,
+      type: 'histogram' as never, // the library declares an enum here, but uses strings
       aggregator: 'sum',
       collect: () => {},
       values,

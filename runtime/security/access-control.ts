@@ -41,6 +41,7 @@ export interface AccessControl {
    * needed.
    */
   readonly certificates: CertificateAuthenticator | null
+  /** The users of the cluster. Null if no login is needed. */
   readonly users: ClusterUserCache | null
   /** Issues and checks the tickets of users. Null if the cluster has no secret. */
   readonly tickets: LoginTickets | null
@@ -50,7 +51,7 @@ export interface AccessControl {
 
 /**
  * Chooses the access rules. A secret takes precedence over certificates.
- * @throws if other processes would not accept this process's certificate as that of a cluster member.
+ * @throws if other processes would not accept this process's certificate as that of a process of the cluster.
  */
 export function createAccessControl({
   secret,
@@ -87,7 +88,7 @@ const SESSION_TIMEOUT_MS = 10_000
 
 /**
  * Opens a session that keeps the list of users up to date, for a process that has no other long-lived
- * session. Returns null if the cluster has no users.
+ * session. Returns null if no login is needed.
  */
 export function openUserWatchSession(
   { users }: AccessControl,

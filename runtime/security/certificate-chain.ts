@@ -2,8 +2,8 @@ import { X509Certificate } from 'node:crypto'
 import { PEM_CERTIFICATE } from '../../transport/ca-fingerprint.ts'
 
 /**
- * Returns the certificate that expires first in the chain from a process's own certificate up to its root CA.
- * CAs outside that chain are ignored. If a certificate has two possible issuers, the one that expires later
+ * Returns the certificate that expires first in a certificate chain, from a process's own certificate up to
+ * its root CA. Other CAs are ignored. If a certificate has two possible issuers, the one that expires later
  * is used. So a renewal may leave the old CA in the file.
  *
  * @param pem - the process's certificate first, and then its intermediates and the CAs in any order.

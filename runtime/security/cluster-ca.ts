@@ -60,7 +60,7 @@ export class ClusterCa {
           ])
   }
 
-  /** Makes a new key, and a certificate for these names and addresses. `cert` ends with that of the CA. */
+  /** Makes a new key, and a certificate for these names and addresses. In `cert`, the CA's own follows it. */
   issue(...hosts: readonly string[]): TlsOptions {
     const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
     const names = hosts.map(

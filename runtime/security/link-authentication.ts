@@ -21,7 +21,7 @@ export interface LinkAuthentication {
   readonly authenticator: ScramAuthenticatorOptions
 }
 
-const KEY_BYTES = 32
+const SCRAM_KEY_BYTES = 32
 const MEMBER_SALT = new TextEncoder().encode('catenary member')
 
 /** The login of a process of the cluster, or of a tool of its operator. */
@@ -33,6 +33,7 @@ export const clusterMemberCredentials = ({ linkKey }: Pick<LinkSecret, 'linkKey'
 /**
  * Builds one process's credentials and its check of incoming connections.
  * @param users - users that may also connect, or null for none.
+ * @param onLogin - called with the outcome of each incoming login, for the metrics.
  * @example
  * const transport = await openTcpServerTransport({ self: 'n1', ...createLinkAuthentication(secret, users), ... })
  */
@@ -46,7 +47,7 @@ export function createLinkAuthentication(
   // cannot be guessed, so a fixed salt and few iterations are enough.
   const salt = MEMBER_SALT
   const iterations = PBKDF2_ITERATIONS_MIN
-  const salted = pbkdf2Sync(credentials.password, salt, iterations, KEY_BYTES, 'sha256')
+  const salted = pbkdf2Sync(credentials.password, salt, iterations, SCRAM_KEY_BYTES, 'sha256')
   const member = {
     ...createScramPasswordRecord(NODE_SCRAM_CRYPTO, { salted, salt, iterations }),
     principal: CLUSTER_MEMBER_PRINCIPAL,
@@ -54,7 +55,7 @@ export function createLinkAuthentication(
   const directory: UserDirectory = {
     find: (name) => (name === CLUSTER_MEMBER_PRINCIPAL.name ? member : (users?.find(name) ?? null)),
     isComplete: () => users?.isComplete?.() ?? true,
-    onChange: (listener) => users?.onChange?.(listener) ?? (() => {}),
+    onChange: (callback) => users?.onChange?.(callback) ?? (() => {}),
   }
   return {
     credentials,

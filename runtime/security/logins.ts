@@ -5,8 +5,8 @@
  * first, so that password guessing cannot lock users out. A user who does not share an address with an
  * attacker waits for at most one check per other address.
  *
- * Each network has a few slots for pending logins, and a wrong password occupies one until it is refused.
- * While all slots are taken, a guessable password is not even compared with the remembered correct ones.
+ * Each network has a few login slots for pending logins, and a wrong password occupies one until it is
+ * refused. While all are taken, a guessable password is not even compared with the remembered correct ones.
  * Otherwise an attacker could guess without a limit, and recognise the right guess by its quick answer.
  */
 
@@ -40,7 +40,10 @@ const PENDING_PER_NETWORK_MAX = 16
 const FAILED_NETWORKS_MAX = 10_000
 /** A user name is cut to this length in the log. */
 const QUOTED_NAME_LENGTH_MAX = 64
+/** A longer password is refused, after the usual time for a check. */
 const PASSWORD_LENGTH_MAX = 1024
+/** The rate limit for warnings that a client can cause without waiting for a check of its own. */
+const WARNINGS_PER_SECOND = 1
 const REFUSED_WARNING = 'login refused: wrong user name or password'
 const UNCHECKED_WARNING = 'login not checked: too many logins from this address are pending'
 
@@ -76,7 +79,7 @@ interface LoginCheckerOptions {
   readonly hasher?: PasswordHasher
 }
 
-/** A login that has a slot of its network. */
+/** A login that has a login slot of its network. */
 interface PendingLogin {
   readonly attempt: LoginAttempt
   readonly fingerprint: Buffer
@@ -99,10 +102,10 @@ export class LoginChecker {
   readonly #memberFingerprint: Buffer
   readonly #hasher: PasswordHasher
   /**
-   * The taken slots of each quota. Attempts with the same fingerprint share a slot. The inner map counts the
-   * unanswered attempts of each fingerprint.
+   * The taken login slots of each quota. Attempts with the same fingerprint share one. The inner map counts
+   * the unanswered attempts of each fingerprint.
    */
-  readonly #slots = new Map<string, Map<string, number>>()
+  readonly #loginSlots = new Map<string, Map<string, number>>()
   /** Failed logins since the last successful one, by network. */
   readonly #failureCounts = new Map<string, number>()
   readonly #logRepeated: (remote: string, reason: string) => void
@@ -112,8 +115,8 @@ export class LoginChecker {
     this.#options = options
     this.#hasher = options.hasher ?? new PasswordHasher()
     this.#memberFingerprint = this.#fingerprint(CLUSTER_MEMBER_PRINCIPAL.name, options.memberPassword)
-    this.#logRepeated = createClosedConnectionLogger(options.logger, REFUSED_WARNING, 1)
-    this.#logUnchecked = createClosedConnectionLogger(options.logger, UNCHECKED_WARNING, 1)
+    this.#logRepeated = createClosedConnectionLogger(options.logger, REFUSED_WARNING, WARNINGS_PER_SECOND)
+    this.#logUnchecked = createClosedConnectionLogger(options.logger, UNCHECKED_WARNING, WARNINGS_PER_SECOND)
   }
 
   get users(): UserDirectory {
@@ -132,7 +135,7 @@ export class LoginChecker {
     const { users, tickets } = this.#options
     const fingerprint = this.#fingerprint(name, password)
     const network = networkOfAddress(remote)
-    const hasFreeSlot = (this.#slots.get(network)?.size ?? 0) < PENDING_PER_NETWORK_MAX
+    const hasFreeSlot = (this.#loginSlots.get(network)?.size ?? 0) < PENDING_PER_NETWORK_MAX
     // Beyond the limit, only a password that cannot be guessed is compared with the remembered ones.
     const mayCompare = hasFreeSlot || hasGeneratedForm(password) || name === CLUSTER_MEMBER_PRINCIPAL.name
     const known = mayCompare ? this.#findByFingerprint(name, fingerprint) : null
@@ -141,7 +144,7 @@ export class LoginChecker {
     const holder = attempt.listener === 'http' ? tickets?.holderOf({ user: name, password }) : null
     if (holder) return holder
     const quotaKey = hasGeneratedForm(password) ? `${network} generated` : network
-    const slots = this.#slots.get(quotaKey) ?? new Map<string, number>()
+    const slots = this.#loginSlots.get(quotaKey) ?? new Map<string, number>()
     const isOverLimit = slots.size >= PENDING_PER_NETWORK_MAX
     const isRepeat = mayCompare && slots.has(fingerprint.toString('base64'))
     if (isOverLimit && !isRepeat) {
@@ -155,15 +158,15 @@ export class LoginChecker {
 
   /** Verifies a login, and holds one of the slots of `quotaKey` until it is answered. */
   async #verifyInSlot(quotaKey: string, login: PendingLogin): Promise<LoginResult> {
-    const slots = this.#slots.get(quotaKey) ?? new Map<string, number>()
+    const slots = this.#loginSlots.get(quotaKey) ?? new Map<string, number>()
     const slot = login.fingerprint.toString('base64')
     slots.set(slot, (slots.get(slot) ?? 0) + 1)
-    this.#slots.set(quotaKey, slots)
+    this.#loginSlots.set(quotaKey, slots)
     const result = await this.#verify(login)
     const unanswered = (slots.get(slot) ?? 1) - 1
     if (unanswered > 0) slots.set(slot, unanswered)
     else slots.delete(slot)
-    if (slots.size === 0) this.#slots.delete(quotaKey)
+    if (slots.size === 0) this.#loginSlots.delete(quotaKey)
     return result
   }
 
@@ -211,6 +214,7 @@ export class LoginChecker {
     if (hash === null) return 'busy'
     const principal = listPasswords(found).find((record) => isSamePassword(record, hash))?.principal
     if (principal === undefined || password.length > PASSWORD_LENGTH_MAX) return 'refused'
+    // The user's passwords may have changed while the hash was computed.
     const isStillValid = listPasswords(users.find(name)).some((valid) => valid.principal === principal)
     return isStillValid ? principal : 'refused'
   }

@@ -2,9 +2,10 @@
  * A ticket lets a user who has logged in at a data server use the coordinators and the http listeners. Those
  * take a login in plain text, so the client sends them the ticket instead of the password.
  *
- * A ticket is a keyed hash of the user's name, and of the salt and id of the password. So every process with
- * the secret can check it, and it reveals neither secret nor password. It has no rights of its own: it gives
- * the user's current grants. It becomes invalid when the user is removed or that password stops being valid.
+ * A ticket is a keyed hash of the user's name, the password's salt (`generation`) and `passwordId`. So every
+ * process with the secret can check it, and it reveals neither secret nor password. It has no rights of its
+ * own: it gives the user's current grants. It becomes invalid when the user is removed or that password stops
+ * being valid.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import { isAdmin, type Principal } from '../../protocol/access.ts'

@@ -93,7 +93,8 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
   #pem: TlsOptions
 
   /**
-   * Loads the operator's files, or calls `source` to issue a certificate. `reload` repeats that.
+   * Loads the operator's files, or calls `source` to issue a certificate. `reload` repeats that. Until
+   * `close`, a timer renews an issued certificate, or warns before the operator's expires.
    * @throws if a file cannot be read, the key belongs to another certificate, or a certificate has expired.
    * The message says what to do.
    */
@@ -140,6 +141,7 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
     this.#pem = this.#load()
   }
 
+  /** Renews the certificate after a day, or if the wall clock has been set back by more than a day. */
   #renewIfDue(): void {
     if (Math.abs(Date.now() - this.#loadedAtMs) > DAY_MS) this.reload()
   }

@@ -20,8 +20,8 @@ import {
 
 export interface StoredPassword extends ScramPasswordRecord {
   /**
-   * A random id, which only a password from `user passwd --keep-old` has. Such a password reuses the salt of
-   * the previous one, so the id tells their tickets apart.
+   * A random id, which only a *rotated* password has: one that `user passwd --keep-old` has set. It reuses the
+   * salt of the previous one, so the id tells their tickets apart.
    */
   readonly id?: string | undefined
 }

@@ -65,7 +65,7 @@ export class ClusterUserCache implements UserDirectory {
   /** Whether the list of user names has been read in the current session. */
   #hasNames = false
   #hasLoaded = false
-  readonly #listeners = new Set<(principal: Principal, change: UserChange) => void>()
+  readonly #changeCallbacks = new Set<(principal: Principal, change: UserChange) => void>()
   #stopNamesWatch: Stop = () => {}
 
   constructor(logger: Logger) {
@@ -96,9 +96,9 @@ export class ClusterUserCache implements UserDirectory {
   }
 
   /** Calls back when the grants of a user may have changed, and when a user has lost access. */
-  onChange(listener: (principal: Principal, change: UserChange) => void): Stop {
-    this.#listeners.add(listener)
-    return () => this.#listeners.delete(listener)
+  onChange(callback: (principal: Principal, change: UserChange) => void): Stop {
+    this.#changeCallbacks.add(callback)
+    return () => this.#changeCallbacks.delete(callback)
   }
 
   /**
@@ -165,7 +165,7 @@ export class ClusterUserCache implements UserDirectory {
     })
     this.#users.set(name, principals)
     for (const principal of known) {
-      if (principals.includes(principal)) this.#notifyListeners(principal, 'grants')
+      if (principals.includes(principal)) this.#notifyChange(principal, 'grants')
       else this.#revoke(principal)
     }
   }
@@ -179,10 +179,10 @@ export class ClusterUserCache implements UserDirectory {
   #revoke(principal: UserPrincipal): void {
     principal.grants = []
     principal.usesOldPassword = false
-    this.#notifyListeners(principal, 'gone')
+    this.#notifyChange(principal, 'gone')
   }
 
-  #notifyListeners(principal: UserPrincipal, change: UserChange): void {
-    for (const listener of [...this.#listeners]) listener(principal, change)
+  #notifyChange(principal: UserPrincipal, change: UserChange): void {
+    for (const callback of [...this.#changeCallbacks]) callback(principal, change)
   }
 }

@@ -19,6 +19,7 @@ import type { DataServerEnvironment } from './environment.ts'
 interface RedisListener extends Address {
   /** The second Redis port, or 0 if there is none. */
   readonly replicaPort: number
+  /** Whether the listener answers for all chains. */
   readonly isProxy: boolean
 }
 
@@ -61,7 +62,7 @@ export class ClusterView {
   }
 
   /**
-   * Keeps the newest configuration of each chain.
+   * Keeps the newest configuration of each chain, and runs the callbacks that wait for a newer one.
    * @returns whether `config` is newer than the known one.
    */
   learnConfig(config: ChainConfig): boolean {
@@ -151,6 +152,7 @@ export class ClusterView {
   /**
    * The addresses for clients. A former server is omitted once a registered one has its address, for example
    * after a machine was replaced. Otherwise all clients would keep dialling it, and reach the wrong server.
+   * Members of a chain are never omitted. Port 0 means that the transport needs no address.
    */
   get #currentAddresses(): [ServerId, ServerAddressAndLocation][] {
     const all = [...this.#addresses]

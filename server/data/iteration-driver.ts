@@ -29,7 +29,7 @@ import type { SpaceMonitor } from './space/space-monitor.ts'
 const IDLE_TICKS = 8
 /**
  * A resting server's timer runs this many times slower than usual. The factor must stay small enough that a
- * heartbeat is still sent within `4 * retryMs`.
+ * heartbeat is still sent within `4 * retryMs`, the least `stallMs` that the limits of a chain allow.
  */
 const RESTING_FACTOR = 4
 
@@ -164,7 +164,7 @@ export class ServerIterationDriver {
 
   readonly #onTick = (): void => {
     const { options, log, replicas, lifecycle, health, scrubs } = this.#server
-    const stepMs = this.#tickMs
+    const stepMs = this.#tickMs // the interval that has just passed; this tick may change `#tickMs`
     log.writeHints()
     for (const { store } of replicas.values()) store.catchUp()
     lifecycle.confirmDurable() // catches up if a slow store has delayed a confirmation
@@ -186,6 +186,7 @@ export class ServerIterationDriver {
     return this.#idleTicks >= IDLE_TICKS
   }
 
+  /** Ends the rest, if the server rests, and begins to count idle ticks anew. */
   #wake(): void {
     if (this.#tickMs !== this.#usualTickMs) this.#tickEvery(this.#usualTickMs)
     this.#idleTicks = 0

@@ -73,9 +73,9 @@ export class ClientWorkScheduler {
   readonly #environment: SchedulerEnvironment
   /**
    * The queues that have work to do. `#sparse` has those with priority, which were idle and whose last run
-   * was short. `#waiting` has the others. In both lists, the last element runs next.
+   * was short. `#normal` has the others. In both lists, the last element runs next.
    */
-  readonly #waiting: Queue[] = []
+  readonly #normal: Queue[] = []
   readonly #sparse: Queue[] = []
   /** How much time the sparse queues may still use before the other queues run. */
   #sparseMs = BUDGET_MS
@@ -130,9 +130,9 @@ export class ClientWorkScheduler {
    */
   runWaiting(): void {
     while (this.#hasWaiting) {
-      if (this.#waiting.length === 0) this.#sparseMs = BUDGET_MS
+      if (this.#normal.length === 0) this.#sparseMs = BUDGET_MS
       const isSparse = this.#sparse.length > 0 && this.#sparseMs > 0
-      const list = isSparse ? this.#sparse : this.#waiting
+      const list = isSparse ? this.#sparse : this.#normal
       const next = list.at(-1) as Queue
       const nowMs = this.#nowMs()
       if (!this.#hasTimeFor(next, nowMs)) return
@@ -150,7 +150,7 @@ export class ClientWorkScheduler {
   }
 
   get #hasWaiting(): boolean {
-    return this.#waiting.length > 0 || this.#sparse.length > 0
+    return this.#normal.length > 0 || this.#sparse.length > 0
   }
 
   #nowMs(): number {
@@ -193,17 +193,17 @@ export class ClientWorkScheduler {
     // The sparse queues have used up their share of the time. Move the remaining ones to the normal list.
     // They may turn out to be slow too, and would then delay short requests that arrive later.
     if (isSparse && this.#sparseMs <= 0)
-      for (const other of this.#sparse.splice(0).reverse()) insert(this.#waiting, other)
-    const shareMs = lastRunMs / (this.#waiting.length + 1)
-    if (queue.hasWork) this.#enqueue(queue, this.#waiting)
+      for (const other of this.#sparse.splice(0).reverse()) insert(this.#normal, other)
+    const shareMs = lastRunMs / (this.#normal.length + 1)
+    if (queue.hasWork) this.#enqueue(queue, this.#normal)
     // Advance the virtual time, but not beyond the time that the next waiting queue has used. An idle queue
     // that gets new work starts just below the virtual time, and should run before the busy queues. With a
     // higher virtual time, it would run after them.
-    const nextMs = this.#waiting.at(-1)?.usedMs ?? Number.POSITIVE_INFINITY
+    const nextMs = this.#normal.at(-1)?.usedMs ?? Number.POSITIVE_INFINITY
     if (nextMs > this.#virtualMs) this.#virtualMs = Math.min(nextMs, this.#virtualMs + shareMs)
   }
 
-  #enqueue(queue: Queue, list = queue.isShort ? this.#sparse : this.#waiting): void {
+  #enqueue(queue: Queue, list = queue.isShort ? this.#sparse : this.#normal): void {
     if (queue.isWaiting || queue === this.#current) return
     queue.isWaiting = true
     this.#limitCredit(queue)

@@ -110,6 +110,7 @@ export function recoverDataServer(options: WiredServerOptions, machine: ServerMa
   return server
 }
 
+/** Opens the write-ahead log. The retained log is opened only when the caller has read all `records`. */
 function openServerWal(
   { data, fsync, syncTimes, protocol }: WiredServerOptions,
   { storedChains, logger, watchWriter = (writer) => writer }: ServerMachine,
@@ -117,8 +118,11 @@ function openServerWal(
   { onDamage, ...events }: WalCallbacks,
 ) {
   const loggedChains = new Set<ChainId>()
-  /** Marks all chains as damaged, because a corrupt log does not show which chains have lost records. */
-  const markAllChains = ({ finding }: WalCorruptError): string => {
+  /**
+   * Marks all chains as damaged, because a corrupt log does not show which chains have lost records.
+   * @returns a new folder, in which `openWal` keeps the corrupt log.
+   */
+  const onCorruptLog = ({ finding }: WalCorruptError): string => {
     for (const chain of new Set([...storedChains(), ...loggedChains])) {
       onDamage(chain, finding)
       // Once the log is set aside, only the mark shows the damage. `onDamage` merely logs a failure to store
@@ -133,7 +137,7 @@ function openServerWal(
     ...data.wal,
     fsync,
     ...(syncTimes !== undefined && { syncTimes }),
-    ...(protocol.rebuildsDamagedMembers === true && { onDamage: markAllChains }),
+    ...(protocol.rebuildsDamagedMembers === true && { onDamage: onCorruptLog }),
     onDropped: (segments) => retainedLog.retain(segments),
     ...events,
   })

@@ -103,7 +103,7 @@ function* formatEvents(
 }
 
 function idLine(cluster: string, positions: Positions): string {
-  const pairs = Object.entries(positions).map(([chain, seq]) => `${chain}:${seq}`)
+  const pairs = Object.entries(positions).map(([field, seq]) => `${field}:${seq}`)
   return `id: ${[cluster, ...pairs].join(',')}\n`
 }
 
@@ -116,13 +116,14 @@ function endFailedStream({ response, signal }: KeyCall, error: StoreError): void
 
 const positionLostError = (why: string) => new StoreError('POSITION_LOST', `${why}; ${BEGIN_AGAIN}`)
 
+/** Returns the positions in the id of an event, or null if there is no id, so that the stream begins now. */
 function parseId(id: string, cluster: string): Positions | null {
   if (id === '') return null
   if (id === LOST_ID) throw positionLostError('this stream has missed changes')
   if (!EVENT_ID.test(id)) throw badArgumentError('Last-Event-ID: give the id of an earlier event')
   const [clusterOfId, ...pairs] = id.split(',')
   if (clusterOfId !== cluster) throw positionLostError('this id is from another cluster')
-  return Object.fromEntries(pairs.map((pair) => pair.split(':')).map(([chain, seq]) => [chain, Number(seq)]))
+  return Object.fromEntries(pairs.map((pair) => pair.split(':')).map(([field, seq]) => [field, Number(seq)]))
 }
 
 /**

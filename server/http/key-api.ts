@@ -50,6 +50,7 @@ const STOPPING = 'this server is stopping'
 
 export class KeyApi implements KeyRoutes {
   readonly #options: KeyApiOptions
+  // Each call needs a file descriptor, so a low descriptor limit lowers the next two quotas.
   readonly #requests = new UserQuotas(unidentifiedConnectionsMax(KEY_API_LIMITS.requests))
   readonly #streams = new UserQuotas(unidentifiedConnectionsMax(KEY_API_LIMITS.streams))
   readonly #bytes = new UserQuotas(KEY_API_LIMITS.bytes)
@@ -197,7 +198,8 @@ const notServingError = (why: string) => new StoreError('NOT_SERVING', `${why}; 
 
 function handlersOf(path: string): Handlers {
   if (path === '/changes') return { GET: streamChanges }
-  // A script whose variable for the key is empty asks for `/kv/`. It must not take a listing for a value.
+  // `/kv/` names the empty key, and lists nothing. Otherwise a script that requests `/kv/$KEY` with an empty
+  // variable would mistake the listing for a value.
   if (path === '/kv') return { GET: listKeys, HEAD: listKeys }
   const key = percentDecode(path.slice('/kv/'.length))
   const get = (call: KeyCall) => getKey(call, key)

@@ -1,6 +1,6 @@
 /**
  * `GET /kv`: one page of the keys that begin with a prefix. With `separators`, keys that are equal up to a
- * separator form a *group*, which is listed as one entry, like a folder.
+ * separator form a *group*, which is listed once, like a folder.
  */
 import { isAscii } from 'node:buffer'
 import { badArgumentError, parsePrefixArgument } from '../../client/arguments.ts'
@@ -20,7 +20,7 @@ const PAGE_MS = 500
 /** After this many keys of one group, a new scan that starts after the group is cheaper than reading on. */
 const SKIPPED_KEYS_MAX = 32
 
-interface Listing {
+interface ListingQuery {
   readonly prefix: Buffer
   readonly after: Buffer | undefined
   /** The first of these bytes after the prefix ends the name of a group. */
@@ -29,7 +29,7 @@ interface Listing {
 }
 
 /** A key, or a group of keys if `item` is null. */
-interface Entry {
+interface KeyOrGroup {
   readonly name: Buffer
   readonly item: ScanItem | null
 }
@@ -46,26 +46,26 @@ export async function listKeys(call: KeyCall): Promise<void> {
   const keysOnly = parameters.flag('keysOnly')
   call.demand('read', parsePrefixArgument(listing.prefix))
   const client = await call.client()
-  const entries: Entry[] = []
+  const page: KeyOrGroup[] = []
   const untilMs = performance.now() + PAGE_MS
   let bytes = 0
   let lastName = ''
   let hasMore = false
-  for await (const entry of entriesOf(client, listing, call.signal())) {
-    const isPageFull = entries.length === listing.limit || bytes >= PAGE_BYTES
+  for await (const keyOrGroup of scanKeysAndGroups(client, listing, call.signal())) {
+    const isPageFull = page.length === listing.limit || bytes >= PAGE_BYTES
     hasMore = isPageFull || (bytes > 0 && performance.now() > untilMs)
     if (hasMore) break
-    const size = entry.name.length + (entry.item?.value.length ?? 0)
+    const size = keyOrGroup.name.length + (keyOrGroup.item?.value.length ?? 0)
     call.hold(size)
-    entries.push(entry)
+    page.push(keyOrGroup)
     bytes += size
-    lastName = percentEncode(entry.name)
+    lastName = percentEncode(keyOrGroup.name)
   }
   // The grant may have been revoked during the scan.
   call.demand('read', parsePrefixArgument(listing.prefix))
   const next = hasMore ? nextPageUrl(call.query, lastName) : null
   writeHead(call.response, 200, { 'content-type': 'application/json' })
-  await sendPieces(call, pageToJson(entries, next, keysOnly, call.etags(client)))
+  await sendPieces(call, pageToJson(page, next, keysOnly, call.etags(client)))
   call.response.end()
 }
 
@@ -75,8 +75,12 @@ function nextPageUrl(query: string, after: string): string {
   return `/kv?${[...otherParameters, `after=${after}`].join('&')}`
 }
 
-/** Yields the keys in order, but a whole group as one entry. A new scan skips the rest of a large group. */
-async function* entriesOf(client: Client, listing: Listing, signal: AbortSignal): AsyncGenerator<Entry> {
+/** Yields the keys in order, but each group only once. A new scan skips the rest of a large group. */
+async function* scanKeysAndGroups(
+  client: Client,
+  listing: ListingQuery,
+  signal: AbortSignal,
+): AsyncGenerator<KeyOrGroup> {
   const { prefix, separators, limit } = listing
   const pageSize = separators.length === 0 ? limit + 1 : 2 * SKIPPED_KEYS_MAX
   let group = listing.after === undefined ? null : groupOf(listing.after, listing)
@@ -102,7 +106,7 @@ async function* entriesOf(client: Client, listing: Listing, signal: AbortSignal)
 }
 
 /** Returns the key up to and including the first separator after the prefix, or null if there is none. */
-function groupOf(key: Buffer, { prefix, separators }: Listing): Buffer | null {
+function groupOf(key: Buffer, { prefix, separators }: ListingQuery): Buffer | null {
   if (!prefix.equals(key.subarray(0, prefix.length))) return null
   const end = key.findIndex((byte, i) => i >= prefix.length && separators.includes(byte))
   return end < 0 ? null : key.subarray(0, end + 1)
@@ -113,13 +117,13 @@ const lastKeyOf = (group: Buffer): Buffer =>
   Buffer.concat([group, Buffer.alloc(Math.max(0, KEY_BYTES_MAX - group.length), 0xff)])
 
 function* pageToJson(
-  entries: readonly Entry[],
+  page: readonly KeyOrGroup[],
   next: string | null,
   keysOnly: boolean,
   etags: ETags,
 ): Generator<string> {
   yield '{"items":['
-  for (const [i, { name, item }] of entries.entries()) {
+  for (const [i, { name, item }] of page.entries()) {
     if (i > 0) yield ','
     const value = item?.type === 'string' && !keysOnly ? item.value : null
     yield* jsonWithValue(

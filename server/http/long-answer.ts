@@ -21,7 +21,7 @@ export function* jsonWithValue(fields: object, value: Uint8Array | null): Genera
   yield `${decoder.end()}"}`
 }
 
-/** Resolves when the connection has taken all pieces, or the call was aborted. */
+/** Resolves when the connection has taken all pieces. An abort between two pieces destroys the response. */
 export async function sendPieces({ response, signal }: KeyCall, pieces: Iterable<string>): Promise<void> {
   let text = ''
   const flush = async () => {

@@ -57,7 +57,10 @@ export class QueryParameters<Name extends string> {
 /** The headers that would change what a write means, and that we do not implement. */
 const REFUSED_HEADERS = ['if-unmodified-since', 'content-range', 'content-encoding']
 
-/** @throws {StoreError} `BAD_ARGUMENT`: the store cannot check this condition. */
+/**
+ * Turns `If-Match` or `If-None-Match` into the condition of a write.
+ * @throws {StoreError} `BAD_ARGUMENT`: the store cannot check this condition, or a header is not supported.
+ */
 export function conditionOfWrite({ headers }: IncomingMessage, etags: ETags): ConditionOptions {
   const refused = REFUSED_HEADERS.find((name) => headers[name] !== undefined)
   if (refused !== undefined) throw badArgumentError(`a write cannot have the header ${refused}`)

@@ -19,7 +19,7 @@ export async function getKey(call: KeyCall, key: Buffer): Promise<void> {
   let found: Awaited<ReturnType<Client['get']>> = null
   const mustAskCluster = local === undefined
   if (mustAskCluster) found = await client.get(key).catch(explainWrongType)
-  else if (local !== null) found = new StoredValue(local, true)
+  else if (local !== null) found = new StoredValue(local, true) // true: the value is committed
   call.demand('read', parsedKey) // the grant may have been revoked meanwhile
   if (found === null) return sendJson(response, 404, { found: false })
   if (found.type !== 'string') throw collectionError()

@@ -31,10 +31,17 @@ type JoinReply =
   | JoinRefusal
   | { readonly type: 'not-our-cluster' }
 
-/** The node that the token names could not be reached. It may not have started yet. */
+/** The token's node or its coordinators cannot be reached, or are busy. A retry may work. */
 export class JoinTargetUnreachableError extends Error {}
 
-/** @throws if the cluster refuses the node, or does not prove that it knows the token. */
+/**
+ * Asks to join, and repeats the request while the token's node is busy. Returns the cluster's secret and its
+ * coordinators.
+ *
+ * @param tls - the operator's certificates, or null if this node was given none.
+ * @throws {JoinTargetUnreachableError} the token's node cannot be reached, or stays busy.
+ * @throws if the cluster refuses the node, or does not prove that it knows the token.
+ */
 export async function askToJoinCluster(
   token: JoinToken,
   application: JoinApplication,
@@ -64,12 +71,12 @@ export async function askToJoinCluster(
 }
 
 function checkTlsMatchesToken(token: JoinToken, tls: ProcessTlsCertificates | null): void {
-  const needsFiles = token.usesTls && token.caPin === null
-  if (needsFiles && tls === null)
+  const needsOperatorTls = token.usesTls && token.caFingerprint === null
+  if (needsOperatorTls && tls === null)
     throw new Error(
       'the cluster uses TLS with certificates of its operator: give this node --tls-cert, --tls-key and --tls-ca',
     )
-  if (!needsFiles && tls !== null) {
+  if (!needsOperatorTls && tls !== null) {
     const reason = token.usesTls ? 'makes its own certificates' : 'does not use TLS'
     throw new Error(`the cluster ${reason}: leave out --tls-cert, or restart all its nodes with it`)
   }
@@ -119,10 +126,10 @@ export async function exchangeJoinMessages(
   application: JoinApplication,
   { tls, timeoutMs }: { readonly tls: ProcessTlsCertificates | null; readonly timeoutMs: number },
 ): Promise<JoinReply> {
-  const { address, caPin, servername } = token
+  const { address, caFingerprint, servername } = token
   const request = buildJoinRequest(token, application)
   const operatorTls = () => tls && { ...tls.dial(), ...(servername && { servername }) }
-  const trust = caPin === null ? operatorTls() : { fingerprint: caPin }
+  const trust = caFingerprint === null ? operatorTls() : { fingerprint: caFingerprint }
   const socket = dialSocket(address, trust)
   const timer = setTimeout(() => socket.destroy(new Error(`no answer in ${timeoutMs / 1000} s`)), timeoutMs)
   try {

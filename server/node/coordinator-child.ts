@@ -54,6 +54,7 @@ export class CoordinatorChildProcess {
   #pausePoll: NodeJS.Timeout | undefined
   #restartTimer: NodeJS.Timeout | undefined
   #restartMs = RESTART_MS_MIN
+  /** The child's last report, and when it arrived. Null until the present child has sent one. */
   #report: { readonly unsynced: string | null; readonly atMs: number } | null = null
 
   constructor(directory: NodeDirectory, options: CoordinatorChildProcessOptions) {
@@ -132,8 +133,10 @@ export class CoordinatorChildProcess {
     clearTimeout(killTimer)
   }
 
+  /** SIGHUP makes the coordinator load the operator's certificates again. */
   readonly #forwardSighup = () => void this.#child?.kill('SIGHUP')
 
+  /** Starts the child. If a member's directory is missing, reports the loss instead, and retries later. */
   #spawn(): void {
     const { program, logger, log } = this.#options
     const { state, coordinatorPath } = this.#directory
@@ -214,6 +217,7 @@ export class CoordinatorChildProcess {
     )
     if (tls?.mutual) flags.push('--tls-mutual')
     if (state.movedCoordinators.length > 0) flags.push('--moved')
+    // With `--closed`, the coordinator serves applications only if the setting `zookeeper-apps` allows it.
     return ['coordinator', '--closed', ...flags]
   }
 }

@@ -49,7 +49,8 @@ export async function checkNodeReachesItself(listeners: NodeListeners): Promise<
 }
 
 /**
- * Listens on the ports that other nodes dial while `work` runs.
+ * Checks that all ports of the node are free. While `work` runs, it answers the challenge on those that
+ * other nodes dial.
  * @throws if a port is in use, or the address to listen on is not one of this machine.
  */
 export async function withPortsListening<Result>(
@@ -74,7 +75,7 @@ export async function withPortsListening<Result>(
       })
       const address = boundAddress(binding, { host, port: ports[name] })
       await listen(server, address, () => {}).catch((error: NodeJS.ErrnoException) => {
-        throw new Error(listenProblem(error, address, name, binding), { cause: error })
+        throw new Error(describeListenError(error, address, name, binding), { cause: error })
       })
       // The other ports are closed at once, so that no client takes this check for the real listener.
       if (DIALLED_PORTS.some((dialled) => dialled === name)) servers.push(server)
@@ -111,12 +112,13 @@ export async function checkServerPortsFree({ host, ports, binding }: NodeListene
       // Ignore other errors. They may be gone when the server listens, for example once the network is up.
       const error = cause as NodeJS.ErrnoException
       if (error.code === 'EADDRINUSE')
-        throw new Error(listenProblem(error, address, name, binding), { cause })
+        throw new Error(describeListenError(error, address, name, binding), { cause })
     }
   }
 }
 
-function listenProblem(
+/** Explains why listening has failed. `option` is the name of the port's option, such as `http-port`. */
+function describeListenError(
   { code, message, address: ip }: NodeJS.ErrnoException & { readonly address?: string },
   address: Address,
   option: string,

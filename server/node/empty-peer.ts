@@ -29,6 +29,7 @@ interface EmptyPeerParts {
   readonly foundCluster: () => void
   /** Joins through the peer of this token, and writes the directory. */
   readonly join: (token: JoinToken) => Promise<unknown>
+  /** Prints a message for the operator. */
   readonly say: (text: string) => void
 }
 
@@ -37,7 +38,7 @@ const REMOVAL_TIMEOUT_MS = 30_000
 
 export class EmptyPeer {
   readonly #parts: EmptyPeerParts
-  /** The state never returns to `empty`, because a node that has found a cluster may be about to join it. */
+  /** The state never returns to `empty`, because a node that has met a cluster may be about to join it. */
   #state: 'empty' | 'joining' | 'founded' = 'empty'
   #waitReason = 'this node is starting'
 
@@ -67,6 +68,7 @@ export class EmptyPeer {
     const listener = await openHttpListener({
       ...boundAddress(listeners.binding, { host: listeners.host, port: listeners.ports['http-port'] }),
       tls: peers.tls,
+      // The node has no users, status or metrics yet. It only answers health checks and requests of peers.
       logins: { users: { find: () => null }, check: async () => 'refused' },
       status: () => ({}),
       metrics: { contentType: 'text/plain', text: async () => '' },
@@ -136,6 +138,7 @@ export class EmptyPeer {
   ): Promise<void> {
     const { listeners, say } = this.#parts
     const { roster } = await readEnsembleAndRoster(client)
+    // An old record of the roster has no port. Its host alone then decides.
     for (const { number, host, port = listeners.ports.port, isRemoved } of roster) {
       if (isRemoved || host !== listeners.host || port !== listeners.ports.port) continue
       const name = serverIdForNode(number)
@@ -159,13 +162,14 @@ export class EmptyPeer {
 
   readonly #onRequest: RouteHandler = async (request, response) => {
     const text = (await readHttpBody(request, JOIN_REQUEST_BYTES_MAX)) ?? ''
-    const join = authenticateJoinRequest(text, {
+    const checked = authenticateJoinRequest(text, {
       secret: this.#parts.peers.secret,
       cluster: PEER_TOKEN.cluster,
     })
-    if (join.type === 'refused') return void response.writeHead(403, { connection: 'close' }).end(join.reason)
-    const decision = await this.#decide(join).catch((error) => ({ problem: asError(error).message }))
-    response.end(join.reply(decision))
+    if (checked.type === 'refused')
+      return void response.writeHead(403, { connection: 'close' }).end(checked.reason)
+    const decision = await this.#decide(checked).catch((error) => ({ problem: asError(error).message }))
+    response.end(checked.reply(decision))
   }
 
   /** Answers a peer that asks whether this node is empty, or an operator's request to found a cluster. */

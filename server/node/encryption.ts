@@ -13,17 +13,19 @@ const CIPHER = 'aes-256-gcm'
 const KEY_BYTES = 32
 const IV_BYTES = 12
 const TAG_BYTES = 16
+/** Both sides of a join must use the same salt, so a change would keep other releases from joining. */
+const HKDF_SALT = 'catenary join 1'
 
 /** Derives a key that serves one purpose only. */
 export const deriveKey = (material: Uint8Array, purpose: string): Buffer =>
-  Buffer.from(hkdfSync('sha256', material, 'catenary join 1', purpose, KEY_BYTES))
+  Buffer.from(hkdfSync('sha256', material, HKDF_SALT, purpose, KEY_BYTES))
 
 /** Encrypts and authenticates a text. The result is in base64url. */
 export function encryptText(key: Buffer, text: string): string {
   const iv = randomBytes(IV_BYTES)
   const cipher = createCipheriv(CIPHER, key, iv, { authTagLength: TAG_BYTES })
-  const body = Buffer.concat([cipher.update(text, 'utf8'), cipher.final()])
-  return Buffer.concat([iv, cipher.getAuthTag(), body]).toString('base64url')
+  const ciphertext = Buffer.concat([cipher.update(text, 'utf8'), cipher.final()])
+  return Buffer.concat([iv, cipher.getAuthTag(), ciphertext]).toString('base64url')
 }
 
 /** Decrypts the result of `encryptText`. Returns null if it was encrypted with another key, or was changed. */

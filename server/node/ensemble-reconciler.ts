@@ -38,16 +38,18 @@ import { addToRoster, OutdatedCopyError, readEnsembleAndRoster } from './roster.
 import { countWorkingCoordinators } from './sessions.ts'
 
 interface ReconcilerParts {
+  /** This node's number, which is also that of its coordinator. */
   readonly number: number
   readonly client: CoordinatorClient
   readonly access: CoordinatorSecurityOptions
   readonly directory: NodeDirectory
   readonly child: CoordinatorChildProcess
   readonly logger: Logger
+  /** Prints a message for the operator. */
   readonly say: (text: string) => void
   /** Called once, when the roster says that an operator has removed this node. */
   readonly onRemoved: () => void
-  /** Called once, when the roster shows that this node's directory is an outdated copy. */
+  /** Called once, when the roster shows that this directory is a clone that a move has left behind. */
   readonly onClone: (message: string) => void
 }
 
@@ -121,7 +123,10 @@ export class EnsembleReconciler {
     this.#timer = setTimeout(() => void this.#reconcile(), this.#needsAnotherRound ? 0 : RETRY_MS)
   }
 
-  /** Takes one step. Returns true if there was none to take, or the reconciler has stopped. */
+  /**
+   * Reads the ensemble, and takes one step. Stops the reconciler if this node is removed, or is a clone.
+   * @returns true if there was no step to take, or the reconciler has stopped.
+   */
   async #round(): Promise<boolean> {
     const { client, directory, number } = this.#parts
     try {
@@ -173,7 +178,10 @@ export class EnsembleReconciler {
     })
   }
 
-  /** Carries out a step, unless too few coordinators work for it. A later round then chooses it again. */
+  /**
+   * Carries out a step, unless too few coordinators work for it. A later round then chooses it again.
+   * @param version - the version of the ensemble's configuration for which the step was chosen.
+   */
   async #takeStep(step: EnsembleStep, { rows }: EnsembleView, version: number): Promise<void> {
     const { client, directory, child, say } = this.#parts
     switch (step.type) {
@@ -218,6 +226,7 @@ export class EnsembleReconciler {
     }
   }
 
+  /** This node's coordinator as a learner, which ZooKeeper's format calls an `observer`. */
   get #learnerRow(): EnsembleRow {
     const { host, ports } = this.#parts.directory.state
     return {

@@ -21,12 +21,15 @@ import {
 export const JOIN_HTTP_PATH = '/join'
 export const JOIN_REQUEST_BYTES_MAX = 2048
 export const JOIN_REPLY_BYTES_MAX = 65_536
+/** The most ports that one request can make the cluster dial. */
+const DIALLED_PORTS_MAX = 8
+const PUBLIC_KEY_CHARS_MAX = 100
 
 /** The addresses of a new node, and the random challenge and answer that verify them (dial-back.ts). */
 export type JoinApplication = SchemaOutput<typeof joinApplicationSchema>
 const joinApplicationSchema = v.object({
   host: v.string(),
-  ports: v.pipe(v.array(portSchema), v.maxLength(8)),
+  ports: v.pipe(v.array(portSchema), v.maxLength(DIALLED_PORTS_MAX)),
   challenge: v.string(),
   answer: v.string(),
   /** The newest protocol version that the new node speaks. Read it with `protocolVersionOf`. */
@@ -35,6 +38,7 @@ const joinApplicationSchema = v.object({
   founds: v.exactOptional(v.literal(true)),
 })
 
+/** The content of a sealed reply: what a new node needs to join, or why it does not get that. */
 export type JoinDecision = SchemaOutput<typeof joinDecisionSchema>
 const joinDecisionSchema = v.union([
   v.object({
@@ -52,7 +56,7 @@ const joinDecisionSchema = v.union([
 
 /** The reasons for which a request is refused before it is trusted. They are sent in plain text. */
 export const JOIN_REFUSAL_REASONS = [
-  'no-request',
+  'no-request', // the text is not a well-formed join request
   'other-cluster',
   'wrong-token',
   'expired',
@@ -66,7 +70,7 @@ export interface JoinRefusal {
   readonly reason: JoinRefusalReason
 }
 
-const publicKeySchema = v.pipe(v.string(), v.maxLength(100))
+const publicKeySchema = v.pipe(v.string(), v.maxLength(PUBLIC_KEY_CHARS_MAX))
 const requestSchema = v.object({
   ...tokenRecordSchema.entries,
   cluster: v.string(),
@@ -101,10 +105,11 @@ export function buildJoinRequest({ cluster, id, expires, key }: JoinToken, appli
 export interface AuthenticatedJoinRequest {
   readonly type: 'authenticated'
   /** The sender's public key, which is new in every request. */
-  readonly id: string
+  readonly requestId: string
   /** The sender's token, or null if the sender has proved that it has the cluster's secret. */
   readonly token: TokenRecord | null
   readonly application: JoinApplication
+  /** Returns the text of the sealed reply. */
   reply(decision: JoinDecision): string
 }
 
@@ -129,7 +134,7 @@ export function authenticateJoinRequest(
   const sealingKey = replyKey(key, shared, { asker: request.publicKey, answerer: publicKey })
   return {
     type: 'authenticated',
-    id: request.publicKey,
+    requestId: request.publicKey,
     token: isPeer ? null : { id: request.id, expires: request.expires },
     application,
     reply: (decision) =>
@@ -137,6 +142,7 @@ export function authenticateJoinRequest(
   }
 }
 
+// `key` is the token's key. `asker` and `answerer` are the public keys of the two sides.
 const requestKey = (key: Buffer, asker: string): Buffer => deriveKey(key, `request ${asker}`)
 
 const replyKey = (key: Buffer, shared: Buffer, keys: { asker: string; answerer: string }): Buffer =>

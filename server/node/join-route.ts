@@ -1,6 +1,7 @@
 /**
- * Answers `POST /join` at a node of the cluster. It checks the token, dials back, and hands out the secret.
- * It writes nothing, so a refused or interrupted request leaves no trace.
+ * Answers `POST /join` at a node of the cluster. It checks the token and the new node's protocol version,
+ * dials back, and hands out the secret. It stores nothing, so a refused or interrupted request leaves only a
+ * line in the log.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -57,7 +58,7 @@ export function joinRequestRoute(options: {
     'a request to join was refused',
     REFUSAL_LINES_PER_SECOND,
   )
-  // Copies of one recorded request share an id, so they take only one of the `JOINS_MAX` slots.
+  // Copies of one recorded request share an id, so they count only once towards `JOINS_MAX`.
   const pendingJoinIds = new Set<string>()
 
   return async (request, response) => {
@@ -69,17 +70,17 @@ export function joinRequestRoute(options: {
     const body = await readHttpBody(request, JOIN_REQUEST_BYTES_MAX)
     const join = authenticateJoinRequest(body ?? '', { secret, cluster })
     if (join.type === 'refused') return refuse(join.reason)
-    if (pendingJoinIds.has(join.id) || pendingJoinIds.size >= JOINS_MAX) return refuse('busy')
-    pendingJoinIds.add(join.id)
+    if (pendingJoinIds.has(join.requestId) || pendingJoinIds.size >= JOINS_MAX) return refuse('busy')
+    pendingJoinIds.add(join.requestId)
     const { token, application } = join
     const check = await checkTokenAtCoordinators(client, token)
     if (check.type === 'refused') {
-      pendingJoinIds.delete(join.id)
+      pendingJoinIds.delete(join.requestId)
       return refuse(check.reason)
     }
     let problem: string | null = versionProblem(application, check.clusterOptions)
     problem ??= await addressProblem(application, directory.state.host, tls)
-    pendingJoinIds.delete(join.id)
+    pendingJoinIds.delete(join.requestId)
 
     // A peer that names no ports only asks which cluster this is. It may do so every second: do not log that.
     if (token !== null || application.ports.length > 0)
@@ -125,6 +126,7 @@ const versionProblem = (application: JoinApplication, options: Pick<ClusterOptio
     ? 'the cluster uses the formats of a later release than this node runs. Install that release here'
     : null
 
+/** Checks the new node's host, and dials its ports. Returns why the cluster cannot use them, or null. */
 async function addressProblem(
   application: JoinApplication,
   ownHost: string,

@@ -13,6 +13,7 @@ const COORDINATORS_TIMEOUT_MS = 10_000
 
 /**
  * Returns a new token, with which other nodes join through this one.
+ * @param ttlMs - how long the token is valid. Default: `JOIN_TOKEN_TTL_MS`.
  * @throws if the coordinators do not answer. They are not asked before a new cluster's first start.
  */
 export async function makeJoinToken(
@@ -21,6 +22,7 @@ export async function makeJoinToken(
   ttlMs?: number,
 ): Promise<string> {
   const record = newTokenRecord(ttlMs)
+  // Before the cluster's first start, the token waits in the directory. That start records it.
   if (directory.state.coordinator === 'founding' && directory.addFirstToken(record))
     return directory.token(record)
   const { coordinators, clusterId, host, tlsFiles } = directory.state
@@ -29,7 +31,7 @@ export async function makeJoinToken(
   const login = deriveZnodeAuthAndAcl(secret)
   const access = {
     ...login,
-    auth: [...(login.auth ?? []), OPERATOR_ANNOUNCEMENT],
+    auth: [...(login.auth ?? []), OPERATOR_ANNOUNCEMENT], // the coordinators then log this session's changes
     ...(tls && { tls: tls.dial }),
   }
   const token = await withTemporarySession(

@@ -88,8 +88,8 @@ const stateSchema = v.object({
   /** The hash of the secret at the last start. */
   secretHash: v.optional(v.string()),
   /**
-   * `founding`: the coordinator creates the ensemble. `member`: the ensemble has had this node's coordinator
-   * in its configuration. `removed`: it was removed from the ensemble.
+   * `none`: the node has no coordinator. `founding`: its coordinator creates the ensemble. `member`: the
+   * ensemble has had that coordinator in its configuration. `removed`: it was removed from the ensemble.
    */
   coordinator: v.picklist(['none', 'founding', 'member', 'removed']),
   /** The ensemble, as last seen. A restart needs no other address. */
@@ -169,7 +169,7 @@ export class NodeDirectory {
       ...record,
       cluster,
       usesTls,
-      caPin: this.caFingerprint,
+      caFingerprint: this.caFingerprint,
       address: { host, port: ports['http-port'] },
     })
   }
@@ -195,7 +195,7 @@ export class NodeDirectory {
 
   /** Writes the secret's file, which also says how this node encrypts, and the CA's file. */
   writeSecret(secretText: string, tls: ProcessTlsCertificates | null): void {
-    const ca = tls?.files === null ? tls.ca : null
+    const ca = tls?.files === null ? tls.ca : null // only the cluster's own CA is stored
     this.#withFileErrorContext(() => createDirectoryDurably(this.path, 0o700))
     writeIfDifferent(this.secretFile, formatSecretFileText(secretText, tls && { ca }))
     if (ca !== null) writeIfDifferent(this.caFile, ca)
@@ -242,6 +242,7 @@ export class NodeDirectory {
     if (isOpenToGroup && !isOpenToAll) restrictToOwner(this.path)
   }
 
+  /** Returns the `secretHash` of `node.json`. The suffix makes it differ from other hashes of the secret. */
   hashSecret(): string {
     return createHash('sha256').update(`${this.readSecretText()} in node.json`).digest('hex')
   }
@@ -257,13 +258,16 @@ export class NodeDirectory {
       )
   }
 
-  /** @throws if another process uses the directory. */
+  /**
+   * Locks the directory, and reads `node.json` again.
+   * @throws if another process uses the directory.
+   */
   lock(): void {
     this.#lock = this.#withFileErrorContext(() => lockDirectory(this.path))
     this.#read()
   }
 
-  /** Creates and locks the directory of a new node. */
+  /** Creates and locks the directory of a new node. A cluster's first node also gets the first passwords. */
   create(
     state: PersistedNodeState,
     { secret, tls }: { readonly secret: string; readonly tls: ProcessTlsCertificates | null },
@@ -286,6 +290,7 @@ export class NodeDirectory {
     if (JSON.stringify(next) !== JSON.stringify(this.state)) this.#write(next)
   }
 
+  /** Releases the lock, if this object holds it. */
   close(): void {
     this.#lock?.release()
   }
@@ -300,7 +305,7 @@ export class NodeDirectory {
     const refuse = (problem: string) =>
       new Error(`${this.#stateFile} is damaged: ${problem}. ${KEEP_DIRECTORY_ADVICE}`)
     const text = this.#withFileErrorContext(() => readFileSync(this.#stateFile, 'utf8'))
-    checkDirectoryFormat({ path: this.path, version: packageVersion() }, text)
+    checkDirectoryFormat({ path: this.path, release: packageVersion() }, text)
     if (hasWrongChecksum(text)) throw refuse('its checksum does not match')
     this.#state = parseJsonOrThrow(stateSchema, text, refuse)
   }
@@ -315,6 +320,7 @@ export class NodeDirectory {
   }
 }
 
+/** Returns the secret in a file, without its TLS settings. Null if there is no such file. */
 export function readSecretTextIn(file: string): string | null {
   const text = readTrimmedFile(file)
   return text === null ? null : parseSecretFileText(text).secretText

@@ -20,6 +20,7 @@ import { deriveTokenKey, type JoinToken, PEER_TOKEN } from './token.ts'
 export interface Peers {
   /** The peers' http addresses. A host name stands for all IP addresses that it resolves to. */
   readonly addresses: readonly Address[]
+  /** The host of the node that asks. */
   readonly host: string
   readonly secret: ClusterSecret
   readonly tls: ProcessTlsCertificates
@@ -78,11 +79,12 @@ export function describeAnswer({ peer, decision }: PeerAnswer): string {
   return 'isEmpty' in decision ? `${peer} is empty` : `${peer} belongs to a cluster`
 }
 
+/** Derives the token for one address of a peer. `name` is the peer's host as `--peers` gives it. */
 const peerToken = ({ secret, tls }: Peers, address: Address, name: string): JoinToken => ({
   ...PEER_TOKEN,
   key: deriveTokenKey(secret, PEER_TOKEN),
   usesTls: true,
-  caPin: tls.files === null ? clusterCaFingerprint(tls.ca ?? '') : null,
+  caFingerprint: tls.files === null ? clusterCaFingerprint(tls.ca ?? '') : null,
   address,
   ...(isIP(name) === 0 && { servername: name }),
 })

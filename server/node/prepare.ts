@@ -89,7 +89,8 @@ const JOIN_RETRY_MS = 500
 
 /**
  * Prepares the directory of a new cluster's first node, and locks it. Returns the token for the other nodes.
- * @param tls - the operator's certificates. Without them the cluster gets its own CA, unless it `isPlain`.
+ * @param tls - the operator's certificates. Without them the cluster gets its own CA.
+ * @param options.isPlain - set by `--insecure`: the cluster gets no CA of its own.
  */
 export async function foundCluster(
   directory: NodeDirectory,
@@ -118,9 +119,9 @@ export async function foundCluster(
       )
     : tls
   await checkNodeReachesItself({ ...listeners, tls: nodeTls })
-  const token = newTokenRecord()
-  createFirstNode(directory, { ...listeners, tls: nodeTls }, { secretText, firstTokens: [token] })
-  return directory.token(token)
+  const record = newTokenRecord()
+  createFirstNode(directory, { ...listeners, tls: nodeTls }, { secretText, firstTokens: [record] })
+  return directory.token(record)
 }
 
 /** Lets the first of the peers found a cluster. A node with `--peers` must be waiting in this directory. */
@@ -159,6 +160,7 @@ function createFirstNode(
   )
 }
 
+/** Checks the directory and the addresses of a new node, and chooses its ports. */
 async function checkNewNode(
   directory: NodeDirectory,
   options: NodeAddressOptions,
@@ -291,6 +293,10 @@ export function portsAfterRestart(state: PersistedNodeState, options: NodeAddres
   return ports
 }
 
+/**
+ * Checks the options against the directory, locks it, and stores the ports and TLS settings of this start.
+ * @throws if they conflict, or the node was removed. A removed node's secret is deleted first.
+ */
 async function prepareRestart(
   directory: NodeDirectory,
   options: NodeSetupOptions,
@@ -343,9 +349,11 @@ function checkCoordinatorAddressIsUnchanged(
       )
 }
 
+/** Returns a text that changes whenever `--bind` or `--bind-ports` does. */
 const bindingText = ({ host, ports }: Binding): string =>
   [host ?? [], ...[...ports].map((pair) => pair.join(':')).sort()].flat().join(' ')
 
+/** @throws if no node could dial the host. The message names `option` as the source of the host. */
 export async function checkHost(host: string, option = '--host'): Promise<void> {
   const kind = /^([\w.-]+|[\dA-Fa-f:.]+)$/.test(host) ? await classifyHost(host) : 'unknown'
   if (kind === 'loopback' || kind === 'network') return
@@ -439,6 +447,7 @@ async function joinCluster(
   return tls
 }
 
+/** Returns a node's ports, including the second Redis port, which has no option. */
 const allPortsOf = (ports: NodePorts): number[] => [
   ...Object.values(ports),
   replicaPortFor(ports['redis-port']),

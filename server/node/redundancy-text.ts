@@ -9,6 +9,7 @@ import { serverIdForNode } from './roster.ts'
  * Describes the redundancy. It counts only the copies and coordinators of nodes that are registered, because
  * the others may be dead.
  *
+ * @param registered - the names of the data servers that have a session.
  * @param idleCoordinators - the numbers of the coordinators that follow no leader although their node runs.
  */
 export function redundancyText(
@@ -29,7 +30,8 @@ export function redundancyText(
   const wantedVoters = Math.max(cluster?.coordinators ?? ENSEMBLE_SIZE, voters.length)
   // Two nodes may fail if that leaves one copy (of three) and a majority of the voters (three of five).
   const mayFail = copies >= 3 && wantedVoters >= 5 ? 'two nodes' : 'one node'
-  if (copies >= Math.max(2, wantedCopies) && liveVoters.length === wantedVoters)
+  const hasRedundantCopies = copies >= Math.max(2, wantedCopies)
+  if (hasRedundantCopies && liveVoters.length === wantedVoters)
     return `Cluster: ${copies} copies of the data, ${wantedVoters} voting coordinators. Any ${mayFail} may fail.`
   const summary = `Cluster: ${copies} of ${wantedCopies} copies of the data, ${liveVoters.length} of ${wantedVoters} voting coordinators.`
   if (wantedCopies === 1) return `${summary} Not redundant: the cluster is set to keep one copy.`

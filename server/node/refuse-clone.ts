@@ -1,4 +1,4 @@
-/** Keeps a copy of a running node's directory from starting either of its processes. */
+/** Keeps a *clone*, a copy of a running node's directory, from starting either of the node's processes. */
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
@@ -26,7 +26,8 @@ const CONNECT_TIMEOUT_MS = 3500
 
 /**
  * Asks the cluster whether this node runs elsewhere. If no coordinator serves, the node may start, because
- * the majority may need it. Its data server asks again before it registers.
+ * the majority may need it. Its data server asks again before it registers. A clone is marked on its disk,
+ * so that later starts refuse it, too. The directory is locked only during the check.
  *
  * @param options.isMoving - whether the node is about to get a new address.
  * @throws if this directory is a clone, or an outdated copy that was left behind when the node moved.
@@ -72,7 +73,10 @@ export async function refuseIfClone(
   }
 }
 
-/** @throws if the cluster knows a newer copy of the directory, or another copy is in use. */
+/**
+ * @throws if the cluster knows a newer copy of the directory, or another copy is in use. In the second case,
+ * this directory is also marked as a clone.
+ */
 export async function refuseIfClusterHasOtherCopy(
   client: CoordinatorClient,
   { serverPath, state }: NodeDirectory,

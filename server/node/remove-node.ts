@@ -26,7 +26,8 @@ export interface NodeRemoval {
 /**
  * Drains a node, removes its coordinator, and marks it as removed. The call may be repeated after any
  * failure.
- * @throws if the node may have the last copy of a chain, or the other coordinators would have no majority.
+ * @throws if the node may have the last copy of a chain, the other coordinators would have no majority, or
+ * only one copy would remain and the operator has not accepted that.
  */
 export async function removeNode(client: CoordinatorClient, removal: NodeRemoval): Promise<void> {
   const name = serverIdForNode(removal.number)
@@ -87,7 +88,7 @@ export function checkOtherCopies({ chains, servers }: ClusterMetadata, name: str
 const otherUsableServers = ({ servers, drains }: ClusterMetadata, name: string): string[] =>
   [...servers.keys()].filter((id) => id !== name && !drains.includes(id))
 
-/** Whether this server runs, and holds one of two copies that no other server can take over. */
+/** Whether this running server is in a chain that needs several copies, with at most one other server. */
 const leavesOneCopy = (metadata: ClusterMetadata, name: string): boolean =>
   metadata.servers.has(name) &&
   otherUsableServers(metadata, name).length < 2 &&

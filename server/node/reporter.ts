@@ -75,6 +75,7 @@ export function startReadinessReporter(parts: ReporterParts): () => void {
   }
 }
 
+/** Says that the node is ready. The first time, it also prints the welcome text, and records that. */
 function announceReady(parts: ReporterParts, status: DataServerStatus): void {
   const { directory, say } = parts
   const { host, ports, isNew } = directory.state

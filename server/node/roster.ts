@@ -20,6 +20,7 @@ export type NodeRoster = SchemaOutput<typeof rosterSchema>
 const rosterSchema = v.array(
   v.object({
     number: positiveCountSchema,
+    /** The random id of the node's data directory. */
     id: v.string(),
     host: v.string(),
     /** The client port, which tells the nodes of one machine apart. An old record may lack it. */
@@ -56,6 +57,7 @@ const decoder = new TextDecoder()
 /**
  * Reads the ensemble's configuration and then the roster, both at least as new as the call. A node is in the
  * roster before its coordinator is in the ensemble, so the roster lacks none of the configuration's nodes.
+ * `rosterVersion` is the dataVersion of the roster's znode, or null if that does not exist yet.
  */
 export async function readEnsembleAndRoster(
   client: CoordinatorClient,
@@ -110,7 +112,10 @@ export async function addToRoster(
   }
 }
 
-/** Marks a node as removed. Its record stays, so that its number is not used again. */
+/**
+ * Marks a node as removed. Its record stays, so that its number is not used again.
+ * @param confirmation - given by the removed node itself, once it has deleted the secret.
+ */
 export async function markRemovedInRoster(
   client: CoordinatorClient,
   number: number,

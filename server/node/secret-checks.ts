@@ -7,6 +7,7 @@ import { type NodeDirectory, readSecretTextIn } from './node-directory.ts'
 
 /**
  * Checks the stored secret before a start. With a wrong one, the node would run but reach no other process.
+ * @param options.isChanging - whether the operator has announced a new secret, with `--former-secret-file`.
  * @throws if the secret is missing, has changed although the operator has not announced that, or has
  * changed to one that can be guessed.
  */

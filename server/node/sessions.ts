@@ -28,7 +28,10 @@ export async function retryOnSessionLossOrMissingZnode<Result>(work: () => Promi
   }
 }
 
-/** Runs `work` in a session of its own. Returns null if it has not succeeded within `timeoutMs`. */
+/**
+ * Runs `work` in a session of its own, and repeats it as `retryOnSessionLossOrMissingZnode` does.
+ * @returns null if it has not succeeded within `timeoutMs`.
+ */
 export async function withTemporarySession<Result>(
   options: {
     members: readonly EnsembleMember[]
@@ -41,7 +44,7 @@ export async function withTemporarySession<Result>(
   const { members, clusterId, access, timeoutMs } = options
   const client = openClusterSession(
     { servers: coordinatorClientAddresses(members), renewExpired: true, ...access },
-    (theirs) => foreignCoordinatorRefusal(clusterId, theirs),
+    (theirClusterId) => foreignCoordinatorRefusal(clusterId, theirClusterId),
   )
   const timer = setTimeout(() => void client.close(), timeoutMs)
   try {

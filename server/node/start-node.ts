@@ -78,6 +78,8 @@ interface NodeParts {
 
 /** How long a removed node tries to confirm that it has deleted the secret. */
 const CONFIRM_TIMEOUT_MS = 10_000
+/** How often the token file is written again. So its token is never close to its expiry. */
+const TOKEN_RENEWAL_INTERVAL_MS = JOIN_TOKEN_TTL_MS / 4
 
 /**
  * Starts a node, which first joins a cluster if its directory is empty. Resolves once the data server
@@ -133,7 +135,10 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
   }
 }
 
-/** Opens the node's directory and its certificates. An empty directory is prepared for a new node. */
+/**
+ * Opens the node's directory and its certificates. An empty directory is prepared for a new node.
+ * @throws if the secret is wrong, or if the directory is a clone of another node's.
+ */
 async function openDirectory(
   options: NodeOptions,
 ): Promise<Pick<NodeParts, 'directory' | 'tls' | 'tlsFiles'>> {
@@ -167,7 +172,10 @@ async function checkForLoopbackHost({ host, say }: NodeOptions): Promise<boolean
   return isLoopback
 }
 
-/** Finishes a move of the node or the founding of the cluster, and returns the node's number in the roster. */
+/**
+ * Adds a new node to the roster, stores its number in the directory, and returns that number. It first
+ * finishes a move of the node or the founding of the cluster.
+ */
 async function enterRoster(
   client: CoordinatorClient,
   directory: NodeDirectory,
@@ -188,6 +196,7 @@ async function enterRoster(
   return number
 }
 
+/** Starts the reconciler. If it finds that this node was removed, the node deletes the secret and stops. */
 function startReconciler(
   { number, client, access, directory, child }: NodeParts,
   options: NodeOptions,
@@ -228,8 +237,8 @@ function startServer(
     port: ports.port,
     httpPort: ports['http-port'],
     posts: { [JOIN_HTTP_PATH]: joinRoute },
-    // A rolling update must wait until this node's coordinator has caught up. So `?or-serving` is ignored
-    // until then.
+    // With `?or-serving`, a server that serves without the coordinators counts as synced. That is ignored
+    // until this node's coordinator has caught up, because a rolling update must wait for it.
     unsynced: (status, query) => {
       const acceptsServing = query.has('or-serving') && reconciler.view !== null && child.hasCaughtUp
       if (acceptsServing && servesWithoutCoordinators(status)) return null
@@ -270,12 +279,13 @@ async function answerHealthChecksDuring(
   await step().finally(listener.close)
 }
 
+/** Supplies the coordinators' current addresses. One of another cluster is refused, with one warning. */
 function coordinatorSourceOf(directory: NodeDirectory, { logger }: NodeOptions): CoordinatorSource {
   const warnings = new Set<string>()
   return {
     addresses: () => coordinatorClientAddresses(directory.state.coordinators),
-    refusalOf(theirs, address) {
-      const refusal = foreignCoordinatorRefusal(directory.state.clusterId, theirs)
+    refusalOf(theirClusterId, address) {
+      const refusal = foreignCoordinatorRefusal(directory.state.clusterId, theirClusterId)
       const warning = `the coordinator at ${address} is skipped: ${refusal}`
       if (refusal !== null && !warnings.has(warning)) logger.warn(warning)
       warnings.add(warning)
@@ -382,7 +392,7 @@ function startTokenFileRenewal(
       if (isCoordinatorError(error, 'CLOSED')) return
       logger.error({ reason: asError(error).message }, `--token-file ${tokenFile} cannot be written`)
     }
-    timer = setTimeout(write, JOIN_TOKEN_TTL_MS / 4).unref()
+    timer = setTimeout(write, TOKEN_RENEWAL_INTERVAL_MS).unref()
   }
   void write()
   return () => clearTimeout(timer)

@@ -1,4 +1,4 @@
-/** The list of valid tokens. Each has a znode without its key. Deleting the znode revokes the token. */
+/** The list of valid join tokens. A znode holds each token's record, but not its key. */
 
 import * as v from 'valibot'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
@@ -27,7 +27,7 @@ export async function recordToken(client: CoordinatorClient, token: ListedToken)
 export const listTokens = async (client: CoordinatorClient): Promise<ListedToken[]> =>
   (await readTokens(client)).filter((token) => !hasExpired(token)).sort((a, b) => a.expires - b.expires)
 
-/** Deletes a token's znode. Returns false if there is no such token. */
+/** Revokes a token by deleting its znode. Returns false if there is no such token. */
 export const revokeToken = async (client: CoordinatorClient, id: string): Promise<boolean> =>
   (await nullIfNoNode(client.delete(pathOf(id)))) !== null
 
@@ -37,6 +37,7 @@ export async function isTokenRecorded(client: CoordinatorClient, { id }: TokenRe
   return (await client.exists(pathOf(id))) !== null
 }
 
+/** Reads all recorded tokens, including expired ones. A corrupt record is skipped. */
 async function readTokens(client: CoordinatorClient): Promise<ListedToken[]> {
   await client.sync(CLUSTER_ZNODE_PATHS.tokens)
   const ids = (await nullIfNoNode(client.getChildren(CLUSTER_ZNODE_PATHS.tokens))) ?? []

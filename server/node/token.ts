@@ -30,14 +30,17 @@ export interface JoinToken extends TokenRecord {
   readonly key: Buffer
   readonly usesTls: boolean
   /** The fingerprint of the cluster's own CA. Null if the cluster does not use that CA. */
-  readonly caPin: string | null
+  readonly caFingerprint: string | null
   /** The http address of the node that has made the token. */
   readonly address: Address
   /** The name in that node's certificate. Default: the host of `address`. */
   readonly servername?: string
 }
 
-/** The token that a peer derives from the secret. It needs no record, and no other token has its key. */
+/**
+ * The token that a node with `--peers` derives from the secret. The coordinators need not store its record,
+ * and no other token has its key.
+ */
 export const PEER_TOKEN = { cluster: 'peers', id: '00'.repeat(ID_BYTES), expires: EXPIRY_MAX } as const
 
 export const JOIN_TOKEN_TTL_MS = 3_600_000
@@ -48,16 +51,16 @@ const PREFIX = 'cat1_'
 const EXPIRY_BYTES = 5
 const KEY_BYTES = 16
 const CHECKSUM_BYTES = 4
-/** The layout: cluster, expiry, key, flags (1 byte), id, pin, address, checksum. */
+/** The layout: cluster, expiry, key, flags (1 byte), id, CA fingerprint, address, checksum. */
 const EXPIRY_OFFSET = CLUSTER_NAME_BYTES
 const KEY_OFFSET = EXPIRY_OFFSET + EXPIRY_BYTES
 const FLAGS_OFFSET = KEY_OFFSET + KEY_BYTES
 const ID_OFFSET = FLAGS_OFFSET + 1
 /**
- * The bits that say whether the cluster uses TLS, and whether the token has an id and a pin. Tokens of earlier
+ * The bits that say whether the cluster uses TLS, and whether the token has an id and a CA fingerprint. Tokens of earlier
  * builds have no id. No node accepts them, but they must parse, because a restart may still be given one.
  */
-const FLAGS = { tls: 1, id: 2, pin: 4 } as const
+const FLAGS = { tls: 1, id: 2, caFingerprint: 4 } as const
 
 /** Makes the record of a token that is valid for `ttlMs` from now on, rounded up to a whole second. */
 export const newTokenRecord = (ttlMs = JOIN_TOKEN_TTL_MS): TokenRecord => ({
@@ -74,15 +77,18 @@ export const deriveTokenKey = (
 ): Buffer => deriveKey(secret.joinKey, `token ${cluster} ${id} ${expires}`).subarray(0, KEY_BYTES)
 
 export function formatJoinToken(secret: ClusterSecret, token: Omit<JoinToken, 'key'>): string {
-  const { cluster, id, expires, usesTls, caPin, address } = token
+  const { cluster, id, expires, usesTls, caFingerprint, address } = token
   const header = Buffer.alloc(ID_OFFSET)
   header.write(cluster, 'hex')
   header.writeUIntBE(expires, EXPIRY_OFFSET, EXPIRY_BYTES)
   deriveTokenKey(secret, token).copy(header, KEY_OFFSET)
-  header.writeUInt8(FLAGS.id | (usesTls ? FLAGS.tls : 0) | (caPin === null ? 0 : FLAGS.pin), FLAGS_OFFSET)
+  header.writeUInt8(
+    FLAGS.id | (usesTls ? FLAGS.tls : 0) | (caFingerprint === null ? 0 : FLAGS.caFingerprint),
+    FLAGS_OFFSET,
+  )
   const body = Buffer.concat([
     header,
-    Buffer.from(id + (caPin ?? ''), 'hex'),
+    Buffer.from(id + (caFingerprint ?? ''), 'hex'),
     Buffer.from(formatAddress(address)),
   ])
   return PREFIX + Buffer.concat([body, checksumOf(body)]).toString('base64url')
@@ -103,8 +109,8 @@ export function parseJoinToken(text: string, source: string): JoinToken {
   const bytes = Buffer.from(trimmed.slice(PREFIX.length), 'base64url')
   const body = bytes.subarray(0, -CHECKSUM_BYTES)
   const has = (flag: keyof typeof FLAGS) => ((body[FLAGS_OFFSET] ?? 0) & FLAGS[flag]) !== 0
-  const pinOffset = ID_OFFSET + (has('id') ? ID_BYTES : 0)
-  const addressOffset = pinOffset + (has('pin') ? CA_FINGERPRINT_BYTES : 0)
+  const caFingerprintOffset = ID_OFFSET + (has('id') ? ID_BYTES : 0)
+  const addressOffset = caFingerprintOffset + (has('caFingerprint') ? CA_FINGERPRINT_BYTES : 0)
   const address = parseHostPort(body.subarray(addressOffset).toString())
   // The decoder ignores invalid characters and unused bits, so also compare the text with its own encoding.
   const isWhole =
@@ -114,11 +120,11 @@ export function parseJoinToken(text: string, source: string): JoinToken {
     throw new Error(`${source}: the token is cut off or mistyped. Copy all of it`)
   return {
     cluster: body.toString('hex', 0, EXPIRY_OFFSET),
-    id: body.toString('hex', ID_OFFSET, pinOffset),
+    id: body.toString('hex', ID_OFFSET, caFingerprintOffset),
     expires: body.readUIntBE(EXPIRY_OFFSET, EXPIRY_BYTES),
     key: body.subarray(KEY_OFFSET, FLAGS_OFFSET),
     usesTls: has('tls'),
-    caPin: has('pin') ? body.toString('hex', pinOffset, addressOffset) : null,
+    caFingerprint: has('caFingerprint') ? body.toString('hex', caFingerprintOffset, addressOffset) : null,
     address,
   }
 }

@@ -8,9 +8,11 @@ import { hasExpired } from './token.ts'
 
 export interface WelcomeOptions {
   readonly directory: NodeDirectory
+  /** Whether the node's host is a loopback address, which other machines cannot reach. */
   readonly isLoopback: boolean
   /** Whether further nodes join by `--peers`, and so need no token. */
   readonly hasPeers: boolean
+  /** False if the Redis port serves clients of Redis Cluster. */
   readonly isRedisProxy: boolean
   /** Whether to print a token. A service must not: its output is logged, and a token yields the secret. */
   readonly showsToken: boolean
@@ -80,7 +82,7 @@ function redisAndHttpLines({ directory, isRedisProxy }: WelcomeOptions, password
     `  redis${usesTls ? 's' : ''}://app:${encodeURIComponent(password)}@${redis}`,
     ...(isRedisProxy
       ? [
-          'To survive the loss of a node, they take all nodes as sentinels. The name of the master is `mymaster`.',
+          'To survive the loss of a node, give them all nodes as sentinels. The name of the master is `mymaster`.',
         ]
       : []),
     'Any node also serves keys over HTTP:',

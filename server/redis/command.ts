@@ -10,6 +10,7 @@ import { ReplyError, wrongArityMessage } from './resp/reply-error.ts'
 import type { ReplyWriter } from './resp/reply-writer.ts'
 import type { RespRequestArguments } from './resp/request-reader.ts'
 
+/** Redis's flags of a command, as COMMAND INFO reports them. */
 type Flag =
   | 'write'
   | 'readonly'
@@ -77,11 +78,13 @@ interface CommandFields {
    * `splitMset` allows it, because the command is then no longer atomic.
    */
   readonly joins?: 'counts' | 'values' | 'ok'
+  /** Redis's group of the command, such as `hash`. COMMAND DOCS reports it with the `summary`. */
   readonly group: string
   readonly summary: string
   readonly subcommands?: readonly string[]
   /**
-   * Executes the command on a snapshot, possibly more than once. Absent for commands that do not access keys.
+   * Executes the command on a snapshot, possibly more than once. Absent if the listener must serve the
+   * command itself.
    */
   readonly run?: KeyspaceCommandHandler
   /** Does the same as `run`, but can pause and resume later (`chain/extensions/programs/long-reads.ts`). */

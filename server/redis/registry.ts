@@ -107,6 +107,7 @@ const UPPER_A = 65
 const UPPER_Z = 90
 const HASHED_BYTES_MAX = 32
 
+/** Hashes a command's name, ignoring its case. */
 function hashOf(buffer: Buffer, start: number, length: number): number {
   let hash = length
   for (let i = 0; i < length && i < HASHED_BYTES_MAX; i++)
@@ -116,7 +117,7 @@ function hashOf(buffer: Buffer, start: number, length: number): number {
 
 for (const command of REDIS_COMMANDS_BY_NAME.values()) {
   const hash = hashOf(Buffer.from(command.name), 0, command.name.length)
-  if (byHash.has(hash)) throw new Error(`${command.name} and ${byHash.get(hash)?.name} have one hash`)
+  if (byHash.has(hash)) throw new Error(`${command.name} and ${byHash.get(hash)?.name} have the same hash`)
   byHash.set(hash, command)
 }
 
@@ -148,6 +149,7 @@ function findCommand(args: RespRequestArguments): SessionCommand | null {
   return command?.name.length === length && isNamed(command.name, buffer, start) ? command : null
 }
 
+/** Whether the bytes from `start` on spell the lower-case `name`, in any case. */
 function isNamed(name: string, buffer: Buffer, start: number): boolean {
   for (let i = 0; i < name.length; i++) {
     const byte = buffer[start + i] ?? 0

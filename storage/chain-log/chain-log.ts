@@ -1,5 +1,5 @@
 /** The server's one write-ahead log, shared by its replicas: one fdatasync serves all chains. */
-import type { WriteAheadLogRecord } from '../../chain/events.ts'
+import type { ReplicaRecord } from '../../chain/events.ts'
 import type { ChainId, LogPosition } from '../../protocol/ids.ts'
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import type { FsyncPolicy } from '../wal/wal.ts'
@@ -8,7 +8,7 @@ import { estimateRecordBytes, type RecordLocation, UnflushedRecords } from './un
 
 /** A chain is *lagging* if the others have appended this much more than it has (see `#isLagging`). */
 const LAG_BYTES = 64 * 1024 * 1024
-/** Records are released in spans, each of which covers `LAG_BYTES / SPANS_PER_LAG` of the log. */
+/** Needed records are tracked in spans, each of which covers `LAG_BYTES / SPANS_PER_LAG` of the log. */
 const SPANS_PER_LAG = 64
 
 /**
@@ -35,11 +35,15 @@ export interface ServerWal {
 
 /** The newest position of a chain that has become durable. */
 export interface ChainDurablePosition {
+  /** The position of the record in the shared log. */
   readonly walPosition: number
+  /** The epoch and seq at which the chain's own log ends after that record. */
   readonly position: LogPosition
+  /** The value of `ChainState.rewrites` after that record. */
   readonly rewrites: number
 }
 
+/** A position that is written, but not reported as durable yet. */
 interface PendingPosition extends ChainDurablePosition {
   walPosition: number
   position: LogPosition
@@ -67,7 +71,7 @@ interface ChainState {
   needed: UnflushedRecords
 }
 
-type NonCommitRecord = Exclude<WriteAheadLogRecord, { type: 'commit' }>
+type NonCommitRecord = Exclude<ReplicaRecord, { type: 'commit' }>
 
 /**
  * Writes the replicas' records to the log, reports what has become durable, and drops records that the stores
@@ -85,13 +89,14 @@ export class ChainLog {
   #queued: { readonly chain: ChainId; record: NonCommitRecord }[] = []
   readonly #heldChains = new Set<ChainId>()
   readonly #states = new Map<ChainId, ChainState>()
+  /** The newest commit point that each chain has appended in this iteration. */
   readonly #commits = new ShortLivedMap<ChainId, LogPosition>()
   readonly #lagBytes: number
   readonly #askFlush: (chain: ChainId) => void
   /** The size of all records so far. Copies do not count, so that one copy never causes another. */
   #bytes = 0
   /** The position of the newest record that cancels earlier ones. Nothing is dropped until it is synced. */
-  #lastCancellingPosition = 0
+  #lastCancellingWalPosition = 0
 
   /** @param options.askFlush - makes the store of a chain flush soon, even if nothing has changed. */
   constructor(
@@ -109,7 +114,7 @@ export class ChainLog {
    * Queues a record. It is encoded at the end of the iteration, after the entries have been sent to the
    * successor.
    */
-  append(chain: ChainId, record: WriteAheadLogRecord): void {
+  append(chain: ChainId, record: ReplicaRecord): void {
     if (record.type === 'commit') {
       this.#commits.set(chain, record.position)
       return
@@ -145,7 +150,7 @@ export class ChainLog {
     const state = this.#stateOf(chain)
     state.needed.add(record, { walPosition, atBytes: this.#bytes })
     this.#bytes += estimateRecordBytes(record)
-    if (record.type === 'truncate' || record.type === 'reset') this.#lastCancellingPosition = walPosition
+    if (record.type === 'truncate' || record.type === 'reset') this.#lastCancellingWalPosition = walPosition
     if (record.type === 'encoded' && record.needsSync === true) this.#wal.requireSync?.()
     // A `member` record is synced under every durability setting. After a power cut, the chain can restart
     // only if some server can prove that it was a member.
@@ -217,16 +222,16 @@ export class ChainLog {
 
   /**
    * Called when the store of `chain` is on the disk up to `seq`, together with the epoch `memberEpoch`. It
-   * drops the part of the shared log that no store needs any more.
+   * drops the part of the shared log that no store needs any more, and asks lagging chains for a flush.
    */
   onStoreFlushed(chain: ChainId, seq: number, memberEpoch: number): void {
-    this.#stateOf(chain).needed.release(seq, memberEpoch)
+    this.#stateOf(chain).needed.forgetFlushed(seq, memberEpoch)
     let oldestNeeded = this.#wal.lastPosition
     for (const [other, { needed }] of this.#states) {
       oldestNeeded = Math.min(oldestNeeded, needed.oldest?.walPosition ?? oldestNeeded)
       if (other !== chain && this.#isLagging(needed)) this.#askFlush(other)
     }
-    if (this.#wal.syncedPosition < this.#lastCancellingPosition) return
+    if (this.#wal.syncedPosition < this.#lastCancellingWalPosition) return
     this.#wal.dropBefore(oldestNeeded)
   }
 
@@ -245,9 +250,9 @@ export class ChainLog {
    *
    * @param buildRecords - returns the records of the copy, or null if there can be none now.
    */
-  copyForward(chain: ChainId, buildRecords: () => readonly WriteAheadLogRecord[] | null): void {
+  copyForward(chain: ChainId, buildRecords: () => readonly ReplicaRecord[] | null): void {
     const state = this.#stateOf(chain)
-    if (!this.#isLagging(state.needed) || state.needed.hasMember) return
+    if (!this.#isLagging(state.needed) || state.needed.hasMemberRecord) return
     // The copy would contain the queued records, and they would be written again after it.
     if (this.#queued.some((queued) => queued.chain === chain)) return
     const records = buildRecords()
@@ -264,7 +269,7 @@ export class ChainLog {
 
   #appendCopyMark(chain: ChainId, step: CopyMark['step']): void {
     this.#writer.appendHint(chain, { type: 'copy', step })
-    this.#lastCancellingPosition = this.#wal.lastPosition
+    this.#lastCancellingWalPosition = this.#wal.lastPosition
   }
 
   /**
@@ -272,8 +277,8 @@ export class ChainLog {
    * replaces the chain's earlier records. A copy that a crash has cut off is ignored, and gets the mark
    * `abort`, so that later starts can tell it from the records that follow it.
    */
-  recover(records: Iterable<ChainWalRecord>): Map<ChainId, WriteAheadLogRecord[]> {
-    const located = new Map<ChainId, (RecordLocation & { readonly record: WriteAheadLogRecord })[]>()
+  recover(records: Iterable<ChainWalRecord>): Map<ChainId, ReplicaRecord[]> {
+    const located = new Map<ChainId, (RecordLocation & { readonly record: ReplicaRecord })[]>()
     /** The index at which a chain's open copy begins. If the mark `begin` was trimmed, that is 0. */
     const copyStarts = new Map<ChainId, number>()
     for (const { chain, record, walPosition } of records) {
@@ -295,7 +300,7 @@ export class ChainLog {
       this.#appendCopyMark(chain, 'abort')
     }
 
-    const byChain = new Map<ChainId, WriteAheadLogRecord[]>()
+    const byChain = new Map<ChainId, ReplicaRecord[]>()
     for (const [chain, chainRecords] of located) {
       const { needed } = this.#stateOf(chain)
       for (const { record, ...location } of chainRecords) needed.add(record, location)
@@ -308,7 +313,7 @@ export class ChainLog {
   }
 }
 
-/** Remembers the log position of a chain's newest record, so that it can be reported as durable. */
+/** Remembers where a chain's log ends after a record, to report it as durable later. Counts rewrites too. */
 function addPendingPosition(
   state: ChainState,
   record: Exclude<NonCommitRecord, { type: 'member' }>,

@@ -2,7 +2,7 @@
  * Encodes the records of chains for the server's shared log. A record has a type, the name of its chain, and
  * its content.
  */
-import type { WriteAheadLogRecord } from '../../chain/events.ts'
+import type { ReplicaRecord } from '../../chain/events.ts'
 import { decodeEntries, EntryBatch } from '../../protocol/codec/entry-batch.ts'
 import { emptyEntry } from '../../protocol/entry.ts'
 import { asChainId, asEpoch, asSeq, type ChainId, type LogPosition, NO_SEQ } from '../../protocol/ids.ts'
@@ -23,16 +23,16 @@ export interface CopyMark {
 /** A record of the log, and the chain whose replica wrote it. */
 export interface ChainWalRecord {
   readonly chain: ChainId
-  readonly record: WriteAheadLogRecord | CopyMark
+  readonly record: ReplicaRecord | CopyMark
   readonly walPosition: number
 }
 
 /** Appends the records of chains to the server's log. */
 export interface ChainRecordWriter {
   /** @returns the position of the record. */
-  append(chain: ChainId, record: WriteAheadLogRecord): number
+  append(chain: ChainId, record: ReplicaRecord): number
   /** Appends a record that may be lost, so it causes no write and no fdatasync of its own. */
-  appendHint(chain: ChainId, record: WriteAheadLogRecord | CopyMark): void
+  appendHint(chain: ChainId, record: ReplicaRecord | CopyMark): void
 }
 
 export const WAL_RECORD_TYPE = {
@@ -60,9 +60,9 @@ export function createChainRecordWriter(wal: Wal): ChainRecordWriter {
   }
   return {
     append: (chain, record) =>
-      wal.append(WAL_RECORD_TYPE[record.type], encodeChainRecord(record), prefixOf(chain)),
+      wal.append(WAL_RECORD_TYPE[record.type], encodeRecordContent(record), prefixOf(chain)),
     appendHint: (chain, record) =>
-      wal.appendHint(WAL_RECORD_TYPE[record.type], encodeChainRecord(record), prefixOf(chain)),
+      wal.appendHint(WAL_RECORD_TYPE[record.type], encodeRecordContent(record), prefixOf(chain)),
   }
 }
 
@@ -77,7 +77,7 @@ export function encodeChainNamePrefix(chain: ChainId): Uint8Array {
 /**
  * Encodes a record's content. The log must copy the result at once, because the next call may overwrite it.
  */
-export function encodeChainRecord(record: WriteAheadLogRecord | CopyMark): Uint8Array {
+export function encodeRecordContent(record: ReplicaRecord | CopyMark): Uint8Array {
   switch (record.type) {
     case 'entries':
       return record.entries.bytes
@@ -102,20 +102,21 @@ export function encodeChainRecord(record: WriteAheadLogRecord | CopyMark): Uint8
 }
 
 /**
- * Decodes one record of the write-ahead log.
+ * Decodes one record of the write-ahead log. If it has an unreadable entry, this yields the entries before
+ * that one, and then a placeholder.
  * @throws {WalCorruptError} its type is unknown.
  */
 export function* decodeWalRecord({
   type,
   payload: bytes,
-  position,
+  position: walPosition,
 }: WalRecord): Generator<ChainWalRecord, void> {
   const nameEnd = 1 + (bytes[0] ?? 0)
   const chain = asChainId(String.fromCharCode(...bytes.subarray(1, nameEnd)))
   const payload = bytes.subarray(nameEnd)
   if (type === WAL_RECORD_TYPE.entries) {
     const { entries, unreadable } = decodeEntries(new Uint8Array(payload))
-    if (entries.length > 0) yield { chain, record: { type: 'entries', entries }, walPosition: position }
+    if (entries.length > 0) yield { chain, record: { type: 'entries', entries }, walPosition }
     if (unreadable === null) return
 
     // An empty entry stands in for the unreadable one, so that recovery learns where it is.
@@ -126,17 +127,21 @@ export function* decodeWalRecord({
     yield {
       chain,
       record: { type: 'entries', entries: placeholder, unreadable: reason },
-      walPosition: position,
+      walPosition,
     }
     return
   }
-  const record = decodeRecord(type, payload)
+  const record = decodeRecordContent(type, payload)
   if (record === null)
-    throw new WalCorruptError('the log', position, `record ${position} has unknown type ${type}`)
-  yield { chain, record, walPosition: position }
+    throw new WalCorruptError(
+      `of chain ${chain}`,
+      null,
+      `record ${walPosition} of type ${type} cannot be decoded`,
+    )
+  yield { chain, record, walPosition }
 }
 
-function decodeRecord(type: number, payload: Uint8Array): WriteAheadLogRecord | CopyMark | null {
+function decodeRecordContent(type: number, payload: Uint8Array): ReplicaRecord | CopyMark | null {
   switch (type) {
     case WAL_RECORD_TYPE.truncate:
       return { type: 'truncate', to: decodePosition(payload) }
@@ -157,6 +162,7 @@ function decodeRecord(type: number, payload: Uint8Array): WriteAheadLogRecord | 
   }
 }
 
+/** An encoded `LogPosition` is its epoch and its seq, each as a 64-bit float. */
 const POSITION_BYTES = 16
 const positionBytes = new Uint8Array(POSITION_BYTES)
 const positionView = new DataView(positionBytes.buffer)

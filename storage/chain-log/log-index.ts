@@ -11,17 +11,17 @@ export interface EntrySpan {
   readonly epoch: Epoch
   readonly shift: number
   lastSeq: Seq
-  /** The position of the record that has the first entry. */
+  /** The position, in the server's log, of the record that has the first entry. */
   readonly walPosition: number
 }
 
 /**
  * Knows which entries of one chain the server's log has, and where. The files also have entries that were
- * dropped, and entries from before a copy of the store. This index names only those that lead, without a gap,
+ * dropped, and entries from before a received snapshot. This index names only those that lead, without a gap,
  * to the replica's newest entry.
  */
 export class ChainLogIndex implements LogOnDisk {
-  /** The position before the first span, or null if nothing is known. */
+  /** The epoch and seq of the entry before the first span, or null if nothing is known. */
   start: LogPosition | null
   spans: EntrySpan[]
   /** The last span, or null if that span may not grow, because dropped entries follow it in the files. */
@@ -48,8 +48,8 @@ export class ChainLogIndex implements LogOnDisk {
   /**
    * Notes the entries of a record. They replace any earlier entries from their first seq on.
    *
-   * @param segmentStart - the first position of the record's segment. Each segment gets spans of its own,
-   * because segments are deleted one by one.
+   * @param segmentStart - the first `walPosition` of the record's segment. Each segment gets spans of its
+   * own, because segments are deleted one by one.
    */
   add(entries: EntryBatch, walPosition: number, segmentStart: number): void {
     const before = asSeq(entries.firstSeq - 1)
@@ -82,8 +82,8 @@ export class ChainLogIndex implements LogOnDisk {
   }
 
   /**
-   * Makes the index end at a position. The earlier entries are kept only if the index has the entry at that
-   * position, because two logs that share an entry share all earlier ones.
+   * Makes the index end at the entry with this epoch and seq. The earlier entries are kept only if the index
+   * has that entry, because two logs that share an entry share all earlier ones.
    */
   continueAt(position: LogPosition): void {
     this.#open = null

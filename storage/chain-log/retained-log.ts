@@ -4,7 +4,7 @@
  * disk or a damaged replica. The entries are forgotten, and a replica that needs them copies a whole store.
  */
 import * as v from 'valibot'
-import type { WriteAheadLogRecord } from '../../chain/events.ts'
+import type { ReplicaRecord } from '../../chain/events.ts'
 import type { EntryBatch } from '../../protocol/codec/entry-batch.ts'
 import { asChainId, asEpoch, asSeq, type ChainId, type LogPosition } from '../../protocol/ids.ts'
 import { writeFileAtomicallyAsync } from '../files/atomic-file.ts'
@@ -40,6 +40,7 @@ interface RetainedSegment extends Pick<Segment, 'file' | 'firstPosition'> {
 interface RetainedLogOptions {
   readonly environment: StorageEnvironment
   readonly directory: string
+  /** The owner of the log, as its segments name it. */
   readonly owner: string
   readonly onProblem: (error: unknown) => void
 }
@@ -133,7 +134,7 @@ export class RetainedLog {
   }
 
   /** Adds a record of the log to the index. */
-  note(chain: ChainId, record: WriteAheadLogRecord, walPosition: number): void {
+  note(chain: ChainId, record: ReplicaRecord, walPosition: number): void {
     if (record.type === 'reset') this.indexOf(chain).continueAt(record.to)
     if (record.type !== 'entries') return
     const segment = this.#wal?.segments.findLast(({ firstPosition }) => firstPosition <= walPosition)
@@ -149,7 +150,7 @@ export class RetainedLog {
     index.continueAt(last)
   }
 
-  /** Keeps segments that the log is about to delete, by hard links. It never rejects. */
+  /** Keeps segments that the log is about to delete, by hard links, and saves the index. It never rejects. */
   async retain(segments: readonly Segment[]): Promise<void> {
     const { environment, directory, onProblem } = this.#options
     const { files } = environment
@@ -186,8 +187,8 @@ export class RetainedLog {
   }
 
   /**
-   * Reads some entries that follow `after`, but none after `upTo`. If that fails, it returns none, and the
-   * index no longer has the entry that was wanted.
+   * Reads some entries that follow the seq `after`, but none after the seq `upTo`. If that fails, it returns
+   * none, and the index no longer has the entry that was wanted.
    */
   read(chain: ChainId, range: { after: number; upTo: number }): Promise<EntryBatch[]> {
     const read = this.#lastRead.then(async () => {
@@ -206,6 +207,7 @@ export class RetainedLog {
     return read
   }
 
+  /** Deletes the oldest segments beyond the size limit, and removes their entries from the indexes. */
   #trim(): void {
     while (totalBytes(this.#segments) > Math.max(0, this.#bytesMax))
       this.#toDelete.push(...this.#segments.splice(0, 1))

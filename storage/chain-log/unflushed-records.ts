@@ -1,5 +1,5 @@
 /** Tracks which part of the server's shared log one chain still needs for its recovery. */
-import type { WriteAheadLogRecord } from '../../chain/events.ts'
+import type { ReplicaRecord } from '../../chain/events.ts'
 import type { Epoch } from '../../protocol/ids.ts'
 
 /** The location of a record in the log. */
@@ -9,7 +9,7 @@ export interface RecordLocation {
   readonly atBytes: number
 }
 
-/** Consecutive records of one chain, which are released together. The location is that of the first one. */
+/** Consecutive records of one chain, which are forgotten together. The location is that of the first one. */
 interface Span extends RecordLocation {
   /** The records are no longer needed once the store has flushed this seq. */
   lastSeq: number
@@ -20,7 +20,7 @@ interface Span extends RecordLocation {
 const HEADER_BYTES = 32
 
 /** Returns the approximate size of a record in the log. */
-export function estimateRecordBytes(record: WriteAheadLogRecord): number {
+export function estimateRecordBytes(record: ReplicaRecord): number {
   if (record.type === 'entries') return record.entries.size
   return HEADER_BYTES + (record.type === 'encoded' ? record.payload.length : 0)
 }
@@ -47,15 +47,16 @@ export class UnflushedRecords {
     return member !== null && (span === null || member.walPosition < span.walPosition) ? member : span
   }
 
+  /** The estimated size of the needed records. */
   get bytes(): number {
     return this.#spans.reduce((sum, { bytes }) => sum + bytes, 0)
   }
 
-  get hasMember(): boolean {
+  get hasMemberRecord(): boolean {
     return this.#member !== null
   }
 
-  add(record: WriteAheadLogRecord, { walPosition, atBytes }: RecordLocation): void {
+  add(record: ReplicaRecord, { walPosition, atBytes }: RecordLocation): void {
     if (record.type === 'commit') return
     if (record.type === 'member') {
       this.#member = { epoch: record.epoch, walPosition, atBytes }
@@ -74,7 +75,7 @@ export class UnflushedRecords {
   }
 
   /** Forgets the records that a store has on the disk when it has flushed `seq` and `memberEpoch`. */
-  release(seq: number, memberEpoch: number): void {
+  forgetFlushed(seq: number, memberEpoch: number): void {
     this.#spans = this.#spans.filter(({ lastSeq }) => lastSeq > seq)
     if (this.#member !== null && this.#member.epoch <= memberEpoch) this.#member = null
   }

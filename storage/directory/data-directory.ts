@@ -17,12 +17,12 @@ import { RETAINED_LOG_FOLDER, reserveShares } from './reserve.ts'
 
 /**
  * Opens or creates a data directory and locks it for this process. Other accounts of the machine lose all
- * rights to the directory.
+ * rights to the directory. If the disk is nearly full, the retained log is deleted to make room.
  *
  * @param options.id - for example `n1`; another server's directory is refused.
  * @param options.logger - gets a warning if other accounts' permissions cannot be removed.
  * @throws {Error} if the directory is in use, belongs to another server or kind of process, or is corrupt,
- * too old or too new. Its files are then unchanged.
+ * too old or too new. Its files are then unchanged, except perhaps the retained log.
  *
  * @example
  * const data = openDataDirectory({ path: 'data/n1', kind: 'server', id: 'n1' })
@@ -36,11 +36,10 @@ export function openDataDirectory(options: {
 }): DataDirectory {
   const { path, kind, id, logger } = options
   const file = join(path, IDENTITY_FILE)
-  const version = packageVersion()
-  if (fs.existsSync(file)) checkDirectoryFormat({ path, version }, readText(file))
+  const release = packageVersion()
+  if (fs.existsSync(file)) checkDirectoryFormat({ path, release }, readText(file))
   const lock = createAndLock(path)
   try {
-    // A start writes files. If the disk is nearly full, delete the retained log to make room for them.
     const { freeBytes, reserveBytes } = diskSpaceAt(path)
     if (freeBytes < reserveBytes && fs.existsSync(file))
       nodeStorage.files.remove(join(path, RETAINED_LOG_FOLDER))
@@ -49,9 +48,9 @@ export function openDataDirectory(options: {
       path,
       kind,
       id,
-      version,
+      release,
       segmentBytesMax: reserveShares(reserveBytes).segmentBytes,
-      release: () => lock.release(),
+      unlock: () => lock.release(),
     })
     const warning = restrictToOwner(path)
     if (warning !== null) logger?.warn(warning)

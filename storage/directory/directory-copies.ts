@@ -12,7 +12,8 @@ const CLONE_FILE = 'clone'
 
 /**
  * Returns an id that is made from the directory's inode and the running kernel, so a copy has another id. The
- * directory's lock has the same scope. So its holder knows that every earlier process with this id has ended.
+ * directory's lock is tied to the same inode and kernel. So a process that holds the lock knows that every
+ * earlier process with this id has ended.
  */
 export function directoryCopyId(path: string): string {
   const { dev, ino } = statSync(path, { bigint: true })

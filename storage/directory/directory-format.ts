@@ -12,7 +12,7 @@ import {
 /**
  * The format of all data directories. Raise it with every change of what the files hold, or of what a log
  * entry does when it is applied. Servers, coordinators and nodes share the number, so either all processes of
- * a cluster refuse their directories or none does. The earlier version can then still start the whole cluster.
+ * a cluster refuse their directories or none does. The earlier release can then still start the cluster.
  */
 export const DIRECTORY_FORMAT_VERSION = 8
 
@@ -24,33 +24,33 @@ export type DirectoryFormat = (typeof READABLE_DIRECTORY_FORMATS)[number]
  * Returns the format that a directory must have before it stores anything of this protocol version. So the
  * previous release starts on a directory until the upgrade is finished, and refuses it from then on.
  *
- * @param present - the format that the directory has. The result is never lower.
+ * @param current - the format that the directory has. The result is never lower.
  */
 export const directoryFormatFor = (
   cluster: Pick<ClusterOptions, 'protocolVersion'>,
-  present: DirectoryFormat,
-): DirectoryFormat => (mayGoBackToRelease04(cluster) ? present : DIRECTORY_FORMAT_VERSION)
+  current: DirectoryFormat,
+): DirectoryFormat => (mayGoBackToRelease04(cluster) ? current : DIRECTORY_FORMAT_VERSION)
 
-/** The fields that mean the same in every format, past and future. */
+/** The fields that mean the same in every format. `version` is the release that last used the directory. */
 const formatSchema = v.object({ format: v.number(), version: v.optional(v.unknown()) })
 
 /**
  * Checks the format's number. Call this before anything in the directory is written, even its lock.
  *
- * @param options.version - the release of this build.
+ * @param options.release - the release of this build, such as `0.5.0`.
  * @param json - the text of `identity.json` or `node.json`. A text without a format number is accepted, and
  * the caller's parser reports the damage.
  * @throws if the directory has an older or a newer format.
  */
 export function checkDirectoryFormat(
-  { path, version }: { readonly path: string; readonly version: string },
+  { path, release }: { readonly path: string; readonly release: string },
   json: string,
 ): void {
   const found = parseJsonWithSchema(formatSchema, json)
   if (found === null || READABLE_DIRECTORY_FORMATS.some((format) => format === found.format)) return
   const writer = typeof found.version === 'string' ? ` from version ${found.version}` : ''
   throw new Error(
-    `data directory ${path} has format ${found.format}${writer}, and this build of version ${version} ` +
+    `data directory ${path} has format ${found.format}${writer}, and this build of version ${release} ` +
       `reads only the formats ${READABLE_DIRECTORY_FORMATS.join(' and ')}. Nothing was changed. ${adviceFor(found.format)}`,
   )
 }

@@ -76,7 +76,7 @@ export interface DataDirectory {
    * @throws any error of `open`. If another release used the data last, the message names that release.
    */
   openAndRecordRelease<Result>(open: () => Result): Result
-  /** Releases the lock. */
+  /** Unlocks the directory. */
   close(): void
 }
 
@@ -84,11 +84,11 @@ export interface LockedDirectoryOptions extends Pick<Identity, 'kind' | 'id'> {
   readonly environment: StorageEnvironment
   readonly path: string
   /** The release of this build. */
-  readonly version: string
+  readonly release: string
   /** The size of a segment of the log. */
   readonly segmentBytesMax: number
-  /** Releases the lock. */
-  readonly release: () => void
+  /** Unlocks the directory. `close` calls it. */
+  readonly unlock: () => void
 }
 
 /**
@@ -97,13 +97,14 @@ export interface LockedDirectoryOptions extends Pick<Identity, 'kind' | 'id'> {
  * @throws {Error} if the directory belongs to another server or kind of process, or is corrupt.
  */
 export function openLockedDirectory(options: LockedDirectoryOptions): DataDirectory {
-  const { environment, path, kind, id, version } = options
+  const { environment, path, kind, id, release } = options
   const file = joinPath(path, IDENTITY_FILE)
   let identity = readIdentity(environment.files, file)
   if (identity === null) {
     refuseForeignFiles(environment.files, path)
-    const format = READABLE_DIRECTORY_FORMATS[0] // until the process knows the version of its cluster
-    identity = { format, kind, id, clusterId: null, dataId: environment.randomId(), incarnation: 0, version }
+    const format = READABLE_DIRECTORY_FORMATS[0] // until the process knows its cluster's protocol version
+    const dataId = environment.randomId()
+    identity = { format, kind, id, clusterId: null, dataId, incarnation: 0, version: release }
     writeFileAtomically(environment, file, identityText(identity))
   }
   if (identity.kind !== kind || identity.id !== id) {
@@ -191,21 +192,21 @@ class LockedDataDirectory implements DataDirectory {
   }
 
   openAndRecordRelease<Result>(open: () => Result): Result {
-    const { version } = this.#identity
-    const ownVersion = this.#options.version
+    const lastRelease = this.#identity.version
+    const ownRelease = this.#options.release
     try {
       const result = open()
-      if (version !== ownVersion) this.#update({ ...this.#identity, version: ownVersion })
+      if (lastRelease !== ownRelease) this.#update({ ...this.#identity, version: ownRelease })
       return result
     } catch (error) {
-      if (error instanceof Error && version !== ownVersion)
-        error.message += ` ${this.path} was last used by version ${version}; this is version ${ownVersion}.`
+      if (error instanceof Error && lastRelease !== ownRelease)
+        error.message += ` ${this.path} was last used by version ${lastRelease}; this is version ${ownRelease}.`
       throw error
     }
   }
 
   close(): void {
-    this.#options.release()
+    this.#options.unlock()
   }
 
   #update(identity: Identity): void {

@@ -4,6 +4,7 @@
  */
 
 const MIB = 1024 * 1024
+/** The shares are counted in sixteenths of the reserve. Even on a tiny disk, a sixteenth is this large. */
 const SIXTEENTH_BYTES_MIN = 64 * 1024
 export const RESERVE_BYTES_MAX = 1024 * MIB
 

@@ -24,7 +24,7 @@ interface RestartOptions<Running> {
   /** The data directory. */
   readonly path: string
   readonly logger: Logger
-  /** @param onFailure - must be called when a write to the disk has failed. */
+  /** @param onFailure - must be called when a disk write has failed. Only a full disk causes a restart. */
   readonly start: (onFailure: (error: Error) => void) => Promise<Running>
   /** Called with any error of a restart, except a `NoRoomToStartError`. It must end the process. */
   readonly onFatal: (error: unknown) => void

@@ -69,6 +69,7 @@ export const overwriteFileStartAsync = (
 export const readTextFile = (files: Pick<FileSystem, 'read'>, path: string): string =>
   new TextDecoder().decode(files.read(path))
 
+/** Returns an unused name beside `path`. The last 12 characters of a `randomId` are all random. */
 const temporaryFor = (environment: StorageEnvironment, path: string): string =>
   `${path}.${environment.randomId().slice(-12)}.tmp`
 
@@ -93,9 +94,7 @@ function writeAndSync(files: FileSystem, path: string, content: string): void {
   }
 }
 
-/**
- * Only the sync runs in a pool thread. The write only fills the page cache, so it is fast enough here.
- */
+/** Syncs in a pool thread. The write only fills the page cache, so it is fast enough for the event loop. */
 async function writeAndSyncAsync(
   files: FileSystem,
   path: string,

@@ -1,7 +1,10 @@
 import { defineGauge, type MetricFamily } from '../../runtime/metrics/metric-page.ts'
 import type { DiskSpace } from './disk-space.ts'
 
-/** @param diskOf - returns null if the process does not know its disk. */
+/**
+ * Defines the gauges for the disk of a process.
+ * @param diskOf - reads the disk from the process's metrics view. It returns null if the disk is unknown.
+ */
 export const diskSpaceMetrics = <View>(
   diskOf: (view: View) => DiskSpace | null,
 ): readonly MetricFamily<View>[] => [

@@ -33,6 +33,7 @@ export const lacksInodes = (path: string): boolean => fs.existsSync(path) && has
 /** With less free space than this, a failed write is blamed on a full disk. */
 const FULL_BELOW_BYTES = 256 * 1024
 
+/** Whether almost no space was free when these statistics were taken. */
 export const showsFullDisk = (stats: fs.StatsFs): boolean => diskSpaceIn(stats).freeBytes < FULL_BELOW_BYTES
 
 /** Whether almost no space is free. If the free space cannot be read, the disk does not count as full. */

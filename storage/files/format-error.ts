@@ -1,8 +1,9 @@
-/** The data is not corrupt, but was written by another release, in a format that this release cannot read. */
+/** The data is not damaged, but another version of Catenary wrote it in a format that we cannot read. */
 export class FormatError extends Error {
-  constructor(what: string, format: number, expected: number) {
+  /** @param what - names the data in the message, such as "log segment 00000001.wal". */
+  constructor(what: string, foundFormat: number, expectedFormat: number) {
     super(
-      `${what} has format ${format}, and this program reads format ${expected}. Another version has written it: start that one. Nothing is damaged.`,
+      `${what} has format ${foundFormat}, and this program reads format ${expectedFormat}. Another version has written it: start that one. Nothing is damaged.`,
     )
     this.name = 'FormatError'
   }

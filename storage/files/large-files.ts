@@ -11,7 +11,10 @@ import { promisify } from 'node:util'
 
 /** A file is truncated by this many bytes at a time, so that the log can sync between the steps. */
 const TRUNCATE_STEP_BYTES = 16 * 1024 * 1024
-/** A file up to this size is not truncated. So a deleted log segment stays intact for its open readers. */
+/**
+ * A deleted file is truncated only down to this size, and closing it frees the rest. A log segment is
+ * normally smaller, so it stays intact for its open readers.
+ */
 const FREED_AT_ONCE_BYTES = 128 * 1024 * 1024
 
 /** The files are freed one after the other, in one pool thread. This promise never rejects. */
@@ -27,6 +30,7 @@ export function removePath(path: string): void {
   }
 }
 
+/** Opens the files at or below `path` that are too large to be freed on the event loop. */
 function openLargeFiles(path: string): number[] {
   try {
     const stats = fs.lstatSync(path, { throwIfNoEntry: false })

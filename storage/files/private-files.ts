@@ -22,14 +22,15 @@ export function setPrivateUmask(): void {
  * @returns the umask with which this process was started.
  */
 export function restoreUmask(): number {
+  // The only safe way to read the umask is to replace it.
   const umask = inheritedUmask ?? process.umask(GROUP_AND_OTHERS_MODE)
   process.umask(umask)
   return umask
 }
 
 /**
- * Removes other accounts' permissions from a directory and its content. Symbolic links are not followed,
- * because an attacker could plant one to change the permissions of another file.
+ * Removes other accounts' permissions from a directory and its content. Symbolic links inside it are not
+ * followed, because an attacker could plant one to change the permissions of another file.
  *
  * @returns null on success, or a warning if the file system or the file's owner does not allow the change.
  */
@@ -43,6 +44,8 @@ export function restrictToOwner(path: string): string | null {
 /**
  * Restricts a path recursively, and returns the errors. It continues after an error, because the root of a
  * volume and its `lost+found` often belong to another account.
+ *
+ * @param stat - decides whether `path` itself is followed if it is a symbolic link.
  */
 function restrict(path: string, stat: (path: string) => fs.Stats): Error[] {
   const errors: Error[] = []

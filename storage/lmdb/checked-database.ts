@@ -1,5 +1,6 @@
 /**
- * Reads one table (an LMDB sub-database) of a store's file, and trusts nothing that LMDB returns.
+ * Reads one sub-database of a store's file, and trusts nothing that LMDB returns. (The messages for
+ * operators call a sub-database a "table".)
  *
  * A row's checksums show a damaged row that is found. But damage also hides rows:
  * 1. A bit of the key `m` flips, so that it reads `e`. A search for `m` now finds nothing.
@@ -36,13 +37,13 @@ export interface StoredRow {
   readonly value: Buffer
 }
 
-/** LMDB's statistics of a table. */
+/** LMDB's statistics of a sub-database. */
 export type DatabaseStats = Record<
   'entryCount' | 'treeBranchPageCount' | 'treeLeafPageCount' | 'overflowPages',
   number
 >
 
-/** Two neighbouring keys. Null stands for the edge of the table. */
+/** Two neighbouring keys. Null stands for the edge of the sub-database. */
 interface Gap {
   readonly before: PhysicalKey | null
   readonly after: PhysicalKey | null
@@ -60,10 +61,10 @@ const ZERO_COPY_ENCODER = { encode: (bytes: Uint8Array) => bytes, decode: (bytes
 /** The number of rows that `readAround` reads on each side of a key. A page holds fewer. */
 const ROWS_AROUND = 256
 
-/** After this many absent keys in a row, `get` expects the next key to be absent, too. */
+/** After this many consecutive absent keys, `get` expects the next key to be absent, too. */
 const ABSENT_STREAK_MIN = 8
 
-/** Every method that reads throws a `DamagedRowError`, and no other error. */
+/** A read that fails throws a `DamagedRowError`, and never another error. */
 export class CheckedDatabase {
   readonly name: SubDatabaseName
   readonly #lastKeys: LastKeys | null
@@ -80,7 +81,10 @@ export class CheckedDatabase {
   readonly #probe: Range = { start: undefined, end: undefined, reverse: false, transaction: undefined }
   readonly #probedRows: Iterable<StoredRow>
 
-  /** @param create - whether a missing table is created. Otherwise it counts as damage. */
+  /**
+   * @param create - whether a missing sub-database is created. Otherwise it counts as damage.
+   * @param lastKeys - if given, it notes each key before LMDB reads it.
+   */
   constructor(root: RootDatabase, name: SubDatabaseName, create: boolean, lastKeys: LastKeys | null = null) {
     this.#lastKeys = lastKeys
     this.name = name
@@ -123,6 +127,7 @@ export class CheckedDatabase {
     return value
   }
 
+  /** Returns what LMDB finds for a key. Neither the key checksum nor the key's absence is checked. */
   getUnchecked(key: PhysicalKey): Buffer | undefined {
     this.#lastKeys?.note(this.#databaseIndex, key)
     try {
@@ -197,7 +202,7 @@ export class CheckedDatabase {
     return key
   }
 
-  /** @param key - null if the table seems to be empty. */
+  /** @param key - null if the sub-database seems to be empty. */
   #checkIsLast(key: PhysicalKey | null, transaction?: LmdbTransaction): void {
     const isLast =
       key === this.#firstKey(undefined, 'backward', transaction) &&
@@ -205,7 +210,7 @@ export class CheckedDatabase {
     if (!isLast) throw new DamagedRowError(`some rows of the table "${this.name}" cannot be reached`)
   }
 
-  /** Returns the checked key of the first row from `start`, or from the table's edge without `start`. */
+  /** Returns the checked key of the first row from `start`, or from the edge if `start` is undefined. */
   #firstKey(
     start: PhysicalKey | undefined,
     direction: 'forward' | 'backward',
@@ -255,26 +260,26 @@ const isInGap = (key: PhysicalKey, { before, after }: Gap): boolean =>
   (before === null || before < key) && (after === null || key < after)
 
 /** @throws {DamagedRowError} unless the value of a `StoredRow` matches its checksum. */
-export function checkPayload(table: SubDatabaseName, value: Buffer, row: RowId | null = null): void {
-  if (!hasSoundPayload(value)) throw damagedValueError(table, row)
+export function checkPayload(name: SubDatabaseName, value: Buffer, row: RowId | null = null): void {
+  if (!hasSoundPayload(value)) throw damagedValueError(name, row)
 }
 
 /** @param row - the item or session whose repair writes this row anew, or null if there is none. */
-export const damagedValueError = (table: SubDatabaseName, row: RowId | null): DamagedRowError =>
+export const damagedValueError = (name: SubDatabaseName, row: RowId | null): DamagedRowError =>
   new DamagedRowError(
-    `a row in the table "${table}" does not match its checksum`,
-    table === 'items' && typeof row === 'string' ? row : null,
+    `a row in the table "${name}" does not match its checksum`,
+    name === 'items' && typeof row === 'string' ? row : null,
     { row },
   )
 
 /**
- * Returns the error for a damaged value that was met outside its table, where only LMDB's key is known.
- * Returns null for the rows of long keys, whose whole key is not known there. Their next read or scrub finds
- * them.
+ * Returns the error for a damaged value that was met while copying or checking the file, where
+ * only LMDB's key is known. Returns null for the rows of long keys, whose whole key is not known there. Their
+ * next read or scrub finds them.
  */
-export function damagedValueErrorAt(table: SubDatabaseName, key: PhysicalKey): DamagedRowError | null {
-  if (table === 'state') return damagedValueError(table, null)
-  if (table === 'sessions') return damagedValueError(table, asSessionId(decodeOrderedNumber(key)))
-  if (table === 'tails' || table === 'branches' || isLongKey(key)) return null
-  return damagedValueError(table, asKey(table === 'items' ? key : key.slice(ORDERED_NUMBER_BYTES)))
+export function damagedValueErrorAt(name: SubDatabaseName, key: PhysicalKey): DamagedRowError | null {
+  if (name === 'state') return damagedValueError(name, null)
+  if (name === 'sessions') return damagedValueError(name, asSessionId(decodeOrderedNumber(key)))
+  if (name === 'tails' || name === 'branches' || isLongKey(key)) return null
+  return damagedValueError(name, asKey(name === 'items' ? key : key.slice(ORDERED_NUMBER_BYTES)))
 }

@@ -32,6 +32,7 @@ import { runInWriterThread, type WriterJobRunner, withExclusiveWriter } from './
 
 /** The store's side of a compaction. */
 export interface StoreCompactionHooks {
+  /** The directory of the store. */
   readonly path: string
   /** About this many bytes are copied in one transaction. */
   readonly stepBytes: number

@@ -35,7 +35,7 @@ const ORDERED_PAUSE_FACTORS = { idle: 1, busy: 4 }
 const SAVE_EVERY_MS = 10_000
 
 const stateSchema = v.object({
-  /** Names the scrub to which the running or the last pass belongs. */
+  /** The `scrubName` of the scrub to which the running or the last pass belongs. */
   scrub: v.string(),
   readBytes: countSchema,
   isRunning: v.boolean(),
@@ -169,7 +169,8 @@ function alignedMemory(): Buffer | null {
 /**
  * Compares one part of the file on the device with the page cache, and repairs the pages that differ.
  *
- * @returns null if the file cannot be read directly here.
+ * @param at - the offset at which the part of `STEP_BYTES` begins.
+ * @returns the number of rewritten pages and the duration, or null if the file cannot be read directly here.
  * @throws {DamagedRowError} if a page cannot be repaired.
  */
 async function scrubStep(path: string, at: number): Promise<{ rewritten: number; tookMs: number } | null> {

@@ -11,7 +11,7 @@ export type SubDatabaseName = (typeof SUB_DATABASE_NAMES)[number]
  */
 export interface LongKeyMarkerRow {
   readonly database: SubDatabaseName
-  readonly row: PhysicalKey
+  readonly rowKey: PhysicalKey
   /**
    * The hash under which the rest of those long keys is stored, as a key prefix in the sub-database `tails`.
    */
@@ -25,9 +25,8 @@ export const WRITE_HEADER_BYTES = 7
 /** The value length that stands for a removal. */
 const REMOVAL = -1
 /**
- * A flag in the first byte of an encoded write. The other bits hold the number of the database. The flag says
- * that the write updates a *marker*: a row that stands in for keys that are too long for LMDB (see
- * `LongKeyMarkerRow`).
+ * A flag in the first byte of an encoded write. The other bits hold the index of the sub-database. The flag
+ * says that the write updates a *marker* (see `LongKeyMarkerRow`).
  */
 export const MARKER_FLAG = 0x80
 
@@ -36,9 +35,9 @@ const encodedKeyBytes = (key: PhysicalKey): number => 1 + key.length
 
 /**
  * The puts and removals of one transaction, as bytes that can be handed to another thread without a copy.
- * Each write has the number of its database (1 byte), the lengths of its key (2) and its value (4; -1 for a
- * removal), the key and the value. A value begins with room for its checksums, which the writer computes. The
- * update of a marker has its branch as the value. The writer puts the marker if any row of `tails` begins
+ * Each write has the index of its sub-database (1 byte), the lengths of its key (2) and its value (4; -1 for
+ * a removal), the key and the value. A value begins with room for its checksums, which the writer computes.
+ * The update of a marker has its branch as the value. The writer puts the marker if any row of `tails` begins
  * with the branch, and removes it otherwise.
  */
 export class EncodedWriteBatch {
@@ -77,18 +76,18 @@ export class EncodedWriteBatch {
   end(): Uint8Array<ArrayBuffer>[] {
     // Update the markers of later segments first. A marker is kept only if rows exist under it, and the next
     // segment's marker is such a row.
-    for (const { database, row, branch } of [...this.#markers.values()].reverse()) {
-      this.#addMarker({ database, row, branch })
-      this.#addMarker({ database: 'branches', row: branch, branch })
+    for (const { database, rowKey, branch } of [...this.#markers.values()].reverse()) {
+      this.#addMarker({ database, rowKey, branch })
+      this.#addMarker({ database: 'branches', rowKey: branch, branch })
     }
     return this.#usedBytes === 0
       ? this.#fullChunks
       : [...this.#fullChunks, this.#chunk.subarray(0, this.#usedBytes)]
   }
 
-  #addMarker({ database, row, branch }: LongKeyMarkerRow): void {
+  #addMarker({ database, rowKey, branch }: LongKeyMarkerRow): void {
     const valueBytes = encodedKeyBytes(branch)
-    this.#add(SUB_DATABASE_NAMES.indexOf(database) + MARKER_FLAG, row, valueBytes)
+    this.#add(SUB_DATABASE_NAMES.indexOf(database) + MARKER_FLAG, rowKey, valueBytes)
     PHYSICAL_KEY_ENCODER.writeKey(branch, this.#chunk, this.#usedBytes - valueBytes)
   }
 

@@ -1,6 +1,6 @@
 /**
  * Copies a store's file row by row into a new one, while batches are still written. The writer thread
- * alternates between the two jobs. A *cursor* divides the rows:
+ * alternates between copying and writing batches. A *cursor* divides the rows:
  *
  * - The copy has exactly the rows up to the cursor. A batch that changes such a row changes it in both files.
  * - A row after the cursor is copied later, as it is then.
@@ -59,6 +59,7 @@ export interface IncrementalFileCopy {
   /**
    * Repeats a batch that the source has committed. It never throws, because a failed copy does not harm the
    * store. The next `step` throws the error.
+   * @param clears - whether the batch has begun by emptying the source.
    */
   follow(changes: readonly RowChange[], clears: boolean): void
 }
@@ -68,7 +69,7 @@ const CATCH_UP_FACTOR = 2
 /** The most that one step copies, as a multiple of `stepBytes`. */
 const STEP_FACTOR_MAX = 16
 
-/** Begins a copy into an empty file. */
+/** Begins a copy into an empty file. Each step copies at least about `stepBytes`, until no row is left. */
 export function beginFileCopy(
   source: RawLmdbFile,
   target: RawLmdbFile,

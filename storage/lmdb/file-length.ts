@@ -4,12 +4,14 @@
  * A short file alone proves nothing: LMDB does not write free pages at the end. So the file is padded after
  * each batch. The header describes the last two transactions, and the sync of the newer one has made the
  * padding of the older one durable. So after a crash, a sound file can lack only pages of the newer one.
+ *
+ * In this file, `path` is the directory of a store.
  */
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { DATA_FILE, HEADER_BYTES, PAGE_BYTES, storeFileBytes } from './file-options.ts'
 
-/** Where each of LMDB's two first pages has its magic number, and the number of the file's last page. */
+/** The offsets at which LMDB's first two pages each hold a magic number and the number of the last page. */
 const META_PAGE = { magicAt: 24, magic: 0xbeefc0de, lastPageAt: 144 }
 /** A page number has eight bytes, little-endian. Six are the most that `readUIntLE` reads, and are enough. */
 const PAGE_NUMBER_BYTES = 6

@@ -30,10 +30,10 @@ const KEPT_DATABASES: readonly SubDatabaseName[] = ['items', 'tails']
 const ABSENT_VERSION = -1
 /**
  * The limits on the second file, as multiples of the disk's reserve. Up to `freelyUsed`, the file may use the
- * reserve, so that a full disk can be backed up. A larger file must leave `spare` free, or the snapshot
- * fails.
+ * reserve, so that a full disk can be backed up. A larger file must leave `leftFree` on the disk, or the
+ * snapshot fails.
  */
-const RESERVE_FACTORS = { freelyUsed: 1 / 16, spare: 3 / 2 }
+const RESERVE_FACTORS = { freelyUsed: 1 / 16, leftFree: 3 / 2 }
 
 let snapshotCount = 0
 
@@ -81,14 +81,14 @@ export class FileSnapshot {
       if (this.#closing !== null) return
       prepareStoreDirectory(target.path)
       const { reserveBytes } = diskSpaceAt(target.path)
-      const absentRow = Buffer.alloc(PAYLOAD_OFFSET + ROW_LAYOUT.headBytes)
+      const absentRow = Buffer.alloc(PAYLOAD_OFFSET + ROW_LAYOUT.itemHeaderBytes)
       absentRow.writeDoubleLE(ABSENT_VERSION, PAYLOAD_OFFSET)
       const options = {
         path: target.path,
         databases: KEPT_DATABASES.map((name) => SUB_DATABASE_NAMES.indexOf(name)),
         absentRow,
         freelyUsedBytes: RESERVE_FACTORS.freelyUsed * reserveBytes,
-        spareBytes: RESERVE_FACTORS.spare * reserveBytes,
+        leftFreeBytes: RESERVE_FACTORS.leftFree * reserveBytes,
         state: this.#state,
       }
       await run({ type: 'begin-snapshot', file: buildLmdbOpenOptions(this.#storePath), target, options })

@@ -3,8 +3,8 @@
  * crashed the process. Each note costs a system call. So a store notes keys only while its directory has the
  * file for them, which the launcher creates when the server seems to be in a crash loop.
  *
- * The file has a slot for each table, first for the main thread and then for the writer thread. A slot holds
- * the length of its last key plus one (2 bytes), and that key. The file is never synced.
+ * The file has a *cell* for each sub-database, first for the main thread and then for the writer thread. A
+ * cell holds the length of its last key plus one (2 bytes), and that key. The file is never synced.
  */
 import fs from 'node:fs'
 import { join } from 'node:path'
@@ -12,14 +12,14 @@ import { SUB_DATABASE_NAMES, type SubDatabaseName } from './encoded-write-batch.
 import type { PhysicalKey } from './physical-keys.ts'
 
 export interface LastKey {
-  readonly table: SubDatabaseName
+  readonly database: SubDatabaseName
   readonly key: PhysicalKey
 }
 
 const FILE_NAME = 'last-keys'
-const SLOT_BYTES = 2048
+const CELL_BYTES = 2048
 const LENGTH_BYTES = 2
-const SLOT_TABLES = [...SUB_DATABASE_NAMES, ...SUB_DATABASE_NAMES]
+const CELL_DATABASES = [...SUB_DATABASE_NAMES, ...SUB_DATABASE_NAMES]
 /** The longest key that LMDB accepts, without its constant first byte. */
 const KEY_BYTES_MAX = 1977
 /** After this many notes, the main thread checks whether the file still exists. */
@@ -27,7 +27,7 @@ const CHECK_EVERY_NOTES = 1024
 
 /** Makes a store note its keys, from the next time that it is opened. */
 export const beginNotingKeys = (path: string): void =>
-  fs.writeFileSync(join(path, FILE_NAME), Buffer.alloc(SLOT_TABLES.length * SLOT_BYTES))
+  fs.writeFileSync(join(path, FILE_NAME), Buffer.alloc(CELL_DATABASES.length * CELL_BYTES))
 
 /** Returns the keys that a store has noted last. It deletes the file, so the store stops noting keys. */
 export function takeLastKeys(path: string): LastKey[] {
@@ -35,17 +35,17 @@ export function takeLastKeys(path: string): LastKey[] {
   if (!fs.existsSync(file)) return []
   const bytes = fs.readFileSync(file)
   fs.rmSync(file)
-  return SLOT_TABLES.flatMap((table, slot) => {
-    const at = slot * SLOT_BYTES + LENGTH_BYTES
+  return CELL_DATABASES.flatMap((database, cell) => {
+    const at = cell * CELL_BYTES + LENGTH_BYTES
     if (at > bytes.length) return []
-    const length = bytes.readUInt16LE(at - LENGTH_BYTES) - 1 // -1 in an unused slot
+    const length = bytes.readUInt16LE(at - LENGTH_BYTES) - 1 // -1 in an unused cell
     if (length < 0 || length > KEY_BYTES_MAX) return []
-    return [{ table, key: bytes.toString('latin1', at, at + length) }]
+    return [{ database, key: bytes.toString('latin1', at, at + length) }]
   })
 }
 
 interface KeyWriter {
-  write(slot: number, key: Buffer): void
+  write(cell: number, key: Buffer): void
   close(): void
 }
 
@@ -53,7 +53,7 @@ interface KeyWriter {
 export function createKeyWriter(path: string): KeyWriter | null {
   const file = join(path, FILE_NAME)
   if (!fs.existsSync(file)) return null
-  const note = Buffer.alloc(SLOT_BYTES)
+  const note = Buffer.alloc(CELL_BYTES)
   let fd: number
   try {
     fd = fs.openSync(file, 'r+')
@@ -61,11 +61,11 @@ export function createKeyWriter(path: string): KeyWriter | null {
     return null
   }
   return {
-    write(slot, key) {
+    write(cell, key) {
       note.writeUInt16LE(key.length + 1)
       try {
         const keyBytes = key.copy(note, LENGTH_BYTES)
-        fs.writeSync(fd, note, 0, LENGTH_BYTES + keyBytes, slot * SLOT_BYTES)
+        fs.writeSync(fd, note, 0, LENGTH_BYTES + keyBytes, cell * CELL_BYTES)
       } catch {
         // A read must not fail because the disk is full or read-only.
       }
@@ -80,6 +80,7 @@ export class LastKeys {
   #writer: KeyWriter | null
   #count = 0
 
+  /** Returns null if the store in this directory does not note its keys. */
   static openIfWanted(path: string): LastKeys | null {
     const lastKeys = new LastKeys(path)
     return lastKeys.#writer === null ? null : lastKeys
@@ -90,10 +91,10 @@ export class LastKeys {
     this.#writer = createKeyWriter(path)
   }
 
-  /** @param tableIndex - an index in `SUB_DATABASE_NAMES`. */
-  note(tableIndex: number, key: PhysicalKey): void {
+  /** @param databaseIndex - an index in `SUB_DATABASE_NAMES`. */
+  note(databaseIndex: number, key: PhysicalKey): void {
     if (this.#writer === null) return
-    this.#writer.write(tableIndex, Buffer.from(key, 'latin1'))
+    this.#writer.write(databaseIndex, Buffer.from(key, 'latin1'))
     if (++this.#count % CHECK_EVERY_NOTES === 0 && !fs.existsSync(this.#file)) this.close()
   }
 

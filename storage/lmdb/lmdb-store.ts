@@ -35,12 +35,12 @@ import type { VersionedValue } from '../../protocol/commands.ts'
 import { type Entry, versionOfWrite } from '../../protocol/entry.ts'
 import {
   asKey,
-  asMillis,
   asSeq,
   EMPTY_LOG_POSITION,
   type Key,
   type LogPosition,
   type Millis,
+  NEVER_EXPIRES,
   NO_SEQ,
   type Seq,
   type SessionId,
@@ -63,9 +63,6 @@ import {
 import { Overlay, type SealedOverlay, type UnflushedItem } from './overlay.ts'
 import { StoreFile } from './store-file.ts'
 import { checkCount } from './store-reader.ts'
-
-/** The expiry time of a key that never expires. */
-const NO_EXPIRY = asMillis(0)
 
 /** The version and expiry time of a stored item. */
 interface ItemHeader {
@@ -104,6 +101,7 @@ export interface LmdbStoreOptions {
   readonly batchDelayMs?: number
 }
 
+/** The units of work (see `WorkSigns`) of applying one write. A read counts as one. */
 const WRITE_WORK_UNITS = 2
 const DEFAULT_BATCH_LIMITS = { bytes: 32 * 1024 * 1024, keys: 16_384, delayMs: 5000 }
 const memoryQuotas = new Set<BatchMemoryQuota>()
@@ -113,8 +111,9 @@ const memoryQuotas = new Set<BatchMemoryQuota>()
  * written twice.
  */
 const SLOT_MOVE_BATCH_KEYS = 2048
-const SNAPSHOT_PAGE_ITEMS_MAX = 2048
-const SNAPSHOT_PAGE_BYTES = 128 * 1024
+/** An open snapshot reads its items in chunks with these limits. */
+const SNAPSHOT_CHUNK_ITEMS_MAX = 2048
+const SNAPSHOT_CHUNK_BYTES = 128 * 1024
 
 /** A {@link DurableStore} in LMDB. Use {@link openLmdbStore}. */
 export class LmdbStore implements DurableStore {
@@ -149,11 +148,12 @@ export class LmdbStore implements DurableStore {
   /** Batches that wait to be written, the newest first. */
   #sealed: SealedOverlay[] = []
   #writing: Promise<void> | null = null
+  /** The number of batches that were sealed, and the number of those that were written or dropped since. */
   #sealCount = 0
   #writtenCount = 0
   #flushed = EMPTY_LOG_POSITION
-  #timer: NodeJS.Timeout | null = null
-  #immediate: NodeJS.Immediate | null = null
+  #sealTimer: NodeJS.Timeout | null = null
+  #writeImmediate: NodeJS.Immediate | null = null
   #failure: Error | null = null
   /**
    * Set while damage keeps LMDB from writing to the file. The batches then wait in memory, and the log keeps
@@ -245,7 +245,7 @@ export class LmdbStore implements DurableStore {
 
   applyBatch(entries: EntryBatch): void {
     entries.visit(this.#applier)
-    this.#active.countBatchBytes(entries.bytes.length)
+    this.#active.noteBuffer(entries.bytes.length)
     this.#onApplied(entries.lastPosition)
   }
 
@@ -267,7 +267,7 @@ export class LmdbStore implements DurableStore {
 
   /** Schedules a batch even if no key has changed, because the metadata or a session has. */
   #onChanged(): void {
-    this.#active.markDirty()
+    this.#active.markChanged()
     this.#schedule()
   }
 
@@ -285,7 +285,7 @@ export class LmdbStore implements DurableStore {
   }
 
   deleteSnapshotItem(key: Key): void {
-    this.#write(inPlace({ key, value: null, expiresAtWallMs: NO_EXPIRY }), NO_SEQ, 'snapshot')
+    this.#write(inPlace({ key, value: null, expiresAtWallMs: NEVER_EXPIRES }), NO_SEQ, 'snapshot')
     this.#schedule()
   }
 
@@ -461,8 +461,8 @@ export class LmdbStore implements DurableStore {
     } catch (error) {
       if (!(asError(error).cause instanceof DamagedRowError)) throw error // the log has what the file lacks
     } finally {
-      if (this.#timer !== null) clearTimeout(this.#timer)
-      if (this.#immediate !== null) clearImmediate(this.#immediate)
+      if (this.#sealTimer !== null) clearTimeout(this.#sealTimer)
+      if (this.#writeImmediate !== null) clearImmediate(this.#writeImmediate)
       await this.#file.close()
     }
   }
@@ -509,7 +509,10 @@ export class LmdbStore implements DurableStore {
     }
   }
 
-  /** Puts or deletes a key, unless the stored version is newer and the write comes from an entry. */
+  /**
+   * Puts or deletes a key. A write of an entry is skipped if the stored version is newer. An item of a
+   * snapshot that this replica receives always replaces the stored one.
+   */
   #write(write: WriteInPlace, version: Seq, source: 'entry' | 'snapshot'): void {
     const { key } = write
     const isDeletion = write.bytes === null
@@ -521,7 +524,7 @@ export class LmdbStore implements DurableStore {
     if (hadRow && isDeletion) this.#count(key, -1)
     if (!hadRow && !isDeletion) this.#count(key, 1)
     if (activeItem === undefined) this.#readCache.forget(key)
-    const item = activeItem ?? this.#active.add(key, stored === null ? NO_EXPIRY : stored.expiresAtWallMs)
+    const item = activeItem ?? this.#active.add(key, stored === null ? NEVER_EXPIRES : stored.expiresAtWallMs)
     this.#active.change(item, write, version)
   }
 
@@ -557,8 +560,8 @@ export class LmdbStore implements DurableStore {
       if (!isOpen) throw new Error(`the store in ${this.#options.path} was closed while it was copied`)
       return this.#withDamageReport(work)
     }
-    const page = (prefix: Key, after: Key | null, bytesMax: number) => {
-      const options = { prefix, after, limit: SNAPSHOT_PAGE_ITEMS_MAX, bytesMax }
+    const readChunk = (prefix: Key, after: Key | null, bytesMax: number) => {
+      const options = { prefix, after, limit: SNAPSHOT_CHUNK_ITEMS_MAX, bytesMax }
       const found = read(() =>
         scanOverlaysAndLmdb(overlays, fileSnapshot?.from(scanStartKey(options)) ?? null, options),
       )
@@ -568,7 +571,7 @@ export class LmdbStore implements DurableStore {
     function* items(prefix = asKey('')): Generator<StoredItem | null, void> {
       let count = 0
       for (let after: Key | null = null; ; ) {
-        const found = page(prefix, after, SNAPSHOT_PAGE_BYTES)
+        const found = readChunk(prefix, after, SNAPSHOT_CHUNK_BYTES)
         const last = found.at(-1)
         if (last === undefined) break
         after = last.key
@@ -579,14 +582,15 @@ export class LmdbStore implements DurableStore {
       }
       if (prefix === '') read(() => checkCount('items', count, rowCount))
     }
+    // With a limit of one byte, a chunk ends after its first item.
     const get = (key: Key) =>
-      page(key, null, 1).find((item) => item.key === key && !isAbsentItem(item)) ?? null
+      readChunk(key, null, 1).find((item) => item.key === key && !isAbsentItem(item)) ?? null
     return { applied, keyCount, get, items, close }
   }
 
   /**
-   * Checks every row of the file and their number, or reads only the rows `near` some keys. It pauses now and
-   * then. Nothing may be written meanwhile.
+   * Reads the rows around the keys `near`. If `near` is null, it checks all rows and their number. The work
+   * is done step by step, as the caller iterates. Nothing may be written meanwhile.
    *
    * @throws {DamagedRowError}
    */
@@ -594,6 +598,7 @@ export class LmdbStore implements DurableStore {
     return this.#file.checkRows(near)
   }
 
+  /** Seals the active overlay and has it written: soon if it is full, otherwise after the batch delay. */
   #schedule(): void {
     if (this.#failure !== null || this.#closed) return
     const { bytes, keys, delayMs } = this.#batchLimits
@@ -601,16 +606,17 @@ export class LmdbStore implements DurableStore {
     const keysMax = active.hasCopiedKeys ? Math.min(keys, SLOT_MOVE_BATCH_KEYS) : keys
     // Each key may change a page of its own, unless the store has fewer pages.
     const pageBytes = Math.min(active.items.size * PAGE_BYTES, this.storedBytes)
-    const mayGrow = this.#memoryQuota.mayGrow((active.bytes + pageBytes) / (bytes + keys * PAGE_BYTES))
+    const fullBatchBytes = bytes + keys * PAGE_BYTES
+    const mayGrow = this.#memoryQuota.mayGrow((active.bytes + pageBytes) / fullBatchBytes)
     if (!mayGrow || active.bytes >= bytes || active.items.size >= keysMax) {
       this.#seal()
-      this.#immediate ??= setImmediate(() => {
-        this.#immediate = null
+      this.#writeImmediate ??= setImmediate(() => {
+        this.#writeImmediate = null
         void this.#writeSealed()
       })
     } else {
-      this.#timer ??= setTimeout(() => {
-        this.#timer = null
+      this.#sealTimer ??= setTimeout(() => {
+        this.#sealTimer = null
         this.#seal()
         void this.#writeSealed()
       }, delayMs)
@@ -622,9 +628,9 @@ export class LmdbStore implements DurableStore {
    * a new overlay.
    */
   #seal(): void {
-    if (this.#timer !== null) clearTimeout(this.#timer)
-    this.#timer = null
-    if (!this.#active.dirty) return
+    if (this.#sealTimer !== null) clearTimeout(this.#sealTimer)
+    this.#sealTimer = null
+    if (!this.#active.hasChanges) return
     const overlay = this.#active
     const sessions = new Map(Array.from(overlay.sessions, (id) => [id, this.#sessions.copy(id)] as const))
     const { keyCount, rowCount, sessionCount } = this
@@ -714,7 +720,10 @@ export class LmdbStore implements DurableStore {
     this.#options.onFailure?.(this.#failure)
   }
 
-  /** @param sessions - the record of each session, or only its id if the record is damaged. */
+  /**
+   * Takes the position, the counts and the sessions from a file that was just opened.
+   * @param sessions - the record of each session, or only its id if the record is damaged.
+   */
   #load(sessions: readonly (ClientSessionRecord | SessionId)[]): void {
     const { meta } = this.#file
     if (meta === null) return

@@ -35,9 +35,9 @@ export interface OldRowsOptions {
   readonly databases: readonly number[]
   /** The row that stands for a key which did not exist. Its checksums are not filled in yet. */
   readonly absentRow: Uint8Array
-  /** Once the file would be larger than `freelyUsedBytes`, it must leave `spareBytes` of the disk free. */
+  /** Once the file would be larger than `freelyUsedBytes`, it must leave `leftFreeBytes` on the disk. */
   readonly freelyUsedBytes: number
-  readonly spareBytes: number
+  readonly leftFreeBytes: number
   /** The state of the snapshot. It is set before the batch commits, so no reader can miss it. */
   readonly state: Int32Array<SharedArrayBuffer>
 }
@@ -53,11 +53,11 @@ export interface OldRowsWriter {
 
 export function createOldRowsWriter(
   target: RawLmdbFile,
-  { path, databases, absentRow, freelyUsedBytes, spareBytes, state }: OldRowsOptions,
+  { path, databases, absentRow, freelyUsedBytes, leftFreeBytes, state }: OldRowsOptions,
 ): OldRowsWriter {
   let pending: (RowChange & { readonly value: Buffer })[] = []
   let pendingBytes = 0
-  const failSnapshot = (problem: number) => void Atomics.compareExchange(state, 0, INTACT, problem)
+  const failSnapshot = (newState: number) => void Atomics.compareExchange(state, 0, INTACT, newState)
 
   function beforeChange(source: RawLmdbFile, database: number, key: Buffer): void {
     if (state[0] !== INTACT || !databases.includes(database)) return
@@ -79,7 +79,7 @@ export function createOldRowsWriter(
     if (fs.statSync(join(path, DATA_FILE)).size + pendingBytes <= freelyUsedBytes) return true
     const { bavail, blocks, bsize } = fs.statfsSync(path)
     // A file system without a size limit reports no blocks.
-    return blocks === 0 || bavail * bsize - pendingBytes >= spareBytes
+    return blocks === 0 || bavail * bsize - pendingBytes >= leftFreeBytes
   }
 
   function commit(): void {

@@ -28,12 +28,15 @@ interface Level {
   readonly keyPrefix: string
   /**
    * The hash with which this level's rows begin in the sub-database `tails`, which holds the ends of long
-   * keys. It is empty at the top level, whose rows are in the table's own database.
+   * keys. It is empty at the top level, whose rows are in the table's own sub-database.
    */
   readonly branch: string
 }
 
-/** Keeps values under keys of any length, in the order of the keys. `physical-keys.ts` has the layout. */
+/**
+ * Keeps values under keys of any length, in the order of the keys. A table uses the sub-database of its name
+ * and, for long keys, `tails`. `physical-keys.ts` has the layout.
+ */
 export class OrderedTable {
   readonly #name: TableName
   readonly #database: CheckedDatabase
@@ -47,16 +50,16 @@ export class OrderedTable {
 
   /** Returns a key's row with its checksums, or undefined. The next read reuses its memory. */
   get(key: string): Buffer | undefined {
-    return isLongKey(key) ? this.#tails.get(pathOf(this.#name, key).row) : this.#database.get(key)
+    return isLongKey(key) ? this.#tails.get(pathOf(this.#name, key).rowKey) : this.#database.get(key)
   }
 
   /** Whether a write to this key would replace a row, sound or not. */
   hasRow(key: string): boolean {
-    const [database, row] = isLongKey(key)
-      ? [this.#tails, pathOf(this.#name, key).row]
+    const [database, rowKey] = isLongKey(key)
+      ? [this.#tails, pathOf(this.#name, key).rowKey]
       : [this.#database, key]
     try {
-      return database.getUnchecked(row) !== undefined
+      return database.getUnchecked(rowKey) !== undefined
     } catch {
       return false // the pages above the row are damaged, so a write would not find it either
     }
@@ -77,13 +80,14 @@ export class OrderedTable {
 
   *#rows({ keyPrefix, branch }: Level, start: string, source: RowSource): Generator<StoredRow, void> {
     const first = branch + (isLongKey(start) ? longKeyMarkerRowKey(start) : start)
-    for (const { key: row, value } of source(branch === '' ? this.#database : this.#tails, first)) {
-      if (!row.startsWith(branch)) return
-      const rest = row.slice(branch.length)
+    for (const { key: rowKey, value } of source(branch === '' ? this.#database : this.#tails, first)) {
+      if (!rowKey.startsWith(branch)) return
+      const rest = rowKey.slice(branch.length)
       if (!isLongKey(rest)) {
         yield { key: keyPrefix + rest, value }
         continue
       }
+      // The row is a marker, so yield the long keys for which it stands.
       const segment = rest.slice(0, KEY_SEGMENT_BYTES)
       const below = { keyPrefix: keyPrefix + segment, branch: branchOfSegment(branch || this.#name, segment) }
       yield* this.#rows(below, start.startsWith(segment) ? start.slice(KEY_SEGMENT_BYTES) : '', source)
@@ -92,8 +96,8 @@ export class OrderedTable {
 
   /** Returns the checksum of the key under which LMDB has this key's row. */
   static checksumOfKey(name: TableName, key: string): number {
-    const [database, row] = isLongKey(key) ? (['tails', pathOf(name, key).row] as const) : [name, key]
-    return checksumOfKey(SUB_DATABASE_NAMES.indexOf(database), row)
+    const [database, rowKey] = isLongKey(key) ? (['tails', pathOf(name, key).rowKey] as const) : [name, key]
+    return checksumOfKey(SUB_DATABASE_NAMES.indexOf(database), rowKey)
   }
 
   /**
@@ -102,16 +106,16 @@ export class OrderedTable {
    */
   static reserve(name: TableName, key: string, valueBytes: number, writes: EncodedWriteBatch): Buffer {
     if (!isLongKey(key)) return writes.reserve(name, key, valueBytes)
-    const { row, markers } = pathOf(name, key)
+    const { rowKey, markers } = pathOf(name, key)
     for (const marker of markers) writes.updateMarker(marker)
-    return writes.reserve('tails', row, valueBytes)
+    return writes.reserve('tails', rowKey, valueBytes)
   }
 
   static remove(name: TableName, key: string, writes: EncodedWriteBatch): void {
     if (!isLongKey(key)) return writes.remove(name, key)
-    const { row, markers } = pathOf(name, key)
+    const { rowKey, markers } = pathOf(name, key)
     for (const marker of markers) writes.updateMarker(marker)
-    writes.remove('tails', row)
+    writes.remove('tails', rowKey)
   }
 }
 
@@ -123,17 +127,17 @@ export class OrderedTable {
 function pathOf(
   name: TableName,
   key: string,
-): { readonly row: PhysicalKey; readonly markers: LongKeyMarkerRow[] } {
+): { readonly rowKey: PhysicalKey; readonly markers: LongKeyMarkerRow[] } {
   const markers: LongKeyMarkerRow[] = []
   let branch = ''
   let rest = key
   while (isLongKey(rest)) {
-    const row = branch + longKeyMarkerRowKey(rest)
+    const rowKey = branch + longKeyMarkerRowKey(rest)
     branch = branchOfSegment(branch || name, rest.slice(0, KEY_SEGMENT_BYTES))
-    markers.push({ database: markers.length === 0 ? name : 'tails', row, branch })
+    markers.push({ database: markers.length === 0 ? name : 'tails', rowKey, branch })
     rest = rest.slice(KEY_SEGMENT_BYTES)
   }
-  return { row: branch + rest, markers }
+  return { rowKey: branch + rest, markers }
 }
 
 const bytesOf = ({ stats }: CheckedDatabase): number =>

@@ -20,7 +20,7 @@ export class UnflushedItem {
   isRepair = false
   /** The length of the value; 0 if the key was deleted. */
   length = 0
-  /** The batch that holds the value at `#from`. The value is not copied, because most are never read here. */
+  /** The value is in this buffer, at `#from`. It is not copied, because most values are never read. */
   #bytes: Uint8Array | null = null
   #from = 0
 
@@ -89,10 +89,10 @@ export class Overlay {
   readonly #keys = new OrderedKeys()
   readonly #expiries = new ExpiryIndex()
   #bytes = 0
-  /** The size of the batches that the items may point into. */
-  #batchBytes = 0
+  /** The size of the buffers, mostly those of an `EntryBatch`, that the items may point into. */
+  #bufferBytes = 0
   #cleared = false
-  #dirty = false
+  #hasChanges = false
 
   /** Whether the store was cleared in this overlay, which hides all older overlays and LMDB. */
   get cleared(): boolean {
@@ -100,8 +100,8 @@ export class Overlay {
   }
 
   /** Whether the overlay has changes that must be written. */
-  get dirty(): boolean {
-    return this.#dirty
+  get hasChanges(): boolean {
+    return this.#hasChanges
   }
 
   /** The approximate size of the items. */
@@ -125,20 +125,20 @@ export class Overlay {
     item.set(write, version)
     this.#bytes += item.length - length
     if (item.expiresAtWallMs !== expiresAtWallMs) this.#expiries.set(write.key, item.expiresAtWallMs)
-    this.#dirty = true
+    this.#hasChanges = true
   }
 
   /**
-   * Notes that the items may point into another batch of this size. One item keeps its whole batch in memory,
-   * even if all other writes of that batch were replaced. So the values are copied out when the batches are
-   * mostly garbage.
+   * Notes that the items may point into another buffer of this size. One item keeps its whole buffer in
+   * memory, even if all other values in it were replaced. So this method copies the values into one new
+   * buffer when the old ones are mostly garbage.
    */
-  countBatchBytes(bytes: number): void {
-    this.#batchBytes += bytes
-    if (this.#batchBytes <= 2 * this.#bytes + GARBAGE_BYTES) return
-    this.#batchBytes = 0
-    for (const { length } of this.items.values()) this.#batchBytes += length
-    const values = new Uint8Array(this.#batchBytes)
+  noteBuffer(bytes: number): void {
+    this.#bufferBytes += bytes
+    if (this.#bufferBytes <= 2 * this.#bytes + GARBAGE_BYTES) return
+    this.#bufferBytes = 0
+    for (const { length } of this.items.values()) this.#bufferBytes += length
+    const values = new Uint8Array(this.#bufferBytes)
     let at = 0
     for (const item of this.items.values()) at += item.moveValue(values, at)
   }
@@ -147,8 +147,8 @@ export class Overlay {
    * Marks this overlay as needing a write to LMDB although no key has changed, for example because the
    * store's metadata has.
    */
-  markDirty(): void {
-    this.#dirty = true
+  markChanged(): void {
+    this.#hasChanges = true
   }
 
   clear(): void {
@@ -157,9 +157,9 @@ export class Overlay {
     this.#keys.clear()
     this.#expiries.clear()
     this.replacesDamagedRow = false
-    this.#bytes = this.#batchBytes = 0
+    this.#bytes = this.#bufferBytes = 0
     this.#cleared = true
-    this.#dirty = true
+    this.#hasChanges = true
   }
 
   /** Yields the keys from `start` in byte order, deleted ones included. */

@@ -4,9 +4,9 @@
  *
  * A constant first byte makes the empty key legal. A long key is split into segments, which form a tree like
  * the directories of a path. Each segment but the last has a *marker* row, which sorts exactly where the
- * longer keys belong. The rest of the key is in the database `tails`, prefixed with a hash of the earlier
- * segments. So a key is found with one lookup, and keys can be read in order one at a time, however many
- * share a prefix.
+ * longer keys belong. The rest of the key is in the sub-database `tails`, prefixed with a hash of the
+ * earlier segments. So a key is found with one lookup, and keys can be read in order one at a time, however
+ * many share a prefix.
  *
  *     items:     A              the key A, which is exactly one segment long
  *     items:     A, 0           marker
@@ -45,7 +45,7 @@ let lastHashed = { parent: '', segment: '', hash: '' }
  * Returns the *branch* of one segment of a long key. The branch is a hash of the key up to and including this
  * segment. The rest of the key is stored with that hash as its prefix, in the sub-database `tails`.
  *
- * @param parent - the branch of the previous segment. For a first segment, it is the name of the database.
+ * @param parent - the branch of the previous segment. For a first segment, it is the name of the table.
  */
 export function branchOfSegment(parent: string, segment: string): string {
   if (lastHashed.segment !== segment || lastHashed.parent !== parent) {

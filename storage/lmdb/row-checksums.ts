@@ -1,7 +1,7 @@
 /**
  * The checksums of a row. Every row in every sub-database begins with two CRC-32 values:
  *
- *     key checksum (4)   the number of the sub-database, and LMDB's key
+ *     key checksum (4)   the index of the sub-database, and LMDB's key
  *     row checksum (4)   continues the key checksum over the payload
  *     payload
  *
@@ -12,7 +12,8 @@
 import { crc32 } from 'node:zlib'
 import { FIRST_KEY_BYTE, type PhysicalKey } from './physical-keys.ts'
 
-export const ROW_LAYOUT = { checksumBytes: 8, largeRowBytes: 4096, headBytes: 16 } as const
+/** A row is *large* from `largeRowBytes` on. Then its key checksum covers `itemHeaderBytes` too. */
+export const ROW_LAYOUT = { checksumBytes: 8, largeRowBytes: 4096, itemHeaderBytes: 16 } as const
 export const PAYLOAD_OFFSET = ROW_LAYOUT.checksumBytes
 const KEY_CHECKSUM_OFFSET = 0
 const ROW_CHECKSUM_OFFSET = 4
@@ -20,7 +21,8 @@ const ROW_CHECKSUM_OFFSET = 4
 export const isLargeRow = (row: Buffer): boolean => row.length >= ROW_LAYOUT.largeRowBytes
 
 /** Returns the offset of the bytes that only the row checksum covers. */
-const restOffset = (row: Buffer): number => PAYLOAD_OFFSET + (isLargeRow(row) ? ROW_LAYOUT.headBytes : 0)
+const restOffset = (row: Buffer): number =>
+  PAYLOAD_OFFSET + (isLargeRow(row) ? ROW_LAYOUT.itemHeaderBytes : 0)
 
 /** Computes both checksums of a row from LMDB's own key. `database` is an index in `SUB_DATABASE_NAMES`. */
 function computeChecksums(database: number, key: Uint8Array, row: Buffer): { ofKey: number; ofRow: number } {
@@ -97,12 +99,12 @@ const sliceWord = (word: number, bytesAfter: 0 | 4): number =>
   (TABLES[256 * (bytesAfter + 1) + ((word >>> 16) & 0xff)] as number) ^
   (TABLES[256 * bytesAfter + (word >>> 24)] as number)
 
-/** Computes the same checksum as zlib's `crc32`, but as a signed number. */
-function crcOfRange(bytes: Buffer, from: number, to: number, before: number): number {
+/** Computes the same checksum as zlib's `crc32`, but as a signed number. `seed` is the CRC so far. */
+function crcOfRange(bytes: Buffer, from: number, to: number, seed: number): number {
   if (to - from >= NATIVE_FROM_BYTES)
-    return crc32(new Uint8Array(bytes.buffer, bytes.byteOffset + from, to - from), before >>> 0) | 0
+    return crc32(new Uint8Array(bytes.buffer, bytes.byteOffset + from, to - from), seed >>> 0) | 0
   const view = viewOfRow(bytes)
-  let state = ~before
+  let state = ~seed
   let at = from
   for (; at + 8 <= to; at += 8)
     state = sliceWord(state ^ view.getInt32(at, true), 4) ^ sliceWord(view.getInt32(at + 4, true), 0)

@@ -52,6 +52,9 @@ export class StoreFile implements CompactableFile {
    * Opens the file if it exists. Otherwise the first `write` creates it, in the writer thread. Creating it
    * takes several syncs, which would delay the clients of the server's other chains.
    *
+   * Before that, it deletes what a crash has left of compactions and snapshots, and carries out a pending
+   * order to replace the file.
+   *
    * @param path - a directory for this store alone.
    * @param onDamage - is called when a write or a compaction finds damage. A read throws the error instead.
    * @throws the errors of the constructor of `StoreReader`.
@@ -70,7 +73,7 @@ export class StoreFile implements CompactableFile {
       this.#readerIfOpen = new StoreReader(path)
       this.#meta = this.#readerIfOpen.readMeta()
       this.#checkCounts()
-      this.#measure(fileBytes)
+      this.#updateSize(fileBytes)
     }
     this.readAhead = new FileReadAhead(path, () => this.size.fileBytes)
   }
@@ -139,6 +142,7 @@ export class StoreFile implements CompactableFile {
    *
    * @param isUrgent - whether further batches are waiting. If not, the batch is encoded over several
    * iterations, so that requests are answered meanwhile.
+   * @param onWork - gets one unit of work (see `WorkSigns`) for each encoded item.
    */
   async write(
     batch: SealedOverlay,
@@ -165,7 +169,7 @@ export class StoreFile implements CompactableFile {
     this.#readerIfOpen.onWritten()
     this.#meta = meta
     this.#checkCounts() // in a damaged file, a write may add a duplicate row, or fail to remove one
-    this.#measure(this.size.peakUsedBytes)
+    this.#updateSize(this.size.peakUsedBytes)
   }
 
   /**
@@ -222,10 +226,10 @@ export class StoreFile implements CompactableFile {
     this.#onDamage(error)
   }
 
-  #measure(peakUsedBytes: number): void {
+  #updateSize(earlierPeakBytes: number): void {
     const fileBytes = storeFileBytes(this.#path)
     const usedBytes = Math.min(this.#reader.usedBytes, fileBytes)
-    this.size = { fileBytes, usedBytes, peakUsedBytes: Math.max(peakUsedBytes, usedBytes) }
+    this.size = { fileBytes, usedBytes, peakUsedBytes: Math.max(earlierPeakBytes, usedBytes) }
   }
 
   async compact(
@@ -250,7 +254,7 @@ export class StoreFile implements CompactableFile {
         const old = this.#reader
         this.#readerIfOpen = copy
         oldFileClosed = this.#inBackground(closeReplacedFile(old, fd, () => !this.#isClosed))
-        this.#measure(0)
+        this.#updateSize(0)
       },
       onDamage: this.#onDamage,
       onBroken: (error) => {

@@ -24,7 +24,7 @@ import { hasSoundPayload, PAYLOAD_OFFSET } from './row-checksums.ts'
 import { decodeClientSessionRecord } from './session-codec.ts'
 import { LmdbExpiryIndex, LmdbItemTable } from './stored-items.ts'
 
-/** The version of the file's layout. A file with another version is refused. */
+/** The number of the file's format. A file with another format is refused. */
 const FORMAT = 4
 const META_KEY = 'meta'
 /** The pages of every file: two for LMDB's own state, and one that lists the sub-databases. */
@@ -75,7 +75,7 @@ export class StoreReader {
   readonly #databases: Record<SubDatabaseName, CheckedDatabase>
 
   /**
-   * @throws {FormatError} the file has a format that this version cannot read. It is left as it is.
+   * @throws {FormatError} the file has a format that this release cannot read. It is left as it is.
    * @throws {DamagedRowError} LMDB cannot open the file, or the metadata is damaged.
    */
   constructor(path: string) {
@@ -167,7 +167,7 @@ export class StoreReader {
 
   /** Reads the rows on both sides of each key, to find damage in their pages. It yields after each key. */
   *readAround(keys: readonly LastKey[]): Generator<void, void> {
-    for (const { table, key } of keys) yield this.#databases[table].readAround(key)
+    for (const { database, key } of keys) yield this.#databases[database].readAround(key)
   }
 
   /** Makes reads see the batch that the writer thread has just committed. */

@@ -17,8 +17,11 @@ import {
   viewOfRow,
 } from './row-checksums.ts'
 
-/** An item's *header* is its version and its expiry time. It precedes the value in a row. */
-const ITEM_HEADER_BYTES: typeof ROW_LAYOUT.headBytes = 16
+/**
+ * An item's *header* is its version and its expiry time. It precedes the value in a row. The type makes sure
+ * that the key checksum of a large row covers exactly the header.
+ */
+const ITEM_HEADER_BYTES: typeof ROW_LAYOUT.itemHeaderBytes = 16
 const EXPIRY_OFFSET = 8
 
 /**

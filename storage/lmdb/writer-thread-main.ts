@@ -1,4 +1,4 @@
-/** The program of the writer thread. It runs the jobs that `writer-thread.ts` sends, one after another. */
+/** The script of the writer thread. It runs the jobs that `writer-thread.ts` sends, one after another. */
 import { type StatsFs, statfsSync } from 'node:fs'
 import os from 'node:os'
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads'
@@ -32,7 +32,7 @@ import {
   type WriterThreadOptions,
 } from './writer-jobs.ts'
 
-/** This increment of the nice value still leaves the thread a quarter of a busy core. */
+/** This increment of the nice value still leaves the thread a quarter of a busy CPU. */
 const NICE = { increment: 5, max: 19 }
 
 const port = parentPort as MessagePort
@@ -55,7 +55,7 @@ port.on('message', (job: Job) => {
 
 function attempt(job: Job): JobOutcome {
   const lastKeys = createKeyWriter(job.file.path)
-  // This thread's slots in `last-keys.ts` follow the main thread's. A slot omits the constant first key byte.
+  // This thread's cells in `last-keys.ts` follow the main thread's. A cell omits the constant first key byte.
   const noteKey = (database: number, key: Buffer) =>
     lastKeys?.write(SUB_DATABASE_NAMES.length + database, key.subarray(1))
   try {

@@ -2,7 +2,7 @@
  * The thread that writes the batches of all stores of this process, one after another.
  *
  * The library has a writer thread of its own. But handing it a transaction is one long synchronous call that
- * blocks the server, and that thread competes with the server for a core. Our thread receives a transaction
+ * blocks the server, and that thread competes with the server for a CPU. Our thread receives a transaction
  * as a few buffers, and on Linux it has a lower priority than the threads that serve clients.
  *
  * This file hands the jobs over. The thread itself runs `writer-thread-main.ts`.
@@ -25,11 +25,12 @@ export type WriterJobRunner = (job: Job) => Promise<CopyProgress | null>
 const EXIT_WAIT_MS = 10_000
 
 let worker: Worker | null = null
+/** The flag `WriterThreadOptions.busy`. */
 const busy = new Int32Array(new SharedArrayBuffer(4))
 let lastJob: Promise<unknown> = Promise.resolve()
 let pendingJobCount = 0
 
-/** Whether any store of this process is writing a batch to the disk. */
+/** Whether a job of any store is running or waiting, such as a batch or a step of a compaction. */
 export const isAnyStoreWritingToDisk = (): boolean => pendingJobCount > 0
 
 /**
@@ -66,10 +67,10 @@ async function handOver(job: Job): Promise<CopyProgress | null> {
 }
 
 function startWorker(): Worker {
-  const program = resolvePackageFilePath('dist/bundle/writer-thread-main.js')
+  const script = resolvePackageFilePath('dist/bundle/writer-thread-main.js')
   const workerData: WriterThreadOptions = { busy }
   process.on('exit', awaitJob)
-  return new Worker(program, { execArgv: [], workerData }).on('error', () => {
+  return new Worker(script, { execArgv: [], workerData }).on('error', () => {
     process.off('exit', awaitJob)
     worker = null
   })

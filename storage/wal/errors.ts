@@ -3,19 +3,20 @@ import { DamagedFilesError } from '../files/damaged-files-error.ts'
 
 /** Records of the log that were synced, and so may have been acknowledged, cannot be read. */
 export class WalCorruptError extends DamagedFilesError {
-  readonly file: string
-  readonly offset: number
-
-  constructor(file: string, offset: number, what: string) {
+  /**
+   * @param name - the damaged segment's file. If `offset` is null, it names the log, as in `of chain c0`.
+   * @param offset - the damaged byte in the segment. Null if the checksums match, but the records are invalid.
+   */
+  constructor(name: string, offset: number | null, what: string) {
+    const place =
+      offset === null ? `the log ${name} is corrupt` : `log segment ${name} is corrupt at byte ${offset}`
     super(
-      `log segment ${file} is corrupt at byte ${offset}: ${what}`,
+      `${place}: ${what}`,
       'Acknowledged records may be lost, so this process refuses to start. Keep its directory: ' +
         'it may hold the last copy. Do not start the process empty under the same id, because it would forget ' +
         'what it has promised. "Corrupt log" in docs/operating/DAMAGED-FILES.md says how to replace it.',
     )
     this.name = 'WalCorruptError'
-    this.file = file
-    this.offset = offset
   }
 }
 

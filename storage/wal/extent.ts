@@ -64,7 +64,10 @@ export class WalExtentFile {
     syncPath(this.#files, parentPath(this.#path))
   }
 
-  /** Does what `write` does, but does not block the event loop. Calls must not overlap. */
+  /**
+   * Overwrites the file durably, without blocking the event loop. It does not sync the directory, so `write`
+   * must have created the file. Calls must not overlap.
+   */
   writeAsync(extent: WalExtent): Promise<void> {
     return overwriteFileStartAsync(this.#files, this.#path, this.#encode(extent))
   }

@@ -34,6 +34,7 @@ export const RECORD_HEADER_BYTES = 13
 /** A record that claims a longer payload is corrupt. */
 export const RECORD_PAYLOAD_BYTES_MAX = 512 * 1024 * 1024
 
+/** The payload of a sync mark is one f64. */
 export const SYNC_MARK_BYTES = RECORD_HEADER_BYTES + 8
 
 const SYNC_MARK_BIT = 0x8000_0000
@@ -99,7 +100,10 @@ export function decodeSegmentHeader(
   return { header, headerBytes: end + CRC_BYTES }
 }
 
-/** Writes one record at `offset` and returns the offset after it. The caller has made room. */
+/**
+ * Writes one record at `offset` and returns the offset after it. The caller has made room.
+ * @param record.prefix - is written before `record.payload`. A reader gets both as one payload.
+ */
 export function encodeRecord(
   target: Uint8Array,
   offset: number,
@@ -121,9 +125,9 @@ export function encodeRecord(
   return end
 }
 
-function encodeLength(target: Uint8Array, offset: number, length: number, salt: number): void {
-  writeUint32(target, offset, length)
-  writeUint32(target, offset + LENGTH_CHECK_OFFSET, length ^ salt)
+function encodeLength(target: Uint8Array, offset: number, lengthField: number, salt: number): void {
+  writeUint32(target, offset, lengthField)
+  writeUint32(target, offset + LENGTH_CHECK_OFFSET, lengthField ^ salt)
 }
 
 /** Fills `target`, which has `SYNC_MARK_BYTES`, with a mark that says how far the log is synced. */

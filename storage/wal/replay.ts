@@ -48,7 +48,8 @@ export interface ReplayEnd {
  * pattern of bytes proves damage. The log is damaged only if there is proof that the first missing record was
  * synced: a later sync mark, a later segment, or the extent file. Otherwise the rest is a torn tail.
  *
- * @throws {WalForeignError} for another owner's segments. {@link FormatError} for another format.
+ * @throws {WalForeignError} if a segment has another owner.
+ * @throws {FormatError} if a segment has another format.
  */
 export function* replaySegments(
   { files, crc32 }: StorageEnvironment,

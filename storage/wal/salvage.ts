@@ -5,8 +5,8 @@ import type { ReplayEnd } from './replay.ts'
 import { listSegmentNumbers, segmentFile } from './segments.ts'
 
 /**
- * Keeps all segments of a damaged log in the folder `aside`, and leaves in the log only those that were read.
- * The caller then creates the next segment, whose header says where the readable records end.
+ * Keeps all segments of a damaged log in the directory `aside`, and leaves in the log only those that were
+ * read. The caller then creates the next segment, whose header says where the readable records end.
  *
  * The kept files are hard links, which need no room on the disk. So these segments must never be written
  * again, even after a crash. To ensure that, the extent file names the next segment before anything is

@@ -2,13 +2,14 @@ import { joinPath, syncPath, syncPathAsync } from '../files/directories.ts'
 import type { FileSystem, OpenFile, StorageEnvironment } from '../files/storage-environment.ts'
 import { encodeSegmentHeader, type RecordChecksum } from './format.ts'
 
-/** The log file is extended with zeros before records are written there, which makes syncs faster. */
+/** A segment is extended with zeros before records are written there, which makes syncs faster. */
 const ZEROS = new Uint8Array(256 * 1024)
 
 /** One file of the log that holds records. */
 export interface Segment {
   readonly number: number
   readonly file: string
+  /** The position in the log of the segment's first record. */
   readonly firstPosition: number
   readonly salt: number
 }
@@ -22,7 +23,6 @@ export interface WritableSegment extends Segment, RecordChecksum {
   allocatedBytes: number
 }
 
-/** The options that are needed to create a segment. */
 export interface NewSegmentOptions {
   readonly number: number
   readonly owner: string
@@ -32,7 +32,8 @@ export interface NewSegmentOptions {
 
 /**
  * Returns a random number for a new log, which is mixed into the checksum of every record. A segment
- * gets the salt of the one before it. The salt is never 0, because zeros would then pass the length check.
+ * gets the salt of the one before it. The salt is never 0, because preallocated zeros would then pass the
+ * check of a record's length (format.ts).
  */
 export const randomChecksumSalt = (environment: StorageEnvironment): number =>
   Number.parseInt(environment.randomId().slice(0, 8), 16) || 1
@@ -52,8 +53,8 @@ export const listSegmentNumbers = (files: Pick<FileSystem, 'list'>, directory: s
   files.list(directory).flatMap((name) => (SEGMENT_NAME.test(name) ? [Number.parseInt(name, 10)] : []))
 
 /**
- * Creates an empty segment. It gets its name only when its header and the directory are on the disk, so after
- * a power cut it is either whole or absent. The caller must have synced the previous segment.
+ * Creates an empty segment durably. It gets its name only when its header is on the disk, so after a power
+ * cut it is either whole or absent. The caller must have synced the previous segment.
  */
 export function createSegment(
   environment: StorageEnvironment,
@@ -125,12 +126,12 @@ export function reopenSegment(
 }
 
 /**
- * Returns the zeros to add to a segment, or null if enough preallocated space is left. A small segment grows
- * by a quarter of its limit at a time.
+ * Returns the zeros to add to a segment, or null if enough preallocated space is left. A segment grows by at
+ * most a quarter of `segmentBytesMax` at a time.
  */
 export function zerosToPreallocate(segment: WritableSegment, segmentBytesMax: number): Uint8Array | null {
-  const count = Math.min(ZEROS.length, Math.ceil(segmentBytesMax / 4))
-  return segment.allocatedBytes - segment.bytes < count ? ZEROS.subarray(0, count) : null
+  const stepBytes = Math.min(ZEROS.length, Math.ceil(segmentBytesMax / 4))
+  return segment.allocatedBytes - segment.bytes < stepBytes ? ZEROS.subarray(0, stepBytes) : null
 }
 
 /**
@@ -152,7 +153,7 @@ export async function preallocate(segment: WritableSegment, zeros: Uint8Array): 
   }
 }
 
-/** Cuts the unused preallocated zeros off the end of a log file that will get no more records. */
+/** Cuts the unused preallocated zeros off the end of a segment that will get no more records. */
 export function trimPreallocation(segment: WritableSegment): void {
   if (segment.allocatedBytes <= segment.bytes) return
   segment.handle.truncate(segment.bytes)

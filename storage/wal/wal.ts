@@ -71,8 +71,8 @@ export interface WalOptions {
   /** Called once when a write or sync fails. Nothing is reported durable after that. */
   readonly onFailure?: (error: WalFailedError) => void
   /**
-   * Called when the replay has met damage, before any file is changed. It returns an empty folder on the same
-   * file system. The segments are then kept there, and the log goes on after the records before the damage.
+   * Called when the replay has met damage, before any file is changed. It returns an empty directory on the
+   * same file system. The segments are then kept there, and the log goes on after its last readable record.
    * If absent, the replay throws the error.
    */
   readonly onDamage?: (error: WalCorruptError) => string
@@ -151,9 +151,7 @@ export class Wal {
   #backgroundSync: Promise<void> | null = null
   /** Whether another sync was requested while `#backgroundSync` ran. */
   #needsAnotherSync = false
-  /**
-   * The background write that extends the log file with zeros (preallocation), or null if none is running.
-   */
+  /** The background write that extends the segment with zeros (preallocation), or null if none is running. */
   #preallocating: Promise<void> | null = null
   /** The background writes of the extent file and deletions of segments, one after the other. */
   #housekeeping: Promise<void> = Promise.resolve()
@@ -378,9 +376,9 @@ export class Wal {
   }
 
   /**
-   * Creates the log's directory again if somebody has deleted it. Deleted segments are not a
-   * failure of the disk: the log is whole again once it has dropped them. Until then, the extent file names
-   * them, so a start finds the log damaged.
+   * Creates the log's directory again if somebody has deleted it. That does not count as a failure of the
+   * disk: the log is complete again once `dropBefore` has dropped the missing segments. Until then, the
+   * extent file names them, so a replay finds the log damaged.
    *
    * @throws if the parent is gone, too. A data directory must not come back without its identity and its
    * lock.
@@ -389,11 +387,13 @@ export class Wal {
     createSubdirectoryDurably(this.#environment.files, this.#directory)
   }
 
+  /** Whether the oldest segment is closed, and all its records lie below `position`. */
   #mayDropOldest(position: number): boolean {
     const next = this.#closedSegments[1] ?? this.#segment
     return this.#closedSegments.length > 0 && next !== null && next.firstPosition <= position
   }
 
+  /** Runs `work` after the earlier housekeeping, unless the log has failed. An error in it fails the log. */
   #inBackground(work: () => Promise<void>): void {
     this.#housekeeping = this.#housekeeping
       .then(() => (this.#failure === null ? work() : undefined))
@@ -479,8 +479,8 @@ export class Wal {
   }
 
   /**
-   * Writes the pending records to the file, on the main thread. A write only fills the page cache, so it
-   * takes less time than passing the work to a pool thread and back.
+   * Writes pending records until the segment is full, after a sync mark if one is due. It runs on the main
+   * thread: a write only fills the page cache, which is faster than passing it to a pool thread and back.
    */
   #writeChunks(segment: WritableSegment): void {
     const buffers: Uint8Array[] = []

@@ -1,8 +1,8 @@
 /**
  * Runs real applications that use Redis, each with the simplest example from its README, on three nodes. The
- * HAProxy of docs/using/REDIS.md spreads the connections of an application over the nodes. Each application does
- * half of its work, a fault hits the node of its first connection, and it does the rest. Its results must be
- * the same as with a real Redis server.
+ * HAProxy of docs/using/REDIS.md spreads the connections of an application over the nodes. Each application
+ * does half of its work, a fault hits the node of its first connection, and it does the rest. Its results
+ * must be the same as with a real Redis server.
  */
 import { execFileSync, spawn } from 'node:child_process'
 import { copyFileSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
@@ -52,9 +52,14 @@ beforeAll(async () => {
 
 afterAll(() => realRedis?.stop())
 
-/** Runs the first half of an application. @returns a function that runs the rest, and returns the results. */
-async function runFirstHalf(program: string, file: string, port: number): Promise<() => Promise<unknown>> {
-  const app = spawn(program, [file], { cwd: FOLDER, env: { ...process.env, REDIS_PORT: String(port) } })
+/**
+ * Runs the first half of an application. The application then prints `half`, and waits for a line of input.
+ * At its end, it prints its results as JSON.
+ *
+ * @returns a function that runs the rest, and returns the results.
+ */
+async function runFirstHalf(command: string, file: string, port: number): Promise<() => Promise<unknown>> {
+  const app = spawn(command, [file], { cwd: FOLDER, env: { ...process.env, REDIS_PORT: String(port) } })
   onTestFinished(() => void app.kill('SIGKILL'))
   let errorOutput = ''
   app.stderr.on('data', (chunk: Buffer) => {
@@ -76,9 +81,9 @@ async function runApplications(
   hooks: { beforeEachStart?(): Promise<unknown>; atHalf?(): Promise<unknown> } = {},
 ) {
   const halfDone = []
-  for (const [program, file] of APPLICATIONS) {
+  for (const [command, file] of APPLICATIONS) {
     await hooks.beforeEachStart?.()
-    halfDone.push({ file, runSecondHalf: await runFirstHalf(program, file, port) })
+    halfDone.push({ file, runSecondHalf: await runFirstHalf(command, file, port) })
   }
   await hooks.atHalf?.()
   const results: Record<string, unknown> = {}
@@ -86,7 +91,7 @@ async function runApplications(
   return results
 }
 
-/** Starts HAProxy. @returns its port. */
+/** Starts HAProxy with the configuration of docs/using/REDIS.md, on a free port. @returns that port. */
 async function startBalancer(nodes: ThreeNodes): Promise<number> {
   const [port = 0] = await findFreePorts(1)
   const file = join(root, 'a', 'haproxy.cfg')
@@ -125,7 +130,10 @@ async function untilResubscribed(nodes: ThreeNodes, name: string): Promise<void>
   await expect.poll(subscribers, POLL_OPTIONS).toContain(':3\r\n')
 }
 
-/** Waits until one connection for each node can write. Then none of them has gone to the failed node. */
+/**
+ * Waits until three new connections can all write. The balancer picks the nodes in turn, so one of the three
+ * fails for as long as it still uses the failed node.
+ */
 async function untilBalancerSkipsFailedNode(nodes: ThreeNodes, port: number): Promise<void> {
   await vi.waitFor(() => Promise.all(NODE_NAMES.map(() => connectViaBalancer(nodes, port))), POLL_OPTIONS)
 }
@@ -154,11 +162,13 @@ test(
 
     for (const { fault, previous, victim, next } of ROUNDS) {
       const victimConnection = await connectUntilAt(nodes, port, victim)
+      // Wait until the balancer uses the next node too. An earlier fault may have taken it out of use.
       await connectUntilAt(nodes, port, next)
       expect(await victimConnection.ask('FLUSHALL')).toBe('+OK\r\n')
 
       let heal = async () => {}
       const results = await runApplications(port, {
+        // The next connection, which is the application's first, then goes to the victim.
         beforeEachStart: () => connectUntilAt(nodes, port, previous),
         async atHalf() {
           heal = await nodes.hit(victim, fault)

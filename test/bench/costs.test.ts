@@ -17,7 +17,8 @@ const STEADY_FLAGS = [
 ]
 
 /**
- * The costs of each load when it was last made cheaper. Raise a number only for a feature that is worth it.
+ * The costs of one round of each load in costs.ts, measured when the load was last made cheaper. Raise a
+ * number only for a feature that is worth it.
  */
 const MEASURED: Record<string, Costs> = {
   '64 writes': { bytes: 970_600, socketWrites: 8, logWrites: 6, clockReads: 125, wakeUps: 13 },
@@ -27,9 +28,9 @@ const MEASURED: Record<string, Costs> = {
   'one GET': { bytes: 7_640, socketWrites: 1, logWrites: 0, clockReads: 13, wakeUps: 1 },
 }
 
-test('reads, GETs and writes make the recorded system calls and wake-ups, and allocate hardly more than recorded', () => {
-  const program = join(builtEntry(), '../../test/bench/costs.js')
-  const out = execFileSync(process.execPath, [...STEADY_FLAGS, program], {
+test('each load makes the measured system calls and wake-ups, and allocates hardly more bytes', () => {
+  const script = join(builtEntry(), '../../test/bench/costs.js')
+  const out = execFileSync(process.execPath, [...STEADY_FLAGS, script], {
     encoding: 'utf8',
     env: { PATH: process.env['PATH'] },
   })

@@ -7,22 +7,23 @@ test('MessageOrder: a server never replaces a batch that it has delivered', () =
   const [head, tail, incarnation] = [asServerId('a'), asServerId('b'), asIncarnation(1)]
   const members = [head, tail].map((server) => ({ server, incarnation }))
   const delivered: string[] = []
-  const server = new BroadcastChain(tail, incarnation, {
+  const tailChain = new BroadcastChain(tail, incarnation, {
     send: () => {},
     deliver: ({ id }) => void delivered.push(id),
     gap: () => {},
   })
   const receive = (epoch: number, message: BroadcastMessage) =>
-    server.onMessage(head, { route: { chain: 0, epoch, members }, message })
+    tailChain.onMessage(head, { route: { chain: 0, epoch, members }, message })
   const start = { epoch: 1, seq: 0 }
-  const appendFirst = (epoch: number, id: string) => {
+  const appendAtSeq1 = ({ epoch, id }: { epoch: number; id: string }) => {
     const entry = { epoch, seq: 1, id, messages: [] }
     receive(epoch, { type: 'append', previous: start, entry, lastSeq: 1, committedSeq: 0 })
   }
   // A new server has no log position (`asked: null`). The head's `gap` tells it to begin at `start`.
   receive(1, { type: 'gap', asked: null, at: start })
-  appendFirst(1, 'x') // the tail commits and delivers it at once
+  appendAtSeq1({ epoch: 1, id: 'x' }) // the tail commits and delivers it at once
 
-  expect(() => appendFirst(2, 'y')).toThrow(/MessageOrder/)
+  // A correct head never sends another batch for that seq, so the tail stops with an invariant violation.
+  expect(() => appendAtSeq1({ epoch: 2, id: 'y' })).toThrow(/MessageOrder/)
   expect(delivered).toEqual(['x'])
 })

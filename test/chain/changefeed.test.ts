@@ -1,6 +1,8 @@
 /**
  * Tests the changefeed of one replica: what it answers, when it waits, and what it stores for a waiting
- * request.
+ * request. A *watch* is a client's series of `changes` requests, and not ZooKeeper's watch. In these tests,
+ * each watch sends one request. A waiting request is *active* while there are committed entries that it has
+ * not seen. The clock starts at 0 ms, and a replica has no lease until the test grants one.
  */
 
 import { describe, expect, test, vi } from 'vitest'
@@ -19,11 +21,24 @@ import {
   asRequestId,
   asSeq,
   asServerId,
+  NEVER_EXPIRES,
 } from '../../protocol/ids.ts'
 import { ALL_SLOTS } from '../../protocol/slots.ts'
 
 const incarnation = asIncarnation(1)
 const n1 = asServerId('n1')
+/** A seq that no log reaches in the tests that use it. */
+const BEYOND_LOG = 99
+
+interface WatchOptions {
+  /** The watch's position: it asks for the changes after this seq, or from now on if this is null. */
+  readonly after: number | null
+  /** The epoch in which the client saw the entry at `after`, or 0 if it is unknown. */
+  readonly epoch?: number
+  readonly prefix?: string
+  readonly limit?: number
+  readonly waitMs?: number
+}
 
 /** Creates the only member of a chain. Its writes are committed as soon as they are on its disk. */
 function soleMember(
@@ -37,6 +52,7 @@ function soleMember(
     limits,
   })
   const replies = new Map<number, unknown>()
+  /** The requests whose clients have gone. */
   const unwanted = new Set<number>()
   let rewrites = 0
   const out: ReplicaOutbox = {
@@ -72,7 +88,7 @@ function soleMember(
     loseSession: () => step(replica, { type: 'session-lost' }, out),
     grantLease: (untilMs: number) => step(replica, { type: 'lease', untilMs: asMillis(untilMs) }, out),
     put(key: string, text: string) {
-      const expiry = { type: 'set', atWallMs: asMillis(0) } as const
+      const expiry = { type: 'set', atWallMs: NEVER_EXPIRES } as const
       const command = {
         type: 'put',
         key: asKey(key),
@@ -97,11 +113,8 @@ function soleMember(
       step(replica, { type: 'durable', position: replica.log.lastPosition, rewrites }, out)
       step(replica, { type: 'flush' }, out)
     },
-    /**
-     * Starts a watch: it asks for the changes after the seq `after`, or from now on if that is null. Returns the
-     * request's id. `epoch` is the epoch in which the client saw that entry, or 0 if it is unknown.
-     */
-    watch(after: number | null, { prefix = '', limit = 100, waitMs = 1000, epoch = 0 } = {}): number {
+    /** Sends the request of a watch, and returns its id. */
+    watch({ after, prefix = '', limit = 100, waitMs = 1000, epoch = 0 }: WatchOptions): number {
       const position = after === null ? null : { epoch: asEpoch(epoch), seq: asSeq(after) }
       const command = {
         type: 'changes',
@@ -114,7 +127,10 @@ function soleMember(
       step(replica, { type: 'changes', request, command }, out)
       return request
     },
-    /** Returns the page with its values as text, the error code, or null while the request waits. */
+    /**
+     * Returns null while the request waits, and its error code if it has failed. Otherwise it returns the
+     * changes, with their values as text, and in `next` the seq after which the client continues.
+     */
     answerTo(request: number) {
       const result = replies.get(request) as ChangefeedPage | { type: 'failure'; code: string } | undefined
       if (result === undefined) return null
@@ -155,7 +171,7 @@ describe('the changefeed', () => {
     const member = soleMember()
     member.put('a', 'x')
     member.put('b', 'y')
-    const early = member.watch(0)
+    const early = member.watch({ after: 0 })
     expect(member.answerTo(early)).toBeNull()
     member.commit()
     expect(member.answerTo(early)).toEqual({ changes: [change(1, 'a', 'x'), change(2, 'b', 'y')], next: 2 })
@@ -163,30 +179,30 @@ describe('the changefeed', () => {
 
   test('shows only the changes after the given position', () => {
     const member = memberWithTwoChanges()
-    expect(member.answerTo(member.watch(1))).toEqual({ changes: [change(2, 'b', 'y')], next: 2 })
+    expect(member.answerTo(member.watch({ after: 1 }))).toEqual({ changes: [change(2, 'b', 'y')], next: 2 })
   })
 
   test('starts at the last committed change if no position is given', () => {
     const member = memberWithTwoChanges()
     member.grantLease(1000) // the start of a watch is a strong read
-    expect(member.answerTo(member.watch(null))).toEqual({ changes: [], next: 2 })
+    expect(member.answerTo(member.watch({ after: null }))).toEqual({ changes: [], next: 2 })
   })
 
   test('shows no more changes than the limit', () => {
     const member = memberWithTwoChanges()
-    const request = member.watch(0, { limit: 1 })
+    const request = member.watch({ after: 0, limit: 1 })
     expect(member.answerTo(request)).toEqual({ changes: [change(1, 'a', 'x')], next: 1 })
   })
 
   test('shows only the keys with the given prefix', () => {
     const member = memberWithTwoChanges()
-    const request = member.watch(0, { prefix: 'b' })
+    const request = member.watch({ after: 0, prefix: 'b' })
     expect(member.answerTo(request)).toEqual({ changes: [change(2, 'b', 'y')], next: 2 })
   })
 
   test('does not wake a watch for changes of other keys', () => {
     const member = soleMember()
-    const waiting = member.watch(0, { prefix: 'z' })
+    const waiting = member.watch({ after: 0, prefix: 'z' })
     member.put('a', 'x')
     member.commit()
     expect(member.answerTo(waiting)).toBeNull()
@@ -201,11 +217,13 @@ describe('the changefeed', () => {
     const member = soleMember({ changesPageBytes: 10 })
     for (const key of ['a', 'b', 'c']) member.put(key, '123456')
     member.commit()
-    expect(member.answerTo(member.watch(0))).toEqual({
+    // A change has 7 bytes, and a page ends with the change that reaches the limit.
+    expect(member.answerTo(member.watch({ after: 0 }))).toEqual({
       changes: [change(1, 'a', '123456'), change(2, 'b', '123456')],
       next: 2,
     })
-    expect(member.answerTo(member.watch(2))).toEqual({ changes: [change(3, 'c', '123456')], next: 3 })
+    const secondPage = member.answerTo(member.watch({ after: 2 }))
+    expect(secondPage).toEqual({ changes: [change(3, 'c', '123456')], next: 3 })
   })
 })
 
@@ -217,10 +235,11 @@ test('a replica reads a bounded number of entries per iteration, and answers all
   member.commit()
 
   const entryAt = vi.spyOn(member.replica.log, 'entryAt')
-  const watchesFromStart = Array.from({ length: 100 }, () => member.watch(0, { prefix: 'z' }))
-  const recentWatch = member.watch(COUNT - 1)
+  const watchesFromStart = Array.from({ length: 100 }, () => member.watch({ after: 0, prefix: 'z' }))
+  const recentWatch = member.watch({ after: COUNT - 1 })
   expect(entryAt.mock.calls.length).toBeLessThan(READS_PER_ITERATION_MAX)
 
+  // Nothing is left to commit, so each `commit` only ends one iteration.
   let iterations = 0
   while (member.answerTo(recentWatch) === null && iterations < 1000) {
     iterations++
@@ -232,6 +251,7 @@ test('a replica reads a bounded number of entries per iteration, and answers all
   // The recent watch does not wait until each of the 100 older watches has read the log.
   expect(iterations).toBeLessThan(100)
 
+  // No key has the prefix of the older watches, so each gets an empty page when its wait is over.
   member.commit()
   member.setClock(member.replica.limits.changesWaitMsMax)
   member.tick()
@@ -244,9 +264,10 @@ test('a replica sends 4 MiB of changes per iteration, however many watches are o
   const MIB = 1024 * 1024
   member.put('a', 'x'.repeat(MIB))
   member.commit()
-  const watches = Array.from({ length: 8 }, () => member.watch(0))
+  const watches = Array.from({ length: 8 }, () => member.watch({ after: 0 }))
   const answered = () => watches.filter((request) => member.replies.has(request))
 
+  // Each `commit` ends one iteration.
   member.commit()
   expect(answered()).toEqual(watches.slice(0, 4))
   member.commit()
@@ -258,9 +279,9 @@ test('thousands of watches that are behind share one pass over the log, and each
   for (let i = 0; i < 20_000; i++) member.put(i === 15_000 ? 'p7:k' : 'a', '')
   member.commit()
   const entryAt = vi.spyOn(member.replica.log, 'entryAt')
-  // Only one watch, in the middle of the queue, has the prefix `p7:`.
+  // Each watch has its own position and prefix. The one with `p7:` is in the middle of the queue.
   const watches = Array.from({ length: 2000 }, (_, i) =>
-    member.watch(i, { prefix: `p${(i + 1000) % 2000}:` }),
+    member.watch({ after: i, prefix: `p${(i + 1000) % 2000}:` }),
   )
   for (let i = 0; i < 10; i++) member.commit()
   expect(member.replica.changefeed.requests.active).toEqual([])
@@ -272,9 +293,10 @@ test('thousands of watches that are behind share one pass over the log, and each
 
 test('a watch gets a new position before its wait is over, if the log is trimmed past its old position', () => {
   const member = soleMember({ retainedBytesMax: 3000 })
-  const waiting = member.watch(0, { prefix: 'z', waitMs: 30_000 })
+  const waiting = member.watch({ after: 0, prefix: 'z', waitMs: 30_000 })
   for (let i = 0; i < 50; i++) member.put('a', 'x'.repeat(50))
   member.commit()
+  // A watch with an old position waits for at most two seconds (`OLD_POSITION_WAIT_MS_MAX`).
   member.setClock(2000)
   member.tick()
   expect(member.answerTo(waiting)).toEqual({ changes: [], next: 50 })
@@ -282,7 +304,8 @@ test('a watch gets a new position before its wait is over, if the log is trimmed
 
 test('a watch that times out gets its new position, and a watch whose client has gone is forgotten', () => {
   const member = soleMember()
-  const [waiting, gone] = [member.watch(0, { prefix: 'z', waitMs: 500 }), member.watch(0)]
+  const waiting = member.watch({ after: 0, prefix: 'z', waitMs: 500 })
+  const gone = member.watch({ after: 0 })
   member.unwanted.add(gone)
   member.put('a', 'x')
   member.commit()
@@ -302,24 +325,27 @@ describe('a watch fails', () => {
     const member = soleMember({ retainedBytesMax: 300 })
     for (let i = 0; i < 10; i++) member.put('k', 'x'.repeat(50))
     member.commit()
-    expect(member.answerTo(member.watch(0))).toEqual({ error: 'POSITION_LOST' })
-    expect(member.answerTo(member.watch(9))).toMatchObject({ changes: [{ seq: 10, key: 'k' }] })
+    expect(member.answerTo(member.watch({ after: 0 }))).toEqual({ error: 'POSITION_LOST' })
+    expect(member.answerTo(member.watch({ after: 9 }))).toMatchObject({ changes: [{ seq: 10, key: 'k' }] })
   })
 
   test('if too many watches wait', () => {
     const member = soleMember({ waitingReadsMax: 2 })
-    const watches = [member.watch(0), member.watch(99), member.watch(0)]
-    expect(watches.map(member.answerTo)).toEqual([null, null, { error: 'OVERLOADED' }])
+    const [atEndOfLog, beyondLog] = [member.watch({ after: 0 }), member.watch({ after: BEYOND_LOG })]
+    const oneTooMany = member.watch({ after: 0 })
+    expect(member.answerTo(atEndOfLog)).toBeNull()
+    expect(member.answerTo(beyondLog)).toBeNull()
+    expect(member.answerTo(oneTooMany)).toEqual({ error: 'OVERLOADED' })
   })
 
   test('if its limit is 0', () => {
     const member = soleMember()
-    expect(member.answerTo(member.watch(0, { limit: 0 }))).toEqual({ error: 'BAD_ARGUMENT' })
+    expect(member.answerTo(member.watch({ after: 0, limit: 0 }))).toEqual({ error: 'BAD_ARGUMENT' })
   })
 
-  test('if the replica loses its session', () => {
+  test('if the replica loses its coordinator session', () => {
     const member = soleMember()
-    const [atEndOfLog, beyondLog] = [member.watch(0), member.watch(99)]
+    const [atEndOfLog, beyondLog] = [member.watch({ after: 0 }), member.watch({ after: BEYOND_LOG })]
     member.loseSession()
     expect(member.answerTo(atEndOfLog)).toEqual({ error: 'NOT_SERVING' })
     expect(member.answerTo(beyondLog)).toEqual({ error: 'NOT_SERVING' })
@@ -330,12 +356,12 @@ describe('a watch fails', () => {
 describe('LOG_SET_BACK', () => {
   test('is the answer to a position beyond the log', () => {
     const member = memberWithUncommittedChange()
-    expect(member.answerTo(member.watch(3))).toEqual({ error: 'LOG_SET_BACK' })
+    expect(member.answerTo(member.watch({ after: 3 }))).toEqual({ error: 'LOG_SET_BACK' })
   })
 
   test('is sent only once the replica has a lease', () => {
     const member = memberWithUncommittedChange({ hasLease: false })
-    const request = member.watch(3)
+    const request = member.watch({ after: 3 })
     expect(member.answerTo(request)).toBeNull()
     member.grantLease(1000)
     member.commit()
@@ -344,7 +370,7 @@ describe('LOG_SET_BACK', () => {
 
   test('is not the answer to a position in the log, even if its entry is uncommitted', () => {
     const member = memberWithUncommittedChange()
-    const [afterCommitted, afterUncommitted] = [member.watch(1), member.watch(2)]
+    const [afterCommitted, afterUncommitted] = [member.watch({ after: 1 }), member.watch({ after: 2 })]
     member.commit()
     expect(member.answerTo(afterCommitted)).toEqual({ changes: [change(2, 'b', 'y')], next: 2 })
     expect(member.answerTo(afterUncommitted)).toBeNull()
@@ -359,8 +385,8 @@ describe('LOG_SET_BACK', () => {
   test('is the answer if the log has an entry of another epoch at the position', () => {
     const member = memberWithTwoChanges()
     member.grantLease(1000)
-    const sameEpoch = member.watch(1, { epoch: 1 })
-    const otherEpoch = member.watch(1, { epoch: 2 })
+    const sameEpoch = member.watch({ after: 1, epoch: 1 })
+    const otherEpoch = member.watch({ after: 1, epoch: 2 })
     expect(member.answerTo(sameEpoch)).toEqual({ changes: [change(2, 'b', 'y')], next: 2 })
     expect(member.answerTo(otherEpoch)).toEqual({ error: 'LOG_SET_BACK' })
   })
@@ -368,7 +394,7 @@ describe('LOG_SET_BACK', () => {
 
 test('a watch beyond the log fails when the lease comes, even if new entries have passed its position', () => {
   const member = soleMember()
-  const request = member.watch(2)
+  const request = member.watch({ after: 2 })
   for (const key of ['a', 'b', 'c']) {
     member.put(key, 'x')
     member.commit()
@@ -382,7 +408,7 @@ test('a watch beyond the log fails when the lease comes, even if new entries hav
 
 test('a watch beyond the log fails at its timeout if new entries have passed its position and no lease came', () => {
   const member = soleMember()
-  const request = member.watch(2)
+  const request = member.watch({ after: 2 })
   for (const key of ['a', 'b', 'c']) {
     member.put(key, 'x')
     member.commit()
@@ -392,9 +418,10 @@ test('a watch beyond the log fails at its timeout if new entries have passed its
   expect(member.answerTo(request)).toEqual({ error: 'LOG_SET_BACK' })
 })
 
-test('a head without a lease sends a watch elsewhere if only uncommitted entries have passed its position', () => {
+test('a head without a lease sends a watch elsewhere if entries of another epoch pass its position', () => {
   const member = soleMember()
-  const request = member.watch(2, { epoch: 2 })
+  // The client saw entry 2 in epoch 2, but this head is still in epoch 1. It may have been removed.
+  const request = member.watch({ after: 2, epoch: 2 })
   for (const key of ['a', 'b', 'c']) member.put(key, 'x')
   member.setClock(member.replica.limits.changesWaitMsMax)
   member.tick()
@@ -403,13 +430,15 @@ test('a head without a lease sends a watch elsewhere if only uncommitted entries
 
 test('a replica without a lease does not say that nothing has changed', () => {
   const member = soleMember()
-  member.grantLease(1500)
+  const leaseEndMs = 1500
+  member.grantLease(leaseEndMs)
+  /** Starts a watch, and returns its answer after it has timed out at `nowMs`. */
   const answerAt = (nowMs: number) => {
-    const request = member.watch(0)
+    const request = member.watch({ after: 0 })
     member.setClock(nowMs)
     member.tick()
     return member.answerTo(request)
   }
-  expect(answerAt(1000)).toEqual({ changes: [], next: 0 })
-  expect(answerAt(2000)).toEqual({ error: 'NOT_SERVING' })
+  expect(answerAt(leaseEndMs - 500)).toEqual({ changes: [], next: 0 })
+  expect(answerAt(leaseEndMs + 500)).toEqual({ error: 'NOT_SERVING' })
 })

@@ -1,10 +1,15 @@
 /**
  * Tests what the scenarios do not show about damaged rows, such as how the head deletes expired keys.
  *
- * The commands are those of the scenario files. `cluster n1 + n2` starts the member n1 and the spare n2,
- * `tell` delivers the newest configuration, and `settle` delivers all messages. `as NAME` names a request. In
- * the output, `{a=-}` is an entry that deletes the key `a`, and `42@` is a value, followed by its version.
- * `damage-row` corrupts a stored row, but the replica notices that only when it reads the row.
+ * The commands are those of the scenario files:
+ * - `cluster n1 + n2` starts the member n1 and the spare n2. With `retainedBytesMax=1`, members keep no old
+ *   entries, so a joiner needs a snapshot.
+ * - `config ...` publishes a configuration, `tell` delivers it, and `settle` delivers all messages.
+ * - `tick MS` lets time pass, and `as NAME` names a request.
+ * - `damage-row n1 item a` corrupts the row of the key `a` at n1, and `damage-row n1 expiry a` corrupts its
+ *   row in the index of expiries. The replica notices that only when it reads the row.
+ *
+ * In the output, `{a=-}` is an entry that deletes `a`, and `42@` is a value, followed by its version.
  */
 import { expect, test } from 'vitest'
 import { createReplica } from '../../chain/extensions/create-replica.ts'
@@ -30,7 +35,7 @@ test('a damaged index of expiries stops neither the writes nor the expiry of a k
   )
   const transcript = run(world, 'read n1 a as read', 'write n1 put b 2 as write', 'settle')
   expect(transcript).toContain('answers write written')
-  expect(transcript).toMatch(/answers read \S*none/)
+  expect(transcript).toContain('answers read [none]')
 })
 
 test('a head that another member can replace deletes nothing by itself once it is damaged', () => {
@@ -48,7 +53,7 @@ test('a head that another member can replace deletes nothing by itself once it i
 test.each([
   'read n2 a eventual',
   'read n2 a age=1000',
-  'read n2 a for=ann/7',
+  'read n2 a for=ann/7', // a read whose answer the client wants to cache
   'scan n2 *',
   'scan n2 * eventual',
 ])('%s is sent elsewhere if it reads a damaged row', (read) => {
@@ -57,7 +62,7 @@ test.each([
   expect(run(world, `${read} as read`)).toContain('n2 answers read NOT_SERVING')
 })
 
-test('a put that keeps the expiry does not heal a damaged key, because that expiry is unknown', () => {
+test('a put that keeps the expiry is refused for a damaged key, because that expiry is unknown', () => {
   const world = new ScenarioWorld()
   run(world, 'cluster n1', 'write n1 put a 1 ttl=5000', 'settle', 'damage-row n1 item a')
   expect(run(world, 'write n1 put a 2 keep-ttl as put')).toContain('answers put DAMAGED')
@@ -73,7 +78,7 @@ test('a write that a damaged row has stopped is applied exactly once by the next
   expect(run(world, 'read n2 a')).toContain('42@')
 })
 
-test('a joiner whose store drops the rows of two snapshots reports damage, and asks for no third one', () => {
+test('a joiner whose store drops the rows of every snapshot reports damage, and then stops asking', () => {
   const world = new ScenarioWorld({
     core: (options) => {
       if (options.self === 'n2') options.store.putSnapshotItem = () => {}
@@ -84,11 +89,12 @@ test('a joiner whose store drops the rows of two snapshots reports damage, and a
   run(world, 'cluster n1 + n2 retainedBytesMax=1', 'write n1 put a 1', 'write n1 put b 2', 'settle')
   const transcript = run(world, 'config n1 joining n2', 'tell', 'settle', 'tick 100', 'settle')
   expect(transcript).toContain('n2 reports failed epoch=2 damaged')
+  // The joiner never reports a complete copy, and its sender is not blamed.
   expect(transcript).not.toMatch(/synced|n1 reports .* damaged/)
   expect(run(world, 'tick 100', 'settle', 'tick 100')).not.toContain('link-request')
 })
 
-/** Starts a chain that repairs single rows, with the keys a, b and c. */
+/** Starts a chain with the keys a, b and c. `finish-upgrade` lets it repair single rows. */
 function chainWithRowRepair(cluster: string): ScenarioWorld {
   const world = new ScenarioWorld()
   run(

@@ -1,4 +1,7 @@
-/** Tests when the head collects writes into one batch (group commit), and when it stops waiting. */
+/**
+ * Tests when the head collects writes into one batch (group commit), and when it stops waiting. It waits
+ * longer the more reads the chain answers, up to `batchIntervalMsMax` at `busyReadsPerSecond`.
+ */
 import { expect, test } from 'vitest'
 import type { ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions/create-replica.ts'
@@ -37,7 +40,9 @@ class Chain {
   /** The appends since the last call of `takeAppends`. */
   #appends: Append[] = []
   #nowMs = 1000
+  /** Which member gets reads, and how many. */
   #reads = { server: head, perSecond: 0 }
+  /** The messages in flight, each with its receiver. */
   #events: [ServerId, ReplicaEvent][] = []
   readonly #members
 
@@ -61,6 +66,7 @@ class Chain {
 
   #createMember(self: ServerId, limits: Partial<ChainLimits>) {
     const replica = createReplica({ chain: chainId, self, incarnation, limits, store: new MemoryStore() })
+    // While the head collects writes, it *holds* its log: it need not write it before this time.
     const logHold = { untilMs: Number.POSITIVE_INFINITY }
     const out: ReplicaOutbox = {
       send: (to, message) => {
@@ -99,7 +105,7 @@ class Chain {
     for (const server of this.#members.keys()) this.run(server, event)
   }
 
-  /** Lets time pass, and sends the reads of that period. A member is flushed only if its hold has ended. */
+  /** Lets time pass, and sends the reads of that period. A member whose hold has ended runs an iteration. */
   advanceClock(ms: number): void {
     this.#nowMs += ms
     const nowMs = asMillis(this.#nowMs)
@@ -121,6 +127,7 @@ class Chain {
     this.takeAppends()
   }
 
+  /** Gives the head this many writes in one iteration. */
   write(count: number): void {
     const command = { type: 'increment', key: asKey('k'), by: 1 } as const
     const write = { type: 'write', request, owner: NON_USER_SESSION_OWNER, identity: null, command } as const
@@ -132,6 +139,7 @@ class Chain {
       this.run(server, { type: 'durable', position: this.at(server).replica.log.lastPosition, rewrites: 0 })
   }
 
+  /** Whether the head is collecting writes. */
   get holdsLog(): boolean {
     return Number.isFinite(this.at(head).logHold.untilMs)
   }
@@ -142,7 +150,7 @@ class Chain {
   }
 }
 
-/** Returns a chain with a busy head, in which a batch of two has just started and committed. */
+/** Returns a chain whose head answers reads at this rate, and has just committed a batch of two writes. */
 function afterBatch(perSecond = busyReadsPerSecond, limits: Partial<ChainLimits> = {}): Chain {
   const chain = new Chain(limits)
   chain.setReadRate(head, perSecond)

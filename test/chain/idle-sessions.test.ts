@@ -19,15 +19,16 @@ const START_MS = 1000
 /** Stops a test whose condition never holds. */
 const MINUTES_MAX = 300
 
-/** A head whose time passes in minutes. After `failOver`, it has lost its in-memory state, like a new head. */
+/** A head whose time passes in minutes. */
 class AgingHead extends LoneHead {
   minutes = 0
+  /** How far the wall clock is ahead of the monotonic clock. */
   wallAheadMs = 0
 
   openSession(): SessionId {
     this.write({ type: 'open-session' })
     this.commit()
-    return asSessionId(this.replica.log.last)
+    return asSessionId(this.replica.log.last) // a session's id is the seq of the entry that opens it
   }
 
   /** Makes a write with this request number in the session, which keeps the session alive. */
@@ -43,7 +44,7 @@ class AgingHead extends LoneHead {
     this.commit()
   }
 
-  /** Lets another server be the head for one epoch. */
+  /** Lets another server be the head for one epoch. Like a new head, this one then forgets who is idle. */
   failOver(): void {
     const other = { server: asServerId('n0'), incarnation: asIncarnation(1), serving: true, leaving: false }
     this.configure({ members: [other, ...(this.replica.config?.members ?? [])] })
@@ -52,12 +53,16 @@ class AgingHead extends LoneHead {
 
   passMinute(): void {
     this.minutes++
-    const nowMs = asMillis(START_MS + this.minutes * MINUTE_MS)
-    this.run({ type: 'clock', nowMs, wallMs: asMillis(nowMs + this.wallAheadMs) })
+    this.setClocksToMinute(this.minutes)
     this.tick()
   }
 
-  /** Lets time pass, with a failover every two minutes. */
+  setClocksToMinute(minute: number): void {
+    const nowMs = asMillis(START_MS + minute * MINUTE_MS)
+    this.run({ type: 'clock', nowMs, wallMs: asMillis(nowMs + this.wallAheadMs) })
+  }
+
+  /** Lets time pass, with a failover every two minutes. It calls `eachMinute` before each minute. */
   failOverUntil(isDone: () => boolean, eachMinute = () => {}): void {
     while (!isDone() && this.minutes < MINUTES_MAX) {
       if (this.minutes % 2 === 0) this.failOver()
@@ -66,7 +71,7 @@ class AgingHead extends LoneHead {
     }
   }
 
-  hasEnded = (session: SessionId) => this.store.session(session) === null
+  hasExpired = (session: SessionId) => this.store.session(session) === null
 }
 
 test.each([
@@ -78,13 +83,13 @@ test.each([
     const head = new AgingHead({ limits })
     const [idle, busy] = [head.openSession(), head.openSession()]
     head.failOverUntil(
-      () => head.hasEnded(idle),
+      () => head.hasExpired(idle),
       () => head.writeInSession(busy, head.minutes + 1),
     )
-    // The session lasts its hour. A failover comes every two minutes, and two of them may delay its end.
+    // The session lasts its hour. A failover comes every two minutes, and two of them may delay its expiry.
     expect(head.minutes).toBeGreaterThan(60)
     expect(head.minutes).toBeLessThanOrEqual(64)
-    expect(head.hasEnded(busy)).toBe(false)
+    expect(head.hasExpired(busy)).toBe(false)
   },
 )
 
@@ -95,7 +100,8 @@ test('abandoned sessions do not accumulate, and the head stops writing once all 
     () => head.openSession(),
   )
   // One session is opened per minute, and each lasts an hour and a few minutes. Time marks let a new head
-  // tell how long a session has been idle. Only about an hour of them is kept.
+  // tell how long a session has been idle. There is at most one a minute, each stored in `origins`. The
+  // newest one and the 60 before it are kept.
   expect(head.store.sessionCount).toBeLessThan(66)
   expect(readTimeMarks(head.replica)?.origins.length).toBeLessThanOrEqual(61)
 
@@ -107,7 +113,7 @@ test('abandoned sessions do not accumulate, and the head stops writing once all 
   expect(head.entries).toHaveLength(entryCount)
 })
 
-test('a clock that jumps ahead does not end the session of a client that retries', () => {
+test('a clock that jumps ahead does not expire the session of a client that retries', () => {
   const head = new AgingHead()
   const [retrying, gone] = [head.openSession(), head.openSession()]
   head.writeInSession(retrying, 1)
@@ -116,12 +122,13 @@ test('a clock that jumps ahead does not end the session of a client that retries
   // The next head's wall clock is a day ahead, so both sessions seem to have been idle for that long.
   head.wallAheadMs = 24 * 60 * MINUTE_MS
   head.failOver()
-  // One client repeats its request 1 in the middle of each minute.
+  // A new head observes each session for a minute before it ends it. One client repeats its request 1 in the
+  // middle of each minute.
   for (let minute = 0; minute < 3; minute++) {
     head.passMinute()
-    head.setClock(START_MS + head.minutes * MINUTE_MS + MINUTE_MS / 2)
+    head.setClocksToMinute(head.minutes + 0.5)
     head.writeInSession(retrying, 1)
   }
-  expect(head.hasEnded(retrying)).toBe(false)
-  expect(head.hasEnded(gone)).toBe(true)
+  expect(head.hasExpired(retrying)).toBe(false)
+  expect(head.hasExpired(gone)).toBe(true)
 })

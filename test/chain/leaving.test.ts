@@ -8,9 +8,11 @@ test('a member that is asked to leave before it serves keeps reporting that it h
   const newcomer = { server: asServerId('n4'), incarnation: asIncarnation(1) }
   announceConfig(world)
 
+  // The newcomer copies the chain's data.
   publishChange(world, { joining: newcomer })
   announceConfig(world)
 
+  // It becomes a member, but the same configuration asks it to leave.
   publishChange(world, {
     joining: null,
     members: [...world.config.members, { ...newcomer, serving: false, leaving: true }],

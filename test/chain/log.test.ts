@@ -1,6 +1,6 @@
 /**
- * Tests the committed entries that a replica keeps in case a successor lacks them. Each entry must read
- * back unchanged, whichever buffer holds it.
+ * Tests a replica's log in memory. It holds the uncommitted entries, and committed ones that a successor may
+ * lack. Each entry must read back unchanged, whichever buffer holds it.
  */
 
 import { setImmediate } from 'node:timers/promises'
@@ -15,7 +15,7 @@ import { collectGarbage } from '../support/collect-garbage.ts'
 /**
  * Makes an entry whose fields vary with its seq. Every seventh is a delete, and an epoch has 1,000 entries.
  */
-function entryOf(seq: number, bytes = 8): Entry {
+function entryOf(seq: number, valueBytes = 8): Entry {
   const result = { type: 'written', version: asSeq(seq), number: null } as const
   const origin = {
     session: asSessionId(1),
@@ -23,7 +23,7 @@ function entryOf(seq: number, bytes = 8): Entry {
     answeredBelow: asSessionRequestNumber(1),
     result,
   }
-  const value = seq % 7 === 0 ? null : new Uint8Array(bytes).fill(seq)
+  const value = seq % 7 === 0 ? null : new Uint8Array(valueBytes).fill(seq)
   const write = { key: asKey(`k${seq % 50}`), value, expiresAtWallMs: asMillis(seq % 3) }
   return {
     epoch: asEpoch(1 + Math.floor(seq / 1000)),
@@ -34,6 +34,7 @@ function entryOf(seq: number, bytes = 8): Entry {
   }
 }
 
+/** Makes a log of `count` entries. It commits the first `committed`, and trims to `bytesMax` after each. */
 function logOf(count: number, options: { committed: number; bytesMax?: number }): InMemoryChainLog {
   const log = new InMemoryChainLog()
   for (let seq = 1; seq <= count; seq++) {
@@ -66,7 +67,7 @@ describe('a long log', () => {
     expect(log.commit.seq).toBe(4000)
     // The 1,000 uncommitted entries were added after the last trim.
     expect(log.retainedBytes).toBeLessThanOrEqual(bytesMax + 1000 * bytesPerEntry)
-    // At most about 1,500 of the 4,000 committed entries may remain.
+    // About 1,500 of the 4,000 committed entries fit. Deletes are smaller, so up to 100 more may remain.
     expect(log.base.seq).toBeGreaterThanOrEqual(2400)
     let bytes = 0
     for (let seq = log.base.seq + 1; seq <= 5000; seq++) {
@@ -85,7 +86,7 @@ describe('a long log', () => {
     expect(log.retainedBytes).toBe(log.dirtyBytes)
   })
 
-  test('drops its uncommitted entries, and accepts new ones afterwards', () => {
+  test('drops the uncommitted entries after a seq, and accepts new ones afterwards', () => {
     const log = logOf(2100, { committed: 2000 })
     log.truncate(asSeq(2050))
     expect(log.lastPosition).toEqual({ epoch: 3, seq: 2050 })
@@ -104,25 +105,27 @@ describe('a long log', () => {
   })
 })
 
-test('a large entry that the log has forgotten no longer takes memory', async () => {
+test('a large entry that was trimmed from the log no longer takes memory', async () => {
   const log = new InMemoryChainLog()
   const buffers = [1, 2, 3].map((seq) => {
     log.push(entryOf(seq, 1_000_000), asMillis(0))
+    // These lookups may leave references to the entry in the log. Those must not keep it alive either.
     expect(log.isDirty(asKey(`k${seq}`))).toBe(true)
     expect(log.entryAt(asSeq(seq))?.seq).toEqual(seq)
     return new WeakRef(log.commitNext(seq).bytes.buffer)
   })
-  log.trim(1_500_000) // there is room for one entry
+  log.trim(1_500_000) // there is room only for the newest entry
   await setImmediate()
   collectGarbage()
   expect(log.last).toBe(3)
   expect(buffers.map((buffer) => (buffer.deref() ? 'kept' : 'freed'))).toEqual(['freed', 'freed', 'kept'])
 })
 
-/** Applies each operation both to a log and to its model, a plain list that is never trimmed. */
+/** Applies each operation both to a log and to its model, a plain list that keeps trimmed entries. */
 class LogWithModel {
   readonly #log = new InMemoryChainLog()
   #list: { entry: Entry; atMs: number }[] = []
+  /** The seq of the last entry that the log should have trimmed. */
   #base = 0
   #commit = 0
 
@@ -137,11 +140,13 @@ class LogWithModel {
     this.#list.push(...entries.map((entry) => ({ entry, atMs })))
   }
 
+  /** Commits up to `count` more entries. */
   commit(count: number): void {
     this.#commit = Math.min(this.#commit + count, this.#list.length)
     while (this.#log.commit.seq < this.#commit) this.#log.commitNext(this.#commit)
   }
 
+  /** Drops up to `count` uncommitted entries from the end. */
   truncate(count: number): void {
     this.#list = this.#list.slice(0, Math.max(this.#commit, this.#list.length - count))
     this.#log.truncate(asSeq(this.#list.length))
@@ -193,6 +198,7 @@ test('the log agrees with a plain list of entries after random operations', () =
   fc.assert(
     fc.property(anySteps, fc.infiniteStream(fc.boolean()), (steps, lookupChoices) => {
       const pair = new LogWithModel()
+      // The index of a step serves as its time.
       steps.forEach((step, atMs) => {
         if ('valueSizes' in step) pair.push(step, atMs)
         else if ('commit' in step) pair.commit(step.commit)

@@ -4,7 +4,7 @@ import { SortedList, takeFirstMatching } from '../../chain/store/sorted-list.ts'
 import { asKey, type Key } from '../../protocol/ids.ts'
 import { Rng } from '../../workbench/sim/kernel/rng.ts'
 
-const nameOf = (number: number): Key => asKey(String(number).padStart(5, '0'))
+const keyAt = (number: number): Key => asKey(String(number).padStart(5, '0'))
 
 test('keys stay sorted and unique while they are added and deleted', () => {
   const rng = new Rng(1)
@@ -13,7 +13,7 @@ test('keys stay sorted and unique while they are added and deleted', () => {
   for (let round = 0; round < 300; round++) {
     const changeCount = rng.below(rng.pick([3, 100]))
     for (let i = 0; i < changeCount; i++) {
-      const key = nameOf(rng.below(500))
+      const key = keyAt(rng.below(500))
       if (rng.chance(0.6)) {
         if (!live.has(key)) keys.add(key)
         live.add(key)
@@ -23,7 +23,7 @@ test('keys stay sorted and unique while they are added and deleted', () => {
       }
     }
 
-    const start = nameOf(rng.below(500))
+    const start = keyAt(rng.below(500))
     const expected = [...live].filter((key) => key >= start).sort()
     expect([...keys.from(start)]).toEqual(expected)
   }
@@ -45,6 +45,7 @@ test('a change of a sorted list compares few items, however many there are', () 
   // Each of the three binary searches needs about 15 comparisons.
   expect(compared).toBeLessThan(60)
 
+  // The list is still right after almost all of its whole numbers are deleted.
   for (let i = 0; i < 19_998; i++) list.delete(i)
   expect([...list.from(0)]).toEqual([7000.5, 19_998, 19_999])
 })

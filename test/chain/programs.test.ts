@@ -8,6 +8,7 @@ import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 const KEY = asKey('k')
 const CALL: ProgramCall = { type: 'call', keys: [KEY], payload: new Uint8Array() }
 const SEQ = asSeq(7)
+/** Returns a write of `KEY` with a value of this size. */
 const put = (bytes: number): Mutation => ({
   type: 'put',
   key: KEY,
@@ -17,7 +18,8 @@ const put = (bytes: number): Mutation => ({
 
 /**
  * Evaluates a call of a program (such as a Redis script) as the head does. No program really runs: the test
- * supplies its `outcome`.
+ * supplies its `outcome`. `keepsResult` says whether the entry stores the reply for a retry. A call that is
+ * accepted has a result of the type `read-back`, which holds the reply as its only read.
  */
 const evaluateCall = (outcome: ProgramOutcome, { keepsResult = true } = {}) =>
   evaluateWriteCommand(CALL, {
@@ -31,8 +33,9 @@ const evaluateCall = (outcome: ProgramOutcome, { keepsResult = true } = {}) =>
 
 test('the entry of a program holds its reply and its last write of each key', () => {
   const reply = new Uint8Array(3)
-  const evaluated = evaluateCall({ writes: [put(1), put(2)], reply })
-  expect(evaluated.writes.map(({ value }) => value?.length)).toEqual([2])
+  const [firstBytes, lastBytes] = [1, 2]
+  const evaluated = evaluateCall({ writes: [put(firstBytes), put(lastBytes)], reply })
+  expect(evaluated.writes.map(({ value }) => value?.length)).toEqual([lastBytes])
   expect(evaluated.result).toMatchObject({ type: 'read-back', version: SEQ, reads: [{ value: reply }] })
 })
 

@@ -1,3 +1,4 @@
+/** Tests how often a replica sends version queries to the tail, while earlier ones have no reply yet. */
 import { expect, test } from 'vitest'
 import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
 import { mayBeginQuery } from '../../chain/query-pace.ts'

@@ -7,7 +7,11 @@ const replaySeed = process.env['SEED']
 const replaySteps = Number(process.env['STEPS'] ?? 300)
 const walkCountFactor = Number(process.env['WALKS'] ?? 1)
 
-/** Runs random walks with consecutive seeds. A walk that violates a guarantee is run again with its trace. */
+/**
+ * Runs random walks with consecutive seeds. A walk that violates a guarantee is run again with its trace.
+ *
+ * @returns how many strong reads, acknowledged writes and snapshots the walks had in all.
+ */
 function walkMany(options: { firstSeed: number; count: number; steps: number }): {
   strongReads: number
   acknowledged: number
@@ -30,7 +34,8 @@ function walkMany(options: { firstSeed: number; count: number; steps: number }):
 }
 
 const CHECKED_INVARIANTS =
-  'UpdatePropagation, InprocessRequests, CleanMeansCommitted, AckAfterDurable, EpochFence, ReadUnderLease, ExactlyOnce'
+  'UpdatePropagation, InprocessRequests, CleanMeansCommitted, AckAfterDurable, EpochFence, ' +
+  'ReadUnderLease, ExactlyOnce'
 
 // A walk is a random sequence of requests, deliveries and faults, and it throws if an invariant is violated.
 // The lower bounds below only make sure that the walks have done real work.

@@ -3,7 +3,7 @@
  * docs/internals/PROTOCOL.md.
  */
 import { describe, expect, test } from 'vitest'
-import type { ReplicaOutbox, WriteAheadLogRecord } from '../../chain/events.ts'
+import type { ReplicaOutbox, ReplicaRecord } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions/create-replica.ts'
 import { describeDecodeFailure } from '../../chain/recovery/decode-failures.ts'
 import { restoreReplica } from '../../chain/recovery/restore.ts'
@@ -23,22 +23,27 @@ import type { Clients } from '../support/chain-clients.ts'
 import { walk } from '../support/chain-walk.ts'
 import { CHAIN, type ChainServer } from '../support/chain-world.ts'
 
-const MEMBER_RECORD: WriteAheadLogRecord = { type: 'member', epoch: asEpoch(1) }
+/** The record that says that the replica has become a serving member. */
+const MEMBER_RECORD: ReplicaRecord = { type: 'member', epoch: asEpoch(1) }
 
-/** Restarts a replica. Also returns the records, messages and damage reports that it produces. */
-function restored(records: readonly WriteAheadLogRecord[], store: MemoryStore) {
+/**
+ * Restarts a replica. Also returns the records that it has `added` to its log, the messages that it has
+ * `sent`, its requests to set the store aside (`setAside`), and the reasons of its reports of `damage`.
+ */
+function restored(records: readonly ReplicaRecord[], store: MemoryStore) {
   const replica = createReplica({
     chain: CHAIN,
     self: asServerId('n1'),
     incarnation: asIncarnation(99),
     store,
   })
-  const added: WriteAheadLogRecord[] = []
+  const added: ReplicaRecord[] = []
   const sent: ChainMessage[] = []
+  const setAside: { cause: string; entryCount: number }[] = []
   const damage: string[] = []
   const out: ReplicaOutbox = {
     setStoreAside: (cause, entries = []) => {
-      damage.push(`${cause}, with ${entries.length} entries`)
+      setAside.push({ cause, entryCount: entries.length })
       return true
     },
     reportDamage: (reason) => damage.push(reason),
@@ -50,10 +55,10 @@ function restored(records: readonly WriteAheadLogRecord[], store: MemoryStore) {
     note: () => {},
   }
   restoreReplica(replica, records, out)
-  return { replica, added, out, sent, damage }
+  return { replica, added, out, sent, setAside, damage }
 }
 
-describe('recovery', () => {
+describe('a restart', () => {
   test('replaying a replica’s records gives its current log, at any moment of a random walk', () => {
     let iterations = 0
     const onIteration = (server: ChainServer) => {
@@ -64,7 +69,8 @@ describe('recovery', () => {
       iterations++
       if (iterations % 7 !== 0) return
 
-      const { log } = restored(server.log.records, server.store.copyOf(server.store.stateCount - 1)).replica
+      const newestStore = server.store.copyOf(server.store.stateCount - 1)
+      const { log } = restored(server.log.records, newestStore).replica
       expect(log.last, server.id).toEqual(replica.log.last)
       expect(log.commit, server.id).toEqual(replica.log.commit)
       for (let seq = Math.max(log.base.seq, replica.log.base.seq) + 1; seq <= log.last; seq++)
@@ -90,7 +96,7 @@ describe('recovery', () => {
           if (replica.log.last === 0) emptyCount++
           else nonEmptyCount++
           expectCommittedState(replica, clients)
-          // Append the records that the recovery has written. A second recovery must give the same result.
+          // Append the records that the restart has written. A second restart must give the same result.
           const second = restored([...records, ...added], replica.store.unguarded as MemoryStore).replica
           expect(second.log.lastPosition).toEqual(replica.log.lastPosition)
           expect(second.log.commit).toEqual(replica.log.commit)
@@ -112,18 +118,19 @@ describe('recovery', () => {
     expect(replica.log.last).toBe(5)
   })
 
-  test('a replica with a gap between store and log restarts empty, and may not seed a chain (trap 11)', () => {
+  test('a replica with a gap between store and log restarts empty, and may not restore its chain (trap 11)', () => {
     const store = new MemoryStore()
     store.setMeta({ applied: { epoch: asEpoch(1), seq: asSeq(2) }, memberEpoch: asEpoch(4) })
     const { replica, added } = restored([4, 5].map(entryRecord), store)
     expect(replica.log.last).toBe(0)
+    // It forgets that it was a member, so it cannot restore the chain from its empty store.
     expect(store.meta.memberEpoch).toBe(0)
     expect(added).toEqual([{ type: 'reset', to: { epoch: 0, seq: 0 } }])
   })
 
-  test('entries after the last commit record come back dirty (trap 10)', () => {
-    const records: WriteAheadLogRecord[] = [1, 2, 3].map(entryRecord)
-    const commit: WriteAheadLogRecord = { type: 'commit', position: { epoch: asEpoch(1), seq: asSeq(1) } }
+  test('entries after the recorded commit point come back dirty (trap 10)', () => {
+    const records: ReplicaRecord[] = [1, 2, 3].map(entryRecord)
+    const commit: ReplicaRecord = { type: 'commit', position: { epoch: asEpoch(1), seq: asSeq(1) } }
     const { replica } = restored([...records.slice(0, 2), commit, ...records.slice(2)], new MemoryStore())
     expect(replica.log.commit.seq).toBe(1)
     expect(replica.log.last).toBe(3)
@@ -132,22 +139,24 @@ describe('recovery', () => {
 })
 
 describe('an entry that cannot be read', () => {
-  const unreadable = (seq: number): WriteAheadLogRecord => {
+  /** The record that stands in for an entry that could not be decoded, with the decoder's error. */
+  const unreadable = (seq: number): ReplicaRecord => {
     const entry = emptyEntry(asEpoch(1), asSeq(seq))
     return { type: 'entries', entries: EntryBatch.of([entry]), unreadable: 'expected a time' }
   }
-  const commit: WriteAheadLogRecord = { type: 'commit', position: { epoch: asEpoch(1), seq: asSeq(5) } }
+  const commit: ReplicaRecord = { type: 'commit', position: { epoch: asEpoch(1), seq: asSeq(5) } }
 
   test('is reported, and later entries stay in the log but are not applied', () => {
     const store = new MemoryStore()
-    // Entry 2 is corrupt. Entry 3 is missing too, because it followed entry 2 in the same log record, and so
-    // the reader cannot find where it begins.
+    // Entry 2 is unreadable. Entry 3 is missing too, because it followed entry 2 in the same log record, and
+    // so the reader cannot find where it begins.
     const records = [MEMBER_RECORD, entryRecord(1), unreadable(2), entryRecord(4), entryRecord(5), commit]
     const { replica, added } = restored(records, store)
     expect(replica.log.commit.seq).toBe(1)
     expect(replica.log.last).toBe(5)
     expect(store.meta.applied.seq).toBe(1)
     expect(added).toEqual([])
+    // This is what the manager learns. `last`, `commit` and `unreadable` are seqs.
     expect(describeStoredData(replica)).toEqual({ epoch: 1, last: 5, lastEpoch: 1, commit: 1, unreadable: 2 })
     expect(describeDecodeFailure(replica)).toBe('cannot read entry 2 of its own log: expected a time')
   })
@@ -190,13 +199,14 @@ describe('an entry that cannot be read', () => {
   })
 
   test('does not matter if it was truncated and written again', () => {
-    const truncate: WriteAheadLogRecord = { type: 'truncate', to: { epoch: asEpoch(1), seq: asSeq(1) } }
+    const truncate: ReplicaRecord = { type: 'truncate', to: { epoch: asEpoch(1), seq: asSeq(1) } }
     const rewritten = [entryRecord(1), unreadable(2), truncate, entryRecord(2)]
     expect(describeDecodeFailure(restored(rewritten, new MemoryStore()).replica)).toBeNull()
   })
 
   test('never empties the store, even if log and store do not fit together', () => {
     const store = new MemoryStore()
+    // The store has applied an entry 2 of epoch 2, but all entries of the log are of epoch 1.
     store.setMeta({ applied: { epoch: asEpoch(2), seq: asSeq(2) }, memberEpoch: asEpoch(2) })
     const { replica, added } = restored([entryRecord(1), unreadable(2), entryRecord(3)], store)
     expect(store.meta.applied.seq).toBe(2)
@@ -206,30 +216,40 @@ describe('an entry that cannot be read', () => {
 })
 
 describe('a store that ends before its log begins', () => {
-  const reset: WriteAheadLogRecord = { type: 'reset', to: { epoch: asEpoch(1), seq: asSeq(6) } }
-  const damageAfter = (...records: WriteAheadLogRecord[]) => {
+  const reset: ReplicaRecord = { type: 'reset', to: { epoch: asEpoch(1), seq: asSeq(6) } }
+  /** Restarts a replica whose store ends at seq 2. Its log has these records, and then entries 7 and 8. */
+  const restoredAfter = (...records: ReplicaRecord[]) => {
     const store = new MemoryStore()
     store.setMeta({ applied: { epoch: asEpoch(1), seq: asSeq(2) }, memberEpoch: asEpoch(1) })
-    return restored([...records, entryRecord(7), entryRecord(8)], store).damage
+    return restored([...records, entryRecord(7), entryRecord(8)], store)
   }
 
-  test('is kept aside, and counts as damaged', () => {
-    const found = ['unopenable, with 2 entries', expect.stringMatching(/ends at seq 2, .* begins after 6/)]
-    expect(damageAfter()).toEqual(found)
-    expect(damageAfter(reset, MEMBER_RECORD)).toEqual(found)
+  test.each([
+    { log: 'has only entries', records: [] },
+    { log: 'shows that the replica has served after a snapshot', records: [reset, MEMBER_RECORD] },
+  ])('is set aside with the entries, and counts as damaged, if the log $log', ({ records }) => {
+    const { setAside, damage } = restoredAfter(...records)
+    expect(setAside).toEqual([{ cause: 'unopenable', entryCount: 2 }])
+    expect(damage).toEqual([expect.stringMatching(/ends at seq 2, .* begins after 6/)])
   })
 
   test('does not count as damaged if a snapshot had just begun', () => {
-    expect(damageAfter(MEMBER_RECORD, reset)).toEqual([])
+    // A snapshot begins with a reset. No member record follows it, so the replica has not served since.
+    const { setAside, damage } = restoredAfter(MEMBER_RECORD, reset)
+    expect(setAside).toEqual([])
+    expect(damage).toEqual([])
   })
 })
 
-function entryRecord(seq: number): WriteAheadLogRecord {
+function entryRecord(seq: number): ReplicaRecord {
   const entry = { epoch: asEpoch(1), seq: asSeq(seq), origin: null, writes: [], sessions: null }
   return { type: 'entries', entries: EntryBatch.of([entry]) }
 }
 
-/** Checks that the replica holds the keys and versions that the chain had at the replica's commit. */
+/**
+ * Checks that the replica holds the keys and versions that the chain had at the replica's commit point. If
+ * the replica is receiving a snapshot, it checks the rows that were copied so far instead.
+ */
 function expectCommittedState(replica: Replica, { committed }: Clients): void {
   const { log, store, incoming } = replica
   const { seq, epoch } = log.commit

@@ -1,3 +1,4 @@
+/** `ResultRanges` stores the results of a client session. Similar consecutive results share one range. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { ResultRanges } from '../../chain/store/result-ranges.ts'
@@ -13,6 +14,7 @@ const anyRequest = fc.nat(REQUESTS)
 interface ResultShape {
   /** The distance of the written version from the seq. */
   readonly versionOffset: number
+  /** The client has the answers to all requests below this number. */
   readonly answeredBelow: number
   /** The counter that the write returns, or 0 if it returns none. */
   readonly number: number
@@ -36,7 +38,10 @@ function originOf(seq: Seq, request: number, shape: ResultShape): EntryOriginReq
   }
 }
 
-/** Generates additions and deletions of results. */
+/**
+ * Generates additions and deletions of results. `add` and `delete` are request numbers, and `next` means the
+ * number after the last one added. `skippedSeqs` counts the entries of other sessions before an addition.
+ */
 const anySteps = fc.array(
   fc.oneof(
     {

@@ -1,3 +1,8 @@
+/**
+ * Tests what a replica does in each role, for one typical event of each type. Many messages are replies that
+ * the replica has not asked for, or are meant for another role, so they have no effect. The scenarios in
+ * test/chain/scenarios show the whole exchanges. `describeEffect` explains the notation of the tables.
+ */
 import { inspect } from 'node:util'
 import { describe, expect, test } from 'vitest'
 import type { ReplicaEvent } from '../../chain/events.ts'
@@ -23,8 +28,9 @@ import { announceConfig, deliverMessages, publishChange, settle } from './settle
 /**
  * The roles of a replica. A new role, event or message does not compile until the tables below cover it.
  *
- * An `outsider` is in no configuration. A `joiner` copies the data and is not a member yet. A `waiting` member
- * does not serve yet. `only` is a chain's single member. A `retired` member has lost its coordinator session.
+ * An `outsider` is in no configuration. A `joiner` copies the data and is not a member yet. A `waiting`
+ * member does not serve yet. `only` is a chain's single member. A `retired` member has lost its coordinator
+ * session.
  */
 type Role = 'outsider' | 'joiner' | 'waiting' | 'head' | 'middle' | 'tail' | 'only' | 'retired'
 /** An event and a message both have the type `config`, so the tables call the message `config-message`. */
@@ -41,26 +47,26 @@ interface ServerInWorld {
   readonly server: ChainServer
 }
 
-/** The index in `world.servers` of the server that has each role. */
-const SERVER_INDEX: Record<Role, number> = {
-  outsider: 3,
-  joiner: 3,
-  waiting: 3,
-  head: 0,
-  middle: 1,
-  tail: 2,
-  only: 0,
-  retired: 1,
+const SERVER_OF_ROLE: Record<Role, string> = {
+  outsider: 'n4',
+  joiner: 'n4',
+  waiting: 'n4',
+  head: 'n1',
+  middle: 'n2',
+  tail: 'n3',
+  only: 'n1',
+  retired: 'n2',
 }
 
 /**
- * Creates four servers, and returns the one that has the given role. Unless the role is `only`, n1, n2 and n3
- * form the chain, entry 1 is committed, and entry 2 is dirty at every member.
+ * Creates the servers n1 to n4, and returns the one that has the given role. The chain is n1, n2 and n3, or
+ * n1 alone for the role `only`. These servers have committed entry 1, and hold entry 2 as dirty. Both entries
+ * write the key `a`, and the head still owes the client its answer for entry 2.
  */
 function serverInRole(role: Role): ServerInWorld {
   const isOnly = role === 'only'
   const world = new ChainWorld({ seed: 1, servers: 4, members: isOnly ? 1 : 3 })
-  const server = (index: number) => world.servers[index] as ChainServer
+  const server = (name: string) => world.server(asServerId(name))
   const put = (value: number) => {
     const command = {
       type: 'put',
@@ -69,7 +75,7 @@ function serverInRole(role: Role): ServerInWorld {
       expiry: { type: 'keep' },
       condition: null,
     } as const
-    server(0).iterate([
+    server('n1').iterate([
       { type: 'write', request: world.nextRequest(), owner: NON_USER_SESSION_OWNER, identity: null, command },
     ])
   }
@@ -83,18 +89,18 @@ function serverInRole(role: Role): ServerInWorld {
   if (role === 'waiting') {
     const member = { server: asServerId('n4'), incarnation: asIncarnation(1), serving: false, leaving: false }
     publishChange(world, { joining: null, members: [...world.config.members, member] })
-    world.tellConfig(server(3))
+    world.tellConfig(server('n4'))
   }
   put(2)
-  // No disk write completes, so entry 2 reaches every replica but stays dirty.
+  // No disk write completes, so entry 2 travels down the chain but stays dirty.
   for (let hop = 0; hop < 5; hop++) deliverMessages(world)
 
   if (role === 'retired') {
-    world.expireLease(server(1))
-    world.expireSession(server(1))
-    world.tellSessionLost(server(1))
+    world.expireLease(server('n2'))
+    world.expireSession(server('n2'))
+    world.tellSessionLost(server('n2'))
   }
-  return { world, server: server(SERVER_INDEX[role]) }
+  return { world, server: server(SERVER_OF_ROLE[role]) }
 }
 
 /** Creates a server in the given role, and a typical event of the given type that it has not received yet. */
@@ -115,6 +121,9 @@ function appendEntryUpstream({ world, server }: ServerInWorld): void {
     member.iterate([eventOf(index === 0 ? 'write' : 'append', { world, server: member })])
 }
 
+/** A query number for which no replica waits. */
+const UNUSED_QUERY = 7
+
 const SLOT_MESSAGE_FIELDS = {
   request: 1,
   upTo: null,
@@ -134,7 +143,10 @@ const SCRUB_PROGRESS = {
   differences: [],
 }
 
-/** Builds a typical event of this type for the server. */
+/**
+ * Builds a typical event of this type for the server. If the server has no predecessor, n1 sends the
+ * predecessor's messages. If it has no successor, n4 sends the successor's.
+ */
 function eventOf(type: EventType, { world, server }: ServerInWorld): ReplicaEvent {
   const { replica } = server
   if (replica === null || replica.config === null) throw new Error('the replica has no configuration')
@@ -173,13 +185,13 @@ function eventOf(type: EventType, { world, server }: ServerInWorld): ReplicaEven
     case 'released-write':
       return { type, request }
     case 'returned':
-      return { type, key: asKey('a'), holder: { client: 'c1', call: 1 } }
+      return { type, key: asKey('a'), holder: { client: 'ann', call: 1 } }
     case 'listen':
       return {
         type,
         session: asSessionId(1),
         owner: NON_USER_SESSION_OWNER,
-        client: 'c1',
+        client: 'ann',
         call: 1,
         isOn: true,
       }
@@ -274,17 +286,23 @@ function eventOf(type: EventType, { world, server }: ServerInWorld): ReplicaEven
     case 'snapshot-ack':
       return message(successor, { type, epoch, attempt: downstreamAttempt, page: 0 })
     case 'version-query':
-      return message(asServerId('n1'), { type, epoch, query: 7 })
+      return message(asServerId('n1'), { type, epoch, query: UNUSED_QUERY })
     case 'version-reply':
-      return message(asServerId('n3'), { type, epoch, query: 7, commit: asSeq(1) })
+      return message(asServerId('n3'), { type, epoch, query: UNUSED_QUERY, commit: asSeq(1) })
     case 'barrier':
-      return message(predecessor, { type, epoch, query: 7, origin: 'n2' })
+      return message(predecessor, { type, epoch, query: UNUSED_QUERY, origin: 'n2' })
     case 'barrier-reply':
-      return message(asServerId('n3'), { type, epoch, query: 7, commit: asSeq(1) })
+      return message(asServerId('n3'), { type, epoch, query: UNUSED_QUERY, commit: asSeq(1) })
     case 'expiry-query':
-      return message(asServerId('n3'), { type, epoch, query: 7, keys: [asKey('a')] })
+      return message(asServerId('n3'), { type, epoch, query: UNUSED_QUERY, keys: [asKey('a')] })
     case 'expiry-verdict':
-      return message(asServerId('n1'), { type, epoch, query: 7, wallMs: asMillis(1), upTo: asSeq(1) })
+      return message(asServerId('n1'), {
+        type,
+        epoch,
+        query: UNUSED_QUERY,
+        wallMs: asMillis(1),
+        upTo: asSeq(1),
+      })
     case 'scrub-request': {
       const range = { type: 'rows', table: 'items', after: null, limit: 1 } as const
       return message(predecessor, {
@@ -332,7 +350,9 @@ function eventOf(type: EventType, { world, server }: ServerInWorld): ReplicaEven
 /**
  * Describes an effect in the notation of the tables: `append:n2` is a message and its receiver,
  * `persist:entries` is a log record, `answer:values` is a reply to a client, and `report:member` is a report
- * to the manager. `row` reports the state of one damaged row, and `damage` reports a damaged store.
+ * to the manager. `row` reports the state of one damaged row, and `damage` reports a damaged store. A
+ * `damaged-row` event gives `row row`: the row is reported as damaged, and then as repaired, because the
+ * store of this test can still read it.
  */
 function describeEffect(effect: Effect): string {
   switch (effect.type) {
@@ -719,6 +739,7 @@ describe('every role answers every event', () => {
   }
 })
 
+/** The epoch fence checks all messages except `config-message`, and `slots-*`, which pass between chains. */
 const FENCED_MESSAGES: readonly MessageType[] = [
   'link-request',
   'link-accept',

@@ -1,3 +1,7 @@
+/**
+ * Replays each scenario file, and compares what the replicas do with the output in the file. The scenarios in
+ * core/ must also pass with the extensions left out.
+ */
 import { describe, expect, test } from 'vitest'
 import type { ReplicaOptions } from '../../chain/extensions/create-replica.ts'
 import { PLAIN_CRAQ_HOOKS } from '../../chain/extensions/plain-hooks.ts'

@@ -1,7 +1,11 @@
 /**
  * A scrub compares the stored rows of a chain's members in the background. A `ScrubbedChain` has 40 keys, of
  * which every fourth has an expiry, and one client session. One step reads eight rows. The first
- * automatic scrub begins after 300 seconds. `chain.tick(ms)` lets that much time pass.
+ * automatic scrub begins after 300 seconds.
+ *
+ * `chain.tick(ms)` lets that much time pass. `chain.scrub(meanwhile)` orders a scrub and runs it until it
+ * ends or finds damage, and calls `meanwhile` before each delivery of messages. `chain.damaged` maps each
+ * member that was found damaged to the reason. `chain.progress` is the head's record of the scrub.
  */
 import { describe, expect, test } from 'vitest'
 import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
@@ -45,7 +49,7 @@ describe.each([
       if (rng.chance(0.5)) chain.put(rng.below(2 * KEYS))
       else chain.write({ type: 'delete', key: keyAt(rng.below(2 * KEYS)), condition: null })
     })
-    expect(writesLeft).toBeLessThan(150)
+    expect(writesLeft).toBeLessThan(150) // keys were written during the scrub
     expect(chain.damaged).toEqual(new Map())
     expect(differenceTexts(chain)).toEqual([])
   })
@@ -109,6 +113,7 @@ test('the row digest is the same as in the last release, so that members of both
 test('a member whose client session differs from the majority’s is found', () => {
   const chain = new ScrubbedChain(3)
   const record = { session: asSessionId(1), owner: NON_USER_SESSION_OWNER, lastSeq: asSeq(9), origins: [] }
+  // The record is changed at n1 and n3, so they outvote n2.
   for (const server of ['n1', 'n3']) chain.store(server).putSnapshotSession(record)
   chain.scrub()
   expect([...chain.damaged]).toEqual([['n2', expect.stringContaining('a client session')]])
@@ -120,8 +125,8 @@ test('a member with many more rows is found in a bounded number of steps', () =>
   for (let i = 0; i < 400; i++) chain.store('n2').putSnapshotItem({ ...item, key: asKey(`k10 ${i}`) })
   chain.scrub()
   expect([...chain.damaged.keys()]).toEqual(['n2'])
-  // The scrub lists 256 of the 400 extra rows. A listed row takes two steps, and an unlisted row takes one:
-  // 2 * 256 + 144 = 656. The healthy rows add a few steps.
+  // The scrub's list of differences has room for 256 of the 400 extra rows. A listed row takes two steps, and
+  // an unlisted row takes one: 2 * 256 + 144 = 656. The healthy rows add a few steps.
   expect(chain.requestCount / REQUESTS_PER_STEP).toBeLessThan(700)
 })
 
@@ -136,10 +141,12 @@ test('a scrub begins by itself, is continued by a new head, and is repeated afte
   const chain = new ScrubbedChain(3)
   chain.tick(JUST_BEFORE_FIRST_SCRUB_MS)
   expect(chain.requestCount).toBe(0)
+  // Each tick allows one step.
   for (let i = 0; i < 4; i++) chain.tick(1000)
   const { beganAtWallMs } = chain.progress ?? {}
   expect(chain.progress).toMatchObject({ isRunning: true, rows: 4 * ROWS_PER_STEP })
 
+  // The new head knows how far the scrub has come. It pauses for 400 ms between steps (`scrubPauseMs`).
   chain.dropHead()
   chain.tick(400)
   expect(chain.progress).toMatchObject({ beganAtWallMs, rows: 4 * ROWS_PER_STEP })
@@ -174,11 +181,13 @@ function runDailyScrub(chain: ScrubbedChain, absence?: { from: number; to: numbe
     if (i === absence?.to) publish({ isN3Serving: true })
     chain.tick(1000)
   }
+  // The head makes one request per step. Unlike `chain.requestCount`, this does not count forwarded ones.
   return chain.head.replica?.scrub.requestCount ?? 0
 }
 
 const STEPS_WITHOUT_ABSENCE = runDailyScrub(new ScrubbedChain(3))
 
+// One step is repeated for each second of the absence in which the scrub still had rows to read.
 test.each([
   { when: 'at its beginning', absence: { from: 0, to: 2 }, repeated: 2 },
   { when: 'in its middle', absence: { from: 2, to: 4 }, repeated: 2 },
@@ -187,6 +196,7 @@ test.each([
 ])('a scrub repeats only the ranges that a member has missed $when', ({ absence, repeated }) => {
   const chain = new ScrubbedChain(3)
   expect(runDailyScrub(chain, absence)).toBe(STEPS_WITHOUT_ABSENCE + repeated)
+  // All members have taken part, and none has a range left that it has missed.
   expect(chain.progress).toMatchObject({ isRunning: false, readers: ['n1', 'n2', 'n3'], gaps: [] })
 })
 
@@ -233,6 +243,7 @@ describe.each([
         nowMs: asMillis(ms),
         wallMs: FAR_WALL_MS,
       }
+      // The server is busy with clients, and eight of its replicas share its rate of scrubbing.
       planScrubSteps(member, { order: null, isBusy: true, runningCount: 8 }, [member.self])
       let steps = 0
       scrubOwnRows(member, () => ++steps <= stepsPerTick)
@@ -255,8 +266,9 @@ test('the head of a large chain takes several steps per tick, so that its scrub 
   const chain = new ScrubbedChain(3, {}, { scrubBytesMax: 40, scrubDelayMs: 1000, scrubPauseMs: 60_000 })
   // The store claims a size that needs ten rows a second, if all items are to be read in half a day.
   const rowsPerSecond = 10
+  const secondsInHalfDay = 12 * 3600
   const rowBytes = 13 + ROW_OVERHEAD_BYTES // a key has 3 bytes, and a value has 10
-  Object.assign(chain.store('n1'), { storedBytes: rowsPerSecond * rowBytes * 12 * 3600 })
+  Object.assign(chain.store('n1'), { storedBytes: rowsPerSecond * rowBytes * secondsInHalfDay })
   // The scrub begins after one second, and then runs for two.
   for (let i = 0; i < 3; i++) chain.tick(1000)
   expect(chain.progress).toMatchObject({ isRunning: true, rows: 2 * rowsPerSecond })
@@ -265,17 +277,19 @@ test('the head of a large chain takes several steps per tick, so that its scrub 
 test('a stale row with another expiry time is replaced only after all keys are compared', () => {
   const chain = new ScrubbedChain(2)
   const store = chain.store('n2')
+  const staleVersion = asSeq(1)
+  // The right row of key 5 never expires.
   store.putSnapshotItem({
     key: keyAt(5),
     value: new Uint8Array(1),
-    version: asSeq(1),
+    version: staleVersion,
     expiresAtWallMs: FAR_WALL_MS,
   })
   const versionsDuringComparison = new Set<number | undefined>()
   chain.scrub(() => {
     if (chain.progress?.cursor?.table === 'items') versionsDuringComparison.add(store.get(keyAt(5))?.version)
   })
-  expect([...versionsDuringComparison]).toEqual([1])
+  expect([...versionsDuringComparison]).toEqual([staleVersion])
   expect(store.get(keyAt(5))?.version).toBe(VERSION_OF_KEY_5)
   expect([...chain.damaged.keys()]).toEqual(['n2'])
 })

@@ -1,4 +1,7 @@
-/** Tests that a member never sends a joiner more unacknowledged data than the transport can queue. */
+/**
+ * Tests what a member sends to a joiner. Above all, it never sends more unacknowledged data than the
+ * transport can queue. The *queue limit* of the titles is the transport's `queueBytesMax`.
+ */
 import { expect, test } from 'vitest'
 import type { ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions/create-replica.ts'
@@ -40,6 +43,7 @@ const incarnation = asIncarnation(1)
 const VALUE_BYTES = CHAIN_LIMITS.valueBytesMax
 
 const NOT_IN_LOG: LogPosition = { epoch: asEpoch(1), seq: asSeq(99) }
+/** An ack normally echoes the send time of an append, to measure the round trip. These acks do not. */
 const NO_ECHO = asMillis(-1)
 
 const fromJoiner = (message: ChainMessage): ReplicaEvent => ({ type: 'message', from: n2, message })
@@ -56,6 +60,7 @@ const entriesAck = (received: number) =>
     readsPerSecond: 0,
   })
 
+/** Counts the bytes of the entries and of the snapshot's values in these messages. */
 function bytesOf(messages: readonly ChainMessage[]): number {
   let bytes = 0
   for (const message of messages) {
@@ -115,7 +120,7 @@ function soleMember() {
     step(replica, { type: 'durable', position, rewrites: 0 }, out)
     step(replica, { type: 'flush' }, out)
   }
-  /** Delivers the joiner's link request. */
+  /** Delivers the joiner's link request: its log ends at `last`. `transfer` says if it needs a snapshot. */
   const link = (last: LogPosition, transfer: number) => {
     const message = {
       type: 'link-request',
@@ -134,14 +139,15 @@ function soleMember() {
 
 test('unacknowledged bytes stay below half the queue limit when large entries follow many small ones', () => {
   const { replica, sent, out, put, link } = soleMember()
-  for (let i = 0; i < 5000; i++) put(`small/${i}`, 1)
+  const smallCount = 5000
+  for (let i = 0; i < smallCount; i++) put(`small/${i}`, 1)
   link(EMPTY, NO_SNAPSHOT)
-  step(replica, entriesAck(5000), out)
+  step(replica, entriesAck(smallCount), out)
 
   sent.length = 0
   for (let i = 0; i < 20; i++) put(`large/${i}`, VALUE_BYTES)
   step(replica, { type: 'flush' }, out)
-  expect(replica.downstream?.sent).toBeGreaterThan(5000)
+  expect(replica.downstream?.sent).toBeGreaterThan(smallCount) // some large entries were sent
   expect(bytesOf(sent)).toBeLessThan(TRANSPORT_LIMITS.queueBytesMax / 2)
 })
 
@@ -149,11 +155,12 @@ test('entries and snapshot pages together stay below half the queue limit, and a
   const { replica, sent, out, put, commitAll, link } = soleMember()
   for (let i = 0; i < 20; i++) put(`clean/${i}`, VALUE_BYTES)
   commitAll()
-  // The joiner reports a position that is not in this member's log, so it is sent a whole snapshot.
+  // The joiner gets the 20 clean keys in a snapshot, and the 20 dirty keys as entries.
   link(NOT_IN_LOG, NEEDS_SNAPSHOT)
   for (let i = 0; i < 20; i++) put(`dirty/${i}`, VALUE_BYTES)
   step(replica, { type: 'flush' }, out)
 
+  // In each iteration, the joiner acknowledges all that it has got.
   const keys = new Set<string>()
   let received = replica.downstream?.accept.from.seq ?? 0
   for (let iteration = 0; iteration < 100 && (keys.size < 20 || received < replica.log.last); iteration++) {

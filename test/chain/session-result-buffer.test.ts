@@ -13,8 +13,10 @@ import {
 } from '../../protocol/ids.ts'
 
 const session = asSessionId(1)
+/** `apply` takes a run of entries. These tests apply one at a time. */
 const ONE_ENTRY = 1
 
+/** Returns a request and its result. The size of the result differs for each request number. */
 const originOf = (requestNumber: number, answeredBelow: number): EntryOriginRequest => {
   const read = { value: new Uint8Array(requestNumber), version: asSeq(1), expiresAtWallMs: asMillis(0) }
   const result: WriteResult = {
@@ -32,9 +34,9 @@ const originOf = (requestNumber: number, answeredBelow: number): EntryOriginRequ
 }
 
 /**
- * Generates the request numbers of a client's session. Each number occurs once, and they are nearly in order.
- * With `answeredBelow`, a client confirms that it has the answers to all lower numbers, so no later request
- * uses such a number.
+ * Generates the requests of a client's session. Each number occurs once, and they are nearly in order. With
+ * `answeredBelow`, a client confirms that it has the answers to all lower numbers, so their results may be
+ * forgotten.
  */
 const origins = fc
   .array(fc.record({ delay: fc.nat(5), unansweredCount: fc.nat(12) }), { maxLength: 60 })
@@ -50,7 +52,7 @@ const origins = fc
 
 test('a session keeps, counts and forgets results as a plain list would (trap 13 of PROTOCOL.md)', () => {
   fc.assert(
-    fc.property(origins, fc.nat(60), (sequence, copiedAt) => {
+    fc.property(origins, fc.nat(60), (sequence, rebuiltAt) => {
       let buffer = new SessionResultBuffer(session, 'ann')
       let list: { seq: Seq; origin: EntryOriginRequest }[] = []
       sequence.forEach((origin, i) => {
@@ -58,7 +60,7 @@ test('a session keeps, counts and forgets results as a plain list would (trap 13
         buffer.apply(seq, origin, ONE_ENTRY)
         list = [...list.filter((kept) => kept.origin.requestNumber >= origin.answeredBelow), { seq, origin }]
         // Rebuild the session from its stored record, as after a snapshot or a restart.
-        if (i === copiedAt) buffer = SessionResultBuffer.of(buffer.record)
+        if (i === rebuiltAt) buffer = SessionResultBuffer.of(buffer.record)
 
         expect(buffer.record).toEqual({ session, owner: 'ann', lastSeq: seq, origins: list })
         expect(buffer.count).toBe(list.length)
@@ -75,8 +77,10 @@ test('a session keeps, counts and forgets results as a plain list would (trap 13
 
 test('later writes do not change a record that was taken of a session', () => {
   const buffer = new SessionResultBuffer(session, 'ann')
-  buffer.apply(asSeq(1), originOf(1, 1), ONE_ENTRY)
+  const first = originOf(1, 1)
+  buffer.apply(asSeq(1), first, ONE_ENTRY)
   const { record } = buffer
+  // Request 2 confirms the answer to request 1, so the buffer forgets that result.
   buffer.apply(asSeq(2), originOf(2, 2), ONE_ENTRY)
   expect(record).toEqual({ session, owner: 'ann', lastSeq: 1, origins: [{ seq: 1, origin: originOf(1, 1) }] })
 })

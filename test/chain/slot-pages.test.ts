@@ -2,11 +2,10 @@
  * Tests how the head of one chain copies the keys of moving slots from the head of another chain, page by
  * page (docs/internals/shards.md).
  *
- * Keys with the hash tag `{k}` are in a slot that moves.
- * `slots.completeMove` is set at the target once it has all data of the move.
- *
- * The source is the head of the chain that gives up the slots, and the target is the head of the chain that gets
- * them. The first argument of `configure` is the epoch.
+ * The source is the head of the chain that gives up the slots, and the target is the head of the chain that
+ * gets them. `key` and the keys with the hash tag `{k}` are in a slot that moves, and `other` is not. A
+ * replica sets `slots.completeMove` once it has all data of the move, and reports `took` to the manager once
+ * that data is on its disk.
  */
 import { expect, test, vi } from 'vitest'
 import { trimLogToBytes } from '../../chain/commit.ts'
@@ -41,17 +40,22 @@ const MOVE: SlotMove = { number: 1, from: asChainId('c0'), to: asChainId('c1'), 
 
 /** One page of the copy holds this many keys, and one background step deletes this many. */
 const KEYS_PER_STEP = 512
+/** The leases of `headsAfterHandover` end at this time. */
+const LEASE_END_MS = 1000
+/** The answer to a read of `key` after `headsAfterHandover`, which has written it with entry 1. */
+const KEY_ANSWER = { values: [{ version: 1 }] }
 
 const clockAt = (ms: number): ReplicaEvent => ({ type: 'clock', nowMs: asMillis(ms), wallMs: asMillis(0) })
 
 type Head = ReturnType<typeof createHead>
 
-/** Creates the only member of a chain. Its disk writes finish at once. */
+/** Creates the only member of a chain, in epoch 1, in which `MOVE` runs. Its disk writes finish at once. */
 function createHead(chain: ChainId, limits: Partial<ChainLimits> = {}) {
   const store = new DamageableStore()
   const replica = createReplica({ chain, self, incarnation, store, limits })
   const damage: string[] = []
   const toOtherChain: ChainMessage[] = []
+  /** The types of the messages that this head has sent within its own chain. */
   const sent: string[] = []
   const replies: unknown[] = []
   const out: ReplicaOutbox = {
@@ -69,7 +73,7 @@ function createHead(chain: ChainId, limits: Partial<ChainLimits> = {}) {
     step(replica, { type: 'durable', position: replica.log.lastPosition, rewrites: 0 }, out)
     step(replica, { type: 'flush' }, out)
   }
-  const configure = (epoch: number, more: Partial<ChainConfig>) => {
+  const configure = ({ epoch, ...more }: { epoch: number } & Partial<Omit<ChainConfig, 'epoch'>>) => {
     const members = [{ server: self, incarnation, serving: true, leaving: false }]
     const slots = chain === MOVE.from ? ALL_SLOTS : []
     iterate({
@@ -77,7 +81,7 @@ function createHead(chain: ChainId, limits: Partial<ChainLimits> = {}) {
       config: { chain, epoch: asEpoch(epoch), members, joining: null, slots, ...more },
     })
   }
-  configure(1, { moving: MOVE })
+  configure({ epoch: 1, moving: MOVE })
   return {
     replica,
     store,
@@ -88,18 +92,21 @@ function createHead(chain: ChainId, limits: Partial<ChainLimits> = {}) {
     iterate,
     configure,
     /** Runs one iteration of the replica's event loop, but does not report its new entries as durable. */
-    iterateWithoutSync(event: ReplicaEvent) {
+    iterateWithoutCommit(event: ReplicaEvent) {
       step(replica, event, out)
       step(replica, { type: 'flush' }, out)
     },
-    /** Receives the other head's messages. If the copy has caught up, a manager then orders the handover. */
+    /**
+     * Receives the other head's messages. If this head then reports that the copy has caught up, it gets the
+     * manager's order to hand the slots over, in epoch 2.
+     */
     receiveFrom(peer: { toOtherChain: ChainMessage[] }, { hasManager = true } = {}) {
       for (const message of peer.toOtherChain.splice(0)) iterate({ type: 'message', from: self, message })
       if (!hasManager || replica.lastReport?.caughtUp === undefined) return
-      configure(2, { moving: { ...MOVE, handover: true } })
+      configure({ epoch: 2, moving: { ...MOVE, handover: true } })
       iterate({ type: 'flush' })
     },
-    /** Returns the answer, or `undefined` if the read waits. */
+    /** Empties `replies`, and reads as a caching client. Returns the answer, or `undefined` if it waits. */
     read(keys: Key[], type: 'strong' | 'eventual' = 'strong') {
       const options = { consistency: { type }, atLeast: NO_SEQ }
       const holder = { client: 'ann', call: 1 }
@@ -107,7 +114,7 @@ function createHead(chain: ChainId, limits: Partial<ChainLimits> = {}) {
       iterate({ type: 'read', request: asRequestId(2), command: { type: 'get', keys }, options, holder })
       return replies[0]
     },
-    /** Writes one entry for each increment. */
+    /** Adds 1 to `counter` this many times, with one entry for each. */
     increment(times: number, counter = key) {
       const command = { type: 'increment', key: counter, by: 1 } as const
       for (let i = 0; i < times; i++)
@@ -138,7 +145,7 @@ test('the target asks for the next page of keys only after a commit, but for the
   const requestsAfterPage = () => {
     source.receiveFrom(target)
     for (const message of source.toOtherChain.splice(0))
-      target.iterateWithoutSync({ type: 'message', from: self, message })
+      target.iterateWithoutCommit({ type: 'message', from: self, message })
     return target.toOtherChain.length
   }
 
@@ -160,7 +167,7 @@ test('the entries that a head keeps for a silent target chain are bounded, and f
   // The log may keep the sum of both limits, and uses more than half of it.
   expect(source.replica.log.retainedBytes).toBeGreaterThan(500)
   expect(source.replica.log.retainedBytes).toBeLessThanOrEqual(1 + 1000)
-  source.configure(2, { moved: { number: 1, with: MOVE.to } })
+  source.configure({ epoch: 2, moved: { number: 1, with: MOVE.to } })
   source.increment(1)
   expect(source.replica.log.retainedBytes).toBe(0)
 })
@@ -170,6 +177,7 @@ test('a copy completes although every answer comes after its request was repeate
   source.increment(1)
   for (let second = 1; second < 6; second++) {
     source.receiveFrom(target)
+    // The answer is still in flight when the target's request times out.
     target.iterate(clockAt(second * 1000))
     target.receiveFrom(source)
   }
@@ -201,7 +209,8 @@ test('HandoverOnOrder: without a manager, the copy follows the writes at the pac
 
 test('the target reports the bytes that it has copied, but not after each page', () => {
   const [source, target] = [createHead(MOVE.from), createHead(MOVE.to)]
-  for (let i = 1000; i < 3000; i++) source.increment(1, asKey(`{k}${i}`))
+  const keyCount = 2000
+  for (let i = 0; i < keyCount; i++) source.increment(1, asKey(`{k}${1000 + i}`))
   const bytesReportedAt = (ms: number) => {
     source.receiveFrom(target)
     target.receiveFrom(source)
@@ -209,12 +218,13 @@ test('the target reports the bytes that it has copied, but not after each page',
     target.iterate({ type: 'tick' })
     return target.replica.lastReport?.copied?.bytes
   }
-  const pageBytes = KEYS_PER_STEP * 8 // each key has 7 bytes, and its value has one
+  const itemBytes = 8 // each key has 7 bytes, and its value has one
+  const pageBytes = KEYS_PER_STEP * itemBytes
   // One page arrives each second, but the target reports only every two seconds (`moveReportMs`).
   expect(bytesReportedAt(1000)).toBeUndefined()
   expect(bytesReportedAt(2000)).toBe(2 * pageBytes)
   expect(bytesReportedAt(3000)).toBe(2 * pageBytes)
-  expect(bytesReportedAt(4000)).toBe(2000 * 8)
+  expect(bytesReportedAt(4000)).toBe(keyCount * itemBytes)
 })
 
 test('a late page of a move that was taken back does not count for the next move', () => {
@@ -222,7 +232,9 @@ test('a late page of a move that was taken back does not count for the next move
   source.increment(1)
   source.receiveFrom(target)
   expect(source.toOtherChain).toMatchObject([{ type: 'slots-page', items: [{ key }] }])
-  target.configure(3, {
+  // That page is still in flight when move 1 ends, and move 2 begins with another slot.
+  target.configure({
+    epoch: 3,
     moved: { number: 1, with: MOVE.from },
     moving: { ...MOVE, number: 2, slots: [[0, 0]] },
   })
@@ -232,7 +244,7 @@ test('a late page of a move that was taken back does not count for the next move
 
 /**
  * Sets up a slot move just before its end. The source chain has given up the slot of `key`, and the target
- * chain has copied it. The slot of `other` does not move.
+ * chain has copied it.
  */
 function headsAfterHandover(limits: Partial<ChainLimits> = {}) {
   const [source, target] = [createHead(MOVE.from, limits), createHead(MOVE.to)]
@@ -240,7 +252,7 @@ function headsAfterHandover(limits: Partial<ChainLimits> = {}) {
     target.receiveFrom(source)
     source.receiveFrom(target)
   }
-  for (const { iterate } of [source, target]) iterate({ type: 'lease', untilMs: asMillis(1000) })
+  for (const { iterate } of [source, target]) iterate({ type: 'lease', untilMs: asMillis(LEASE_END_MS) })
   source.increment(1)
   for (let page = 0; page < 6; page++) roundTrip()
   return { source, target, roundTrip }
@@ -250,7 +262,8 @@ test('the source deletes 512 keys at a time, and waits for ticks only while clie
   const { replica, iterate, configure, increment } = createHead(MOVE.from)
   const ownKey = asKey('{other}') // this key sorts after the other keys
   for (let i = 0; i < 2000; i++) increment(1, asKey(`{k}${i}`))
-  configure(2, { slots: [[slotOfKey(ownKey), slotOfKey(ownKey)]], moved: { number: 1, with: MOVE.to } })
+  const ownSlot = slotOfKey(ownKey)
+  configure({ epoch: 2, slots: [[ownSlot, ownSlot]], moved: { number: 1, with: MOVE.to } })
   const keyCountAfter = (action: () => void) => {
     action()
     return replica.store.keyCount
@@ -268,16 +281,16 @@ test('a head that yields deletes no moved keys, because it must have no dirty en
   const { replica, iterate, configure, increment } = createHead(MOVE.from)
   for (let i = 0; i < 2000; i++) increment(1, asKey(`{k}${i}`))
   const moved = { slots: [], moved: { number: 1, with: MOVE.to } }
-  configure(2, moved)
+  configure({ epoch: 2, ...moved })
   iterate({ type: 'tick' })
-  configure(3, { ...moved, yielding: true })
+  configure({ epoch: 3, ...moved, yielding: true })
   iterate({ type: 'tick' })
   // The second batch was in the log before the head began to yield. No third batch follows.
   expect(replica.store.keyCount).toEqual(2000 - 2 * KEYS_PER_STEP)
   expect(replica.lastReport?.state).toBe('yielded')
 })
 
-test('without sync, both chains report a move only when their stores are on the disk', () => {
+test('without the durability `sync`, both chains report a move only after a flush of their stores', () => {
   const { source, target } = headsAfterHandover()
   for (const { replica, iterate } of [source, target]) {
     expect(replica.lastReport?.took).toBeUndefined()
@@ -294,18 +307,22 @@ test.each(['strong', 'eventual'] as const)(
     const { source, roundTrip } = headsAfterHandover()
     expect(source.read([key], type)).toBeUndefined()
     roundTrip()
-    expect(source.replies).toMatchObject([{ values: [{ version: 1 }] }])
+    expect(source.replies).toMatchObject([KEY_ANSWER])
   },
 )
 
 test.each<[string, (target: Head) => void]>([
-  ['owns the slots', ({ configure }) => configure(2, TARGET_OWNS_SLOTS)],
-  ['works on a later move', ({ configure }) => configure(3, { moving: { ...MOVE, number: 2 } })],
-  ['has no lease', ({ iterate }) => iterate(clockAt(1000))],
+  ['owns the slots', ({ configure }) => configure({ epoch: 2, ...TARGET_OWNS_SLOTS })],
+  ['works on a later move', ({ configure }) => configure({ epoch: 3, moving: { ...MOVE, number: 2 } })],
+  ['has no lease', ({ iterate }) => iterate(clockAt(LEASE_END_MS))],
   [
     'is leaving',
     ({ configure }) =>
-      configure(2, { moving: MOVE, members: [{ server: self, incarnation, serving: true, leaving: true }] }),
+      configure({
+        epoch: 2,
+        moving: MOVE,
+        members: [{ server: self, incarnation, serving: true, leaving: true }],
+      }),
   ],
 ])('the target does not let the source answer a read if the target %s', (_, change) => {
   const { source, target, roundTrip } = headsAfterHandover()
@@ -336,10 +353,10 @@ test('a query that was lost is repeated at a tick, and its answer counts althoug
   const { source, roundTrip } = headsAfterHandover()
   source.read([key])
   source.toOtherChain.length = 0
-  source.iterate(clockAt(1000))
+  source.iterate(clockAt(LEASE_END_MS))
   source.iterate({ type: 'tick' })
   roundTrip()
-  expect(source.replies).toMatchObject([{ values: [{ version: 1 }] }])
+  expect(source.replies).toMatchObject([KEY_ANSWER])
 })
 
 test('a read whose query is under way is not redirected with the writes that have waited for too long', () => {
@@ -353,13 +370,13 @@ test('a read whose query is under way is not redirected with the writes that hav
   source.iterate(clockAt(2200))
   source.iterate({ type: 'tick' })
   source.receiveFrom(target)
-  expect(source.replies).toMatchObject([{ code: 'WRONG_CHAIN' }, { values: [{ version: 1 }] }])
+  expect(source.replies).toMatchObject([{ code: 'WRONG_CHAIN' }, KEY_ANSWER])
 })
 
 test('reads that wait for the target count towards the limit of waiting reads', () => {
   const { source } = headsAfterHandover({ waitingReadsMax: 2 })
-  const answers = Array.from({ length: 3 }, () => source.read([key]))
-  expect(answers).toMatchObject([undefined, undefined, { code: 'OVERLOADED' }])
+  for (let i = 0; i < 2; i++) expect(source.read([key])).toBeUndefined()
+  expect(source.read([key])).toMatchObject({ code: 'OVERLOADED' })
 })
 
 test('a read of slots that were given up reports the seq before the handover, and may not be cached', () => {
@@ -367,6 +384,7 @@ test('a read of slots that were given up reports the seq before the handover, an
   source.increment(2, other)
   const handoverSeq = source.replica.store.get(SLOT_HANDOVER_KEY)?.version ?? 0
   expect(source.read([other])).toMatchObject({ at: handoverSeq + 2, delegation: expect.anything() })
+  // The first of these reads also has a key that stays, so it waits for the next configuration.
   source.read([key, other])
   source.read([key])
   roundTrip()
@@ -379,15 +397,16 @@ test('requests that reach the target early wait until it learns that it owns the
   target.increment(1)
   target.read([key])
   expect(target.replies).toEqual([])
-  target.configure(2, TARGET_OWNS_SLOTS)
-  expect(target.replies).toMatchObject([{ values: [{ version: 1 }] }, { type: 'written', number: 2 }])
+  target.configure({ epoch: 2, ...TARGET_OWNS_SLOTS })
+  // The read sees the copied value, and the increment then raises it from 1 to 2.
+  expect(target.replies).toMatchObject([KEY_ANSWER, { type: 'written', number: 2 }])
 })
 
 test('entries that a successor dropped before it heard of a move are resent without a tick', () => {
   const { replica, sent, iterate, configure, increment } = createHead(MOVE.from)
   const [from, epoch, last] = [asServerId('n2'), asEpoch(2), replica.log.commit]
   const members = [self, from].map((server) => ({ server, incarnation, serving: true, leaving: false }))
-  configure(epoch, { members })
+  configure({ epoch, members })
   const link = {
     type: 'link-request',
     epoch,
@@ -400,7 +419,7 @@ test('entries that a successor dropped before it heard of a move are resent with
   iterate({ type: 'message', from, message: link })
   iterate({ type: 'lease', untilMs: asMillis(1000) })
 
-  configure(3, { members, moving: MOVE })
+  configure({ epoch: 3, members, moving: MOVE })
   increment(1)
   const options = { consistency: { type: 'strong' }, atLeast: last.seq } as const
   iterate({ type: 'read', request: asRequestId(2), command: { type: 'get', keys: [key] }, options })
@@ -419,8 +438,8 @@ test("a head keeps the entries that a move needs, also when the server's other c
   source.receiveFrom(createHead(MOVE.to))
   source.increment(300)
   trimLogToBytes(source.replica, 1)
-  expect(source.replica.log.retainedBytes).toBeGreaterThan(500)
-  source.configure(2, { moved: { number: 1, with: MOVE.to } })
+  expect(source.replica.log.retainedBytes).toBeGreaterThan(500) // far more than the one byte asked for
+  source.configure({ epoch: 2, moved: { number: 1, with: MOVE.to } })
   trimLogToBytes(source.replica, 1)
   expect(source.replica.log.retainedBytes).toBe(0)
 })
@@ -500,6 +519,7 @@ test('a copy begins again if an earlier head of the source has skipped a row', (
 test('the count of the moving rows stays exact while keys are added before and after the position of the copy', () => {
   const { source, target } = sourceWithKeys(1200)
   for (let round = 0; round < 3; round++) {
+    // `{k} ` sorts before all keys of `sourceWithKeys`, and `{k}z` sorts after them.
     for (const name of ['{k} ', '{k}z', 'a', 'z']) source.increment(1, asKey(`${name}${round}`))
     exchange(source, target, 1)
   }
@@ -513,6 +533,7 @@ test('a target that has lost a copied row does not report a negative number of k
   const { source, target } = sourceWithKeys(3)
   exchange(source, target)
   expect(countOwnedKeys(target.replica)).toBe(0)
+  // The count is the stored keys minus the three copied ones. It would now be -1, so it is unknown.
   vi.spyOn(target.store, 'keyCount', 'get').mockReturnValue(2)
   expect(countOwnedKeys(target.replica)).toBeNull()
 })

@@ -28,24 +28,28 @@ import { programAnswerBytesFromResult } from '../../protocol/programs.ts'
 import { ALL_SLOTS, slotOfKey, subtractRanges } from '../../protocol/slots.ts'
 
 const [chain, incarnation, epoch] = [asChainId('c0'), asIncarnation(1), asEpoch(1)]
-const [n1, n2, declared, other] = [asServerId('n1'), asServerId('n2'), asKey('declared'), asKey('other')]
+const [n1, n2] = [asServerId('n1'), asServerId('n2')]
+/** Every call declares only this key, and no program uses it. */
+const declared = asKey('declared')
+const undeclared = asKey('other')
+/** Moves the slot of the undeclared key to another chain. */
 const MOVE: SlotMove = {
   number: 1,
   from: chain,
   to: asChainId('c1'),
-  slots: [[slotOfKey(other), slotOfKey(other)]],
+  slots: [[slotOfKey(undeclared), slotOfKey(undeclared)]],
 }
 const NO_EXPIRY = { type: 'set', atWallMs: asMillis(0) } as const
 
 /**
- * A fake runner of scripts (programs). A script's text is just the name of a key, and the script returns that
- * key's old value, or `none`. If the text begins with `+`, the script also sets the key to `set`.
+ * A fake runner of programs. A program's text is just the name of a key, and the program returns that key's
+ * old value, or `none`. If the text begins with `+`, the program also sets the key to `written`.
  */
 const programRunner: ProgramRunner = ({ payload }, state) => {
   const text = Buffer.from(payload).toString('latin1')
   const key = asKey(text.replace('+', ''))
   state.undeclared?.use(key)
-  const put = { type: 'put', key, value: Buffer.from('set'), expiry: NO_EXPIRY } as const
+  const put = { type: 'put', key, value: Buffer.from('written'), expiry: NO_EXPIRY } as const
   return { writes: text.startsWith('+') ? [put] : [], reply: state.newest(key)?.value ?? Buffer.from('none') }
 }
 const programCall = (text: string): ProgramCall => ({
@@ -57,7 +61,10 @@ const programCall = (text: string): ProgramCall => ({
 const getCall = (key: string) => programCall(key)
 const setCall = (key: string) => programCall(`+${key}`)
 
-/** Creates the head of a chain. Its disk writes finish at once. */
+/**
+ * Creates n1, the head of a chain of these servers. Its disk writes finish at once. Its `read` and `write`
+ * return an empty list if the request has to wait.
+ */
 function createHead(servers: readonly ServerId[], more: Partial<ChainConfig> = {}) {
   const replica = createReplica({ chain, self: n1, incarnation, store: new MemoryStore(), programRunner })
   const sent: ChainMessage[] = []
@@ -75,7 +82,7 @@ function createHead(servers: readonly ServerId[], more: Partial<ChainConfig> = {
         replies.push(Buffer.from(programAnswerBytesFromResult(result)).toString())
     },
   }
-  /** Returns the answers that the event has caused. */
+  /** Returns the replies that the event has caused: the text of a result, or the code of an error. */
   const handle = (event: ReplicaEvent): string[] => {
     step(replica, event, out)
     step(replica, { type: 'durable', position: replica.log.lastPosition, rewrites: 0 }, out)
@@ -95,6 +102,7 @@ function createHead(servers: readonly ServerId[], more: Partial<ChainConfig> = {
     read: (command: ProgramCall) => handle({ type: 'read', request, command, options: STRONG_READ_OPTIONS }),
     write: (command: WriteCommand) =>
       handle({ type: 'write', request, owner: NON_USER_SESSION_OWNER, identity: null, command }),
+    /** Commits the record with which the chain gives up the slots of `MOVE`. */
     giveUpSlots: () => {
       const at = replica.log.lastPosition
       const value = encodeSlotRecord({ move: MOVE.number, to: MOVE.to, slots: MOVE.slots, at })
@@ -107,47 +115,51 @@ function createHead(servers: readonly ServerId[], more: Partial<ChainConfig> = {
 
 test('a read of an undeclared key that is dirty is discarded, and repeated when the tail has answered', () => {
   const head = createHead([n1, n2])
-  expect(head.read(getCall(other))).toEqual(['none'])
-  head.write({ type: 'put', key: other, value: Buffer.from('new'), expiry: NO_EXPIRY, condition: null })
+  const put = (text: string) =>
+    head.write({ type: 'put', key: undeclared, value: Buffer.from(text), expiry: NO_EXPIRY, condition: null })
+  expect(head.read(getCall(undeclared))).toEqual(['none'])
+  put('new')
 
-  // The tail has committed the new value and returned it to a client, but the ack is still in flight.
-  expect(head.read(getCall(other))).toEqual([])
+  // The key is now dirty. The tail may have committed `new` already, so the head must ask it.
+  expect(head.read(getCall(undeclared))).toEqual([])
   expect(head.sent.at(-1)).toMatchObject({ type: 'version-query', query: 1 })
-  const commit = head.replica.log.last
-  // Further writes of the key do not make the read wait again.
-  head.write({ type: 'put', key: other, value: Buffer.from('newer'), expiry: NO_EXPIRY, condition: null })
-  const message = { type: 'version-reply', epoch, query: 1, commit } as const
+  const seqOfNew = head.replica.log.last
+
+  // The tail answers that `new` is committed. A further write of the key does not make the read wait again.
+  put('newer')
+  const message = { type: 'version-reply', epoch, query: 1, commit: seqOfNew } as const
   expect(head.handle({ type: 'message', from: n2, message }).at(-1)).toBe('new')
 })
 
 test('a program that has used a key of another chain, or a reserved key, is refused and leaves no entry', () => {
   const head = createHead([n1], { slots: subtractRanges(ALL_SLOTS, MOVE.slots) })
   const { last } = head.replica.log
-  expect(head.read(getCall(other))).toEqual(['CROSS_CHAIN'])
-  expect(head.write(setCall(other))).toEqual(['CROSS_CHAIN'])
+  expect(head.read(getCall(undeclared))).toEqual(['CROSS_CHAIN'])
+  expect(head.write(setCall(undeclared))).toEqual(['CROSS_CHAIN'])
   expect(head.read(getCall(SLOT_HANDOVER_KEY))).toEqual(['BAD_ARGUMENT'])
   expect(head.write(setCall(SLOT_HANDOVER_KEY))).toEqual(['BAD_ARGUMENT'])
   expect(head.replica.log.last).toBe(last)
 
   // An undeclared key of the head's own chain is allowed.
   expect(head.write(setCall('own'))).toEqual(['none'])
-  expect(head.read(getCall('own'))).toEqual(['set'])
+  expect(head.read(getCall('own'))).toEqual(['written'])
 })
 
 test('a program that has used a slot that was given up waits for the end of the move, and leaves no entry', () => {
   const head = createHead([n1], { moving: MOVE })
-  expect(head.write(setCall(other))).toEqual(['none'])
+  expect(head.write(setCall(undeclared))).toEqual(['none'])
 
   head.giveUpSlots()
   const { last } = head.replica.log
-  expect(head.write(setCall(other))).toEqual([])
-  expect(head.read(getCall(other))).toEqual([])
+  expect(head.write(setCall(undeclared))).toEqual([])
+  expect(head.read(getCall(undeclared))).toEqual([])
   expect(head.replica.log.last).toBe(last)
 
+  // The next configuration ends the move. Both waiting requests are told to go to the other chain.
   const { moving: _, ...before } = head.config
   const moved = { number: MOVE.number, with: MOVE.to }
   const config = { ...before, epoch: asEpoch(2), slots: subtractRanges(ALL_SLOTS, MOVE.slots), moved }
   expect(head.handle({ type: 'config', config })).toEqual(['WRONG_CHAIN', 'WRONG_CHAIN'])
   // The head still has a stale copy of the moved key, and must not return it.
-  expect(head.read(getCall(other))).toEqual(['CROSS_CHAIN'])
+  expect(head.read(getCall(undeclared))).toEqual(['CROSS_CHAIN'])
 })

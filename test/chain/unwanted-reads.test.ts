@@ -7,9 +7,10 @@ import { asKey, asMillis, asRequestId } from '../../protocol/ids.ts'
 import { ChainWorld } from '../support/chain-world.ts'
 import { announceConfig } from './settle-world.ts'
 
+/** The test sends the requests 1, 2 and 3. Only the client of this one still waits for its answer. */
 const WANTED_REQUEST = 2
 
-function headOfLinkedChain() {
+function headOfThreeMembers() {
   const world = new ChainWorld({ seed: 1, servers: 3, members: 3 })
   announceConfig(world)
   const head = world.servers[0]?.replica
@@ -18,7 +19,7 @@ function headOfLinkedChain() {
 }
 
 test('reads whose clients have given up no longer wait for a silent tail', () => {
-  const head = headOfLinkedChain()
+  const head = headOfThreeMembers()
   const ignore = () => {}
   const out: ReplicaOutbox = {
     persist: ignore,
@@ -40,6 +41,7 @@ test('reads whose clients have given up no longer wait for a silent tail', () =>
   }
   expect(waiting()).toEqual([1, 2, 3])
 
+  // When the time for a retry has come, the head drops the reads that are not wanted.
   step(head, { type: 'clock', nowMs: asMillis(head.nowMs + head.limits.retryMs), wallMs: asMillis(1) }, out)
   step(head, { type: 'tick' }, out)
   expect(waiting()).toEqual([WANTED_REQUEST])

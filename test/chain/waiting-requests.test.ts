@@ -8,6 +8,7 @@ const key = asKey('k')
 
 test('the status counts a read that waits for a version which its client has seen', () => {
   const head = new LoneHead()
+  // The log is empty, so the head does not have the version 9 yet.
   const options = { consistency: { type: 'eventual' }, atLeast: asSeq(9) } as const
   head.run({ type: 'read', request: asRequestId(1), command: { type: 'get', keys: [key] }, options })
   expect(replicaStatus(head.replica).waitingReads).toBe(1)
@@ -20,6 +21,7 @@ test('writes that wait for the next configuration do not use up the limit of wai
   head.configure({ yielding: true })
   head.write({ type: 'delete', key, condition: null })
   head.read({ type: 'get', keys: [key] })
+  // The read is answered, although one write waits and the limit is 1.
   expect(head.replies).toMatchObject([{ type: 'values' }])
   expect(blockingWriteCount(head.replica)).toBe(1)
 

@@ -6,9 +6,13 @@ import { LoneHead } from '../support/lone-head.ts'
 const LARGE_BYTES = 2000
 const SMALL_BYTES = 1
 
+/** The requests that make others wait. The requests under test are numbered from 1. */
+const FIRST_BLOCKER = 100
+const SECOND_BLOCKER = 101
+
 const newHead = () => new LoneHead({ limits: { dirtyEntriesMax: 32, largeWriteBytes: 100 } })
 
-/** Sends a put whose key is the number of its request. */
+/** Sends a put whose key is the number of its request. By default, it is a large write. */
 function put(head: LoneHead, request: number, bytes = LARGE_BYTES): void {
   const key = asKey(String(request))
   head.run({
@@ -23,22 +27,24 @@ function put(head: LoneHead, request: number, bytes = LARGE_BYTES): void {
 const loggedKeys = ({ entries }: LoneHead) => entries.flatMap(({ writes }) => writes.map(({ key }) => key))
 const waitReasons = ({ replica }: LoneHead) => replica.waitingWrites.all.map(({ reason }) => reason)
 
+/** A head that yields its role holds all new writes until the next configuration. */
 function beginYielding(head: LoneHead): void {
   head.configure({ yielding: true })
 }
 
-/** The head may have one byte of uncommitted data, and request 100 uses it up. */
+/** The head may have one byte of uncommitted data, and one write uses it up. */
 function fillSpaceWindow(head: LoneHead): void {
   head.run({ type: 'space', limit: { server: head.replica.self, level: 'ample', windowBytes: 1 } })
-  put(head, 100)
+  put(head, FIRST_BLOCKER)
 }
 
 /** Two uncommitted large writes make the next large write wait. */
 function fillLargeWriteWindow(head: LoneHead): void {
-  put(head, 100)
-  put(head, 101)
+  put(head, FIRST_BLOCKER)
+  put(head, SECOND_BLOCKER)
 }
 
+/** Ends the yielding, and commits all entries, which empties both windows. */
 function endAllWaits(head: LoneHead): void {
   head.configure({})
   head.tick()
@@ -54,7 +60,7 @@ describe.each([
   function headWithWaitingWrites(count: number): LoneHead {
     const head = newHead()
     makeWritesWait(head)
-    head.entries.length = 0
+    head.entries.length = 0 // `loggedKeys` then leaves the blockers out
     for (let request = 1; request <= count; request++) put(head, request)
     expect(waitReasons(head)).toEqual(Array(count).fill(reason))
     return head
@@ -90,13 +96,15 @@ describe.each([
   })
 })
 
-test('a full queue of large writes does not delay a small write, and leaves room for writes that wait for other reasons', () => {
+test('a full queue of large writes neither delays a small write, nor uses up the room of other waits', () => {
   const head = newHead()
   fillLargeWriteWindow(head)
+  // Four large writes may wait (see `countMax` above), so these fill their queue.
   for (let request = 1; request <= 4; request++) put(head, request)
   put(head, 5, SMALL_BYTES)
-  expect(loggedKeys(head)).toEqual(['100', '101', '5'])
+  expect(loggedKeys(head)).toEqual([FIRST_BLOCKER, SECOND_BLOCKER, 5].map(String))
 
+  // This write waits for another reason, and is not refused.
   beginYielding(head)
   put(head, 6, SMALL_BYTES)
   expect(waitReasons(head).at(-1)).toBe('yielding-head')

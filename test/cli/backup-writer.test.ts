@@ -16,7 +16,7 @@ import {
   encodeJsonBlock,
 } from '../../server/data/backup/format.ts'
 
-/** The simulated file system. A write beyond `capacityBytes` fails. */
+/** The simulated file system. A write beyond `capacityBytes` fails, and so may hard links and renames. */
 const disk = { capacityBytes: 0, hasLinks: true, mayRename: true }
 
 function useFaultyDisk(): void {
@@ -42,7 +42,7 @@ let directory = ''
 let file = ''
 beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), 'catenary-writer-'))
-  file = join(directory, 'b')
+  file = join(directory, 'test.backup')
   Object.assign(disk, { capacityBytes: Number.POSITIVE_INFINITY, hasLinks: true, mayRename: true })
   useFaultyDisk()
 })
@@ -93,7 +93,7 @@ test('at whichever byte the disk becomes full, the backup fails and leaves no fi
 test('a backup is written to a file system without hard links', async () => {
   disk.hasLinks = false
   await backUp()
-  expect(readdirSync(directory)).toEqual(['b'])
+  expect(readdirSync(directory)).toEqual(['test.backup'])
   await verify(file)
 })
 
@@ -103,14 +103,17 @@ test('without hard links, a backup does not replace a file that has appeared mea
   expect(readFileSync(file, 'utf8')).toBe('mine')
 })
 
-test('a complete backup that cannot get its name is kept', async () => {
+test('a complete backup that cannot get its final name is kept, and the error says where', async () => {
   Object.assign(disk, { hasLinks: false, mayRename: false })
   const message = await backUp().then(String, (error: Error) => error.message)
   const keptPath = /the backup is in (.*)$/.exec(message)?.[1] ?? expect.fail(message)
   await verify(keptPath)
 })
 
-/** Encodes a chain without items, whose header claims this number of keys. */
+/**
+ * Encodes the chain c0 without any item. Its header claims `keys` keys. Its trailer repeats the chain's name,
+ * and claims a number of items.
+ */
 const encodeEmptyChain = (keys: number, trailer: BackupChainTrailer): Buffer =>
   Buffer.concat([
     encodeJsonBlock('chain', { chain: 'c0', clusterId: 'one', server: 'n1', epoch: 1, seq: 0, keys }),
@@ -121,7 +124,7 @@ test.each([
   { keys: 0, chain: 'c0', items: 2, message: 'c0 has 0 items; it should have 2' },
   { keys: 2, chain: 'c0', items: 0, message: 'c0 has 0 keys; it should have 2' },
   { keys: 0, chain: 'c1', items: 0, message: 'the end of c1 has no matching beginning' },
-])('the check of a file names the wrong field: $message', async ({ keys, chain, items, message }) => {
+])('a file with a wrong header or trailer is refused: $message', async ({ keys, chain, items, message }) => {
   const writer = new BackupWriter(file)
   writer.begin({
     format: BACKUP_FORMAT_VERSION,

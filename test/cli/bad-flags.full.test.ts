@@ -7,6 +7,7 @@ import { catenary } from './run-catenary.ts'
 
 const FAILURE = 1
 const USAGE_ERROR = 2
+/** A valid entry of `--members`: id=host:peerPort:clientPort. */
 const MEMBER = 'coordinator-1=127.0.0.1:1:2'
 
 const root = mkdtempSync(join(tmpdir(), 'catenary-flags-'))
@@ -14,6 +15,7 @@ afterAll(() => rmSync(root, { recursive: true, force: true }))
 
 /** In the commands below, this word stands for a data directory that does not exist yet. */
 const DIRECTORY = 'DIRECTORY'
+// The bare commands lack the option that names the coordinators. `server` and `coordinator` are complete.
 const bareServer = ['server', '--id', 'n1', '--data', DIRECTORY]
 const server = [...bareServer, '--coordinator', '127.0.0.1:1']
 const bareCoordinator = ['coordinator', '--id', 'coordinator-1', '--data', DIRECTORY]
@@ -25,10 +27,11 @@ async function run(args: readonly string[]) {
   return { ...result, hasCreatedDirectory: existsSync(directory) }
 }
 
+/** The default of `status` is `USAGE_ERROR`. */
 const BAD_COMMANDS: readonly { args: readonly string[]; error: RegExp; status?: number }[] = [
   { args: ['serve'], error: /Did you mean server/ },
-  { args: ['server', '--id', 'n1'], error: /data/ },
-  { args: [...server, '--speed', '9'], error: /speed/ },
+  { args: ['server', '--id', 'n1'], error: /Missing required argument.*data/ },
+  { args: [...server, '--speed', '9'], error: /Unknown argument.*speed/ },
   { args: [...server, '--port', 'abc'], error: /--port: .*0 to 65535/ },
   {
     args: ['sim', '--seed', '1', '--profile', 'slots', '--chains', '1'],

@@ -7,6 +7,7 @@ import { catenary } from './run-catenary.ts'
 
 const example = (name: string) =>
   fileURLToPath(new URL(`../../docs/examples/lecture-${name}.ndjson`, import.meta.url))
+// Each of these histories has four operations on one register.
 const LINEARIZABLE = example('1-linearizable')
 const NOT_LINEARIZABLE = example('2-cycle')
 
@@ -45,6 +46,7 @@ test('the history can come from standard input, and the verdict can be JSON', as
 })
 
 test('a malformed history exits with status 2 and the position of the error', async () => {
+  // The example has nine lines. The added tenth answers an operation that was never invoked.
   const input = `${readFileSync(LINEARIZABLE, 'utf8')}{"type":"ok","op":9,"time":20,"output":{}}\n`
   const { status, stderr } = await catenary(['check', '-'], { input })
   expect(stderr).toContain('line 10, op: an answer to 9, which has no invoke')
@@ -79,8 +81,8 @@ test('with several files, status 1 (not linearizable) outranks status 2 (unreada
 
 test('a check that reaches a limit exits with status 3, and names the limit', async () => {
   const header = '{"format":"catenary-history","version":1,"model":"register"}\n'
-  // No write explains the read, so the checker must try all orders of the concurrent writes. There are so many
-  // that no machine could do that before the timeout.
+  // No write explains the read, so the checker must try all orders of the concurrent writes. There are so
+  // many that no machine could do that before the timeout.
   const writes = Array.from({ length: 24 }, (_, op) => [
     { type: 'invoke', op, process: `p${op}`, time: 0, input: { f: 'write', value: op } },
     { type: 'ok', op, time: 10, output: {} },
@@ -92,6 +94,6 @@ test('a check that reaches a limit exits with status 3, and names the limit', as
   const input = header + [...writes, ...read].map((event) => `${JSON.stringify(event)}\n`).join('')
   const { status, stdout } = await catenary(['check', '--timeout', '1ms', '-'], { input })
   expect(stdout).toContain('unknown')
-  expect(stdout).toContain('the time was over')
+  expect(stdout).toContain('the time limit was reached')
   expect(status).toBe(3)
 })

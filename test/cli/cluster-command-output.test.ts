@@ -1,3 +1,8 @@
+/**
+ * Tests what the commands that show or change a cluster print, and what they wait for. No cluster runs: the
+ * tests build the statuses and the metadata. A function that describes a wait returns null
+ * when the wait is over.
+ */
 import { describe, expect, test } from 'vitest'
 import { listClusterAlarms } from '../../cli/cluster/cluster-alarms.ts'
 import { collectReportedChains, formatChainStatusLine } from '../../cli/cluster/cluster-status.ts'
@@ -37,6 +42,7 @@ const member = (server: string, more: Partial<Member> = {}): Member => ({
 })
 
 describe('status', () => {
+  /** A replica of c0, whose members are n2, n1 (not serving) and n3 (leaving). n4 is joining. */
   const replica = (more: ReplicaFields) =>
     replicaFields({
       chain: asChainId('c0'),
@@ -55,17 +61,17 @@ describe('status', () => {
       suspects: null,
       ...more,
     })
-  const answer = (server: string, ...replicas: ReplicaFields[]): ServerStatus => ({
+  const answering = (server: string, ...replicas: ReplicaFields[]): ServerStatus => ({
     server,
     status: statusOfServer(server, { replicas }),
     error: null,
   })
   const servers: ServerStatus[] = [
-    answer('n1', replica({ role: 'member, not serving yet', serving: false, last: 6 })),
-    answer('n2', replica({ role: 'head', suspects: asServerId('n3') })),
+    answering('n1', replica({ role: 'member, not serving yet', serving: false, last: 6 })),
+    answering('n2', replica({ role: 'head', suspects: asServerId('n3') })),
     { server: 'n3', status: null, error: new Error('no reply') },
-    answer('n4', replica({ role: 'joining', epoch: asEpoch(3), receivingSnapshot: true })),
-    answer('n5'),
+    answering('n4', replica({ role: 'joining', epoch: asEpoch(3), receivingSnapshot: true })),
+    answering('n5'),
   ]
 
   test('shows one line for each chain, from its newest epoch', () => {
@@ -85,6 +91,7 @@ describe('status', () => {
     const wantsFive = statusWith({ replicationFactor: 5, revision: 2 })
     const older = statusWith({ replicationFactor: 3, revision: 1 })
     const newer = statusWith({ replicationFactor: 1, revision: 3 })
+    // Only n2 counts as serving, because n3 is leaving.
     expect(line(older, wantsFive)).toMatch(/<- n4 joining; 1 of 5 members serve$/)
     expect(line(newer, wantsFive)).toMatch(/<- n4 joining$/)
   })
@@ -110,18 +117,19 @@ describe('status', () => {
   })
 
   test('warns that a chain takes no writes while the coordinators and two of its members are down', () => {
-    const running = (leaseMs: number): ServerStatus => ({
+    const n2With = (fields: { hearsCoordinators: boolean; leaseMs: number }): ServerStatus => ({
       server: 'n2',
-      status: statusOfServer('n2', { leaseMs, hearsCoordinators: leaseMs > 0, replicas: [replica({})] }),
+      status: statusOfServer('n2', { ...fields, replicas: [replica({})] }),
       error: null,
     })
     const alarms = (...statuses: ServerStatus[]) =>
       listClusterAlarms(collectReportedChains(statuses), statuses)
-    expect(alarms(running(0))).toEqual([
+    // Only n2 answers, so the members n1 and n3 count as down.
+    expect(alarms(n2With({ hearsCoordinators: false, leaseMs: 0 }))).toEqual([
       expect.stringContaining('no server reaches a majority'),
       'c0 takes no writes until n1 and n3, or the coordinators, are back',
     ])
-    expect(alarms(running(900))).toEqual([])
+    expect(alarms(n2With({ hearsCoordinators: true, leaseMs: 900 }))).toEqual([])
   })
 
   test('warns of a full disk and of mixed versions', () => {
@@ -133,7 +141,7 @@ describe('status', () => {
       status: statusOfServer(server, {
         version,
         isFull,
-        space: { level: 'ample', roomBytes: 0, isShort: isFull },
+        space: { level: isFull ? 'full' : 'ample', roomBytes: 0, isShort: isFull },
       }),
       error: null,
     })
@@ -160,12 +168,13 @@ describe('status', () => {
       { server: 'n1', lag: 4 },
       { server: 'n4', lag: 0 },
     ])
-    expect(json.servers[2]).toMatchObject({ server: 'n3', answers: false, error: 'no reply' })
+    expect(json.servers).toContainEqual({ server: 'n3', answers: false, error: 'no reply', status: null })
   })
 
   test('sorts chains by number, so that c10 follows c2', () => {
     const chains = ['c10', 'c2'].map((chain) => replica({ chain: asChainId(chain) }))
-    expect(collectReportedChains([answer('n1', ...chains)]).map(({ chain }) => chain)).toEqual(['c2', 'c10'])
+    const sorted = collectReportedChains([answering('n1', ...chains)])
+    expect(sorted.map(({ chain }) => chain)).toEqual(['c2', 'c10'])
   })
 })
 
@@ -181,7 +190,10 @@ const registration = (server: string, holds: ServerRegistration['holds'] = {}): 
   draining: false,
 })
 
-/** Builds the metadata of a cluster whose only chain, c0, should have two members. */
+/**
+ * Builds the metadata of a cluster with these registered servers. Its only chain, c0, owns all slots, is in
+ * epoch 5, and should have two members. Its settings are the durability `sync` and a session timeout of 2 s.
+ */
 function metadataOf(members: readonly Member[], servers: readonly ServerRegistration[]): ClusterMetadata {
   const slots = [[0, 16_383]] as const
   return {
@@ -223,60 +235,57 @@ describe('what drain and add wait for', () => {
 
   test('add waits until the server serves, or until no chain needs it', () => {
     const servers = ['n1', 'n2', 'n3'].map((server) => registration(server))
-    expect(describePendingJoin(metadataOf([member('n1'), member('n2')], servers), 'n3')).toBeNull()
-    expect(describePendingJoin(metadataOf([member('n1'), member('n2')], servers), 'n2')).toBeNull()
-    expect(describePendingJoin(metadataOf([member('n1')], servers), 'n2')).toMatch(
-      /members are missing in c0/,
-    )
-    expect(
-      describePendingJoin(metadataOf([member('n1'), member('n2', { serving: false })], servers), 'n2'),
-    ).toMatch(/not serving/)
+    const complete = metadataOf([member('n1'), member('n2')], servers)
+    expect(describePendingJoin(complete, 'n2'), 'n2 serves').toBeNull()
+    expect(describePendingJoin(complete, 'n3'), 'no chain needs n3').toBeNull()
+
+    const withoutN2 = metadataOf([member('n1')], servers)
+    const n2NotServing = metadataOf([member('n1'), member('n2', { serving: false })], servers)
+    expect(describePendingJoin(withoutN2, 'n2')).toMatch(/members are missing in c0/)
+    expect(describePendingJoin(n2NotServing, 'n2')).toMatch(/not serving/)
     expect(describePendingJoin(metadataOf([member('n1')], []), 'n2')).toMatch(/not registered/)
     const notes = [{ chain: asChainId('c0'), reason: 'n2 is on probation' }]
-    expect(describePendingJoin({ ...metadataOf([member('n1')], servers), notes }, 'n2')).toMatch(
-      /; n2 is on probation$/,
-    )
+    expect(describePendingJoin({ ...withoutN2, notes }, 'n2')).toMatch(/; n2 is on probation$/)
   })
 })
 
 test('scale and rebalance wait until the slots have arrived, and fail if their orders are cancelled', () => {
-  const idle = metadataOf([member('n1')], [])
+  const withoutOrders = metadataOf([member('n1')], [])
   const waitingFor = (to: string) => {
     const describePending = createPendingSlotMovesDescriber()
     const slotOrders = [{ name: 'order-1', to: asChainId(to), slots: [[0, 99] as const] }]
-    expect(describePending({ ...idle, slotOrders })).toBe(`${to} will get more slots`)
+    expect(describePending({ ...withoutOrders, slotOrders })).toBe(`${to} will get more slots`)
     return describePending
   }
-  expect(waitingFor('c0')(idle)).toBeNull()
-  expect(() => waitingFor('c1')(idle)).toThrow('the order was cancelled: c1 lacks slots 0-99')
+  // The order has disappeared in both cases. c0 owns the ordered slots, but c1 has never got them.
+  expect(waitingFor('c0')(withoutOrders)).toBeNull()
+  expect(() => waitingFor('c1')(withoutOrders)).toThrow('the order was cancelled: c1 lacks slots 0-99')
 })
 
 describe('scale', () => {
+  const ALL_CHAINS = undefined
   const options: ClusterOptions = { ...CLUSTER, replicationFactor: 3 }
 
   test('changes all chains, or one', () => {
-    expect(replicaCountChange(options, 5, undefined)).toEqual({ replicationFactor: 5, chainReplicas: {} })
+    expect(replicaCountChange(options, 5, ALL_CHAINS)).toEqual({ replicationFactor: 5, chainReplicas: {} })
     const onlyC2 = replicaCountChange(options, 5, 'c2')
     expect(onlyC2).toEqual({ chainReplicas: { c2: 5 } })
     expect(replicaCountChange({ ...options, ...onlyC2 }, 4, 'c1')).toEqual({
       chainReplicas: { c1: 4, c2: 5 },
     })
+    // A chain that returns to the cluster's replication factor needs no number of its own.
     expect(replicaCountChange({ ...options, ...onlyC2 }, 3, 'c2')).toEqual({ chainReplicas: {} })
   })
 
   test('waits until each chain has exactly the wanted number of members', () => {
     const servers = ['n1', 'n2', 'n3'].map((server) => registration(server))
-    expect(
-      describePendingReplicaScaling(metadataOf([member('n1'), member('n2')], servers), undefined),
-    ).toBeNull()
-    expect(describePendingReplicaScaling(metadataOf([member('n1')], servers), undefined)).toBe(
-      'c0: n1 (2 are wanted)',
-    )
-    expect(describePendingReplicaScaling(metadataOf([member('n1')], servers), 'c1')).toBeNull()
-    const three = [member('n1'), member('n2'), member('n3', { leaving: true })]
-    expect(describePendingReplicaScaling(metadataOf(three, servers), 'c0')).toMatch(
-      /n3 \(leaving\) \(2 are wanted\)$/,
-    )
+    const one = metadataOf([member('n1')], servers)
+    const two = metadataOf([member('n1'), member('n2')], servers)
+    const three = metadataOf([member('n1'), member('n2'), member('n3', { leaving: true })], servers)
+    expect(describePendingReplicaScaling(two, ALL_CHAINS)).toBeNull()
+    expect(describePendingReplicaScaling(one, ALL_CHAINS)).toBe('c0: n1 (2 are wanted)')
+    expect(describePendingReplicaScaling(one, 'c1'), 'a wait for c1 ignores c0').toBeNull()
+    expect(describePendingReplicaScaling(three, 'c0')).toMatch(/n3 \(leaving\) \(2 are wanted\)$/)
   })
 })
 
@@ -293,6 +302,7 @@ describe('settings', () => {
   })
 
   test('says why a server has another session timeout', () => {
+    // `followedTimeoutMs` is the cluster's setting as the server last took it. n3 does not follow it at all.
     const metadata = metadataOf(
       [member('n1')],
       [
@@ -349,10 +359,11 @@ describe('rebalance', () => {
         probations: [{ ...demotion, cause: 'slow', isOver }],
       })
     expect(planOf({ isOver: false })).toMatch(/^nothing to move/)
-    expect(planOf({ isOver: true })).toMatch(/^1. n3 joins c0/)
+    expect(planOf({ isOver: true })).toMatch(/^1\. n3 joins c0/)
   })
 
   test('shows a change of the head, which needs no spare', () => {
+    // Each argument lists the members of one chain, the head first.
     const planOf = (...chains: string[][]) => {
       const { options, ...rest } = metadataOf([], servers)
       return formatRebalancePlan({
@@ -384,9 +395,10 @@ describe('reset', () => {
   const znode = lost.chains[0] ?? expect.fail('there is no chain')
   const resetToN3 = { server: asServerId('n3'), incarnation: asIncarnation(1) }
 
-  test('lists the copies of the servers, newest first, and the servers that do not answer', () => {
+  test('lists the copies of the servers, newest first, and the members that are not registered', () => {
     const text = formatChainResetCandidates(lost, znode)
-    expect(text.match(/(?<=^│ )n\d/gm)).toEqual(['n3', 'n2', 'n4', 'n1'])
+    const firstColumn = text.match(/(?<=^│ )n\d/gm)
+    expect(firstColumn).toEqual(['n3', 'n2', 'n4', 'n1'])
     expect(text).toMatch(/n4 .*has no data of this chain/)
     expect(text).toMatch(/n1 .*not registered: its data is unknown/)
   })
@@ -420,6 +432,7 @@ describe('znode watch', () => {
     expect(changesAt(znode({ czxid: 1, mzxid: 1 }))).toEqual(['created'])
     expect(changesAt(znode({ czxid: 1, mzxid: 1 }))).toEqual([])
     expect(changesAt(znode({ czxid: 1, mzxid: 2 }))).toEqual(['data-changed'])
+    // Another `czxid` shows that the znode was deleted and created again between two reads.
     expect(changesAt(znode({ czxid: 5, mzxid: 5 }))).toEqual(['deleted', 'created'])
     expect(changesAt(null)).toEqual(['deleted'])
   })

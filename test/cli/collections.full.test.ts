@@ -1,4 +1,4 @@
-/** Tests how the commands print hashes and other collections. */
+/** Tests how the commands print, export and import hashes and other collections. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Client, connect } from '../../client/index.ts'
 import { useCountedTime } from '../support/counted-time.ts'
@@ -65,6 +65,7 @@ test('export writes collections, and import restores them', async () => {
     'x:sorted',
   ])
   expect(recordOf('x:list')).toEqual({ key: 'x:list', type: 'list', values: LIST_ITEMS })
+  // A field name that is not UTF-8 makes the export encode both names and values in base64.
   expect(lines[0]).toBe('{"key":"x:bytes","type":"hash","fieldsBase64":{"/w==":"eA=="}}')
   expect(recordOf('x:small')).toEqual({
     key: 'x:small',
@@ -95,14 +96,14 @@ test('watch shows the changes of a hash, as text and as JSON', async () => {
   await client.hash('y:h').set({ b: '2' })
 
   // The first two columns, the chain and the seq, are left out.
-  const columns = (await asText).stdout.split('\n').map((line) => line.split('\t').slice(2).join(' '))
-  expect(columns).toEqual([
+  const changes = (await asText).stdout.split('\n').map((line) => line.split('\t').slice(2).join(' '))
+  expect(changes).toEqual([
     'put-field y:h a 1',
     'expire y:h',
     'delete-field y:h a',
     'delete y:h',
     'put-field y:h b 2',
-    '',
+    '', // after the last line break
   ])
 
   const objects = (await asJson).stdout

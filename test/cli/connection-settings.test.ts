@@ -36,7 +36,10 @@ function settings({ flags = {}, variables = {} }: { flags?: Options; variables?:
   })
 }
 
-/** Writes the profile that `catenary login` would leave. */
+/**
+ * Writes the profile that `catenary login` would leave. The user ann has logged in at the host `saved`, to
+ * the cluster `main`, which also has the host `other`.
+ */
 const logIn = () =>
   writeProfile({
     url: 'catenarys://ann:pw@saved/main?cert=/a.pem&key=/a.key&clusterId=one',
@@ -81,8 +84,12 @@ test.each<Options>([
   { transport: 'nats://b' },
 ])('the logins of the profile and of CATENARY_URL are not used with the flags %o', (flags) => {
   logIn()
-  for (const variables of [{}, { url: 'catenary://bob:pw@a' }])
-    expect(JSON.stringify(settings({ flags, variables }))).not.toMatch(/ann|bob|pw|saved|a\.key|other/)
+  // These are the two users, their password, and the profile's hosts and key file.
+  const forbiddenTexts = ['ann', 'bob', 'pw', 'saved', 'other', 'a.key']
+  for (const variables of [{}, { url: 'catenary://bob:pw@a' }]) {
+    const json = JSON.stringify(settings({ flags, variables }))
+    for (const text of forbiddenTexts) expect(json).not.toContain(text)
+  }
 })
 
 test('a login in the flags replaces that of the profile', () => {

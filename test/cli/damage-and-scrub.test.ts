@@ -9,8 +9,10 @@ import { replicaFields, statusOfServer } from '../support/statuses.ts'
 
 const NOW_MS = Date.parse('2030-01-10T00:00:00Z')
 const NO_DAMAGE = { marks: [], found: 0, repairs: 0, lastRepair: null, aside: [] }
+/** A server marks its replica of a chain when it finds it damaged. */
 const MARKED = { marks: [{ chain: 'c0', reason: 'a bad row' }] }
 const REPAIRED = { repairs: 1, lastRepair: { chain: 'c0', reason: 'a bad row', atWallMs: NOW_MS } }
+/** A scrub that nobody has ordered. It ended a day ago, after it had read all ten rows. */
 const ENDED = {
   order: null,
   isRunning: false,
@@ -21,8 +23,16 @@ const ENDED = {
   differences: [],
 }
 
-/** Builds the statuses of three members. `scrub` overrides `ENDED`, and `damage` overrides `NO_DAMAGE`. */
-const serversWith = (scrub: object, damage: Record<string, object> = {}): ServerStatus[] =>
+interface Overrides {
+  readonly scrub?: object
+  readonly damage?: Record<string, object>
+}
+
+/**
+ * Builds the statuses of n1 to n3, the members of c0. `scrub` overrides fields of `ENDED` at all of them, and
+ * `damage` overrides fields of `NO_DAMAGE` at the servers that it names.
+ */
+const serversWith = ({ scrub = {}, damage = {} }: Overrides = {}): ServerStatus[] =>
   ['n1', 'n2', 'n3'].map((server) => ({
     server,
     error: null,
@@ -38,7 +48,7 @@ const problemsOf = (servers: ServerStatus[]) => describeDamageProblems(clusterOf
 
 describe('health', () => {
   test('reports a repair and the last scrub, but not as problems', () => {
-    const servers = serversWith({}, { n2: REPAIRED })
+    const servers = serversWith({ damage: { n2: REPAIRED } })
     expect(problemsOf(servers)).toEqual([])
     expect(describeRepairsAndScrubs(clusterOf(servers))).toEqual([
       'n2 had damaged data of c0, and was repaired at 2030-01-10T00:00:00Z: a bad row',
@@ -51,37 +61,37 @@ describe('health', () => {
   test.each([
     [
       'one damaged member',
-      serversWith({}, { n2: MARKED }),
+      serversWith({ damage: { n2: MARKED } }),
       /^n2 has damaged data of c0: a bad row\. It is being rebuilt/,
     ],
     [
       'damage at all members',
-      serversWith({}, { n1: MARKED, n2: MARKED, n3: MARKED }),
+      serversWith({ damage: { n1: MARKED, n2: MARKED, n3: MARKED } }),
       /cannot be rebuilt\. Do not empty/,
     ],
     [
       'a store that was set aside',
-      serversWith({}, { n3: { aside: [divergedStore] } }),
+      serversWith({ damage: { n3: { aside: [divergedStore] } } }),
       /^n3 keeps .* in \/data\/aside\/x .* remove that folder/,
     ],
     [
       'a log that was set aside',
-      serversWith({}, { n3: { aside: [damagedLog] } }),
+      serversWith({ damage: { n3: { aside: [damagedLog] } } }),
       /^n3 keeps a damaged log .* it deletes that folder once other/,
     ],
     [
       'an unresolved difference',
-      serversWith({ differences: ['a key is odd'] }),
+      serversWith({ scrub: { differences: ['a key is odd'] } }),
       /a key is odd\. Nothing shows which is right/,
     ],
     [
       'an overdue scrub',
-      serversWith({ endedAtWallMs: NOW_MS - 8 * DAY_MS }),
+      serversWith({ scrub: { endedAtWallMs: NOW_MS - 8 * DAY_MS } }),
       /^no scrub of c0 has ended for 8 days/,
     ],
     [
       'a scrub that never ends',
-      serversWith({ endedAtWallMs: 0, beganAtWallMs: NOW_MS - 9 * DAY_MS }),
+      serversWith({ scrub: { endedAtWallMs: 0, beganAtWallMs: NOW_MS - 9 * DAY_MS } }),
       /for 9 days/,
     ],
   ])('reports %s', (_, servers, text) => {
@@ -89,65 +99,79 @@ describe('health', () => {
   })
 
   test('does not promise a rebuild on a disk that has failed', () => {
-    const servers = serversWith({}, { n2: MARKED }).map((one) =>
+    const servers = serversWith({ damage: { n2: MARKED } }).map((one) =>
       one.server === 'n2' && one.status ? { ...one, status: { ...one.status, storage: 'deleted' } } : one,
     )
     expect(problemsOf(servers)).toEqual([expect.stringContaining('replace that server')])
   })
 })
 
-// The second argument of `onStatuses` is the time of the poll, in ms. `order` is the id of a requested scrub.
 describe('catenary scrub', () => {
-  const follow = (before = serversWith({})) =>
-    new ScrubFollower({ order: 'mine', chains: ['c0'], before, stallTimeoutMs: 1000 })
+  const STALL_TIMEOUT_MS = 1000
+  /** The replicas report the id of the order that has started their scrub. */
+  const OURS = { order: 'mine' }
+
+  /** `before` holds the statuses from before our order. */
+  const follow = (before = serversWith()) =>
+    new ScrubFollower({ ...OURS, chains: ['c0'], before, stallTimeoutMs: STALL_TIMEOUT_MS })
+  const poll = (follower: ScrubFollower, { atMs }: { atMs: number }, servers: ServerStatus[]) =>
+    follower.onStatuses(servers, atMs)
 
   test('waits for its own scrub, and does not report an earlier repair', () => {
-    const follower = follow(serversWith({}, { n2: REPAIRED }))
-    follower.onStatuses(serversWith({}, { n2: REPAIRED }), 0)
+    const damage = { n2: REPAIRED }
+    const follower = follow(serversWith({ damage }))
+    poll(follower, { atMs: 0 }, serversWith({ damage }))
     expect(follower.isOver).toBe(false)
-    follower.onStatuses(serversWith({ order: 'mine' }, { n2: REPAIRED }), 1)
-    expect(follower).toMatchObject({ isOver: true, findings: [], rows: 10, share: 1 })
+    poll(follower, { atMs: 1 }, serversWith({ scrub: OURS, damage }))
+    expect(follower).toMatchObject({ isOver: true, findings: [], rows: ENDED.rows, share: 1 })
   })
 
-  test('reports damage that was found and repaired between two polls', () => {
+  test('reports damage that was found and repaired since the order', () => {
     const follower = follow()
-    follower.onStatuses(serversWith({ order: 'mine' }, { n2: REPAIRED }), 0)
+    poll(follower, { atMs: 0 }, serversWith({ scrub: OURS, damage: { n2: REPAIRED } }))
     expect(follower.findings).toEqual([expect.stringMatching(/^n2 had damaged data/)])
   })
 
-  test('names a server that does not answer, and waits for one that is out of its chain', () => {
-    /** n1 to n3 have finished the scrub. n4 has data of the chain but is not a member, and n5 is down. */
-    const withOthers = (scrub: object): ServerStatus[] => {
-      const replicas = [replicaFields({ epoch: 4, holdsData: true, scrub: { ...ENDED, ...scrub } })]
-      return [
-        ...serversWith({ order: 'mine' }),
-        { server: 'n4', error: null, status: statusOfServer('n4', { replicas } as object) },
-        { server: 'n5', error: new Error('no answer'), status: null },
-      ]
-    }
-    const [finished, stalled] = [follow(), follow()]
-    for (const follower of [finished, stalled]) follower.onStatuses(withOthers({}), 0)
-    expect(finished.isOver).toBe(false)
+  /** n1 to n3 have finished our scrub. n4 has data of the chain but is not a member, and n5 is down. */
+  const withN4AndN5 = ({ hasN4Finished }: { hasN4Finished: boolean }): ServerStatus[] => {
+    const scrub = hasN4Finished ? { ...ENDED, ...OURS } : ENDED
+    const replicas = [replicaFields({ epoch: 4, holdsData: true, scrub })]
+    return [
+      ...serversWith({ scrub: OURS }),
+      { server: 'n4', error: null, status: statusOfServer('n4', { replicas } as object) },
+      { server: 'n5', error: new Error('no answer'), status: null },
+    ]
+  }
 
-    // In one case, n4 finishes its own check.
-    finished.onStatuses(withOthers({ order: 'mine' }), 1)
-    expect(finished.skipped.join('\n')).toMatch(
-      /^n4 is out of c0, and has checked only.*\nn5 does not answer/,
-    )
+  test('waits for a server that is out of its chain, and names it and a server that does not answer', () => {
+    const follower = follow()
+    poll(follower, { atMs: 0 }, withN4AndN5({ hasN4Finished: false }))
+    expect(follower.isOver).toBe(false)
+    poll(follower, { atMs: 1 }, withN4AndN5({ hasN4Finished: true }))
+    expect(follower.skipped).toEqual([
+      expect.stringMatching(/^n4 is out of c0, and has checked only/),
+      expect.stringMatching(/^n5 does not answer/),
+    ])
+  })
 
-    // In the other case, n4 has not begun when the stall timeout ends.
-    stalled.onStatuses(withOthers({}), 1000)
-    expect(stalled.findings).toEqual([])
-    expect(stalled.skipped[0]).toMatch(/^n4 .* was skipped/)
+  test('skips a server that is out of its chain if it has not begun within the stall timeout', () => {
+    const follower = follow()
+    poll(follower, { atMs: 0 }, withN4AndN5({ hasN4Finished: false }))
+    poll(follower, { atMs: STALL_TIMEOUT_MS }, withN4AndN5({ hasN4Finished: false }))
+    expect(follower.findings).toEqual([])
+    expect(follower.skipped[0]).toMatch(/^n4 .* was skipped/)
   })
 
   test('gives up only if the scrub makes no progress', () => {
+    const runningWith = ({ rows }: { rows: number }) =>
+      serversWith({ scrub: { ...OURS, isRunning: true, rows } })
     const follower = follow()
-    // The count of rows grows at each poll. Then it stays the same for the whole stall timeout.
-    for (const atMs of [0, 900, 1800])
-      follower.onStatuses(serversWith({ order: 'mine', isRunning: true, rows: atMs }), atMs)
+    // The scrub takes longer than the stall timeout, but it has read more rows at each poll.
+    poll(follower, { atMs: 0 }, runningWith({ rows: 0 }))
+    poll(follower, { atMs: 900 }, runningWith({ rows: 5 }))
+    poll(follower, { atMs: 1800 }, runningWith({ rows: 8 }))
     expect(follower.isOver).toBe(false)
-    follower.onStatuses(serversWith({ order: 'mine', isRunning: true, rows: 1800 }), 2800)
+    poll(follower, { atMs: 1800 + STALL_TIMEOUT_MS }, runningWith({ rows: 8 }))
     expect(follower.findings).toEqual([expect.stringContaining('makes no progress')])
   })
 })

@@ -9,18 +9,25 @@ import type { RestorePart } from '../../server/data/backup/format.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
 import { replicaFields, servingMembers, statusOfServer } from '../support/statuses.ts'
 
-/** Builds the status of a healthy server with 8,192 MiB of free disk, 128 MiB of memory and 9 log entries. */
-function serverStatus(server: string, more: object = {}, replica: object = {}): ServerStatus {
+/** Gives a server one replica of c0. By default it has 9 log entries, and the members n1, n2 and n3. */
+const withReplica = (fields: object = {}) => ({ replicas: [replicaFields({ epoch: 4, last: 9, ...fields })] })
+/** Gives a server a newer configuration of c0, with these members. The cluster wants three. */
+const withMembers = (...servers: string[]) => withReplica({ epoch: 5, members: servingMembers(...servers) })
+const withManagerNote = (note: object) => ({ managerNotes: { zxid: 1, notes: [note] } })
+
+/** Builds the status of a healthy server with 8,192 MiB of free disk and 128 MiB of memory. */
+function serverStatus(server: string, more: object = {}): ServerStatus {
   const status = statusOfServer(server, {
     disk: { freeBytes: 2 ** 33, reserveBytes: 1 },
     residentBytes: 2 ** 27,
     cluster: CLUSTER,
-    replicas: [replicaFields({ epoch: 4, last: 9, ...replica })],
+    ...withReplica(),
     ...more,
   })
   return { server, status, error: null }
 }
 
+/** Builds the probe of a healthy coordinator. `client` is its address for clients, which identifies it. */
 const coordinator = (more: Partial<DetailedCoordinatorProbeResult> = {}): DetailedCoordinatorProbeResult => ({
   client: 'a:2181',
   answers: true,
@@ -77,6 +84,7 @@ test('the session timeout of each server is shown, and may differ from the setti
   const state = clusterState(healthyServers, {
     metadata: { options: CLUSTER, servers: new Map([['n2', n2]]), drains: [] },
   })
+  // The timeout follows the 128 MiB of memory in the row of n2.
   expect(formatHealthReport(state, [])).toMatch(/n2 .* 128 .* 7000/)
   expect(describeHealthProblems(state)).toEqual([])
 })
@@ -98,7 +106,8 @@ test.each<[string, CollectedClusterState, RegExp]>([
     /^coordinator b:1 does not answer: refused: start it/,
   ],
   [
-    'a second coordinator that waits for the third',
+    // A learner has no vote. It reports its state with ZooKeeper's word, `observer`.
+    'a second coordinator that stays a learner until there is a third',
     clusterState(healthyServers, {
       coordinators: [coordinator(), coordinator({ client: 'b:1', state: 'observer' })],
     }),
@@ -137,7 +146,7 @@ test.each<[string, CollectedClusterState, RegExp]>([
     /3 MiB free/,
   ],
   [
-    'an upgrade that was not finished',
+    'a mix of software versions',
     clusterState(healthyServers, { coordinators: [coordinator({ version: '0.9.0' })] }),
     /several versions are running: .*0\.9\.0/,
   ],
@@ -148,7 +157,7 @@ test.each<[string, CollectedClusterState, RegExp]>([
   ],
   [
     'a replica that lags',
-    clusterState([serverStatus('n1', {}, { last: 50_000 }), ...healthyServers.slice(1)]),
+    clusterState([serverStatus('n1', withReplica({ last: 50_000 })), ...healthyServers.slice(1)]),
     new RegExp(`^n2 lacks ${50_000 - 9} entries of c0`),
   ],
   [
@@ -158,14 +167,12 @@ test.each<[string, CollectedClusterState, RegExp]>([
   ],
   [
     'a chain with too few members',
-    clusterState([serverStatus('n1', {}, { epoch: 5, members: servingMembers('n1', 'n2') })]),
+    clusterState([serverStatus('n1', withMembers('n1', 'n2'))]),
     /^c0 has fewer than 3 serving/,
   ],
   [
     'a note of the manager',
-    clusterState([
-      serverStatus('n1', { managerNotes: { zxid: 1, notes: [{ chain: 'c0', reason: 'c0 is down' }] } }),
-    ]),
+    clusterState([serverStatus('n1', withManagerNote({ chain: 'c0', reason: 'c0 is down' }))]),
     /^c0 is down$/,
   ],
 ])('%s is reported', (_, state, problem) => {
@@ -173,21 +180,17 @@ test.each<[string, CollectedClusterState, RegExp]>([
 })
 
 test('a move of slots that goes well is shown, and is not a problem', () => {
-  const notes = [{ chain: 'c1', reason: 'c1 has copied 4096 bytes', isProgress: true }]
-  const state = clusterState([serverStatus('n1', { managerNotes: { zxid: 1, notes } })])
+  const note = { chain: 'c1', reason: 'c1 has copied 4096 bytes', isProgress: true }
+  const state = clusterState([serverStatus('n1', withManagerNote(note))])
   expect(describeOngoingClusterChanges(state)).toEqual(['c1 has copied 4096 bytes'])
-  expect(describeHealthProblems(state)).not.toContain('c1 has copied 4096 bytes')
+  expect(describeHealthProblems(state).join('\n')).not.toContain('c1 has copied 4096 bytes')
 })
 
 test('a node that is down is reported as one problem, in lines of at most 100 columns', () => {
-  const twoMembers = { epoch: 5, members: servingMembers('n1', 'n2') }
-  const notes = [{ chain: 'c0', reason: 'c0 is 1 short of 3 members; there is no spare' }]
+  const twoMembers = withMembers('n1', 'n2')
+  const note = { chain: 'c0', reason: 'c0 is 1 short of 3 members; there is no spare' }
   const state = clusterState(
-    [
-      serverStatus('n1', { managerNotes: { zxid: 1, notes } }, twoMembers),
-      serverStatus('n2', {}, twoMembers),
-      dead,
-    ],
+    [serverStatus('n1', { ...twoMembers, ...withManagerNote(note) }), serverStatus('n2', twoMembers), dead],
     {
       coordinators: [
         coordinator(),
@@ -204,32 +207,32 @@ test('a node that is down is reported as one problem, in lines of at most 100 co
 })
 
 test('a chain that lacks members is one problem, with the reason of the manager', () => {
-  const oneMember = { epoch: 5, members: servingMembers('n1') }
-  const notes = [{ chain: 'c0', reason: 'c0 is 2 short of 3 members; there is no spare server' }]
-  expect(
-    describeHealthProblems(
-      clusterState([serverStatus('n1', { managerNotes: { zxid: 1, notes } }, oneMember)]),
-    ),
-  ).toEqual([`${notes[0]?.reason}. It is not redundant: if this lasts, start another server`])
+  const note = { chain: 'c0', reason: 'c0 is 2 short of 3 members; there is no spare server' }
+  const n1 = serverStatus('n1', { ...withMembers('n1'), ...withManagerNote(note) })
+  expect(describeHealthProblems(clusterState([n1]))).toEqual([
+    `${note.reason}. It is not redundant: if this lasts, start another server`,
+  ])
 })
 
-const metadataWithN3 = (registration: object, drains: string[] = []) => ({
+/** Builds metadata in which n3 is registered with these fields, and so has a session. */
+const metadataWithN3 = (registration: object = {}, { drains = [] }: { drains?: string[] } = {}) => ({
   options: CLUSTER,
   servers: new Map([['n3', registration as ServerRegistration]]),
   drains,
 })
+/** The node that runs the server n3 and the default coordinator, on a host named `old`. */
 const N3 = { name: 'n3', number: 3, host: 'old', coordinator: 'a:2181', isRemoved: false }
 
 test('a drained node is a problem only if a chain lacks members', () => {
-  const more = { metadata: metadataWithN3({}, ['n3']), nodes: [N3] }
-  const twoMembers = { epoch: 5, members: servingMembers('n1', 'n2') }
+  const more = { metadata: metadataWithN3({}, { drains: ['n3'] }), nodes: [N3] }
+  const twoMembers = withMembers('n1', 'n2')
   expect(
     describeHealthProblems(
-      clusterState([serverStatus('n1', {}, twoMembers), serverStatus('n2', {}, twoMembers)], more),
+      clusterState([serverStatus('n1', twoMembers), serverStatus('n2', twoMembers)], more),
     ),
   ).toEqual(['n3 is drained: undo that by `catenary chain add n3`, or finish by `catenary node remove n3`'])
-  const others = { epoch: 5, members: servingMembers('n1', 'n2', 'n4') }
-  expect(describeHealthProblems(clusterState([serverStatus('n1', {}, others)], more))).toEqual([])
+  const threeMembers = withMembers('n1', 'n2', 'n4')
+  expect(describeHealthProblems(clusterState([serverStatus('n1', threeMembers)], more))).toEqual([])
 })
 
 test('a single coordinator is a problem if other nodes run none', () => {
@@ -251,8 +254,9 @@ test('the remedy for the silent coordinator of a running node is a restart of th
 
 test('a timeout of the command does not report any process as down', () => {
   const timedOut: ServerStatus = { server: 'n3', status: null, error: new Error('no answer') }
+  // `isLate` says that the probe has timed out.
   const silent = coordinator({ answers: false, serves: false, state: 'does not answer', isLate: true })
-  const more = { metadata: metadataWithN3({}, []), nodes: [N3], coordinators: [silent] }
+  const more = { metadata: metadataWithN3(), nodes: [N3], coordinators: [silent] }
   const servers = [serverStatus('n1'), serverStatus('n2'), timedOut]
   expect(describeHealthProblems(clusterState(servers, more))).toEqual([
     expect.stringMatching(/^the coordinators do not answer this command.* longer --timeout/),
@@ -270,16 +274,17 @@ test('the report says first that a server is cut off, and says it only once', ()
 })
 
 test('a refused clone is not reported once the server has moved to its machine', () => {
+  // A clone of n3 was started on the host `new`, and was refused because the original still ran. The
+  // original registers with the `copyId` `first`, and the clone with `second`.
   const clones = [{ server: 'n3', host: 'new', original: 'first', atWallMs: Date.now() }]
-  // A copy of n3's data was started on the host `new`, and was refused because the original still ran.
   const problemsWith = (more: Partial<CollectedClusterState>) =>
     describeHealthProblems(clusterState(healthyServers, { clones, ...more }))
-  const reported = [expect.stringContaining('n3')]
+  const reported = [expect.stringMatching(/^a clone of n3 at new was refused/)]
 
   // The original is still registered, on its old host or at the clone's address.
   expect(problemsWith({ metadata: metadataWithN3({ host: 'old', copyId: 'first' }) })).toEqual(reported)
   expect(problemsWith({ metadata: metadataWithN3({ host: 'new', copyId: 'first' }) })).toEqual(reported)
-  // The copy has taken over, or is restarting on its host.
+  // The clone has taken over, or is restarting on its host.
   expect(problemsWith({ metadata: metadataWithN3({ host: 'new', copyId: 'second' }) })).toEqual([])
   expect(problemsWith({ nodes: [{ ...N3, host: 'new' }] })).toEqual([])
 })
@@ -289,6 +294,7 @@ test('a clock that disagrees with the others is named', () => {
   const problemsWithClocks = (...times: number[]) =>
     describeHealthProblems(clusterState(times.map((wallMs, i) => serverStatus(`n${i + 1}`, { wallMs }))))
   const yearMs = 365 * 86_400_000
+  // A few seconds of difference are tolerated.
   expect(problemsWithClocks(0, 5000, 1000)).toEqual([])
   expect(problemsWithClocks(yearMs, 0, 0)).toEqual([
     expect.stringMatching(/^the clock of n1 is 365 days ahead/),
@@ -300,7 +306,8 @@ test('a clock that disagrees with the others is named', () => {
   ])
 })
 
-test('an unfinished upgrade is a reminder that names the older processes, and not a problem', () => {
+test('an unfinished protocol upgrade is not a problem, but the report names the older processes', () => {
+  // `versions` holds the protocol versions of the servers, of the coordinator, and of the cluster's options.
   const report = (versions: { server: number; coordinator: number; cluster: number }) => {
     const servers = new Map(
       healthyServers.map(({ server }) => [
@@ -325,7 +332,8 @@ test('an unfinished upgrade is a reminder that names the older processes, and no
 })
 
 test('an unfinished restore is one problem, which names the options that finish it', () => {
-  const problems = (...parts: RestorePart[]) => {
+  // Each part of the backup `monday` has an unfinished restore. Other problems are left out.
+  const restoreProblems = (...parts: RestorePart[]) => {
     const restores = parts.map((part) => ({ backup: 'monday', takenAt: '2030-01-01', part }))
     return describeHealthProblems(clusterState([serverStatus('n1')], { restores })).filter((text) =>
       text.includes('restore'),
@@ -333,11 +341,11 @@ test('an unfinished restore is one problem, which names the options that finish 
   }
   const keys = { type: 'keys', prefix: null } as const
   const tree = { type: 'tree', replaces: true } as const
-  expect(problems(keys, tree, keys)).toEqual([
+  expect(restoreProblems(keys, tree, keys)).toEqual([
     expect.stringMatching(/monday .* has not ended.* with --overwrite$/),
   ])
-  expect(problems(tree)).toEqual([expect.stringMatching(/users, .* with --tree --overwrite$/)])
-  expect(problems({ ...keys, prefix: 'a b' })).toEqual([
+  expect(restoreProblems(tree)).toEqual([expect.stringMatching(/users, .* with --tree --overwrite$/)])
+  expect(restoreProblems({ ...keys, prefix: 'a b' })).toEqual([
     expect.stringContaining("--prefix 'a b' --overwrite"),
   ])
 })

@@ -31,7 +31,10 @@ async function whyRefused(line: string): Promise<string | null> {
   }
 }
 
-/** Completes an entry of `FOREIGN_WORDS`, so that nothing but its foreign word is wrong. */
+/**
+ * Completes an entry of `FOREIGN_WORDS`, so that nothing but its foreign word is wrong. A lone option gets
+ * the command `get`, and a command gets its arguments: `put --ttl` becomes `put KEY VALUE --ttl`.
+ */
 const withArguments = (entry: string): string =>
   entry
     .replace(/^-/, 'get -')
@@ -42,6 +45,7 @@ const withArguments = (entry: string): string =>
 test('every command, option and page that a hint names exists', async () => {
   expect(await whyRefused('get KEY --no-such-option')).toMatch(/Unknown argument/)
   for (const { hint } of FOREIGN_WORDS) {
+    // A hint quotes its commands in backticks. One may also stand in a pipe, or after `xargs -0`.
     const commandLines = [...hint.matchAll(/(?:`|xargs -0 )catenary ([^`|]+?) ?(?=[`|])/g)]
     expect(commandLines, hint).not.toEqual([])
     // xargs adds the keys after `--`.
@@ -63,6 +67,7 @@ test('every foreign word is refused, and gets its hint', async () => {
   }
 })
 
+// `[^\n]*` stands for the rest of a line, so the patterns that use it also fix the number of lines.
 test.each<[line: string, expected: RegExp]>([
   ['keys user:*', /^catenary has no command "keys".\n`catenary scan PREFIX --keys-only`[^\n]*$/],
   ['set k v EX 10', /^catenary put does not take EX.\n.*--expires-in 10s/],
@@ -71,6 +76,7 @@ test.each<[line: string, expected: RegExp]>([
   ['kv get -recurse user/', /^[^\n]*\n`catenary scan PREFIX`[^\n]*$/],
   ['snapshot restore x.db', /^[^\n]*\n`catenary restore FILE`[^\n]*$/],
   ['--endpoints db1:2379 member list', /no command "member".*node list.*--url/s],
+  // The explanation must not repeat the password.
   ['-h db1 -p 6379 -a hunter2 ping', /^(?!.*hunter2).*catenary health.*--url.*--password-file/s],
   ['get k -http-addr=db1:8500', /--url/],
   ['put k -hello', /Put -- before/],
@@ -94,7 +100,8 @@ test.each(['put ex', 'get k --nope', 'server --id n1 -p 7001', 'put k v -- --ttl
   },
 )
 
-test('-h asks for help, unless a host follows it', () => {
+// A false help flag is a word that yargs would take for `-h`, although the user does not want help.
+test('-h asks for help, unless a host follows it or it begins a foreign option', () => {
   for (const line of ['-h', 'get -h', '-h get', 'get -h --json', 'get -help', 'put -- -h x'])
     expect(hasFalseHelpFlag(line.split(' ')), line).toBe(false)
   for (const line of ['-h db1 ping', 'get k -h 10.0.0.1', 'members -http-addr=db1']) {

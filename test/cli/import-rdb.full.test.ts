@@ -15,7 +15,10 @@ import { type Ended, MAIN, startCatenary } from './run-catenary.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'catenary-rdb-'))
 const file = join(directory, 'dump.rdb')
-/** The limit for the names of a collection and its members. It is lower because stored keys get a prefix. */
+/**
+ * The longest key of a list, and the longest name of a member under a key of three bytes. It is below
+ * `KEY_BYTES_MAX`, because the stored key of a member contains both names and a prefix.
+ */
 const COLLECTION_NAME_BYTES_MAX = 4068
 const MEMBERS = Array.from({ length: 2100 }, (_, i) => `member ${i}`)
 /**
@@ -26,24 +29,25 @@ const fixture = (name: string) => join(import.meta.dirname, 'rdb', name)
 
 let real: RealRedis
 let solo: SoloServer
-let redis: Redis
+/** The clients of the real Redis and of our server. */
+let theirs: Redis
 let ours: Redis
 
 beforeAll(async () => {
   real = await startRealRedis({ cluster: false })
   const native = { cluster: 'catenary', onProtocolError: () => {} }
   solo = await startSoloServer({ native, chains: 2, proxies: true })
-  redis = new Redis(real.port)
+  theirs = new Redis(real.port)
   ours = new Redis(solo.listener.port)
-  await redis.config('SET', 'repl-diskless-sync-delay', '0')
+  await theirs.config('SET', 'repl-diskless-sync-delay', '0')
 })
 
 beforeEach(async () => {
-  for (const client of [redis, ours]) await client.flushall()
+  for (const client of [theirs, ours]) await client.flushall()
 })
 
 afterAll(async () => {
-  redis?.disconnect()
+  theirs?.disconnect()
   ours?.disconnect()
   await real?.stop()
   await solo?.close()
@@ -75,13 +79,13 @@ function recipe(heading: string): Promise<Ended> {
   return shell(block.replaceAll(/-h (old|new) -p 6379/g, `-p ${real.port}`))
 }
 
-/**
- * Fills a server with the commands from which all RDB test files were made, and then with the commands in
- * `more`.
- */
-async function fill(port: number, more: readonly string[] = []): Promise<void> {
+/** Runs `extraCommands` at a server, and then the commands from which all RDB test files were made. */
+async function fill(port: number, extraCommands: readonly string[] = []): Promise<void> {
   const wire = await RedisWire.open(port)
-  for (const line of [...more, ...readFileSync(fixture('common.txt'), 'latin1').trim().split('\n')]) {
+  for (const line of [
+    ...extraCommands,
+    ...readFileSync(fixture('common.txt'), 'latin1').trim().split('\n'),
+  ]) {
     wire.send(encodeRequest(splitInlineCommand(line) ?? []))
     expect(await wire.reply(), line).not.toMatch(/^-/)
   }
@@ -90,8 +94,8 @@ async function fill(port: number, more: readonly string[] = []): Promise<void> {
 
 /** Makes the real Redis save an RDB file, and returns its bytes. */
 async function saveRdbFile(): Promise<Buffer> {
-  await redis.save()
-  const [, where = ''] = (await redis.config('GET', 'dir')) as string[]
+  await theirs.save()
+  const [, where = ''] = (await theirs.config('GET', 'dir')) as string[]
   return readFileSync(join(where, 'dump.rdb'))
 }
 
@@ -100,11 +104,11 @@ const leftOutIn = ({ stderr }: Ended): string[] =>
 
 test('the recipes of the docs move every type, database and time of expiry from Redis, and back', async () => {
   await fill(real.port)
-  await redis.hset('hash', ...MEMBERS.flatMap((name) => [name, name]))
-  await redis.rpush('list', ...MEMBERS)
-  await redis.sadd('set', ...MEMBERS)
-  await redis.zadd('zset', ...MEMBERS.flatMap((name, i) => [i / 7, name]))
-  await redis.pexpireat('list', 4_000_000_000_789)
+  await theirs.hset('hash', ...MEMBERS.flatMap((name) => [name, name]))
+  await theirs.rpush('list', ...MEMBERS)
+  await theirs.sadd('set', ...MEMBERS)
+  await theirs.zadd('zset', ...MEMBERS.flatMap((name, i) => [i / 7, name]))
+  await theirs.pexpireat('list', 4_000_000_000_789)
   const state = await stateAt(real.port)
   /** Creates conflicting keys (the same names with other types and expiry times), and one unrelated key. */
   const occupy = async (target: Redis) => {
@@ -121,9 +125,9 @@ test('the recipes of the docs move every type, database and time of expiry from 
   expect(await recipe('Moving from Redis')).toMatchObject({ status: 0 })
   expect(await stateAt(solo.listener.port)).toEqual(expected)
 
-  await redis.flushall()
+  await theirs.flushall()
   await ours.del('other')
-  await occupy(redis)
+  await occupy(theirs)
   expect(await recipe('Moving to Redis')).toMatchObject({ status: 0 })
   expect(await stateAt(real.port)).toEqual(expected)
 })
@@ -144,7 +148,7 @@ describe('import', () => {
     ['redis-8.6', [VECTORS]],
     ['redis-8.8', [VECTORS, ...ARRAYS]],
     ['valkey-9.1', []],
-  ])('stores a file of %s, and names each item that cannot be stored', async (name, more) => {
+  ])('stores a file of %s, and names each item that cannot be stored', async (name, alsoLeftOut) => {
     // The real Redis gets the keys of the file that can be stored, and serves as the expected state.
     await fill(real.port, [
       'HSET small-persisted a 1',
@@ -154,9 +158,11 @@ describe('import', () => {
       'RPUSH plain-nodes a b c d e "an item in a node of its own" f',
     ])
     const ended = await runImport(fixture(`${name}.rdb`))
-    expect(leftOutIn(ended)).toEqual([...LEFT_OUT, ...more].sort())
+    expect(leftOutIn(ended)).toEqual([...LEFT_OUT, ...alsoLeftOut].sort())
     // Four keys of `LEFT_OUT` are in database 0. The other counts are those of the fixture's script.
-    expect(ended.stderr).toContain(`database 0: 30 to store, 1 expired, ${4 + more.length} cannot be stored`)
+    expect(ended.stderr).toContain(
+      `database 0: 30 to store, 1 expired, ${4 + alsoLeftOut.length} cannot be stored`,
+    )
     expect(ended.status).toBe(1)
     expect(await stateAt(solo.listener.port)).toEqual(await stateAt(real.port))
   })
@@ -171,7 +177,7 @@ describe('import', () => {
   )
 
   test('reads what redis-cli writes into a pipe', async () => {
-    await redis.set('a', '1')
+    await theirs.set('a', '1')
     expect(await shell(`redis-cli -p ${real.port} --rdb - | catenary import -`)).toMatchObject({ status: 0 })
     expect(await ours.get('a')).toBe('1')
   })
@@ -191,39 +197,41 @@ describe('import', () => {
   })
 
   test('stores each key that is just within a limit, and no part of one that is beyond it', async () => {
-    // Keys that begin with `in` are at a limit, and those with `ex` exceed it by one byte.
-    const text = (bytes: number, first = '') => first.padEnd(bytes, 'x')
+    // Seven keys that begin with `in` are at a limit, and seven with `ex` exceed it by one byte.
+    const text = (bytes: number, start = '') => start.padEnd(bytes, 'x')
     for (const [name, excess] of [
       ['in', 0],
       ['ex', 1],
     ] as const) {
-      await redis.set(text(KEY_BYTES_MAX + excess, name), 'v')
-      await redis.set(`${name}0`, text(VALUE_BYTES_MAX + excess))
-      await redis.hset(`${name}1`, 'short', 'v', text(COLLECTION_NAME_BYTES_MAX + excess), 'v')
-      await redis.sadd(`${name}2`, 'short', text(COLLECTION_NAME_BYTES_MAX + excess))
-      await redis.zadd(`${name}3`, 1, 'short', 2, text(COLLECTION_NAME_BYTES_MAX + excess))
-      await redis.rpush(text(COLLECTION_NAME_BYTES_MAX + excess, `${name}4`), 'v')
-      await redis.rpush(`${name}5`, text(VALUE_BYTES_MAX + excess), 'short')
+      await theirs.set(text(KEY_BYTES_MAX + excess, name), 'v')
+      await theirs.set(`${name}0`, text(VALUE_BYTES_MAX + excess))
+      await theirs.hset(`${name}1`, 'short', 'v', text(COLLECTION_NAME_BYTES_MAX + excess), 'v')
+      await theirs.sadd(`${name}2`, 'short', text(COLLECTION_NAME_BYTES_MAX + excess))
+      await theirs.zadd(`${name}3`, 1, 'short', 2, text(COLLECTION_NAME_BYTES_MAX + excess))
+      await theirs.rpush(text(COLLECTION_NAME_BYTES_MAX + excess, `${name}4`), 'v')
+      await theirs.rpush(`${name}5`, text(VALUE_BYTES_MAX + excess), 'short')
     }
     // Besides the seven `ex` keys, three more are left out: an empty key, a reserved key, and a value that
     // begins with the marker of a collection's root.
-    await redis.set('', 'v')
-    await redis.set('\0catenary\0x', 'v')
-    await redis.set('root', Buffer.from([0, 0xc5, 0xa7, 0x3e, 0x91, 0xd2, 0x6b, 0x0f, 0]))
-    await ours.rpush('in5', 'old')
+    await theirs.set('', 'v')
+    await theirs.set('\0catenary\0x', 'v')
+    await theirs.set('root', Buffer.from([0, 0xc5, 0xa7, 0x3e, 0x91, 0xd2, 0x6b, 0x0f, 0]))
+    await ours.rpush('in5', 'old') // the import has to replace this list
 
     const ended = await importFromStdin(await saveRdbFile())
-    expect(leftOutIn(ended)).toHaveLength(10)
+    expect(leftOutIn(ended)).toHaveLength(7 + 3)
     expect(ended.stderr).toContain('everything else is stored')
+    // Long keys are cut to three letters, so `inx` is the key of `KEY_BYTES_MAX` bytes.
     const keys = (await ours.keys('*')).map((key) => key.slice(0, 3))
     expect(keys.sort()).toEqual(['in0', 'in1', 'in2', 'in3', 'in4', 'in5', 'inx'])
   })
 
   test('stores nothing of a file whose last key has an unknown type, even though its checksum is right', async () => {
     const bytes = readFileSync(fixture('redis-8.8.rdb'))
-    // Replace the end marker and the checksum (9 bytes) by a key "a" of the unknown type 99, and a new end
-    // marker.
-    const payload = Buffer.concat([bytes.subarray(0, -9), Buffer.from([99, 1, 97, 0xff])])
+    // The file ends with a marker (1 byte) and a checksum (8 bytes). The new key "a" goes before them.
+    const [unknownType, keyLength, endMarker] = [99, 1, 0xff]
+    const newEnd = Buffer.from([unknownType, keyLength, ...Buffer.from('a'), endMarker])
+    const payload = Buffer.concat([bytes.subarray(0, -(1 + 8)), newEnd])
     const ended = await importFromStdin(Buffer.concat([payload, new Crc64().add(payload).bytes]))
     expect(ended).toMatchObject({ status: 1, stderr: expect.stringContaining('nothing was stored: type 99') })
     expect(await stateAt(solo.listener.port)).toEqual({})
@@ -236,7 +244,7 @@ describe('import', () => {
 
   test('resumes an interrupted import of lists, and neither loses nor repeats an item', async () => {
     const lists = Array.from({ length: 25 }, (_, i) => `list ${i}`)
-    for (const list of lists) await redis.rpush(list, ...MEMBERS)
+    for (const list of lists) await theirs.rpush(list, ...MEMBERS)
     writeFileSync(file, await saveRdbFile())
 
     const running = startImport(file, '--outstanding', '1')
@@ -246,9 +254,10 @@ describe('import', () => {
     // 130 is the exit status after SIGINT.
     expect(status).toBe(130)
 
-    const [, next = ''] = /continue with --from-line (\d+)/.exec(stderr) ?? []
-    expect(Number(next)).toBeLessThanOrEqual(lists.length)
-    expect(await runImport(file, '--from-line', next)).toMatchObject({ status: 0 })
+    // In an RDB file, each key counts as one line.
+    const [, nextLine = ''] = /continue with --from-line (\d+)/.exec(stderr) ?? []
+    expect(Number(nextLine)).toBeLessThanOrEqual(lists.length)
+    expect(await runImport(file, '--from-line', nextLine)).toMatchObject({ status: 0 })
     expect(await ours.dbsize()).toBe(lists.length)
     for (const list of lists) expect(await ours.llen(list)).toBe(MEMBERS.length)
   })
@@ -265,11 +274,12 @@ describe('export --format resp', () => {
 
   test('writes the keys of a prefix to a file', async () => {
     await ours.set('a', '1')
+    // This is the key CR LF of database 2. Neither it nor its value is plain text.
     await ours.set('redis-db-2/\r\n', Buffer.from([0xff]))
     const ended = await shell('catenary export part.resp --format resp --prefix redis-db-2/')
     expect(ended.status).toBe(0)
-    expect(readFileSync(join(directory, 'part.resp'), 'latin1')).toBe(
-      '*2\r\n$6\r\nSELECT\r\n$1\r\n2\r\n*3\r\n$3\r\nSET\r\n$2\r\n\r\n\r\n$1\r\n\xff\r\n',
-    )
+    const select = '*2\r\n$6\r\nSELECT\r\n$1\r\n2\r\n'
+    const set = '*3\r\n$3\r\nSET\r\n$2\r\n\r\n\r\n$1\r\n\xff\r\n'
+    expect(readFileSync(join(directory, 'part.resp'), 'latin1')).toBe(select + set)
   })
 })

@@ -38,6 +38,7 @@ const grade = (text: string) =>
   catenary(['lab', 'grade', handIn('a.mjs', text), '--json', '--timeout', '120s'])
 
 test('catenary lab grade --json prints properties, points, and the output of each step', async () => {
+  // A wrong solution of lab 4, which prints in both of its functions, and then ends its process.
   const code = `export const lab = 4
     export function onAppendEntries(log) {
       console.log('length %d', log.length)
@@ -54,13 +55,13 @@ test('catenary lab grade --json prints properties, points, and the output of eac
   expect(status).toBe(1)
   expect(points).toBe(0)
   expect(pointsMax).toBe(100)
-  // Lab 4 checks eight properties. The student's functions first run in the third and fourth step.
-  expect(properties).toHaveLength(8)
+  expect(properties).toHaveLength(8) // lab 4 checks eight properties
+  // In the first property's run, the student's functions are not called before the third step.
   expect(properties[0].steps).toMatchObject([
     { printed: [] },
     { move: { type: 'logs' }, printed: [] },
-    { printed: ['follower prints: length 3', 'follower prints: { ok: false }'] },
-    { printed: ['leader prints: I give up'] },
+    { printed: ['follower prints: length 3', 'follower prints: { ok: false }'] }, // onAppendEntries
+    { printed: ['leader prints: I give up'] }, // nextIndexAfter
   ])
 })
 

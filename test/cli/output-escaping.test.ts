@@ -28,6 +28,7 @@ test('untrusted text stays in its line of a node’s log', () => {
   logger.warn({ user: HOSTILE }, 'refused')
   logger.warn({ audit: true }, HOSTILE)
   stream.write(`${HOSTILE}\n`)
+  // This name tries to forge a second field, so it must be quoted.
   logger.warn({ user: 'x, remote: 10.0.0.9' }, 'refused')
   expect(lines).toEqual([
     `warning: refused (user: ${ESCAPED})\n`,
@@ -40,7 +41,8 @@ test('untrusted text stays in its line of a node’s log', () => {
 test('tables, keys and access lists show untrusted text escaped', () => {
   expect(formatTable(['name'], [[HOSTILE]])).toContain(`│ ${ESCAPED} │`)
   expect(escapeToOneLine(Buffer.from(HOSTILE))).toBe(ESCAPED)
-  expect(formatAcl([{ perms: 1, id: { scheme: 'digest', id: HOSTILE } }])).toBe(`digest:${ESCAPED}:r`)
+  const mayRead = 1
+  expect(formatAcl([{ perms: mayRead, id: { scheme: 'digest', id: HOSTILE } }])).toBe(`digest:${ESCAPED}:r`)
 })
 
 test('JSON of a command or a log has no raw control characters, and keeps its meaning', () => {
@@ -52,6 +54,7 @@ test('JSON of a command or a log has no raw control characters, and keeps its me
   vi.spyOn(process.stdout, 'write').mockImplementationOnce(write)
   printJson(HOSTILE)
   const stream = { write, removeAllListeners: () => ({ on: () => {} }) }
+  // A server writes its JSON log through `LossyOutput`.
   new LossyOutput(stream as unknown as NodeJS.WriteStream).write(`${JSON.stringify(HOSTILE)}\n`)
   expect(written).toEqual([expect.stringMatching(ONE_PLAIN_LINE), expect.stringMatching(ONE_PLAIN_LINE)])
   expect(written.map((line) => JSON.parse(line))).toEqual([HOSTILE, HOSTILE])
@@ -59,11 +62,13 @@ test('JSON of a command or a log has no raw control characters, and keeps its me
 
 test('a flood from one address is counted exactly, and does not hide the lines of others', () => {
   const { lines, logger } = newLog()
-  const log = createClosedConnectionLogger(logger, 'refused')
-  for (let i = 0; i < 500; i++) log(`10.0.0.9:${1000 + i}`, 'same')
+  const logClosedConnection = createClosedConnectionLogger(logger, 'refused')
+  // The flood is 500 connections from one host, each closed for the reason `same`.
+  for (let port = 1000; port <= 1499; port++) logClosedConnection(`10.0.0.9:${port}`, 'same')
   for (let i = 0; i < 6; i++) logger.warn({ user: `user${i}`, remote: `10.0.1.${i}` }, 'refused')
   // The flood has printed its first line, and each of the other six addresses has one line.
   expect(lines).toHaveLength(1 + 6)
+  // After ten seconds, the log prints the last line of the flood, with the number of repeats.
   vi.advanceTimersByTime(10_000)
   expect(lines.slice(1 + 6)).toEqual([
     'warning: refused (remote: 10.0.0.9:1499, reason: same) [499 more times in 10 s]\n',

@@ -19,13 +19,17 @@ describe('parsing of arguments', () => {
       expect(() => parseDurationMs(text, '--x')).toThrow(UsageError)
   })
 
-  test('a whole number may have a sign, but no fraction or exponent', () => {
+  test('a whole number may have a sign, but no fraction or exponent, and must be a safe integer', () => {
     expect(parseWholeNumber('-5', 'by')).toBe(-5)
     expect(parseWholeNumber('+5', 'by')).toBe(5)
     expect(parseWholeNumber('007', 'by')).toBe(7)
     for (const text of ['1e3', '1.0', '', 'x', '9007199254740992'])
       expect(() => parseWholeNumber(text, 'by')).toThrow(UsageError)
-    expect(() => parseWholeNumber('0', '--limit', 1)).toThrow(/from 1 on/)
+  })
+
+  test('a whole number below the minimum is refused', () => {
+    const min = 1
+    expect(() => parseWholeNumber('0', '--limit', min)).toThrow(/from 1 on/)
   })
 
   test('a consistency is strong, eventual, or bounded by age or by versions', () => {
@@ -48,16 +52,18 @@ describe('parsing of arguments', () => {
     const words = escapeDashArguments(['put', '--if-absent', '-', '--', '-k', 'v', '--'])
     // The escape is a leading NUL character, which no real argument can contain.
     expect(words).toEqual(['put', '--if-absent', '\0-', '\0-k', 'v', '\0--'])
-    const argv = { _: ['put'], $0: 'catenary', key: words[3], rest: [words[2], 'v', 3] }
+
+    // After yargs has parsed the words, the escapes are removed from strings and from lists.
+    const argv = { _: ['put'], $0: 'catenary', key: '\0-k', rest: ['\0-', 'v', 3] }
     unescapeDashArguments(argv)
     expect(argv).toEqual({ _: ['put'], $0: 'catenary', key: '-k', rest: ['-', 'v', 3] })
   })
 })
 
 describe('printing of bytes', () => {
-  const bytes = Buffer.from([0x61, 0x00, 0xff, 0x5c, 0x0a])
+  const bytes = Buffer.from([0x61, 0x00, 0xff, 0x5c, 0x0a]) // a, NUL, not UTF-8, backslash, line feed
 
-  test('text is printed unchanged, but cannot control a terminal', () => {
+  test('text keeps tabs and line breaks unless it must fit one line, and cannot control a terminal', () => {
     expect(escapeForTerminal(Buffer.from('ä\\n\tb\n'))).toBe('ä\\n\tb\n')
     expect(escapeToOneLine(Buffer.from('ä\tb\n'))).toBe('ä\\tb\\n')
     expect(escapeForTerminal(Buffer.from('\x1b[2J\x9b'))).toBe('\\x1b[2J\\x9b')

@@ -9,6 +9,7 @@ import { RdbError } from '../../server/redis/rdb/rdb-error.ts'
 
 const fixture = (name: string) => readFileSync(join(import.meta.dirname, 'rdb', `${name}.rdb`))
 
+/** A source whose `checksum` covers the bytes that have been read so far. */
 class FileInMemory extends BufferByteSource {
   readonly #all: Buffer
 
@@ -49,6 +50,7 @@ describe.each(['redis-8.8', 'valkey-9.1'])('a file of %s', (name) => {
   })
 
   test('is refused if it is cut off at any of the sampled positions', () => {
+    // The two added positions cut off the whole checksum, and only its last byte.
     for (const at of [...positions, bytes.length - 8, bytes.length - 1])
       expect(() => read(bytes.subarray(0, at)), `${at}`).toThrow(RdbError)
   })
@@ -68,8 +70,8 @@ describe.each(['redis-8.8', 'valkey-9.1'])('a file of %s', (name) => {
 })
 
 // A module's data is a list of values, each after a byte that gives its kind.
-const MODULE_NUMBER = 2
-const MODULE_TEXT = 5
+const moduleNumber = (value: number) => [2, value]
+const moduleText = (value: string) => [5, ...text(value)]
 const MODULE_END = 0
 
 describe('the header of a file decides what a type number means', () => {
@@ -90,7 +92,7 @@ describe('the header of a file decides what a type number means', () => {
 
   test('243 attaches a module’s data to the next key in Redis, and marks a slot migration in Valkey', () => {
     const moduleCount = 1
-    const attachment = [243, moduleCount, ...Buffer.from('name'), MODULE_NUMBER, 5, MODULE_END]
+    const attachment = [243, moduleCount, ...Buffer.from('name'), ...moduleNumber(5), MODULE_END]
     expect(read(fileOf('REDIS0014', [...attachment, ...STRING_ITEM, ...STRING_ITEM]))).toEqual([
       'a module of Redis has attached data to it',
       'string',
@@ -99,6 +101,7 @@ describe('the header of a file decides what a type number means', () => {
   })
 })
 
+// A header is the name of the program and the version of its format. These versions are not supported.
 test.each(['REDIS0015', 'REDIS0080', 'VALKEY081', 'VALKEY011'])('the format %s is refused', (header) => {
   expect(() => read(fileOf(header, STRING_ITEM))).toThrow(`its format ${header} is unknown`)
 })
@@ -106,7 +109,7 @@ test.each(['REDIS0015', 'REDIS0080', 'VALKEY081', 'VALKEY011'])('the format %s i
 test('the data of a module is named, and what follows it is read', () => {
   const moduleId = 1
   // 247 begins the data of a module.
-  const moduleData = [247, moduleId, MODULE_NUMBER, 2, MODULE_TEXT, ...text('a'), MODULE_END]
+  const moduleData = [247, moduleId, ...moduleNumber(2), ...moduleText('a'), MODULE_END]
   expect(read(fileOf('REDIS0009', [...moduleData, ...STRING_ITEM]))).toEqual([
     'the data of a module: this store has no modules',
     'string',

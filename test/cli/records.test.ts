@@ -126,6 +126,7 @@ describe('records', () => {
 })
 
 // `importer.put` takes a line number and a record. `storedBelow` is the line at which an import can resume.
+// A record with `more: true` adds its members to a collection, and one with `more: false` replaces it.
 describe('the importer', () => {
   const record = (key: string): ImportExportRecord => ({
     key: Buffer.from(key),
@@ -135,40 +136,49 @@ describe('the importer', () => {
 
   /** A store whose puts stay pending until the test completes them. */
   class PendingStore {
-    readonly waiting: { key: string; end(error?: Error): void }[] = []
+    /** All puts that the importer has sent, in their order. */
+    readonly puts: { key: string; complete(error?: Error): void }[] = []
     readonly client = {
       put: (key: string | Uint8Array): Promise<WriteOutcome> =>
         new Promise((resolve, reject) => {
-          const end = (error?: Error) => (error ? reject(error) : resolve({ applied: true, version: 1 }))
-          this.waiting.push({ key: Buffer.from(key as Uint8Array).toString(), end })
+          const complete = (error?: Error) => (error ? reject(error) : resolve({ applied: true, version: 1 }))
+          this.puts.push({ key: Buffer.from(key as Uint8Array).toString(), complete })
         }),
       chainOf: () => null,
       transaction: () => expect.fail('no keys share a chain'),
       putMembers: () => expect.fail('there are no collections'),
     }
-    get keys(): string[] {
-      return this.waiting.map(({ key }) => key)
+    get sentKeys(): string[] {
+      return this.puts.map(({ key }) => key)
+    }
+    /** Completes the latest put of a key. With an error, the put fails. */
+    complete(key: string, error?: Error): void {
+      const put = this.puts.findLast((sent) => sent.key === key) ?? expect.fail(`${key} was not sent`)
+      put.complete(error)
     }
   }
 
   const nextIteration = () => new Promise((resolve) => setImmediate(resolve))
 
-  test('limits the number of outstanding writes', async () => {
+  test('limits the outstanding records, and advances `storedBelow` only over stored lines', async () => {
     const store = new PendingStore()
     const importer = new RecordImporter(store.client, { outstandingMax: 2, outstandingBytesMax: 1000 })
     await importer.put(1, record('a'))
     await importer.put(2, record('b'))
     const third = importer.put(3, record('c'))
     await nextIteration()
-    expect(store.keys).toEqual(['a', 'b'])
-    store.waiting[1]?.end()
+    expect(store.sentKeys).toEqual(['a', 'b'])
+
+    // The end of line 2 makes room for line 3. But line 1 is still outstanding.
+    store.complete('b')
     await third
-    expect(store.keys).toEqual(['a', 'b', 'c'])
+    expect(store.sentKeys).toEqual(['a', 'b', 'c'])
     expect(importer.storedBelow).toBe(1)
-    store.waiting[0]?.end()
+
+    store.complete('a')
     await nextIteration()
     expect(importer.storedBelow).toBe(3)
-    store.waiting[2]?.end()
+    store.complete('c')
     await importer.drain()
     expect(importer.stored).toBe(3)
     expect(importer.storedBelow).toBe(4)
@@ -180,11 +190,11 @@ describe('the importer', () => {
     await importer.put(1, record('a'))
     const second = importer.put(2, record('b'))
     await nextIteration()
-    expect(store.keys).toEqual(['a'])
-    store.waiting[0]?.end()
+    expect(store.sentKeys).toEqual(['a'])
+    store.complete('a')
     await second
-    expect(store.keys).toEqual(['a', 'b'])
-    store.waiting[1]?.end()
+    expect(store.sentKeys).toEqual(['a', 'b'])
+    store.complete('b')
     await importer.drain()
   })
 
@@ -194,14 +204,15 @@ describe('the importer', () => {
     await importer.put(1, record('a'))
     const second = importer.put(2, record('a'))
     await nextIteration()
-    expect(store.keys).toEqual(['a'])
-    store.waiting[0]?.end()
+    expect(store.sentKeys).toEqual(['a'])
+    store.complete('a')
     await second
-    expect(store.keys).toEqual(['a', 'a'])
-    store.waiting[1]?.end()
+    expect(store.sentKeys).toEqual(['a', 'a'])
+    store.complete('a')
     await importer.drain()
   })
 
+  // The lines 1 to 4 have the keys a1, b1, a2 and b2. `storedBelow: 5` means that all of them are stored.
   test.each([
     { outcome: 'succeeds', error: null, singlePuts: [], storedBelow: 5 },
     {
@@ -217,7 +228,7 @@ describe('the importer', () => {
       storedBelow: 2, // the line of b1
     },
   ])(
-    'groups records by chain, and puts them singly only after a refusal: the second transaction $outcome',
+    'puts the records of a chain singly only after a refusal: their transaction $outcome',
     async (scenario) => {
       const store = new PendingStore()
       const groups: string[] = []
@@ -227,17 +238,17 @@ describe('the importer', () => {
         chainOf: (key) => String(key).charAt(0),
         async transaction({ write = [] }) {
           groups.push(write.map(({ key }) => key).join())
-          if (groups.length === 2 && scenario.error !== null) throw scenario.error
+          if (groups.at(-1) === 'b1,b2' && scenario.error !== null) throw scenario.error
           return { applied: true, version: 1, reads: [] }
         },
       }
       const importer = new RecordImporter(client, { outstandingMax: 10, outstandingBytesMax: 1000 })
       for (const [i, key] of ['a1', 'b1', 'a2', 'b2'].entries()) await importer.put(i + 1, record(key))
       await nextIteration()
-      for (const { end } of store.waiting) end()
+      for (const { complete } of store.puts) complete()
       await importer.drain()
       expect(groups).toEqual(['a1,a2', 'b1,b2'])
-      expect(store.keys).toEqual(scenario.singlePuts)
+      expect(store.sentKeys).toEqual(scenario.singlePuts)
       expect(importer.storedBelow).toBe(scenario.storedBelow)
     },
   )
@@ -246,14 +257,14 @@ describe('the importer', () => {
     const store = new PendingStore()
     const importer = new RecordImporter(store.client, { outstandingMax: 10, outstandingBytesMax: 1000 })
     for (const [i, key] of ['a', 'b', 'c'].entries()) await importer.put(i + 1, record(key))
-    store.waiting[0]?.end()
-    store.waiting[1]?.end(new Error('no reply'))
-    store.waiting[2]?.end()
+    store.complete('a')
+    store.complete('b', new Error('no reply'))
+    store.complete('c')
     await importer.drain()
     expect(importer.storedBelow).toBe(2)
     expect(importer.error?.message).toBe('line 2, key "b": no reply')
     await importer.put(4, record('d'))
-    expect(store.keys).toEqual(['a', 'b', 'c'])
+    expect(store.sentKeys).toEqual(['a', 'b', 'c'])
   })
 
   test('halves a list that is too large for one write, and replaces the old list only with the first part', async () => {
@@ -266,6 +277,7 @@ describe('the importer', () => {
       },
     }
     const importer = new RecordImporter(client, { outstandingMax: 10 })
+    // A member is a name and a value. The items of a list have no names.
     const members = [...'abcde'].map((item) => [Buffer.alloc(0), Buffer.from(item)] as const)
     await importer.put(1, { key: Buffer.from('list'), type: 'list', members, expiresAt: null, more: false })
     await importer.drain()
@@ -273,7 +285,7 @@ describe('the importer', () => {
     expect(written).toEqual(['replace ab', 'add c', 'add de'])
   })
 
-  test('repeats each kind of write after OVERLOADED, TIMEOUT and CONNECTION_LOST', async () => {
+  test('retries each kind of write after OVERLOADED, TIMEOUT and CONNECTION_LOST', async () => {
     const failures = (['OVERLOADED', 'TIMEOUT', 'CONNECTION_LOST'] as const).map(
       (code) => new StoreError(code, 'not now'),
     )
@@ -290,6 +302,7 @@ describe('the importer', () => {
       putMembers: () => attempt('putMembers'),
     }
     const importer = new RecordImporter(client, { outstandingMax: 10 })
+    // a1 and a2 share a chain, and so a transaction. b1 is alone in its chain, and gets a put.
     for (const [i, key] of ['a1', 'a2', 'b1'].entries()) await importer.put(i + 1, record(key))
     await importer.put(4, { key: Buffer.from('h'), type: 'hash', members: [], expiresAt: null, more: true })
     await importer.drain()
@@ -312,18 +325,18 @@ describe('the importer', () => {
     await nextIteration()
 
     // The first puts take five seconds, so only about half as many follow.
-    const first = store.waiting.splice(0)
+    const firstPuts = store.puts.splice(0)
     vi.advanceTimersByTime(5000)
-    for (const { end } of first) end()
+    for (const { complete } of firstPuts) complete()
     await nextIteration()
-    expect(store.waiting.length).toBeGreaterThan(0)
-    expect(store.waiting.length).toBeLessThan(0.6 * first.length)
+    expect(store.puts.length).toBeGreaterThan(0)
+    expect(store.puts.length).toBeLessThan(0.6 * firstPuts.length)
 
-    // These puts never end, but the importer finishes after `stop`.
+    // These puts never end, but the importer finishes a few seconds after `stop`.
     importer.stop()
     vi.advanceTimersByTime(5000)
     await feeding
-    expect(importer.storedBelow).toBe(first.length + 1)
+    expect(importer.storedBelow).toBe(firstPuts.length + 1)
   })
 
   test('resumes at the first line of a list after a failure within the list', async () => {
@@ -333,6 +346,7 @@ describe('the importer', () => {
         if (more) throw new StoreError('TIMEOUT', 'no answer')
       },
     }
+    // The importer does not retry the failed write, because that could append its items twice.
     const importer = new RecordImporter(client, { outstandingMax: 10 })
     const list = { key: Buffer.from('list'), type: 'list', members: [], expiresAt: null } as const
     await importer.put(7, { ...list, more: false })

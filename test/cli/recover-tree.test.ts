@@ -22,12 +22,15 @@ test('recovery restores the old cluster, even if a manager has created a new one
       joining: null,
       members: [{ server: asServerId('n1'), incarnation: asIncarnation(1), serving: true, leaving: false }],
     }
+    // The recovery reads an empty tree. Before it writes, a manager creates a new cluster.
     const empty = await readZnodesBeforeRecovery(client)
     await createClusterZnode(client, { ...CLUSTER, clusterId: 'new' })
     await writeRecoveredClusterState(client, empty, {
       options: { ...CLUSTER, clusterId: 'old' },
       configurations: [config],
     })
+
+    // The function that prepares a recovery also serves to read the result.
     const { cluster, chains } = await readZnodesBeforeRecovery(client)
     expect(cluster?.options.clusterId).toBe('old')
     expect(chains.map((chain) => chain.config?.epoch)).toEqual([7])

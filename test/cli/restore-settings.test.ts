@@ -27,7 +27,8 @@ const CHANGED_SETTINGS = {
 
 /**
  * Restores a backup of a cluster with the options `old` into a new cluster of three servers. Returns the
- * options that the new cluster has afterwards, and the warnings.
+ * options that the new cluster has afterwards, and the warnings. `hasNodes` says that a cluster runs as
+ * `catenary node`.
  */
 function restore(old: Partial<ClusterOptions>, differences: Partial<RestoreTarget> = {}) {
   const target = { options: NEW, servers: [{}, {}, {}], hasNodes: true, usesTls: true, ...differences }
@@ -48,6 +49,8 @@ test('a setting that had its default in the backup is reset to the default', () 
   expect(restore({}, { options: { ...NEW, ...CHANGED_SETTINGS } })).toEqual({ options: NEW, warnings: [] })
 })
 
+// Each row has a setting of the backup, what is special about the new cluster, and the warning. The new
+// cluster keeps its own setting.
 test.each<[Partial<ClusterOptions>, Partial<RestoreTarget>, RegExp]>([
   [{ replicationFactor: 5 }, {}, /replicas 5 .* 3 data servers/],
   [{ replicationFactor: 1 }, {}, /replicas 1 .* one copy/],

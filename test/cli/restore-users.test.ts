@@ -12,15 +12,15 @@ import { CLUSTER } from '../support/cluster-options.ts'
 
 /** Restores a user with one password and a user with two. Returns the cluster's users and the messages. */
 async function restoreAtVersion(protocolVersion: number) {
-  const server = new TinyCoordinator()
-  await server.start()
-  const client = coordinator({ servers: server.address })
+  const tinyCoordinator = new TinyCoordinator()
+  await tinyCoordinator.start()
+  const client = coordinator({ servers: tinyCoordinator.address })
   const stderr = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
   onTestFinished(async () => {
     stderr.mockRestore()
-    process.exitCode = 0
+    process.exitCode = 0 // a restore that leaves a user out sets it to 1
     await client.close()
-    await server.stop()
+    await tinyCoordinator.stop()
   })
   await client.ensurePath(CLUSTER_ZNODE_PATHS.cluster)
   await client.setData(CLUSTER_ZNODE_PATHS.cluster, JSON.stringify({ ...CLUSTER, protocolVersion }))

@@ -22,14 +22,14 @@ useCountedTime()
 
 let ensemble: Ensemble
 let client: CoordinatorClient
-let servers = ''
+let address = ''
 
 /** Sets up a coordinator that knows two chains: c0 owns all slots, and c1 is marked as removed. */
 beforeAll(async () => {
   ensemble = await Ensemble.start(1)
   const { host, port } = ensemble.addressOf(1)
-  servers = `${host}:${port}`
-  client = coordinator({ servers })
+  address = `${host}:${port}`
+  client = coordinator({ servers: address })
   await ensureClusterParentZnodes(client)
   await client.create(CLUSTER_ZNODE_PATHS.cluster, JSON.stringify({ ...CLUSTER, chainCount: 2 }))
   const removed = { ...fakeChain({ chain: 'c1', servers: [] }), slots: [], removed: true }
@@ -46,7 +46,7 @@ afterAll(async () => {
 const CHAINS_MAX = 16_384 - 1
 
 const scale = (chains: number) =>
-  catenary(['scale', '--chains', String(chains), '--coordinator', servers, '--timeout', '60s'])
+  catenary(['scale', '--chains', String(chains), '--coordinator', address, '--timeout', '60s'])
 
 test('the names of removed chains count against the limit', async () => {
   const { status, stderr } = await scale(CHAINS_MAX + 1)
@@ -66,6 +66,7 @@ test('an order that is too long is refused, and the number of chains that the re
   const added = Number(refusal.exec(stderr)?.[1])
   // The order of one chain takes about 100 bytes, so the advice must not be far below 10,000.
   expect(added).toBeGreaterThan(9000)
+  // `--chains` takes the total, which includes c0. An accepted order warns that keys may be separated.
   expect(await scale(1 + added)).toMatchObject({
     status: 0,
     stderr: expect.stringContaining('need a common {tag}'),
@@ -75,7 +76,7 @@ test('an order that is too long is refused, and the number of chains that the re
 
 // This test adds an order of its own, and also deletes the thousands that the previous test has left.
 test('`slots cancel` deletes all orders', async () => {
-  const cancel = () => catenary(['slots', 'cancel', '--wait', '--coordinator', servers, '--timeout', '60s'])
+  const cancel = () => catenary(['slots', 'cancel', '--wait', '--coordinator', address, '--timeout', '60s'])
   await client.multi([stepToCreateSlotMoveOrder({ to: asChainId('c2'), slots: [[0, 9]] })])
   expect(await cancel()).toMatchObject({
     status: 0,
@@ -87,8 +88,9 @@ test('`slots cancel` deletes all orders', async () => {
 test('with --wait, every change is stored before the first wait', async () => {
   // Earlier tests have asked for chains that no manager creates, and `scale` refuses to run in that state.
   await client.setData(CLUSTER_ZNODE_PATHS.cluster, JSON.stringify({ ...CLUSTER, chainCount: 2 }))
+  // The removed chain c1 does not count, so `--chains 2` orders one new chain.
   const flags = ['--replicas', '4', '--chains', '2', '--wait']
-  const { ended, interrupt } = startCatenary(['scale', ...flags, '--coordinator', servers])
+  const { ended, interrupt } = startCatenary(['scale', ...flags, '--coordinator', address])
   try {
     await expect.poll(() => client.getChildren(CLUSTER_ZNODE_PATHS.slotOrders)).toHaveLength(1)
     expect((await readClusterOptions(client))?.options?.replicationFactor).toBe(4)
@@ -99,9 +101,10 @@ test('with --wait, every change is stored before the first wait', async () => {
 }, 120_000)
 
 test('if --chains is refused, --replicas is not stored either', async () => {
+  // A pending order makes the command refuse `--chains`.
   await client.multi([stepToCreateSlotMoveOrder({ to: asChainId('c2'), slots: [[0, 9]] })])
   const before = await readClusterOptions(client)
-  expect(await catenary(['scale', '--replicas', '5', '--chains', '4', '--coordinator', servers])).toEqual({
+  expect(await catenary(['scale', '--replicas', '5', '--chains', '4', '--coordinator', address])).toEqual({
     status: 1,
     stdout: '',
     stderr: expect.stringMatching(/slots are moving .*: nothing was changed\n$/),

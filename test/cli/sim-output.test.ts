@@ -1,5 +1,5 @@
 import { resolve } from 'node:path'
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { formatVerdictLines } from '../../cli/check/verdict-text.ts'
 import { formatInjectedFaults, replayCommandLineForRun } from '../../cli/sim/one-seed.ts'
 import {
@@ -14,6 +14,7 @@ import type { HistoryOperation } from '../../workbench/sim/checker/operations.ts
 const LONG_KEY = `{18}a${'.'.repeat(4091)}`
 
 test('the command that repeats a seed starts the same program', () => {
+  // The argument is the path with which the program was started.
   expect(cliInvocationCommand('/usr/lib/node_modules/.bin/catenary')).toBe('npx catenary')
   expect(cliInvocationCommand(resolve('dist/cli/main.js'))).toBe('node dist/cli/main.js')
   expect(cliInvocationCommand('/some where/cli/main.js')).toBe("node '/some where/cli/main.js'")
@@ -27,18 +28,26 @@ test('the command that repeats a seed has the options of the run', () => {
   )
 })
 
-test('the command that repeats a run names its plan of faults, or shrinks again if no plan was saved', () => {
-  const choice = { options: {}, planFile: null, shrink: false, out: 'failure' }
-  expect(replayCommandLineForRun(1, choice)).toMatch(/ sim --seed 1$/)
-  expect(replayCommandLineForRun(1, { ...choice, shrink: true })).toMatch(
-    / sim --seed 1 --plan failure\/plan.json$/,
-  )
-  expect(replayCommandLineForRun(1, { ...choice, planFile: 'a.json' })).toMatch(
-    / sim --seed 1 --plan a.json$/,
-  )
-  expect(replayCommandLineForRun(1, { ...choice, shrink: true, out: null })).toMatch(
-    / --seed 1 --shrink --out failure$/,
-  )
+describe('the command that repeats a failed run', () => {
+  /** Returns that command for seed 1. `out` is the folder in which the run has saved its plan of faults. */
+  const commandAfter = (flags: Partial<Parameters<typeof replayCommandLineForRun>[1]>) =>
+    replayCommandLineForRun(1, { options: {}, planFile: null, shrink: false, out: 'failure', ...flags })
+
+  test('names only the seed if the seed has chosen the faults', () => {
+    expect(commandAfter({})).toMatch(/ sim --seed 1$/)
+  })
+
+  test('names the plan that the run was given', () => {
+    expect(commandAfter({ planFile: 'a.json' })).toMatch(/ sim --seed 1 --plan a.json$/)
+  })
+
+  test('names the saved plan if the run has shrunk its faults', () => {
+    expect(commandAfter({ shrink: true })).toMatch(/ sim --seed 1 --plan failure\/plan.json$/)
+  })
+
+  test('shrinks again if the shrunk plan was not saved', () => {
+    expect(commandAfter({ shrink: true, out: null })).toMatch(/ --seed 1 --shrink --out failure$/)
+  })
 })
 
 test('only faults that happened are listed, at their times in the trace', () => {
@@ -58,10 +67,11 @@ test('a failure has its virtual time, and long keys are cut', () => {
   expect(text).toMatch(
     /^stuck at 7\.500000 s of virtual time: no answer for \{18\}a\.+…\(4096 characters\)…\.+$/,
   )
-  expect(text.length).toBeLessThan(150)
+  expect(text.length, 'only a short part of the key is left').toBeLessThan(150)
 })
 
 test('keys that were not checked are counted, not shown as wrong', () => {
+  /** Returns a read that begins at the time `id`, and ends before the next one begins. */
   const read = (id: number, key: string, value: string | null): HistoryOperation =>
     ({
       id,
@@ -71,13 +81,16 @@ test('keys that were not checked are counted, not shown as wrong', () => {
       call: id,
       return: id + 0.5,
     }) as never
-  // The read of the long key is wrong. The checker stops there, before it reaches the longer history of `b`.
+  // Each key is one part of the history. The read of the long key is wrong, so the checker stops there,
+  // before it reaches the longer part of `b`.
   const readsOfB = Array.from({ length: 9 }, (_, i) => read(i + 2, 'b', null))
   const verdict = checkLinearizability([read(1, LONG_KEY, 'never written'), ...readsOfB], {
     model: 'key-value',
   })
 
-  const text = formatVerdictLines('file', verdict, null, 0).join('\n')
+  const nilReads = null
+  const seconds = 0
+  const text = formatVerdictLines('file', verdict, nilReads, seconds).join('\n')
   expect(text).toContain('1 other part: not checked, because another part is not linearizable')
   expect(text).not.toContain('key "b"')
   expect(text.length, 'the long key is cut').toBeLessThan(1_000)

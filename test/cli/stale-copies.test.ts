@@ -1,14 +1,19 @@
-/** Tests which slots a stale backup copies, and from which servers. */
+/**
+ * A stale backup is for a cluster that has lost so many servers that no member can confirm its data. These
+ * tests check from which servers it copies, and which slots.
+ */
 import { expect, test } from 'vitest'
 import { assignSlots, listStaleSources } from '../../cli/backup/stale-copies.ts'
 import type { ChainConfig, SlotMove } from '../../protocol/chain-config.ts'
 import { asChainId, asEpoch, type ChainId } from '../../protocol/ids.ts'
-import type { SlotRange } from '../../protocol/slots.ts'
+import { SLOT_COUNT, type SlotRange } from '../../protocol/slots.ts'
 import { replicaFields, statusOfServer } from '../support/statuses.ts'
 
 const [C0, C1] = [asChainId('c0'), asChainId('c1')]
+const LAST_SLOT = SLOT_COUNT - 1
 
 test('only complete copies are listed: the newest first, and in a tie the healthy before the damaged', () => {
+  /** Returns the status of a server with one replica, which belongs to c0. */
   const server = (name: string, replica: object, more = {}) =>
     statusOfServer(name, { replicas: [replicaFields({ holdsData: true, ...replica })], ...more })
   const damage = {
@@ -18,53 +23,55 @@ test('only complete copies are listed: the newest first, and in a tie the health
     lastRepair: null,
     aside: [],
   }
+  // A copy is newer if its epoch is higher. Within one epoch, the seq of its `last` entry decides.
   const statuses = [
-    server('former', { heldEpoch: 3, last: 90 }),
-    server('joiner', { holdsData: false, heldEpoch: 0, last: 99 }),
-    server('tail', { heldEpoch: 4, last: 70 }),
+    server('older-epoch', { heldEpoch: 3, last: 90 }),
+    server('incomplete', { holdsData: false, heldEpoch: 0, last: 99 }),
+    server('fewer-entries', { heldEpoch: 4, last: 70 }),
     server('damaged', { heldEpoch: 4, last: 80 }, { damage }),
-    server('head', { heldEpoch: 4, last: 80 }),
+    server('healthy', { heldEpoch: 4, last: 80 }),
   ]
   expect(listStaleSources(statuses, C0).map(({ name }) => name)).toEqual([
-    'head',
+    'healthy',
     'damaged',
-    'tail',
-    'former',
+    'fewer-entries',
+    'older-epoch',
   ])
   expect(listStaleSources(statuses, C1)).toEqual([])
 })
 
-// Slots 100 to 199 move from c0 to c1. Each chain's copy may be from before or after the end of the move.
+// Slots 100 to 199 move from c0 to c1. Each chain's copy may be from during the move or after it.
 const moving: SlotMove = { number: 1, from: C0, to: C1, slots: [[100, 199]] }
 const chainWith = (chain: ChainId, slots: SlotRange, more: Partial<ChainConfig>) => ({
   chain,
   config: { chain, epoch: asEpoch(1), members: [], joining: null, slots: [slots], ...more },
 })
-const source = chainWith(C0, [0, 199], { moving })
-const target = chainWith(C1, [200, 16_383], { moving })
-const sourceAfter = chainWith(C0, [0, 99], { moved: { number: 1, with: C1 } })
-const targetAfter = chainWith(C1, [100, 16_383], { moved: { number: 1, with: C0 } })
-const bystander = { chain: 'c2', config: null }
+const c0DuringMove = chainWith(C0, [0, 199], { moving })
+const c1DuringMove = chainWith(C1, [200, LAST_SLOT], { moving })
+const c0AfterMove = chainWith(C0, [0, 99], { moved: { number: 1, with: C1 } })
+const c1AfterMove = chainWith(C1, [100, LAST_SLOT], { moved: { number: 1, with: C0 } })
+/** A chain whose configuration is lost. */
+const unknownChain = (chain: string) => ({ chain, config: null })
 
 test.each([
-  { when: 'the move has not ended', chains: [source, target], firstOfTarget: 200 },
+  { when: 'the move has not ended', chains: [c0DuringMove, c1DuringMove], firstSlotOfC1: 200 },
   {
-    when: 'only the source knows that the move has ended',
-    chains: [sourceAfter, target, bystander],
-    firstOfTarget: 100,
+    when: 'only c0 knows that the move has ended, and nothing is known of a third chain',
+    chains: [c0AfterMove, c1DuringMove, unknownChain('c2')],
+    firstSlotOfC1: 100,
   },
   {
-    when: 'only the target knows that the move has ended',
-    chains: [source, targetAfter],
-    firstOfTarget: 100,
+    when: 'only c1 knows that the move has ended',
+    chains: [c0DuringMove, c1AfterMove],
+    firstSlotOfC1: 100,
   },
   {
-    when: 'nothing is known of the target',
-    chains: [sourceAfter, { chain: C1, config: null }],
-    firstOfTarget: 100,
+    when: 'c0 knows that the move has ended, and nothing is known of c1',
+    chains: [c0AfterMove, unknownChain(C1)],
+    firstSlotOfC1: 100,
   },
-])('each slot has one owner if $when', ({ chains, firstOfTarget }) => {
+])('each slot has one owner if $when', ({ chains, firstSlotOfC1 }) => {
   const assigned = assignSlots(chains)
-  expect(assigned.get(C0)).toEqual([[0, firstOfTarget - 1]])
-  expect(assigned.get(C1)).toEqual([[firstOfTarget, 16_383]])
+  expect(assigned.get(C0)).toEqual([[0, firstSlotOfC1 - 1]])
+  expect(assigned.get(C1)).toEqual([[firstSlotOfC1, LAST_SLOT]])
 })

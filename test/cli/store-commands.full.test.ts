@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { constants, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text as readText } from 'node:stream/consumers'
 import { afterAll, beforeAll, expect, test } from 'vitest'
@@ -13,7 +13,8 @@ import { catenary, eachOf, MAIN } from './run-catenary.ts'
 
 useCountedTime()
 
-const NAMES = ['n1', 'n2']
+const SERVER_NAMES = ['n1', 'n2']
+/** What `afterAll` runs, in this order. */
 const closers: (() => unknown)[] = []
 let servers = ''
 let client: Client
@@ -21,9 +22,9 @@ let directory = ''
 
 /** Starts fake servers, because only the commands are under test. Each test uses its own keys. */
 beforeAll(async () => {
-  const cluster = new FakeCluster(fakeMap([fakeChain({ chain: 'c0', servers: NAMES })]))
+  const cluster = new FakeCluster(fakeMap([fakeChain({ chain: 'c0', servers: SERVER_NAMES })]))
   const addresses: Record<string, { host: string; port: number; zone: string }> = {}
-  for (const self of NAMES) {
+  for (const self of SERVER_NAMES) {
     const server = await cluster.listen(self, (events) =>
       openTcpServerTransport({ self, cluster: 'catenary', host: '127.0.0.1', port: 0, events }),
     )
@@ -31,7 +32,7 @@ beforeAll(async () => {
     addresses[self] = { host: '127.0.0.1', port: server.address.port, zone: 'z' }
   }
   cluster.map = { ...cluster.map, addresses }
-  servers = NAMES.map((name) => `127.0.0.1:${addresses[name]?.port}`).join(',')
+  servers = SERVER_NAMES.map((name) => `127.0.0.1:${addresses[name]?.port}`).join(',')
   client = await connect({ servers: servers.split(',') })
   closers.unshift(() => client.close())
   directory = mkdtempSync(join(tmpdir(), 'catenary-cli-'))
@@ -51,7 +52,7 @@ const parseJsonLines = (text: string) =>
     .filter((line) => line !== '')
     .map((line) => JSON.parse(line))
 
-test('put stores a key, get prints it, and delete removes it', async () => {
+test('put stores a key, get prints it, and del removes several keys', async () => {
   expect(await run(['put', 'greeting', 'hello'])).toMatchObject({
     status: 0,
     stdout: expect.stringMatching(/^stored, version \d+\n$/),
@@ -92,10 +93,11 @@ test('arguments that look like numbers, options or JSON are stored as text', asy
 })
 
 test('a binary value can come from standard input', async () => {
-  const value = Buffer.from([0x61, 0x00, 0xff, 0x5c, 0x0a])
+  const value = Buffer.from([0x61, 0x00, 0xff, 0x5c, 0x0a]) // a, NUL, 0xff, backslash, newline
   await run(['put', 'bytes', '-'], value)
   const [text, asJson] = await Promise.all([run(['get', 'bytes']), run(['get', 'bytes', '--json'])])
-  expect(text.stdout).toBe('a\\x00\\xff\\\\\\n\n')
+  const escaped = String.raw`a\x00\xff\\\n`
+  expect(text.stdout).toBe(`${escaped}\n`)
   expect(parseJsonLines(asJson.stdout)).toMatchObject([
     { key: 'bytes', valueBase64: value.toString('base64') },
   ])
@@ -103,11 +105,11 @@ test('a binary value can come from standard input', async () => {
 
 test('a failed condition gives status 1, and shows the current state of the key', async () => {
   await client.put('lock', 'me')
-  const [absent, cas] = await Promise.all([
+  const [ifAbsent, cas] = await Promise.all([
     run(['put', 'lock', 'you', '--if-absent']),
-    run(['cas', 'lock', 'you', 'them', '--json']),
+    run(['cas', 'lock', 'you', 'them', '--json']), // expects "you", and would store "them"
   ])
-  expect(absent).toMatchObject({ status: 1, stderr: expect.stringContaining('value "me"') })
+  expect(ifAbsent).toMatchObject({ status: 1, stderr: expect.stringContaining('value "me"') })
   expect(cas.status).toBe(1)
   expect(parseJsonLines(cas.stdout)).toMatchObject([
     { applied: false, current: { key: 'lock', value: 'me' } },
@@ -168,17 +170,23 @@ test('scan prints the keys of a prefix in order, up to its limit', async () => {
   expect((await run(['scan', 'scan:', '--limit', '2'])).stdout).toBe('scan:a\ta\nscan:b\tb\n')
 })
 
-test('scan takes one prefix, and says why a pattern of Redis finds nothing', async () => {
+test('scan takes its prefix also as --prefix, but not in both ways at once', async () => {
   await client.put('sc:1', 'v')
   expect(await run(['scan', '--prefix', 'sc:'])).toEqual({ status: 0, stdout: 'sc:1\tv\n', stderr: '' })
-  expect((await run(['scan', 'sc:*'])).stderr).toContain('a prefix, and not a pattern')
   expect(await run(['scan', 'sc:', '--prefix', 'other:'])).toMatchObject({ status: 2, stdout: '' })
 })
 
-/** Runs a line of bash in a new folder. A file may grow only to `kibMax` KiB, which imitates a full disk. */
-async function runOnSmallDisk(line: string, kibMax = 1) {
+test('scan says why a pattern of Redis finds nothing', async () => {
+  expect((await run(['scan', 'sc:*'])).stderr).toContain('a prefix, and not a pattern')
+})
+
+/**
+ * Runs a line of bash in a new folder, and also returns the files that are left there. A file may grow only
+ * to `fileKibMax` KiB, which imitates a full disk.
+ */
+async function runInBash(line: string, { fileKibMax = 1 } = {}) {
   const folder = mkdtempSync(join(directory, 'small-'))
-  const script = `set -o pipefail; ulimit -f ${kibMax}; catenary() { "$NODE" "$MAIN" "$@"; }; ${line}`
+  const script = `set -o pipefail; ulimit -f ${fileKibMax}; catenary() { "$NODE" "$MAIN" "$@"; }; ${line}`
   const env = { PATH: process.env['PATH'], NODE: process.execPath, MAIN, CATENARY_SERVERS: servers }
   const child = spawn('bash', ['-c', script], { cwd: folder, env, stdio: ['ignore', 'pipe', 'pipe'] })
   const [stdout, stderr, [status]] = await Promise.all([
@@ -192,6 +200,7 @@ async function runOnSmallDisk(line: string, kibMax = 1) {
 test('output that cannot be written ends a command with a message and a failing status', async () => {
   await client.put('full:short', 'x'.repeat(2000))
   await client.put('full:very-long', 'x'.repeat(500_000))
+  // Every write to /dev/full fails. The file `cut` takes only the first KiB of the 2,000 bytes.
   const lines = [
     'catenary export --prefix full: > /dev/full',
     'catenary export /dev/full --prefix full:',
@@ -200,7 +209,7 @@ test('output that cannot be written ends a command with a message and a failing 
     'catenary get --help > /dev/full',
   ]
   await eachOf(lines, async (line) => {
-    const ended = await runOnSmallDisk(line)
+    const ended = await runInBash(line)
     expect(ended.status, line).toBe(1)
     expect(ended.stderr, line).toMatch(/^catenary: .*cannot be written to .*\(E[A-Z]+\)\n(.*incomplete\n)?$/)
   })
@@ -208,22 +217,23 @@ test('output that cannot be written ends a command with a message and a failing 
 
 test('a closed pipe ends a command without a message, and with the status of SIGPIPE', async () => {
   await client.put('pipe:1', 'x'.repeat(500_000)) // more than a pipe holds
-  expect(await runOnSmallDisk('catenary export --prefix pipe: | true')).toMatchObject({
-    status: 141,
+  expect(await runInBash('catenary export --prefix pipe: | true')).toMatchObject({
+    status: 128 + constants.signals.SIGPIPE,
     stderr: '',
   })
 })
 
 test('on a full disk, a command leaves no partial file, and keeps the file that it was to replace', async () => {
-  await client.put('part:1', 'x'.repeat(2000))
-  expect(await runOnSmallDisk('catenary export new --prefix part:')).toMatchObject({ status: 1, files: [] })
-  expect(await runOnSmallDisk('catenary secret new', 0)).toMatchObject({ status: 1, files: [] })
+  await client.put('part:1', 'x'.repeat(2000)) // more than a file may hold
+  expect(await runInBash('catenary export new --prefix part:')).toMatchObject({ status: 1, files: [] })
+  expect(await runInBash('catenary secret new', { fileKibMax: 0 })).toMatchObject({ status: 1, files: [] })
   expect(
-    await runOnSmallDisk('echo before > old; catenary export old --overwrite --prefix part: || cat old'),
+    await runInBash('echo before > old; catenary export old --overwrite --prefix part: || cat old'),
   ).toMatchObject({ stdout: 'before\n', files: ['old'] })
 })
 
 test('import refuses the output of an export that has failed', async () => {
+  // No server listens at this address.
   const failed = await catenary(['export', '--servers', '127.0.0.1:1', '--timeout', '50ms'])
   expect(await run(['import', '-'], failed.stdout)).toMatchObject({
     status: 1,
@@ -232,16 +242,22 @@ test('import refuses the output of an export that has failed', async () => {
 })
 
 test('import stops at a bad line, and names the input, the line, the reason and where to resume', async () => {
-  const text = '{"key":"bad:1","value":"a"}\n\n{"key":"bad:2"}\n{"key":"bad:3","value":"c"}\n'
+  const lines = [
+    '{"key":"before","value":"a"}',
+    '', // an empty line counts, too
+    '{"key":"bad"}', // line 3 has no value
+    '{"key":"after","value":"c"}',
+  ]
+  const text = `${lines.join('\n')}\n`
   const stopped = await run(['import', '-'], text)
   expect(stopped.status).toBe(1)
   expect(stopped.stderr).toContain('standard input:3: has neither "value" nor "valueBase64"')
   expect(stopped.stderr).toContain('continue with --from-line 3')
-  expect((await client.getMany(['bad:1', 'bad:3'])).map((value) => value?.text())).toEqual(['a', undefined])
+  expect((await client.getMany(['before', 'after'])).map((value) => value?.text())).toEqual(['a', undefined])
 
   const skipped = await run(['import', '-', '--skip-bad', '--from-line', '3'], text)
   expect(skipped).toMatchObject({ status: 0, stderr: expect.stringContaining('invalid lines skipped: 1') })
-  expect((await client.get('bad:3'))?.text()).toBe('c')
+  expect((await client.get('after'))?.text()).toBe('c')
 })
 
 test('import of a missing file fails, and does not create it', async () => {
@@ -251,29 +267,34 @@ test('import of a missing file fails, and does not create it', async () => {
 })
 
 test('status also shows servers that report no chains', async () => {
+  // The status of a fake server lists no replica.
   const [text, asJson] = await Promise.all([run(['status']), run(['status', '--json'])])
   expect(text.status).toBe(0)
   expect(text.stdout).toMatch(/n1 .*in no chain/)
   const [status] = parseJsonLines(asJson.stdout)
-  expect(status.servers.map((server: { server: string }) => server.server)).toEqual(NAMES)
+  expect(status.servers.map((server: { server: string }) => server.server)).toEqual(SERVER_NAMES)
 })
 
 test('watch shows existing keys, later changes, and the position from which to resume', async () => {
   await client.put('feed:a', 'one')
-  const first = await run(['watch', 'feed:', '--snapshot', '--limit', '1', '--json'])
-  expect(parseJsonLines(first.stdout)).toEqual([
+  const snapshot = await run(['watch', 'feed:', '--snapshot', '--limit', '1', '--json'])
+  expect(parseJsonLines(snapshot.stdout)).toEqual([
     { chain: 'c0', seq: expect.any(Number), key: 'feed:a', value: 'one', snapshot: true },
   ])
 
-  const { seq } = parseJsonLines(first.stdout)[0] as { seq: number }
+  // `--from-seq` includes the seq that it names, so the put is shown again.
+  const { seq: putSeq } = parseJsonLines(snapshot.stdout)[0] as { seq: number }
   await client.delete('feed:a')
-  const rest = await run(['watch', 'feed:', '--from-seq', `c0=${seq}`, '--limit', '2'])
-  expect(rest.stdout).toBe(`c0\t${seq}\tput\tfeed:a\tone\nc0\t${seq + 1}\tdelete\tfeed:a\n`)
-  // The second field of the position names the epoch and the seq of an entry that the watch has seen.
-  expect(rest.stderr).toMatch(new RegExp(`^to continue from here: --from-seq c0=${seq + 1},c0_\\w+=\\d+\n$`))
+  const deleteSeq = putSeq + 1
+  const changes = await run(['watch', 'feed:', '--from-seq', `c0=${putSeq}`, '--limit', '2'])
+  expect(changes.stdout).toBe(`c0\t${putSeq}\tput\tfeed:a\tone\nc0\t${deleteSeq}\tdelete\tfeed:a\n`)
+  // The position is `c0=SEQ,c0_EPOCH=SEQ`. Its second field names an entry that the watch has seen.
+  expect(changes.stderr).toMatch(
+    new RegExp(`^to continue from here: --from-seq c0=${deleteSeq},c0_\\w+=\\d+\n$`),
+  )
 
-  const printed = rest.stderr.trim().split(' ').at(-1) ?? ''
-  expect(await run(['watch', 'feed:', '--from-seq', printed, '--limit', '1'])).toMatchObject({ status: 0 })
+  const position = changes.stderr.trim().split(' ').at(-1) ?? ''
+  expect(await run(['watch', 'feed:', '--from-seq', position, '--limit', '1'])).toMatchObject({ status: 0 })
 })
 
 test('watch refuses a malformed position', async () => {

@@ -1,3 +1,4 @@
+/** Tests how `catenary top` merges the activity reports of the servers, and how it prints the result. */
 import { describe, expect, test } from 'vitest'
 import type { ProcessAnswer } from '../../cli/top/fetch-reports.ts'
 import { formatActivity } from '../../cli/top/format-activity.ts'
@@ -35,6 +36,7 @@ const reading = (client: ClientIdentity, key: string, { dirtyReadsPerSecond = 0 
 })
 
 test('the rates of a client and of a key are added up over all servers', () => {
+  // Connections that differ only in their port count as one client.
   const otherConnection = { ...CLIENT, address: '192.168.100.200:40000' }
   const { clients, keys } = mergeReports([
     answer('n1', reading(CLIENT, 'k', { dirtyReadsPerSecond: 50 })),
@@ -48,10 +50,12 @@ test('the rates of a client and of a key are added up over all servers', () => {
 })
 
 test('hostile keys and names are escaped and shortened, and the address stays whole', () => {
+  // These characters would clear the screen, break the line, and begin a control sequence.
   const hostile = '\x1b[2J\n\x9b'.repeat(80)
   const text = formatActivity(mergeReports([answer('n1', reading({ ...CLIENT, name: hostile }, hostile))]))
   // Each line has at most 100 characters, all of them printable ASCII.
   for (const line of text.split('\n')) expect(line).toMatch(/^[ -~]{0,100}$/)
+  // The key's row begins with the escaped key, and names its client.
   expect(text).toMatch(/^\\x1b.*192\.168\.100\.200:54321/m)
 })
 
@@ -59,7 +63,7 @@ test('hostile keys and names are escaped and shortened, and the address stays wh
 describe('holders', () => {
   const punctual = {
     client: CLIENT,
-    prefixes: [''],
+    prefixes: [''], // all keys
     hasCache: true,
     waitedMs: 900,
     longestWaitMs: 5,
@@ -67,11 +71,13 @@ describe('holders', () => {
     pausedForMs: 0,
   }
   const late = { ...punctual, id: 'late', hasCache: false, waitedMs: 400, longestWaitMs: 250, lateCount: 3 }
-  const others = (head: string) => Array.from({ length: 99 }, (_, i) => ({ ...punctual, id: `${head} ${i}` }))
+  const punctualAt = (head: string) =>
+    Array.from({ length: 99 }, (_, i) => ({ ...punctual, id: `${head} ${i}` }))
+  /** Each of two heads reports 99 punctual holders of its own, and the same late one, which n2 has paused. */
   const merge = () =>
     mergeReports([
-      answer('n1', { holders: [...others('n1'), { ...late, prefixes: ['\x1b/'] }] }),
-      answer('n2', { holders: [...others('n2'), { ...late, prefixes: ['flags/'], pausedForMs: 4500 }] }),
+      answer('n1', { holders: [...punctualAt('n1'), { ...late, prefixes: ['\x1b/'] }] }),
+      answer('n2', { holders: [...punctualAt('n2'), { ...late, prefixes: ['flags/'], pausedForMs: 4500 }] }),
     ])
 
   test('are added up over all heads, and the paused one comes first', () => {
@@ -84,17 +90,19 @@ describe('holders', () => {
     })
   })
 
-  test('are cut to 100, although the heads report 199', () => {
+  test('are cut to 100, although the heads report 199 different ones', () => {
     expect(merge().holders).toHaveLength(100)
   })
 
   test('are printed with their prefixes, waits and client', () => {
     const lines = formatActivity(merge()).split('\n')
     const lateRow = lines.findIndex((line) => line.startsWith('flags/ \\x1b/'))
+    // The waits and the counts of both heads are added up. The pause of 4,500 ms is rounded up.
     const cells = { waited: '800 ms', longestWait: '250 ms', lateCount: '6', pausedFor: '5 s' }
     expect(lines[lateRow]).toMatch(new RegExp(Object.values(cells).join(' +')))
     expect(lines[lateRow]).toMatch(/native +192.168.100.200:54321 +app +shop$/)
-    expect(lines[lateRow + 1]).toContain('(all keys) (cache)')
+    const firstPunctualRow = lateRow + 1
+    expect(lines[firstPunctualRow]).toContain('(all keys) (cache)')
   })
 })
 
@@ -116,5 +124,5 @@ test('a small screen counts all clients with an old password, and shows those th
   const text = formatActivity(mergeReports([answer('n1', { oldPasswordClients })]), screen)
   expect(text).toContain('Clients with an old password: 500. Open connections: 1000.')
   expect(text).toMatch(/shop-\d+/)
-  expect(text.split('\n').length).toBeLessThan(screen.rows)
+  expect(text.split('\n').length).toBeLessThan(screen.rows) // the cursor needs the last row
 })

@@ -22,6 +22,7 @@ async function completions(...words: string[]): Promise<string[]> {
 }
 
 interface ExportedCommand {
+  /** What the user types, such as `['znode', 'ls']`. */
   readonly words: readonly string[]
   readonly module: CommandModule
 }
@@ -38,6 +39,7 @@ async function commandModules(): Promise<ExportedCommand[]> {
       const modules = exported.filter(
         (one): one is CommandModule => typeof one === 'object' && one !== null && 'handler' in one,
       )
+      // A folder holds the subcommands of the command that it is named after.
       const group = file.includes('/') ? [file.slice(0, file.indexOf('/'))] : []
       return modules.map((module) => ({ words: [...group, nameOf(module)], module }))
     }),
@@ -67,8 +69,9 @@ test('every command has a help page with an example', async () => {
 
 test('the shell completes every command and the subcommands of znode', async () => {
   const names = (await commandModules()).map(({ words }) => words.join(' '))
-  const top = names.filter((name) => !name.includes(' '))
-  expect((await completions()).filter((name) => name !== 'completion').sort()).toEqual(top.sort())
+  const topLevel = names.filter((name) => !name.includes(' '))
+  // The command `completion` comes from yargs, and has no file below cli/commands.
+  expect((await completions()).filter((name) => name !== 'completion').sort()).toEqual(topLevel.sort())
   expect((await completions('znode')).sort()).toEqual(
     names.flatMap((name) => (name.startsWith('znode ') ? [name.slice('znode '.length)] : [])).sort(),
   )
@@ -81,8 +84,8 @@ test('`catenary` alone and with --help names every command, within 40 lines of 8
   const lines = alone.stdout.split('\n')
   // An indented line of the help begins with the names of commands, separated by commas.
   const listed = lines.flatMap((line) => /^ {2}([\w-]+(?:, [\w-]+)*)/.exec(line)?.[1]?.split(', ') ?? [])
-  const top = (await commandModules()).flatMap(({ words }) => (words.length === 1 ? words : []))
-  expect(listed.sort()).toEqual(top.sort())
+  const topLevel = (await commandModules()).flatMap(({ words }) => (words.length === 1 ? words : []))
+  expect(listed.sort()).toEqual(topLevel.sort())
   expect(lines.length).toBeLessThanOrEqual(40)
   expect(lines.filter((line) => line.length > 80)).toEqual([])
 })
@@ -98,6 +101,7 @@ test('`catenary help COMMAND` shows the help of that command', async () => {
 test('help shows the options of the command first, and those for TLS and NATS on request', async () => {
   // `set` is an alias of `put`.
   const { stdout: short } = await catenary(['set', '--help'])
+  // The order is: the usage, the command's own options, those for connecting, and a hint at --help-all.
   expect(short).toMatch(/^catenary put .*\nOptions:\n +--if-absent.*\nConnecting:\n.*--help-all .*TLS/s)
   expect(short).not.toMatch(/--nats-|--tls-/)
   const { stdout: all } = await catenary(['put', '--help-all'])
@@ -110,12 +114,16 @@ test('the shell also completes the options that the short help hides', async () 
 })
 
 test.each([
-  ['server', /--fast-path|--group-commit-ms/],
-  ['coordinator', /--replication|--tick-time/],
-  ['compare', /--warm-up|--nats-user/],
+  ['server', ['--fast-path', '--group-commit-ms']],
+  ['coordinator', ['--replication', '--tick-time']],
+  ['compare', ['--warm-up', '--nats-user']],
 ])('only --help-all of %s shows the options for tuning and experiments', async (command, options) => {
-  expect((await catenary([command, '--help'])).stdout).not.toMatch(options)
-  expect((await catenary([command, '--help-all'])).stdout).toMatch(options)
+  const { stdout: short } = await catenary([command, '--help'])
+  const { stdout: all } = await catenary([command, '--help-all'])
+  for (const option of options) {
+    expect(short).not.toContain(option)
+    expect(all).toContain(option)
+  }
 })
 
 test.each<[args: string[], expectedError: RegExp]>([
@@ -148,9 +156,10 @@ test.each<[args: string[], expectedError: RegExp]>([
   [['znode', 'acl', '/a', '--version', '1'], /--version needs a new access list/],
 ])('%j is a usage error', async (args, expectedError) => {
   const commands = await commandModules()
-  const top = commands.filter(({ words }) => words.length === 1).map(({ module }) => module)
+  const topLevel = commands.filter(({ words }) => words.length === 1).map(({ module }) => module)
+  // Parse in this process, which is faster than starting the program for each row.
   const outcome = await yargs(args)
-    .command(top)
+    .command(topLevel)
     .exitProcess(false)
     .fail(false)
     .parseAsync()
@@ -210,12 +219,14 @@ test('environment variables set options, and those of other commands are ignored
   const env = {
     CATENARY_SERVERS: UNREACHABLE_ADDRESS,
     CATENARY_TIMEOUT: '200ms',
-    CATENARY_HTTP_PORT: '1',
-    CATENARY_TEST_REPORT: 'r',
+    CATENARY_HTTP_PORT: '1', // an option of another command
+    CATENARY_TEST_REPORT: 'r', // an option of no command
   }
+  // The command gets as far as connecting to the address from the environment.
   const { status, stderr } = await catenary(['get', 'k'], { env })
   expect(status).toBe(1)
   expect(stderr).toContain(`none of the servers ${UNREACHABLE_ADDRESS}`)
+  // As a flag, the option of another command is a usage error.
   const asFlag = await catenary(['get', 'k', '--http-port', '1'], { env })
   expect(asFlag).toMatchObject({ status: 2, stderr: expect.stringMatching(/Unknown argument.*http-port/) })
 })

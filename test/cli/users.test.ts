@@ -14,26 +14,31 @@ import { type CoordinatorClient, coordinator } from '../../client/coordinator/cl
 import { grantToText } from '../../protocol/access.ts'
 import { PBKDF2_ITERATIONS_MIN } from '../../protocol/scram.ts'
 import { newPasswordRecord } from '../../runtime/security/passwords.ts'
-import type { UserZnode } from '../../runtime/security/user-znode.ts'
+import { GRANTS_PER_USER_MAX, type UserZnode } from '../../runtime/security/user-znode.ts'
 import { TinyCoordinator } from '../coordinator/manager-process/tiny-coordinator.ts'
 
-const server = new TinyCoordinator()
+const INITIAL_GRANT = 'write:a/'
+
+const tinyCoordinator = new TinyCoordinator()
 let client: CoordinatorClient
-let znode: UserZnode
+/** The content with which each user is added. */
+let newUser: UserZnode
 
 beforeAll(async () => {
-  await server.start()
-  client = coordinator({ servers: server.address })
-  znode = { grants: parseGrants(['write:a/']), record: await newPasswordRecord('x', PBKDF2_ITERATIONS_MIN) }
+  await tinyCoordinator.start()
+  client = coordinator({ servers: tinyCoordinator.address })
+  const record = await newPasswordRecord('x', PBKDF2_ITERATIONS_MIN)
+  newUser = { grants: parseGrants([INITIAL_GRANT]), record }
 })
 
 afterAll(async () => {
   await client.close()
-  await server.stop()
+  await tinyCoordinator.stop()
 })
 
 const texts = (grants: UserZnode['grants']) => grants.map(grantToText)
 
+// A grant is a right, a colon, and a prefix of keys. The empty prefix covers all keys.
 describe('grants on the command line', () => {
   const existing = parseGrants(['read:', 'write:usérs/'])
 
@@ -67,8 +72,8 @@ const changeGrants = (name: string, change: (grants: UserZnode['grants']) => Use
 
 test('a user can be added once, and removed once', async () => {
   expect(await listUsers(client)).toEqual([])
-  await addUser(client, 'ann', znode)
-  await expect(addUser(client, 'ann', znode)).rejects.toThrow(/exists already.*passwd/)
+  await addUser(client, 'ann', newUser)
+  await expect(addUser(client, 'ann', newUser)).rejects.toThrow(/exists already.*passwd/)
 
   await removeUser(client, 'ann')
   await expect(removeUser(client, 'ann')).rejects.toThrow(/no user ann/)
@@ -76,7 +81,7 @@ test('a user can be added once, and removed once', async () => {
 
 describe('a change of a user', () => {
   beforeEach(async () => {
-    await addUser(client, 'ann', znode)
+    await addUser(client, 'ann', newUser)
   })
   afterEach(async () => {
     await removeUser(client, 'ann')
@@ -86,12 +91,12 @@ describe('a change of a user', () => {
     const grant = (text: string) => changeGrants('ann', (grants) => withGrants(grants, parseGrants([text])))
     await Promise.all(['read:c/', 'read:d/', 'read:e/'].map(grant))
     const [ann] = await listUsers(client)
-    expect(texts(ann?.znode?.grants ?? []).sort()).toEqual(['read:c/', 'read:d/', 'read:e/', 'write:a/'])
+    expect(texts(ann?.znode?.grants ?? []).sort()).toEqual(['read:c/', 'read:d/', 'read:e/', INITIAL_GRANT])
   })
 
   test('is refused if it has too many grants', async () => {
-    const tooMany = parseGrants(Array.from({ length: 65 }, (_, i) => `read:${i}`))
-    await expect(changeGrants('ann', () => tooMany)).rejects.toThrow(/at most 64 grants/)
+    const tooMany = parseGrants(Array.from({ length: GRANTS_PER_USER_MAX + 1 }, (_, i) => `read:${i}`))
+    await expect(changeGrants('ann', () => tooMany)).rejects.toThrow(`at most ${GRANTS_PER_USER_MAX} grants`)
   })
 
   test('is refused if the user does not exist', async () => {

@@ -24,7 +24,8 @@ describe('ACLs and trees as text', () => {
     },
   )
 
-  // `isLastChildByLevel` says for each level below the root whether the path takes the last child there.
+  // `isLastChildByLevel` says for each level below the root whether the path takes the last child there. A
+  // line has three columns of indentation for each level, and two spaces between the name and the data.
   test.each([
     { shows: 'the whole path of its root', path: '/a', isLastChildByLevel: [], data: '', line: '/a' },
     {
@@ -82,7 +83,7 @@ describe('the znode commands against an ensemble', () => {
   test('tree and ls -R list all descendants', async () => {
     const [tree, shallow, list] = await Promise.all([
       run('tree', '/shell'),
-      run('tree', '/shell', '--depth', '1', '--width', '0'),
+      run('tree', '/shell', '--depth', '1', '--width', '0'), // a width of 0 hides the data
       run('ls', '/shell', '-R'),
     ])
     expect(tree.lines).toEqual(['/shell', '├─ a  first', '│  └─ here*  me', '└─ b'])
@@ -91,14 +92,15 @@ describe('the znode commands against an ensemble', () => {
   })
 
   test('acl shows and changes the permissions of a znode', async () => {
-    const ann = ['--auth', 'digest:ann:secret']
+    const asAnn = ['--auth', 'digest:ann:secret']
     expect((await run('acl', '/shell/b')).lines).toEqual(['world:anyone:cdrwa'])
-    const changed = await run('acl', '/shell/b', 'world:anyone:r,auth::cdrwa', ...ann)
+    // Everybody may read. `auth::` gives all five permissions to the user who is logged in.
+    const changed = await run('acl', '/shell/b', 'world:anyone:r,auth::cdrwa', ...asAnn)
     expect(changed.lines[0]).toMatch(/^world:anyone:r,digest:ann:.+:cdrwa$/)
-    const refused = await run('set', '/shell/b', 'x')
-    expect(refused.status).not.toBe(0)
-    expect(refused.stderr).toContain('--auth logs in')
-    expect((await run('set', '/shell/b', 'x', ...ann)).status).toBe(0)
+    const withoutLogin = await run('set', '/shell/b', 'x')
+    expect(withoutLogin.status).not.toBe(0)
+    expect(withoutLogin.stderr).toContain('--auth logs in')
+    expect((await run('set', '/shell/b', 'x', ...asAnn)).status).toBe(0)
   })
 
   test('watch --recursive reports every change below a znode, in order', async () => {

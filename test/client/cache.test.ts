@@ -13,18 +13,19 @@ import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
 let solo: SoloServer
 let caching: Client
-let other: Client
+/** A client without a cache. */
+let plain: Client
 
 beforeAll(async () => {
   solo = await startSoloServer({ native: { cluster: 'catenary', onProtocolError: () => {} } })
   const servers = [`127.0.0.1:${solo.server.address?.port}`]
   caching = await connect({ servers, cache: true })
-  other = await connect({ servers })
+  plain = await connect({ servers })
 })
 
 afterAll(async () => {
   await caching?.close()
-  await other?.close()
+  await plain?.close()
   await solo?.close()
   expect(solo.bugs).toEqual([])
 })
@@ -43,10 +44,11 @@ async function repeatUntilHit(read: () => Promise<unknown>): Promise<void> {
 }
 
 test('a client that caches sees every write that was acknowledged before its read', async () => {
-  await other.put('k', '0')
+  await plain.put('k', '0')
   for (let n = 1; n <= 50; n++) {
     expect((await caching.get('k'))?.text()).toBe(`${n - 1}`)
-    await (n % 2 === 0 ? other : caching).put('k', `${n}`)
+    // The two clients take turns in writing.
+    await (n % 2 === 0 ? plain : caching).put('k', `${n}`)
     expect((await caching.get('k'))?.text()).toBe(`${n}`)
   }
 })
@@ -71,35 +73,38 @@ test('a repeated read sends no request', async () => {
 })
 
 test('a caller that overwrites the bytes of an answer does not change the cache', async () => {
-  await other.put('bytes', 'abc')
+  await plain.put('bytes', 'abc')
   const readAndOverwrite = async () => {
     const found = await caching.get('bytes')
     expect(found?.text()).toBe('abc')
     found?.value.fill(0)
   }
-  await repeatUntilHit(readAndOverwrite)
-  await repeatUntilHit(readAndOverwrite)
+  await repeatUntilHit(readAndOverwrite) // overwrites the answers to a miss and to a hit
+  await repeatUntilHit(readAndOverwrite) // a later hit still finds "abc"
 })
 
 test('an absent key is cached, too', async () => {
   await repeatUntilHit(async () => expect(await caching.get('later')).toBeNull())
-  await other.put('later', 'here')
+  await plain.put('later', 'here')
   expect((await caching.get('later'))?.text()).toBe('here')
 })
 
 test.for([
   {
     name: 'getMany',
-    read: async () => (await caching.getMany(['{many}a', '{many}b']))[1]?.text(),
-    write: (text: string) => other.put('{many}b', text),
+    read: async () => {
+      const [, b] = await caching.getMany(['{many}a', '{many}b'])
+      return b?.text()
+    },
+    write: (text: string) => plain.put('{many}b', text),
   },
   {
     name: 'a field of a hash',
     read: async () => (await caching.hash('hash').get('f'))?.text(),
-    write: (text: string) => other.hash('hash').set('f', text),
+    write: (text: string) => plain.hash('hash').set('f', text),
   },
-])('$name is answered from memory, and sees each write', async ({ read, write }) => {
-  // The second value is too large to be stored in the root of its hash.
+])('$name is answered from the cache, and sees each write', async ({ read, write }) => {
+  // A small hash is packed into one row. The second value is too large for that, so it gets its own row.
   for (const text of ['small', 'large'.repeat(2000), 'small again']) {
     await write(text)
     await repeatUntilHit(async () => expect(await read()).toBe(text))
@@ -107,16 +112,16 @@ test.for([
 })
 
 test('a cached field does not hide that its key holds a hash', async () => {
-  await other.hash('typed').set('f', '1')
+  await plain.hash('typed').set('f', '1')
   await repeatUntilHit(() => caching.hash('typed').get('f'))
   await expect(caching.get('typed')).rejects.toMatchObject({ code: 'WRONG_TYPE' })
 })
 
 test('the statistics of a client without a cache name the option that turns it on', () => {
-  expect(other.cacheStats).toEqual({ hits: 0, misses: 0, refusal: expect.stringContaining('option cache') })
+  expect(plain.cacheStats).toEqual({ hits: 0, misses: 0, refusal: expect.stringContaining('option cache') })
 })
 
-test('a client that closes gives back its delegations (its rights to cache keys)', async () => {
+test('a client that closes returns its delegations (its rights to cache keys)', async () => {
   const closing = await connect({ servers: [`127.0.0.1:${solo.server.address?.port}`], cache: true })
   const [chain] = solo.server.view.chains
   const delegations = replicaIn(solo.server, chain?.chain ?? asChainId(''))?.delegations
@@ -126,7 +131,10 @@ test('a client that closes gives back its delegations (its rights to cache keys)
   await expect.poll(() => giveBack.mock.calls.map(([key]) => key)).toContain('brief')
 })
 
-/** Makes three of every four checks find the server's time slice over, even before its first request. */
+/**
+ * The server works in time slices, and checks between requests whether a slice is over. This makes three of
+ * every four checks say so, even before the first request of a slice. So requests queue up in the server.
+ */
 function simulateBusyMachine(): void {
   let checks = 0
   const queues: WorkQueue = Object.getPrototypeOf(solo.server.scheduler.queue())
@@ -142,11 +150,13 @@ test('Redis writes of cached keys are applied although their client has hung up'
   const keys = Array.from({ length: 20 }, (_, i) => `sent/${i}`)
   for (const key of keys) await caching.get(key)
 
+  // A Redis client sends all writes at once, and resets its connection at the first reply.
   const socket = dial(solo.listener.port, '127.0.0.1')
   socket.write(Buffer.concat(keys.map((key) => encodeRequest(['SET', key, '1']))))
   socket.once('data', () => socket.resetAndDestroy())
-  await expect.poll(async () => (await other.getMany(keys)).includes(null)).toBe(false)
-  await expect.poll(() => solo.listener.sessionCount).toBe(0)
+  const isAnyKeyMissing = async () => (await plain.getMany(keys)).includes(null)
+  await expect.poll(isAnyKeyMissing).toBe(false)
+  await expect.poll(() => solo.listener.connectionCount).toBe(0)
 })
 
 test('invalid cache limits are refused', async () => {

@@ -1,3 +1,7 @@
+/**
+ * Tests the client's API against fake servers. By default there is one chain of n1, n2 and n3, whose head is
+ * n1. Before its first write to a chain, a client opens a session there, which is a write of its own.
+ */
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import type { Client } from '../../client/client.ts'
 import { type ConnectOptions, connectOverTransport } from '../../client/connect.ts'
@@ -15,28 +19,30 @@ import { statusOfServer } from '../support/statuses.ts'
 
 useCountedTime()
 
-const CLIENT = 'client-1'
+const CLIENT_ID = 'client-1'
+const FAR_FUTURE = new Date('2100-01-01T00:00:00Z')
 const clients: Client[] = []
 
 afterEach(async () => {
   await Promise.all(clients.splice(0).map((client) => client.close()))
 })
 
-interface World {
+interface TestCluster {
   readonly network: MemoryNetwork
   readonly cluster: FakeCluster
   connect(options?: Partial<ConnectOptions>): Promise<Client>
 }
 
 /** Starts a cluster of fake servers in this process. */
-function world(map = fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2', 'n3'] })])): World {
+function startCluster(map = fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2', 'n3'] })])): TestCluster {
   const network = createMemoryNetwork()
   const cluster = new FakeCluster(map)
   for (const server of Object.keys(map.addresses))
     void cluster.listen(server, (events) => network.open(server, events))
   const connect = async (options: Partial<ConnectOptions> = {}) => {
+    // With the transport `nats`, servers are named by their ids. The memory network replaces the broker.
     const all = { servers: ['n1', 'n2'], transport: 'nats://test', timeoutMs: 5_000, ...options }
-    const client = await connectOverTransport(all, (events) => network.open(CLIENT, events))
+    const client = await connectOverTransport(all, (events) => network.open(CLIENT_ID, events))
     clients.push(client)
     return client
   }
@@ -62,29 +68,40 @@ async function rejection(promise: Promise<unknown>): Promise<StoreError> {
 
 const codeOf = async (promise: Promise<unknown>): Promise<ErrorCode> => (await rejection(promise)).code
 
+/** Returns the writes of one type that have arrived at n1. */
+const writesAtHead = (cluster: FakeCluster, type: WriteCommand['type']) =>
+  cluster.writesTo('n1').filter(({ command }) => command.type === type)
+
 describe('operations', () => {
-  test('get returns the text or bytes of a put, with its version and expiry', async () => {
-    const client = await world().connect()
+  test('get returns the value of a put, with its version and expiry', async () => {
+    const client = await startCluster().connect()
     expect(await client.get('k')).toBeNull()
-    const at = new Date(4_000_000_000_000)
-    const put = await client.put('k', 'grüß', { expiresAt: at })
+    const put = await client.put('k', 'grüß', { expiresAt: FAR_FUTURE })
     const got = await client.get('k')
-    expect(put.applied && put.version).toBe(got?.version)
+    expect(got?.version).toBe(put.applied ? put.version : expect.fail('the put was not applied'))
     expect(got?.text()).toBe('grüß')
-    expect(got?.expiresAt).toEqual(at)
+    expect(got?.expiresAt).toEqual(FAR_FUTURE)
     expect(got?.committed).toBe(true)
     expect(got?.value).toEqual(new Uint8Array(Buffer.from('grüß')))
+  })
 
+  test('a key and a value may be bytes', async () => {
+    const client = await startCluster().connect()
     await client.put(Uint8Array.of(0, 255), Uint8Array.of(7))
     expect((await client.get(Uint8Array.of(0, 255)))?.value).toEqual(Uint8Array.of(7))
-    expect((await client.get('k'))?.expiresAt).toEqual(at)
+  })
 
+  test('a put without an expiry removes the expiry of its own key only', async () => {
+    const client = await startCluster().connect()
+    await client.put('k', 'v', { expiresAt: FAR_FUTURE })
+    await client.put('other', 'v')
+    expect((await client.get('k'))?.expiresAt).toEqual(FAR_FUTURE)
     await client.put('k', '')
     expect((await client.get('k'))?.expiresAt).toBeNull()
   })
 
   test('the largest times that a caller may give can be sent, stored and read back', async () => {
-    const client = await world().connect()
+    const client = await startCluster().connect()
     await client.put('k', 'v', { expiresAt: MILLIS_MAX })
     const got = await client.get('k', { consistency: { maxAgeMs: MILLIS_MAX } })
     // A `Date` cannot hold such a time, so the client shows the latest one that it can hold.
@@ -94,7 +111,7 @@ describe('operations', () => {
   })
 
   test('a time to live does not depend on the clock of the client', async () => {
-    const { connect, cluster } = world()
+    const { connect, cluster } = startCluster()
     const client = await connect()
     const sent: WriteCommand[] = []
     cluster.intercept = (_, message) => {
@@ -107,6 +124,7 @@ describe('operations', () => {
     await client.expire('k', { inMs: 60_000 })
     await client.transaction({ write: [{ key: 'k', value: 'v', expiresInMs: 60_000 }] })
     clock.mockRestore()
+    // Each command carries a duration, and no time that the client has computed from its wrong clock.
     const span = { type: 'span', ms: 60_000 }
     expect(sent.filter(({ type }) => type !== 'open-session')).toMatchObject([
       { type: 'put', expiry: span },
@@ -117,34 +135,37 @@ describe('operations', () => {
   })
 
   test('a conditional write applies only if its condition holds, and else returns the current value', async () => {
-    const client = await world().connect()
+    const client = await startCluster().connect()
     const first = await client.put('k', 'a', { ifAbsent: true })
     expect(first.applied).toBe(true)
     const second = await client.put('k', 'b', { ifAbsent: true })
     expect(second.applied ? null : second.current?.text()).toBe('a')
-    expect((await client.put('k', 'b', { ifVersion: first.applied ? first.version : 0 })).applied).toBe(true)
-    expect((await client.delete('k', { ifVersion: 1 })).applied).toBe(false)
+    const firstVersion = first.applied ? first.version : 0
+    expect((await client.put('k', 'b', { ifVersion: firstVersion })).applied).toBe(true)
+    expect((await client.delete('k', { ifVersion: firstVersion })).applied).toBe(false)
   })
 
   test('compareAndSet applies only if the key has the expected value, and null stands for an absent key', async () => {
-    const client = await world().connect()
+    const client = await startCluster().connect()
     await client.put('k', 'b')
     expect((await client.compareAndSet('k', 'b', 'c')).applied).toBe(true)
     expect((await client.compareAndSet('k', 'b', null)).applied).toBe(false)
     expect((await client.compareAndSet('k', 'c', null)).applied).toBe(true)
+    // The key is now deleted.
     expect(await client.put('k', 'x', { ifPresent: true })).toEqual({ applied: false, current: null })
     expect((await client.compareAndSet('k', null, 'new')).applied).toBe(true)
   })
 
   test('append and prepend extend a value, and getAndSet returns the old one', async () => {
-    const client = await world().connect()
+    const client = await startCluster().connect()
     await client.append('k', 'b')
-    expect(await client.prepend('k', 'a')).toBeGreaterThan(0)
+    const version = await client.prepend('k', 'a')
+    expect((await client.get('k'))?.version).toBe(version)
     expect((await client.getAndSet('k', '5'))?.text()).toBe('ab')
   })
 
   test('increment and decrement return the new number', async () => {
-    const client = await world().connect()
+    const client = await startCluster().connect()
     await client.put('k', '5')
     expect(await client.increment('k')).toBe(6)
     expect(await client.increment('k', 10)).toBe(16)
@@ -152,16 +173,16 @@ describe('operations', () => {
   })
 
   test('expire sets an expiry, and returns false once the key is deleted', async () => {
-    const client = await world().connect()
+    const client = await startCluster().connect()
     await client.put('k', '13')
     expect(await client.expire('k', { inMs: 60_000 })).toBe(true)
     expect((await client.get('k'))?.expiresAt?.getTime()).toBeGreaterThan(Date.now())
-    expect((await client.getAndSet('k', null))?.text()).toBe('13')
+    expect((await client.getAndSet('k', null))?.text()).toBe('13') // null deletes the key
     expect(await client.expire('k', null)).toBe(false)
   })
 
   test('increment refuses a value that is not a number', async () => {
-    const client = await world().connect()
+    const client = await startCluster().connect()
     await client.put('k', 'text')
     expect(await rejection(client.increment('k'))).toMatchObject({
       code: 'NOT_A_NUMBER',
@@ -170,7 +191,8 @@ describe('operations', () => {
   })
 
   test('a transaction reads and writes several keys, and applies only if its conditions hold', async () => {
-    const client = await world(twoChains()).connect()
+    const client = await startCluster(twoChains()).connect()
+    // The tag `{a}` puts both keys on one chain. The transaction moves the value from one to the other.
     await client.put('{a}1', '100')
     const outcome = await client.transaction({
       compare: [{ key: '{a}1', ifValue: '100' }],
@@ -181,13 +203,14 @@ describe('operations', () => {
       ],
     })
     expect(outcome.applied).toBe(true)
+    // The reads show the values from before the writes.
     expect(outcome.reads.map((read) => read?.text() ?? null)).toEqual(['100', null])
     expect(await client.get('{a}1')).toBeNull()
     expect((await client.transaction({ compare: [{ key: '{a}1', ifPresent: true }] })).applied).toBe(false)
   })
 
   test('getMany reads from several chains, and keeps the order of its keys', async () => {
-    const { connect, cluster } = world(twoChains())
+    const { connect, cluster } = startCluster(twoChains())
     const client = await connect()
     const keys = Array.from({ length: 20 }, (_, i) => `key-${i}`)
     await Promise.all(keys.map((key) => client.put(key, key)))
@@ -198,66 +221,77 @@ describe('operations', () => {
     expect(await client.getMany([])).toEqual([])
   })
 
-  test('scan merges all chains in the order of keys, page by page', async () => {
-    const { connect, cluster } = world(twoChains())
+  /** Stores 25 keys with the prefix `s:`, and one without it, on two chains. */
+  async function startWithKeysToScan() {
+    const { connect, cluster } = startCluster(twoChains())
     const client = await connect()
     const keys = Array.from({ length: 25 }, (_, i) => `s:${String(i).padStart(2, '0')}`)
     await Promise.all([...keys, 'other'].map((key) => client.put(key, key)))
+    return { client, cluster, keys }
+  }
+
+  test('scan merges all chains in the order of keys, page by page', async () => {
+    const { client, keys } = await startWithKeysToScan()
     const seen: string[] = []
     for await (const item of client.scan({ prefix: 's:', pageSize: 3 })) {
       expect(item.text()).toBe(item.key)
+      expect(item.keyBytes).toEqual(new Uint8Array(Buffer.from(item.key)))
       seen.push(item.key)
     }
     expect(seen).toEqual(keys)
+  })
+
+  test('a scan that ends at its first item has read only one page from each of two chains', async () => {
+    const { client, cluster } = await startWithKeysToScan()
     const before = cluster.received.length
     for await (const item of client.scan({ pageSize: 2 })) {
-      expect(item.keyBytes).toEqual(new Uint8Array(Buffer.from(item.key)))
+      expect(item.key).toBe('other')
       break
     }
-    expect(cluster.received.length - before).toBe(2) // the scan is lazy: one page from each chain
+    expect(cluster.received.length - before).toBe(2)
   })
 
   test('status asks every server, and reports those that do not answer', async () => {
-    const { connect, network } = world()
+    const { connect, network } = startCluster()
     const client = await connect()
-    network.break(CLIENT, 'n3')
+    network.break(CLIENT_ID, 'n3')
     const statuses = await client.status({ timeoutMs: 200 })
-    expect(statuses.map(({ server, status }) => [server, status])).toEqual([
-      ['n1', statusOfServer('n1')],
-      ['n2', statusOfServer('n2')],
-      ['n3', null],
+    expect(statuses.map(({ server, status }) => ({ server, status }))).toEqual([
+      { server: 'n1', status: statusOfServer('n1') },
+      { server: 'n2', status: statusOfServer('n2') },
+      { server: 'n3', status: null },
     ])
-    expect(statuses[2]?.error).toBeInstanceOf(StoreError)
+    expect(statuses.find(({ server }) => server === 'n3')?.error).toBeInstanceOf(StoreError)
   })
 })
 
 describe('arguments', () => {
-  const BAD = { code: 'BAD_ARGUMENT' }
-  const errorNaming = (limit: string) => ({ message: expect.stringContaining(limit) })
+  const BAD_ARGUMENT = { code: 'BAD_ARGUMENT' }
+  const errorWith = (code: ErrorCode, text: string) => ({ code, message: expect.stringContaining(text) })
 
   test.each<[what: string, call: (client: Client) => Promise<unknown>, error: object]>([
-    ['an empty key', (client) => client.get(''), errorNaming(`1 to ${KEY_BYTES_MAX} bytes`)],
+    ['an empty key', (client) => client.get(''), errorWith('BAD_ARGUMENT', `1 to ${KEY_BYTES_MAX} bytes`)],
     [
       'a key that is too long',
       (client) => client.get('k'.repeat(KEY_BYTES_MAX + 1)),
-      errorNaming(`${KEY_BYTES_MAX}`),
+      errorWith('TOO_LARGE', `the limit is ${KEY_BYTES_MAX}`),
     ],
     [
       'a value that is too large',
       (client) => client.put('k', new Uint8Array(VALUE_BYTES_MAX + 1)),
-      errorNaming(`${VALUE_BYTES_MAX}`),
+      errorWith('TOO_LARGE', `the limit is ${VALUE_BYTES_MAX}`),
     ],
-    ['a value that is a number', (client) => client.put('k', 5 as never), BAD],
-    ['a pair of conditions', (client) => client.put('k', 'v', { ifAbsent: true, ifVersion: 3 }), BAD],
-    ['a pair of expiries', (client) => client.put('k', 'v', { expiresInMs: 5, keepExpiry: true }), BAD],
-    ['a negative expiry', (client) => client.put('k', 'v', { expiresInMs: -5 }), BAD],
-    ['a timeout of 0', (client) => client.get('k', { timeoutMs: 0 }), BAD],
-    ['a maxAgeMs of 0', (client) => client.get('k', { consistency: { maxAgeMs: 0 } }), BAD],
-    ['an unknown consistency', (client) => client.get('k', { consistency: 'stale' as never }), BAD],
-    ['an unknown read policy', (client) => client.get('k', { readPolicy: 'any' as never }), BAD],
-    ['an increment by a fraction', (client) => client.increment('k', 0.5), BAD],
-    ['an empty transaction', (client) => client.transaction({}), BAD],
-    ['a page size of 0', (client) => client.scan({ pageSize: 0 }).next(), BAD],
+    ['a value that is a number', (client) => client.put('k', 5 as never), BAD_ARGUMENT],
+    ['a second condition', (client) => client.put('k', 'v', { ifAbsent: true, ifVersion: 3 }), BAD_ARGUMENT],
+    ['a second expiry', (client) => client.put('k', 'v', { expiresInMs: 5, keepExpiry: true }), BAD_ARGUMENT],
+    ['a negative expiry', (client) => client.put('k', 'v', { expiresInMs: -5 }), BAD_ARGUMENT],
+    ['a timeout of 0', (client) => client.get('k', { timeoutMs: 0 }), BAD_ARGUMENT],
+    ['a maxAgeMs of 0', (client) => client.get('k', { consistency: { maxAgeMs: 0 } }), BAD_ARGUMENT],
+    ['an unknown consistency', (client) => client.get('k', { consistency: 'stale' as never }), BAD_ARGUMENT],
+    ['an unknown read policy', (client) => client.get('k', { readPolicy: 'any' as never }), BAD_ARGUMENT],
+    ['an increment by a fraction', (client) => client.increment('k', 0.5), BAD_ARGUMENT],
+    ['an empty transaction', (client) => client.transaction({}), BAD_ARGUMENT],
+    ['a page size of 0', (client) => client.scan({ pageSize: 0 }).next(), BAD_ARGUMENT],
     [
       'a getMany of more than 32,768 keys',
       (client) => client.getMany(new Array(32_769).fill('k')),
@@ -269,7 +303,7 @@ describe('arguments', () => {
       { code: 'CROSS_CHAIN', outcome: 'definite' },
     ],
   ])('%s is refused before anything is sent', async (_, call, error) => {
-    const { connect, cluster } = world(twoChains())
+    const { connect, cluster } = startCluster(twoChains())
     const client = await connect()
     const before = cluster.received.length
     expect(await rejection(call(client))).toMatchObject(error)
@@ -277,7 +311,7 @@ describe('arguments', () => {
   })
 
   test('connect refuses invalid options', async () => {
-    const { connect } = world()
+    const { connect } = startCluster()
     expect(await codeOf(connect({ servers: [] }))).toBe('BAD_ARGUMENT')
     expect(await codeOf(connect({ transport: 'tcp', servers: ['nonsense'] }))).toBe('BAD_ARGUMENT')
     expect(await codeOf(connect({ servers: ['not an id'] }))).toBe('BAD_ARGUMENT')
@@ -294,18 +328,18 @@ function keysOfTwoChains(): [string, string] {
 
 describe('batching', () => {
   test('requests of one iteration of the event loop share one payload per server', async () => {
-    const { connect, cluster } = world(fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })]))
+    const { connect, cluster } = startCluster(fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })]))
     const client = await connect()
-    await client.put('k', 'v')
+    await client.put('k', 'v') // opens the session
     const before = cluster.payloads
     await Promise.all(Array.from({ length: 100 }, () => client.get('k')))
     expect(cluster.payloads - before).toBe(1)
   })
 
   test('requests that are too large for one payload are sent in several', async () => {
-    const { connect, cluster } = world(fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })]))
+    const { connect, cluster } = startCluster(fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })]))
     const client = await connect()
-    await client.put('k', 'v')
+    await client.put('k', 'v') // opens the session
     const before = cluster.payloads
     // A payload holds 8 MiB, so no two of these values fit into one.
     const value = new Uint8Array(5 * 1024 * 1024)
@@ -316,13 +350,12 @@ describe('batching', () => {
 
 describe('failures', () => {
   test('close rejects what is outstanding, and everything afterwards', async () => {
-    const { connect, cluster } = world()
+    const { connect, cluster } = startCluster()
     const client = await connect()
     await client.put('k', 'v')
     cluster.intercept = () => 'drop'
-    // This put is the third write at n1, after the opening of the session and the first put.
     const [read, write] = [rejection(client.get('k')), rejection(client.put('k', 'w'))]
-    await eventually('the write has arrived', () => cluster.writesTo('n1').length === 3)
+    await eventually('the second put has arrived', () => writesAtHead(cluster, 'put').length === 2)
     await client.close()
     expect(await read).toMatchObject({ code: 'CLOSED', outcome: 'definite' })
     expect(await write).toMatchObject({ code: 'CLOSED', outcome: 'indefinite' })
@@ -330,38 +363,37 @@ describe('failures', () => {
   })
 
   test('a write without a session ends as an indefinite CONNECTION_LOST if its connection breaks', async () => {
-    const { connect, cluster, network } = world()
+    const { connect, cluster, network } = startCluster()
     const client = await connect({ exactlyOnce: false })
     cluster.intercept = (_, message) => (message.type === 'write' ? 'drop' : null)
     const write = rejection(client.put('k', 'v'))
     await eventually('the write has arrived', () => cluster.writesTo('n1').length === 1)
-    network.break(CLIENT, 'n1')
+    network.break(CLIENT_ID, 'n1')
     expect(await write).toMatchObject({ code: 'CONNECTION_LOST', outcome: 'indefinite' })
   })
 
   test('a write with a session is applied once if its connection breaks', async () => {
-    const { connect, cluster, network } = world()
+    const { connect, cluster, network } = startCluster()
     const client = await connect()
     expect(await client.increment('k')).toBe(1)
     // The head applies the write, but the connection breaks before the answer is sent.
     cluster.intercept = (server, message) => {
       if (message.type !== 'write') return null
       cluster.intercept = () => null
-      network.break(CLIENT, server)
+      network.break(CLIENT_ID, server)
       return null
     }
-    // This is the third write at n1, after the opening of the session and the first increment.
     const sum = client.increment('k')
-    await eventually('the write has arrived', () => cluster.writesTo('n1').length === 3)
-    network.heal(CLIENT, 'n1')
+    await eventually('the increment has arrived', () => writesAtHead(cluster, 'increment').length === 2)
+    network.heal(CLIENT_ID, 'n1')
     expect(await sum).toBe(2)
-    const [first, retry] = cluster.writesTo('n1').slice(2)
-    expect(retry?.identity).toEqual(first?.identity ?? expect.fail('the write has no identity'))
+    const [_firstIncrement, attempt, retry] = writesAtHead(cluster, 'increment')
+    expect(retry?.identity).toEqual(attempt?.identity ?? expect.fail('the write has no identity'))
     expect((await client.get('k'))?.text()).toBe('2')
   })
 
   test('a session that expired while idle is opened again', async () => {
-    const { connect, cluster } = world()
+    const { connect, cluster } = startCluster()
     const client = await connect()
     await client.put('k', '1')
     cluster.expireSessions()
@@ -370,58 +402,59 @@ describe('failures', () => {
   })
 
   test('a new head is found through the other servers', async () => {
-    const { connect, cluster, network } = world()
+    const { connect, cluster, network } = startCluster()
     const client = await connect()
     await client.put('k', '1')
-    network.break(CLIENT, 'n1')
+    network.break(CLIENT_ID, 'n1')
     cluster.map = fakeMap([fakeChain({ chain: 'c0', servers: ['n2', 'n3'], epoch: 2 })])
     await client.put('k', '2')
     expect(cluster.writesTo('n2').length).toBeGreaterThan(0)
     expect((await client.get('k'))?.text()).toBe('2')
   })
 
-  test('if a move puts keys on different chains, getMany reads them again, and a transaction fails', async () => {
-    const oneChain = fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2'] })])
-    const { connect, cluster } = world(oneChain)
+  /** Starts one chain. The first request for `keys` finds that half of the slots have moved to c1. */
+  async function startBeforeSlotMove() {
+    const { connect, cluster } = startCluster(fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2'] })]))
     const client = await connect()
     const keys = keysOfTwoChains()
     for (const key of keys) await client.put(key, `value of ${key}`)
 
-    // The first request for the keys finds that half of the slots have moved to a second chain.
     const moved = twoChains()
     const chains = moved.chains.map((config) => ({ ...config, epoch: asEpoch(2) }))
-    let isMoved = false
     cluster.intercept = (_, message) => {
-      const usesKeys = message.type === 'read' || (message.type === 'write' && message.identity !== null)
-      if (isMoved || !usesKeys) return null
-      isMoved = true
+      if (message.type !== 'read' && message.type !== 'write') return null
+      cluster.intercept = () => null
       cluster.map = { ...moved, chains }
       const failure = { type: 'failure', code: 'WRONG_CHAIN', message: 'moved' } as const
       return { type: 'failed', call: message.call, failure, map: cluster.map }
     }
+    return { client, cluster, keys }
+  }
 
+  test('if a move puts its keys on different chains, getMany reads them from both', async () => {
+    const { client, cluster, keys } = await startBeforeSlotMove()
     const values = await client.getMany(keys)
     expect(values.map((value) => value?.text())).toEqual(keys.map((key) => `value of ${key}`))
+    const chains = cluster.received.flatMap(({ message }) => (message.type === 'read' ? [message.chain] : []))
+    expect(new Set(chains)).toEqual(new Set(['c0', 'c1']))
+  })
 
-    // A second client begins with the old map, and meets the same move in a transaction.
-    cluster.map = { ...oneChain, chains: oneChain.chains.map((config) => ({ ...config, epoch: asEpoch(1) })) }
-    isMoved = false
-    const other = await connect()
-    const error = await rejection(other.transaction({ read: keys }))
-    expect(error.code).toBe('CROSS_CHAIN')
-    expect(error.outcome).toBe('definite')
+  test('if a move puts its keys on different chains, a transaction fails, and names the slots', async () => {
+    const { client, keys } = await startBeforeSlotMove()
+    const error = await rejection(client.transaction({ read: keys }))
+    expect(error).toMatchObject({ code: 'CROSS_CHAIN', outcome: 'definite' })
     expect(error.message).toMatch(`slots ${keys.map((key) => slotOfKey(asKey(key))).join(' and ')}`)
   })
 
   test('a read goes to another replica if its connection breaks', async () => {
-    const { connect, cluster, network } = world()
+    const { connect, cluster, network } = startCluster()
     const client = await connect()
     await client.put('k', 'v')
     // The connection to the head breaks while the read is there.
     const asked: string[] = []
     cluster.intercept = (server, { type }) => {
       if (type === 'read') asked.push(server)
-      if (server === 'n1') network.break(CLIENT, server)
+      if (server === 'n1') network.break(CLIENT_ID, server)
       return null
     }
     expect((await client.get('k', { readPolicy: 'head' }))?.text()).toBe('v')
@@ -429,10 +462,11 @@ describe('failures', () => {
   })
 
   test('a read goes to another server if one answers with garbage', async () => {
-    const { connect, network } = world()
+    const { connect, network } = startCluster()
     const client = await connect()
     await client.put('k', 'v')
     let garbledCount = 0
+    // This endpoint takes the place of n3.
     const garbler = network.open('n3', {
       onPayload: (from) => {
         garbledCount++
@@ -447,28 +481,27 @@ describe('failures', () => {
   })
 
   test('connect times out and names the servers if none answers', async () => {
-    const { connect, network } = world()
-    network.break(CLIENT, 'n1')
-    network.break(CLIENT, 'n2')
+    const { connect, network } = startCluster()
+    network.break(CLIENT_ID, 'n1')
+    network.break(CLIENT_ID, 'n2')
     const error = await rejection(connect({ connectTimeoutMs: 150 }))
     expect(error).toMatchObject({ code: 'TIMEOUT', outcome: 'definite' })
     expect(error.message).toMatch('n1, n2')
   })
 
   test('connect waits for a cluster that has no chain yet', async () => {
-    const { connect, cluster } = world()
+    const { connect, cluster } = startCluster()
     const { map } = cluster
     cluster.map = { ...map, chains: [] }
     const connecting = connect()
-    await eventually('the client has asked twice', () => cluster.received.length >= 2)
+    await eventually('two requests for the map have arrived', () => cluster.received.length >= 2)
     cluster.map = map
     await (await connecting).put('k', 'v')
-    // The first write opens the session, and the second is the put.
-    expect(cluster.writesTo('n1')[1]?.chain).toBe(asChainId('c0'))
+    expect(writesAtHead(cluster, 'put')[0]?.chain).toBe(asChainId('c0'))
   })
 
-  test('an overloaded server is asked again later', async () => {
-    const { connect, cluster } = world()
+  test('a put succeeds although an overloaded head refuses three attempts to open the session', async () => {
+    const { connect, cluster } = startCluster()
     const client = await connect()
     const refusalCount = 3
     let attempts = 0

@@ -1,3 +1,4 @@
+/** Tests the events that a client emits, and what it publishes on its diagnostics channel. */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { tracingChannel } from 'node:diagnostics_channel'
 import { once } from 'node:events'
@@ -60,7 +61,7 @@ test('an idle client reports a reconfiguration, and no disconnect from the remov
   expect(events).toEqual(['reconfigure c0 epoch=2 members=n1'])
 })
 
-test('a listener may close the client, and no event follows', async () => {
+test('an event handler may close the client, and no event follows', async () => {
   const { cluster, client, events } = await start()
   // The next map changes two chains, so it would cause two events.
   const chainAt = (index: number) =>
@@ -71,7 +72,7 @@ test('a listener may close the client, and no event follows', async () => {
   expect(events).toEqual(['reconfigure c0 epoch=2 members=n1,n2'])
 })
 
-test('each operation is published with its key and outcome, in its caller’s context, without values', async () => {
+test('an operation is published in its caller’s context, with key and outcome but no value', async () => {
   const { client, cluster } = await start()
   const { asyncEnd } = tracingChannel('catenary:operation')
   const caller = new AsyncLocalStorage<string>()
@@ -81,7 +82,7 @@ test('each operation is published with its key and outcome, in its caller’s co
   asyncEnd.subscribe(record)
   onTestFinished(() => void asyncEnd.unsubscribe(record))
 
-  await caller.run('request', async () => {
+  await caller.run('the caller', async () => {
     // The key is "k", as a Uint8Array of another realm, for which `instanceof` fails.
     await client.put(runInNewContext('new Uint8Array([107])'), 'secret')
     await client.put('k', 'secret', { ifAbsent: true })
@@ -96,18 +97,18 @@ test('each operation is published with its key and outcome, in its caller’s co
       code: 'TIMEOUT',
     })
   })
-  expect(seen.map(({ operation, key, outcome }) => `${operation} ${key} ${outcome}`)).toEqual([
-    'put k ok',
-    'put k not-applied',
-    'get k ok',
-    'getMany k ok',
-    'transaction k ok',
-    'scan k ok',
-    'increment k failed',
-    'get  failed', // the key is empty
-    'HSET h indefinite',
+  expect(seen.map(({ operation, key, outcome }) => `${operation} "${key}": ${outcome}`)).toEqual([
+    'put "k": ok',
+    'put "k": not-applied',
+    'get "k": ok',
+    'getMany "k": ok', // only the first key is published
+    'transaction "k": ok',
+    'scan "k": ok',
+    'increment "k": failed',
+    'get "": failed',
+    'HSET "h": indefinite', // a method of a hash has the name of its Redis command
   ])
-  expect(new Set(seen.map((message) => message.caller))).toEqual(new Set(['request']))
+  expect(new Set(seen.map((message) => message.caller))).toEqual(new Set(['the caller']))
   expect(seen.filter((message) => Reflect.get(message, 'result') !== undefined)).toEqual([])
   expect(inspect(seen, { depth: null })).not.toContain('secret')
   expect(seen.at(-1)?.error).toMatchObject({ code: 'TIMEOUT' })

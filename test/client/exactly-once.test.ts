@@ -15,8 +15,8 @@ const INCREMENTS_PER_KEY = 50
 const REFUSALS: readonly ErrorCode[] = ['OVERLOADED', 'NOT_SERVING', 'NOT_HEAD', 'STALE_EPOCH']
 
 /**
- * Injects faults, and counts them. Of ten requests, one is lost, one loses its answer, and one is refused.
- * The client cannot see what happened to a write.
+ * Injects random faults, and counts them. A tenth of the requests is lost, a tenth loses its answer, and a
+ * tenth is refused. Requests for the map are spared.
  */
 function injectFaults(cluster: FakeCluster, rng: Rng) {
   const counts = { lostRequests: 0, lostAnswers: 0, refusals: 0 }
@@ -50,7 +50,7 @@ test.each([1, 2, 3, 4])(
       ]),
     )
     for (const server of ['n1', 'n2']) await cluster.listen(server, (events) => network.open(server, events))
-    // Short pauses keep the many retries fast.
+    // Short pauses keep the many retries fast. The small window makes writes wait for a request number.
     const limits = {
       tryTimeoutMs: 30,
       backoffFirstMs: 2,
@@ -59,6 +59,7 @@ test.each([1, 2, 3, 4])(
       mapPauseMs: 5,
       sessionWindowMax: 16,
     }
+    // With the transport `nats`, servers are named by their ids. The memory network replaces the broker.
     const options = { servers: ['n1', 'n2'], transport: 'nats://test', timeoutMs: 60_000, limits }
     const client = await connectOverTransport(options, (events) => network.open('client-1', events))
     onTestFinished(() => client.close())

@@ -24,7 +24,7 @@ afterAll(async () => {
   expect(solo.bugs).toEqual([])
 })
 
-test('a strong getMany of clean keys takes the fast path of the server, and an eventual one does not', async () => {
+test('a strong getMany of clean keys takes the server’s fast path; an eventual one does not', async () => {
   const fastPath = vi.spyOn(ChainFastPath.prototype, 'readMany')
   const slowPath = vi.spyOn(PendingCalls.prototype, 'add')
   const values = await client.getMany([...KEYS, 'absent'], { timeoutMs: 60_000 })

@@ -15,17 +15,20 @@ const REASON = 'the caller gave up'
 const ABORTED = { code: 'ABORTED', outcome: 'definite', cause: REASON }
 const listenerCount = (signal: AbortSignal) => getEventListeners(signal, 'abort').length
 
+/** Starts a fake chain with the head n1 and the tail n2, and stores the text `7` under the key `k`. */
 async function start() {
   const network = createMemoryNetwork()
   const servers = ['n1', 'n2']
   const cluster = new FakeCluster(fakeMap([fakeChain({ chain: 'c0', servers })]))
   for (const name of servers) await cluster.listen(name, (events) => network.open(name, events))
   const limits = { hedgeMinMs: NEVER_MS, tryTimeoutMs: NEVER_MS, mapAgeMaxMs: NEVER_MS }
+  // With the transport `nats`, servers are named by their ids. The memory network replaces the broker.
   const client = await connectOverTransport(
     { servers, transport: 'nats://test', timeoutMs: NEVER_MS, limits },
     (events) => network.open('client-1', events),
   )
   await client.put('k', '7')
+  // This method runs once for each read that ends on the fast path.
   const fastReads = vi.spyOn(ClientEngine.prototype, 'completeFastRead')
   onTestFinished(() => client.close().then(() => fastReads.mockRestore()))
   const serversRead = () =>
@@ -49,13 +52,13 @@ test.for<[string, object | undefined]>([
     { timeoutMs: undefined, signal: undefined, consistency: undefined, readPolicy: undefined },
   ],
   ['the default options', { consistency: 'strong', readPolicy: 'spread' }],
-  ['a timeout', { timeoutMs: NEVER_MS - 1 }],
+  ['a timeout', { timeoutMs: NEVER_MS - 1 }], // it differs from the client's default
   ['a signal', { signal: new AbortController().signal }],
   ['a read policy', { readPolicy: 'nearest' }],
 ])('a get with %s takes the fast path, also through a view', async ([, options]) => {
   const { client, fastReads } = await start()
   expect(`${await client.get('k', options)}`).toBe('7')
-  expect(await client.view().get('k', options)).toBe(7)
+  expect(await client.view().get('k', options)).toBe(7) // a view parses JSON
   expect(fastReads).toHaveBeenCalledTimes(2)
 })
 
@@ -74,15 +77,16 @@ test('a get ends at its own timeout, and stops listening to its signal', async (
 
 test('an abort cancels its read before it is sent, and leaves the others on the fast path', async () => {
   const { client, fastReads, serversRead, signal, abort } = await start()
-  const other = new AbortController().signal
-  const [read, ...others] = [client.get('k', { signal }), client.get('k', { signal: other }), client.get('k')]
+  const otherSignal = new AbortController().signal
+  const abortedRead = client.get('k', { signal })
+  const otherReads = [client.get('k', { signal: otherSignal }), client.get('k')]
   abort()
-  await expect(read).rejects.toMatchObject(ABORTED)
-  await Promise.all(others)
-  expect(serversRead()).toHaveLength(2)
-  expect(fastReads).toHaveBeenCalledTimes(2)
+  await expect(abortedRead).rejects.toMatchObject(ABORTED)
+  await Promise.all(otherReads)
+  expect(serversRead()).toHaveLength(otherReads.length)
+  expect(fastReads).toHaveBeenCalledTimes(otherReads.length)
   expect(listenerCount(signal)).toBe(0)
-  expect(listenerCount(other)).toBe(0)
+  expect(listenerCount(otherSignal)).toBe(0)
 })
 
 test('2,000 reads in flight share one listener on their signal, and an abort ends them all', async () => {

@@ -1,4 +1,4 @@
-/** Tests the hash commands and scripts of our own client library against a real server. */
+/** Tests the hashes, scripts and watches of the client library, mostly against a real server. */
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { type CollectionKeyCommand, scanCollectionMembers } from '../../client/collection-commands.ts'
 import { type Change, type Client, connect, StoreError, type Watch } from '../../client/index.ts'
@@ -28,12 +28,13 @@ const errorOf = (promise: Promise<unknown>): Promise<StoreError> =>
 describe('a hash', () => {
   test('sets and reads fields, and counts those that are new', async () => {
     const user = client.hash('user:1')
+    const binaryField = Buffer.from([0xff, 0])
     expect(await user.get('name')).toBe(null)
     expect(await user.set('name', 'Ada')).toBe(1)
     expect(await user.set({ name: 'Ada L.', born: '1815' })).toBe(1)
-    expect(await user.set(new Map([[Buffer.from([0xff, 0]), Buffer.from([0, 1])]]))).toBe(1)
+    expect(await user.set(new Map([[binaryField, Buffer.from([0, 1])]]))).toBe(1)
     expect(String(await user.get('name'))).toBe('Ada L.')
-    expect(await user.get(Buffer.from([0xff, 0]))).toEqual(Buffer.from([0, 1]))
+    expect(await user.get(binaryField)).toEqual(Buffer.from([0, 1]))
     expect(await user.has('born')).toBe(true)
     expect(await user.has('died')).toBe(false)
     expect(await user.size()).toBe(3)
@@ -76,10 +77,11 @@ describe('a hash', () => {
     const hash = client.hash('many')
     const names = Array.from({ length: 1000 }, (_, i) => `f${i}`)
     await hash.set(names.map((name) => [name, name]))
-    for (let i = 0; i < 6; i++) await hash.set(`large${i}`, Buffer.alloc(1024 * 1024, i))
+    const largeNames = Array.from({ length: 6 }, (_, i) => `large${i}`)
+    for (const [i, name] of largeNames.entries()) await hash.set(name, Buffer.alloc(1024 * 1024, i))
     const seen: string[] = []
     for await (const { field } of hash.scan({ pageSize: 100 })) seen.push(field)
-    expect(seen.sort()).toEqual([...names, ...Array.from({ length: 6 }, (_, i) => `large${i}`)].sort())
+    expect(seen.sort()).toEqual([...names, ...largeNames].sort())
     await client.delete('many')
   })
 
@@ -105,7 +107,7 @@ describe('a hash', () => {
     })
   })
 
-  test('refuses to increment text, and to set no fields', async () => {
+  test('refuses an increment of a field that is not a number, and a set without fields', async () => {
     await client.hash('h').set('a', 'x')
     expect(await errorOf(client.hash('h').increment('a'))).toMatchObject({ code: 'NOT_A_NUMBER' })
     expect(await errorOf(client.hash('h').set({}))).toMatchObject({ code: 'BAD_ARGUMENT' })
@@ -114,15 +116,17 @@ describe('a hash', () => {
   test('shows its type in a scan, and in the result of a refused put', async () => {
     await client.hash('h').set('a', 'x')
     await client.put('p', 'plain')
-    const types: string[] = []
-    for await (const { key, type, value } of client.scan()) types.push(`${key} ${type} ${value.length}`)
-    expect(types).toEqual(expect.arrayContaining(['h hash 0', 'p string 5']))
+    const items: object[] = []
+    for await (const { key, type, value } of client.scan()) items.push({ key, type, bytes: value.length })
+    expect(items).toContainEqual({ key: 'h', type: 'hash', bytes: 0 })
+    expect(items).toContainEqual({ key: 'p', type: 'string', bytes: 'plain'.length })
     expect(await client.put('h', 'x', { ifAbsent: true })).toMatchObject({ current: { type: 'hash' } })
   })
 })
 
 test('items of a list that are too large for one reply are read fewer at a time', async () => {
   const items = Array.from({ length: 20 }, (_, i) => Buffer.from(`item ${i}`))
+  // This fake server answers `LRANGE from to`, but only three items fit into one reply.
   const read = async ([, from, to]: CollectionKeyCommand) => {
     const page = items.slice(Number(from), Number(to) + 1)
     if (page.length > 3) throw new StoreError('TOO_LARGE', 'too much')
@@ -145,7 +149,7 @@ describe('a script', () => {
     expect(await run('return redis.call("SET", KEYS[1], "x")')).toBe('OK')
   })
 
-  test('that fails gives SCRIPT_FAILED, and its earlier writes remain', async () => {
+  test('that fails gives an indefinite SCRIPT_FAILED, and its earlier writes remain', async () => {
     const source = 'redis.call("SET", KEYS[1], "written"); error("no more")'
     const error = await errorOf(client.script(source, { keys: ['failed'] }))
     expect(error).toMatchObject({ code: 'SCRIPT_FAILED', outcome: 'indefinite' })
@@ -153,7 +157,7 @@ describe('a script', () => {
     expect((await client.get('failed'))?.text()).toBe('written')
   })
 
-  test('that never ends is stopped', async () => {
+  test('that never ends is stopped, with a definite error because it has written nothing', async () => {
     const endless = await errorOf(client.script('while true do end', { keys: ['endless'] }))
     expect(endless).toMatchObject({ code: 'SCRIPT_FAILED', outcome: 'definite' })
   })
@@ -177,16 +181,17 @@ describe('a script', () => {
 })
 
 describe('a watch', () => {
-  // Describes a change. `put {w}h a hash 1` means that the field `a` of the hash `{w}h` was set to 1.
+  /** Describes a change, and leaves out the parts that are null. */
   const describeChange = ({ key, field, deleted, type, value, expiresAt }: Change) =>
     [
       deleted ? 'delete' : 'put',
       key,
-      ...(field === null ? [] : [field]),
-      ...(value === null ? [] : [type, String(Buffer.from(value))]),
+      ...(field === null ? [] : [`field=${field}`]),
+      ...(value === null ? [] : [`type=${type}`, `value="${Buffer.from(value)}"`]),
       ...(expiresAt === null ? [] : ['expires']),
     ].join(' ')
 
+  /** Reads whole pages until it has at least `count` changes, and describes them. */
   async function take(watch: Watch, count: number): Promise<string[]> {
     const changes: string[] = []
     while (changes.length < count) changes.push(...(await watch.nextPage()).map(describeChange))
@@ -198,7 +203,7 @@ describe('a watch', () => {
     await hash.set('before', '1')
     const watch = client.watch('{w}')
     await watch.ready()
-    await client.hash('other').set('a', '1')
+    await client.hash('other').set('a', '1') // this key is outside the watched prefix
     await hash.set({ a: '1', b: '2' })
     await client.expire('{w}h', { inMs: 100_000 })
     await hash.delete('a')
@@ -216,21 +221,21 @@ describe('a watch', () => {
         expect(store?.scan({ prefix: TOMBSTONE_KEY_PREFIX, after: null, limit: 1 })).toEqual([])
       }
     }, 60_000)
-    await client.put('{w}last', '')
+    await client.put('{w}last', '') // an unwanted change would come before this one
     const expected = [
-      'put {w}h a hash 1',
-      'put {w}h b hash 2',
-      'put {w}h hash  expires', // the key itself has changed, so there is no field and no value
-      'delete {w}h a',
+      'put {w}h field=a type=hash value="1"',
+      'put {w}h field=b type=hash value="2"',
+      'put {w}h type=hash value="" expires', // the key itself has changed, so there is no field
+      'delete {w}h field=a',
       'delete {w}h', // `replace` first deletes the hash
-      'put {w}h c hash 3',
+      'put {w}h field=c type=hash value="3"',
       'delete {w}h',
-      'put {w}h d hash 4',
-      'delete {w}h d',
+      'put {w}h field=d type=hash value="4"',
+      'delete {w}h field=d',
       'delete {w}h', // a hash is deleted with its last field
-      'put {w}h e hash 5',
-      'put {w}h string plain',
-      'put {w}last string ',
+      'put {w}h field=e type=hash value="5"',
+      'put {w}h type=string value="plain"',
+      'put {w}last type=string value=""',
     ]
     expect(await take(watch, expected.length)).toEqual(expected)
     watch.close()
@@ -246,31 +251,30 @@ describe('a watch', () => {
     await run('ZREM', 'a')
     await run('DEL')
     expect(await take(watch, 5)).toEqual([
-      'put {z} a zset 1',
-      'put {z} b zset -2.5',
-      'put {z} a zset 2',
-      'delete {z} a',
+      'put {z} field=a type=zset value="1"',
+      'put {z} field=b type=zset value="-2.5"',
+      'put {z} field=a type=zset value="2"',
+      'delete {z} field=a',
       'delete {z}',
     ])
     watch.close()
   })
 
   test('with a snapshot begins with all existing fields, and then reports their changes', async () => {
-    const names = Array.from({ length: 700 }, (_, i) => `f${i}`)
+    const names = Array.from({ length: 700 }, (_, i) => `f${i}`) // several pages of fields
     await client.hash('{v}h').set(names.map((name) => [name, 'old']))
     await client.hash('{v}i').set('only', 'old')
     await client.put('{v}p', 'plain')
     const watch = client.watch('{v}', { snapshot: true })
-    const first = await take(watch, names.length + 2)
-    expect(first.toSorted()).toEqual(
-      [
-        ...names.map((name) => `put {v}h ${name} hash old`),
-        'put {v}i only hash old',
-        'put {v}p string plain',
-      ].sort(),
-    )
+    const expected = [
+      ...names.map((name) => `put {v}h field=${name} type=hash value="old"`),
+      'put {v}i field=only type=hash value="old"',
+      'put {v}p type=string value="plain"',
+    ]
+    const snapshot = await take(watch, expected.length)
+    expect(snapshot.toSorted()).toEqual(expected.toSorted())
     await client.hash('{v}h').set('f7', 'new')
-    expect(await take(watch, 1)).toEqual(['put {v}h f7 hash new'])
+    expect(await take(watch, 1)).toEqual(['put {v}h field=f7 type=hash value="new"'])
     watch.close()
   })
 })

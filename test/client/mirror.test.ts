@@ -34,12 +34,14 @@ afterAll(async () => {
   expect(solo.bugs).toEqual([])
 })
 
+/** Opens a mirror of the prefix on the client `reader`, until the end of the test. */
 async function mirrorOf<Value>(prefix: string, options?: MirrorOptions): Promise<Mirror<Value>> {
   const mirror = await reader.view<Value>(prefix).mirror(options)
   onTestFinished(() => mirror.close())
   return mirror
 }
 
+/** Writes the keys `<prefix>0`, `<prefix>1` and so on. The value of each key is its number. */
 const fill = (prefix: string, count: number) =>
   Promise.all(Array.from({ length: count }, (_, n) => writer.put(`${prefix}${n}`, `${n}`)))
 
@@ -48,12 +50,13 @@ test('a mirror is complete when it resolves, and answers from memory, also for a
   const mirror = await mirrorOf<number>('many:')
   const numbers = Array.from({ length: 3000 }, (_, n) => n)
   expect(numbers.map((n) => mirror.peek(`${n}`))).toEqual(numbers)
-  const newHits = async () => {
+  // A hit is a read that the mirror answers from memory.
+  const hitsOfTwoReads = async () => {
     const { hits } = mirror.stats
     expect(await Promise.all([mirror.get('0'), mirror.get('absent')])).toEqual([0, null])
     return mirror.stats.hits - hits
   }
-  await expect.poll(newHits).toBe(2) // a slow machine may need some tries
+  await expect.poll(hitsOfTwoReads).toBe(2) // a slow machine may need some tries
 })
 
 test('a mirror sees every write that was acknowledged before, whichever client has made it', async () => {
@@ -80,7 +83,7 @@ test('the values of a mirror are decoded once and frozen', async () => {
   expect(Object.isFrozen((await mirror.get('a'))?.list[0])).toBe(true)
 })
 
-test('the listeners of a mirror hear of each change, and of its end', async () => {
+test('a mirror emits an event for each change, and when it is closed', async () => {
   const mirror = await mirrorOf('events:')
   const changes: MirrorChange<unknown>[] = []
   mirror.on('change', (change) => changes.push(change))
@@ -119,11 +122,11 @@ test('a key expires in the mirror as in the store', async () => {
   expect(mirror.peek('a')).toBeNull()
 })
 
-test('after sync, the mirror and an index that a listener updates have the whole last transaction', async () => {
+test('after sync, the mirror and a handler’s index have the whole last transaction', async () => {
   const mirror = await mirrorOf<number>('{pair}')
   const index = new Map<string, number | null>()
-  // The first listener checks that the copy has both writes of the transaction, and that `sync` resolves
-  // only after the second listener has updated the index.
+  // The first handler checks that the copy has both writes of the transaction, and that `sync` resolves
+  // only after the second handler has updated the index.
   const checks: Promise<{ isCopyWhole: boolean; isIndexCurrent: boolean }>[] = []
   mirror.on('change', () => {
     const isCopyWhole = mirror.peek('a') === mirror.peek('b')
@@ -139,12 +142,13 @@ test('after sync, the mirror and an index that a listener updates have the whole
     expect({ a: mirror.peek('a'), b: mirror.peek('b') }).toEqual({ a: n, b: n })
     expect(Object.fromEntries(index)).toEqual({ a: n, b: n })
   }
+  // Each transaction has caused two events, one for each key.
   expect(await Promise.all(checks)).toEqual(
     new Array(2 * transactionCount).fill({ isCopyWhole: true, isIndexCurrent: true }),
   )
 })
 
-test('a listener that throws causes an uncaught exception, and disturbs neither sync nor the others', async () => {
+test('a handler’s error is an uncaught exception, and disturbs neither sync nor other handlers', async () => {
   const uncaught: Error[] = []
   process.setUncaughtExceptionCaptureCallback((error) => uncaught.push(error))
   onTestFinished(() => process.setUncaughtExceptionCaptureCallback(null))
@@ -181,12 +185,12 @@ test(
     onTestFinished(() => warn.mockRestore())
     await fill('large:', 2)
     const mirror = await mirrorOf('large:', { bytesMax: 10_000 })
-    let index = mirror.keys()
+    let keysAtLastReset = mirror.keys()
     mirror.on('reset', () => {
-      index = mirror.keys()
+      keysAtLastReset = mirror.keys()
     })
 
-    // A large value brings the copy near its limit.
+    // A value counts twice, as bytes and decoded. So this one brings the copy above 80 % of its limit.
     await writer.view('large:').put('big', 'x'.repeat(3700))
     await mirror.sync()
     expect(mirror.status).toMatchObject({ state: 'current', keys: 3, isNearLimit: true })
@@ -195,8 +199,8 @@ test(
     // Beyond the limit there is no copy, neither in this mirror nor in one that is opened now.
     await writer.view('large:').put('big', 'x'.repeat(10_000))
     const error = { code: 'TOO_LARGE', message: expect.stringContaining('raise bytesMax') }
-    const late = await mirrorOf('large:', { bytesMax: 10_000 })
-    for (const overLimit of [mirror, late]) {
+    const lateMirror = await mirrorOf('large:', { bytesMax: 10_000 })
+    for (const overLimit of [mirror, lateMirror]) {
       await expect(overLimit.sync({ ageMsMax: Infinity })).rejects.toMatchObject(error)
       expect(overLimit.status).toMatchObject({ state: 'no-copy', error, keys: 0 })
       expect(() => overLimit.peek('absent')).toThrow('raise bytesMax')
@@ -207,9 +211,11 @@ test(
     // The keys fit again. The first `sync` that succeeds comes after the event `reset`.
     await writer.delete('large:0')
     await writer.delete('large:big')
-    const indexAfterSync = await vi.waitFor(() => mirror.sync().then(() => index), LONG_WAIT)
-    expect(indexAfterSync).toEqual(['1'])
-    await expect.poll(() => late.status, LONG_WAIT).toMatchObject({ state: 'current', keys: 1, reason: null })
+    const keysAfterSync = await vi.waitFor(() => mirror.sync().then(() => keysAtLastReset), LONG_WAIT)
+    expect(keysAfterSync).toEqual(['1'])
+    await expect
+      .poll(() => lateMirror.status, LONG_WAIT)
+      .toMatchObject({ state: 'current', keys: 1, reason: null })
   },
 )
 
@@ -218,7 +224,8 @@ test('in an outage, only a call with ageMsMax is answered from the old copy', LO
   onTestFinished(() => client.close())
   await writer.put('old:k', '1', { expiresInMs: HOUR_MS })
   const mirror = await client.view('old:').mirror()
-  const loseMessages = vi.spyOn(ClientEngine.prototype, 'send').mockImplementation(() => {})
+  // The outage begins: the client sends nothing from now on.
+  const outage = vi.spyOn(ClientEngine.prototype, 'send').mockImplementation(() => {})
   onTestFinished(() => void vi.restoreAllMocks())
   const states: string[] = []
   mirror.on('status', ({ state }) => states.push(state))
@@ -232,21 +239,25 @@ test('in an outage, only a call with ageMsMax is answered from the old copy', LO
   expect(states).toEqual(['cut-off'])
   expect(await mirror.get('k', allowOld)).toBe(1)
   expect(await mirror.entries(allowOld)).toEqual([['k', 1]])
+  // The copy is older than 10 ms, and a call without `ageMsMax` never accepts an old copy.
   await expect(mirror.sync({ ageMsMax: 10 })).rejects.toBe(mirror.status.error)
   await expect(mirror.sync({ timeoutMs: 20 })).rejects.toMatchObject({ code: 'TIMEOUT' })
 
-  // The machine is suspended for two hours, which only its wall clock shows.
+  // The machine is suspended for two hours, which only its wall clock shows. The copy is now too old.
   const { now } = Date
   const suspension = vi.spyOn(Date, 'now').mockImplementation(() => now() + 2 * HOUR_MS)
   await expect(mirror.sync(allowOld)).rejects.toMatchObject({ code: 'TIMEOUT' })
   expect(mirror.peek('k')).toBeNull() // by that clock, the key has expired
   expect(mirror.keys()).toEqual([])
+
+  // In an outage, a mirror expires keys by its own clock only if no `sync` has ever succeeded. This one is
+  // the first to succeed, so the key is visible again.
   await mirror.sync({ ageMsMax: 3 * HOUR_MS })
   expect(mirror.peek('k')).toBe(1)
   expect(mirror.keys()).toEqual(['k'])
 
   suspension.mockRestore()
-  loseMessages.mockRestore()
+  outage.mockRestore()
   await mirror.sync()
   expect(states).toEqual(['cut-off', 'current'])
 })
@@ -282,13 +293,14 @@ test('a watch has caught up when its loop has handled the snapshot and all earli
   const watch = reader.watch('watched:', { snapshot: true })
   const copy = new Set<string>()
   const loop = (async () => {
+    // The loop's body is asynchronous, and `caughtUp` must wait for it.
     for await (const { key } of watch) copy.add(await Promise.resolve(key))
   })()
   await watch.caughtUp()
   expect(copy.size).toBe(3000)
   await Promise.all([writer.put('watched:later', ''), fill('elsewhere:', 10)])
   await watch.caughtUp()
-  expect(copy.size).toBe(3001)
+  expect(copy.size).toBe(3000 + 1) // only `watched:later` is new
   watch.close()
   await loop
   await expect(watch.caughtUp()).rejects.toMatchObject({ code: 'CLOSED' })

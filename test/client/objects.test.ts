@@ -38,19 +38,19 @@ describe('values', () => {
     await client.put('v:1', text)
     await client.hash('h').set('f', text)
     await using watch = client.watch('v:', { snapshot: true })
-    const refused = await client.put('v:1', '', { ifAbsent: true })
+    const refusedPut = await client.put('v:1', '', { ifAbsent: true })
     const values = [
       await client.get('v:1'),
       ...(await client.getMany(['v:1'])),
       ...(await collect(client.scan({ prefix: 'v:' }))),
       ...(await watch.nextPage()),
-      refused.applied ? null : refused.current,
+      refusedPut.applied ? null : refusedPut.current,
       await client.getAndSet('v:1', null),
       await client.hash('h').get('f'),
       ...(await client.hash('h').getAll()).values(),
       ...(await collect(client.hash('h').scan())).map(({ value }) => value),
     ]
-    expect(values).toHaveLength(9)
+    expect(values).toHaveLength(9) // each line above gives one value
     for (const value of values) {
       expect(value?.json()).toEqual({ a: 'é' })
       expect(`${value}`).toEqual(text)
@@ -62,10 +62,12 @@ describe('values', () => {
   })
 
   test('that are not UTF-8 cannot be parsed as JSON, and print as base64', async () => {
-    await client.put('binary', Uint8Array.of(0x22, 0xff, 0x22))
+    const bytes = Buffer.of(0x22, 0xff, 0x22) // an invalid byte between two quotation marks
+    await client.put('binary', bytes)
     const value = await client.get('binary')
     expect(() => value?.json()).toThrow(expect.objectContaining({ code: 'UNDECODABLE' }))
-    expect(JSON.parse(JSON.stringify(value))).toEqual({ base64: 'Iv8i', version: value?.version })
+    const base64 = bytes.toString('base64')
+    expect(JSON.parse(JSON.stringify(value))).toEqual({ base64, version: value?.version })
   })
 })
 
@@ -74,6 +76,7 @@ describe('a view', () => {
     ['json', 'json'],
     ['msgpackr', msgpackr],
   ] as const)('with %s stores and returns objects, under keys without the prefix', async (name, codec) => {
+    // With `é`, the prefix has more bytes than characters.
     const view = client.view<{ n: number }>(`é${name}:`, { codec })
     await using watch = view.watch()
     await watch.ready()
@@ -115,7 +118,8 @@ describe('a view', () => {
     await Promise.all(
       reads.map((read) => expect(read).rejects.toMatchObject(errorNamingKey('UNDECODABLE', 'bad:k'))),
     )
-    for (const value of [undefined, null, 1n, () => {}])
+    const unstorableValues = [undefined, null, 1n, () => {}]
+    for (const value of unstorableValues)
       await expect(view.put('k', value)).rejects.toMatchObject(errorNamingKey('BAD_ARGUMENT', 'bad:k'))
   })
 
@@ -137,7 +141,7 @@ describe('a view', () => {
     await eventually('three reads have come from the cache', async () => {
       const value = await view.get('k')
       expect(value?.bytes[0]).toBe(1)
-      value?.bytes.fill(2)
+      value?.bytes.fill(2) // the next read must not see this change
       return cachingClient.cacheStats.hits >= hits + 3
     })
   })
@@ -150,7 +154,7 @@ describe('update', () => {
     expect(created?.toJSON()).toEqual((await client.get('u'))?.toJSON())
     const changed = await client.update('u', async (current) => `${current}!`)
     expect(changed?.text()).toBe('null!')
-    expect((await client.update('u', () => undefined))?.version).toBe(changed?.version)
+    expect((await client.update('u', () => undefined))?.version).toBe(changed?.version) // not written
     expect(await client.update('u', () => null)).toBeNull()
     expect(await client.get('u')).toBeNull()
   })
@@ -158,19 +162,19 @@ describe('update', () => {
   test('loses no change when clients compete, also with a cache', async () => {
     const add = (adder: Client) => adder.view<number>().update('sum', (sum) => (sum ?? 0) + 1)
     const sums = await Promise.all(Array.from({ length: 30 }, () => [add(client), add(cachingClient)]).flat())
-    expect(new Set(sums).size).toBe(60)
-    expect(await client.view().get('sum')).toBe(60)
+    expect(new Set(sums).size).toBe(sums.length)
+    expect(await client.view().get('sum')).toBe(sums.length)
   })
 
   test('calls of one client do not conflict, and one that throws does not stop the others', async () => {
     let calls = 0
     const failure = new Error('mine')
-    const updater = () => {
+    const failOnSecondCall = () => {
       calls++
       return calls === 2 ? Promise.reject(failure) : `${calls}`
     }
     const outcomes = await Promise.allSettled(
-      Array.from({ length: 20 }, () => client.update('queue', updater)),
+      Array.from({ length: 20 }, () => client.update('queue', failOnSecondCall)),
     )
     expect(calls).toBe(20) // a conflict would call the function again
     expect(outcomes.filter(({ status }) => status === 'rejected')).toEqual([
@@ -201,12 +205,12 @@ describe('update', () => {
   })
 
   test('ends at its deadline or its abort while the function hangs', async () => {
-    const timedOut = client.update('hangs', () => new Promise(() => {}), { timeoutMs: 200 })
+    const hang = () => new Promise<never>(() => {})
+    const timedOut = client.update('hangs', hang, { timeoutMs: 200 })
     await expect(timedOut).rejects.toMatchObject({ code: 'TIMEOUT' })
     const controller = new AbortController()
-    const aborted = client.update('hangs', () => new Promise(() => controller.abort()), {
-      signal: controller.signal,
-    })
+    const abortAndHang = () => new Promise<never>(() => controller.abort())
+    const aborted = client.update('hangs', abortAndHang, { signal: controller.signal })
     await expect(aborted).rejects.toMatchObject({ code: 'ABORTED', outcome: 'definite' })
   })
 

@@ -26,9 +26,16 @@ afterAll(async () => {
   expect(solo.bugs).toEqual([])
 })
 
+/** The value that the SDK returns if it cannot evaluate a flag. */
+const FALLBACK = -1
+
+/** Returns a flag in the format of flagd, whose only variant `a` has this value. */
 const constantFlag = (value: unknown) => ({ state: 'ENABLED', variants: { a: value }, defaultVariant: 'a' })
 
-/** Prepares a provider on a client of its own. The prefix is also its domain in the SDK. */
+/**
+ * Prepares a provider on a client of its own. The prefix is also its domain in the SDK. A test writes flags
+ * through `view`, which belongs to another client, and evaluates them through `flags`.
+ */
 async function prepare(prefix: string, options?: CatenaryProviderOptions) {
   const client = await connect(`catenary://127.0.0.1:${proxy.port}`, { timeoutMs: 3000 })
   onTestFinished(() => {
@@ -37,6 +44,7 @@ async function prepare(prefix: string, options?: CatenaryProviderOptions) {
   })
   const provider = new CatenaryProvider(client.view(prefix), options)
   const flags = OpenFeature.getClient(prefix)
+  /** The names of the changed flags, as one list for each event. */
   const changed: unknown[] = []
   flags.addHandler(ProviderEvents.ConfigurationChanged, (event) => changed.push(event?.flagsChanged))
   const start = () => OpenFeature.setProviderAndWait(prefix, provider)
@@ -49,10 +57,17 @@ test('the very next evaluation sees a change, and an event names the flag', asyn
   await start()
   for (let n = 0; n < 50; n++) {
     await view.put('f', constantFlag(n))
-    expect(await flags.getNumberDetails('f', -1)).toMatchObject({ value: n, variant: 'a', reason: 'STATIC' })
+    expect(await flags.getNumberDetails('f', FALLBACK)).toMatchObject({
+      value: n,
+      variant: 'a',
+      reason: 'STATIC',
+    })
   }
   await view.delete('f')
-  expect(await flags.getNumberDetails('f', -1)).toMatchObject({ value: -1, errorCode: 'FLAG_NOT_FOUND' })
+  expect(await flags.getNumberDetails('f', FALLBACK)).toMatchObject({
+    value: FALLBACK,
+    errorCode: 'FLAG_NOT_FOUND',
+  })
   // There is one event for each of the 50 puts, and one for the delete.
   await expect.poll(() => changed).toEqual(Array(50 + 1).fill(['f']))
 })
@@ -60,6 +75,7 @@ test('the very next evaluation sees a change, and an event names the flag', asyn
 test('targeting, fractional rollouts, metadata and disabled flags work as in flagd', async () => {
   const { flags, start, view } = await prepare('flagd/')
   const flag = { ...constantFlag(''), variants: { a: 'A', b: 'B' }, metadata: { team: 'shop' } }
+  // `plan` gives the variant b to users of the plan "pro". `split` gives each variant to half of the users.
   await view.put('plan', { ...flag, targeting: { if: [{ '==': [{ var: 'plan' }, 'pro'] }, 'b'] } })
   await view.put('split', { ...flag, targeting: { fractional: [['a'], ['b']] } })
   await view.put('off', { ...constantFlag(true), state: 'DISABLED' })
@@ -70,7 +86,10 @@ test('targeting, fractional rollouts, metadata and disabled flags work as in fla
     flagMetadata: { team: 'shop' },
   })
   expect(await flags.getStringDetails('plan', '')).toMatchObject({ value: 'A', reason: 'DEFAULT' })
-  expect(await flags.getNumberDetails('plan', 7)).toMatchObject({ value: 7, errorCode: 'TYPE_MISMATCH' })
+  expect(await flags.getNumberDetails('plan', FALLBACK)).toMatchObject({
+    value: FALLBACK,
+    errorCode: 'TYPE_MISMATCH',
+  })
   expect(await flags.getBooleanDetails('off', false)).toMatchObject({ value: false, reason: 'DISABLED' })
   const split = Array.from({ length: 20 }, (_, n) =>
     flags.getStringValue('split', '', { targetingKey: `u${n}` }),
@@ -99,25 +118,25 @@ test('a malformed flag gives an error, and the other flags still work', async ()
   await view.put('good', constantFlag(1))
   await start()
   for (const key of ['text', 'hash', 'number', 'state', 'rule'])
-    expect(await flags.getNumberDetails(key, 0)).toMatchObject({
-      value: 0,
+    expect(await flags.getNumberDetails(key, FALLBACK)).toMatchObject({
+      value: FALLBACK,
       errorCode: 'PARSE_ERROR',
       errorMessage: expect.stringContaining(key),
     })
-  expect(await flags.getNumberValue('good', 0)).toBe(1)
+  expect(await flags.getNumberValue('good', FALLBACK)).toBe(1)
 })
 
-test('beyond bytesMax, flags are read from the servers, and an event names those that changed meanwhile', async () => {
+test('beyond bytesMax, flags are read from the servers, and their changes are announced later', async () => {
   const { flags, changed, start, view } = await prepare('large/', { bytesMax: 10_000 })
   await view.put('gone', constantFlag(1))
   await start()
-  await view.put('filler', constantFlag('x'.repeat(20_000)))
+  await view.put('filler', constantFlag('x'.repeat(20_000))) // the flags now exceed bytesMax
   await view.delete('gone')
   await view.put('new', constantFlag(2))
-  expect(await flags.getNumberValue('gone', 0)).toBe(0)
-  expect(await flags.getNumberValue('new', 0)).toBe(2)
+  expect(await flags.getNumberValue('gone', FALLBACK)).toBe(FALLBACK)
+  expect(await flags.getNumberValue('new', FALLBACK)).toBe(2)
   expect(flags.providerStatus).toBe('READY')
-  await view.delete('filler')
+  await view.delete('filler') // they fit again
   await expect.poll(() => changed.flat()).toEqual(expect.arrayContaining(['gone', 'new']))
 })
 
@@ -134,10 +153,10 @@ test('by default, an outage gives errors and never an old flag', async () => {
   await start()
   proxy.cut = true
   await untilStatus('ERROR')
-  expect(await flags.getNumberDetails('f', 0)).toMatchObject({ value: 0, errorCode: 'GENERAL' })
+  expect(await flags.getNumberDetails('f', FALLBACK)).toMatchObject({ value: FALLBACK, errorCode: 'GENERAL' })
   proxy.cut = false
   await untilStatus('READY')
-  expect(await flags.getNumberValue('f', 0)).toBe(1)
+  expect(await flags.getNumberValue('f', FALLBACK)).toBe(1)
 })
 
 test('with ageMsMax, an outage gives old flags, which are marked as stale', async () => {
@@ -146,10 +165,10 @@ test('with ageMsMax, an outage gives old flags, which are marked as stale', asyn
   await start()
   proxy.cut = true
   await untilStatus('STALE')
-  expect(await flags.getNumberDetails('f', 0)).toMatchObject({ value: 1, reason: 'STALE' })
+  expect(await flags.getNumberDetails('f', FALLBACK)).toMatchObject({ value: 1, reason: 'STALE' })
   proxy.cut = false
   await untilStatus('READY')
-  expect(await flags.getNumberDetails('f', 0)).toMatchObject({ value: 1, reason: 'STATIC' })
+  expect(await flags.getNumberDetails('f', FALLBACK)).toMatchObject({ value: 1, reason: 'STATIC' })
 })
 
 test('an outage that outlasts ageMsMax becomes an error', async () => {
@@ -158,7 +177,7 @@ test('an outage that outlasts ageMsMax becomes an error', async () => {
   await start()
   proxy.cut = true
   await untilStatus('ERROR')
-  await expect.poll(() => flags.getNumberValue('f', 0)).toBe(0)
+  await expect.poll(() => flags.getNumberValue('f', FALLBACK)).toBe(FALLBACK)
 })
 
 test('a provider that was started in an outage becomes ready after it', async () => {
@@ -168,8 +187,8 @@ test('a provider that was started in an outage becomes ready after it', async ()
   await expect(start()).rejects.toMatchObject({ code: 'GENERAL' })
   proxy.cut = false
   await untilStatus('READY')
-  expect(await flags.getNumberValue('f', 0)).toBe(1)
-  expect(changed).toEqual([['f']])
+  expect(await flags.getNumberValue('f', FALLBACK)).toBe(1)
+  expect(changed).toEqual([['f']]) // one event announces the flag that was loaded late
 })
 
 test('closing the client is fatal', async () => {
@@ -177,7 +196,7 @@ test('closing the client is fatal', async () => {
   await start()
   await client.close()
   await untilStatus('FATAL')
-  expect(await flags.getNumberDetails('f', 0)).toMatchObject({ errorCode: 'PROVIDER_FATAL' })
+  expect(await flags.getNumberDetails('f', FALLBACK)).toMatchObject({ errorCode: 'PROVIDER_FATAL' })
   await expect(provider.initialize()).rejects.toMatchObject({ code: 'PROVIDER_FATAL' })
 })
 
@@ -185,6 +204,7 @@ test('closing the provider leaves no mirror, also while one is being opened', as
   const view = writer.view('closed/')
   const open = vi.spyOn(view, 'mirror')
   const provider = new CatenaryProvider(view)
+  // The first mirror is closed while it is being opened, and the second after it is open.
   await Promise.allSettled([provider.initialize(), provider.onClose()])
   await provider.initialize()
   await provider.onClose()

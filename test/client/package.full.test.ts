@@ -1,3 +1,4 @@
+/** Packs the npm package `catenary-client`, installs it in an empty directory, and uses it there. */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, unlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -12,11 +13,12 @@ afterAll(() => rmSync(directory, { recursive: true, force: true }))
 const readManifest = (path: string) => JSON.parse(readFileSync(join(ROOT, path), 'utf8'))
 
 /** Loads the package by `import` and by `require`, and prints what each gives. */
-const PROGRAM = `
+const LOADER_SOURCE = `
 import { createRequire } from 'node:module'
 import { connect, StoreError } from 'catenary-client'
 import { coordinator, CoordinatorError } from 'catenary-client/coordinator'
 import { acquireLock } from 'catenary-client/recipes'
+// No server listens on port 1, so this gives a StoreError of the imported copy.
 const error = await connect({ servers: ['127.0.0.1:1'], connectTimeoutMs: 200 }).catch((error) => error)
 const require = createRequire(import.meta.url)
 const required = require('catenary-client')
@@ -50,8 +52,10 @@ const modules = join(directory, 'node_modules')
 const { dependencies = {}, version } = readManifest('client/package.json')
 let packed: { filename: string; files: { path: string }[] }
 
-const runInClient = (program: string, ...args: string[]) =>
-  execFileSync(program, args, { cwd: join(ROOT, 'client'), encoding: 'utf8' })
+/** Runs a command in the folder client/, and returns its output. */
+const runInClient = (executable: string, ...args: string[]) =>
+  execFileSync(executable, args, { cwd: join(ROOT, 'client'), encoding: 'utf8' })
+/** Runs Node.js where the packed client is installed, and returns its output. */
 const runNode = (...args: string[]) =>
   execFileSync(process.execPath, args, { cwd: directory, encoding: 'utf8' })
 
@@ -77,8 +81,8 @@ test('the client has the version of the server, and at most two dependencies', (
   expect(Object.keys(dependencies).length).toBeLessThanOrEqual(2)
 })
 
-test('the client works by itself, imported or required, and `instanceof` accepts the errors of both copies', () => {
-  const output = runNode('--preserve-symlinks', '--input-type=module', '-e', PROGRAM)
+test('the client loads by import and require, and `instanceof` accepts the errors of both copies', () => {
+  const output = runNode('--preserve-symlinks', '--input-type=module', '-e', LOADER_SOURCE)
   expect(JSON.parse(output)).toEqual({
     types: { coordinator: 'function', acquireLock: 'function', requiredAcquireLock: 'function' },
     hasTwoCopies: true,
@@ -93,8 +97,9 @@ test('the client works by itself, imported or required, and `instanceof` accepts
 
 test.each(['require', 'import'])('%s loads the OpenFeature provider', (load) => {
   installOptionalPeers()
-  const program = `Promise.resolve(${load}('catenary-client/openfeature')).then((m) => console.log(m.CatenaryProvider.name))`
-  expect(runNode('-e', program)).toBe('CatenaryProvider\n')
+  const loading = `Promise.resolve(${load}('catenary-client/openfeature'))`
+  const source = `${loading}.then((loaded) => console.log(loaded.CatenaryProvider.name))`
+  expect(runNode('-e', source)).toBe('CatenaryProvider\n')
 })
 
 // The build leaves out unused declarations. The compiler fails if a public type needs one of them.

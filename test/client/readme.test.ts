@@ -25,8 +25,8 @@ async function runExamples(code: string): Promise<string[]> {
   const console = { log: (...values: unknown[]) => printed.push(format(...values)) }
   const globals = { connect, StoreError, msgpackr, console }
   const body = `return (async () => {${code.replace(IMPORT_LINE, '')}})()`
-  const program = new Function(...Object.keys(globals), body)
-  await program(...Object.values(globals))
+  const run = new Function(...Object.keys(globals), body)
+  await run(...Object.values(globals))
   return printed
 }
 
@@ -64,7 +64,7 @@ const WRITES: Record<string, Write> = {
   'hash.replace': (client, key) => client.hash(key).replace({ f: '2' }),
 }
 
-/** Returns what the README's table says about each method. */
+/** Returns, for each method, whether it keeps an expiry, and whether `keepExpiry` can reverse that. */
 function readExpiryTable() {
   return [...README.matchAll(EXPIRY_ROW)].flatMap(([, methodCell = '', effect, remarks = '']) => {
     const methods = methodCell.replaceAll('`', '').split(', ')
@@ -78,6 +78,7 @@ function readExpiryTable() {
 async function keepsExpiry(client: Client, method: string, options: ExpiryOptions): Promise<boolean> {
   const write = WRITES[method] ?? expect.fail(`WRITES lacks ${method}`)
   const key = `key-of-${method}`
+  // The field `g` keeps the hash from vanishing when `hash.delete` removes `f`.
   if (method.startsWith('hash.')) await client.hash(key).replace({ f: '1', g: '1' })
   else await client.put(key, '1')
   await client.expire(key, { inMs: 3_600_000 })

@@ -1,4 +1,7 @@
-/** A foreign server belongs to another cluster. Its refusal must not keep a client from other addresses. */
+/**
+ * Tests how `connect` handles servers that refuse it. A foreign server belongs to another cluster. Its
+ * refusal must not stop the client from trying its other addresses.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pino } from 'pino'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -20,6 +23,7 @@ useCountedTime()
 const HOST = '127.0.0.1'
 const OUR_SECRET = new ClusterSecret(Buffer.from('the secret of this cluster'))
 const FOREIGN_SECRET = new ClusterSecret(Buffer.from('the secret of another cluster'))
+/** Logs in over TLS as the user `member`, whose password is derived from our secret. */
 const login = { ...createLinkAuthentication(OUR_SECRET, null).credentials, tls: {} }
 /** Longer than a test may take, so a test fails if `connect` waits for its timeout. */
 const NEVER_MS = 1_800_000
@@ -58,6 +62,7 @@ async function openServer({
   )
   cluster.map = {
     ...cluster.map,
+    clusterId: secret === OUR_SECRET ? 'ours' : 'foreign',
     addresses: { [server.self]: { host: HOST, port: server.address.port, zone: 'z' } },
   }
   onTestFinished(() => server.close().then(() => secure.close()))
@@ -67,41 +72,43 @@ async function openServer({
   }
 }
 
+/** Returns a port on which nobody listens yet. */
 async function closedPort() {
   const [port = 0] = await findFreePorts(1)
   return { port, address: `${HOST}:${port}` }
 }
 
-/** Time for the foreign servers to refuse the client, before the real server starts. */
+/** Time for the foreign servers to refuse the client, before our server starts. */
 const HEAD_START_MS = 1500
 
 test.for([
   ['another secret', {}],
   ['no TLS', { hasTls: false }],
   ['no logins', { hasLogin: false }],
-  ['another version', { version: 200 }],
-] as const)('connect waits for the real server beside two foreign servers with %s', async ([, kind]) => {
+  ['an unknown protocol version', { version: 200 }],
+] as const)('connect waits for our server beside two foreign servers with %s', async ([, kind]) => {
   const foreignServers = await Promise.all([1, 2].map(() => openServer({ secret: FOREIGN_SECRET, ...kind })))
-  const real = await closedPort()
-  const servers = [...foreignServers, real].map(({ address }) => address)
+  const ours = await closedPort()
+  const servers = [...foreignServers, ours].map(({ address }) => address)
   const connecting = connect({ servers, ...login, connectTimeoutMs: NEVER_MS })
   expect(await Promise.race([connecting, sleep(HEAD_START_MS, 'still trying')])).toBe('still trying')
 
-  await openServer({ port: real.port })
+  await openServer({ port: ours.port })
   await using client = await connecting
-  expect(client.clusterId).toBe('fake') // the id that `fakeMap` gives
+  expect(client.clusterId).toBe('ours')
 })
 
-test('a wrong password ends connect at once if all servers refuse it, or one with the pinned CA does', async () => {
+test('a wrong password ends connect if all servers refuse it, or one with the pinned CA', async () => {
   const [one, two, closed] = await Promise.all([openServer(), openServer(), closedPort()])
   const wrongLogin = { ...login, password: 'wrong', connectTimeoutMs: NEVER_MS }
   const error = { code: 'UNAUTHENTICATED', message: 'connect: as user "member": wrong user name or password' }
   await expect(connect({ ...wrongLogin, servers: [one.address, two.address] })).rejects.toMatchObject(error)
+  // The pinned CA proves that `one` is our server, so the client need not wait for the closed port.
   const pinned = { ...wrongLogin, tls: { fingerprint: one.fingerprint } }
   await expect(connect({ ...pinned, servers: [closed.address, one.address] })).rejects.toMatchObject(error)
 })
 
-test('connect and commands keep trying after one foreign server refuses, and report its refusal at the timeout', async () => {
+test('connect and the CLI report the refusal of a foreign server only at their timeout', async () => {
   const [foreign, closed] = await Promise.all([openServer({ secret: FOREIGN_SECRET }), closedPort()])
   const servers = [closed.address, foreign.address]
   await expect(connect({ servers, ...login, connectTimeoutMs: 3000 })).rejects.toMatchObject({

@@ -6,14 +6,17 @@ import { asChainId, asKey, asMillis, asSeq, type ChainId, type Key } from '../..
 import { nodeTimers } from '../../transport/node-timers.ts'
 
 const [C0, C1] = [asChainId('c0'), asChainId('c1')]
+const KEYS_PER_PAGE = 4
 const EMPTY_VALUE = { value: new Uint8Array(), version: asSeq(1), expiresAtWallMs: asMillis(0) }
 
 test('a scan yields each key once while keys move to a chain that it has read already', async () => {
   const keys = Array.from({ length: 20 }, (_, i) => asKey(`k${String(i).padStart(2, '0')}`))
+  const keysBetween = (first: string, last: string) => keys.filter((key) => first <= key && key <= last)
   const keysByChain = new Map<ChainId, readonly Key[]>([
-    [C0, keys.slice(0, 3)],
-    [C1, keys.slice(3)],
+    [C0, keysBetween('k00', 'k02')],
+    [C1, keysBetween('k03', 'k19')],
   ])
+  // Slot moves are numbered. A chain refuses a request that does not carry the number of its last move.
   let lastMove = 0
   let moveKnownToClient = 0
   const readPage = async (chain: ChainId, after: Key | null, moveInRequest: number): Promise<ReadResult> => {
@@ -21,7 +24,7 @@ test('a scan yields each key once while keys move to a chain that it has read al
     moveKnownToClient = lastMove
     if (moveInRequest !== lastMove) throw new StoreError('WRONG_CHAIN', 'moved')
     const rest = (keysByChain.get(chain) ?? []).filter((key) => after === null || key > after)
-    const page = rest.slice(0, 4)
+    const page = rest.slice(0, KEYS_PER_PAGE)
     const more = rest.length > page.length
     return {
       type: 'page',
@@ -36,9 +39,10 @@ test('a scan yields each key once while keys move to a chain that it has read al
   const yielded: Key[] = []
   for await (const { key } of scanAllChains(map, readPage, { timers: nodeTimers, retryTimeoutMs: 1_000 })) {
     yielded.push(key)
-    // After five keys the scan has passed all three keys of c0. Then the keys from k10 on move to c0.
-    if (yielded.length !== 5) continue
-    keysByChain.set(C0, [...keys.slice(0, 3), ...keys.slice(10)]).set(C1, keys.slice(3, 10))
+    // At k04 the scan has passed all keys of c0. Then the keys from k10 on move to c0.
+    if (key !== 'k04') continue
+    keysByChain.set(C0, [...keysBetween('k00', 'k02'), ...keysBetween('k10', 'k19')])
+    keysByChain.set(C1, keysBetween('k03', 'k09'))
     lastMove = 1
   }
   expect(yielded).toEqual(keys)

@@ -42,48 +42,52 @@ describe('the client of the store', () => {
     await solo?.close()
   })
 
+  // Many of these calls would overwrite or delete the key `lock` if the client ignored their mistake.
   const write = [{ key: 'lock', value: 'thief' }]
   test.each(
     cases(
+      // The method has no option or field of this name.
       ['put', 'lock', 'thief', { NX: true }],
-      ['put', 'lock', 'thief', 'NX'],
-      ['put', 'lock', 'thief', null],
-      ['put', 'lock', 'thief', new Map([['ifAbsent', true]])],
-      ['put', 'lock', 'thief', { ifPresent: 'no' }],
-      ['put', 'lock', 'thief', { expiresInMs: '100' }],
       ['put', 'lock', 'thief', { constructor: 1 }],
       ['delete', 'lock', { ifValue: 'other' }],
-      ['delete', 'lock', 'second key'],
       ['compareAndSet', 'lock', '1', '2', { ttl: 5 }],
-      ['compareAndSet', 'lock', '1', null, { expiresInMs: 5 }],
       ['getAndSet', 'lock', '2', { ifAbsent: true }],
       ['append', 'lock', '2', { ifVersion: 99 }],
       ['prepend', 'lock', '2', { ifVersion: 99 }],
       ['increment', 'lock', 1, { expiresInMs: 5 }],
       ['decrement', 'lock', 1, { min: 1 }],
       ['expire', 'lock', { seconds: 60 }],
-      ['expire', 'lock', { inMs: undefined }],
-      ['expire', 'lock', { inMs: 5, at: 5 }],
-      ['expire', 'lock', 60],
       ['transaction', { compares: [{ key: 'lock', ifAbsent: true }], write }],
       ['transaction', { compare: [{ key: 'lock', ifPresent: true, value: '2' }], write }],
       ['transaction', { write: [{ key: 'lock', value: 'thief', ifAbsent: true }] }],
       ['transaction', { write: [{ key: 'lock', value: null, ifVersion: 99 }] }],
-      ['transaction', { write: [null] }],
-      ['transaction', { read: 'lock' }],
       ['transaction', { write }, { ifAbsent: true }],
       ['script', 'return 1', { keys: ['lock'], arguments: ['1'] }],
-      ['script', 'return 1', ['lock']],
       ['get', 'lock', { consistent: true }],
-      ['get', 'lock', { consistency: { maxAgeMs: 5, maxVersions: 1 } }],
-      ['getMany', 'lock'],
       ['getMany', ['lock'], { limit: 1 }],
       ['scan', { match: 'x*' }],
-      ['scan', 'prefix'],
-      ['members', 'h', 'stream'],
       ['members', 'h', 'hash', { count: 1 }],
       ['watch', '', { from: 1 }],
       ['status', { timeout: 5 }],
+      // An argument or an option has the wrong type or value.
+      ['put', 'lock', 'thief', 'NX'],
+      ['put', 'lock', 'thief', null],
+      ['put', 'lock', 'thief', new Map([['ifAbsent', true]])],
+      ['put', 'lock', 'thief', { ifPresent: 'no' }],
+      ['put', 'lock', 'thief', { expiresInMs: '100' }],
+      ['delete', 'lock', 'second key'],
+      ['expire', 'lock', 60],
+      ['transaction', { write: [null] }],
+      ['transaction', { read: 'lock' }],
+      ['script', 'return 1', ['lock']],
+      ['getMany', 'lock'],
+      ['scan', 'prefix'],
+      ['members', 'h', 'stream'],
+      // A required option is missing, or the arguments contradict each other.
+      ['compareAndSet', 'lock', '1', null, { expiresInMs: 5 }],
+      ['expire', 'lock', { inMs: undefined }],
+      ['expire', 'lock', { inMs: 5, at: 5 }],
+      ['get', 'lock', { consistency: { maxAgeMs: 5, maxVersions: 1 } }],
     ),
   )('refuses %j', async (call) => {
     const before = await storedData()
@@ -94,10 +98,10 @@ describe('the client of the store', () => {
   test.each(
     cases(
       ['set', 'f', '2', { ifAbsent: true }],
-      ['set', ['f2', 'g3']],
+      ['set', ['f2', 'g3']], // strings in place of pairs
       ['set', { f: '2' }, { expiresInMs: 5 }],
       ['replace', { f: '2' }, { keepExpiry: true }],
-      ['delete', 'f', 'g'],
+      ['delete', 'f', 'g'], // several fields must be given as an array
       ['increment', 'f', 1, { max: 1 }],
       ['get', 'f', { stale: true }],
     ),
@@ -114,7 +118,7 @@ describe('the client of the store', () => {
     { limits: { outstanding: 5 } },
     { limits: { outstandingMax: 0 } },
     { tls: { rejectUnauthorized: false } },
-    { servers: 'localhost:7001' },
+    { servers: 'localhost:7001' }, // it must be an array
   ])('refuses to connect with %j', (options) =>
     expect(run({ connect }, ['connect', { servers, ...options }])).rejects.toMatchObject({
       code: 'BAD_ARGUMENT',
@@ -131,14 +135,14 @@ describe('the client of the coordinators', () => {
   // No server listens on this port, so a request that passes the client's checks would hang.
   const client = coordinator({ servers: '127.0.0.1:1' })
   afterAll(() => client.close())
-  const refusal = { code: 'BAD_ARGUMENTS' }
+  const refusal = { code: 'BAD_ARGUMENTS' } // ZooKeeper's code, unlike the store's, is a plural
 
   test.each(
     cases(
       ['create', '/a', null, { mode: 'EPHEMERAL' }],
-      ['create', '/a', { ephemeral: true }],
+      ['create', '/a', { ephemeral: true }], // options in place of the data
       ['getData', '/a', { watcher: () => {} }],
-      ['exists', '/a', () => {}],
+      ['exists', '/a', () => {}], // a callback in place of the options
       ['getChildren', '/a', { watch: true }],
       ['addWatch', '/a', () => {}, { deep: true }],
       ['reconfig', { add: 'server.4' }],

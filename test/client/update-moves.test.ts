@@ -14,6 +14,7 @@ test('updates are applied once each while their slot moves away and back, and th
     [['n1', 'n2'], [ALL_SLOTS]],
     [['n3'], []],
   ])
+  // With the transport `nats`, servers are named by their ids. The memory network replaces the broker.
   const options = { servers: ['n2'], transport: 'nats://test', timeoutMs: 60_000 }
   const clients = await Promise.all(
     ['a', 'b'].map((name) =>

@@ -8,6 +8,7 @@ import { startSoloServer } from '../support/solo-server.ts'
 afterEach(() => vi.unstubAllEnvs())
 
 describe('the URL of a store', () => {
+  // The default port is 7001.
   test.each<[string, StoreUrl]>([
     ['catenary://db', { servers: ['db:7001'] }],
     ['CATENARY://db:1/', { servers: ['db:1'] }],
@@ -24,6 +25,7 @@ describe('the URL of a store', () => {
     expect(parseStoreUrl(formatStoreUrl(parts))).toEqual(parts)
   })
 
+  // Each row has a URL that contains the secret `hunter2`, and a part of the expected message.
   test.each([
     ['ann:hunter2@db:7001', 'no scheme; use catenary://host:port'],
     ['redis://ann:hunter2@db', 'for Redis clients'],
@@ -31,7 +33,7 @@ describe('the URL of a store', () => {
     ['catenary://ann:hunter2', 'write each server as'],
     ['catenary://ann:hunter2@', 'write each server as'],
     ['catenary://ann:hunter2@db:0', 'a port from 1'],
-    ['catenary://ann:1/?hunter2@db', '%2F'],
+    ['catenary://ann:1/?hunter2@db', '%2F'], // the slash in the password is not percent-encoded
     ['catenary://ann:hunter2%@db', 'percent-encoding'],
     ['catenary://:hunter2@db', 'user name is missing'],
     ['catenary://db?password=hunter2', 'no option "password"'],
@@ -55,7 +57,7 @@ describe('the URL of a store', () => {
     expect(mergeUrlOptions('catenarys://db', { tls: { servername: 'x' } }).tls).toEqual({ servername: 'x' })
   })
 
-  test('the default is CATENARY_URL, and then the address of catenary dev', () => {
+  test('the default is CATENARY_URL, and then the address of `catenary dev`', () => {
     vi.stubEnv('CATENARY_URL', 'catenary://db')
     expect(mergeUrlOptions(undefined, {}).servers).toEqual(['db:7001'])
     vi.stubEnv('CATENARY_URL', '')

@@ -1,4 +1,4 @@
-/** Tests watches in a cluster where chain c1 has given its slots to c0, at seq 20 of the log of c1. */
+/** Tests watches while slots move. In all tests but the last, chain c1 has given its slots to c0. */
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { Watch, watchWaitMs } from '../../client/watch.ts'
@@ -6,17 +6,29 @@ import { StoreError } from '../../protocol/errors.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 
 const [C0, C1] = [asChainId('c0'), asChainId('c1')]
+/** The entry of c1's log at which its slots left. */
 const MOVE_SEQ = asSeq(20)
-const at = (seq: number) => ({ epoch: asEpoch(1), seq: asSeq(seq) })
-const CHANGE = { ...at(31), key: asKey('k'), value: Uint8Array.of(1), expiresAtWallMs: asMillis(0) }
+/** The last entry of c1's log. */
+const C1_LAST_SEQ = 25
+/** The entry of c0's log at which the slots arrived. */
+const ARRIVAL_SEQ = 30
+/** The entry of the only change, a put of the key `k`. */
+const CHANGE_SEQ = ARRIVAL_SEQ + 1
+const positionAt = (seq: number) => ({ epoch: asEpoch(1), seq: asSeq(seq) })
+const CHANGE = {
+  ...positionAt(CHANGE_SEQ),
+  key: asKey('k'),
+  value: Uint8Array.of(1),
+  expiresAtWallMs: asMillis(0),
+}
 
 /**
  * Creates a watch on the chains c0 and c1.
- * @param c1 - with `fromSeq`, the chain c1 has been removed, and the watch begins at that seq. With `pageAt`,
- * c1 still exists, and the watch reads a snapshot of it at that seq.
+ * @param c1 - with `fromSeq`, the chain c1 has been removed, and the watch begins at that seq (null: now).
+ * With `snapshotAtSeq`, c1 still exists, and the watch reads a snapshot of it at that seq.
  */
-function createWatch(c1: { fromSeq: number | null } | { pageAt: number }): Watch {
-  const snapshot = 'pageAt' in c1
+function createWatch(c1: { fromSeq: number | null } | { snapshotAtSeq: number }): Watch {
+  const snapshot = 'snapshotAtSeq' in c1
   const starts = [
     { chain: C0, fromSeq: 1, snapshot: false },
     { chain: C1, fromSeq: snapshot ? null : c1.fromSeq, snapshot },
@@ -31,11 +43,11 @@ function createWatch(c1: { fromSeq: number | null } | { pageAt: number }): Watch
     },
     askChanges: async (chain, { after }) => {
       await nextIteration()
-      // The log of c1 ends at seq 25. The log of c0 has the move up to seq 30, and a change at seq 31.
-      if (chain === C1) return { type: 'changes', changes: [], next: at(25) }
-      if (after?.seq === 0)
-        return { type: 'changes', changes: [], next: at(30), move: { chain: C1, upTo: MOVE_SEQ } }
-      return { type: 'changes', changes: [CHANGE], next: at(31) }
+      if (chain === C1) return { type: 'changes', changes: [], next: positionAt(C1_LAST_SEQ) }
+      // The first page of c0 reports the move, and its second page has the change.
+      const move = { chain: C1, upTo: MOVE_SEQ }
+      if (after?.seq === 0) return { type: 'changes', changes: [], next: positionAt(ARRIVAL_SEQ), move }
+      return { type: 'changes', changes: [CHANGE], next: positionAt(CHANGE_SEQ) }
     },
     readPage: async () => ({
       type: 'page',
@@ -43,7 +55,7 @@ function createWatch(c1: { fromSeq: number | null } | { pageAt: number }): Watch
       values: [],
       more: false,
       committed: true,
-      at: asSeq(snapshot ? c1.pageAt : 0),
+      at: asSeq(snapshot ? c1.snapshotAtSeq : 0),
     }),
     readMembers: async function* () {},
     pause: () => nextIteration(),
@@ -59,7 +71,7 @@ test.each([
     const watch = createWatch({ fromSeq })
     expect((await watch.nextPage()).map(({ key }) => key)).toEqual(['k'])
     // `c0` and `c1` are the seqs at which to resume. `c0_1` is the last seq of c0 seen in epoch 1.
-    expect(watch.positions).toEqual({ c0: 32, c0_1: 31, c1: MOVE_SEQ + 1 })
+    expect(watch.positions).toEqual({ c0: CHANGE_SEQ + 1, c0_1: CHANGE_SEQ, c1: MOVE_SEQ + 1 })
   },
 )
 
@@ -68,11 +80,12 @@ test('a watch that has missed changes of a removed chain fails with POSITION_LOS
 })
 
 test('a snapshot from after the move lacks the moved keys, and fails with POSITION_LOST', async () => {
-  await expect(createWatch({ pageAt: MOVE_SEQ + 2 }).next()).rejects.toMatchObject({ code: 'POSITION_LOST' })
+  const watch = createWatch({ snapshotAtSeq: MOVE_SEQ + 2 })
+  await expect(watch.next()).rejects.toMatchObject({ code: 'POSITION_LOST' })
 })
 
 test('a watch goes on after a snapshot from before the move', async () => {
-  expect((await createWatch({ pageAt: MOVE_SEQ - 1 }).next()).value?.key).toBe('k')
+  expect((await createWatch({ snapshotAtSeq: MOVE_SEQ - 1 }).next()).value?.key).toBe('k')
 })
 
 test('a chain that a running watch first sees after a refusal is read from its first entry', async () => {
@@ -83,9 +96,11 @@ test('a chain that a running watch first sees after a refusal is read from its f
     map,
     askChanges: async (chain, { after }) => {
       await nextIteration()
-      if (chain === C1) return { type: 'changes', changes: after?.seq === 0 ? [CHANGE] : [], next: at(31) }
+      // Here c1 is a new chain. Only a request that begins at its first entry gets the change.
+      if (chain === C1)
+        return { type: 'changes', changes: after?.seq === 0 ? [CHANGE] : [], next: positionAt(CHANGE_SEQ) }
       // The chain c0 refuses the first request, and the client then learns of c1. Later c0 is idle.
-      if (map.chains.length > 1) return { type: 'changes', changes: [], next: at(1) }
+      if (map.chains.length > 1) return { type: 'changes', changes: [], next: positionAt(1) }
       map.chains = [C0, C1]
       throw new StoreError('WRONG_CHAIN', 'no replica of c0 is here')
     },

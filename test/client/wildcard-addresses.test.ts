@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { resolveWildcardsInMap } from '../../client/wildcard-addresses.ts'
 
+// The client has reached the sender of the map at laptop.test. That host replaces a wildcard in the map.
 test.each([
   ['0.0.0.0', 'laptop.test'],
   ['::', 'laptop.test'],

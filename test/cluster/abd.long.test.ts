@@ -12,14 +12,15 @@ const stderrOf = (words: readonly string[]) =>
     execFile(process.execPath, [builtEntry(), ...words], (_error, _stdout, stderr) => resolve(stderr)),
   )
 
+/** ABD has fixed members and no backups, so commands that change members or take a backup must fail. */
 async function expectUnsupportedCommandsRefused(cluster: LocalCluster, member: string): Promise<void> {
-  const coordinator = ['--coordinator', cluster.address(cluster.coordinators[0]?.name ?? '')]
+  const coordinatorFlag = ['--coordinator', cluster.address(cluster.coordinators[0]?.name ?? '')]
   for (const words of [
     ['chain', 'drain', member],
     ['chain', 'reset', 'c0', '--to', member, '--yes'],
   ])
-    expect(await stderrOf([...words, ...coordinator])).toMatch(/members .* never change/)
-  expect(await stderrOf(['backup', 'take', join(cluster.logDirectory, 'backup'), ...coordinator])).toBe(
+    expect(await stderrOf([...words, ...coordinatorFlag])).toMatch(/members .* never change/)
+  expect(await stderrOf(['backup', 'take', join(cluster.logDirectory, 'backup'), ...coordinatorFlag])).toBe(
     'catenary: the replication protocol of this cluster does not support "backup"\n',
   )
 }
@@ -33,14 +34,14 @@ test(
       async ({ cluster, connect }) => {
         await cluster.untilWhole()
         const client = await connect()
-        const names = cluster.servers.map(({ name }) => name)
+        const members = cluster.servers.map(({ name }) => name)
         const expected = new Map<string, string>()
         const statusOf = async (name: string) => (await cluster.serverStatus(name))?.replicas[0]
         const expectAllValues = async () => {
           for (const [key, value] of expected) expect((await client.get(key))?.text()).toBe(value)
         }
-        // The client learns from its reads which member is down, so that no write is sent to a dead member.
-        const writeAll = async (value: string) => {
+        // The reads come first, so that the client notices a dead member before it sends a write there.
+        const checkAndOverwriteAll = async (value: string) => {
           await expectAllValues()
           for (const key of KEYS) {
             await client.put(key, `${value} ${key}`)
@@ -49,34 +50,34 @@ test(
         }
 
         // Each member dies and returns.
-        await writeAll('first')
-        for (const name of names) {
+        await checkAndOverwriteAll('first')
+        for (const name of members) {
           await cluster.process(name).kill()
-          await writeAll(`without ${name}`)
+          await checkAndOverwriteAll(`without ${name}`)
           cluster.process(name).start()
           await cluster.untilWhole()
         }
 
         // All members die together.
-        for (const name of names) await cluster.process(name).kill()
-        for (const name of names) cluster.process(name).start()
+        for (const name of members) await cluster.process(name).kill()
+        for (const name of members) cluster.process(name).start()
         await cluster.untilWhole()
         await expectAllValues()
 
         // One member returns with an empty disk.
-        const [lost = '', other = ''] = names
-        await cluster.wipe(lost)
-        cluster.process(lost).start()
-        await until('the empty member says why it refuses', () =>
-          cluster.process(lost).output.includes('lost its disk'),
+        const [wiped = '', other = ''] = members
+        await cluster.wipe(wiped)
+        cluster.process(wiped).start()
+        await until('the wiped member says why it refuses', () =>
+          cluster.process(wiped).output.includes('lost its disk'),
         )
-        expect(await statusOf(lost)).toMatchObject({ serving: false })
-        await writeAll('with two disks')
+        expect(await statusOf(wiped)).toMatchObject({ serving: false })
+        await checkAndOverwriteAll('with two disks')
         await expectAllValues()
 
         await expectUnsupportedCommandsRefused(cluster, other)
 
-        // The empty member does not count towards a majority.
+        // The wiped member does not count towards a majority.
         await cluster.process(other).kill()
         // The error code depends on how the last attempt has failed.
         await expect(client.get('key-0', { timeoutMs: 1000 })).rejects.toMatchObject({

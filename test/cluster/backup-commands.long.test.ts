@@ -1,4 +1,8 @@
-/** Runs `backup` and `restore` in a shell, against nodes with TLS and logins. */
+/**
+ * Runs `backup` and `restore` in a shell, against nodes with TLS and logins. A node has the name of its data
+ * directory, such as `a`. Each test founds its first cluster on node a, which creates the users `admin` and
+ * `app`. All shells run in the directory `work`, which lies beside the data directories.
+ */
 import { execFile, spawnSync } from 'node:child_process'
 import { copyFileSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -14,7 +18,7 @@ import {
   caOf,
   clientOf,
   directory,
-  found,
+  found as foundCluster,
   httpPage,
   isCoordinatorRunning,
   passwordOf,
@@ -49,7 +53,7 @@ function shell(node: string, line: string): Promise<{ status: unknown; output: s
   })
 }
 
-/** Makes a function that runs a line of bash, checks its exit status and its output, and returns the output. */
+/** Makes a function that runs a line of bash, checks its exit status and output, and returns the output. */
 const expectingStatus =
   (status: number) =>
   async (node: string, line: string, expectedText = ''): Promise<string> => {
@@ -62,6 +66,7 @@ const expectFailure = expectingStatus(1)
 /** Status 3 means that a backup is intact but incomplete. */
 const expectIncomplete = expectingStatus(3)
 
+/** Takes a lock at the coordinator of this node, and returns the lock's fencing token. */
 async function nextFencingToken(node: string): Promise<number> {
   const { host, ports } = directory(node).state
   const zk = coordinator({ servers: `${host}:${ports['coordinator-port']}`, tls: caOf('a') })
@@ -70,7 +75,7 @@ async function nextFencingToken(node: string): Promise<number> {
     .finally(() => zk.close())
 }
 
-/** Backs up node a into the files `monday` and `monday.gz`. Backups that fail must leave no file behind. */
+/** Backs up node a into the files `monday` and `monday.gz`. Also checks backups onto a full disk. */
 async function backUpThroughPipes(): Promise<void> {
   await expectSuccess(
     'a',
@@ -81,8 +86,9 @@ async function backUpThroughPipes(): Promise<void> {
     // A limit on the size of files, in KiB, acts like a disk that fills.
     expectFailure('a', 'ulimit -f $(( $(wc -c < monday) / 1024 - 1 )); catenary backup small', 'EFBIG'),
   ])
-  // A backup that is appended to a file also fails, when that file reaches the limit of 400 KiB.
+  // The backup alone would fit into 400 KiB, but not after the bytes that `out` has already.
   await expectFailure('a', 'head -c 300000 /dev/zero > out; ulimit -f 400; catenary backup - >> out', 'EFBIG')
+  // The failed backup `small` has left no file behind.
   expect(await expectSuccess('a', 'ls -A')).toBe('monday\nmonday.gz\nout\n')
 }
 
@@ -92,6 +98,7 @@ async function restoreOnePrefix(client: Client): Promise<void> {
   await client.hash('shop:2').set('day', 'tuesday')
   await client.put('bank:1', 'tuesday')
   await expectSuccess('a', 'catenary user remove app')
+  // These restores change nothing: the backup lacks its last byte, a key exists, and the prefix is misspelt.
   await Promise.all([
     expectFailure('a', 'head -c -1 monday | catenary restore - --overwrite', 'incomplete'),
     expectFailure('a', 'catenary restore monday --prefix shop:', 'Nothing was changed'),
@@ -110,8 +117,9 @@ async function restoreOnePrefix(client: Client): Promise<void> {
 async function restoreIntoNewCluster(node: string): Promise<Run> {
   mkdirSync(join(root, node))
   copyFileSync(directory('a').secretFile, directory(node).secretFile)
-  const run = await found(node)
+  const run = await foundCluster(node)
   expect(readFileSync(directory(node).caFile, 'utf8')).toBe(caOf('a').ca)
+  // The backup has no user eve, so the restore must remove her.
   await expectSuccess(
     node,
     `catenary secret ${node}.pw; catenary user add eve write: --password-file ${node}.pw`,
@@ -135,33 +143,34 @@ async function restoreIntoNewCluster(node: string): Promise<Run> {
 test('a piped backup restores one prefix, and the data, users and settings of two new clusters', {
   timeout: 300_000,
 }, async () => {
-  const original = await found('a')
+  const runOfA = await foundCluster('a')
   const client = await clientOf(['a'])
   await client.put('shop:1', 'x'.repeat(LARGE_VALUE_BYTES))
   await client.hash('shop:2').set('day', 'monday')
   await client.put('bank:1', 'monday')
   await expectSuccess('a', 'catenary settings --plain-redis off --zookeeper-apps tls')
+  // Afterwards the user `app` may write only keys with the prefix `shop:`.
   await expectSuccess('a', 'catenary user grant app write:shop:; catenary user revoke app write:')
   const fencingTokens = [await nextFencingToken('a')]
 
   await backUpThroughPipes()
   await restoreOnePrefix(client)
   fencingTokens.push(await nextFencingToken('a'))
-  await original.end('SIGKILL')
+  await runOfA.end('SIGKILL')
 
   // A lock in each new cluster must get a greater fencing token than any lock before it.
   for (const node of ['b', 'c']) {
     const run = await restoreIntoNewCluster(node)
-    const token = await nextFencingToken(node)
-    expect(token).toBeGreaterThan(Math.max(...fencingTokens))
-    fencingTokens.push(token)
+    const fencingToken = await nextFencingToken(node)
+    expect(fencingToken).toBeGreaterThan(Math.max(...fencingTokens))
+    fencingTokens.push(fencingToken)
     await run.end('SIGKILL')
   }
 })
 
 const DEPLOY = join(import.meta.dirname, '../../deploy')
 const readDeployFile = (name: string) => readFileSync(join(DEPLOY, name), 'utf8')
-/** Both schedules keep this many backups. */
+/** Both schedules, the systemd service and the Kubernetes CronJob, keep this many backups. */
 const KEPT_COUNT = 7
 /** The time of the last backup that a cluster reports if it has had none. */
 const NO_BACKUP = 0
@@ -183,7 +192,7 @@ function scheduledCommands(): { service: string; cronJob: string } {
   }
 }
 
-/** Waits until LASTSAVE, INFO and the metrics of a node all name this time. */
+/** Expects LASTSAVE, INFO and the metrics of a node to give this Unix time as that of the last backup. */
 async function expectLastBackup(node: string, seconds: number): Promise<void> {
   const { host, ports } = directory(node).state
   const url = `redis://admin:${passwordOf('admin')}@${host}:${ports['redis-port']}`
@@ -216,13 +225,14 @@ test('systemd accepts the units', () => {
 })
 
 test('a schedule keeps seven backups, and nodes report the last good one', { timeout: 300_000 }, async () => {
-  const first = await found('a')
+  const runOfA = await foundCluster('a')
   const { service, cronJob } = scheduledCommands()
   await (await clientOf(['a'])).put('day', 'monday')
+  // A backup into a pipe does not count as the last backup.
   await expectSuccess('a', 'mkdir backups; catenary backup - | cat > old', 'do not count')
   await expectLastBackup('a', NO_BACKUP)
 
-  // Each schedule finds seven old backups, and adds its own.
+  // Each schedule finds seven old backups, adds its own, and deletes the oldest.
   for (const line of [cronJob, service]) {
     await expectSuccess('a', 'rm -f backups/*; tee backups/catenary-2020010{1..7}T030000Z.backup < old')
     await expectSuccess('a', line, 'deleted backups/catenary-20200101T030000Z.backup')
@@ -233,21 +243,24 @@ test('a schedule keeps seven backups, and nodes report the last good one', { tim
   // A full disk and an unfinished restore change neither the good files nor the time of the last backup.
   const lastGood = await newestBackup()
   const goodFiles = listBackups()
-  const restore = JSON.stringify({ backup: 'old', takenAt: new Date(), part: { type: 'keys', prefix: null } })
-  await expectSuccess('a', `catenary znode create /catenary/restores/killed '${restore}' --parents`)
+  // A restore that was killed leaves such a record.
+  const record = JSON.stringify({ backup: 'old', takenAt: new Date(), part: { type: 'keys', prefix: null } })
+  await expectSuccess('a', `catenary znode create /catenary/restores/killed '${record}' --parents`)
   await expect.poll(() => Date.now() / 1000).toBeGreaterThan(lastGood.seconds + 1) // for a new file name
   await expectFailure('a', `ulimit -f 1; ${service}`, 'EFBIG')
   await expectIncomplete('a', service, 'was taken before the restore')
+  // A file that the incomplete backup adds is newer, so it is listed after the good ones.
   expect(listBackups().slice(0, KEPT_COUNT)).toEqual(goodFiles)
 
   // The time of the last backup survives a restart, and a node that joins later reports it, too.
-  await first.end('SIGTERM')
+  await runOfA.end('SIGTERM')
   await startNode('a').says('is ready')
   await startNode('b', { join: await tokenOf('a') }).says('is ready')
   for (const node of ['a', 'b']) await expectLastBackup(node, lastGood.seconds)
 
   // The newest backup contains the time of the backup before it. A restore must not copy that time.
-  await found('c')
+  await foundCluster('c')
+  // The restore replaces the passwords of this cluster, so these commands log in with its secret.
   const loginOptions = `--url catenarys://${addressOf('c')} --secret-file ${directory('c').secretFile}`
   await expectSuccess(
     'c',
@@ -258,42 +271,47 @@ test('a schedule keeps seven backups, and nodes report the last good one', { tim
 })
 
 test('a restarted node without a majority gives a backup marked as stale', { timeout: 300_000 }, async () => {
-  const first = await found('a')
-  const token = await tokenOf('a')
-  const others = ['b', 'c'].map((name) => startNode(name, { join: token }))
+  const runOfA = await foundCluster('a')
+  const joinToken = await tokenOf('a')
+  const otherRuns = ['b', 'c'].map((name) => startNode(name, { join: joinToken }))
+  // Wait until all three nodes run a coordinator: one leader and two followers.
   await expectSuccess(
     'a',
     'until [ "$(catenary coordinator list | grep -c follower)" = 2 ] && catenary health; do sleep 1; done',
   )
   await expectSuccess('a', 'catenary put day monday')
 
-  // All three nodes die, and only the first returns. It has no majority, so it cannot know the latest writes.
-  await Promise.all(others.map((run) => run.end('SIGKILL')))
+  // All three nodes die, and only node a returns. It has no majority, so it cannot know the latest writes.
+  await Promise.all(otherRuns.map((run) => run.end('SIGKILL')))
   await expect.poll(() => ['b', 'c'].filter(isCoordinatorRunning)).toEqual([])
-  await first.end('SIGKILL')
+  await runOfA.end('SIGKILL')
   startNode('a')
 
-  const stale = 'may lack acknowledged writes, and may hold writes that were never acknowledged'
+  const staleWarning = 'may lack acknowledged writes, and may hold writes that were never acknowledged'
   const backup = 'catenary backup last --secret-file ../a/cluster.secret'
+  // Wait until the node is up, and a plain backup is refused with the advice to use --allow-stale.
   await expectSuccess('a', `until [[ "$(${backup} --timeout 2s 2>&1)" = *--allow-stale* ]]; do sleep 1; done`)
-  await expectIncomplete('a', `${backup} --allow-stale`, stale)
-  await expectIncomplete('a', 'catenary backup verify last --allow-incomplete', stale)
-  await found('d')
-  await expectSuccess('d', 'catenary restore last', stale)
+  await expectIncomplete('a', `${backup} --allow-stale`, staleWarning)
+  await expectIncomplete('a', 'catenary backup verify last --allow-incomplete', staleWarning)
+
+  // A new cluster can restore that backup, and repeats the warning.
+  await foundCluster('d')
+  await expectSuccess('d', 'catenary restore last', staleWarning)
   await expectSuccess('d', 'catenary get day', 'monday')
 })
 
 test('an interrupted restore is reported by health until a later restore completes it', {
   timeout: 300_000,
 }, async () => {
-  await found('a')
+  await foundCluster('a')
   const client = await clientOf(['a'])
+  // With 5,000 keys, a restore that writes one key at a time is slow enough to be interrupted.
   for (let i = 0; i < 20; i++)
     await Promise.all(Array.from({ length: 250 }, (_, j) => client.put(`key:${i}:${j}`, 'v')))
   await expectSuccess('a', 'catenary backup all')
 
   // Starts a slow restore, and sends it the signal as soon as the first key is back.
-  const interrupt = async (signal: NodeJS.Signals, ...options: string[]) => {
+  const interruptRestore = async (signal: NodeJS.Signals, ...options: string[]) => {
     await client.delete('key:0:0')
     const url = `catenarys://admin:${passwordOf('admin')}@${addressOf('a')}`
     const run = new Run([
@@ -309,15 +327,18 @@ test('an interrupted restore is reported by health until a later restore complet
     expect(await run.end(signal)).not.toBe(0)
     return run
   }
-  // Returns the options with which `health` advises to repeat each unfinished restore.
+  // Returns the options with which `health` advises to repeat each unfinished restore. A bare `--overwrite`
+  // stands for a restore of everything.
   const pendingRestoreOptions = async () =>
     (await shell('a', 'catenary health')).output.match(/(?<=restore again with ).*/g)
 
   // Each interrupted restore is recorded, even after SIGKILL.
-  await (await interrupt('SIGTERM', '--prefix=key:')).says("restore again with --prefix 'key:' --overwrite")
-  await interrupt('SIGKILL')
+  const terminated = await interruptRestore('SIGTERM', '--prefix=key:')
+  await terminated.says("restore again with --prefix 'key:' --overwrite")
+  await interruptRestore('SIGKILL')
   expect(await pendingRestoreOptions()).toEqual(['--overwrite', "--prefix 'key:' --overwrite"])
-  await (await interrupt('SIGINT')).says('interrupted. Part of the backup is restored')
+  const interrupted = await interruptRestore('SIGINT')
+  await interrupted.says('interrupted. Part of the backup is restored')
   await expectFailure('a', 'catenary restore all', 'has not ended')
 
   // Restoring some parts does not complete the restore of everything.
@@ -329,7 +350,7 @@ test('an interrupted restore is reported by health until a later restore complet
   await expectSuccess('a', 'catenary restore half --overwrite', 'was taken before the restore')
   expect(await pendingRestoreOptions()).toEqual(['--overwrite'])
 
-  // After all keys are restored, only the tree is missing.
+  // After all keys are restored, only the coordinators' tree of znodes is missing.
   await expectSuccess('a', "catenary restore all --prefix '' --overwrite")
   expect(await pendingRestoreOptions()).toEqual(['--tree --overwrite'])
   await expectSuccess('a', 'catenary restore all --overwrite')

@@ -47,7 +47,7 @@ function shorten(file: string, bytes: number): void {
   truncateSync(file, (zerosAt === -1 ? content.length : zerosAt) - bytes)
 }
 
-/** Checks that `health` reports the emptied coordinator. Then removes it, and adds it again. */
+/** Checks that `health` reports a wiped coordinator. Then removes it, and adds it with the same ports. */
 function readmitCoordinator(cluster: LocalCluster, name: string): void {
   const addresses = cluster.coordinatorAddresses.join()
   const run = (...words: string[]) =>
@@ -59,11 +59,10 @@ function readmitCoordinator(cluster: LocalCluster, name: string): void {
   )
 
   const list = JSON.parse(run('coordinator', 'list', '--json').stdout)
-  const { peer, client: address } = list.members.find(({ state }: { state: string }) =>
-    /not admitted/.test(state),
-  )
+  const wiped = list.members.find(({ state }: { state: string }) => /not admitted/.test(state))
+  const clientPort = wiped.client.split(':').at(-1)
   expect(run('coordinator', 'remove', name).status).toBe(0)
-  expect(run('coordinator', 'add', `${name}=${peer}:${address.split(':').at(-1)}`).status).toBe(0)
+  expect(run('coordinator', 'add', `${name}=${wiped.peer}:${clientPort}`).status).toBe(0)
 }
 
 describe('corrupt logs', () => {
@@ -79,9 +78,9 @@ describe('corrupt logs', () => {
   })
   afterAll(async () => {
     // Level 60 is "fatal" in the logs of pino.
-    const bugs = cluster.processes.filter(({ output }) => output.includes('"level":60'))
-    await testCluster.close({ failed: bugs.length > 0 })
-    expect(bugs.map(({ name }) => name)).toEqual([])
+    const processesWithBugs = cluster.processes.filter(({ output }) => output.includes('"level":60'))
+    await testCluster.close({ failed: processesWithBugs.length > 0 })
+    expect(processesWithBugs.map(({ name }) => name)).toEqual([])
   })
 
   async function findFollower(): Promise<string> {
@@ -121,7 +120,7 @@ describe('corrupt logs', () => {
         server.output.split('\n').filter((line) => line.includes('incomplete record, which was removed'))
       const countBefore = reports().length
       shorten(segment, bytes)
-      await client.put('meanwhile', `kill ${bytes}`)
+      await client.put('meanwhile', `after a cut of ${bytes} bytes`)
       server.start()
       await cluster.untilWhole()
 
@@ -129,11 +128,11 @@ describe('corrupt logs', () => {
       if (alwaysSplitsRecord) expect(newReports).toHaveLength(1)
       if (newReports.length > 0) expect(newReports.at(-1)).toContain(segment)
       await expectAllValues()
-      expect((await client.get('meanwhile'))?.text()).toBe(`kill ${bytes}`)
+      expect((await client.get('meanwhile'))?.text()).toBe(`after a cut of ${bytes} bytes`)
     },
   )
 
-  test('a server with a flipped byte in the middle of its log starts, keeps the log aside, and is rebuilt', async () => {
+  test('a server with a flipped byte in its log starts, keeps the log aside, and is rebuilt', async () => {
     const server = cluster.process('n3')
     expect(await server.stop()).toBe(0)
     const segment = lastSegment(cluster, 'n3')
@@ -146,7 +145,7 @@ describe('corrupt logs', () => {
     await expectAllValues()
   })
 
-  test('a coordinator with a corrupt log refuses to start, and must be added again after it is wiped', async () => {
+  test('a coordinator with a corrupt log refuses to start, and must be added again if wiped', async () => {
     const name = await findFollower()
     const coordinator = cluster.process(name)
     expect(await coordinator.stop()).toBe(0)
@@ -157,7 +156,7 @@ describe('corrupt logs', () => {
     expect(refusal).toMatch(/corrupt at byte \d+: .*Keep its directory/)
     await client.put('meanwhile', `without ${name}`)
 
-    // Deleting only the log does not help.
+    // Deleting only the log does not help. The file `wal-extent` records how long the log must be.
     const directory = join(cluster.options.directory, name)
     for (const file of ['wal', 'wal-extent']) rmSync(join(directory, file), { recursive: true })
     expect(await refusalOf(coordinator)).toMatch(/has lost its log.*coordinator replace/)
@@ -216,7 +215,7 @@ function fillDiskWith(file: string): void {
   expect(() => writeFileSync(file, Buffer.alloc(SMALL_DISK_MIB * 1024 * 1024))).toThrow(/ENOSPC/)
 }
 
-/** Runs a story in a cluster with one coordinator, in which n2 has a small disk. */
+/** Runs a test on a cluster with one coordinator. The data directory of n2, `disk`, is a small tmpfs. */
 async function withSmallDisk(
   options: { readonly sessionTimeoutMs?: number },
   story: (cluster: LocalCluster, disk: string) => Promise<void>,
@@ -241,29 +240,31 @@ test.skipIf(!MAY_MOUNT)(
   'a server with a full disk leaves its chains, reports the reason, and returns when there is space',
   () =>
     withSmallDisk({ sessionTimeoutMs: 8000 }, async (cluster, disk) => {
+      const [n2, coordinator] = [cluster.process('n2'), cluster.process('coordinator-1')]
       const healthz = () => fetch(`http://127.0.0.1:${cluster.httpPort('n2')}/healthz`)
       const client = await connect({
         servers: cluster.clientServers,
         timeoutMs: 60_000,
         connectTimeoutMs: 60_000,
       })
-      const put = (n: number) => client.put(`key/${n}`, new Uint8Array(1_000_000).fill(n))
-      await put(0)
+      // Every byte of the value is the number of its key.
+      const putMegabyte = (n: number) => client.put(`key/${n}`, new Uint8Array(1_000_000).fill(n))
+      await putMegabyte(0)
 
       // The disk fills completely while a write is on its way to n2. If n2 saw the full disk first, the
-      // manager would remove n2 from the chain before a write fails. So n2 and the manager are paused.
-      const [n2, manager] = [cluster.process('n2'), cluster.process('coordinator-1')]
-      manager.signal('SIGSTOP')
+      // manager would remove n2 from the chain before a write fails. So n2 is paused, and so is the
+      // coordinator, in whose process the manager runs.
+      coordinator.signal('SIGSTOP')
       n2.signal('SIGSTOP')
-      const written = put(1)
+      const written = putMegabyte(1)
       await until(
-        'n1 has the write',
+        'the head n1 has the uncommitted write',
         async () => (await cluster.serverStatus('n1'))?.replicas[0]?.dirty === 1,
       )
       fillDiskWith(join(disk, 'filler'))
       n2.signal('SIGCONT')
-      await until('n2 has failed', async () => (await healthz()).status !== 200)
-      manager.signal('SIGCONT')
+      await until('n2 is unhealthy', async () => (await healthz()).status !== 200)
+      coordinator.signal('SIGCONT')
       await written
 
       // n2 reports the failure, and the chain goes on without it.
@@ -272,20 +273,20 @@ test.skipIf(!MAY_MOUNT)(
       // Either the log or the store may be the first to find the disk full.
       expect(await health.text()).toMatch(/(log|store) in .*n2.* cannot be written: ENOSPC/)
       await untilDropped(cluster, 'n2')
-      expect(cluster.process('n2').output).toMatch(/ENOSPC.*the disk failed: leaving every chain/)
+      expect(n2.output).toMatch(/ENOSPC.*the disk failed: leaving every chain/)
       expect((await cluster.serverStatus('n2'))?.storage).toContain('ENOSPC')
       await client.put('without n2', 'x')
 
       // n2 refuses to start while its disk is full.
-      expect(await cluster.process('n2').stop()).toBe(0)
+      expect(await n2.stop()).toBe(0)
       // Fill the disk again, because stopping the server may have freed space: a log that has not failed
       // releases its reserved space when it closes.
       fillDiskWith(join(disk, 'more'))
-      expect(await refusalOf(cluster.process('n2'))).toMatch(/ENOSPC/)
+      expect(await refusalOf(n2)).toMatch(/ENOSPC/)
 
       // With a larger disk, n2 returns.
       execFileSync('mount', ['-o', 'remount,size=400m', disk])
-      cluster.process('n2').start()
+      n2.start()
       await cluster.untilWhole()
       expect((await healthz()).status).toBe(200)
       for (const n of [0, 1]) expect((await client.get(`key/${n}`))?.value[0], `key/${n}`).toBe(n)

@@ -27,7 +27,7 @@ async function expectNewLogLine(
     await until(`${process.name} logs: ${text}`, () => countInLog(process, text) > count)
 }
 
-/** Returns a valid registration of a server x, with these fields replaced. */
+/** Returns the JSON with which a server x would register in /catenary/servers, with some fields replaced. */
 const registration = (overrides: object) =>
   JSON.stringify({
     server: 'x',
@@ -60,6 +60,7 @@ test.each([
   expect(await cluster.isWhole()).toBe(true)
 })
 
+// In `holds`, a server reports how far its stored data goes in each chain.
 test('a registration with a malformed field `holds` leaves the chain whole', async () => {
   const { cluster, coordinator } = sharedCluster()
   const tree = coordinator()
@@ -101,7 +102,7 @@ test('a chain znode without a valid configuration is logged and ignored', async 
   expect(await cluster.isWhole()).toBe(true)
 })
 
-test('if the configuration of a chain is malformed, the previous one applies until it is corrected', async () => {
+test('while the configuration of a chain is malformed, the previous one applies', async () => {
   const { cluster, coordinator, connect } = sharedCluster()
   const tree = coordinator()
   const client = await connect()
@@ -111,28 +112,30 @@ test('if the configuration of a chain is malformed, the previous one applies unt
   const nextConfig = (overrides: object) =>
     JSON.stringify({ ...config, epoch: config.epoch + 1, ...overrides })
   const escapingChain = '../../../escaped'
-  const malformedConfigs = [
-    '',
-    '{{{',
-    DEEPLY_NESTED_JSON,
-    '{"chain":"c0"}',
-    nextConfig({ chain: 'c1' }),
-    nextConfig({ chain: escapingChain }),
-    nextConfig({ epoch: 1e300 }),
-    nextConfig({ epoch: -1 }),
-    nextConfig({ members: [] }),
-    nextConfig({ members: [...config.members, config.members[0]] }),
-    nextConfig({ members: config.members.map((member) => ({ ...member, serving: false })) }),
-    nextConfig({ members: [{ ...config.members[0], server: 'a/b' }] }),
-    nextConfig({ slots: [[5, 99_999]] }),
-    nextConfig({ slots: 'all' }),
-  ]
-  for (const malformed of malformedConfigs) {
+  const { members } = config
+  const malformedConfigs = {
+    'no data': '',
+    'invalid JSON': '{{{',
+    'deeply nested JSON': DEEPLY_NESTED_JSON,
+    'missing fields': '{"chain":"c0"}',
+    'the name of another chain': nextConfig({ chain: 'c1' }),
+    'a path as the name': nextConfig({ chain: escapingChain }),
+    'a huge epoch': nextConfig({ epoch: 1e300 }),
+    'a negative epoch': nextConfig({ epoch: -1 }),
+    'no members': nextConfig({ members: [] }),
+    'one member twice': nextConfig({ members: [...members, members[0]] }),
+    'no serving member': nextConfig({ members: members.map((member) => ({ ...member, serving: false })) }),
+    'a slash in the name of a member': nextConfig({ members: [{ ...members[0], server: 'a/b' }] }),
+    'slots that do not exist': nextConfig({ slots: [[5, 99_999]] }),
+    'a text instead of slots': nextConfig({ slots: 'all' }),
+  }
+  for (const [name, malformed] of Object.entries(malformedConfigs)) {
     await expectNewLogLine(cluster.servers, `${path} is not a configuration`, () =>
       tree.setData(path, malformed),
     )
-    await client.put('meanwhile', malformed.slice(0, 100))
-    expect((await client.get('meanwhile'))?.text()).toBe(malformed.slice(0, 100))
+    // The chain still takes writes and answers reads.
+    await client.put('meanwhile', name)
+    expect((await client.get('meanwhile'))?.text()).toBe(name)
   }
   await untilLogged(cluster.process('coordinator-1'), 'c0: its znode holds no readable configuration')
   // The chain name with ".." has not been used as a path.
@@ -142,16 +145,17 @@ test('if the configuration of a chain is malformed, the previous one applies unt
   expect(await cluster.isWhole()).toBe(true)
 })
 
-test('if the options of the cluster are malformed, a starting process says so, and waits for the correction', async () => {
+test('a starting server reports malformed cluster options, and waits for their correction', async () => {
   const { cluster, coordinator } = sharedCluster()
   const tree = coordinator()
   const path = '/catenary/cluster'
   const original = Buffer.from((await tree.getData(path)).data).toString('utf8')
   const n3 = cluster.process('n3')
   expect(await n3.stop()).toBe(0)
-  for (const bad of [DEEPLY_NESTED_JSON, JSON.stringify({ ...JSON.parse(original), chainCount: 1e9 })]) {
+  const tooManyChains = JSON.stringify({ ...JSON.parse(original), chainCount: 1e9 })
+  for (const malformed of [DEEPLY_NESTED_JSON, tooManyChains]) {
     await expectNewLogLine([n3], `${path} has no valid cluster options`, async () => {
-      await tree.setData(path, bad)
+      await tree.setData(path, malformed)
       n3.start()
     })
     expect(await n3.stop()).toBe(0) // it also stops cleanly while it waits

@@ -7,17 +7,24 @@ test('chain add --no-wait cancels the drain of a server that is not running', ()
   withCluster({ coordinators: 1, servers: 1, replication: 1 }, async ({ cluster, coordinator }) => {
     const tree = coordinator()
     const env = { CATENARY_COORDINATOR: cluster.coordinatorAddresses.join(',') }
-    const chain = (verb: string) => catenary(['chain', verb, 'n1', '--no-wait'], { env })
-    expect(await chain('drain')).toMatchObject({ status: 0 })
+    const runForN1 = (verb: 'drain' | 'add') => catenary(['chain', verb, 'n1', '--no-wait'], { env })
+
+    // The drain cannot finish, because no other server can replace n1. Its order stays in a znode.
+    expect(await runForN1('drain')).toMatchObject({ status: 0 })
     expect(await tree.exists(drainOrderPath('n1'))).not.toBeNull()
+
+    // `chain add` deletes that order, although n1 is dead.
     await cluster.process('n1').kill()
     await until(
       'n1 is not registered',
       async () => (await tree.getChildren(CLUSTER_ZNODE_PATHS.servers)).length === 0,
     )
-    expect(await chain('add')).toMatchObject({ status: 0, stdout: 'n1 is no longer drained\n' })
+    expect(await runForN1('add')).toMatchObject({ status: 0, stdout: 'n1 is no longer drained\n' })
     expect(await tree.exists(drainOrderPath('n1'))).toBeNull()
 
     // Without a drain to cancel, the command needs a running server.
-    expect(await chain('add')).toMatchObject({ status: 1, stderr: expect.stringContaining('n1 not running') })
+    expect(await runForN1('add')).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining('n1 not running'),
+    })
   }))

@@ -97,6 +97,7 @@ describe('the client on a real cluster of two chains', () => {
   })
 
   test('compareAndSet compares a value or a version, and can create and delete a key', async () => {
+    // The arguments are the key, what is expected, and the new value. In both places, null means absent.
     expect((await client.compareAndSet('cas', null, 'a')).applied).toBe(true)
     expect((await client.compareAndSet('cas', null, 'b')).applied).toBe(false)
     expect((await client.compareAndSet('cas', 'x', 'b')).applied).toBe(false)
@@ -112,7 +113,7 @@ describe('the client on a real cluster of two chains', () => {
     expect(text(await client.get('text'))).toBe('ab')
   })
 
-  test('increment and decrement return the new number, and refuse other values', async () => {
+  test('increment and decrement return the new number, and increment refuses a non-number', async () => {
     expect(await client.increment('n')).toBe(1)
     expect(await client.increment('n', 41)).toBe(42)
     expect(await client.decrement('n', 50)).toBe(-8)
@@ -139,7 +140,7 @@ describe('the client on a real cluster of two chains', () => {
     expect(expiresAtMs).toBeLessThan(Date.now() + HOUR_MS + clockToleranceMs)
   })
 
-  test('keepExpiry and append keep an expiry, and expire clears it', async () => {
+  test('keepExpiry and append keep an expiry, and expire with null clears it', async () => {
     const expiresAt = new Date(Date.now() + HOUR_MS)
     await client.put('later', '1', { expiresAt })
     await client.put('later', '2', { keepExpiry: true })
@@ -154,7 +155,8 @@ describe('the client on a real cluster of two chains', () => {
     expect(await client.expire('absent', { inMs: 1000 })).toBe(false)
   })
 
-  test('a key expires at the tail and at other replicas, whether put or expire has set the time', async () => {
+  test('a key expires at the tail and at other replicas, whether put or expire set the time', async () => {
+    // The second put replaces the later expiry of the first.
     await client.put('by-put', 'late', { expiresInMs: HOUR_MS })
     await client.put('by-put', 'soon', { expiresInMs: 400 })
     await client.put('by-expire', 'value')
@@ -164,10 +166,12 @@ describe('the client on a real cluster of two chains', () => {
       for (const readPolicy of ['tail', 'no-tail'] as const)
         expect(await client.get(key, { readPolicy })).toBeNull()
     }
+    // An expired key counts as absent for a condition, too.
     expect((await client.put('by-put', 'anew', { ifAbsent: true })).applied).toBe(true)
   })
 
   test('a transaction applies all its writes if every comparison holds, and none otherwise', async () => {
+    // The common hash tag {t} puts all these keys into one chain.
     await client.put('{t}.a', '100')
     const done = await client.transaction({
       compare: [
@@ -181,13 +185,14 @@ describe('the client on a real cluster of two chains', () => {
       ],
     })
     expect(done.applied).toBe(true)
-    expect(done.reads.map(text)).toEqual(['100', null])
-    const values = await client.getMany(['{t}.a', '{t}.b', '{t}.c'])
+    expect(done.reads.map(text), 'the reads come before the writes').toEqual(['100', null])
+    const values = await client.getMany(['{t}.a', '{t}.b', '{t}.absent'])
+    const [a, b] = values
     expect(values.map(text)).toEqual(['90', '10', null])
-    expect(values[0]?.version).toBe(done.version)
-    expect(values[1]?.expiresAt).not.toBeNull()
+    expect(a?.version).toBe(done.version)
+    expect(b?.expiresAt).toBeInstanceOf(Date)
 
-    // The first comparison still holds, but the second does not.
+    // The first comparison holds, but the second does not. Nothing is written, so there is no version.
     const refused = await client.transaction({
       compare: [
         { key: '{t}.a', ifVersion: done.version },
@@ -258,12 +263,13 @@ describe('the client on a real cluster of two chains', () => {
   })
 
   test('another client sees at once what was acknowledged, at the tail and at other replicas', async () => {
+    // This client reads at any replica except the tail, and writes without a session.
     const other = await testCluster.connect({ readPolicy: 'no-tail', exactlyOnce: false })
-    const tail = await testCluster.connect({ readPolicy: 'tail' })
+    const tailReader = await testCluster.connect({ readPolicy: 'tail' })
     for (let i = 0; i < 50; i++) {
       await client.put('shared', `${i}`)
       expect(text(await other.get('shared'))).toBe(`${i}`)
-      expect(text(await tail.get('shared'))).toBe(`${i}`)
+      expect(text(await tailReader.get('shared'))).toBe(`${i}`)
       await other.put('shared', `${i} back`)
       expect(text(await client.get('shared'))).toBe(`${i} back`)
     }

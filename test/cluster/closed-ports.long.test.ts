@@ -1,4 +1,9 @@
-/** Tests what a node refuses by default, and the settings and commands that change it. */
+/**
+ * Tests whom the ports of a node refuse, the settings and tokens that change this, and the audit log.
+ *
+ * The helpers name a node by its directory: a, b or c. `found('a')` founds a cluster and starts its first
+ * node, and `node('a')` starts a node. The cluster has two users, `admin` and `app`.
+ */
 
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
@@ -33,24 +38,30 @@ import {
 useNodes()
 
 const USAGE_ERROR_STATUS = 2
+/** The id that the second node gets when it joins. */
+const ID_OF_B = 'n2'
 const UNFINISHED_JOINS = 400
 /** On Linux, the http port gets an eighth of a node's file descriptors, far too few for these joins. */
 const DESCRIPTORS_MAX = 512
 
+/** Returns a port of node a. */
 const portOf = (name: keyof ReturnType<typeof directory>['state']['ports']) =>
   directory('a').state.ports[name]
 const changeSettings = async (words: string) =>
   expect(await command(`settings ${words}`, ['a'])).toMatchObject({ status: 0 })
+/** Runs a command at node a, with the password of a user. `command` uses the cluster's secret instead. */
 const runAs = (user: 'admin' | 'app', words: string) =>
   new Run([...words.split(' '), `--url=catenarys://${user}:${passwordOf(user)}@${addressOf('a')}`])
 
 test('the ZooKeeper port admits only the applications that --zookeeper-apps allows', async () => {
   const a = await found('a')
+  // Opens a ZooKeeper client without a login.
   const application = (tls?: { ca: string }) => {
     const client = coordinator({ servers: `127.0.0.1:${portOf('coordinator-port')}`, ...(tls && { tls }) })
     onTestFinished(() => client.close())
     return client
   }
+  // `pzxid` grows whenever a child of a znode is created or deleted.
   const lastChangeBelowRoot = () =>
     withTemporarySession(sessionAt('a'), async (client) => (await client.getData('/')).stat.pzxid)
 
@@ -81,7 +92,7 @@ test('the ZooKeeper port admits only the applications that --zookeeper-apps allo
   for (const client of [encrypted, plain]) await expect.poll(() => client.state).not.toBe('connected')
 })
 
-test('the Redis port takes plain connections until a setting forbids them, also after a restart', async () => {
+test('a setting closes the Redis port to plain connections, also after a restart', async () => {
   const a = await found('a')
   const redis = (extraOptions = {}) => {
     const options = {
@@ -97,6 +108,7 @@ test('the Redis port takes plain connections until a setting forbids them, also 
   const [plain, encrypted] = [redis(), redis({ tls: caOf('a') })]
   await plain.set('key', 'value')
   expect(await encrypted.get('key')).toBe('value')
+  // The user app is not an admin, so it may not list the other clients.
   await expect(plain.client('LIST')).rejects.toThrow('NOPERM')
   expect((await command('health', ['a'])).output).toContain(
     'Redis logins without TLS since the nodes started: 1.',
@@ -158,12 +170,12 @@ async function expectUserChangesAudited(logged: () => string): Promise<void> {
   }
 }
 
-/** Changes a setting, takes `monday.backup` and removes n2, and waits for the audit line of each command. */
-async function expectClusterCommandsAudited(logged: () => string): Promise<void> {
+/** Changes a setting, takes a backup and removes node b, and waits for the audit line of each command. */
+async function expectClusterCommandsAudited(logged: () => string, backupFile: string): Promise<void> {
   const actions = {
     'settings --plain-redis off': 'change the settings: plainRedis from unset to false',
-    [`backup ${join(root, 'monday.backup')}`]: 'back up the chain "c0"',
-    'node remove n2 --yes': 'remove the node "n2"',
+    [`backup ${backupFile}`]: 'back up the chain "c0"',
+    [`node remove ${ID_OF_B} --yes`]: `remove the node "${ID_OF_B}"`,
   }
   for (const [words, line] of Object.entries(actions)) {
     expect((await command(words, ['a'])).status).toBe(0)
@@ -171,7 +183,7 @@ async function expectClusterCommandsAudited(logged: () => string): Promise<void>
   }
 }
 
-test('tokens are listed and revoked at any node, and their uses and the actions of operators are logged', async () => {
+test('an admin revokes any node’s tokens, and token uses and operators’ actions are logged', async () => {
   await init('a').status
   const usedToken = await tokenOf('a')
   const a = node('a')
@@ -192,30 +204,33 @@ test('tokens are listed and revoked at any node, and their uses and the actions 
     USAGE_ERROR_STATUS,
   )
 
-  const token = await tokenOf('b')
+  const unusedToken = await tokenOf('b')
   const listed = async () => JSON.parse((await command('node token list --json', ['a'])).output)
   // The list has the two tokens above, and the one that `node init` has printed.
   expect(await listed()).toHaveLength(3)
 
   // Only an admin may revoke a token, by its text or by its id. Nobody can join with it afterwards.
-  await refused(runAs('app', `node token revoke ${token}`), 'serve only admins')
-  for (const name of [token, idOf(usedToken)])
-    expect(await runAs('admin', `node token revoke ${name}`).status).toBe(0)
-  await refused(runAs('admin', `node token revoke ${token}`), 'there is no such token')
-  expect(await listed()).toHaveLength(1)
-  for (const revoked of [usedToken, token])
+  await refused(runAs('app', `node token revoke ${unusedToken}`), 'serve only admins')
+  for (const textOrId of [unusedToken, idOf(usedToken)])
+    expect(await runAs('admin', `node token revoke ${textOrId}`).status).toBe(0)
+  await refused(runAs('admin', `node token revoke ${unusedToken}`), 'there is no such token')
+  expect(await listed(), 'only the token of `node init` is left').toHaveLength(1)
+  for (const revoked of [usedToken, unusedToken])
     await refused(node('c', { join: revoked }), 'the token was revoked')
 
   // Each action of an operator leaves an audit line. The clients' ports vary, so they are removed here.
   const logged = () => (a.output + b.output).replace(/:\d+ /g, ' ')
   await expectUserChangesAudited(logged)
-  await expectClusterCommandsAudited(logged)
+  const backupFile = join(root, 'monday.backup')
+  await expectClusterCommandsAudited(logged, backupFile)
   expect(logged()).toContain(
-    `audit: the cluster’s own login at 127.0.0.1 asks to make the token "${idOf(token)}"`,
+    `audit: the cluster’s own login at 127.0.0.1 asks to make the token "${idOf(unusedToken)}"`,
   )
-  expect(await runAs('admin', `restore ${join(root, 'monday.backup')} --overwrite`).status).toBe(0)
+  expect(await runAs('admin', `restore ${backupFile} --overwrite`).status).toBe(0)
   await expect.poll(logged).toContain('audit: the user admin at 127.0.0.1 runs "restore ')
-  expect(logged()).toContain(`audit: the user admin at 127.0.0.1 asks to revoke the token "${idOf(token)}"`)
+  expect(logged()).toContain(
+    `audit: the user admin at 127.0.0.1 asks to revoke the token "${idOf(unusedToken)}"`,
+  )
 })
 
 test('a node that has used TLS never runs without it', async () => {
@@ -223,6 +238,8 @@ test('a node that has used TLS never runs without it', async () => {
   onTestFinished(() => authority.remove())
   const { cert, key } = authority.sign('/CN=node')
   await (await found('a', { 'tls-cert': cert, 'tls-key': key, 'tls-ca': authority.cert })).end('SIGTERM')
+
+  // `catenary node` has no option `--insecure`. Without any TLS options, it keeps using TLS.
   await refused(node('a', { insecure: 'true' }), 'Unknown argument', USAGE_ERROR_STATUS)
   const a = node('a')
   await a.says('is ready')

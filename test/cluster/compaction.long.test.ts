@@ -2,6 +2,7 @@
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import type { Client } from '../../client/index.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import { compactionLockPath } from '../../runtime/compaction-znodes.ts'
@@ -16,6 +17,8 @@ const KEY_COUNT = 400
 const VALUE = 'v'.repeat(100_000)
 /** A compacted file has the remaining 10 MB, and some overhead. */
 const COMPACTED_BYTES_MAX = 16 * MIB
+/** A generated secret has 43 characters. */
+const SECRET = 's'.repeat(43)
 const OPTIONS = { timeout: STORY_TIMEOUT_MS }
 
 const run = ({ cluster }: TestCluster, ...words: string[]): Promise<Ended> =>
@@ -37,6 +40,7 @@ async function forEachKey(work: (i: number) => unknown): Promise<void> {
   for (let i = 0; i < KEY_COUNT; i += 20) await Promise.all(Array.from({ length: 20 }, (_, n) => work(i + n)))
 }
 
+/** Writes all keys, and waits until every server has them in its store files. */
 async function fill(client: Client): Promise<void> {
   await forEachKey((i) => client.put(`large:${i}`, VALUE))
   await until('the files have the data', async () =>
@@ -51,10 +55,21 @@ async function deleteMostKeys(client: Client): Promise<void> {
   await forEachKey((i) => i % 4 !== 0 && client.delete(`large:${i}`))
 }
 
+/** Checks the values of the keys that `deleteMostKeys` leaves. */
 async function expectEveryFourthKey(client: Client): Promise<void> {
   for (let i = 0; i < KEY_COUNT; i += 4)
     expect((await client.get(`large:${i}`))?.text() === VALUE, `large:${i} is intact`).toBe(true)
 }
+
+/** Takes the compaction lock of c0 in the name of a server n9, which does not exist. */
+async function holdLock(tree: CoordinatorClient): Promise<void> {
+  await tree.ensurePath(CLUSTER_ZNODE_PATHS.compactionLocks)
+  await tree.create(compactionLockPath('c0'), 'n9', { ephemeral: true })
+}
+
+/** Lists the orders: the znodes with which the command asks a server to compact, and the server answers. */
+const listOrders = (tree: CoordinatorClient) =>
+  tree.getChildren(CLUSTER_ZNODE_PATHS.compactionOrders).catch(() => [])
 
 test('`catenary compact` shrinks each member under load, and waits for the lock of the chain', OPTIONS, () =>
   withCluster({ coordinators: 1 }, async (testCluster) => {
@@ -72,12 +87,11 @@ test('`catenary compact` shrinks each member under load, and waits for the lock 
     const epoch = (await testCluster.cluster.chain())?.epoch
     const load = await ClusterLoad.start(testCluster, { timeoutMs: 60_000 })
 
-    // Hold the lock in the name of a server n9, which does not exist.
-    await tree.ensurePath(CLUSTER_ZNODE_PATHS.compactionLocks)
-    await tree.create(compactionLockPath('c0'), 'n9', { ephemeral: true })
+    // While the lock is held, the first server reports that it waits for it.
+    await holdLock(tree)
     const compacting = run(testCluster, 'compact', '--json')
     await until('a server waits', async () => {
-      const [order] = await tree.getChildren(CLUSTER_ZNODE_PATHS.compactionOrders).catch(() => [])
+      const [order] = await listOrders(tree)
       if (order === undefined) return false
       const { data } = await tree.getData(`${CLUSTER_ZNODE_PATHS.compactionOrders}/${order}`)
       return Buffer.from(data).includes('n9 is compacting its store of c0')
@@ -102,43 +116,38 @@ test('`catenary compact` shrinks each member under load, and waits for the lock 
 )
 
 test('a compaction needs the secret, and a lone server survives kill -9 during one', OPTIONS, () =>
-  withCluster(
-    { coordinators: 1, servers: 1, replication: 1, secret: 's'.repeat(43) },
-    async (testCluster) => {
-      const { cluster } = testCluster
-      const client = await testCluster.connect()
-      const secret = ['--secret-file', join(cluster.options.directory, 'cluster.secret')]
-      const directory = join(cluster.dataDirectory('n1'), 'chains', 'c0')
-      await fill(client)
-      expect(await run(testCluster, 'compact')).toMatchObject({
-        status: 1,
-        stderr: expect.stringContaining('--secret-file'),
-      })
+  withCluster({ coordinators: 1, servers: 1, replication: 1, secret: SECRET }, async (testCluster) => {
+    const { cluster } = testCluster
+    const client = await testCluster.connect()
+    const secretFlags = ['--secret-file', join(cluster.options.directory, 'cluster.secret')]
+    const directory = join(cluster.dataDirectory('n1'), 'chains', 'c0')
+    await fill(client)
+    expect(await run(testCluster, 'compact')).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining('--secret-file'),
+    })
 
-      // The server is killed while it copies its store. It removes the partial copy when it returns.
-      const compacting = run(testCluster, 'compact', ...secret)
-      await until('the copy has begun', () => existsSync(join(directory, 'compacting')))
-      await cluster.process('n1').kill()
-      cluster.process('n1').start()
-      expect(await compacting).toMatchObject({ status: 1, stderr: expect.stringContaining('n1 has stopped') })
-      await cluster.untilWhole()
-      await until('no copy is left', () => readdirSync(directory).sort().join() === 'data.mdb,lock.mdb')
-      expect((await run(testCluster, 'compact', ...secret)).stdout).toContain('1 of 1 stores compacted')
-      await expectEveryFourthKey(client)
-    },
-  ),
+    // The server is killed while it copies its store. It removes the partial copy when it returns.
+    const compacting = run(testCluster, 'compact', ...secretFlags)
+    await until('the copy has begun', () => existsSync(join(directory, 'compacting')))
+    await cluster.process('n1').kill()
+    cluster.process('n1').start()
+    expect(await compacting).toMatchObject({ status: 1, stderr: expect.stringContaining('n1 has stopped') })
+    await cluster.untilWhole()
+    const filesOfStore = 'data.mdb,lock.mdb'
+    await until('no copy is left', () => readdirSync(directory).sort().join() === filesOfStore)
+    expect((await run(testCluster, 'compact', ...secretFlags)).stdout).toContain('1 of 1 stores compacted')
+    await expectEveryFourthKey(client)
+  }),
 )
 
 test('Ctrl-C ends a waiting `catenary compact`, even if the coordinators do not answer', OPTIONS, () =>
   withCluster({ coordinators: 1, servers: 1, replication: 1 }, async (testCluster) => {
     const { cluster } = testCluster
     const tree = testCluster.coordinator()
-    await tree.ensurePath(CLUSTER_ZNODE_PATHS.compactionLocks)
-    await tree.create(compactionLockPath('c0'), 'n9', { ephemeral: true })
+    await holdLock(tree)
     const compacting = startCatenary(['compact', '--coordinator', cluster.coordinatorAddresses.join()])
-    await until('there is an order', async () => {
-      return (await tree.getChildren(CLUSTER_ZNODE_PATHS.compactionOrders).catch(() => [])).length > 0
-    })
+    await until('there is an order', async () => (await listOrders(tree)).length > 0)
     const coordinator = cluster.process('coordinator-1')
     coordinator.signal('SIGSTOP')
     compacting.interrupt()
@@ -152,7 +161,7 @@ async function expectAutomaticCompaction(testCluster: TestCluster): Promise<void
   const client = await testCluster.connect()
   await fill(client)
   await deleteMostKeys(client)
-  await until('all have compacted', async () => {
+  await until('all three members have compacted', async () => {
     const files = await filesOf(client)
     return (
       files.filter(({ compactions, bytes }) => compactions > 0 && bytes < COMPACTED_BYTES_MAX).length === 3
@@ -176,10 +185,11 @@ test('a store shrinks by itself after all its slots have moved away', OPTIONS, (
   withCluster({ coordinators: 1, servers: 1, replication: 1, chains: 2 }, async (testCluster) => {
     const client = await testCluster.connect()
     await fill(client)
-    // The chain c0 has about half of the 40 MB.
-    expect((await filesOf(client))[0]?.bytes).toBeGreaterThan(17 * MIB)
+    // The chain c0 has the slots 0 to 8191, and so about half of the 40 MB.
+    const bytesOfC0 = async () => (await filesOf(client, 'c0'))[0]?.bytes
+    expect(await bytesOfC0()).toBeGreaterThan(17 * MIB)
     expect((await run(testCluster, 'slots', 'move', '0-8191', '--to', 'c1', '--wait')).status).toBe(0)
-    await until('c0 is small', async () => ((await filesOf(client))[0]?.bytes ?? Infinity) < MIB)
+    await until('c0 is small', async () => ((await bytesOfC0()) ?? Infinity) < MIB)
     await expectEveryFourthKey(client)
   }),
 )

@@ -1,5 +1,6 @@
 /**
- * Tests Apache Curator and the Java client that it uses. They parse `/zookeeper/config` with Apache's parser.
+ * Runs Curator.java, which uses Apache Curator. Curator learns the other coordinators from the znode
+ * `/zookeeper/config`, which it reads with Apache's parser.
  */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
@@ -25,6 +26,7 @@ test('Curator is given one coordinator, and fails over to another when it dies',
     const { code, output } = await runWithKills(coordinators, { program: 'java', args })
     expect(code, output).toBe(0)
     expect(output).toContain('read: after')
+    // The program prints this word for an error in Curator's background threads.
     expect(output).not.toContain('unhandled')
   })
 })

@@ -1,7 +1,8 @@
 /**
- * Random cases on real files: one member of a chain of three gets a damaged row, or its log or store is
- * damaged, cut short, deleted or set back. No wrong value is served, no acknowledged write is lost, and the
- * chain returns to full strength without an operator. All parts run in this process, which makes a case cheap.
+ * Random cases on real files: one member of a chain of three, the *victim*, gets a damaged row, or its log or
+ * store is damaged, cut short, deleted or replaced by an older copy. No wrong value is served, no
+ * acknowledged write is lost, and the chain gets all its members back without an operator. The servers and
+ * the coordinator run in this process, which makes a case cheap.
  */
 import fs from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -27,13 +28,16 @@ const HOST = '127.0.0.1'
 const SERVERS = ['n1', 'n2', 'n3']
 const STORE = 'chains/c0'
 const STORE_FILE = `${STORE}/data.mdb`
+/** This key is written once and never deleted, so its row can be found in the store. */
+const FIXED_KEY = 'balance'
 
-/** The files of a stopped server. */
+/** The files of the stopped victim. */
 interface VictimFiles {
+  /** The victim's data directory. */
   readonly path: string
   /** A copy of the directory from before the last writes. */
   readonly oldPath: string
-  /** The value of a key that is not written again. */
+  /** The value of `FIXED_KEY`. */
   readonly value: string
   readonly rng: Rng
 }
@@ -82,12 +86,12 @@ function setBack({ path, oldPath }: VictimFiles, name: string): void {
   fs.cpSync(join(oldPath, name), join(path, name), { recursive: true })
 }
 
-/** Starts a coordinator and its manager. The servers are started and stopped one by one. */
+/** Starts a coordinator and its manager. Returns functions that start and stop the servers of one chain. */
 async function startChain(directory: string, replication: 'craq' | 'primary-backup-local') {
   const lines: string[] = []
   onTestFailed(() => console.error(lines.join('')))
   const logger = pino({ base: null }, { write: (line: string) => void lines.push(line) })
-  const partOf = (id: string) => ({
+  const commonOptions = (id: string) => ({
     id,
     dataPath: join(directory, id),
     clusterName: 'catenary',
@@ -95,7 +99,7 @@ async function startChain(directory: string, replication: 'craq' | 'primary-back
     logger: logger.child({ part: id }),
   })
   const coordinator = await startCoordinatorProcess({
-    ...partOf('coordinator-1'),
+    ...commonOptions('coordinator-1'),
     members: [{ id: 'coordinator-1', host: HOST, peerPort: 0, clientPort: 0 }],
     httpHost: HOST,
     httpPort: 0,
@@ -138,7 +142,7 @@ async function startChain(directory: string, replication: 'craq' | 'primary-back
     },
     async start(id: string) {
       const server = await startDataServerInThisProcess({
-        ...partOf(id),
+        ...commonOptions(id),
         protocolNamed: (name) => replicationProtocolByName(name, () => ({ next: Math.random })),
         host: HOST,
         port: 0,
@@ -153,7 +157,7 @@ async function startChain(directory: string, replication: 'craq' | 'primary-back
       until(
         'three undamaged members serve',
         () =>
-          areAllChainsFullyReplicated(statuses(), { chainCount: 1, members: SERVERS.length }) &&
+          areAllChainsFullyReplicated(statuses(), { chainCount: 1, memberCount: SERVERS.length }) &&
           statuses().every(({ damage }) => (damage?.marks.length ?? 0) === 0),
       ),
   }
@@ -161,24 +165,26 @@ async function startChain(directory: string, replication: 'craq' | 'primary-back
 
 /** Pairs each seed with a kind of damage, in rotation. */
 const cases = Array.from({ length: CASE_COUNT }, (_, i) => {
-  const damages = Object.keys(DAMAGES)
-  return [i + 1, damages[i % damages.length] ?? ''] as const
+  const damages = Object.entries(DAMAGES)
+  const [name, damage] = damages[i % damages.length] ?? expect.unreachable()
+  return { seed: i + 1, name, damage }
 })
 
-test.each(cases)('seed %i: %s', async (seed, damage) => {
+test.each(cases)('seed $seed: the chain recovers from $name', async ({ seed, damage }) => {
   const rng = new Rng(seed)
   const directory = fs.mkdtempSync(join(tmpdir(), 'catenary-damaged-'))
   const chain = await startChain(directory, rng.chance(0.8) ? 'craq' : 'primary-backup-local')
   const victim = rng.pick(SERVERS)
   const [path, oldPath] = [join(directory, victim), join(directory, 'old')]
+  /** The newest acknowledged value of each key. It is null after a delete. */
   const acknowledged = new Map<string, string | null>()
 
+  /** Gives each key a random value of 20 to 6,000 bytes, or sometimes deletes it. */
   async function write(keys: readonly string[]): Promise<void> {
     const servers = Array.from(chain.running.values(), ({ ports }) => `${HOST}:${ports.native}`)
     await using client = await connect({ servers, timeoutMs: 60_000 })
     for (const key of keys) {
-      // The key "balance" is written once and never deleted, so its row can be found in the store.
-      const isDeleted = key !== 'balance' && rng.chance(0.1)
+      const isDeleted = key !== FIXED_KEY && rng.chance(0.1)
       const value = isDeleted ? null : `${key}=${rng.below(1e9)};`.padEnd(rng.scale(20, 6000), '.')
       await (value === null ? client.delete(key) : client.put(key, value))
       acknowledged.set(key, value)
@@ -203,7 +209,7 @@ test.each(cases)('seed %i: %s', async (seed, damage) => {
   // Write keys, take a copy of the victim's directory, and write more keys.
   await Promise.all(SERVERS.map(chain.start))
   await chain.untilWhole()
-  await write(['balance', ...someKeys()])
+  await write([FIXED_KEY, ...someKeys()])
   await chain.stop(victim)
   fs.cpSync(path, oldPath, { recursive: true })
   await chain.start(victim)
@@ -214,12 +220,13 @@ test.each(cases)('seed %i: %s', async (seed, damage) => {
   const stopsAll = rng.chance(0.7)
   await (stopsAll ? chain.stopAll() : chain.stop(victim))
   if (!stopsAll) await write(someKeys())
-  const files = { path, oldPath, value: acknowledged.get('balance') ?? '', rng }
-  // Some cases imitate a kill, which leaves no mark of a clean close, and a store that lags behind the log.
+  const files = { path, oldPath, value: acknowledged.get(FIXED_KEY) ?? '', rng }
+  // Some cases imitate a kill. After one, the store lags behind the log, and so does `wal-extent`, the file
+  // that records how long the log must be.
   if (rng.chance(0.6)) for (const name of ['wal-extent', STORE]) setBack(files, name)
-  DAMAGES[damage]?.(files)
+  damage(files)
 
-  // The damaged member returns first. In some cases a pause gives the manager the chance to trust it wrongly.
+  // The victim returns first. In some cases a pause gives the manager the chance to trust it wrongly.
   const others = stopsAll ? SERVERS.filter((id) => id !== victim) : []
   for (const id of [victim, ...others]) {
     await chain.start(id)
@@ -228,6 +235,7 @@ test.each(cases)('seed %i: %s', async (seed, damage) => {
   }
   await chain.untilWhole()
   await checkEveryServer()
+  // Those reads may have found a damaged row, and so started a repair.
   await chain.untilWhole()
   await write(['afterwards'])
 })

@@ -1,4 +1,4 @@
-/** One bit flips in the file of one member after another, on real processes (docs/internals/damage.md). */
+/** Flips single bits in the stores of real servers, which must repair them (docs/internals/damage.md). */
 import { execFile } from 'node:child_process'
 import fs from 'node:fs'
 import { join } from 'node:path'
@@ -25,10 +25,14 @@ const VALUES = { head: '123456789', middle: 'balance=1000', tail: 'balance=2000'
  */
 const FLIP_OFFSETS = { head: -1, middle: 'balance='.length, tail: 'balance='.length }
 
-async function untilRepaired(cluster: LocalCluster, name: string, repairCount: number): Promise<void> {
+/** Returns a text as a Redis reply has it: after its length. */
+const bulkString = (text: string) => `$${text.length}\r\n${text}\r\n`
+
+/** Waits until a server has counted this many repairs. No damage and no files set aside may remain. */
+async function untilRepaired(cluster: LocalCluster, name: string, total: { repairs: number }): Promise<void> {
   await until(
     `${name} is repaired`,
-    async () => (await cluster.serverStatus(name))?.damage?.repairs === repairCount,
+    async () => (await cluster.serverStatus(name))?.damage?.repairs === total.repairs,
   )
   await cluster.untilWhole()
   expect((await cluster.serverStatus(name))?.damage).toMatchObject({ marks: [], aside: [] })
@@ -53,7 +57,7 @@ test(
     withCluster({ redis: 'proxy' }, async ({ cluster, connect }) => {
       const client = await connect()
       for (const [key, value] of Object.entries(VALUES)) await client.put(key, value)
-      const repairs = new Map<string, number>()
+      const repairsByServer = new Map<string, number>()
       const epoch = async () =>
         (await cluster.serverStatus(await memberAt(cluster, 'head')))?.replicas[0]?.epoch
       const firstEpoch = await epoch()
@@ -62,19 +66,19 @@ test(
         const name = await memberAt(cluster, position)
         await flipBit(cluster, name, position)
         await accessRow(name)
-        repairs.set(name, (repairs.get(name) ?? 0) + 1)
-        await untilRepaired(cluster, name, repairs.get(name) ?? 0)
+        const repairs = (repairsByServer.get(name) ?? 0) + 1
+        repairsByServer.set(name, repairs)
+        await untilRepaired(cluster, name, { repairs })
       }
 
       // An increment at the head does not start from the damaged row.
-      await damageAndRepair('head', async () =>
-        expect(await client.increment('head')).toBe(Number(VALUES.head) + 1),
-      )
+      const incremented = Number(VALUES.head) + 1
+      await damageAndRepair('head', async () => expect(await client.increment('head')).toBe(incremented))
 
       // A read at the middle member does not return the damaged value.
       await damageAndRepair('middle', async (name) => {
         const redis = await RedisWire.open(cluster.redisPort(name))
-        expect(await redis.ask('GET', 'middle')).toBe('$12\r\nbalance=1000\r\n')
+        expect(await redis.ask('GET', 'middle')).toBe(bulkString(VALUES.middle))
         redis.close()
       })
 
@@ -83,10 +87,10 @@ test(
         const file = join(cluster.options.directory, 'backup')
         const servers = cluster.clientServers.join(',')
         await promisify(execFile)(process.execPath, [builtEntry(), 'backup', file, '--servers', servers])
-        expect(fs.readFileSync(file, 'latin1')).toContain('balance=2000')
+        expect(fs.readFileSync(file, 'latin1')).toContain(VALUES.tail)
         for (let read = 0; read < 30; read++) {
           await sleep(5) // after a pause, the client goes to the next replica
-          expect((await client.get('tail'))?.text()).toBe('balance=2000')
+          expect((await client.get('tail'))?.text()).toBe(VALUES.tail)
         }
       })
 
@@ -94,9 +98,10 @@ test(
       expect(await epoch()).toBe(firstEpoch)
 
       // Each server now answers by itself, from a store that was repaired.
+      const allValues = [`${incremented}`, VALUES.middle, VALUES.tail].map(bulkString).join('')
       for (const { name } of cluster.servers) {
         const redis = await RedisWire.open(cluster.redisPort(name))
-        expect(await redis.ask('MGET', 'head', 'middle', 'tail')).toMatch(/123456790.*=1000.*=2000/s)
+        expect(await redis.ask('MGET', 'head', 'middle', 'tail')).toContain(allValues)
         redis.close()
       }
     }),
@@ -113,9 +118,10 @@ test(
       await cluster.process(name).stop()
       // This field is in the store's metadata, which is read when the store is opened.
       const store = join(cluster.dataDirectory(name), 'chains', 'c0')
-      expect(flipBitInStore(store, '"memberEpoch":', 1), 'the field was found').toBe(true)
+      const offsetOfFirstLetter = 1
+      expect(flipBitInStore(store, '"memberEpoch":', offsetOfFirstLetter), 'the field was found').toBe(true)
       cluster.process(name).start()
-      await untilRepaired(cluster, name, 1)
+      await untilRepaired(cluster, name, { repairs: 1 })
       expect((await client.get('key'))?.text()).toBe('value')
     }),
   STORY_TIMEOUT_MS,

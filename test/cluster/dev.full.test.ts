@@ -1,4 +1,4 @@
-/** Runs `catenary dev` as a user does. */
+/** Runs `catenary dev` as a user does. The last two tests call the function that chooses its ports. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
@@ -39,6 +39,7 @@ async function startDev(...args: string[]) {
   })
   const closed = once(child, 'close')
   const output = String(await Promise.race([once(child.stdout, 'data'), closed.then(() => '')]))
+  // Returns the first printed URL with this scheme.
   const urlOf = (scheme: string) =>
     new RegExp(`${scheme}://[\\w.:/]+`).exec(output)?.[0] ?? expect.fail(errors)
   const end = async (signal: NodeJS.Signals) => {
@@ -56,6 +57,7 @@ async function refusalOf(...args: string[]): Promise<string> {
   return errors
 }
 
+/** Increments the key `count`, and returns its new value. */
 async function incrementCount(url: string): Promise<number> {
   const client = await connect(url, { timeoutMs: 60_000 })
   try {
@@ -93,15 +95,17 @@ test('the printed URLs work, and the data survives kills and changes of the repl
   expect((await shrunk.end('SIGINT')).status).toBe(0)
 })
 
-test('a first start that was killed before the chain was on a disk is completed by the next start', async () => {
+test('the next start completes a first start that was killed before the chain was on disk', async () => {
   const data = join(directory, 'catenary-data')
   await (await startDev()).end('SIGKILL')
   expect(existsSync(join(data, '.unfinished'))).toBe(false)
 
-  // Recreate what an earlier kill would have left: the marker, and no directory of the server.
+  // Recreate what an earlier kill would have left: no directory of the server, and the file that exists
+  // until the store has been ready for the first time.
   writeFileSync(join(data, '.unfinished'), '')
   rmSync(join(data, 'n1'), { recursive: true })
-  expect(await incrementCount((await startDev()).urlOf('catenary'))).toBe(1)
+  const restarted = await startDev()
+  expect(await incrementCount(restarted.urlOf('catenary'))).toBe(1)
 })
 
 test('a folder with other files is refused, and left as it is', async () => {
@@ -123,10 +127,13 @@ test.each([
 test('with a secret, the keys need a login, and the next start needs the secret', async () => {
   writeFileSync(join(directory, 'dev.secret'), generateSecret(), { mode: 0o600 })
   const store = await startDev('--secret-file', 'dev.secret')
+
+  // The printed URLs contain credentials. Without them, both the HTTP port and the page refuse the keys.
   const keysAddress = /@(\S+\/kv)/.exec(store.output)?.[1]
   expect((await fetch(`http://${keysAddress}`)).status).toBe(401)
   const page = /page +(\S+)#secret=/.exec(store.output)?.[1]
   expect((await fetch(`${page}kv`)).status).toBe(403)
+
   await store.end('SIGINT')
   expect(await refusalOf()).toContain('give the --secret-file')
 })

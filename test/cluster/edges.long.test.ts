@@ -1,6 +1,7 @@
 /**
- * Checks that data which one part of the system accepts can be read by all other parts. It sends every
- * command with each field at its limits. Then come restarts, a join, a backup and a restore.
+ * Checks that data which one part of the system accepts can be read by all other parts. It sends the edge
+ * cases of test/support/edge-commands.ts: every command, with each field at and beyond its limits. Then come
+ * a backup, a restart, a join and a restore.
  */
 import { createHash } from 'node:crypto'
 import { join } from 'node:path'
@@ -29,7 +30,7 @@ const hasExpired = (expiresAtMs: number) => expiresAtMs > 0 && expiresAtMs < 1_0
 const describeItem = (key: Uint8Array, value: Uint8Array, expiresAtMs: number) =>
   `${Buffer.from(key).toString('hex')} ${sha1(value)} ${expiresAtMs}`
 
-/** Returns every key with its value and expiry, as a client reads them. */
+/** Returns a line for each key that a client finds: the key, a hash of its value, and its expiry. */
 async function describeKeys(client: Client): Promise<string[]> {
   const items: string[] = []
   for await (const item of client.scan({ pageSize: 16 })) {
@@ -41,7 +42,8 @@ async function describeKeys(client: Client): Promise<string[]> {
 }
 
 /**
- * Checks every item in the text formats of `export`, `import`, `watch --json` and the NATS gateway's feed.
+ * Checks that every item can be converted to the text formats of `export`, `import`, `watch --json` and the
+ * NATS gateway's feed.
  */
 async function checkTextFormats(client: Client, keyCount: number): Promise<void> {
   for await (const { keyBytes, value, expiresAt } of client.scan({ pageSize: 16 })) {
@@ -57,6 +59,7 @@ async function checkTextFormats(client: Client, keyCount: number): Promise<void>
   watch.close()
 }
 
+/** Returns the name and a hash of the data of each znode that the cases have created. */
 async function describeZnodes(client: Listeners['znodes']): Promise<string[]> {
   const all = await client.getChildren('/edges')
   // Znodes with this suffix are deleted automatically, so they cannot be compared.
@@ -85,7 +88,8 @@ async function sendAll(listeners: Listeners): Promise<string[]> {
       }
       if (!isValid) problems.push(`${name}: accepted`)
     } catch (error) {
-      // Only a `StoreError` must be definite. A coordinator just disconnects if a request is too long.
+      // An invalid case must fail with a definite error. Only a `StoreError` can be checked for that: a
+      // coordinator just disconnects if a request is too long.
       const isDefinite = !(error instanceof StoreError) || error.outcome === 'definite'
       if (isValid || !isDefinite) problems.push(`${name}: ${(error as Error).message}`)
     }
@@ -93,7 +97,10 @@ async function sendAll(listeners: Listeners): Promise<string[]> {
   return problems
 }
 
-/** Takes a backup, and describes its keys. After a join they come from the new member, which is the tail. */
+/**
+ * Takes a backup, checks that the chain is still whole, and describes the backup's keys. After a join they
+ * come from the new member, which is the tail.
+ */
 async function backUp({ cluster, coordinator }: TestCluster, file: string): Promise<string[]> {
   await takeBackup(file, () => readClusterMetadata(coordinator()))
   const items: string[] = []
@@ -111,14 +118,12 @@ async function backUp({ cluster, coordinator }: TestCluster, file: string): Prom
 
 /** Drains the head, so that the spare server joins and gets a copy of all data. */
 async function replaceHead({ cluster }: TestCluster, znodes: Listeners['znodes']): Promise<void> {
-  const members = (await cluster.chain())?.members.map(({ server }) => server) ?? []
-  await znodes.ensurePath(drainOrderPath(members[0] ?? ''))
+  const currentHead = async () => (await cluster.chain())?.members[0]?.server
+  const oldHead = await currentHead()
+  await znodes.ensurePath(drainOrderPath(oldHead ?? ''))
   await until(
-    'the spare has replaced the head',
-    async () => {
-      const { members: current = [] } = (await cluster.chain()) ?? {}
-      return current[0]?.server !== members[0] && (await cluster.isWhole())
-    },
+    'the head has left, and the spare has joined',
+    async () => (await currentHead()) !== oldHead && (await cluster.isWhole()),
     STEP_TIMEOUT_MS,
   )
 }
@@ -130,20 +135,22 @@ async function deleteAllKeys(client: Client): Promise<void> {
 }
 
 test(
-  'extreme values that a listener accepts survive replication, recovery and a backup',
+  'the edge cases that a listener accepts survive replication, recovery and a backup',
   { timeout: 2 * STEP_TIMEOUT_MS },
   () =>
     withCluster(
       { servers: 4, coordinators: 1, redis: 'proxy', durability: 'memory', sessionTimeoutMs: 6000 },
-      async (testing) => {
-        const { cluster } = testing
-        const client = await testing.connect({ timeoutMs: STEP_TIMEOUT_MS })
+      async (testCluster) => {
+        const { cluster } = testCluster
+        const client = await testCluster.connect({ timeoutMs: STEP_TIMEOUT_MS })
         let wire = await RedisWire.open(cluster.redisPort('n1'))
+        // Some invalid cases make the server close the connection.
         const redis = async () => {
           if (wire.closed) wire = await RedisWire.open(cluster.redisPort('n1'))
           return wire
         }
-        const listeners: Listeners = { client, redis, znodes: testing.coordinator() }
+        // The cases reach the native, Redis and ZooKeeper listeners through these clients.
+        const listeners: Listeners = { client, redis, znodes: testCluster.coordinator() }
 
         // Every valid case is accepted, and every other one is refused.
         await listeners.znodes.create('/edges', null)
@@ -151,32 +158,32 @@ test(
         wire.close()
 
         // All that was accepted fits into a backup, and into the text formats.
-        const before = await describeKeys(client)
-        const treeBefore = await describeZnodes(listeners.znodes)
+        const keysBefore = await describeKeys(client)
+        const znodesBefore = await describeZnodes(listeners.znodes)
         const file = join(cluster.options.directory, 'first.backup')
-        const backedUp = await backUp(testing, file)
-        expect(backedUp).toHaveLength(before.length)
-        await checkTextFormats(client, before.length)
+        const backedUp = await backUp(testCluster, file)
+        expect(backedUp).toHaveLength(keysBefore.length)
+        await checkTextFormats(client, keysBefore.length)
 
         // The data survives a kill of all processes.
         await cluster.kill()
         for (const child of cluster.processes) child.start()
         await cluster.untilWhole({ timeoutMs: STEP_TIMEOUT_MS })
-        expect(await describeKeys(client)).toEqual(before)
-        expect(await describeZnodes(listeners.znodes)).toEqual(treeBefore)
+        expect(await describeKeys(client)).toEqual(keysBefore)
+        expect(await describeZnodes(listeners.znodes)).toEqual(znodesBefore)
 
         // The data is copied to a new member.
-        await replaceHead(testing, listeners.znodes)
+        await replaceHead(testCluster, listeners.znodes)
         const later = join(cluster.options.directory, 'later.backup')
-        expect(await backUp(testing, later)).toEqual(backedUp)
+        expect(await backUp(testCluster, later)).toEqual(backedUp)
 
         // The data can be restored from a backup.
         await deleteAllKeys(client)
         expect(await describeKeys(client)).toEqual([])
         expect(await restoreKeys(await openBackup(later), client, { outstandingMax: 64 })).toMatchObject({
-          stored: before.length,
+          stored: keysBefore.length,
         })
-        expect(await describeKeys(client)).toEqual(before)
+        expect(await describeKeys(client)).toEqual(keysBefore)
       },
     ),
 )

@@ -1,23 +1,33 @@
-/** Chains grow and shrink under load, as docs/operating/LARGE-CLUSTERS.md tells operators to do it. */
+/**
+ * Changes the size and the head of a chain under load, with the commands of the runbooks in docs/operating/.
+ * `commandsBelow` returns the commands under a text of those pages. `operator.type` runs one, and throws if
+ * it fails.
+ */
 import { Cluster } from 'ioredis'
 import { expect, test } from 'vitest'
 import { membersOf, STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
 import { ClusterLoad } from '../support/cluster-load.ts'
 import { commandsBelow, Operator } from '../support/runbook.ts'
 
+/** Returns the runbook's command that moves the head, with this server in place of its example n2. */
+function moveHeadCommand(newHead: string): string {
+  const [command = ''] = commandsBelow('**Another head.**')
+  return command.replace('n2', newHead)
+}
+
 test(
   'clients and the Redis listener follow changes of the members and the head without a restart or an error',
   { timeout: STORY_TIMEOUT_MS },
   () =>
-    withCluster({ servers: 5, coordinators: 1, redis: 'cluster' }, async (testing) => {
-      const { cluster } = testing
+    withCluster({ servers: 5, coordinators: 1, redis: 'cluster' }, async (testCluster) => {
+      const { cluster } = testCluster
       const operator = new Operator(cluster)
-      const load = await ClusterLoad.start(testing)
+      const load = await ClusterLoad.start(testCluster)
       const before = await membersOf(cluster)
       const redis = new Cluster([{ host: '127.0.0.1', port: cluster.redisPort(before[0] ?? '') }], {
         slotsRefreshInterval: 500,
       })
-      // `commandsBelow` returns the commands under this text in the runbook, and `operator.type` runs one.
+      // These are `scale --replicas 5`, `status` and `scale --replicas 3`.
       const [grow = '', status = '', shrink = ''] = commandsBelow('**More or fewer members.**')
 
       // The chain grows from three members to five, and clients read at the new ones.
@@ -40,15 +50,14 @@ test(
       expect(await cluster.isWhole(3)).toBe(true)
       await until('the Redis client has dropped two replicas', () => redis.nodes('slave').length === 2)
 
-      // `operator.type` fails if a command does, so these lines check that the runbook's commands work.
+      // The runbook's commands for settings must succeed under this load.
       for (const command of commandsBelow('## Settings')) await operator.type(command)
       // The cluster is balanced already, so the commands under "Balance" only have to succeed.
       for (const command of commandsBelow('**Balance.**')) await operator.type(command)
 
-      // The tail becomes the head. The runbook's command names n2 as the new head.
+      // The tail becomes the head.
       const tail = (await membersOf(cluster)).at(-1) ?? ''
-      const [moveHead = ''] = commandsBelow('**Another head.**')
-      await operator.type(moveHead.replace('n2', tail))
+      await operator.type(moveHeadCommand(tail))
       expect((await membersOf(cluster))[0]).toBe(tail)
       await cluster.untilWhole()
       await load.progress()
@@ -56,9 +65,9 @@ test(
       await load.verify()
       expect(load.errors).toEqual([])
 
-      // A second chain takes over some keys, which keep their values.
+      // A second chain takes over some keys. A sample of the load's keys must keep its values.
       for (const command of commandsBelow('**More chains.**')) await operator.type(command)
-      const client = await testing.connect()
+      const client = await testCluster.connect()
       const written = [...load.acknowledged].slice(0, 500)
       const found = await client.getMany(written.map(([key]) => key))
       expect(found.map((value) => value?.text())).toEqual(written.map(([, { value }]) => value))
@@ -70,18 +79,18 @@ test(
   'a head moves without a spare: no member leaves or joins, and no operation fails',
   { timeout: STORY_TIMEOUT_MS },
   () =>
-    withCluster({ servers: 3, coordinators: 1 }, async (testing) => {
-      const { cluster } = testing
+    withCluster({ servers: 3, coordinators: 1 }, async (testCluster) => {
+      const { cluster } = testCluster
       const operator = new Operator(cluster)
-      const load = await ClusterLoad.start(testing)
-      const [moveHead = ''] = commandsBelow('**Another head.**')
+      const load = await ClusterLoad.start(testCluster)
       const currentEpoch = async () => (await cluster.serverStatus('n1'))?.replicas[0]?.epoch ?? 0
 
-      // Move the head to the second member, and then to the third. One rotation makes the head the tail.
+      // One rotation makes the head the tail. So it takes one rotation to make the second member the head,
+      // and two for the third member.
       for (const rotations of [1, 2]) {
         await load.progress()
         const [before, epoch] = [await membersOf(cluster), await currentEpoch()]
-        await operator.type(moveHead.replace('n2', before[rotations] ?? ''))
+        await operator.type(moveHeadCommand(before[rotations] ?? ''))
         await load.progress()
         expect(await membersOf(cluster)).toEqual([...before.slice(rotations), ...before.slice(0, rotations)])
         expect(await currentEpoch(), 'each rotation takes two epochs').toBe(epoch + 2 * rotations)

@@ -1,4 +1,9 @@
-/** Tests a cluster of nodes against an eavesdropper, an impostor and the expiry of its certificates. */
+/**
+ * Tests a cluster of nodes against an eavesdropper, an impostor and the expiry of its certificates, and tests
+ * the replacement of its secret. A *plain* cluster is one without TLS.
+ *
+ * The helpers name a node by its directory. The nodes a, b and c form the cluster, and d may join later.
+ */
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { copyFileSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
@@ -6,7 +11,7 @@ import { join } from 'node:path'
 import { Redis } from 'ioredis'
 import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../client/index.ts'
-import { generateSecret, readSecretFile } from '../../runtime/security/secret.ts'
+import { generateSecret, readSecretFile, TLS_SECRET_PREFIX } from '../../runtime/security/secret.ts'
 import { NODE_PORT_OPTION_NAMES } from '../../server/node/node-directory.ts'
 import { FOREIGN_CA, openImpostor } from '../support/impostor.ts'
 import { joinTokenIn } from '../support/join-token.ts'
@@ -32,12 +37,17 @@ useNodes()
 const LONG_TIMEOUTS = { timeoutMs: 60_000, connectTimeoutMs: 60_000 }
 
 const NAMES = ['a', 'b', 'c']
+/** The ids that the cluster gives these nodes. Only commands and their output use them. */
+const ID_OF = { a: 'n1', c: 'n3' }
 const NETWORK = '127.0.49'
+/** Returns the option that gives a node its own loopback address. */
 const hostOf = (name: string) => ({ host: `${NETWORK}.${'abcd'.indexOf(name) + 1}` })
 const KEY = 'a-private-key'
 const VALUE = 'a-private-value'
 
 /**
+ * Starts a, b and c, and returns their processes when the cluster can survive the loss of any one.
+ *
  * @param initOptions - further options of `node init`.
  * @param setup - shell commands that run before each process.
  */
@@ -63,6 +73,7 @@ async function outputOf(line: string, setup?: string): Promise<string> {
 const urlOf = (user: 'admin' | 'app', names = NAMES, scheme = 'catenarys') =>
   `${scheme}://${user}:${passwordOf(user)}@${names.map(addressOf)}`
 
+/** Returns the profile, in which `catenary login` saves a CA, and a ticket that stands for the password. */
 const profile = () => JSON.parse(readFileSync(join(root, 'catenary', 'profile.json'), 'utf8'))
 
 /** Returns the names of the secrets that are in a text, either literally or in an HTTP Basic login. */
@@ -75,7 +86,7 @@ function secretsIn(text: string): string[] {
     'password of admin': passwordOf('admin'),
     'password of app': passwordOf('app'),
     secret: directory('a').readSecretText(),
-    digest: secret.coordinatorPassword,
+    'coordinator password': secret.coordinatorPassword,
     'http password': secret.httpPassword,
     ticket: profile().ticket.password,
   }
@@ -84,6 +95,7 @@ function secretsIn(text: string): string[] {
 
 /** Starts to record the nodes' packets. The returned function stops, and returns them. */
 async function recordTraffic(): Promise<() => Promise<string>> {
+  // -B gives the kernel a buffer of 256 MiB, so that it drops no packet.
   const words = `-i lo -n -U --immediate-mode -B 262144 -w - net ${NETWORK}.0/24`.split(' ')
   const tcpdump = spawn('tcpdump', words)
   onTestFinished(() => void tcpdump.kill())
@@ -101,12 +113,15 @@ async function recordTraffic(): Promise<() => Promise<string>> {
 
 // Only root may record packets. The plain cluster shows that the recording would find the secrets.
 test.runIf(process.getuid?.() === 0).for([
-  ['the default cluster', []],
-  ['a plain cluster', ['key', 'value', 'password of app', 'digest', 'http password', 'ticket']],
-] as const)(
-  'the traffic of %s during a join, a failover, a backup and commands shows %j',
-  async ([, visibleSecrets]) => {
-    const isPlain = visibleSecrets.length > 0
+  { cluster: 'encrypted', isPlain: false, visibleSecrets: [] },
+  {
+    cluster: 'plain',
+    isPlain: true,
+    visibleSecrets: ['key', 'value', 'password of app', 'coordinator password', 'http password', 'ticket'],
+  },
+])(
+  'the traffic of a join, a failover, a backup and commands shows secrets only without TLS: $cluster',
+  async ({ isPlain, visibleSecrets }) => {
     const scheme = isPlain ? 'catenary' : 'catenarys'
     const stopRecording = await recordTraffic()
 
@@ -124,7 +139,7 @@ test.runIf(process.getuid?.() === 0).for([
     redis.disconnect()
     expect((await outputOf('health')).includes('The cluster is not encrypted')).toBe(isPlain)
 
-    // The first node dies, a new one replaces it, and the operator runs commands.
+    // Node a dies, node d replaces it, and the operator runs commands.
     await a?.end('SIGKILL')
     await client.put(KEY, VALUE)
     await node('d', { ...hostOf('d'), join: await tokenOf('b') }).says('3 of 3 copies')
@@ -134,12 +149,13 @@ test.runIf(process.getuid?.() === 0).for([
       `backup ${backup}`,
       addUser,
       `get ${KEY}`,
-      'node remove n1',
+      `node remove ${ID_OF.a}`,
       'node list',
       'settings',
       'status',
     ])
       await outputOf(line)
+    // Those commands have used the saved login. This one uses the cluster's secret.
     expect(await command(`backup ${backup}2`, ['b'])).toMatchObject({ status: 0 })
 
     expect(secretsIn(await stopRecording())).toEqual(visibleSecrets)
@@ -148,7 +164,7 @@ test.runIf(process.getuid?.() === 0).for([
   },
 )
 
-/** Points commands at the impostor on the ports of node a, with each kind of login. None may succeed. */
+/** Points commands at the impostor of node a, with each kind of login. All but the last must fail. */
 async function runCommandsAtImpostor(): Promise<void> {
   const { host, ports } = directory('a').state
   const copy = join(root, 'b', 'copy.secret')
@@ -165,6 +181,7 @@ async function runCommandsAtImpostor(): Promise<void> {
     `lab --connect ${host}:${ports['http-port']} ${admin}`,
   ])
     expect(await new Run([...line.split(' '), '--timeout=3s']).status, line).not.toBe(0)
+  // This command starts to serve its page. The caller checks that it has told the impostor no secret.
   const lab = new Run(`lab --port 0 --connect ${host}:${ports['coordinator-http-port']} ${secret}`.split(' '))
   await lab.says('http://')
 }
@@ -212,7 +229,8 @@ test('a CA that was saved by one login is not trusted for other logins', async (
   await outputOf(`login ${urlOf('app', ['a'])}`)
   expect(profile().ca).toBe(caOf('a').ca)
   await Promise.all([a, b, c].map((run) => run?.end('SIGTERM')))
-  // Somebody who knows the password of `app` has posed as a server, and has named another CA.
+  // Suppose that somebody who knows the password of `app` has posed as a server during the login, and has
+  // named another CA. The profile then has that CA, which has signed the impostor's certificate.
   const { host, ports } = directory('a').state
   const { seen } = await openImpostor({ host, port: ports['coordinator-port'] })
   writeFileSync(join(root, 'catenary', 'profile.json'), JSON.stringify({ ...profile(), ca: FOREIGN_CA.pem }))
@@ -225,12 +243,13 @@ test('a CA that was saved by one login is not trusted for other logins', async (
   expect(seen.connections).toBeGreaterThan(0)
   expect(seen.text).toBe('')
 
-  // The profile's own login trusts that CA.
+  // The profile's own login trusts that CA, so the impostor now receives data.
   await new Run(['znode', 'ls', '/', '--timeout=3s']).status
   expect(seen.text).not.toBe('')
 
   // The login of another user does not trust that CA.
-  const asAdmin = `coordinator list --url ${urlOf('admin')} --coordinator ${host}:${ports['coordinator-port']}`
+  const impostorAddress = `${host}:${ports['coordinator-port']}`
+  const asAdmin = `coordinator list --url ${urlOf('admin')} --coordinator ${impostorAddress}`
   await refused(new Run(asAdmin.split(' ')), 'the CA of the coordinators is not known')
 })
 
@@ -262,12 +281,14 @@ test('the nodes run for three years without an operator, and one of them is off 
   await outputOf(`login ${urlOf('admin', ['b'])}?ca=${directory('a').caFile}`, faked)
   await a?.end('SIGTERM')
 
-  // Each jump of 550 days brings the certificates near their expiry, so the nodes must renew them.
+  // The running nodes renew their certificates after each jump. By day 1100, the first ones have expired.
   for (const days of [550, 1100]) {
     setClock(days)
     await expect.poll(certificateDaysLeft).toEqual(renewedCertificates({ nodes: 2 }))
     await outputOf(`put ${KEY} ${days}`, faked)
   }
+
+  // Node a returns, and the cluster still has the same CA.
   await node('a', hostOf('a'), faked).says(REDUNDANT)
   await expect.poll(certificateDaysLeft).toEqual(renewedCertificates({ nodes: 3 }))
   expect(await outputOf(`get ${KEY}`, faked)).toBe('1100\n')
@@ -278,7 +299,7 @@ test('a node whose clock is a year ahead still takes part, and health names it',
   const [, , c] = await startThreeNodes()
   await c?.end('SIGTERM')
   await node('c', hostOf('c'), fakedClock('FAKETIME=+365d')).says(REDUNDANT)
-  await expect.poll(() => healthAt('a')).toContain('n3 is 365 days ahead')
+  await expect.poll(() => healthAt('a')).toContain(`${ID_OF.c} is 365 days ahead`)
 })
 
 test('after the secret was replaced, the former one and its CA are refused', async () => {
@@ -311,7 +332,8 @@ test('after the secret was replaced, the former one and its CA are refused', asy
   await expect(connect(urlOf('app'), { tls: formerCa })).rejects.toThrow('not signed by a trusted CA')
   await refused(node('d', { ...hostOf('d'), join: token }), "is not a node of the token's cluster")
 
-  // The former secret is not a login, even together with the new CA.
+  // The former secret is not a login, even together with the new CA. The secret itself is the first line of
+  // its file, and whoever has it logs in as the user "member".
   const stolenSecret = join(root, 'a', 'thief.secret')
   writeFileSync(stolenSecret, readFileSync(former, 'utf8').split('\n')[0] ?? '', { mode: 0o600 })
   const coordinator = `${hostOf('a').host}:${directory('a').state.ports['coordinator-port']}`
@@ -329,9 +351,11 @@ test('a plain node becomes encrypted by a new secret, and keeps its data and its
   await plain.says('is ready')
   await outputOf(`put ${KEY} ${VALUE} --url ${urlOf('app', ['a'], 'catenary')}`)
   await plain.end('SIGTERM')
+
+  // The prefix of the new secret turns TLS on. Only the first start with it needs the former secret.
   const former = join(root, 'a', 'former.secret')
   copyFileSync(directory('a').secretFile, former)
-  writeFileSync(directory('a').secretFile, `tls.${generateSecret()}`)
+  writeFileSync(directory('a').secretFile, `${TLS_SECRET_PREFIX}${generateSecret()}`)
   const changing = node('a', { 'former-secret-file': former })
   await changing.says('is ready')
   await changing.end('SIGTERM')

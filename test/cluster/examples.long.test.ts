@@ -3,7 +3,10 @@
  * in network namespaces. test/support/examples.ts says how a page names the host of a command.
  *
  * Each section of the runbooks gets new hosts with the three nodes of the first example, unless
- * `INITIAL_CLUSTERS` says otherwise. After each example the cluster must be healthy, and must have its data.
+ * `INITIAL_CLUSTERS` says otherwise. Those first examples store "hello" under the key `greeting`. After each
+ * example the cluster must be healthy and have that key, unless `SITUATIONS` marks the example as unfinished.
+ *
+ * A `Reader` acts like a person who reads the page: it follows an example, or types a command on a host.
  */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -14,6 +17,8 @@ import { type Reader, withReader } from '../support/reader.ts'
 import { followReadme } from '../support/readme.ts'
 
 const TEST_OPTIONS = { timeout: 1_800_000 }
+/** The host of the applications. It runs no node in the tests that use it for them. */
+const CLIENT_HOST = '10.0.0.4'
 const isRoot = process.platform === 'linux' && process.getuid?.() === 0
 if (!isRoot) console.warn('the examples are not run, because only root on Linux may make network namespaces')
 
@@ -31,6 +36,7 @@ const startThreeNodes = follow('## Three machines', '### Log in')
 const startCoordinators = follow('**The secret.**', '**The coordinators.**')
 const startLargeCluster = follow('**The secret.**', '**The coordinators.**', '**The data servers.**')
 
+/** Starts the three nodes of the first example, and lets more join until there are `count`. */
 async function startNodes(reader: Reader, count: number): Promise<void> {
   await startThreeNodes(reader)
   for (const host of HOSTS.slice(3, count))
@@ -76,33 +82,40 @@ const putGreeting: Step = async (reader) => {
   await reader.type('catenary put greeting hello')
 }
 
-/** Waits up to a minute until exactly `lineCount` lines of `catenary health` contain the text. */
-const untilHealthSays = (reader: Reader, text: string, lineCount: number) =>
-  reader.type(
-    `for _ in $(seq 60); do [ "$(catenary health | grep -c '${text}')" = ${lineCount} ] && exit; sleep 1; done; false`,
-  )
+/** Waits up to a minute until exactly this many lines of `catenary health` contain the text. */
+const untilHealthSays = (reader: Reader, text: string, { lines }: { lines: number }) => {
+  const saysIt = `[ "$(catenary health | grep -c '${text}')" = ${lines} ]`
+  return reader.type(`for _ in $(seq 60); do ${saysIt} && exit; sleep 1; done; false`)
+}
 
-async function forgetCluster(reader: Reader): Promise<void> {
+/** Kills all processes, and deletes their data, the secret and the saved login. */
+async function eraseCluster(reader: Reader): Promise<void> {
   await crash(reader, ...HOSTS)
   await reader.type('catenary logout')
   for (const host of HOSTS) await reader.type('rm -rf data n? coordinator-? cluster.secret .variables', host)
 }
 
-/** Runs a native application with a fenced lock, and a Redis application with TLS. Both count their runs. */
-async function runApplications(reader: Reader, address: string, run: number): Promise<void> {
-  expect(await reader.type(`node job.mjs ${address}`, '10.0.0.4')).toBe(`${run}\n`)
+/**
+ * Runs two applications against the node `at`: a native one with a fenced lock, and a Redis one, which must
+ * be refused without TLS. Both count their runs in the store, and must print `runCount`.
+ */
+async function runApplications(reader: Reader, options: { at: string; runCount: number }): Promise<void> {
+  const { at: address, runCount } = options
+  expect(await reader.type(`node job.mjs ${address}`, CLIENT_HOST)).toBe(`${runCount}\n`)
   const redis = `REDISCLI_AUTH="$(cat app.password)" redis-cli -h ${address} --user app`
-  expect(await reader.type(`${redis} --tls --cacert ca.pem incr runs`, '10.0.0.4')).toBe(`${run}\n`)
-  expect(await reader.type(`${redis} ping || true`, '10.0.0.4')).not.toContain('PONG')
+  expect(await reader.type(`${redis} --tls --cacert ca.pem incr runs`, CLIENT_HOST)).toBe(`${runCount}\n`)
+  expect(await reader.type(`${redis} ping || true`, CLIENT_HOST)).not.toContain('PONG')
 }
 
 /** The examples that need more than a healthy cluster. Each key is a text that stands above its example. */
 const SITUATIONS: Readonly<Record<string, Situation>> = {
   '## Three machines': { isUnfinished: true },
+  // The example reads the greeting with two clients.
   'Give each application': { prints: /hello\nhello\n$/ },
   '## A machine fails': { before: ({ hosts }) => hosts.powerOff('10.0.0.3') },
   '## A disk was stolen': {
     before: (reader) => reader.type('cp data/ca.pem former.pem'),
+    // The cluster must have a new CA.
     after: (reader) => reader.type('test -s former.pem && ! cmp data/ca.pem former.pem'),
     // The profile refuses the new CA until the next example logs in.
     isUnfinished: true,
@@ -112,12 +125,16 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
   '## Backup and restore': {
     async before(reader) {
       await reader.type('catenary settings --plain-redis off --zookeeper-apps tls')
-      for (const file of ['ca.pem', 'app.password']) await reader.type(`scp data/${file} 10.0.0.4:`)
-      writeFileSync(join(reader.hosts.home('10.0.0.4'), 'job.mjs'), FENCED_CLIENT)
-      await runApplications(reader, '10.0.0.1', 1)
+      for (const file of ['ca.pem', 'app.password']) await reader.type(`scp data/${file} ${CLIENT_HOST}:`)
+      writeFileSync(join(reader.hosts.home(CLIENT_HOST), 'job.mjs'), FENCED_CLIENT)
+      await runApplications(reader, { at: '10.0.0.1', runCount: 1 })
     },
   },
-  '**To restore it,**': { before: forgetCluster, after: (reader) => runApplications(reader, '10.0.0.2', 2) },
+  '**To restore it,**': {
+    before: eraseCluster,
+    // The backup has the count of the first run.
+    after: (reader) => runApplications(reader, { at: '10.0.0.2', runCount: 2 }),
+  },
   '## Replacing a coordinator': {
     after: (reader) => reader.stop('catenary-coordinator@coordinator-3', '10.0.0.3'),
   },
@@ -127,8 +144,8 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
   },
   'To let n1 go on alone now': {
     async before(reader) {
-      await untilHealthSays(reader, 'n1 goes on alone', 1)
-      reader.answer = 'c0'
+      await untilHealthSays(reader, 'n1 goes on alone', { lines: 1 })
+      reader.answer = 'c0' // the example asks for the chain's name as a confirmation
     },
     isUnfinished: true,
   },
@@ -158,16 +175,17 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
       await reader.type('catenary put later value')
       await Promise.all(reader.running('catenary server').map((job) => job.end('SIGKILL')))
       await reader.type('systemctl start catenary-server@n2', '10.0.0.2')
+      // Wait until n2 is the only registered server, and has finished its start.
       await reader.type(
         'until [ "$(catenary znode ls /catenary/servers | grep -c n)" = 1 ]; do sleep 1; done',
       )
       await reader.type('until curl -s http://10.0.0.2:8001/readyz | grep -qv starting; do sleep 1; done')
-      reader.answer = 'c0'
+      reader.answer = 'c0' // the example asks for the chain's name as a confirmation
     },
     async after(reader) {
       for (const n of [1, 3, 4]) await reader.type(`systemctl start catenary-server@n${n}`, `10.0.0.${n}`)
       // The two former members have the write that n2 lacks.
-      await untilHealthSays(reader, 'keeps writes', 2)
+      await untilHealthSays(reader, 'keeps writes', { lines: 2 })
       // The spare has replaced n2 before, so any two of these three may have set their data aside.
       for (const n of [1, 3, 4]) await reader.type(`rm -rf n${n}/aside`, `10.0.0.${n}`)
     },
@@ -197,7 +215,8 @@ describe.skipIf(!isRoot)('on separate hosts', TEST_OPTIONS, () => {
         const situation =
           Object.entries(SITUATIONS).find(([text]) => example.introduction.includes(text))?.[1] ?? {}
         await situation.before?.(reader)
-        expect(await reader.follow(example)).toMatch(situation.prints ?? '')
+        const output = await reader.follow(example)
+        if (situation.prints !== undefined) expect(output).toMatch(situation.prints)
         await situation.after?.(reader)
         if (situation.isUnfinished) continue
         await reader.untilHealthy()
@@ -210,12 +229,13 @@ describe.skipIf(!isRoot)('on separate hosts', TEST_OPTIONS, () => {
     withReader(async (reader) => {
       await startThreeNodes(reader)
       const { hosts } = reader
-      await reader.type('scp data/admin.password 10.0.0.4:')
-      writeFileSync(join(hosts.home('10.0.0.4'), 'count.mjs'), COUNTING_CLIENT)
+      await reader.type(`scp data/admin.password ${CLIENT_HOST}:`)
+      writeFileSync(join(hosts.home(CLIENT_HOST), 'count.mjs'), COUNTING_CLIENT)
       const client = hosts.start(
-        '10.0.0.4',
+        CLIENT_HOST,
         `node count.mjs "catenarys://admin:$(cat admin.password)@${FIRST_HOST}"`,
       )
+      // Waits for twenty more increments. The client prints one line for each.
       const untilClientCounts = async () => {
         const lines = () => client.output.split('\n').length
         const goal = lines() + 20
@@ -234,7 +254,10 @@ describe.skipIf(!isRoot)('on separate hosts', TEST_OPTIONS, () => {
     }))
 })
 
-/** Takes a lock many times, and ends with an error if a fencing token is not above the stored one. */
+/**
+ * Takes a lock many times, and ends with an error if a fencing token is not above the stored one. Then it
+ * counts its run, and prints the count.
+ */
 const FENCED_CLIENT = `
 import assert from 'node:assert'
 import { readFileSync } from 'node:fs'

@@ -15,6 +15,7 @@ const FEW_KEYS = 1000
 const MANY_KEYS = 20_000
 const COUNTERS = ['count:a', 'count:b', 'count:c', 'count:d']
 
+/** Runs `catenary` with these words, and returns its output. Throws its error output if it fails. */
 async function run({ cluster }: TestCluster, ...words: string[]): Promise<string> {
   const env = {
     CATENARY_COORDINATOR: cluster.coordinatorAddresses.join(),
@@ -46,34 +47,32 @@ async function countKeys(client: Client): Promise<number> {
 }
 
 test('removing chains deletes their files, and every write meanwhile is applied and watched once', () =>
-  withCluster({ coordinators: 1, chains: 3 }, async (testing) => {
-    const { cluster } = testing
-    const [client, idleClient] = [await testing.connect(), await testing.connect()]
+  withCluster({ coordinators: 1, chains: 3 }, async (testCluster) => {
+    const { cluster } = testCluster
+    const [client, idleClient] = [await testCluster.connect(), await testCluster.connect()]
     await fill(client, FEW_KEYS)
-    // These keys move with the counters, and must still expire afterwards.
+    // The tag in braces puts each of these keys into the slot of a counter. They must expire after the move.
     for (const key of COUNTERS) await client.put(`{${key}}expiring`, 'x', { expiresInMs: 15_000 })
     // A chain that still has slots cannot be removed.
-    await expect(run(testing, 'chain', 'remove', 'c1')).rejects.toThrow('give them to other chains first')
+    await expect(run(testCluster, 'chain', 'remove', 'c1')).rejects.toThrow('give them to other chains first')
 
     const watch = client.watch('count:')
     await watch.ready()
-    const firstPositions = { c0: 1, c1: 1, c2: 1 }
     let count = 0
     // Increments each counter, and checks that the watch delivers exactly that change.
     const incrementAndWatch = async (watching = watch) => {
       count++
       for (const key of COUNTERS) {
         expect(await client.increment(key)).toBe(count)
-        expect((await watching.nextPage()).map((change) => [change.key, change.text()])).toEqual([
-          [key, `${count}`],
-        ])
+        const changes = (await watching.nextPage()).map((one) => ({ key: one.key, text: one.text() }))
+        expect(changes).toEqual([{ key, text: `${count}` }])
       }
     }
 
     // Remove c1 and c2 with the command of the runbook, while the increments go on.
     const [removeChains = ''] = commandsBelow('**Fewer chains.**')
     await repeatDuring(new Operator(cluster).type(removeChains), incrementAndWatch)
-    await until('the files are deleted', () =>
+    await until('only the files of c0 are left', () =>
       cluster.servers.every(
         ({ name }) => readdirSync(join(cluster.dataDirectory(name), 'chains')).join() === 'c0',
       ),
@@ -85,51 +84,56 @@ test('removing chains deletes their files, and every write meanwhile is applied 
     const resumed = client.watch('count:', { fromSeq: watch.positions })
     await incrementAndWatch(resumed)
 
-    // A client that was idle finds all keys, but cannot replay the logs of the removed chains.
+    // A client that was idle still has the old map of slots. It can write, and finds all keys.
     await Promise.all(COUNTERS.map((key) => idleClient.put(`{${key}}late`, 'sent with an outdated slot map')))
     expect(await countKeys(idleClient)).toBe(FEW_KEYS)
-    await expect(idleClient.watch('none', { fromSeq: firstPositions }).next()).rejects.toMatchObject({
+
+    // The logs of the removed chains cannot be replayed from their first entries, for any prefix.
+    const logStarts = { c0: 1, c1: 1, c2: 1 }
+    await expect(idleClient.watch('none', { fromSeq: logStarts }).next()).rejects.toMatchObject({
       code: 'POSITION_LOST',
     })
-    await until('moved keys expire', async () =>
+
+    await until('the moved keys have expired', async () =>
       (await client.getMany(COUNTERS.map((key) => `{${key}}expiring`))).every((found) => found === null),
     )
 
     // A chain is added again. It does not get the name of a removed one.
-    await repeatDuring(run(testing, 'scale', '--chains', '2', '--wait'), () => incrementAndWatch(resumed))
+    await repeatDuring(run(testCluster, 'scale', '--chains', '2', '--wait'), () => incrementAndWatch(resumed))
     expect((await cluster.chains()).map(({ chain }) => chain).sort()).toEqual(['c0', 'c3'])
   }))
 
 test('rebalancing gives the chains similar sizes, and backups taken meanwhile have every key', () =>
-  withCluster({ coordinators: 1, chains: 2 }, async (testing) => {
-    const [client, tree] = [await testing.connect(), testing.coordinator()]
+  withCluster({ coordinators: 1, chains: 2 }, async (testCluster) => {
+    const [client, tree] = [await testCluster.connect(), testCluster.coordinator()]
     await fill(client, MANY_KEYS)
 
-    // Make the chains uneven, and even them out. Take backups whenever slots are moving.
-    const paths: string[] = []
+    // c0 has the slots 0 to 8191. Give nearly all of them to c1, and then even the chains out as the runbook
+    // says. Take backups whenever slots are moving.
+    const backups: string[] = []
     const move = async () => {
-      await run(testing, 'slots', 'move', '100-8191', '--to', 'c1', '--wait')
+      await run(testCluster, 'slots', 'move', '100-8191', '--to', 'c1', '--wait')
       for (const command of commandsBelow('**Even chains.**'))
-        await new Operator(testing.cluster).type(command)
+        await new Operator(testCluster.cluster).type(command)
     }
     await repeatDuring(move(), async () => {
-      const isMoving = (await testing.cluster.chain())?.holdsForeign
+      // During a move, a chain also holds keys that belong to the other one.
+      const isMoving = (await testCluster.cluster.chain())?.holdsForeign
       if (!isMoving) return
-      const path = join(testing.cluster.options.directory, `${paths.length}.backup`)
-      expect(countBackupKeys((await takeBackup(path, () => readClusterMetadata(tree))).chains)).toBe(
-        MANY_KEYS,
-      )
-      paths.push(path)
+      const path = join(testCluster.cluster.options.directory, `${backups.length}.backup`)
+      const backup = await takeBackup(path, () => readClusterMetadata(tree))
+      expect(countBackupKeys(backup.chains)).toBe(MANY_KEYS)
+      backups.push(path)
     })
 
-    const { chains } = JSON.parse(await run(testing, 'slots', 'list', '--json'))
-    expect(chains[0].keys + chains[1].keys).toBe(MANY_KEYS)
+    const [c0, c1] = JSON.parse(await run(testCluster, 'slots', 'list', '--json')).chains
+    expect(c0.keys + c1.keys).toBe(MANY_KEYS)
     // The sizes differ by less than 5 %.
-    expect(chains[0].bytes / chains[1].bytes).toBeCloseTo(1, 1)
+    expect(c0.bytes / c1.bytes).toBeCloseTo(1, 1)
 
     // The first of these backups can be restored into a cluster of another shape.
     await withCluster({ coordinators: 1, servers: 1, replication: 1, chains: 3 }, async (other) => {
-      await run(other, 'restore', paths[0] ?? expect.fail('no backup was taken'))
+      await run(other, 'restore', backups[0] ?? expect.fail('no backup was taken'))
       expect(await countKeys(await other.connect())).toBe(MANY_KEYS)
     })
   }))

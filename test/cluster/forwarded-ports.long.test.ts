@@ -1,4 +1,7 @@
-/** Processes that others reach only through forwarded ports, as behind NAT, `docker -p` or a tunnel. */
+/**
+ * Tests processes that others reach only through forwarded ports, as behind NAT, `docker -p` or a tunnel.
+ * Such a process *binds* one address, and *advertises* another. The helpers name a node by its directory.
+ */
 import { once } from 'node:events'
 import { createServer, connect as dial, type Socket } from 'node:net'
 import { join } from 'node:path'
@@ -27,8 +30,13 @@ import {
 useNodes()
 
 const BIND_HOST = '127.0.2.1'
+/** The id that the cluster gives its first node. */
+const ID_OF_A = 'n1'
 
-/** Forwards free ports of `host` to `BIND_HOST`. A port in the returned set `silent` forwards nothing. */
+/**
+ * Forwards `advertised` ports of `host` to `bound` ports of `BIND_HOST`. `pairs` lists them for
+ * `--bind-ports`. A port that the caller adds to `silent` forwards no new connection.
+ */
 async function forwardPorts(host: string, count: number) {
   const free = await findFreePorts(2 * count)
   const [advertised, bound] = [free.slice(0, count), free.slice(count)]
@@ -48,28 +56,32 @@ async function forwardPorts(host: string, count: number) {
 }
 
 /** Forwards all ports of a node, and returns them with the options that make the node use them. */
-async function forwardedNode(host: string) {
+async function forwardNodePorts(host: string) {
   const ports = await forwardPorts(host, NODE_PORT_OPTION_NAMES.length)
   const named = Object.fromEntries(NODE_PORT_OPTION_NAMES.map((name, i) => [name, ports.advertised[i] ?? 0]))
   return { ...ports, options: { host, ...named, bind: BIND_HOST, 'bind-ports': ports.pairs.join(',') } }
 }
 
 test('nodes behind forwarded ports form a cluster, and an error names the advertised address', async () => {
-  const [a, b] = [await forwardedNode('127.0.1.1'), await forwardedNode('127.0.1.2')]
+  // The nodes a and b are behind forwarders, and c is reached directly.
+  const forwarderOfA = await forwardNodePorts('127.0.1.1')
+  const forwarderOfB = await forwardNodePorts('127.0.1.2')
 
-  // A node refuses to advertise an address that does not lead to it.
+  // A node refuses to advertise another machine's address, or one that nothing forwards to it. It also
+  // refuses `--bind-ports` for a port that it does not advertise.
   await refused(init('a', { host: '192.0.2.1' }), 'add --bind 0.0.0.0')
   await refused(init('a', { host: '127.0.1.9', bind: BIND_HOST }), 'cannot reach itself at 127.0.1.9:')
-  await refused(init('a', { ...a.options, 'bind-ports': '1:2' }), '1 is not one of the advertised ports')
+  const withUnknownPort = { ...forwarderOfA.options, 'bind-ports': '1:2' }
+  await refused(init('a', withUnknownPort), '1 is not one of the advertised ports')
 
-  const first = await found('a', a.options)
+  const a = await found('a', forwarderOfA.options)
   const token = await tokenOf('a')
-  await node('b', { ...b.options, join: token }).says('is ready')
+  await node('b', { ...forwarderOfB.options, join: token }).says('is ready')
   await node('c', { join: token }).says(REDUNDANT)
 
   // Clients and commands work, and never see the bound address.
   await (await clientOf(['b'])).put('key', 'value')
-  const redis = new Redis(directory('b').state.ports['redis-port'], '127.0.1.2', {
+  const redis = new Redis(directory('b').state.ports['redis-port'], forwarderOfB.options.host, {
     username: 'admin',
     password: passwordOf('admin'),
   })
@@ -80,18 +92,18 @@ test('nodes behind forwarded ports form a cluster, and an error names the advert
   for (const words of ['health --json', 'status --json', 'coordinator list'])
     expect((await command(words, ['a'])).output).not.toContain(BIND_HOST)
 
-  // The head's forwarder goes silent. The error of a client at another node names the head's address.
-  a.silent.add(directory('a').state.ports.port)
+  // Node a is the head, and its native port goes silent. A write through c fails, and names a's address.
+  forwarderOfA.silent.add(directory('a').state.ports.port)
   expect((await command('put key value --timeout 5s', ['c'])).output).toContain(
-    `n1 (advertised at ${addressOf('a')})`,
+    `${ID_OF_A} (advertised at ${addressOf('a')})`,
   )
 
   // The other nodes go on without the head.
-  await first.end('SIGKILL')
+  await a.end('SIGKILL')
   expect((await (await clientOf(['b'])).get('key'))?.text()).toBe('value')
 })
 
-test('a separate coordinator and server advertise forwarded ports, also to clients of Redis Cluster', async () => {
+test('a separate coordinator and server advertise forwarded ports, also in CLUSTER SLOTS', async () => {
   const host = '127.0.1.1'
   const { advertised, pairs } = await forwardPorts(host, 4)
   const [peerPort, clientPort, port, redisPort = 0] = advertised
@@ -124,7 +136,8 @@ test('a separate coordinator and server advertise forwarded ports, also to clien
   expect(await new Run(['put', 'key', 'value', `--url=catenary://${host}:${port}`]).status).toBe(0)
   const redis = new Redis(redisPort, host)
   onTestFinished(() => redis.disconnect())
+  // Each range of slots is a list: its first slot, its last slot, and its master's host, port and more.
   const [range] = await redis.cluster('SLOTS')
-  const master = range?.[2] // after the first and the last slot
+  const master = range?.[2]
   expect(master?.slice(0, 2)).toEqual([host, redisPort])
 })

@@ -12,7 +12,10 @@ import { RedisWire } from '../support/redis-wire.ts'
 const LARGE_VALUE_BYTES = 1_000_000
 const TEST_OPTIONS = { timeout: 2 * STORY_TIMEOUT_MS }
 
-/** Starts three servers. Those in `sizes` get a small disk, and the coordinator shares n1's disk. */
+/**
+ * Starts three servers, a coordinator and a client. The servers in `sizes` get a small disk, such as '90m'
+ * for 90 MiB. The coordinator shares n1's disk. Skips the test if this user may not mount a file system.
+ */
 async function startOnDisks(
   { skip, onTestFinished }: TestContext,
   sizes: Record<string, string>,
@@ -61,7 +64,11 @@ async function startOnDisks(
   return { cluster, client, directory, diskOf, runCommand, expectNoEnospc }
 }
 
-/** Runs many writers at once until each is refused. @returns the stored keys, and the refused ones. */
+/**
+ * Lets each writer put new keys until it is refused, which must happen with the definite error `DISK_FULL`.
+ *
+ * @returns the stored keys, and the refused ones.
+ */
 async function fillStore(
   client: Client,
   prefix: string,
@@ -87,6 +94,8 @@ async function fillStore(
 }
 
 const asStoreError = (error: unknown) => error as StoreError
+
+/** Repeats the put of a large value until it succeeds. */
 const untilWritten = (client: Client, key: string) =>
   until(`${key} is written`, () =>
     client.put(key, new Uint8Array(LARGE_VALUE_BYTES)).then(
@@ -94,6 +103,7 @@ const untilWritten = (client: Client, key: string) =>
       () => false,
     ),
   )
+
 const SMALL_DISKS = { n1: '90m', n2: '90m', n3: '90m' }
 
 test.for(['craq', 'primary-backup'] as const)(
@@ -109,6 +119,7 @@ test.for(['craq', 'primary-backup'] as const)(
     // Values of 1 MB must fill about half of a 90 MiB disk, or more, before writes are refused.
     expect(stored.length).toBeGreaterThan(45)
     for (const key of refused) expect(await client.get(key)).toBeNull()
+    // Health reports a full disk. If the server has regained a little room by now, it says how much is left.
     expect(runCommand('health').stdout).toMatch(/n1: its disk (is full|has room for)/)
     expect(runCommand('backup', join(directory, 'backup')).status).toBe(0)
 
@@ -148,17 +159,19 @@ test('many chains and small values do not exhaust the disk reserve', TEST_OPTION
     { chains: 6 },
   )
   const { stored } = await fillStore(client, 'small', { writers: 200, valueBytes: 1500 })
+
+  // Deletes need room in the log, which comes from the reserve. Afterwards a write fits again.
   for (let i = 0; i < stored.length; i += 500)
     await Promise.all(stored.slice(i, i + 500).map((key) => client.delete(key)))
   await untilWritten(client, 'after deletes')
-  expect(statfsSync(diskOf('n1')).bavail).toBeGreaterThan(0)
+  expect(statfsSync(diskOf('n1')).bavail, 'free blocks').toBeGreaterThan(0)
   expectNoEnospc()
 })
 
 test('keys expire on full disks, and make room', TEST_OPTIONS, async (context) => {
   const { client, expectNoEnospc } = await startOnDisks(context, SMALL_DISKS)
   const { stored } = await fillStore(client, 'large', { writers: 8 })
-  await fillStore(client, 'rest', { writers: 1 })
+  await fillStore(client, 'rest', { writers: 1 }) // uses the room that concurrent writers have left
   for (const key of stored.slice(0, 20)) await client.expire(key, { inMs: 100 })
   await untilWritten(client, 'after expiry')
   expectNoEnospc()
@@ -197,12 +210,14 @@ test(
   async (context) => {
     const { cluster, client, diskOf } = await startOnDisks(context, SMALL_DISKS)
     await client.put('before', 'kept')
+
+    // The other program writes a file that is larger than the disk.
     const fillerOf = (name: string) => join(diskOf(name), 'filler')
     const fillDisk = (name: string) =>
       expect(() => writeFileSync(fillerOf(name), Buffer.alloc(100e6))).toThrow('ENOSPC')
     for (const name of Object.keys(SMALL_DISKS)) fillDisk(name)
 
-    // Even a delete needs room in the log, and so does a znode.
+    // The logs still have some room. Use it up with deletes of a long key, and with large znodes.
     const hasFailed = (name: string) => cluster.process(name).output.includes('ENOSPC')
     await until(
       'a server and the coordinator have failed',
@@ -214,14 +229,15 @@ test(
       STORY_TIMEOUT_MS,
     )
 
-    // A disk fills again during the restart, while its server waits for the frozen coordinator.
+    // A failed server restarts by itself as soon as its disk has room. The coordinator is paused, so that the
+    // server has to wait in that restart. Meanwhile its disk fills again.
     const victim = Object.keys(SMALL_DISKS).find(hasFailed) ?? ''
-    const says = (text: string) => until(text, () => cluster.process(victim).output.includes(text))
+    const untilVictimSays = (text: string) => until(text, () => cluster.process(victim).output.includes(text))
     cluster.process('coordinator-1').signal('SIGSTOP')
     rmSync(fillerOf(victim))
-    await says('data server has stopped')
+    await untilVictimSays('data server has stopped')
     fillDisk(victim)
-    await says('the disk has filled again')
+    await untilVictimSays('the disk has filled again')
 
     // The other program frees all disks.
     for (const name of Object.keys(SMALL_DISKS)) rmSync(fillerOf(name))

@@ -1,4 +1,7 @@
-/** Stops each kind of process with SIGTERM, while clients read and write. */
+/**
+ * Stops each kind of process with SIGTERM, while clients read and write. `load.progress` waits for more of
+ * their operations, and `load.cut` only prints how long they have stalled.
+ */
 import { readdirSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import type { LocalCluster } from '../../server/node/local/local-cluster.ts'
@@ -19,6 +22,7 @@ const isAlive = (pid: number) => {
   }
 }
 
+/** Sends SIGTERM, and checks that the process ends in time with the status 0. */
 async function expectCleanStop(child: StoreProcess): Promise<void> {
   const { pid, name } = child
   if (pid === null) throw new Error(`${name} does not run`)
@@ -55,6 +59,7 @@ async function restartLeaderAndFollower(cluster: LocalCluster, load: ClusterLoad
   await cluster.untilWhole()
 }
 
+/** Checks that only the data directories and the logs exist, without lock files or temporary files. */
 function expectNoLeftoverFiles(cluster: LocalCluster): void {
   const { directory } = cluster.options
   const names = cluster.processes.map(({ name }) => name)
@@ -72,18 +77,20 @@ test(
   'SIGTERM ends each process with status 0, leaves no lock or temporary file, and loses no data',
   { timeout: STORY_TIMEOUT_MS },
   () =>
-    withCluster({ sessionTimeoutMs: 2000 }, async (testing) => {
-      const { cluster } = testing
-      const load = await ClusterLoad.start(testing, { timeoutMs: 60_000 })
+    withCluster({ sessionTimeoutMs: 2000 }, async (testCluster) => {
+      const { cluster } = testCluster
+      const load = await ClusterLoad.start(testCluster, { timeoutMs: 60_000 })
       await load.progress()
       load.cut('undisturbed')
 
       await restartHeadAndTail(cluster, load)
       await restartLeaderAndFollower(cluster, load)
 
+      // The servers stop first, so that they can still close their sessions at the coordinators.
       for (const child of [...cluster.servers, ...cluster.coordinators]) await expectCleanStop(child)
       expectNoLeftoverFiles(cluster)
 
+      // After a restart, every member has all acknowledged writes, and no operation has failed.
       for (const child of cluster.processes) child.start()
       await cluster.untilWhole()
       await load.progress()

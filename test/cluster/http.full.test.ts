@@ -1,4 +1,4 @@
-/** Runs the `curl` lines of docs/using/HTTP.md on three nodes, and kills the one that a reader uses. */
+/** Tests the HTTP API on three real nodes with `curl`, partly with the lines of docs/using/HTTP.md. */
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -18,6 +18,7 @@ let cluster: LocalNodes
 
 beforeAll(async () => {
   cluster = await startLocalNodes({ directory: cwd, entry: builtEntry(), count: 3 })
+  // The page's setup reads the CA and a password from `data`, the directory of the first node.
   symlinkSync('n1', join(cwd, 'data'))
   await cluster.untilWhole()
 }, 300_000)
@@ -33,6 +34,7 @@ function withNodeSetup(node: LocalNode, script: string): string {
   return `export no_proxy='*'\n${setup}${script}`
 }
 
+/** Runs a shell script against a node, and returns its output. */
 const run = async (node: LocalNode, script: string): Promise<string> =>
   (await promisify(execFile)('sh', ['-c', withNodeSetup(node, script)], { cwd })).stdout
 
@@ -50,7 +52,8 @@ function follow(node: LocalNode, script: string): Promise<unknown> {
 const events = () => readFileSync(join(cwd, 'events'), 'utf8')
 
 // The tests share one cluster. This one comes first, because the page's examples expect an empty store.
-test('each curl line of the page prints what its comment says, apart from the versions', async () => {
+test('the page’s curl lines for keys print what their comments say, apart from the versions', async () => {
+  // The examples above the first section only set `$STORE`, and the streams in "Changes" never end.
   const examples = examplesOf(PAGE).filter(
     ({ section, language }) => language === 'sh' && section !== '' && section !== 'Changes',
   )
@@ -78,6 +81,7 @@ test('each request needs a login, a grant and TLS, and a stream ends when its us
     curlAsAnn('/kv/greeting'),
     `${curlAsAnn('/kv/user:1')} -X DELETE`,
     `${curlAsAnn('/kv/user:1')} -X PUT`,
+    // Both of these cover more keys than her prefix.
     curlAsAnn('/kv?prefix=user'),
     curlAsAnn('/changes'),
   ]
@@ -86,6 +90,7 @@ test('each request needs a login, a grant and TLS, and a stream ends when its us
   // A request needs both a login and TLS.
   const withoutLogin = `curl -s https://\${STORE#*@}/kv/user:1`
   expect(await run(node, withoutLogin)).toContain('"code":"UNAUTHENTICATED"')
+  // `${STORE#https}` is the URL without its scheme.
   const withoutTls = `curl -s http\${STORE#https}/kv/user:1`
   expect(await run(node, withoutTls)).toContain('use https')
 
@@ -98,9 +103,10 @@ test('each request needs a login, a grant and TLS, and a stream ends when its us
   expect(events()).toContain('event: failure\ndata: {"error":{"code":"FORBIDDEN"')
 })
 
-test('a stream resumes at another node after the death of the head, and after a move of its keys', async () => {
+test('a stream resumes at another node after the head’s death, and after a move of its keys', async () => {
   const [head, middle, tail] = (await cluster.members()) as [LocalNode, LocalNode, LocalNode]
   writeFileSync(join(cwd, 'events'), '')
+  // The page's example appends the changes of all keys with the prefix "greeting" to that file.
   const ended = follow(head, exampleBelow('`/changes` sends', PAGE).code)
   await expect.poll(events, SLOW_POLL).toContain('event: ready')
 
@@ -121,7 +127,8 @@ test('a stream resumes at another node after the death of the head, and after a 
   // The head dies during the writes, which ends the stream.
   await write(8)
   await Promise.all([write(16), head.kill(), ended])
-  expect(await run(tail, 'curl -s $STORE/kv/greeting7')).toBe(acknowledged.at(-1))
+  const lastWrittenKey = 'greeting7'
+  expect(await run(tail, `curl -s $STORE/kv/${lastWrittenKey}`)).toBe(acknowledged.at(-1))
   head.start()
   await cluster.untilWhole()
 
@@ -129,9 +136,10 @@ test('a stream resumes at another node after the death of the head, and after a 
   await Promise.all([write(16), cluster.command('scale', '--chains', '2', '--wait')])
   await write(8)
 
-  // The resumed stream delivers every write that the first one has missed.
+  // The second example resumes after the last id in the file, and appends to it. Together, both streams
+  // have every write.
   void follow(tail, exampleBelow('Resume at any node', PAGE).code)
   const seen = () => [...new Set(Array.from(events().matchAll(/"value":"(v\d+)"/g), ([, value]) => value))]
   await expect.poll(() => seen().sort(), SLOW_POLL).toEqual(acknowledged.toSorted())
-  expect(events()).toContain('"chain":"c1"')
+  expect(events(), 'some changes come from the new chain').toContain('"chain":"c1"')
 }, 600_000)

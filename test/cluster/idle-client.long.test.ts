@@ -27,10 +27,12 @@ async function replaceOnlyServer({ cluster, connect }: TestCluster): Promise<voi
   await cluster.process(original).stop()
   cluster.process(original).start()
   await cluster.untilWhole()
-  const client = await connect({ servers: [cluster.clientServers[original === 'n1' ? 0 : 1] ?? ''] })
+  const indexOfOriginal = cluster.servers.findIndex(({ name }) => name === original)
+  const client = await connect({ servers: [cluster.clientServers[indexOfOriginal] ?? ''] })
   await client.put('k', 'before')
   expect((await client.status()).map(({ server }) => server)).toEqual([original])
 
+  // The client sends no request while the chain moves to the spare, and the original stops.
   spare.start()
   await until('the spare runs', async () => (await cluster.serverStatus(spare.name))?.admitted === true)
   await new Operator(cluster).type(`catenary chain drain ${original}`)
@@ -53,18 +55,18 @@ test('over NATS, an idle client finds the replacement of its only server', {
   }
 })
 
-test('the connection of an idle client does not keep a program from exiting', {
+test('the connection of an idle client does not keep a process from exiting', {
   timeout: STORY_TIMEOUT_MS,
 }, async () => {
   const store = await startStore()
   onTestFinished(store.stop)
-  // The program never closes its client. It must exit by itself when its timer has fired.
-  const program = `
+  // The script never closes its client. It must exit by itself when its timer has fired.
+  const script = `
       const { connect } = await import(process.argv[1])
       await connect(process.argv[2])
       setTimeout(() => console.log('done'), 2000)`
   const clientModule = join(dirname(builtEntry()), '..', 'client', 'index.js')
-  const args = ['--input-type=module', '--eval', program, clientModule, store.url]
+  const args = ['--input-type=module', '--eval', script, clientModule, store.url]
   const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: 60_000 })
   expect(stdout).toBe('done\n')
 })

@@ -18,7 +18,8 @@ test('a watch from beyond the log of an idle replica ends with POSITION_LOST, al
     const client = await connect()
     const first = await client.put('first', 'value')
     if (!first.applied) throw new Error('the first write was refused')
-    // The watch begins three entries beyond the log. In the second round, writes pass that position.
+    // The watch begins three entries beyond the log. In the first round, the log stays as it is. In the
+    // second, writes pass that position, but they must not make the watch valid.
     const entriesBeyondLog = 3
     for (const writeCount of [0, entriesBeyondLog + 1]) {
       await untilIdle(cluster)
@@ -29,6 +30,7 @@ test('a watch from beyond the log of an idle replica ends with POSITION_LOST, al
         .next()
         .catch((error: unknown) => error)
       // The watch must arrive before the writes. These reads follow it on the connection to each replica.
+      // 'spread' is repeated so that a read also reaches the middle one.
       for (const readPolicy of ['head', 'spread', 'spread', 'spread', 'tail'] as const)
         await client.get('first', { consistency: 'eventual', readPolicy })
       await Promise.all(Array.from({ length: writeCount }, (_, i) => client.put(`k${i}`, 'value')))
@@ -54,8 +56,8 @@ test('idle servers are healthy, and serve weak reads, caches, watches, backups a
   withCluster({ coordinators: 1, chains: 2 }, async ({ cluster, connect }) => {
     const client = await connect()
     await client.put('key', 'old')
-    // Waits until the servers are idle, and then runs a command that must succeed.
-    const run = async (...words: string[]) => {
+    // The command must succeed. Returns its standard output.
+    const runWhenIdle = async (...words: string[]) => {
       await untilIdle(cluster)
       const ended = await catenary([...words, '--servers', cluster.clientServers.join(',')])
       expect(ended).toMatchObject({ status: 0 })
@@ -63,15 +65,15 @@ test('idle servers are healthy, and serve weak reads, caches, watches, backups a
     }
 
     // The status calls the lease "idle" and not "none", and the checks of health pass.
-    const status = await run('status')
+    const status = await runWhenIdle('status')
     expect(status).toContain('idle')
     expect(status).not.toContain('none')
-    expect(await run('health')).toContain('all is well')
+    expect(await runWhenIdle('health')).toContain('all is well')
     for (const { name } of cluster.servers)
       expect((await fetch(`http://127.0.0.1:${cluster.httpPort(name)}/readyz`)).status).toBe(200)
 
     // A backup succeeds.
-    await run('backup', 'take', join(cluster.options.directory, 'idle.backup'))
+    await runWhenIdle('backup', 'take', join(cluster.options.directory, 'idle.backup'))
 
     // Weak reads are served at both ends of the chain.
     for (const consistency of ['eventual', { maxAgeMs: 1000 }, { maxVersions: 1 }] as const)
@@ -88,8 +90,8 @@ test('idle servers are healthy, and serve weak reads, caches, watches, backups a
     expect((await caching.get('key'))?.text()).toBe('new')
     await caching.close()
 
-    // Slots move between idle chains.
-    await run('slots', 'move', '0-16000', '--to', 'c1', '--wait')
+    // Slots move between idle chains. This range has nearly all of the 16384 slots.
+    await runWhenIdle('slots', 'move', '0-16000', '--to', 'c1', '--wait')
     await untilIdle(cluster)
     expect((await client.get('key'))?.text()).toBe('new')
 

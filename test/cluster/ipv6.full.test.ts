@@ -28,11 +28,13 @@ test('coordinators, servers, clients and commands work on [::1]', async () => {
   try {
     expect(cluster.coordinatorAddresses[0]).toMatch(/^\[::1\]:\d+$/)
     const config = new TextDecoder().decode((await zk.getData('/zookeeper/config')).data)
+    // ZooKeeper's format is server.NUMBER=HOST:PEER_PORT:ELECTION_PORT:ROLE;HOST:CLIENT_PORT.
     expect(config).toMatch(/^server\.1=\[::1\]:\d+:\d+:participant;\[::1\]:\d+\n/)
     await client.put('k', 'v')
     expect((await client.get('k'))?.text()).toBe('v')
     const coordinatorFlags = ['--coordinator', cluster.coordinatorAddresses.join(',')]
     const members = await catenary(['coordinator', 'list', ...coordinatorFlags])
+    // The table has one row for each of the three coordinators, with its address and its role.
     expect(members.stdout.match(/\[::1\]:\d+ │ (leader|follower)/g), members.stdout).toHaveLength(3)
     const serverFlags = ['--servers', cluster.clientServers.join(',')]
     const { status, stdout, stderr } = await catenary(['status', ...coordinatorFlags, ...serverFlags])

@@ -1,4 +1,7 @@
-/** Runs scripts of kazoo, the ZooKeeper client for Python, against our coordinators. */
+/**
+ * Runs scripts of kazoo, the ZooKeeper client for Python, against our coordinators. The checks are in the
+ * scripts, which print "all is well" when all have passed.
+ */
 import { spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { pino } from 'pino'
@@ -31,7 +34,7 @@ async function requireKazoo(): Promise<void> {
   if ((await runPython(['-c', 'import kazoo'])).code !== 0) throw new Error(KAZOO_MISSING)
 }
 
-test('ephemerals, sequential znodes, watches and recipes work with kazoo, a third-party ZooKeeper client', async () => {
+test('ephemerals, sequential znodes, watches and recipes work with kazoo', async () => {
   await requireKazoo()
   await withCoordinators(async ({ addresses }) => {
     const { code, output } = await runPython([scriptAt('kazoo-smoke.py'), addresses.join(',')])
@@ -41,6 +44,7 @@ test('ephemerals, sequential znodes, watches and recipes work with kazoo, a thir
   })
 })
 
+// kazoo polls only the socket, so it would miss a reply that OpenSSL has already buffered.
 test('kazoo over TLS does not hang on a packet that has already arrived', async () => {
   await requireKazoo()
   const authority = new CertificateAuthority()

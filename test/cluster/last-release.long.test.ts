@@ -1,4 +1,8 @@
-/** Runs real nodes of 0.4.0 together with those of this build. */
+/**
+ * Runs real nodes of the last release, 0.4.0, together with those of this build (`PROGRAM`).
+ *
+ * A node says `REDUNDANT` when the cluster can survive the loss of any one node.
+ */
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -28,8 +32,10 @@ import {
 
 useNodes()
 
-const NAMES = ['a', 'b', 'c'] as const
-const NODE_OF_SERVER: Readonly<Record<string, string>> = { n1: 'a', n2: 'b', n3: 'c' }
+/** The directories of the nodes n1, n2 and so on. The cluster numbers its nodes in the order of joining. */
+const [N1, N2, N3, N4] = ['a', 'b', 'c', 'd']
+const NODES = [N1, N2, N3]
+const DIRECTORY_OF_NODE: Readonly<Record<string, string>> = { n1: N1, n2: N2, n3: N3 }
 const NO_SHELL_SETUP = ':'
 /** The protocol version and directory format of 0.4.0. Finishing the upgrade raises both. */
 const OLD_VERSIONS = { protocol: 10, format: 7 }
@@ -42,15 +48,15 @@ const formatsOf = (name: string): number[] =>
   FILES_WITH_FORMAT.map((file) => JSON.parse(readFileSync(join(root, name, file), 'utf8')).format)
 
 /** Returns what `formatsOf` gives for all nodes together, if every file has this format. */
-const inAllFiles = (format: number) => Array(NAMES.length * FILES_WITH_FORMAT.length).fill(format)
+const inAllFiles = (format: number) => Array(NODES.length * FILES_WITH_FORMAT.length).fill(format)
 
 const configOfChain = () =>
-  withTemporarySession(sessionAt('a'), async (tree) => {
+  withTemporarySession(sessionAt(N1), async (tree) => {
     const { data } = await tree.getData('/catenary/chains/c0')
     return parseChainConfigJson(Buffer.from(data).toString())
   })
 
-const versionOfChain = async () => (await configOfChain())?.protocolVersion
+const protocolVersionOfChain = async () => (await configOfChain())?.protocolVersion
 
 /** Founds a cluster of three nodes of 0.4.0, and connects a client of each release. */
 async function startOldCluster() {
@@ -69,11 +75,11 @@ async function startOldCluster() {
     }
   }
 
-  const founding = new Run(['node', 'init', ...flagsOf('a', {})], NO_SHELL_SETUP, oldProgram)
+  const founding = new Run(['node', 'init', ...flagsOf(N1, {})], NO_SHELL_SETUP, oldProgram)
   expect(await founding.status, founding.output).toBe(0)
-  await start('a', oldProgram).says('is ready')
-  await start('b', oldProgram, { join: joinTokenIn(founding.output) }).says('is ready')
-  await start('c', oldProgram, { join: joinTokenIn(founding.output) }).says(REDUNDANT)
+  await start(N1, oldProgram).says('is ready')
+  await start(N2, oldProgram, { join: joinTokenIn(founding.output) }).says('is ready')
+  await start(N3, oldProgram, { join: joinTokenIn(founding.output) }).says(REDUNDANT)
 
   // One application has the client of 0.4.0, and the other has the client of this build.
   const library: { connect: typeof connect } = createRequire(oldProgram)(
@@ -81,22 +87,22 @@ async function startOldCluster() {
   )
   const login = { user: 'app', password: passwordOf('app'), tls: {} }
   const oldClient = await library.connect({
-    servers: NAMES.map(addressOf),
+    servers: NODES.map(addressOf),
     ...login,
     timeoutMs: 60_000,
     connectTimeoutMs: 60_000,
   })
-  const newClient = await clientOf(NAMES)
+  const newClient = await clientOf(NODES)
   return { oldProgram, runs, start, restartWith, oldClient, newClient }
 }
 
 test('every node can go back to 0.4.0 until the upgrade is finished, and none afterwards', async () => {
   const { oldProgram, runs, start, restartWith, oldClient, newClient } = await startOldCluster()
-  const health = async () => (await command('health', NAMES)).output
-  const finish = () => command('upgrade finish', NAMES)
+  const health = async () => (await command('health', NODES)).output
+  const finish = () => command('upgrade finish', NODES)
   const newPasswordFile = join(root, 'new.password')
   writeFileSync(newPasswordFile, 'a new password', { mode: 0o600 })
-  const rotatePassword = () => command(`user passwd app --keep-old --password-file ${newPasswordFile}`, NAMES)
+  const rotatePassword = () => command(`user passwd app --keep-old --password-file ${newPasswordFile}`, NODES)
   const mirrors = await Promise.all([oldClient, newClient].map((client) => client.view('count').mirror()))
   onTestFinished(() => oldClient.close())
 
@@ -118,10 +124,10 @@ test('every node can go back to 0.4.0 until the upgrade is finished, and none af
     // The upgrade cannot be finished while a node runs 0.4.0.
     expect(await health()).not.toContain(FINISH_COMMAND)
     expect(await finish()).toMatchObject({ status: 1, output: expect.stringContaining('Upgrade its nodes') })
-    await restartWith(['a', 'b'], PROGRAM)
+    await restartWith([N1, N2], PROGRAM)
     expect(await health()).toContain(`Upgrade n3, coordinator n3. Then, run \`${FINISH_COMMAND}\``)
     expect(await finish()).toMatchObject({ status: 1, output: expect.stringContaining('still runs at n3') })
-    await restartWith(['c'], PROGRAM)
+    await restartWith([N3], PROGRAM)
     await expect.poll(health).toMatch(/proved itself, run `catenary upgrade finish`.*\nall is well/s)
 
     // Until then, this build writes nothing that 0.4.0 cannot read. That rules out a second password.
@@ -131,32 +137,32 @@ test('every node can go back to 0.4.0 until the upgrade is finished, and none af
     })
     const backup = join(root, 'all.backup')
     for (const words of ['settings --plain-redis off', 'scrub', 'compact', `backup ${backup}`])
-      expect(await command(words, NAMES), words).toMatchObject({ status: 0 })
+      expect(await command(words, NODES), words).toMatchObject({ status: 0 })
     expect(await new Run(['backup', 'verify', backup], NO_SHELL_SETUP, oldProgram).status).toBe(0)
-    expect(await versionOfChain()).toBe(OLD_VERSIONS.protocol)
+    expect(await protocolVersionOfChain()).toBe(OLD_VERSIONS.protocol)
 
     // All nodes go back, and are upgraded again.
-    await restartWith(NAMES, oldProgram)
+    await restartWith(NODES, oldProgram)
     await expect.poll(health).toContain('all is well')
-    await restartWith(NAMES, PROGRAM)
+    await restartWith(NODES, PROGRAM)
 
     // Finishing needs every node, and only finishing raises the versions.
-    await runs.get('c')?.end('SIGTERM')
+    await runs.get(N3)?.end('SIGTERM')
     expect(await finish()).toMatchObject({ status: 1, output: expect.stringContaining('release of n3') })
-    await start('c', PROGRAM).says(REDUNDANT)
-    expect(NAMES.flatMap(formatsOf)).toEqual(inAllFiles(OLD_VERSIONS.format))
+    await start(N3, PROGRAM).says(REDUNDANT)
+    expect(NODES.flatMap(formatsOf)).toEqual(inAllFiles(OLD_VERSIONS.format))
     expect(await finish()).toMatchObject({ status: 0, output: expect.stringContaining('is finished') })
-    await expect.poll(() => NAMES.flatMap(formatsOf)).toEqual(inAllFiles(NEW_VERSIONS.format))
-    await expect.poll(versionOfChain).toBe(NEW_VERSIONS.protocol)
+    await expect.poll(() => NODES.flatMap(formatsOf)).toEqual(inAllFiles(NEW_VERSIONS.format))
+    await expect.poll(protocolVersionOfChain).toBe(NEW_VERSIONS.protocol)
     expect(await health()).not.toContain(FINISH_COMMAND)
     expect(await finish()).toMatchObject({ status: 0, output: expect.stringContaining('nothing to finish') })
     expect(await rotatePassword()).toMatchObject({ status: 0 })
 
     // From now on, 0.4.0 can neither join nor restart.
-    await refused(start('d', oldProgram, { join: await tokenOf('a') }), 'Install that release here')
-    await runs.get('c')?.end('SIGTERM')
-    await refused(start('c', oldProgram), `has format ${NEW_VERSIONS.format}`)
-    await restartWith(['c', 'a', 'b'], PROGRAM)
+    await refused(start(N4, oldProgram, { join: await tokenOf(N1) }), 'Install that release here')
+    await runs.get(N3)?.end('SIGTERM')
+    await refused(start(N3, oldProgram), `has format ${NEW_VERSIONS.format}`)
+    await restartWith([N3, N1, N2], PROGRAM)
     await expect.poll(health).toContain('all is well')
   } finally {
     isWriting = false
@@ -181,6 +187,7 @@ function valueOfWrite(round: number, index: number): string | null {
   return `${round}:${index}:`.padEnd(index % ONE_IN.large === 0 ? 40_000 : 20, '.')
 }
 
+/** Writes each key three times, without waiting for a reply. `round` makes the values of each step differ. */
 function sendPipeline(client: Client, prefix: string, round: number): Promise<unknown>[] {
   return Array.from({ length: PIPELINE_WRITES }, (_, index) => {
     const key = `${prefix}${index % PIPELINE_KEYS}`
@@ -200,7 +207,7 @@ test('a chain of 0.4.0 and this build works in every order of its members', asyn
   const clients = [oldClient, newClient]
   const upgraded = new Set<string>()
   const members = async () =>
-    (await configOfChain())?.members.map(({ server }) => NODE_OF_SERVER[server] ?? server) ?? []
+    (await configOfChain())?.members.map(({ server }) => DIRECTORY_OF_NODE[server] ?? server) ?? []
   const orders: string[] = []
   let count = 0
 
@@ -220,24 +227,35 @@ test('a chain of 0.4.0 and this build works in every order of its members', asyn
     for (const client of clients)
       for (const readPolicy of ['head', 'tail', 'no-tail'] as const) {
         const found = await Promise.all([...keys, 'count'].map((key) => client.get(key, { readPolicy })))
+        // Both clients have written the same values, each under its own prefix.
         expect(found.map((one) => one?.text() ?? null)).toEqual([...values, ...values, `${count}`])
       }
   }
 
   try {
-    // N is a node of the new build, and O is one of the old release. An order lists the head first.
-    // In each step the head restarts with the `next` release, and becomes the tail. Each order occurs once.
-    for (const next of 'NONNNOOO') {
+    // In each step the head restarts with the `next` program, and becomes the tail. This sequence produces
+    // each of the eight orders once.
+    for (const next of ['new', 'old', 'new', 'new', 'new', 'old', 'old', 'old']) {
       const [head = ''] = await members()
-      if (next === 'N') upgraded.add(head)
+      if (next === 'new') upgraded.add(head)
       else upgraded.delete(head)
-      await Promise.all([restartWith([head], next === 'N' ? PROGRAM : oldProgram), writeAndRead()])
-      orders.push((await members()).map((name) => (upgraded.has(name) ? 'N' : 'O')).join(''))
+      await Promise.all([restartWith([head], next === 'new' ? PROGRAM : oldProgram), writeAndRead()])
+      orders.push((await members()).map((name) => (upgraded.has(name) ? 'new' : 'old')).join(' -> '))
       await writeAndRead()
-      expect(await command('scrub', NAMES), 'the stores are equal').toMatchObject({ status: 0 })
+      expect(await command('scrub', NODES), 'the stores are equal').toMatchObject({ status: 0 })
     }
   } finally {
     await oldClient.close()
   }
-  expect(orders).toEqual(['OON', 'ONO', 'NON', 'ONN', 'NNN', 'NNO', 'NOO', 'OOO'])
+  // Each order goes from the head to the tail.
+  expect(orders).toEqual([
+    'old -> old -> new',
+    'old -> new -> old',
+    'new -> old -> new',
+    'old -> new -> new',
+    'new -> new -> new',
+    'new -> new -> old',
+    'new -> old -> old',
+    'old -> old -> old',
+  ])
 })

@@ -1,4 +1,4 @@
-/** Runs ABD, a replication protocol without a leader, on real processes. */
+/** Tests what native and Redis clients may ask of a leaderless cluster. The protocol here is ABD. */
 import { Redis } from 'ioredis'
 import { expect, test } from 'vitest'
 import { STORY_TIMEOUT_MS, withCluster } from '../support/cluster.ts'
@@ -19,7 +19,7 @@ test(
         await cluster.untilWhole()
         const client = await connect()
 
-        // ABD has only plain reads and writes. Each key here is the name that the error gives the operation.
+        // ABD has only plain reads and writes. Each call is listed under the name that its error gives.
         const refused = {
           increment: () => client.increment('k'),
           conditions: () => client.put('k', '1', { ifAbsent: true }),

@@ -34,7 +34,7 @@ const HASH = { name: 'Ada', born: '1815' }
 
 // The first run on a machine also builds the last release.
 test('no write is lost in an upgrade, faults or a restore', { timeout: 2 * STORY_TIMEOUT_MS }, async () => {
-  const cluster = await foundCluster(join(buildOfCommit(LAST_RELEASE_COMMIT), 'dist/cli/main.js'))
+  const cluster = await startNewCluster(join(buildOfCommit(LAST_RELEASE_COMMIT), 'dist/cli/main.js'))
   const client = await openClient(cluster)
   await Promise.all(Object.entries(OLD_KEYS).map(([key, value]) => client.put(key, value)))
   const writer = new Writer(client)
@@ -49,6 +49,7 @@ test('no write is lost in an upgrade, faults or a restore', { timeout: 2 * STORY
       await writer.progress()
     }
     const output = await cluster.repeat(() => cluster.command('upgrade', 'finish'))
+    // If the command was repeated, an earlier attempt may have finished the upgrade.
     expect(output).toMatch(/is finished|nothing to finish/)
     await expect
       .poll(async () => (await cluster.chains()).map(protocolVersionOf), { timeout: WAIT_TIMEOUT_MS })
@@ -110,7 +111,7 @@ test('no write is lost in an upgrade, faults or a restore', { timeout: 2 * STORY
   })
 
   await step('a new cluster gets the data and the users from the backup', async () => {
-    const restored = await foundCluster(builtEntry())
+    const restored = await startNewCluster(builtEntry())
     await restored.repeat(() => restored.command('restore', backup, '--overwrite', TIMEOUT_OPTION))
     const reader = await restored.repeat(() => openClient(restored, { password: cluster.logins.app }))
     // The writer went on during the backup, which must show the data of one moment.
@@ -122,7 +123,7 @@ test('no write is lost in an upgrade, faults or a restore', { timeout: 2 * STORY
   })
 })
 
-/** Increments the counters in rotation. It is their only writer, so it knows the right answer to each read. */
+/** Increments the counters in rotation. It is their only writer, so it knows what each read must give. */
 class Writer {
   /** The number of acknowledged writes. */
   count = 0
@@ -158,7 +159,7 @@ class Writer {
     return step(name, () => Promise.race([this.#writing, action().then(() => this.progress())]))
   }
 
-  /** Waits until each counter was written again, and the mirror has then answered from its own memory. */
+  /** Waits until each counter was written twice more, and the mirror has then answered from its memory. */
   async progress(): Promise<void> {
     const { count, mirror } = this
     await until('writes are acknowledged', () => this.count > count + 2 * COUNTER_COUNT, WAIT_TIMEOUT_MS)
@@ -204,7 +205,7 @@ async function expectData(client: Client, writeCount: number): Promise<void> {
 }
 
 /** Starts three nodes of the program `entry`. The operator's later commands run the present build. */
-async function foundCluster(entry: string): Promise<LocalNodes> {
+async function startNewCluster(entry: string): Promise<LocalNodes> {
   const directory = mkdtempSync(join(tmpdir(), 'catenary-lifecycle-'))
   const founded = await startLocalNodes({ directory, entry, count: 3 })
   // A step may still be waiting when the writer fails the test. It must not go on and start a node.
@@ -257,7 +258,7 @@ function callRedis<Reply>(cluster: LocalNodes, send: (redis: Redis) => Promise<R
   })
 }
 
-/** Reads a key, or writes the value `put`. Returns the first body that has a status below 500. */
+/** Reads a key, or writes the value `put`. Repeats the request until its status is below 500. */
 function callHttp(
   cluster: LocalNodes,
   node: LocalNode,

@@ -29,13 +29,14 @@ const untilNoServerInContact = (cluster: LocalCluster) =>
 
 const epochOf = async (cluster: LocalCluster) => (await cluster.chain())?.epoch ?? 0
 
-async function clusterId({ coordinator }: TestCluster): Promise<string> {
-  const client = coordinator()
+async function clusterId(testing: TestCluster): Promise<string> {
+  const client = testing.coordinator()
   const { data } = await client.getData('/catenary/cluster')
   await client.close()
   return JSON.parse(new TextDecoder().decode(data)).clusterId
 }
 
+/** Recovers empty coordinators from what the data servers know. */
 const recover = ({ cluster }: TestCluster, ...more: string[]) =>
   catenary([
     'coordinator',
@@ -98,6 +99,7 @@ async function recoverAfterFullStop(testing: TestCluster): Promise<void> {
   for (const server of others) server.start()
   await until('n3 answers', async () => (await cluster.serverStatus('n3')) !== null)
   const status = await catenary(['status', '--servers', cluster.clientServers.join(',')])
+  // The reason depends on whether n3 has reached the empty coordinators yet.
   expect(status.stdout).toMatch(
     /! n3 is not ready: (this server is not registered at the coordinators|the coordinators serve another)/,
   )
@@ -112,7 +114,7 @@ async function recoverAfterFullStop(testing: TestCluster): Promise<void> {
 }
 
 test(
-  'all coordinators are lost: one command gives new ones the tree, and nothing acknowledged is lost',
+  'all coordinators are lost: new ones recover the chain from the servers, and no acknowledged write is lost',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withCluster(CLUSTER_OPTIONS, async (testing) => {
@@ -151,6 +153,7 @@ test(
       expect(restored, restored.stderr).toMatchObject({ status: 0 })
       await expectApplicationZnodes(testing)
 
+      // The coordinators are lost once more, and this time the servers stop, too.
       await recoverAfterFullStop(testing)
       await cluster.untilWhole()
       await load.verify()
@@ -163,6 +166,7 @@ function listCoordinators(cluster: LocalCluster) {
   return catenary(['coordinator', 'list', '--json', ...flags])
 }
 
+/** Makes one surviving coordinator an ensemble of its own. */
 function forceNewCluster(cluster: LocalCluster, name: string) {
   const flags = ['--id', name, '--data', cluster.dataDirectory(name)]
   return catenary(['coordinator', 'recover', '--force-new-cluster', ...flags])
@@ -187,7 +191,7 @@ async function forceNewClusterAsOperator(cluster: LocalCluster, name: string): P
   const ownUid = process.getuid?.() ?? 0
   // Coordinators run under their own Unix account, and operators run as root.
   const coordinatorUid = ownUid === 0 ? ARBITRARY_UID : ownUid
-  chmodSync(cluster.options.directory, 0o711)
+  chmodSync(cluster.options.directory, 0o711) // lets the coordinator's account reach its directory
   changeOwner(coordinatorUid, directory)
   const forced = await forceNewCluster(cluster, name)
   expect(forced, forced.stderr).toMatchObject({ status: 0 })
@@ -196,7 +200,7 @@ async function forceNewClusterAsOperator(cluster: LocalCluster, name: string): P
 }
 
 test(
-  'two of three coordinators are lost: the survivor becomes a new ensemble, and servers ignore the other two when they return',
+  'two of three coordinators are lost: the survivor forms an ensemble, and servers ignore the two on return',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withCluster(CLUSTER_OPTIONS, async (testing) => {
@@ -241,9 +245,9 @@ test(
       // The servers return to the survivor, which still has the application's znode.
       survivor.start()
       await untilAllServersInContact(cluster)
-      const several = await listCoordinators(cluster)
-      expect(several.status).toBe(1)
-      expect(several.stderr).toContain('several ensembles')
+      const listed = await listCoordinators(cluster)
+      expect(listed.status, 'the two lost coordinators still run their own ensemble').toBe(1)
+      expect(listed.stderr).toContain('several ensembles')
       expect(await cluster.coordinatorStatus(survivor.name)).toMatchObject({
         role: 'leader',
         leader: survivor.name,

@@ -1,4 +1,7 @@
-/** All servers of a chain die, and the first to return has an outdated copy of its directory. */
+/**
+ * All servers of a chain die, and the first to return has lost its files: it has only an old copy of them.
+ * The invariant SecondCopyFirst says that the chain then commits nothing until a second member serves.
+ */
 import { cpSync, rmSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { catenary } from '../cli/run-catenary.ts'
@@ -7,7 +10,7 @@ import { STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
 const KEYS = Array.from({ length: 20 }, (_, i) => `key-${i}`)
 
 test(
-  'SecondCopyFirst: a server that restarts first with old data erases no write; after a reset to it, the others set their newer data aside',
+  'SecondCopyFirst: a server that returns first with old files erases no write, unless an operator resets',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withCluster({ coordinators: 1, sessionTimeoutMs: 3000 }, async ({ cluster, connect }) => {
@@ -33,7 +36,7 @@ test(
         cluster.process('n2').start()
       }
 
-      // The chain waits for the other servers, and so keeps every write.
+      // The chain waits for the other servers, and so keeps every write. 300 s is the default wait.
       await stopAllAndStartOldCopy()
       await untilHealthSays(/c0 is down: it waits for n1 or n3 .*; n2 goes on alone after a wait of 300 s/)
       cluster.process('n3').start()
@@ -52,6 +55,7 @@ test(
       ).toBe(0)
       for (const name of ['n1', 'n3']) cluster.process(name).start()
       await cluster.untilWhole()
+      // The chain has lost `KEYS`. The other two servers have set them aside, and health says so.
       const clientAfterReset = await connect()
       expect(await clientAfterReset.getMany(KEYS)).toEqual(KEYS.map(() => null))
       for (const name of ['n1', 'n3']) await untilHealthSays(new RegExp(`${name} keeps writes that c0 lacks`))

@@ -49,7 +49,7 @@ test(
       await putAllKeys(await testing.connect())
       const load = await ClusterLoad.start(testing)
       await load.progress()
-      load.cut('undisturbed')
+      load.cut('undisturbed') // ends a period of measurement, and prints its stalls under this name
 
       // A member dies, and the spare replaces it.
       const victim = await memberAt(cluster, 'middle')
@@ -65,13 +65,13 @@ test(
       await expectAllKeysAt(testing, spare)
 
       // The head is drained, and the restarted server replaces it.
-      const coordinator = testing.coordinator()
+      const tree = testing.coordinator()
       cluster.process(victim).start() // it is now the spare
-      const hasDrainFolder = async () => (await coordinator.exists('/catenary/drain')) !== null
+      const hasDrainFolder = async () => (await tree.exists('/catenary/drain')) !== null
       await until('the folder for drain orders exists', hasDrainFolder)
       const drained = await memberAt(cluster, 'head')
       const drainedAt = performance.now()
-      await coordinator.create(`/catenary/drain/${drained}`, null)
+      await tree.create(`/catenary/drain/${drained}`, null)
       await untilDropped(cluster, drained)
       await cluster.untilWhole()
       expect(await membersOf(cluster)).not.toContain(drained)
@@ -111,7 +111,7 @@ async function checkRolesAreSpread({ cluster }: TestCluster) {
 /** Puts 100 into key `a` of each account, and then moves 10 to key `b` in one transaction. */
 async function checkTransfers(client: Client): Promise<void> {
   await Promise.all(ACCOUNTS.map((account) => client.put(`${account}.a`, '100')))
-  const move = (account: string) =>
+  const transfer = (account: string) =>
     client.transaction({
       compare: [{ key: `${account}.a`, ifValue: '100' }],
       read: [`${account}.a`, `${account}.b`],
@@ -120,15 +120,15 @@ async function checkTransfers(client: Client): Promise<void> {
         { key: `${account}.b`, value: '10' },
       ],
     })
-  const moved = await Promise.all(ACCOUNTS.map(move))
-  for (const { applied, reads } of moved) {
+  const outcomes = await Promise.all(ACCOUNTS.map(transfer))
+  for (const { applied, reads } of outcomes) {
     expect(applied).toBe(true)
     expect(reads[0]?.text()).toBe('100')
     expect(reads[1]).toBeNull()
   }
 
   // A repeated transfer fails its comparison, and a transaction cannot span chains.
-  expect((await move('{account 0}')).applied).toBe(false)
+  expect((await transfer('{account 0}')).applied).toBe(false)
   await expect(
     client.transaction({ write: ACCOUNTS.map((key) => ({ key, value: '' })) }),
   ).rejects.toMatchObject({ code: 'CROSS_CHAIN' })
@@ -165,7 +165,7 @@ test(
         const [victim = ''] = await checkRolesAreSpread(testing)
         await checkTransfers(client)
 
-        // A head dies while appends are under way. Every chain replaces it.
+        // The head of c0 dies while appends are under way. Each chain that had it as a member replaces it.
         const writing = ACCOUNTS.map((account) => client.append(`${account}.log`, 'x'))
         await cluster.process(victim).kill()
         await Promise.all(writing)
@@ -182,7 +182,10 @@ test(
     ),
 )
 
-/** Returns the error of a read, or null if the read succeeds. */
+/** The code of a read at a chain that is down depends on how the client's last attempt has failed. */
+const CHAIN_DOWN_ERROR = /^(TIMEOUT|NOT_SERVING|CONNECTION_LOST): /
+
+/** Reads the key "kept". Returns the error, or null if the read succeeds. */
 async function readError(client: Client): Promise<string | null> {
   try {
     await client.get('kept', { timeoutMs: 1500 })
@@ -208,15 +211,16 @@ test(
     withCluster({ sessionTimeoutMs: SESSION_TIMEOUT_MS }, async (testing) => {
       const { cluster } = testing
       const client = await testing.connect()
-      await client.put('kept', 'by three')
+      await client.put('kept', 'original')
 
-      // The members die one after another. The middle one is the last, and has one write more.
+      // The members die one after another. The middle one is the last, and has one write more. The three
+      // names below keep their meaning, although the positions change.
       const [head = '', middle = '', tail = ''] = await membersOf(cluster)
       await cluster.process(head).kill()
       await untilDropped(cluster, head)
       await cluster.process(tail).kill()
       await untilDropped(cluster, tail)
-      await client.put('kept', 'by the last')
+      await client.put('kept', 'written at the last member')
       await cluster.process(middle).kill()
 
       // Restart a server that left the chain earlier. It has less data than the chain's last surviving member
@@ -226,21 +230,21 @@ test(
         (await managerWaitReasons(testing)).includes(`waits for ${middle} to return with its data`),
       )
       const errorWhileDead = await readError(client)
-      expect(errorWhileDead).toMatch(/^(TIMEOUT|NOT_SERVING|CONNECTION_LOST): /)
+      expect(errorWhileDead).toMatch(CHAIN_DOWN_ERROR)
       console.log(`the read error while the last member is dead: ${errorWhileDead}`)
 
-      // The last member returns, and the chain has that write.
+      // The last member returns, and the chain has that write. The former head copies it.
       cluster.process(middle).start()
-      await until('the last member serves again', () => cluster.isWhole(2))
+      await until('two members serve: the last member and the former head', () => cluster.isWhole(2))
       expect((await membersOf(cluster))[0]).toBe(middle)
-      expect((await client.get('kept'))?.text()).toBe('by the last')
+      expect((await client.get('kept'))?.text()).toBe('written at the last member')
 
       // The same server is the last member again, and this time it loses its disk.
       await cluster.process(head).kill()
       await untilDropped(cluster, head)
       const watch = client.watch('kept')
       await watch.ready()
-      await client.put('kept', 'by the last alone')
+      await client.put('kept', 'lost in the reset')
       expect((await watch.next()).value).toMatchObject({ key: 'kept' })
       await cluster.wipe(middle)
       cluster.process(middle).start()
@@ -249,19 +253,19 @@ test(
         (await managerWaitReasons(testing)).includes(`${middle} is back, but without the data`),
       )
       const errorAfterWipe = await readError(client)
-      expect(errorAfterWipe).toMatch(/^(TIMEOUT|NOT_SERVING|CONNECTION_LOST): /)
+      expect(errorAfterWipe).toMatch(CHAIN_DOWN_ERROR)
       console.log(`the read error after the last member was wiped: ${errorAfterWipe}`)
 
       // The operator resets the chain to a former member, because slightly old data is better than none.
       await until(`${head} has registered`, async () => (await cluster.serverStatus(head))?.admitted === true)
       await testing.coordinator().create('/catenary/chains/c0/reset', JSON.stringify({ server: head }))
-      await until('the chosen server serves, and the wiped one joins', () => cluster.isWhole(2))
+      await until('two members serve: the chosen server and the wiped one', () => cluster.isWhole(2))
       expect((await membersOf(cluster))[0]).toBe(head)
       // The reset has lost the last write, so a watch that has seen it cannot go on.
-      expect((await client.get('kept'))?.text()).toBe('by the last')
+      expect((await client.get('kept'))?.text()).toBe('written at the last member')
       await expect(watch.next()).rejects.toMatchObject({ code: 'POSITION_LOST' })
       cluster.process(tail).start()
       await cluster.untilWhole()
-      expect((await client.put('kept', 'by three again')).applied).toBe(true)
+      expect((await client.put('kept', 'after the reset')).applied).toBe(true)
     }),
 )

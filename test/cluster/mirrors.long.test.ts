@@ -1,4 +1,9 @@
-/** Runs ten instances of docs/examples/permissions.mjs on three nodes with TLS and logins, and kills them. */
+/**
+ * Tests mirrors on three nodes with TLS and logins: through kills, reconfigurations and changes of grants.
+ *
+ * An *instance* is a process of docs/examples/permissions.mjs. It mirrors the keys `role:*`, and answers
+ * permission checks over HTTP. A *hit* is a read that a mirror answers from its memory.
+ */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
@@ -133,7 +138,7 @@ function startLoad(admin: Client, instances: readonly Instance[], racingInstance
   }
 }
 
-/** Replaces one instance per round, and kills the head in one round. Returns the stats of the other rounds. */
+/** Replaces one instance per round, and kills the head in one round. Sums the stats of the other rounds. */
 async function killInRounds(nodes: ThreeNodes, instances: Instance[]): Promise<MirrorStats> {
   const total = { hits: 0, misses: 0 }
   await statsSinceLastCall(instances) // discards the counts from before the first round
@@ -163,7 +168,7 @@ test('no permission check is stale or fails when instances and the head die', LO
   // Start them one by one. On a busy machine, ten logins at once outlast the example's timeout.
   const instances: Instance[] = []
   while (instances.length < INSTANCE_COUNT) instances.push(await startInstance())
-  const racingInstance = await startInstance()
+  const racingInstance = await startInstance() // it is never killed
 
   const load = startLoad(admin, instances, racingInstance)
   const { hits, misses } = await killInRounds(nodes, instances)
@@ -202,6 +207,7 @@ test(
     const nodes = await ThreeNodes.start()
     await nodes.addUser('checker', PASSWORD, ['read+cache:role:'])
     const admin = await clientOf(NODE_NAMES)
+    // Maps each user to the number of its last change, which is also the value of its key.
     const expected = new Map(Array.from({ length: 200 }, (_, user) => [`${user}`, 0]))
     await Promise.all([...expected.keys()].map((user) => admin.put(`role:${user}`, '0')))
 
@@ -217,7 +223,7 @@ test(
         .toBeGreaterThan(hits)
     }
 
-    const redis = await nodes.connect('a')
+    const redis = await nodes.connect('a') // a Redis connection to the first node
     const frozen = await startInstance()
 
     // The native client and the Redis client write in turn. The mirror must show each write at once.
@@ -236,7 +242,7 @@ test(
 
     try {
       for (const step of RECONFIGURATIONS) {
-        // The instance must be frozen while it has a lease, and a mirror has one only if it is read.
+        // The instance must be frozen while its mirror has a delegation, which it has only if it is read.
         await untilAnsweredFromMemory(frozen)
         frozen.child.kill('SIGSTOP')
         await Promise.race([writing, nodes.command(...step.split(' '))])

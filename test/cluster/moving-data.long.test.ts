@@ -12,7 +12,8 @@ import { memberAt, type TestCluster, until, withCluster } from '../support/clust
 import { type RealRedis, startRealRedis } from '../support/redis-wire.ts'
 
 /**
- * Creates many small keys, and lists that span several records, in which a duplicated write would be visible.
+ * Creates many small keys, sorted sets, and lists that expire in the year 2096. An import needs several
+ * writes for each list, so a duplicated write would be visible.
  */
 const FILL_SCRIPT = `
   for i = 1, 20 do
@@ -25,7 +26,8 @@ const FILL_SCRIPT = `
 let realRedis: RealRedis
 let redis: Redis
 let rdbFile: Buffer
-let expected: Awaited<ReturnType<typeof stateAt>>
+/** All keys of the real Redis before the tests, as `stateAt` reads them. */
+let originalState: Awaited<ReturnType<typeof stateAt>>
 
 beforeAll(async () => {
   realRedis = await startRealRedis({ cluster: false })
@@ -37,7 +39,7 @@ beforeAll(async () => {
   await redis.save()
   const [, directory = ''] = (await redis.config('GET', 'dir')) as string[]
   rdbFile = readFileSync(join(directory, 'dump.rdb'))
-  expected = await stateAt(realRedis.port)
+  originalState = await stateAt(realRedis.port)
 })
 
 afterAll(async () => {
@@ -56,28 +58,30 @@ async function expectExportEqualsOriginal(testing: TestCluster): Promise<void> {
   expect(status, stderr).toBe(0)
   await redis.flushall()
   expect(spawnSync('redis-cli', ['-p', `${realRedis.port}`, '--pipe'], { input: stdout }).status).toBe(0)
-  expect(await stateAt(realRedis.port)).toEqual(expected)
+  expect(await stateAt(realRedis.port)).toEqual(originalState)
 }
 
 test('every key arrives once, although slots move and a head dies', () =>
   withCluster({ coordinators: 1 }, async (testing) => {
     const { cluster } = testing
-    const [client, head] = [await testing.connect(), await memberAt(cluster, 'head')]
+    const client = await testing.connect()
+    const head = await memberAt(cluster, 'head')
     const operator = new LocalOperator(cluster)
     try {
-      let isOver = false
+      let hasImportEnded = false
+      // Few outstanding writes make the import slow enough for the faults.
       const importing = run(testing, ['import', '-', '--outstanding', '16'], rdbFile).finally(() => {
-        isOver = true
+        hasImportEnded = true
       })
       await until('the import has begun', () => hasKeys(client))
-      await operator.scaleChains(2)
+      await operator.scaleChains(2) // begins to move slots to a second chain
       await cluster.process(head).kill()
-      expect(isOver, 'the faults must strike during the import').toBe(false)
+      expect(hasImportEnded, 'the faults must strike during the import').toBe(false)
       cluster.process(head).start()
       const { status, stderr } = await importing
       expect(status, stderr).toBe(0)
       await operator.waitForSlotMoves()
-      await operator.scaleChains(1)
+      await operator.scaleChains(1) // moves the slots back
       await expectExportEqualsOriginal(testing)
     } finally {
       await operator.close()

@@ -75,6 +75,7 @@ test('nothing is lost when one of three brokers dies under load and returns', TE
     const load = await ClusterLoad.start(testing)
     const seen = watchWritersKeys(await testing.connect())
     await load.progress()
+    // `load.cut` ends a period of measurement. It prints its longest stalls, and returns them in ms.
     load.cut('undisturbed')
 
     const [first] = brokers
@@ -99,15 +100,16 @@ test('nothing is lost when one of three brokers dies under load and returns', TE
     await load.verify()
     expect(load.errors).toEqual([])
 
-    // The watch has delivered every acknowledged write, once and in order.
+    // The watch has delivered every acknowledged write, once and in order. A key's version is the seq of
+    // the write.
     const acknowledged = [...load.acknowledged].map(([key, { version }]) => `${version} ${key}`)
     await until('the watch has delivered every write', () => {
       const distinct = new Set(seen)
       return acknowledged.every((change) => distinct.has(change))
     })
     expect(seen, 'no change is delivered twice').toEqual([...new Set(seen)])
-    const order = seen.map((change) => Number.parseInt(change, 10))
-    expect(order).toEqual([...order].sort((a, b) => a - b))
+    const seqs = seen.map((change) => Number.parseInt(change, 10))
+    expect(seqs).toEqual([...seqs].sort((a, b) => a - b))
 
     const isPasswordLogged = cluster.processes.some(({ output }) => output.includes(PASSWORD))
     expect(isPasswordLogged, 'a log shows the password').toBe(false)
@@ -140,7 +142,7 @@ test('no acknowledged write is lost when NATS messages are lost or late', TEST_O
 
     proxy.loss = 0
     proxy.delayMs = 0
-    proxy.cut()
+    proxy.cut() // breaks every connection
     await load.progress()
     load.cut('every connection to the broker cut at once')
     await cluster.untilWhole()

@@ -2,8 +2,10 @@
  * Tests nodes that find each other by `--peers`, as pods in Kubernetes do, and how clients reach nodes under
  * other addresses.
  *
- * A test names its nodes by their directories: a, b, c and so on. The cluster names them n1, n2, n3, in the
- * order in which they join.
+ * Peers join in any order, so the tests call the nodes by their directories: a, b, c and so on. `idOf` gives
+ * the id that the cluster has assigned, such as n1.
+ *
+ * A node says `REDUNDANT` when the cluster can survive the loss of any one node.
  */
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
@@ -41,6 +43,8 @@ useNodes()
 
 const USAGE_ERROR_STATUS = 2
 
+const idOf = (name: string) => `n${directory(name).state.number}`
+
 /** Chooses the ports and the secret of the peers a, b and c. Returns functions that run commands for them. */
 async function preparePeers() {
   const ports = await findFreePorts(2 * NODE_NAMES.length)
@@ -60,7 +64,7 @@ async function preparePeers() {
   }
 }
 
-/** Founds a cluster of the peers a, b and c. */
+/** Founds a cluster of the peers a, b and c. `runs` has their processes in this order. */
 async function foundPeers() {
   const { start, initAt } = await preparePeers()
   const runs = NODE_NAMES.map(start)
@@ -79,6 +83,7 @@ function probe(name: string, path = READINESS_PATH): Promise<string> {
   return fetch(`http://${host}:${ports['http-port']}${path}`).then((response) => response.text(), String)
 }
 
+/** Waits until all three peers pass a health check. The default is the pods' readiness probe. */
 const untilAllPass = (path?: string) =>
   expect
     .poll(() => Promise.all(NODE_NAMES.map((name) => probe(name, path))))
@@ -100,6 +105,7 @@ function freezeCoordinator(name: string): () => void {
   return thaw
 }
 
+/** Runs the command that makes this node's coordinator a new ensemble of one. */
 function recoverAt(name: string): Run {
   const { coordinatorPath, secretFile } = directory(name)
   const flags = ['--data', coordinatorPath, '--secret-file', secretFile]
@@ -111,7 +117,8 @@ test('only one of two simultaneous `node init` commands founds a cluster; later 
 
   // `node init` is refused until all three peers run.
   await refused(initAt('a'), 'no node waits')
-  const runs = ['a', 'b'].map(start)
+  const firstPeer = start('a')
+  const runs = [firstPeer, start('b')]
   await Promise.all(runs.map((run) => run.says('Waiting to join')))
   await refused(initAt('b'), 'not every peer has answered that it is empty')
 
@@ -120,9 +127,11 @@ test('only one of two simultaneous `node init` commands founds a cluster; later 
   const exitStatuses = await Promise.all(['b', 'c'].map((name) => initAt(name).status))
   expect(exitStatuses.sort(), 'one command succeeds, and the other fails').toEqual([0, 1])
   await Promise.all(runs.map((run) => run.says(REDUNDANT)))
-  expect(runs[0]?.output).not.toContain('--join')
+  expect(firstPeer.output, 'peers need no join token').not.toContain('--join')
   await (await clientOf(NODE_NAMES)).put('key', 'value')
   const { clusterId } = directory('a').state
+  const formerId = idOf('a')
+  expect(formerId, 'the first peer is the founder').toBe('n1')
 
   // All stop, and the first peer loses its directory. While it is alone, it does not found a new cluster.
   await Promise.all(runs.map((run) => run.end('SIGKILL')))
@@ -130,10 +139,11 @@ test('only one of two simultaneous `node init` commands founds a cluster; later 
   const empty = start('a')
   await empty.says('Waiting to join')
   await refused(initAt('a'), 'not every peer has answered that it is empty')
-  const others = ['b', 'c'].map(start)
-  await empty.says('n1 had this address, and has lost its directory')
+  const b = start('b')
+  start('c')
+  await empty.says(`${formerId} had this address, and has lost its directory`)
   await empty.says(REDUNDANT)
-  // It has joined the same cluster as a new node, n4.
+  // It has joined the same cluster as a new node, the fourth.
   expect(directory('a').state).toMatchObject({ number: 4, clusterId })
   expect((await command('get key', ['a'])).output).toBe('value\n')
 
@@ -143,11 +153,11 @@ test('only one of two simultaneous `node init` commands founds a cluster; later 
   cpSync(join(root, 'old'), join(root, 'a'), { recursive: true })
   const old = start('a')
   expect(await old.status).toBe(0)
-  expect(old.output).toContain('n1 was removed')
-  await refused(start('a'), 'n1 was removed')
+  expect(old.output).toContain(`${formerId} was removed`)
+  await refused(start('a'), `${formerId} was removed`)
 
   // A peer refuses to start with another secret.
-  await others[0]?.end('SIGTERM')
+  await b.end('SIGTERM')
   writeFileSync(secretFile, `tls.${generateSecret()}`)
   await refused(start('b'), 'is not the secret that this node has used')
 })
@@ -161,7 +171,7 @@ test('an empty peer does not remove the node that may have the last copy', async
     (await command('node list --json', ['a'])).output,
   )
   const holder = listed.find(({ data }) => data === 'serves c0')?.node
-  const index = NODE_NAMES.findIndex((name) => `n${directory(name).state.number}` === holder)
+  const index = NODE_NAMES.findIndex((name) => idOf(name) === holder)
   const name = NODE_NAMES[index] ?? ''
   await runs[index]?.end('SIGKILL')
   renameSync(join(root, name), join(root, 'old'))
@@ -169,7 +179,7 @@ test('an empty peer does not remove the node that may have the last copy', async
   expect(directory(name).hasNode).toBe(false)
 })
 
-test('pods stay ready while two coordinators hang, but a restarted pod waits for its coordinator', async () => {
+test('pods stay ready while two coordinators hang, but a restarted pod waits for its own', async () => {
   const { start, runs } = await foundPeers()
   const client = await clientOf(NODE_NAMES)
   await untilAllPass('/syncedz')
@@ -190,12 +200,13 @@ test('pods stay ready while two coordinators hang, but a restarted pod waits for
   await untilAllPass('/syncedz')
 
   // The data server of c returns and serves, but its coordinator cannot start. Then the majority is lost.
-  await runs[2]?.end('SIGTERM')
+  await runs[NODE_NAMES.indexOf('c')]?.end('SIGTERM')
   const lock = lockDirectory(directory('c').coordinatorPath)
   closeAfterTest({ close: async () => lock.release() })
   await start('c').says('is ready')
   freezeCoordinator('b')
   await untilCoordinatorsAreLostAt('c')
+  // /readyz asks only for the data server. The readiness probe also waits for the coordinator's start.
   expect(await probe('c', '/readyz')).toBe('ok\n')
   expect(await probe('c')).toBe('its coordinator: it is starting\n')
   lock.release()
@@ -206,10 +217,10 @@ test('after two lost volumes, the last pod is recovered while it runs, and only 
   const { start, runs } = await foundPeers()
   await (await clientOf(NODE_NAMES)).put('key', 'value')
   const ensembleId = () => readCoordinatorFile('c', 'identity.json').clusterId
-  const before = ensembleId()
+  const originalId = ensembleId()
   await refused(recoverAt('c'), 'the coordinators have a majority')
 
-  // The last pod restarts, too, so its chain waits for a reset.
+  // All pods die, and a and b lose their volumes. The last pod, c, restarts too, so its chain needs a reset.
   await Promise.all(runs.map((run) => run.end('SIGKILL')))
   for (const name of ['a', 'b']) renameSync(join(root, name), join(root, `lost-${name}`))
   const empty = ['a', 'b'].map(start)
@@ -226,25 +237,25 @@ test('after two lost volumes, the last pod is recovered while it runs, and only 
   await refused(recoverAt('c'), 'is in use by process')
   lock.release()
   await expect.poll(() => isCoordinatorRunning('c')).toBe(true)
-  expect(ensembleId()).toEqual(before)
+  expect(ensembleId()).toEqual(originalId)
 
   // The recovery creates a new ensemble, so a second one is refused.
   const recovery = recoverAt('c')
   expect(await recovery.status, recovery.output).toBe(0)
-  const recovered = ensembleId()
-  expect(recovered).not.toEqual(before)
+  const recoveredId = ensembleId()
+  expect(recoveredId).not.toEqual(originalId)
   await refused(recoverAt('c'), 'the coordinators have a majority')
 
   // After the reset, the empty pods join.
   await expect
-    .poll(() => command(`chain reset c0 --to n${directory('c').state.number} --yes`, ['c']))
+    .poll(() => command(`chain reset c0 --to ${idOf('c')} --yes`, ['c']))
     .toMatchObject({ status: 0 })
   await Promise.all(empty.map((run) => run.says(REDUNDANT)))
 
   // A restart does not repeat the recovery.
   await last.end('SIGTERM')
   await start('c').says(REDUNDANT)
-  expect(ensembleId()).toEqual(recovered)
+  expect(ensembleId()).toEqual(recoveredId)
   expect((await command('get key', ['a'])).output).toBe('value\n')
 })
 
@@ -274,17 +285,18 @@ test('the certificates of both processes include the names of --tls-names', asyn
   )
   await node('a', { 'tls-names': 'store.example,*.pods.example,192.0.2.7' }).says('is ready')
   const { ports } = directory('a').state
-  // Returns "192.0.2.7" if the certificate has both that address and `servername`, or else the TLS error.
+  // Rejects unless the certificate has `servername`. Resolves to whether it also has the IP address.
   const handshake = (port: number, servername: string) => {
     const socket = connectTls({ host: '127.0.0.1', port, servername, ...caOf('a') })
     return once(socket, 'secureConnect')
-      .then(() => socket.getPeerX509Certificate()?.checkIP('192.0.2.7'), String)
+      .then(() => ({ hasIp: socket.getPeerX509Certificate()?.checkIP('192.0.2.7') === '192.0.2.7' }))
       .finally(() => socket.destroy())
   }
+  // The first port belongs to the data server's process, and the second to the coordinator's.
   for (const port of [ports['redis-port'], ports['coordinator-port']]) {
-    expect(await handshake(port, 'store.example')).toBe('192.0.2.7')
-    expect(await handshake(port, 'a.pods.example')).toBe('192.0.2.7')
-    expect(await handshake(port, 'other.example')).toContain('altnames')
+    expect(await handshake(port, 'store.example')).toEqual({ hasIp: true })
+    expect(await handshake(port, 'a.pods.example')).toEqual({ hasIp: true })
+    await expect(handshake(port, 'other.example')).rejects.toThrow('altnames')
   }
 })
 
@@ -293,9 +305,11 @@ test('replicas spread to new machines, and health reports a machine that still h
   const token = await tokenOf('a')
   for (const name of ['b', 'c']) await node(name, { join: token }).says('is ready')
   const health = () => healthAt('a')
+  // A cluster on a single machine is only noted. With two machines, uneven copies count as a problem.
   await expect.poll(health).toMatch(/All copies of the data are on one machine\.\nall is well/)
   await node('d', { join: token, host: '127.0.0.2' }).says('is ready')
   await expect.poll(health).toMatch(/! c0 has 2 of its 3 copies on the machine 127.0.0.1.*\n1 to look at/)
+  // With a third machine, each copy gets its own.
   await node('e', { join: token, host: '127.0.0.3' }).says('is ready')
   await expect.poll(health).toContain('all is well')
 })
@@ -310,15 +324,16 @@ test('health reports that a node of another cluster has taken the address of a d
   await found('other', directory('c').state.ports)
   await expect
     .poll(() => healthAt('a'))
-    .toContain('! n3 at 127.0.0.1 has lost its address to a node of another cluster')
+    .toContain(`! ${idOf('c')} at 127.0.0.1 has lost its address to a node of another cluster`)
 })
 
+// Only root may create the network namespace.
 test.runIf(process.getuid?.() === 0)('commands work through one forwarded port', async () => {
   const nodes = await ThreeNodes.start()
   await nodes.untilServing(NODE_NAMES)
 
   // The commands run in a network namespace without any route. Two forwarders, joined by a Unix socket, lead
-  // from its port 7001 to node c.
+  // from its port 7001, which is the default of a URL, to node c.
   const socket = join(root, 'a', 'socket')
   const valueFile = join(root, 'a', 'value')
   const backup = join(root, 'a', 'backup')
@@ -328,7 +343,7 @@ test.runIf(process.getuid?.() === 0)('commands work through one forwarded port',
   const outerForwarder = forward(`'${socket}'`, `${portOfC}, '${nodes.hostOf('c')}'`)
   new Run([outerForwarder], ':', '--eval') // runs `node --eval` until the test ends
 
-  writeFileSync(valueFile, randomBytes(500_000).toString('hex'))
+  writeFileSync(valueFile, randomBytes(500_000).toString('hex')) // 1,000,000 characters
   const asApp = `--url catenarys://app:${passwordOf('app')}@127.0.0.1`
   const script = `
     ip link set lo up
@@ -346,5 +361,5 @@ test.runIf(process.getuid?.() === 0)('commands work through one forwarded port',
   // The shell gets Node.js as $1 and the script as $2. So $0 is Node.js inside the script.
   const run = new Run([], 'exec unshare --net bash -ec "$2" "$1"', script)
   expect(await run.status, run.output).toBe(0)
-  expect(run.output).toMatch(/all is well.*n3 .* serves c0/s)
+  expect(run.output).toMatch(new RegExp(`all is well.*${idOf('c')} .* serves c0`, 's'))
 })

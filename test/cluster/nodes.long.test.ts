@@ -1,8 +1,7 @@
 /**
  * Tests `catenary node` with real processes, on loopback and free ports.
  *
- * A test names its nodes by their directories: a, b, c and so on. The cluster names them n1, n2, n3, in the
- * order in which they join.
+ * A node says `REDUNDANT` when the cluster can survive the loss of any one node.
  */
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -32,47 +31,57 @@ import {
 
 useNodes()
 
-test('a cluster grows to three copies, replaces its first node, and survives a kill of all nodes', async () => {
+/** The directories of the nodes n1, n2 and so on. The cluster numbers its nodes in the order of joining. */
+const [N1, N2, N3, N4] = ['a', 'b', 'c', 'd']
+
+/** Lists the coordinators, such as "n1 voter". ZooKeeper's own words are "participant" and "observer". */
+async function listCoordinators(through: string): Promise<string[] | undefined> {
+  const roles = await rolesAt(through)
+  return roles?.map((role) => `n${role}`.replace('participant', 'voter').replace('observer', 'learner'))
+}
+
+test('a cluster grows, replaces its first node, and survives a kill of all nodes', async () => {
   // The first node prints how to join, but no password.
-  const founding = init('a')
+  const founding = init(N1)
   expect(await founding.status).toBe(0)
   const token = joinTokenIn(founding.output)
-  const a = node('a')
-  await a.says('--join cat1_')
-  expect(a.output).not.toMatch(/warning: c0/)
-  expect(a.output).not.toContain(passwordOf('admin'))
-  await (await clientOf(['a'])).put('first', '1')
+  const n1 = node(N1)
+  await n1.says('--join cat1_')
+  expect(n1.output).not.toMatch(/warning: c0/)
+  expect(n1.output).not.toContain(passwordOf('admin'))
+  await (await clientOf([N1])).put('first', '1')
 
-  // A second node adds a copy, but no vote. ZooKeeper calls a voter "participant", and a learner "observer".
-  const b = node('b', { join: token })
-  await b.says('2 of 3 copies of the data, 1 of 3 voting coordinators. Not redundant')
-  expect(await rolesAt('a')).toEqual(['1 participant', '2 observer'])
-  await expect.poll(() => healthAt('b')).toContain('not redundant: that needs 3 voting members, not 1')
+  // A second node adds a copy, but no vote.
+  const n2 = node(N2, { join: token })
+  await n2.says('2 of 3 copies of the data, 1 of 3 voting coordinators. Not redundant')
+  expect(await listCoordinators(N1)).toEqual(['n1 voter', 'n2 learner'])
+  await expect.poll(() => healthAt(N2)).toContain('not redundant: that needs 3 voting members, not 1')
 
   // Two nodes join at the same moment, through different nodes. One becomes a member, and the other a spare.
-  const [c, d] = [node('c', { join: token }), node('d', { join: await tokenOf('b') })]
-  await Promise.all([c.says(REDUNDANT), d.says(REDUNDANT)])
-  expect([c, d].filter(({ output }) => output.includes('as a spare'))).toHaveLength(1)
-  expect(await rolesAt('b')).toEqual(['1 participant', '2 participant', expect.stringMatching(/[34] part/)])
+  // Either of them may get the lower number, so the test treats n3 and n4 alike.
+  const [n3, n4] = [node(N3, { join: token }), node(N4, { join: await tokenOf(N2) })]
+  await Promise.all([n3.says(REDUNDANT), n4.says(REDUNDANT)])
+  expect([n3, n4].filter(({ output }) => output.includes('as a spare'))).toHaveLength(1)
+  expect(await listCoordinators(N2)).toEqual(['n1 voter', 'n2 voter', expect.stringMatching(/^n[34] voter$/)])
 
-  // The first node dies. Node b must go on, although it was started with only that coordinator's address.
-  await a.end('SIGKILL')
-  await (await clientOf(['b', 'c', 'd'])).put('second', '2')
-  await b.says('3 of 3 copies of the data, 2 of 3 voting coordinators')
+  // The first node dies. n2 must go on, although it was started with only that coordinator's address.
+  await n1.end('SIGKILL')
+  await (await clientOf([N2, N3, N4])).put('second', '2')
+  await n2.says('3 of 3 copies of the data, 2 of 3 voting coordinators')
 
   // When the dead coordinator is removed, the spare gets its vote.
-  await withTemporarySession(sessionAt('b'), (client) => client.reconfig({ leaving: '1' }))
-  await expect.poll(() => rolesAt('b')).toEqual(['2 participant', '3 participant', '4 participant'])
+  await withTemporarySession(sessionAt(N2), (client) => client.reconfig({ leaving: '1' }))
+  await expect.poll(() => listCoordinators(N2)).toEqual(['n2 voter', 'n3 voter', 'n4 voter'])
 
   // All nodes are killed, and return with their data.
-  await Promise.all([b, c, d].map((run) => run.end('SIGKILL')))
-  const restarted = [node('d'), node('c', { join: token }), node('b')]
+  await Promise.all([n2, n3, n4].map((run) => run.end('SIGKILL')))
+  const restarted = [node(N4), node(N3, { join: token }), node(N2)]
   await Promise.all(restarted.map((run) => run.says(REDUNDANT)))
-  const values = await (await clientOf(['b', 'c', 'd'])).getMany(['first', 'second'])
+  const values = await (await clientOf([N2, N3, N4])).getMany(['first', 'second'])
   expect(values.map((value) => value?.text())).toEqual(['1', '2'])
 
   // The first node returns as a spare, and prints no join token (cat1_...) now.
-  const returned = node('a')
+  const returned = node(N1)
   await returned.says('was removed from the ensemble')
   await returned.says('as a spare')
   expect(returned.output).not.toContain('cat1_')
@@ -80,40 +89,41 @@ test('a cluster grows to three copies, replaces its first node, and survives a k
 })
 
 test('a node that is refused changes neither the cluster nor its own directory', async () => {
-  const [, other] = await Promise.all([found('a'), found('other')])
-  const token = await tokenOf('a')
+  const [, other] = await Promise.all([found(N1), found('other')])
+  const token = await tokenOf(N1)
   const expiredTtlMs = -2000
-  const expired = await tokenOf('a', expiredTtlMs)
-  const foreign = await tokenOf('other')
-  const b = node('b', { join: token })
-  await b.says('is ready')
-  await Promise.all([b.end('SIGTERM'), other.end('SIGTERM')])
+  const expired = await tokenOf(N1, expiredTtlMs)
+  const tokenOfStoppedCluster = await tokenOf('other')
+  const n2 = node(N2, { join: token })
+  await n2.says('is ready')
+  await Promise.all([n2.end('SIGTERM'), other.end('SIGTERM')])
   const before = {
-    cluster: await withTemporarySession(sessionAt('a'), readEnsembleAndRoster),
-    b: files('b'),
+    cluster: await withTemporarySession(sessionAt(N1), readEnsembleAndRoster),
+    n2: files(N2),
     other: files('other'),
   }
 
+  // 'new' is a directory that does not exist, and 'other' holds the node of another cluster.
   await refused(node('new', { join: token.slice(0, -3) }), 'cut off')
   await refused(node('new', { join: expired }), 'has expired')
-  await refused(node('new', { join: foreign }), 'cannot reach the node')
+  await refused(node('new', { join: tokenOfStoppedCluster }), 'cannot reach the node')
   await refused(node('new', { join: token, host: '0.0.0.0' }), 'is a wildcard, to which nobody can connect')
   await refused(node('new', { join: token, host: '192.0.2.1' }), 'is not an address of this machine')
-  await refused(node('new', { join: token, port: directory('a').state.ports.port }), 'is in use')
-  await refused(node('new', { join: token, ...directory('b').state.ports }), 'is the address of n2')
+  await refused(node('new', { join: token, port: directory(N1).state.ports.port }), 'is in use')
+  await refused(node('new', { join: token, ...directory(N2).state.ports }), 'is the address of n2')
   await refused(node('other', { join: token }), 'another cluster')
-  await refused(node('b', { host: 'localhost' }), 'catenary node move')
-  await refused(node('a'), 'is in use by process')
+  await refused(node(N2, { host: 'localhost' }), 'catenary node move')
+  await refused(node(N1), 'is in use by process')
   await refused(node('new'), 'no token was given')
-  await refused(init('b'), 'has a node already')
+  await refused(init(N2), 'has a node already')
 
   expect(existsSync(join(root, 'new'))).toBe(false)
-  const cluster = await withTemporarySession(sessionAt('a'), readEnsembleAndRoster)
-  expect({ cluster, b: files('b'), other: files('other') }).toEqual(before)
+  const cluster = await withTemporarySession(sessionAt(N1), readEnsembleAndRoster)
+  expect({ cluster, n2: files(N2), other: files('other') }).toEqual(before)
 
-  // Pretend that b crashed just after it entered itself into the roster. It needs no valid token to go on.
-  directory('b').update({ number: null, coordinator: 'none' })
-  await node('b', { join: expired }).says('Node n2 is ready')
+  // Pretend that n2 crashed just after it entered itself into the roster. It needs no valid token to go on.
+  directory(N2).update({ number: null, coordinator: 'none' })
+  await node(N2, { join: expired }).says('Node n2 is ready')
 })
 
 test('the command of the systemd unit founds nothing in an empty directory', async () => {
@@ -130,26 +140,26 @@ test('the command of the systemd unit founds nothing in an empty directory', asy
 })
 
 test('a learner gets no vote while another is dead, and a killed coordinator is started again', async () => {
-  const a = await found('a')
-  const token = await tokenOf('a')
-  const b = node('b', { join: token })
-  await b.says('is ready')
-  await b.end('SIGKILL')
-  const c = node('c', { join: token })
-  await c.says('2 of 3 copies of the data, 1 of 3 voting')
-  await expect.poll(() => rolesAt('a')).toEqual(['1 participant', '2 observer', '3 observer'])
+  const n1 = await found(N1)
+  const token = await tokenOf(N1)
+  const n2 = node(N2, { join: token })
+  await n2.says('is ready')
+  await n2.end('SIGKILL')
+  const n3 = node(N3, { join: token })
+  await n3.says('2 of 3 copies of the data, 1 of 3 voting')
+  await expect.poll(() => listCoordinators(N1)).toEqual(['n1 voter', 'n2 learner', 'n3 learner'])
 
-  // Kill only the coordinator process of node a.
-  const lock = join(directory('a').coordinatorPath, 'lock')
+  // Kill only the coordinator process of n1.
+  const lock = join(directory(N1).coordinatorPath, 'lock')
   process.kill(JSON.parse(readFileSync(lock, 'utf8')).pid, 'SIGKILL')
-  await a.says('the coordinator exited, and is being restarted')
-  await (await clientOf(['a', 'c'])).put('key', 'value')
-  expect(await rolesAt('a')).toEqual(['1 participant', '2 observer', '3 observer'])
+  await n1.says('the coordinator exited, and is being restarted')
+  await (await clientOf([N1, N3])).put('key', 'value')
+  expect(await listCoordinators(N1)).toEqual(['n1 voter', 'n2 learner', 'n3 learner'])
   // When the dead learner returns, both learners get their votes.
-  await node('b').says(REDUNDANT)
+  await node(N2).says(REDUNDANT)
 })
 
-test('nodes with TLS start at the same time and find their token in a file; a foreign certificate is refused', async () => {
+test('nodes with TLS wait for their token in a file; a foreign certificate is refused', async () => {
   const [authority, foreign] = [new CertificateAuthority(), new CertificateAuthority()]
   const tlsOf = (signer: CertificateAuthority) => {
     const { cert, key } = signer.sign('/CN=node')
@@ -158,12 +168,13 @@ test('nodes with TLS start at the same time and find their token in a file; a fo
   const tls = tlsOf(authority)
   const file = join(root, 'token')
 
-  const joiners = ['b', 'c'].map((name) => node(name, { ...tls, 'join-file': file }))
-  await joiners[0]?.says('Waiting to join')
-  expect(await init('a', tls).status).toBe(0)
-  await node('a', { ...tls, 'token-file': file }).says(REDUNDANT)
-  await (await clientOf(['b'], { ca: authority.pem })).put('key', 'value')
+  const waitingNodes = [N2, N3].map((name) => node(name, { ...tls, 'join-file': file }))
+  await waitingNodes[0]?.says('Waiting to join')
+  expect(await init(N1, tls).status).toBe(0)
+  await node(N1, { ...tls, 'token-file': file }).says(REDUNDANT)
+  await (await clientOf([N2], { ca: authority.pem })).put('key', 'value')
 
+  // A node only writes its --token-file. It reads a token from its --join-file.
   await refused(node('new', { 'token-file': file }), 'no token was given')
   await refused(node('new', { 'join-file': file }), 'the cluster uses TLS')
   await refused(node('new', { ...tlsOf(foreign), 'join-file': file }), 'cannot reach this one')

@@ -1,5 +1,5 @@
 /**
- * One data server's URL, with an admin's login, is enough for every command.
+ * After `catenary login` with one data server's URL, commands find the rest of the cluster by themselves.
  *
  * The tests are the steps of one story, and run in order on one cluster. The first saves the profile that the
  * others use, the second adds the user ann, and later ones kill the servers.
@@ -35,7 +35,9 @@ async function outputOf(words: string, input = ''): Promise<string> {
 beforeAll(async () => {
   const shape = { coordinators: 1, servers: 2, replication: 2, sessionTimeoutMs: LONG_SESSION_MS }
   testing = await startTestCluster({ ...shape, secret: generateSecret() })
-  const withSecret = `--url catenary://${testing.cluster.address('n1')} --secret-file ${testing.cluster.secretFile}`
+  const { cluster } = testing
+  const withSecret = `--url catenary://${cluster.address('n1')} --secret-file ${cluster.secretFile}`
+  // `admin:` is the grant that makes root an admin.
   await outputOf(`user add root admin: --password-file - ${withSecret}`, 'root-password')
 }, STORY_TIMEOUT_MS)
 
@@ -57,17 +59,13 @@ test('login checks the password, and saves a private profile', async () => {
 
 test('after the login, commands reach the coordinators and the HTTP ports without options', async () => {
   const { processes } = JSON.parse(await outputOf('health --json --timeout 30s'))
-  // Health lists the coordinator first, and then the two servers.
-  expect(processes.map(({ state }: { state: string }) => state)).toEqual([
-    expect.stringMatching(/leader|standalone/),
-    'connected',
-    'connected',
-  ])
+  const [onlyCoordinator, server] = [{ state: 'standalone' }, { state: 'connected' }]
+  expect(processes).toMatchObject([onlyCoordinator, server, server])
   await outputOf('user add ann write:ann/ --password-file -', 'ann-password')
   expect(JSON.parse(await outputOf(`backup ${inDirectory('all.backup')} --json`)).znodes).toBeGreaterThan(0)
 })
 
-test('an ordinary user, an unauthenticated client and a forged ticket stay out of the tree', async () => {
+test('an ordinary user, an unauthenticated client and a wrong ticket cannot read the tree', async () => {
   const [asAnn, withoutLogin] = await Promise.all([
     run(`znode get /catenary/users/root --url ${urlOf('ann:ann-password')}`),
     // The profile's login is not sent to an address that is given by a flag.
@@ -76,7 +74,7 @@ test('an ordinary user, an unauthenticated client and a forged ticket stay out o
   for (const ended of [asAnn, withoutLogin])
     expect(ended).toMatchObject({ status: 1, stderr: expect.stringContaining('access list forbids') })
 
-  // The admin's password is not a ticket.
+  // The coordinators accept the ticket that `login` saves in the profile, but not the admin's password.
   const zk = coordinator({ servers: testing.cluster.coordinatorAddresses })
   await expect(zk.addAuth('ticket', 'root:root-password')).rejects.toMatchObject({ code: 'AUTH_FAILED' })
   await zk.close()

@@ -1,3 +1,4 @@
+/** Tests the invariant OneCluster: what belongs to one cluster never enters another one. */
 import { expect, test } from 'vitest'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import { membersOf, STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
@@ -5,14 +6,14 @@ import { membersOf, STORY_TIMEOUT_MS, until, withCluster } from '../support/clus
 const KEYS = Array.from({ length: 50 }, (_, i) => `key-${i}`)
 
 test(
-  'OneCluster: servers keep and serve their data when a new cluster takes over the addresses of their coordinators',
+  'OneCluster: servers keep serving their data when a new cluster takes their coordinators’ addresses',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withCluster({ servers: 4, replication: 3 }, async ({ cluster, connect }) => {
       const members = await membersOf(cluster)
       expect(members).toHaveLength(3)
       const spare = cluster.servers.map(({ name }) => name).find((name) => !members.includes(name)) ?? ''
-      const statuses = (): Promise<DataServerStatus[]> =>
+      const memberStatuses = (): Promise<DataServerStatus[]> =>
         Promise.all(
           members.map(
             async (name) =>
@@ -21,7 +22,7 @@ test(
         )
       const client = await connect({ servers: members.map((name) => cluster.address(name)) })
       for (const key of KEYS) await client.put(key, `value of ${key}`)
-      const [before] = await statuses()
+      const [headBefore] = await memberStatuses()
 
       // The coordinators and the spare lose their disks, and found a new cluster at the same addresses.
       await Promise.all(
@@ -43,17 +44,18 @@ test(
       for (const key of KEYS) expect((await client.get(key))?.text()).toBe(`value of ${key}`)
       await client.put('later', 'still writable')
       expect((await client.get('later'))?.text()).toBe('still writable')
-      for (const { replicas, clusterId, otherCluster } of await statuses()) {
-        const epoch = before?.replicas[0]?.epoch
+      for (const { replicas, clusterId, otherCluster } of await memberStatuses()) {
+        const epoch = headBefore?.replicas[0]?.epoch
         expect(replicas[0]).toMatchObject({ serving: true, epoch, keys: [...KEYS, 'later'].length })
-        expect(clusterId).toBe(before?.clusterId)
+        expect(clusterId).toBe(headBefore?.clusterId)
         expect(otherCluster).toBe((await cluster.serverStatus(spare))?.clusterId)
       }
 
-      // They report the problem, and none has joined the chain of the new cluster.
+      // Their head reports the problem, and none of them has joined the chain of the new cluster.
       const response = await fetch(`http://127.0.0.1:${cluster.httpPort(members[0] ?? '')}/syncedz`)
       expect(response.status).toBe(503)
       expect(await response.text()).toContain('another cluster')
-      expect((await cluster.serverStatus(spare))?.replicas[0]?.members).toHaveLength(1)
+      const membersOfNewChain = (await cluster.serverStatus(spare))?.replicas[0]?.members
+      expect(membersOfNewChain, 'only the spare').toHaveLength(1)
     }),
 )

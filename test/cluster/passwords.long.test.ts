@@ -1,4 +1,4 @@
-/** Changes the passwords of running clients. */
+/** Adds users, and changes their passwords while their clients run. The tests share one cluster. */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Redis } from 'ioredis'
@@ -40,9 +40,12 @@ function fetchMetrics(user: string, password: string): Promise<Response> {
 }
 const httpStatus = async (user: string, password: string) => (await fetchMetrics(user, password)).status
 
-/** Runs `user add` or `user passwd`, and waits until the server accepts the password. */
+/**
+ * Runs `user add` or `user passwd`, and waits until the server accepts the password.
+ * @param more - options, or grants such as `write:`, which allows writes of all keys.
+ */
 async function setPassword(
-  command: string,
+  command: 'add' | 'passwd',
   user: string,
   password: string,
   ...more: string[]
@@ -66,13 +69,13 @@ test(
   WAIT_OPTIONS,
   async () => {
     await setPassword('add', 'shop', 'old', 'write:')
-    const earlier = await connectClients('shop', 'old')
+    const beforeChange = await connectClients('shop', 'old')
 
     // Both passwords work, for open connections and for new ones.
     await setPassword('passwd', 'shop', 'new', '--keep-old')
-    const outdated = await connectClients('shop', 'old')
-    const updated = await connectClients('shop', 'new')
-    for (const { native, redis } of [earlier, outdated, updated]) {
+    const withOld = await connectClients('shop', 'old')
+    const withNew = await connectClients('shop', 'new')
+    for (const { native, redis } of [beforeChange, withOld, withNew]) {
       await native.put('cart', 'full')
       expect(await redis.get('cart')).toBe('full')
     }
@@ -87,14 +90,14 @@ test(
 
     // Dropping the old password ends only the connections that have used it.
     await run('user', 'passwd', 'shop', '--drop-old')
-    for (const { native, redis } of [earlier, outdated]) {
+    for (const { native, redis } of [beforeChange, withOld]) {
       await expect.poll(() => redis.status, WAIT_OPTIONS).toBe('end')
       await expect(native.get('cart')).rejects.toMatchObject(REFUSED)
       await native.close()
     }
     expect(await httpStatus('shop', 'old')).toBe(401)
-    await updated.native.put('cart', 'empty')
-    expect(await updated.redis.get('cart')).toBe('empty')
+    await withNew.native.put('cart', 'empty')
+    expect(await withNew.redis.get('cart')).toBe('empty')
 
     // The metrics and the logs record this. The three Redis logins are those of `connectClients` above.
     const metrics = await (await fetchMetrics('shop', 'new')).text()
@@ -107,7 +110,7 @@ test(
     // The backup brings the old password back.
     await run('restore', pathOf('both.backup'), '--tree', '--overwrite')
     await expect.poll(() => httpStatus('shop', 'old'), WAIT_OPTIONS).toBe(200)
-    expect(await updated.redis.get('cart')).toBe('empty')
+    expect(await withNew.redis.get('cart')).toBe('empty')
   },
 )
 
@@ -135,6 +138,7 @@ test(
 
     // The first password is set again. The mirror and the watch deliver the change that they have missed.
     await setPassword('passwd', 'ann', 'first')
+    // The mirror parses values as JSON, so it returns numbers.
     await expect.poll(() => mirror.peek('a'), WAIT_OPTIONS).toBe(2)
     expect(String((await watch.next()).value)).toBe('2')
     await client.put('flag:a', '4')

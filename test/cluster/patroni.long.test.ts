@@ -1,4 +1,8 @@
-/** Runs Patroni, with its own timeouts, on our coordinators. PostgreSQL must never have two primaries. */
+/**
+ * Runs Patroni, with its own timeouts, on our coordinators. PostgreSQL must never have two primaries.
+ *
+ * A node here is Patroni's: a PostgreSQL server, and the Patroni daemon that controls it.
+ */
 import { mkdtempSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -43,29 +47,29 @@ async function runFaults(coordinatorPorts: readonly number[]): Promise<void> {
     expect(doubleWrites(nodes)).toEqual([])
 
     console.log(`the primary’s daemon is killed, and started again after ${OUTAGE_MS} ms`)
-    // `first` is the primary until its machine is cut off. Then `second` takes over.
-    const [first, second] = one.writes ? [one, two] : [two, one]
-    await first.killDaemon()
+    // The freeze may have swapped the roles, so the nodes are named by the roles that they have now.
+    const [oldPrimary, oldStandby] = one.writes ? [one, two] : [two, one]
+    await oldPrimary.killDaemon()
     await sleep(OUTAGE_MS)
-    await first.startDaemon()
+    await oldPrimary.startDaemon()
     await sleep(OBSERVE_MS)
     expect(doubleWrites(nodes)).toEqual([])
-    await untilReplicating(second)
+    await untilReplicating(oldStandby)
 
     console.log('the primary’s machine is cut off')
-    first.isCutOff = true
-    await until('the other one is the primary', () => second.writes, ROLE_CHANGE_TIMEOUT_MS)
+    oldPrimary.isCutOff = true
+    await until('the old standby is the primary', () => oldStandby.writes, ROLE_CHANGE_TIMEOUT_MS)
     await sleep(OUTAGE_MS)
     expect(doubleWrites(nodes)).toEqual([])
-    expect(first.writes).toBe(false)
-    first.isCutOff = false
-    await untilReplicating(first)
+    expect(oldPrimary.writes).toBe(false)
+    oldPrimary.isCutOff = false
+    await untilReplicating(oldPrimary)
 
-    console.log('the primary’s machine loses its power')
-    await second.killAll()
-    await until('the first one is the primary again', () => first.writes, ROLE_CHANGE_TIMEOUT_MS)
-    await second.startDaemon()
-    await untilReplicating(second)
+    console.log('the new primary’s machine loses its power')
+    await oldStandby.killAll()
+    await until('the old primary is the primary again', () => oldPrimary.writes, ROLE_CHANGE_TIMEOUT_MS)
+    await oldStandby.startDaemon()
+    await untilReplicating(oldStandby)
     expect(doubleWrites(nodes)).toEqual([])
   } finally {
     for (const node of nodes) await node.end()
@@ -78,7 +82,7 @@ async function isPrimary(node: PatroniNode): Promise<boolean> {
   return inRecovery === 'f' // PostgreSQL's text for false
 }
 
-/** Waits until the node is a replica and is connected to its primary. */
+/** Waits until the node is a standby and is connected to its primary. */
 const untilReplicating = (node: PatroniNode) =>
   until(
     `${node.name} replicates`,
@@ -120,12 +124,12 @@ test('patronictl makes another node the primary, over TLS', { timeout: TEST_TIME
     await until('one is the primary', () => isPrimary(one), ROLE_CHANGE_TIMEOUT_MS)
     await two.startDaemon()
     await untilReplicating(two)
-    for (const { candidate, primary } of [
-      { candidate: two, primary: one },
-      { candidate: one, primary: two },
+    for (const { candidate, formerPrimary } of [
+      { candidate: two, formerPrimary: one },
+      { candidate: one, formerPrimary: two },
     ]) {
       expect(await candidate.takeOver()).toContain(`Successfully switched over to "${candidate.name}"`)
-      await untilReplicating(primary)
+      await untilReplicating(formerPrimary)
     }
   } finally {
     for (const node of nodes) await node.end()

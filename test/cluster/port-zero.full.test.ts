@@ -1,4 +1,4 @@
-/** Starts a coordinator on port 0. */
+/** Port 0 asks the system for a free port. Only a coordinator that is alone may use it. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -30,11 +30,12 @@ function prepareCoordinator() {
     })
 }
 
-test('a coordinator that is alone takes free ports, and its configuration names them after each start', async () => {
+test('a lone coordinator takes free ports at each start, and its configuration names them', async () => {
   const start = prepareCoordinator()
   for (let starts = 0; starts < 2; starts++) {
     const { ports, stop } = await start({ members: [ON_PORT_ZERO] })
     const session = coordinator({ servers: `${host}:${ports.client}` })
+    // ZooKeeper's format is server.NUMBER=HOST:PEER_PORT:ELECTION_PORT:ROLE;HOST:CLIENT_PORT.
     await expect
       .poll(async () => new TextDecoder().decode((await session.getData('/zookeeper/config')).data))
       .toMatch(new RegExp(`=${host}:${ports.peer}:\\d+:participant;${host}:${ports.client}\\b`))
@@ -55,5 +56,7 @@ test('peer port 0 is refused in an ensemble of several coordinators', async () =
 test('client port 0 is refused for a coordinator that joins an ensemble', async () => {
   const start = prepareCoordinator()
   const members = [{ ...ON_PORT_ZERO, peerPort: 2881 }]
-  await expect(start({ members, join: [`${host}:2182`] })).rejects.toThrow('the client port')
+  await expect(start({ members, join: [`${host}:2182`] })).rejects.toThrow(
+    'the client port of coordinator-1 is 0',
+  )
 })

@@ -1,3 +1,4 @@
+/** Kills all data servers at once, with or without the coordinators, and checks how the chain returns. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import type { ManagerStatus } from '../../coordinator/manager-process/status.ts'
@@ -17,6 +18,7 @@ const CLIENT_TIMEOUT_MS = 60_000
 /** Imitates a power cut by killing all the given processes at the same moment. */
 const cutPower = (processes: readonly LocalProcess[]) => Promise.all(processes.map((child) => child.kill()))
 
+/** Waits until the chain is whole and the load goes on. Prints how long that took, under the label `what`. */
 async function untilRecovered(testing: TestCluster, load: ClusterLoad, what: string): Promise<void> {
   const began = performance.now()
   await testing.cluster.untilWhole({ timeoutMs: 60_000 })
@@ -44,8 +46,8 @@ test(
       await until('two servers serve', () => cluster.isWhole(2))
       expect((await membersOf(cluster)).sort()).toEqual(['n2', 'n3'])
       await load.progress()
-      load.cut('two of three serve')
-      await load.checkAt(cluster, 'n3')
+      load.cut('two of three serve') // prints the longest stalls under this label
+      await load.checkAt(cluster, 'n3') // n3 has every acknowledged write
       cluster.process('n1').start()
       await untilRecovered(testing, load, 'the third server returns later')
 
@@ -89,7 +91,7 @@ test(
       const status = await catenary(['status', '--servers', servers, '--coordinator', coordinator])
       expect(status.stderr).toMatch(why)
 
-      // The first server returns, and the operator shortens its wait for a second one to 500 ms.
+      // The first server returns, and the operator shortens the wait for a second server to 500 ms.
       first.start()
       await catenary(['settings', '--alone-after', '500', '--coordinator', coordinator])
       await until('the first server serves alone', () => cluster.isWhole(1))
@@ -113,6 +115,7 @@ test.each(['sync', 'interval', 'memory'] as const)(
       const keys = Array.from({ length: 30 }, (_, i) => `key-${i}`)
       for (const key of keys) await client.put(key, key.repeat(100))
       await cutPower(cluster.servers)
+      // A kill loses no written bytes, so the test tears the end of each log, as a power cut may.
       for (const server of cluster.servers) {
         tearLogEnd(cluster.dataDirectory(server.name), new Rng(1).fork(server.name), durability)
         server.start()

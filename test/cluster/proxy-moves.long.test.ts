@@ -6,8 +6,11 @@ import { type TestCluster, until, withCluster } from '../support/cluster.ts'
 import { wordsOf } from '../support/moving-cluster.ts'
 import { RedisWire } from '../support/redis-wire.ts'
 
+/** These keys exist all the time, so every scan must return each of them once. */
 const STABLE_KEYS = Array.from({ length: 1000 }, (_, i) => `stays:${i}`).sort()
+/** Every server is a Redis proxy. The test connects only to those that it does not kill. */
 const PROXIES = ['n1', 'n2', 'n3']
+const KILLED_SERVER = 'n4'
 const SCAN_PAGES_MAX = 1000
 const TIMEOUT_MS = 400_000
 const SHAPE = {
@@ -52,12 +55,13 @@ async function receive(port: number, ...requests: string[][]): Promise<Receiver>
   return { wire, received }
 }
 
-/** Returns the keys of a whole scan. It asks again for a page that is temporarily refused. */
+/** Returns the stable keys that a whole scan finds. It asks again for a page that is temporarily refused. */
 async function scanAt(wire: RedisWire): Promise<string[]> {
   const found: string[] = []
   let cursor = '0'
   for (let pages = 0; pages < SCAN_PAGES_MAX; pages++) {
-    const [next = '', ...keys] = wordsOf(await wire.ask('SCAN', cursor, 'MATCH', 'stays:*', 'COUNT', '100'))
+    const reply = await wire.ask('SCAN', cursor, 'MATCH', 'stays:*', 'COUNT', '100')
+    const [next = '', ...keys] = wordsOf(reply)
     if (/^-(TRYAGAIN|CLUSTERDOWN)/.test(next)) continue
     found.push(...keys)
     cursor = next
@@ -66,11 +70,12 @@ async function scanAt(wire: RedisWire): Promise<string[]> {
   return found
 }
 
+/** Goes from two chains to three and then to one, which moves slots. In between, two servers leave. */
 async function reconfigure(testing: TestCluster): Promise<void> {
   await runCommand(testing, 'scale', '--chains', '3', '--wait')
   await runCommand(testing, 'chain', 'drain', 'n2')
   await runCommand(testing, 'chain', 'add', 'n2', '--no-wait')
-  await testing.cluster.process('n4').kill()
+  await testing.cluster.process(KILLED_SERVER).kill()
   await runCommand(testing, 'scale', '--chains', '1', '--wait')
 }
 
@@ -108,6 +113,8 @@ test(
       const client = await testing.connect({ timeoutMs: 60_000 })
       await Promise.all(STABLE_KEYS.map((key) => client.put(key, 'v')))
 
+      // Each proxy gets three connections: a subscriber to the events of SET, a cache that asks for the
+      // invalidations of all keys, and one for scans.
       const ports = PROXIES.map((name) => cluster.redisPort(name))
       const subscribers = await Promise.all(
         ports.map((port) => receive(port, ['SUBSCRIBE', '__keyevent@0__:set'])),

@@ -1,3 +1,4 @@
+/** Tests the failover of the protocols with which chain replication is compared, on real processes. */
 import { expect, test } from 'vitest'
 import type { LocalCluster } from '../../server/node/local/local-cluster.ts'
 import { STORY_TIMEOUT_MS, type TestCluster, until, withCluster } from '../support/cluster.ts'
@@ -5,7 +6,7 @@ import { STORY_TIMEOUT_MS, type TestCluster, until, withCluster } from '../suppo
 const KEY_COUNT = 10
 const WRITES = 40
 
-/** Returns the name of the server that reports itself as the leader or the primary. */
+/** Returns the server that reports itself as the leader. In primary/backup, that role is called `primary`. */
 async function leaderOf(cluster: LocalCluster): Promise<string | null> {
   for (const { name } of cluster.servers) {
     const status = await cluster.serverStatus(name)
@@ -14,6 +15,7 @@ async function leaderOf(cluster: LocalCluster): Promise<string | null> {
   return null
 }
 
+/** Kills the leader halfway through a series of writes, reads them back, and lets the old leader return. */
 async function checkFailover({ cluster, connect }: TestCluster): Promise<void> {
   const members = cluster.servers.length
   await cluster.untilWhole({ members })
@@ -21,6 +23,7 @@ async function checkFailover({ cluster, connect }: TestCluster): Promise<void> {
   const leader = await leaderOf(cluster)
   if (leader === null) throw new Error('the cluster has no leader')
 
+  /** The version of the last acknowledged write of each key. */
   const acknowledged = new Map<string, number>()
   const write = async (i: number) => {
     const key = `key-${i % KEY_COUNT}`

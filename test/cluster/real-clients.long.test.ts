@@ -1,6 +1,6 @@
 /**
  * Tests ZooKeeper client libraries of other projects against three of our coordinators. Coordinators are
- * killed during the tests.
+ * killed while kazoo and node-zookeeper-client run.
  */
 
 import { existsSync } from 'node:fs'
@@ -18,11 +18,13 @@ const SHELL = '/usr/share/zookeeper/bin/zkCli.sh'
  * within its session timeout of six seconds.
  */
 const WATCH_TIMEOUT = { timeout: 60_000 }
+/** A version that `/npm` does not reach: it is written only once. */
 const WRONG_VERSION = 7
 const INSTALL_ADVICE = 'run scripts/install-test-servers.sh'
 
 test('the recipes and watches of kazoo work', { timeout: STORY_TIMEOUT_MS }, () =>
   withCoordinators(async (coordinators) => {
+    // The script makes its own checks. It asks `runWithKills` to kill and restart a leader or a follower.
     const script = join(import.meta.dirname, 'real-clients-kazoo.py')
     const args = [script, coordinators.addresses.join(',')]
     const { code, output } = await runWithKills(coordinators, { program: PYTHON, args })
@@ -119,47 +121,33 @@ async function checkNodeClient({ addresses, leader, killAndRestart }: Coordinato
 
 // ---- Apache ZooKeeper's own shell ----
 
-/** Three of these commands must fail: `set -v 0`, the `delete` of a parent, and the last `get`. */
-const SHELL_COMMANDS = [
-  'create /shell one',
-  'get /shell',
-  'set /shell two',
-  'get -s /shell',
-  'create -s -e /shell/n- x',
-  'ls /shell',
-  'set -v 0 /shell three',
-  'sync /shell',
-  'stat /shell',
-  'delete /shell',
-  'deleteall /shell',
-  'get /shell',
-  'quit',
-]
-
-/** Lines of the shell's output, in the order of the commands that print them. The wording is ZooKeeper's. */
-const EXPECTED_LINES = [
-  'Created /shell',
-  'one',
-  'two',
-  'dataVersion = 1',
-  'Created /shell/n-0000000000',
-  '[n-0000000000]',
-  'version No is not valid : /shell',
-  'Sync is OK',
-  'numChildren = 1',
-  'Node not empty: /shell',
-  'Node does not exist: /shell',
+/** The commands, with lines that each must print. The wording is ZooKeeper's. */
+const SHELL_STEPS: readonly { command: string; prints: readonly string[] }[] = [
+  { command: 'create /shell one', prints: ['Created /shell'] },
+  { command: 'get /shell', prints: ['one'] },
+  { command: 'set /shell two', prints: [] },
+  { command: 'get -s /shell', prints: ['two', 'dataVersion = 1'] },
+  { command: 'create -s -e /shell/n- x', prints: ['Created /shell/n-0000000000'] },
+  { command: 'ls /shell', prints: ['[n-0000000000]'] },
+  { command: 'set -v 0 /shell three', prints: ['version No is not valid : /shell'] },
+  { command: 'sync /shell', prints: ['Sync is OK'] },
+  { command: 'stat /shell', prints: ['numChildren = 1'] },
+  { command: 'delete /shell', prints: ['Node not empty: /shell'] },
+  { command: 'deleteall /shell', prints: [] },
+  { command: 'get /shell', prints: ['Node does not exist: /shell'] },
+  { command: 'quit', prints: [] },
 ]
 
 async function checkJavaShell(coordinators: Coordinators): Promise<void> {
   await coordinators.untilServing()
   if (!existsSync(SHELL)) throw new Error(`${SHELL} is missing: ${INSTALL_ADVICE}`)
-  const script = SHELL_COMMANDS.map((line) => `echo '${line}'`).join('; ')
+  const script = SHELL_STEPS.map(({ command }) => `echo '${command}'`).join('; ')
   const args = [
     '-c',
     `(${script}) | ${SHELL} -waitforconnection -server ${coordinators.addresses.join(',')} 2>&1`,
   ]
   const { output } = await runWithKills(coordinators, { program: '/bin/bash', args })
   const lines = output.split('\n').map((line) => line.trim())
-  for (const expected of EXPECTED_LINES) expect(lines, output).toContain(expected)
+  for (const expected of SHELL_STEPS.flatMap(({ prints }) => prints))
+    expect(lines, output).toContain(expected)
 }

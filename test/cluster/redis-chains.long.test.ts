@@ -21,6 +21,8 @@ const WORKERS = 8
 const COUNTERS = 400
 /** The error for a slot whose move is slow, as on a busy machine. node-redis does not retry it. */
 const SLOW_MOVE_ERROR = 'TRYAGAIN the slot is on its way to another chain'
+/** The server holds the first request for 1.5 s before it sends that error. This bound is generous. */
+const SLOW_MOVE_WAIT_MIN_MS = 500
 
 /** Increments many keys without a pause. Every increment must be applied exactly once. */
 function startIncrements(increment: (key: string) => Promise<number>) {
@@ -49,12 +51,13 @@ function startIncrements(increment: (key: string) => Promise<number>) {
   const workers = Promise.all(Array.from({ length: WORKERS }, (_, worker) => work(worker)))
   workers.catch(() => {}) // `end` awaits them
   return {
+    /** Stops the workers, and returns the count that each key must have. */
     end: async () => {
       isOver = true
       await workers
-      // The error is allowed only after a wait. The server holds the first request for 1.5 s, and then
-      // refuses it together with those that came after it.
-      if (sawSlowMove) expect(longestWaitMs).toBeGreaterThan(500)
+      // The error is allowed only after a wait. Requests that came after the first one are refused together
+      // with it, so only the longest wait counts.
+      if (sawSlowMove) expect(longestWaitMs).toBeGreaterThan(SLOW_MOVE_WAIT_MIN_MS)
       return counts
     },
   }
@@ -99,6 +102,7 @@ async function writeAndReadWithIoredis(): Promise<void> {
   for (const [i, key] of KEYS.entries())
     await vi.waitFor(async () => expect(await writer.set(key, i)).toBe('OK'), { timeout: 60_000 })
 
+  // A scan covers one master, so the scans of all masters together must find all keys.
   const found: string[] = []
   for (const node of writer.nodes('master')) {
     let cursor = '0'
@@ -130,7 +134,7 @@ async function readWithNodeRedis(): Promise<void> {
   reader.destroy()
 }
 
-async function readWithPython(): Promise<void> {
+async function readAndDeleteWithPython(): Promise<void> {
   const { stdout } = await run('/usr/bin/python3', [
     join(import.meta.dirname, 'redis-chains.py'),
     String(ports[0]),
@@ -140,10 +144,10 @@ async function readWithPython(): Promise<void> {
 }
 
 test('every client reaches all keys, at masters and at replicas', async () => {
-  // The two other libraries read the keys that ioredis writes.
+  // The two other libraries read the keys that ioredis writes. redis-py then deletes them all.
   await writeAndReadWithIoredis()
   await readWithNodeRedis()
-  await readWithPython()
+  await readAndDeleteWithPython()
 })
 
 const catenary = async (...words: string[]): Promise<string> => {
@@ -155,19 +159,17 @@ async function checkSlotsAfterMoves(): Promise<void> {
   const { stdout } = await run('redis-cli', ['--cluster', 'check', `127.0.0.1:${ports[0]}`])
   expect(stdout).toContain('All 16384 slots covered')
   const { chains } = JSON.parse(await catenary('slots', 'list', '--json'))
-  // Before the moves, each of c0, c1 and c2 had a third of the slots. Those of c2 began at 10,922.
-  expect(chains.map(({ slots }: { slots: unknown }) => slots)).toEqual([
-    [
-      [0, 99],
-      [4000, 5000],
-    ],
-    [[9001, 10_921]],
-    [
-      [100, 3999],
-      [5001, 9000],
-      [10_922, 16_383],
-    ],
-  ])
+  const [c0, c1, c2, ...furtherChains] = chains.map(({ slots }: { slots: number[][] }) =>
+    slots.map((firstAndLast) => firstAndLast.join('-')),
+  )
+  // Before the moves, c0 had 0-5460, c1 had 5461-10921, and c2 had the rest. Then 100-9000 went to c2, and
+  // 4000-5000 went back to c0.
+  expect({ c0, c1, c2, furtherChains }).toEqual({
+    c0: ['0-99', '4000-5000'],
+    c1: ['9001-10921'],
+    c2: ['100-3999', '5001-9000', '10922-16383'],
+    furtherChains: [],
+  })
 }
 
 /** Balancing needs the size of each chain. A server reports it once a slot move has flushed its store. */
@@ -184,13 +186,14 @@ async function untilChainSizeIsReported(): Promise<void> {
   await tree.close()
 }
 
-test('while slots move under load, each increment of four client libraries is applied exactly once', async () => {
+test('while slots move, each increment of four client libraries is applied exactly once', async () => {
   const client = await testing.connect()
   const ioredis = openIoredis({ keyPrefix: 'ioredis:' })
   const nodeRedis = await openNodeRedis()
   const python = run('/usr/bin/python3', [join(import.meta.dirname, 'redis-counts.py'), String(ports[0])])
-  // The Python client increments and checks its own counters until its input ends. It prints when it begins.
+  // redis-py increments and checks its own counters until its input ends. It prints when it begins.
   await Promise.race([python, new Promise((begun) => python.child.stdout?.once('data', begun))])
+  // `prefix` is what the stored keys of a load begin with. The first load uses our native client.
   const loads = [
     { prefix: 'count:', load: startIncrements((key) => client.increment(key)) },
     { prefix: 'ioredis:', load: startIncrements((key) => ioredis.incr(key)) },

@@ -1,3 +1,4 @@
+/** Tests the Redis listener of real servers, first as a Redis Cluster and then as a proxy. */
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { Cluster } from 'ioredis'
@@ -14,8 +15,9 @@ import { RedisWire } from '../support/redis-wire.ts'
 
 const run = promisify(execFile)
 const WORKERS = 8
+const WRITES_PER_WORKER = 150
+/** The number of keys of each kind in the test of the proxy. They spread over both of its chains. */
 const KEY_COUNT = 20
-const WRITES = 150
 const RETRY = { timeout: 60_000, interval: 50 }
 
 let testing: TestCluster
@@ -45,6 +47,7 @@ describe('a chain of three, as clients of Redis Cluster see it', () => {
     expect(nodes.filter((line) => line.includes('slave'))).toHaveLength(2)
     expect(await redisCli(tail, 'cluster', 'info')).toContain('cluster_state:ok')
     expect(await redisCli(middle, 'role')).toMatch(/^slave/)
+    // WAIT returns how many replicas have the earlier writes: here the middle and the tail.
     expect(await redisCli(head, 'wait', '2', '0')).toBe('2')
   })
 
@@ -82,7 +85,8 @@ describe('a chain of three, as clients of Redis Cluster see it', () => {
     expect(stdout).toMatch(/"GET","[\d.]+"/)
   })
 
-  test('ioredis and redis: no acknowledged write is lost, and no read is stale, while the head is killed', async () => {
+  // This test comes last, because the head stays dead.
+  test('ioredis and node-redis see no lost write and no stale read when the head is killed', async () => {
     const members = await membersOf(testing.cluster)
     const [head = ''] = members
     const ioredis = new Cluster(
@@ -106,9 +110,10 @@ describe('a chain of three, as clients of Redis Cluster see it', () => {
       }
     }
 
+    /** Writes 1, 2, 3, ... to the worker's key. Half of the workers write with each library. */
     const writeAndRead = async (worker: number) => {
       const key = `counter:${worker}`
-      for (let i = 1; i <= WRITES; i++) {
+      for (let i = 1; i <= WRITES_PER_WORKER; i++) {
         await attempt(async () => {
           if (worker % 2 === 0) await ioredis.set(key, i)
           else await nodeRedis.set(key, i)
@@ -121,7 +126,7 @@ describe('a chain of three, as clients of Redis Cluster see it', () => {
           const seen = Number(await ioredis.get(key))
           if (seen < atLeast) stale.push(`${key}: ${seen} after ${atLeast}`)
         })
-        if (worker === 0 && i === WRITES / 2) await testing.cluster.process(head).kill()
+        if (worker === 0 && i === WRITES_PER_WORKER / 2) await testing.cluster.process(head).kill()
       }
     }
 
@@ -130,10 +135,11 @@ describe('a chain of three, as clients of Redis Cluster see it', () => {
     expect(await membersOf(testing.cluster)).not.toContain(head)
     expect(stale).toEqual([])
     expect(acknowledged.size).toBe(WORKERS)
-    for (const [key, number] of acknowledged)
-      expect(Number(await ioredis.get(key))).toBeGreaterThanOrEqual(number)
-    // Each worker makes `WRITES` writes and as many reads. Fewer than half may fail.
-    expect(failures).toBeLessThan(WRITES * WORKERS)
+    for (const [key, value] of acknowledged)
+      expect(Number(await ioredis.get(key))).toBeGreaterThanOrEqual(value)
+    // A read follows each write. Fewer than half of all requests may fail.
+    const requestCount = 2 * WRITES_PER_WORKER * WORKERS
+    expect(failures).toBeLessThan(requestCount / 2)
     ioredis.disconnect()
     nodeRedis.destroy()
     failed = false
@@ -152,6 +158,7 @@ async function runScripts(wire: RedisWire): Promise<void> {
   }
 }
 
+/** Creates the key `up`, and sets each counter `key:N` to N. */
 async function createCounters(wire: RedisWire): Promise<void> {
   await vi.waitFor(async () => expect(await wire.ask('SET', 'up', '1')).toBe('+OK\r\n'), RETRY)
   // The write of `up` proves only that one of the two chains is ready. So retry each of the next writes,
@@ -160,6 +167,7 @@ async function createCounters(wire: RedisWire): Promise<void> {
   for (let i = 0; i < KEY_COUNT; i++) await vi.waitFor(() => set(i), RETRY)
 }
 
+/** Sends an INCR and a GET of each counter `key:N` at once. Both must return N + 1, in the order sent. */
 async function incrementInPipeline(wire: RedisWire): Promise<void> {
   wire.send(
     Buffer.from(Array.from({ length: KEY_COUNT }, (_, i) => `INCR key:${i}\r\nGET key:${i}\r\n`).join('')),
@@ -178,8 +186,8 @@ async function createAndDeleteHashes(wire: RedisWire): Promise<void> {
 }
 
 async function checkAllAreMasters(proxied: TestCluster): Promise<void> {
-  // One server is the head of no chain. It must still report itself as a master, because Valkey GLIDE
-  // uses only masters.
+  // With two chains on three servers, some server is the head of no chain. It must still report itself as a
+  // master, because the client library Valkey GLIDE uses only masters.
   for (const { name } of proxied.cluster.servers) {
     const other = await RedisWire.open(proxied.cluster.redisPort(name))
     expect(await other.ask('INFO', 'replication')).toContain('role:master')

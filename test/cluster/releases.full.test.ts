@@ -29,11 +29,12 @@ interface Contents {
 const FOLDER = join(import.meta.dirname, '..', 'releases')
 const RELEASES = readdirSync(FOLDER).flatMap((file) => /^(.*)\.tar\.gz$/.exec(file)?.[1] ?? [])
 /**
- * The recordings whose directories this build refuses. From 0.3.0 on, a release must start on the directories
- * of the one before (CHANGELOG.md), so the newest release may never be added here.
+ * The recordings whose directories this build refuses. A release must start on the directories of the one
+ * just before it (CHANGELOG.md), so the newest release may never be added here.
  */
 const REFUSED = ['0.1.0', '0.2.0', '0.2.0-8099c27b', '0.3.0']
 const READABLE = RELEASES.filter((release) => !REFUSED.includes(release))
+/** The cluster that record.mjs runs. */
 const SHAPE = { coordinators: 1, servers: 1, chains: 2, replication: 1, sessionTimeoutMs: 1000 }
 /** The refusal advises an upgrade through 0.4.0 for 0.3.0, and a backup and restore for older releases. */
 const expectedRefusal = (release: string) =>
@@ -66,6 +67,7 @@ async function withDirectories(
   await run(cluster, contents).finally(() => cluster.kill())
 }
 
+/** Returns the path and the content of every file below a directory. */
 const filesIn = (directory: string) =>
   readdirSync(directory, { recursive: true, withFileTypes: true })
     .filter((file) => file.isFile())
@@ -91,6 +93,7 @@ async function readContents(client: Client, tree: CoordinatorClient): Promise<Co
       contents.hashes[key] = Object.fromEntries(Array.from(fields, ([name, field]) => [name, text(field)]))
     } else contents.collections[key] = { type, members: await readMembers(client, keyBytes, type), ...expiry }
   }
+  // The recordings leave out the znodes of the cluster itself, and those of ZooKeeper.
   for (const name of await tree.getChildren('/'))
     if (name !== 'catenary' && name !== 'zookeeper')
       contents.znodes[`/${name}`] = text((await tree.getData(`/${name}`)).data)
@@ -112,7 +115,8 @@ async function readMembers(
   return type === 'list' ? members : members.sort()
 }
 
-test('the newest release is recorded', () => expect(READABLE).toContain(packageVersion()))
+test('the version of this package has a recording that is not refused', () =>
+  expect(READABLE).toContain(packageVersion()))
 
 test.each(READABLE)('the directories of %s are read correctly', (release) =>
   withDirectories(release, async (cluster, contents) => {
@@ -128,6 +132,7 @@ describe('catenary node', () => {
 
   test.each(READABLE)('starts on the directory of %s, and new nodes join it', async (release) => {
     const { directory, contents } = unpack(release)
+    // The helpers of nodes.ts call a node after its directory, and expect the first one in `a`.
     renameSync(join(directory, 'node'), join(root, 'a'))
     // Move the node to free ports, because other programs may use the recorded ones.
     const free = await findFreePorts(NODE_PORT_OPTION_NAMES.length)
@@ -148,16 +153,14 @@ test.each(REFUSED)('the directories of %s are refused and left untouched', (rele
   withDirectories(release, async (cluster) => {
     const files = () => cluster.processes.map(({ name }) => filesIn(cluster.dataDirectory(name)))
     const before = files()
-    expect(
-      before.map(({ length }) => length),
-      'files of each process',
-    ).not.toContain(0)
+    for (const filesOfProcess of before) expect(filesOfProcess).not.toEqual([])
     for (const process of cluster.processes) process.start()
     for (const process of cluster.processes) {
       await until(`${process.name} has ended`, () => !process.isRunning)
       expect(await process.exited).toBe(1)
       expect(process.output).toMatch(expectedRefusal(release))
     }
+    // The offline recovery of a coordinator must refuse the directory, too.
     const ownFlags = ['--id', 'coordinator-1', '--data', cluster.dataDirectory('coordinator-1')]
     const recovery = await catenary(['coordinator', 'recover', '--force-new-cluster', ...ownFlags])
     expect(recovery.stderr).toMatch(expectedRefusal(release))
@@ -199,6 +202,7 @@ test('restore --tree brings back none of the orders that the old cluster had', (
     expect((await catenary(['backup', 'take', file], { env })).status).toBe(0)
     for (const path of [...orders, '/application']) await tree.delete(path)
     expect((await catenary(['restore', file, '--tree'], { env })).status).toBe(0)
+    // An ordinary znode of the same backup is restored.
     expect(await tree.exists('/application')).not.toBeNull()
     for (const path of orders) expect(await tree.exists(path), path).toBeNull()
   }))

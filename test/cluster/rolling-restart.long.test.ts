@@ -13,8 +13,8 @@ const fetchPage = async (cluster: LocalCluster, name: string, path: string) => {
   return response === null ? null : { status: response.status, text: await response.text() }
 }
 
-const untilReady = (cluster: LocalCluster, name: string) =>
-  until(`${name} is ready`, async () => (await fetchPage(cluster, name, '/syncedz'))?.status === 200)
+const untilSynced = (cluster: LocalCluster, name: string) =>
+  until(`${name} is synced`, async () => (await fetchPage(cluster, name, '/syncedz'))?.status === 200)
 
 /** Returns the value of a metric. `metric` is its name, with the labels if it has any. */
 const metricValue = (text: string | undefined, metric: string): number =>
@@ -26,6 +26,7 @@ const metricValue = (text: string | undefined, metric: string): number =>
       .at(-1),
   )
 
+/** Checks a few metrics of the head and of the coordinators' leader, as a sample. */
 async function checkMetrics(cluster: LocalCluster): Promise<void> {
   const [head = ''] = await membersOf(cluster)
   const metrics = (await fetchPage(cluster, head, '/metrics'))?.text
@@ -45,9 +46,7 @@ function checkLoggedReconfigurations(cluster: LocalCluster): void {
   const reconfigurations = cluster.servers
     .flatMap(({ output }) => output.split('\n'))
     .filter((line) => line.includes('"event":"reconfiguration"'))
-    .map(
-      (line) => JSON.parse(line) as { left: string[]; why: string; writesStoodStillMs: number; msg: string },
-    )
+    .map((line) => JSON.parse(line) as { left: string[]; why: string; msg: string })
   // The logs must report that the restarted servers left the chain. There are three such reports, or two
   // if one server was a spare at its restart.
   const leaving = reconfigurations.filter(({ left }) => left.length > 0)
@@ -61,6 +60,7 @@ function trackStalls(load: ClusterLoad) {
   let longest = { reads: 0, cleanReads: 0, writes: 0 }
   let beganMs = performance.now()
   const recordStalls = (what: string) => {
+    // `cut` returns the longest stalls since its previous call, and prints them with this label.
     const stalls = load.cut(`${what} in ${ms(performance.now() - beganMs)}`)
     beganMs = performance.now()
     longest = {
@@ -78,9 +78,10 @@ function trackStalls(load: ClusterLoad) {
 }
 
 test(
-  'all coordinators and drained servers restart one by one, while a backup is taken',
+  'no request fails while coordinators restart during a backup, and then servers are drained and restarted',
   { timeout: STORY_TIMEOUT_MS },
   () =>
+    // The third server is a spare, without which a drain would wait.
     withCluster({ servers: 3, replication: 2 }, async (testing) => {
       const { cluster } = testing
       const load = await ClusterLoad.start(testing, { timeoutMs: 60_000 })
@@ -97,7 +98,7 @@ test(
         const process = cluster.process(name)
         expect(await process.stop(STOP_TIMEOUT_MS), `exit status of ${name}`).toBe(0)
         process.start()
-        await untilReady(cluster, name)
+        await untilSynced(cluster, name)
         recordStalls(`${name} restarted`)
       }
 
@@ -116,7 +117,7 @@ test(
         expect(await process.stop(STOP_TIMEOUT_MS), `exit status of ${name}`).toBe(0)
         process.start()
         await tree.delete(`/catenary/drain/${name}`) // as `catenary chain add` does
-        await untilReady(cluster, name)
+        await untilSynced(cluster, name)
         await cluster.untilWhole()
         recordStalls(`${name} drained and restarted`)
       }

@@ -1,6 +1,7 @@
 /**
- * Upgrades a cluster under load, server by server, to a build with new fields. The clients keep the old
- * build.
+ * Upgrades a cluster under load, process by process, to a build with two made-up fields: `hint` in messages,
+ * which is sent at once, and `stamp` in entries, which needs the next protocol version. The clients keep the
+ * old build.
  */
 
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -39,53 +40,56 @@ test(
       const tree = testing.coordinator()
       await load.progress()
 
-      const isReady = async (name: string) =>
+      const isSynced = async (name: string) =>
         (await fetch(`http://127.0.0.1:${cluster.httpPort(name)}/syncedz`).catch(() => null))?.status === 200
-      const upgrade = async (name: string) => {
+      const restartOnNextRelease = async (name: string) => {
         const process = cluster.process(name)
         expect(await process.stop(), `exit status of ${name}`).toBe(0)
         process.entry = nextRelease
         process.start()
-        await until(`${name} is ready`, () => isReady(name))
+        await until(`${name} is synced`, () => isSynced(name))
         await cluster.untilWhole()
         await load.progress()
       }
-      const versionOfChain = async () => {
+      const chainProtocolVersion = async () => {
         const config = parseChainConfigJson(
           Buffer.from((await tree.getData('/catenary/chains/c0')).data).toString(),
         )
         return config && protocolVersionOf(config)
       }
-      // The next release adds `hint` to messages and `stamp` to entries. A server logs when it reads either.
+      // A server of the next release logs when it first reads a new field.
       const readersOf = (field: 'hint' | 'stamp') =>
         cluster.servers.filter(({ output }) => output.includes(lineAbout(field))).map(({ name }) => name)
 
-      for (const { name } of cluster.coordinators) await upgrade(name)
+      for (const { name } of cluster.coordinators) await restartOnNextRelease(name)
 
-      // A restarted server joins at the tail, so the third restart makes an upgraded server the head. That
-      // head must not set `stamp` in its entries while an old server is still in the chain.
-      for (const name of ['n1', 'n2']) await upgrade(name)
+      // n1 and n2 are upgraded. n3 restarts on the old release, which makes it the tail, and so an upgraded
+      // server the head. That head must not set `stamp` while the old server is still in the chain.
+      for (const name of ['n1', 'n2']) await restartOnNextRelease(name)
       await cluster.process('n3').stop()
       cluster.process('n3').start()
-      await until('n3 is back with the old release', () => isReady('n3'))
+      await until('n3 is back with the old release', () => isSynced('n3'))
       await cluster.untilWhole()
       await load.progress()
       expect((await cluster.chain('c0'))?.members.at(-1)?.server).toBe('n3')
       expect(readersOf('hint')).toEqual(['n1', 'n2'])
       expect(readersOf('stamp')).toEqual([])
-      expect(await versionOfChain()).toBe(OLD_VERSION)
+      expect(await chainProtocolVersion()).toBe(OLD_VERSION)
 
       // All servers are upgraded, but the chain's version changes only with `upgrade finish`.
-      await upgrade('n3')
-      expect(await versionOfChain()).toBe(OLD_VERSION)
+      await restartOnNextRelease('n3')
+      expect(await chainProtocolVersion()).toBe(OLD_VERSION)
       const env = { CATENARY_SERVERS: cluster.clientServers.join(',') }
       expect(await catenary(['upgrade', 'finish'], { env })).toMatchObject({ status: 0 })
-      await until('the chain has the next version', async () => (await versionOfChain()) === NEXT_VERSION)
-      // The head reads stamps, too, because it indexes the entries that it has encoded.
-      await until('all members have read stamps', () => readersOf('stamp').length === 3)
+      await until(
+        'the chain has the next version',
+        async () => (await chainProtocolVersion()) === NEXT_VERSION,
+      )
+      // The head reads the field `stamp`, too, because it indexes the entries that it has encoded.
+      await until('all members have read the field stamp', () => readersOf('stamp').length === 3)
 
-      // The head restarts, and reads the stamps in its log.
-      await upgrade('n1')
+      // n1 restarts, and reads entries with that field from its log.
+      await restartOnNextRelease('n1')
 
       await load.verify()
       expect(load.errors).toEqual([])

@@ -1,4 +1,4 @@
-/** Checks what docs/operating/LARGE-CLUSTERS.md says about a drain that has to wait. */
+/** Types the commands of the runbook docs/operating/LARGE-CLUSTERS.md for a drain, which has to wait. */
 import { expect, test } from 'vitest'
 import { membersOf, STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
 import { commandsBelow, Operator } from '../support/runbook.ts'
@@ -9,6 +9,7 @@ test(
   () =>
     withCluster({ servers: 4, coordinators: 1, sessionTimeoutMs: 6000 }, async ({ cluster }) => {
       await cluster.untilWhole()
+      // The chain has three members. The fourth server is the only spare, and it dies.
       const members = await membersOf(cluster)
       const [head = ''] = members
       const spare = cluster.servers.find(({ name }) => !members.includes(name))
@@ -36,7 +37,8 @@ test(
       await drained
       expect(await membersOf(cluster)).not.toContain(head)
       expect(await cluster.isWhole()).toBe(true)
-      // `type` throws if a command fails.
+
+      // The command that lets the drained server join again succeeds, too. `type` would throw otherwise.
       await operator.type(addCommand)
     }),
 )

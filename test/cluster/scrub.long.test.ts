@@ -5,23 +5,24 @@ import { type Database, open } from 'lmdb'
 import { expect, test } from 'vitest'
 import { generateSecret } from '../../runtime/security/secret.ts'
 import type { LocalCluster } from '../../server/node/local/local-cluster.ts'
+import { FIRST_KEY_BYTE } from '../../storage/lmdb/physical-keys.ts'
 import { catenary } from '../cli/run-catenary.ts'
 import { STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
 
-/** Each key in the file begins with the byte 1 (see physical-keys.ts). */
-const rowKey = (key: string) => Buffer.concat([Buffer.of(1), Buffer.from(key)])
+/** Returns the key under which the LMDB file has the row of `key`. */
+const rowKey = (key: string) => Buffer.concat([Buffer.of(FIRST_KEY_BYTE), Buffer.from(key)])
 
-/** Stops n2, lets `edit` use the items in its file, waits for `meanwhile`, and starts n2 again. */
-async function editItems<Result>(
+/** Stops n2, lets `use` read or change the rows in its file, waits for `whileStopped`, and restarts n2. */
+async function withRowsOfN2<Result>(
   cluster: LocalCluster,
-  edit: (items: Database<Buffer, Buffer>) => Result,
-  meanwhile = async () => {},
+  use: (rows: Database<Buffer, Buffer>) => Result,
+  whileStopped = async () => {},
 ) {
   await cluster.process('n2').stop()
   const root = open({ path: join(cluster.dataDirectory('n2'), 'chains', 'c0'), noSubdir: false })
-  const result = edit(root.openDB({ name: 'items', encoding: 'binary', keyEncoding: 'binary' }))
+  const result = use(root.openDB({ name: 'items', encoding: 'binary', keyEncoding: 'binary' }))
   await root.close()
-  await meanwhile()
+  await whileStopped()
   cluster.process('n2').start()
   await until('n2 serves', async () => (await cluster.serverStatus('n2'))?.replicas[0]?.serving === true)
   await cluster.untilWhole()
@@ -36,16 +37,17 @@ test('a stale row and a missing row are repaired', { timeout: STORY_TIMEOUT_MS }
     }
     const runWithSecret = (command: string) =>
       catenary([command, '--secret-file', join(cluster.options.directory, 'cluster.secret')], { env })
-    // Each edit restarts n2, so its count of repairs begins at 0 each time.
+    // `withRowsOfN2` restarts n2, so its count of repairs begins at 0 each time.
     const untilRepaired = async () => {
       await until('n2 is rebuilt', async () => (await cluster.serverStatus('n2'))?.damage?.repairs === 1)
       await cluster.untilWhole()
     }
+
     // Save two rows of n2, and then overwrite their keys. The saved rows are now stale, with valid checksums.
     const client = await connect()
     await Promise.all(Array.from({ length: 1500 }, (_, i) => client.put(`key ${i}`, 'old')))
-    const [oldRow, otherOldRow] = await editItems(cluster, (items) => {
-      const rowOf = (key: string) => Buffer.from(items.get(rowKey(key)) ?? [])
+    const [staleRow700, staleRow701] = await withRowsOfN2(cluster, (rows) => {
+      const rowOf = (key: string) => Buffer.from(rows.get(rowKey(key)) ?? [])
       return [rowOf('key 700'), rowOf('key 701')] as const
     })
     for (const key of ['key 700', 'key 701']) await client.put(key, 'new')
@@ -56,11 +58,13 @@ test('a stale row and a missing row are repaired', { timeout: STORY_TIMEOUT_MS }
       stderr: expect.stringContaining('--secret-file'),
     })
 
-    // n2 gets a stale row. The two other members outvote it, and it is rebuilt.
-    await editItems(cluster, (items) => items.putSync(rowKey('key 700'), oldRow))
+    // n2 gets a stale row. The two other members outvote it, and it is rebuilt. A scrub that finds damage
+    // exits with the status 1.
+    await withRowsOfN2(cluster, (rows) => rows.putSync(rowKey('key 700'), staleRow700))
     expect(await runWithSecret('scrub')).toMatchObject({
       status: 1,
-      stdout: expect.stringMatching(/! n2 ha. damaged data of c0.* outvoted/),
+      // The report says "had" if the repair has already ended.
+      stdout: expect.stringMatching(/! n2 (has|had) damaged data of c0.* outvoted/),
       stderr: expect.stringContaining('100 % scrubbed'),
     })
     await untilRepaired()
@@ -68,17 +72,17 @@ test('a stale row and a missing row are repaired', { timeout: STORY_TIMEOUT_MS }
     expect(stdout).toMatch(/n2 had damaged data of c0, and was repaired.*the last scrub of c0 ended at/s)
 
     // n2 gets the stale row again, and loses another row.
-    await editItems(cluster, (items) => {
-      items.putSync(rowKey('key 700'), oldRow)
-      expect(items.removeSync(rowKey('key 3'))).toBe(true)
+    await withRowsOfN2(cluster, (rows) => {
+      rows.putSync(rowKey('key 700'), staleRow700)
+      expect(rows.removeSync(rowKey('key 3'))).toBe(true)
     })
     await runWithSecret('scrub')
     await untilRepaired()
 
     // n2 gets a stale row, and is stopped during the scrub. Its repair needs no second scrub.
-    await editItems(
+    await withRowsOfN2(
       cluster,
-      (items) => items.putSync(rowKey('key 701'), otherOldRow),
+      (rows) => rows.putSync(rowKey('key 701'), staleRow701),
       async () => {
         expect((await runWithSecret('scrub')).stdout).toContain('n2 does not answer, and was skipped')
       },
@@ -89,11 +93,12 @@ test('a stale row and a missing row are repaired', { timeout: STORY_TIMEOUT_MS }
       stdout: expect.stringContaining('no damage'),
     })
 
-    // The file of n2 has the right rows again. A row ends with its value, which has three bytes here.
-    const rows = await editItems(cluster, (items) =>
-      ['key 3', 'key 700'].map((key) => items.get(rowKey(key))?.subarray(-3).toString()),
-    )
-    expect(rows).toEqual(['old', 'new'])
+    // The file of n2 has the right rows again. A row ends with its value, and both values are equally long.
+    const values = await withRowsOfN2(cluster, (rows) => {
+      const storedValue = (key: string) => rows.get(rowKey(key))?.subarray(-'old'.length).toString()
+      return { wasMissing: storedValue('key 3'), wasStale: storedValue('key 700') }
+    })
+    expect(values).toEqual({ wasMissing: 'old', wasStale: 'new' })
     expect((await cluster.serverStatus('n2'))?.replicas[0]?.scrub?.endedAtWallMs).toBeGreaterThan(0)
   }),
 )
@@ -111,21 +116,21 @@ test(
       const client = await connect()
       await client.put('flag', 'old')
       await client.put('revoked', 'old')
-      const oldRows = await editItems(cluster, (items) =>
-        ['flag', 'revoked'].map((key) => [rowKey(key), Buffer.from(items.get(rowKey(key)) ?? [])] as const),
+      const oldRows = await withRowsOfN2(cluster, (rows) =>
+        ['flag', 'revoked'].map((key) => [rowKey(key), Buffer.from(rows.get(rowKey(key)) ?? [])] as const),
       )
       await client.put('flag', 'new')
       await client.delete('revoked')
       await client.put('granted', 'new')
-      // n2 loses all three writes. One row comes back and another vanishes, so its key count is right.
-      await editItems(cluster, (items) => {
-        for (const [key, row] of oldRows) items.putSync(key, row)
-        items.removeSync(rowKey('granted'))
+      // n2 loses all three writes. `revoked` comes back and `granted` vanishes, so its key count is right.
+      await withRowsOfN2(cluster, (rows) => {
+        for (const [key, row] of oldRows) rows.putSync(key, row)
+        rows.removeSync(rowKey('granted'))
       })
       expect((await catenary(['scrub'], { env })).stdout).toContain('those keys are refused')
 
-      // An empty edit restarts n2.
-      await editItems(cluster, () => {})
+      // Restart n2 without a change of its rows.
+      await withRowsOfN2(cluster, () => {})
       // The newer version of `flag` wins. A missing row has no version to compare, so the two other keys are
       // refused. The reads are repeated, because either replica may answer one.
       for (let i = 0; i < 10; i++) {

@@ -1,6 +1,6 @@
 /**
- * A store is restarted from an older copy of its directory, and then uses the same epochs and seqs for other
- * writes. A watch must not resume from a position that only the original had.
+ * A store is set back: it restarts from an older copy of its directory, and then uses the same epochs and
+ * seqs for other writes. A watch must not resume from a position that only the original had.
  */
 import { cpSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -34,7 +34,10 @@ async function readToFirstChange({ body }: Response): Promise<string> {
   return text
 }
 
-/** Writes a key. Returns a watch's positions during and after that change, and the id of its HTTP event. */
+/**
+ * Writes 'seen' to a key. Returns three places from which to resume: a native watch's positions during and
+ * after that change, and the id of its event in an HTTP stream.
+ */
 async function writeAndSave(client: Client, url: string) {
   const watch = client.watch()
   await watch.ready()
@@ -50,10 +53,10 @@ async function writeAndSave(client: Client, url: string) {
   await next
 
   const eventId = CHANGE_EVENT.exec(await readToFirstChange(stream))?.[1] ?? ''
-  return { positions: [whileHandlingChange, afterChange], eventId }
+  return { whileHandlingChange, afterChange, eventId }
 }
 
-test('a restored store resumes watches from before its copy was made, and refuses later positions', async () => {
+test('a store that was set back to a copy resumes only watches from before that copy', async () => {
   const root = mkdtempSync(join(tmpdir(), 'catenary-set-back-'))
   onTestFinished(() => rmSync(root, { recursive: true }))
   const [original, copy] = [join(root, 'original'), join(root, 'copy')]
@@ -65,18 +68,20 @@ test('a restored store resumes watches from before its copy was made, and refuse
   await withStore(copy, async (client, url) => {
     // These writes reuse the seqs that the original has used since the copy.
     for (let i = 0; i < 20; i++) await client.put('k', 'new')
-    const resume = async (id: string) =>
+    const resumeStream = async (id: string) =>
       readToFirstChange(await fetch(`${url}/changes`, { headers: { 'last-event-id': id } }))
 
-    for (const fromSeq of savedAfterCopy.positions)
+    for (const fromSeq of [savedAfterCopy.whileHandlingChange, savedAfterCopy.afterChange])
       await expect(client.watch('', { fromSeq }).next()).rejects.toMatchObject({ code: 'POSITION_LOST' })
-    expect(await resume(savedAfterCopy.eventId)).toContain('POSITION_LOST')
+    expect(await resumeStream(savedAfterCopy.eventId)).toContain('POSITION_LOST')
 
-    const resumed = await Promise.all(
-      savedBeforeCopy.positions.map((fromSeq) => client.watch('', { fromSeq }).next()),
-    )
-    // The first position repeats the change that was being handled. The second one continues after it.
-    expect(resumed.map(({ value }) => String(value))).toEqual(['seen', 'new'])
-    expect(await resume(savedBeforeCopy.eventId)).toContain('"value":"new"')
+    // A watch repeats the change that was being handled. From after that change, it goes on to the next one.
+    const [repeated, following] = await Promise.all([
+      client.watch('', { fromSeq: savedBeforeCopy.whileHandlingChange }).next(),
+      client.watch('', { fromSeq: savedBeforeCopy.afterChange }).next(),
+    ])
+    expect(String(repeated.value)).toBe('seen')
+    expect(String(following.value)).toBe('new')
+    expect(await resumeStream(savedBeforeCopy.eventId)).toContain('"value":"new"')
   })
 })

@@ -60,7 +60,7 @@ describe('sizes', () => {
         client.increment(key),
       ])
         expect(await errorOf(attempt)).toMatch(expectedError)
-      expect(await rawClient.refusalOf(write(put(key, 1)))).toMatch(expectedError)
+      expect(await rawClient.refusalOf(write(put(key, bytes(1))))).toMatch(expectedError)
       expect(await rawClient.refusalOf(read({ type: 'get', keys: [asKey(key)] }))).toMatch(expectedError)
       const transaction = { type: 'transaction', compares: [], reads: [asKey(key)], writes: [] } as const
       expect(await rawClient.refusalOf(write(transaction))).toMatch(expectedError)
@@ -77,7 +77,7 @@ describe('sizes', () => {
     expect(await errorOf(client.put('larger', bytes(VALUE_BYTES_MAX + 1)))).toMatch(
       /^TOO_LARGE: .*8388609 .*8388608/,
     )
-    expect(await rawClient.refusalOf(write(put('larger', VALUE_BYTES_MAX + 1)))).toMatch(
+    expect(await rawClient.refusalOf(write(put('larger', bytes(VALUE_BYTES_MAX + 1))))).toMatch(
       /^TOO_LARGE: .*8388609 .*8388608/,
     )
     expect(await client.get('larger')).toBeNull()
@@ -98,8 +98,9 @@ describe('sizes', () => {
     expect((await client.transaction({ write: halves })).applied).toBe(true)
     const more = [...halves, { key: 'half/3', value: 'x' }]
     expect(await errorOf(client.transaction({ write: more }))).toMatch(/^TOO_LARGE: .*8388609 .*8388608/)
+    // The server refuses it, too. Each of these two values is one byte above half of the limit.
     const mutations = [0, 1].map(
-      (n) => ({ ...put(`half/${n}`, VALUE_BYTES_MAX / 2 + 1), type: 'put' }) as const,
+      (n) => ({ ...put(`half/${n}`, bytes(VALUE_BYTES_MAX / 2 + 1)), type: 'put' }) as const,
     )
     const tooMuch = { type: 'transaction', compares: [], reads: [], writes: mutations } as const
     expect(await rawClient.refusalOf(write(tooMuch))).toMatch(/^TOO_LARGE: .*8388610 .*8388608/)
@@ -115,6 +116,7 @@ describe('sizes', () => {
   test('a command is refused if its keys are too large in total', async () => {
     const client = await sharedCluster().connect()
     const rawClient = await rawClientAtHead()
+    // Each key counts as at least 128 bytes, so these count as about 5 MB.
     const keys = Array.from({ length: 40_000 }, (_, n) => asKey(`key/${n}`))
     expect(await errorOf(client.transaction({ read: keys }))).toMatch(/^TOO_LARGE: .*40000 keys.*4194304/)
     expect(await errorOf(client.getMany(keys))).toMatch(/^TOO_LARGE: .*40000 keys.*4194304/)
@@ -129,6 +131,7 @@ describe('sizes', () => {
   test('a multi-get whose values do not fit into one reply is refused', async () => {
     const client = await sharedCluster().connect()
     await client.put('large', bytes(VALUE_BYTES_MAX))
+    // Four copies of the largest value are exactly the limit of 32 MiB.
     expect(await client.getMany(Array(4).fill('large'))).toHaveLength(4)
     for (const consistency of ['strong', 'eventual'] as const) {
       const attempt = client.getMany(Array(9).fill('large'), { consistency })
@@ -139,7 +142,8 @@ describe('sizes', () => {
 
 describe('answers that hold values', () => {
   test('a burst of conditional puts that fail on a large value is answered in full', async () => {
-    // A blocked chain would never answer. A busy machine needs half a minute for 70 MiB of results.
+    // Each failed put returns the present value of 1 MiB, and the chain must not block on so many results.
+    // A busy machine needs half a minute for them.
     const client = await sharedCluster().connect({ timeoutMs: 120_000 })
     await client.put('guarded', bytes(MIB))
     const burst = Array.from({ length: 70 }, () => client.put('guarded', 'x', { ifAbsent: true }))
@@ -150,12 +154,13 @@ describe('answers that hold values', () => {
     const rawClient = await rawClientAtHead()
     const opened = await rawClient.ask(write({ type: 'open-session' }))
     if (opened.type !== 'write-reply' || opened.result.type !== 'written') throw new Error(opened.type)
+    // The id of a client session is the seq of the entry that has opened it.
     const session = asSessionId(opened.result.version)
     const swap = {
       type: 'get-and-set',
       key: asKey('swapped'),
       value: bytes(VALUE_BYTES_MAX),
-      expiry: put('', 0).expiry,
+      expiry: { type: 'set', atWallMs: asMillis(0) }, // never expires
     } as const
 
     // Each answer but the first holds an old value of 8 MiB, which the server keeps until it is confirmed.
@@ -178,7 +183,7 @@ describe('answers that hold values', () => {
       requestNumber: asSessionRequestNumber(8),
       answeredBelow: asSessionRequestNumber(8),
     }
-    expect(await rawClient.refusalOf(write(put('swapped', 1), identity))).toBe(ACCEPTED)
+    expect(await rawClient.refusalOf(write(put('swapped', bytes(1)), identity))).toBe(ACCEPTED)
     rawClient.end()
   })
 })
@@ -235,7 +240,7 @@ describe('invalid arguments', () => {
       requestNumber: asSessionRequestNumber(1),
       answeredBelow: asSessionRequestNumber(1),
     }
-    expect(await rawClient.refusalOf(write(put('sessionless', 1), identity))).toMatch(
+    expect(await rawClient.refusalOf(write(put('sessionless', bytes(1)), identity))).toMatch(
       /^SESSION_EXPIRED: client session \d+/,
     )
     rawClient.end()
@@ -277,9 +282,19 @@ describe('invalid arguments', () => {
     const before = protocolErrorLines().length
     const rawClient = await rawClientAtHead()
     await until('the client is greeted', () => rawClient.isGreeted)
-    // The fields of a scan request: message family (client), kind (scan), call number, chain, consistency
-    // (strong), `atLeast` (none), prefix, `after` (none), limit.
-    rawClient.payload(rawPayload(1, 3, 1, 'c0', 0, 0, '', 0, invalidLimit))
+    // The fields of a scan request, in their order on the wire. Only the last one is invalid.
+    const scanRequest = {
+      family: 1, // a message of a client
+      kind: 3, // scan
+      call: 1,
+      chain: 'c0',
+      consistency: 0, // strong
+      atLeast: 0, // none
+      prefix: '',
+      after: 0, // none
+      limit: invalidLimit,
+    }
+    rawClient.payload(rawPayload(...Object.values(scanRequest)))
     await until('the connection is closed', () => rawClient.isClosed)
     await until('the error is logged', () => protocolErrorLines().length > before)
     expect(protocolErrorLines().length).toBe(before + 1)
@@ -293,10 +308,12 @@ test('a client sends each value once, although its slow link needs four seconds 
   const servers = sharedCluster().cluster.clientServers
   const totalBytes = writeCount * value.length
   const bytesPerSecond = totalBytes / 4
+  // Each server gets a TCP proxy that limits the rate. The key is the server's port.
   const proxies = new Map<number, TcpProxy>()
   for (const port of servers.map((server) => Number(server.split(':').at(-1))))
     proxies.set(port, await startTcpProxy(port, bytesPerSecond))
 
+  // The client's transport counts the bytes that it is asked to send, and dials the proxies.
   let sentBytes = 0
   const open = (events: TransportEvents) => {
     const transport = openTcpClientTransport({ self: 'client-1', cluster: 'catenary', events })
@@ -314,7 +331,7 @@ test('a client sends each value once, although its slow link needs four seconds 
   try {
     await client.put('narrow/first', 'opens the session')
     await Promise.all(Array.from({ length: writeCount }, (_, i) => client.put(`narrow/${i}`, value)))
-    // This allows 5 % for the other fields of the requests.
+    // A value that was sent again would count twice. Up to 5 % are allowed for the other fields of requests.
     expect(sentBytes / totalBytes).toBeCloseTo(1, 1)
   } finally {
     await client.close()

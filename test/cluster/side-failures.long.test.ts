@@ -25,7 +25,8 @@ async function droppedLines(): Promise<number> {
   return Number(/^catenary_log_lines_dropped_total (\d+)/m.exec(page)?.[1])
 }
 
-// The second column is a shell command that runs before the node. `:` does nothing.
+// The second column is a shell command that runs before the node, where `:` does nothing. The test always
+// closes the node's pipes. That matters only in the first row, because the second redirects the output.
 test.runIf(isLinux).each([
   ['the reader of its log is gone', ':'],
   ['the disk of its log is full', 'exec > /dev/full 2>&1'],
@@ -72,7 +73,7 @@ async function floodAllPorts() {
       await new Promise((resolve) => socket.once('connect', resolve).once('close', resolve))
       if (name === 'redis-port') socket.write(login)
     }
-  return { sockets, received: () => replies }
+  return { sockets, getReplies: () => replies }
 }
 
 test.runIf(isLinux)(
@@ -84,11 +85,12 @@ test.runIf(isLinux)(
     const client = await clientOf(['a'])
     await client.put('key', 'value')
 
-    const { sockets, received } = await floodAllPorts()
+    const { sockets, getReplies } = await floodAllPorts()
     try {
-      await expect.poll(received).toContain('max number of clients reached')
-      // These writes fill a segment of the chain's log, so the server has to open another file.
+      await expect.poll(getReplies).toContain('max number of clients reached')
+      // These 80 MiB fill a segment of the chain's log (64 MiB), so the server has to open another file.
       for (let i = 0; i < 80; i++) await client.put('large', Buffer.alloc(2 ** 20))
+      // A second node can still join and copy the data, and a new client can still read.
       await node('b', { join: await tokenOf('a') }).says('2 of 3 copies')
       expect((await command('get key', ['a'])).output).toBe('value\n')
       expect(a.output).not.toContain('EMFILE')

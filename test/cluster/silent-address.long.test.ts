@@ -24,12 +24,13 @@ test('a silent address in the list does not make a client or a command wait for 
     events: { onPayload: () => void requests++, onDown: () => {} },
   })
   onTestFinished(() => silent.close())
+  // The URL lists the silent server first, and then the real one.
   const url = store.url.replace('//', `//${formatAddress(silent.address)},`)
   const checkIsQuick = async (work: () => Promise<void>) => {
     const [beganMs, requestsBefore] = [performance.now(), requests]
     await work()
     expect(performance.now() - beganMs).toBeLessThan(DURATION_MAX_MS)
-    expect(requests).toBeGreaterThan(requestsBefore)
+    expect(requests, 'the silent server was asked').toBeGreaterThan(requestsBefore)
   }
 
   await checkIsQuick(async () => {

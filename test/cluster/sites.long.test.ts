@@ -101,6 +101,7 @@ async function roundTrips(call: () => Promise<unknown>, before = async () => {})
 /** Checks how many round trips between the sites each kind of request needs. */
 async function checkLatencies({ clientIn }: Story): Promise<void> {
   const [near, far] = [await clientIn('a'), await clientIn('b')]
+  // A read that follows `beginWrite` finds the key dirty in site a: the write is still on its way.
   let writing: Promise<unknown> = Promise.resolve()
   const beginWrite = async () => {
     await writing
@@ -121,11 +122,13 @@ async function checkLatencies({ clientIn }: Story): Promise<void> {
   // takes no time, because only the links between servers are delayed.
   expect(costs.write.fastest).toBeGreaterThan(0.45)
   expect(costs.write.fastest).toBeLessThan(2)
+  // A dirty read needs at most one round trip, for its version query. A clean read needs none.
   expect(costs['dirty read in a'].fastest).toBeLessThan(1.5)
   expect(Math.max(costs['clean read in a'].fastest, costs['clean read in b'].fastest)).toBeLessThan(0.5)
 }
 
-// Each letter is the site of one process: 'aab' means two in site a, followed by one in site b.
+// Each letter is the site of one process: 'aab' means two in site a, followed by one in site b. So n1 and n2
+// are in site a, and coordinator-3 is in site b. The placement asks for two members in a, and then one in b.
 const TWO_SITES = { servers: 'aabb', coordinators: 'aab', placement: 'a:2,b:1' }
 
 test(
@@ -148,7 +151,7 @@ test(
       expect(await scale('3', 'a:2,b:1')).toMatchObject({ status: 0 })
       await expectChainSites('aab')
 
-      // The spare in site b replaces the head, but only until the head returns.
+      // While the head n1 is stopped, the spare in site b is a member instead of it.
       await cluster.process('n1').stop()
       await expectChainSites('abb')
       cluster.process('n1').start()
@@ -158,7 +161,9 @@ test(
       expect(await catenary(['chain', 'move-head', 'c0', '--to', 'n2', ...ensemble])).toMatchObject({
         status: 0,
       })
-      expect((await membersOf(cluster)).slice(0, 2)).toEqual(['n2', 'n1'])
+      const [head, middle] = await membersOf(cluster)
+      expect({ head, middle }).toEqual({ head: 'n2', middle: 'n1' })
+      // The runbook docs/operating/SITES.md changes the placement to b:2,a:1.
       await runCommands(...commandsBelow('**Move the heads to another site**'))
       await expectChainSites('bba')
     }),
@@ -192,13 +197,15 @@ test('a cluster in two sites recovers from the loss of either', { timeout: 2 * S
     cluster.process('coordinator-3').start()
     await expectChainSites('bb')
 
-    // Site a returns with empty servers, and with the new coordinators 4 and 5.
+    // Site a returns with empty directories. coordinator-4 takes the ports of coordinator-1, and
+    // coordinator-5 those of coordinator-2. 2881 stands for a coordinator's peer port, and 2181 for its
+    // client port.
     for (const n of [1, 2]) {
-      const [id, ports] = [`coordinator-${n + 3}`, `10.0.0.${n}:2881:2181`]
+      const [id, address] = [`coordinator-${n + 3}`, `10.0.0.${n}:2881:2181`]
       await runCommands(
         `for name in coordinator-${n} n${n}; do mv $name $name.lost; done`,
-        `catenary coordinator --id ${id} --data ./${id} --members ${id}=${ports} --join 10.0.0.3:2181`,
-        `catenary coordinator add ${id}=${ports}`,
+        `catenary coordinator --id ${id} --data ./${id} --members ${id}=${address} --join 10.0.0.3:2181`,
+        `catenary coordinator add ${id}=${address}`,
       )
       cluster.process(`n${n}`).start()
     }

@@ -10,6 +10,7 @@ import { dialLoopback } from '../../server/node/local/forwarder.ts'
 import { startStore } from '../../server/node/local/testing.ts'
 import { builtEntry } from '../support/cluster.ts'
 
+// The store runs the built program. This throws with advice if the build is missing or old.
 beforeAll(() => void builtEntry())
 
 test('the native and Redis URLs survive the death of the head, which returns with its ports', async () => {
@@ -40,7 +41,8 @@ test('the native and Redis URLs survive the death of the head, which returns wit
 
   // The former head returns as the tail. When it is the only member left, the client still reaches it.
   await store.restart()
-  expect((await store.members())[1]).toEqual({ ...head, role: 'tail', pid: expect.any(Number) })
+  const [, returned] = await store.members()
+  expect(returned).toEqual({ ...head, role: 'tail', pid: expect.any(Number) })
   await store.kill('head')
   expect(await client.increment('count')).toBe(3)
 
@@ -51,8 +53,9 @@ test('the native and Redis URLs survive the death of the head, which returns wit
 })
 
 test('a store ends with a test process that is killed, and ignores its CATENARY_* variables', async () => {
+  const moduleUrl = pathToFileURL(resolvePackageFilePath('dist/server/node/local/testing.js'))
   const program = `
-    const { startStore } = await import('${pathToFileURL(resolvePackageFilePath('dist/server/node/local/testing.js'))}')
+    const { startStore } = await import('${moduleUrl}')
     console.log(JSON.stringify(await startStore()))
     process.kill(process.pid, 'SIGKILL')`
   const child = spawn(process.execPath, ['--input-type=module', '-e', program], {
@@ -61,6 +64,7 @@ test('a store ends with a test process that is killed, and ignores its CATENARY_
     stdio: ['ignore', 'pipe', 'inherit'],
   })
   const { directory, url, coordinatorAddress } = JSON.parse(String(await once(child.stdout, 'data')))
+  // The store removes its directory, and nothing listens at its ports any longer.
   await expect.poll(() => existsSync(directory)).toBe(false)
   for (const address of [url, coordinatorAddress])
     expect(await dialLoopback(Number(address.split(':').at(-1)))).toBeNull()

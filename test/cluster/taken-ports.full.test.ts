@@ -11,7 +11,8 @@ useNodes()
 
 const LAB_DEFAULT_PORT = 8300
 
-test('a node names the process that has its port, and writes nothing', async () => {
+test('a node names the process that has its port, and changes no data', async () => {
+  // Node `a` is founded with a port, but not started. `catenary dev` then takes that port.
   const [port = 0] = await findFreePorts(1)
   expect(await init('a', { port }).status).toBe(0)
   const dev = new Run(['dev', '--data', join(root, 'dev'), '--port', String(port)])
@@ -19,6 +20,7 @@ test('a node names the process that has its port, and writes nothing', async () 
   const holder = process.platform === 'linux' ? `process ${dev.child.pid} (catenary dev)` : 'another process'
   const message = `127.0.0.1:${port} is in use by ${holder}`
 
+  // Neither `node init` nor the start of `a` writes anything, apart from the lock file of `a`.
   await refused(init('new', { port }), message)
   expect(existsSync(join(root, 'new'))).toBe(false)
   const nodeFiles = () => files('a').filter(([name]) => name !== 'lock')
@@ -32,7 +34,7 @@ test('a node names the process that has its port, and writes nothing', async () 
   expect(directory('a').state.ports.port).toBe(freePort)
 })
 
-test('catenary lab takes a free port if its default port is taken, but refuses a --port that is taken', async () => {
+test('catenary lab avoids its default port if that is taken, but refuses a taken --port', async () => {
   // If `listen` fails, another program has already taken the port, which is all that the test needs.
   const server = createServer()
   await listen(server, { host: '127.0.0.1', port: LAB_DEFAULT_PORT }, () => {}).catch(() => {})

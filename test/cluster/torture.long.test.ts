@@ -1,3 +1,4 @@
+/** Runs the torture test (test/torture), a program that injects faults into a cluster, for short times. */
 import { execFile, spawn } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -9,6 +10,7 @@ import { builtEntry, until } from '../support/cluster.ts'
 
 /** The exit status of the torture test after a signal has ended it. */
 const INTERRUPTED_STATUS = 130
+const USAGE_ERROR_STATUS = 2
 
 const root = mkdtempSync(join(tmpdir(), 'catenary-torture-test-'))
 afterAll(() => rmSync(root, { recursive: true, force: true }))
@@ -36,13 +38,13 @@ function processesOf(directory: string): string[] {
 }
 
 describe('the torture test', () => {
-  test('kills and pauses real processes, and finds that the history is linearizable', async () => {
+  test('kills or pauses real processes, and finds that the history is linearizable', async () => {
     const out = join(root, 'out')
     const words = '--minutes 0.4 --seed 1 --faults kill,pause --clients 4'.split(' ')
     const { status, stdout, stderr } = await torture([...words, '--out', out])
     expect(stderr).toBe('')
     expect(stdout).toMatch(/(kill|pause) of /)
-    expect(stdout).toMatch(/│ all +│/)
+    expect(stdout).toMatch(/│ all +│/) // the row of the report that covers the whole run
     expect(stdout).toContain('Verdict: linearizable, and back to full strength.')
     expect(status).toBe(0)
     const { model, operations } = parseHistoryInAnyFormat(readFileSync(join(out, 'history.ndjson'), 'utf8'))
@@ -51,16 +53,16 @@ describe('the torture test', () => {
     expect(operations.length).toBeGreaterThan(500)
   })
 
-  test('moves slots and kills the manager, with ioredis among the clients', async () => {
-    const out = join(root, 'moves')
+  test('runs the fault kill-manager, with ioredis among the clients', async () => {
+    const out = join(root, 'kill-manager')
     const words = '--minutes 0.2 --seed 3 --clients 4 --redis cluster --faults kill-manager'.split(' ')
     const { status, stdout } = await torture([...words, '--out', out])
     expect(status, stdout).toBe(0)
     expect(stdout).toMatch(/│ kill-manager +│/)
     const { operations } = parseHistoryInAnyFormat(readFileSync(join(out, 'history.ndjson'), 'utf8'))
-    expect(
-      operations.some(({ process, output }) => `${process}`.startsWith('ioredis') && output !== null),
-    ).toBe(true)
+    // In a history, the field `process` names the client. Some operation of ioredis must have an output.
+    const answeredClients = operations.filter(({ output }) => output !== null).map(({ process }) => process)
+    expect(answeredClients.some((client) => `${client}`.startsWith('ioredis'))).toBe(true)
   })
 
   test('ends at SIGTERM, and leaves no process and no file behind', async () => {
@@ -102,7 +104,7 @@ describe('the torture test', () => {
     await eachOf(invalidOptions, async ([words, complaint]) => {
       const { status, stdout, stderr } = await torture(words)
       expect(stderr).toContain(complaint)
-      expect({ status, stdout }).toEqual({ status: 2, stdout: '' })
+      expect({ status, stdout }).toEqual({ status: USAGE_ERROR_STATUS, stdout: '' })
     })
   })
 })

@@ -1,3 +1,4 @@
+/** Tests what a restore does to the users. They are znodes, so `restore --tree` brings them back. */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
@@ -64,10 +65,12 @@ test(
 )
 
 test('a restore with --overwrite does not replace the user who runs it', async () => {
+  // Found two clusters of one node. Each has a user `admin`, with a different password.
   await Promise.all([found('old'), found('new')])
   const file = join(root, 'old', 'monday.backup')
   expect(await command(`backup take ${file}`, ['old'])).toMatchObject({ status: 0 })
-  const url = `catenarys://admin:${readTrimmedFile(directory('new').passwordFile('admin'))}@${addressOf('new')}`
+  const password = readTrimmedFile(directory('new').passwordFile('admin'))
+  const url = `catenarys://admin:${password}@${addressOf('new')}`
   const restore = new Run(['restore', file, '--tree', '--overwrite', '--url', url])
   expect(await restore.status, restore.output).toBe(0)
   expect(restore.output).toContain('admin, who runs this command, keeps the present password')

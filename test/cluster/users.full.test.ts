@@ -1,3 +1,4 @@
+/** Tests users, logins and file permissions on one shared cluster of a server and a coordinator. */
 import { readdirSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Redis } from 'ioredis'
@@ -10,7 +11,7 @@ import { catenary as run } from '../cli/run-catenary.ts'
 import { STORY_TIMEOUT_MS, startTestCluster, type TestCluster, until } from '../support/cluster.ts'
 
 const SECRET = 'the secret of the test cluster'
-const PASSWORD = 'the password of ann'
+const ANN_PASSWORD = 'the password of ann'
 /** The permission bits of the group and of all other accounts. */
 const OTHERS_MODE_BITS = 0o077
 
@@ -48,13 +49,13 @@ function redis(credentials: object = {}): Redis {
 }
 
 describe('a cluster with a secret', () => {
-  test('an added user may use only its prefix and is disconnected when removed; anonymous clients are refused', async () => {
+  test('a login is needed; a user may use only its prefix, and is disconnected when removed', async () => {
     const passwordFile = join(testing.cluster.options.directory, 'ann.password')
-    writeFileSync(passwordFile, `${PASSWORD}\n`, { mode: 0o600 })
+    writeFileSync(passwordFile, `${ANN_PASSWORD}\n`, { mode: 0o600 })
     const added = await catenary('user', 'add', 'ann', 'write:users/', '--password-file', passwordFile)
     expect(added).toMatchObject({ status: 0, stdout: 'ann: write:users/\n' })
 
-    const ann = redis({ username: 'ann', password: PASSWORD })
+    const ann = redis({ username: 'ann', password: ANN_PASSWORD })
     await until('ann can log in', async () => {
       try {
         return (await ann.set('users/1', 'Ann')) === 'OK'
@@ -64,7 +65,7 @@ describe('a cluster with a secret', () => {
     })
     expect(await ann.get('users/1')).toBe('Ann')
     await expect(ann.get('other')).rejects.toThrow(/NOPERM/)
-    const native = await testing.connect({ user: 'ann', password: PASSWORD })
+    const native = await testing.connect({ user: 'ann', password: ANN_PASSWORD })
     expect((await native.get('users/1'))?.text()).toBe('Ann')
     await expect(native.get('other')).rejects.toMatchObject({ code: 'FORBIDDEN' })
     const unauthenticated = redis()
@@ -77,17 +78,20 @@ describe('a cluster with a secret', () => {
     await until('the server has disconnected ann', () => ann.status === 'end')
   })
 
-  test('the live page lists the clients only for an admin', async () => {
+  test('the live page reads the activity of the clients only for an admin', async () => {
     const { cluster } = testing
     const passwordFile = join(cluster.options.directory, 'bob.password')
     writeFileSync(passwordFile, 'the password of bob\n', { mode: 0o600 })
+    // Bob may write all keys, but he is no admin.
     await catenary('user', 'add', 'bob', 'write:', '--password-file', passwordFile)
     const readActivity = (login: object) => {
       const target = resolveClusterTarget({ servers: cluster.address('n1'), timeout: '60s', ...login })
+      // The target is fixed, so the lists of addresses can be empty.
       return createLiveReports(() => target).activity({ servers: [], coordinators: [] })
     }
     const refusal = () => readActivity({ user: 'bob', 'password-file': passwordFile }).catch(String)
     await expect.poll(refusal).toMatch(/needs an admin/)
+    // The cluster's secret is accepted: no process is listed as not having answered.
     expect(await readActivity({ 'secret-file': cluster.secretFile })).toMatchObject({ unanswered: [] })
   })
 
@@ -96,6 +100,7 @@ describe('a cluster with a secret', () => {
     const env = { CATENARY_SECRET_FILE: testing.cluster.secretFile ?? '' }
     const runExport = (...words: string[]) =>
       run(['export', ...words, '--servers', testing.cluster.address('n1')], { env })
+    // An export that overwrites a file with wide permissions must make that file private, too.
     const older = join(directory, 'older.ndjson')
     writeFileSync(older, '', { mode: 0o666 })
     expect(await runExport(older, '--overwrite')).toMatchObject({ status: 0 })
@@ -108,7 +113,7 @@ describe('a cluster with a secret', () => {
     const names = listed()
     for (const kind of [/\.wal$/, /n1\.log$/, /all\.backup$/, /identity\.json$/])
       expect(names).toContainEqual(expect.stringMatching(kind))
-    // Other stores may still be creating their files, so a temporary file in the list may no longer exist.
+    // A store may still be creating its files, so a temporary file in the list may no longer exist.
     const modeOf = (name: string) => statSync(join(directory, name), { throwIfNoEntry: false })?.mode ?? 0
     const accessibleToOthers = names.filter((name) => (modeOf(name) & OTHERS_MODE_BITS) !== 0)
     expect(accessibleToOthers).toEqual([])
@@ -147,10 +152,10 @@ describe('a cluster with a secret', () => {
   })
 
   // This test comes last, because it searches the logs that the tests above have produced.
-  test('neither its secret nor a password is anywhere in its logs', async () => {
+  test('its secret, the derived passwords and ann’s password are in no log or server status', async () => {
     const { cluster } = testing
     const derived = [cluster.secret?.coordinatorPassword, cluster.secret?.httpPassword]
-    const secrets = [SECRET, PASSWORD, ...derived]
+    const secrets = [SECRET, ANN_PASSWORD, ...derived]
     const status = await cluster.serverStatus('n1')
     expect(status).not.toBeNull()
     for (const { name, output } of cluster.processes) expect(output, `the log of ${name}`).not.toBe('')

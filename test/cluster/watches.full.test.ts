@@ -7,6 +7,7 @@ import { tellWatchStories } from '../support/watch-stories.ts'
 /**
  * What happens after the watches are set and before the znode changes. `tellWatchStories` sets the kinds of
  * watch in several orders, makes the changes, and asserts the events that each watch gets.
+ * With 'one is stopped', the first watch of each order is stopped, unless it is a one-shot watch.
  */
 const INTERRUPTIONS = ['nothing', 'a new connection', 'one is stopped'] as const
 

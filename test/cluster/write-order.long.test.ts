@@ -18,7 +18,7 @@ const PENDING_WRITES_MAX = 500
  */
 type Swap = (value: number) => Promise<number | null>
 
-/** Writes 1, 2, 3, ... to one key, and does not wait for the answers. */
+/** Writes 1, 2, 3, ... to one key, without waiting for the answers. Each must replace a lower number. */
 class Writer {
   /** The number of writes that overwrote the value of a later call. */
   overtaken = 0
@@ -48,6 +48,7 @@ class Writer {
     await Promise.all(pending)
   }
 
+  /** Waits for more answers than can be pending, so that some belong to writes sent after this call. */
   async progress(): Promise<void> {
     const wanted = this.answered + PENDING_WRITES_MAX
     await until('a writer goes on', () => this.answered > wanted)
@@ -71,6 +72,7 @@ function redisSwap(wire: RedisWire, key: string): Swap {
     wire.send(encodeRequest(['SET', key, String(value), 'GET']))
     last = last.then(() => wire.reply())
     const reply = await last
+    // `$` begins a string, whose second line is the old value. That line is empty, so 0, for a new key.
     return reply.startsWith('$') ? Number(reply.split('\r\n')[1]) : null
   }
 }
@@ -81,6 +83,7 @@ test(
   () =>
     withCluster({ servers: 3, chains: 2, coordinators: 1, redis: 'proxy' }, async ({ cluster, connect }) => {
       const operator = new Operator(cluster)
+      // One writer uses the native client, and one more uses the proxy of each server. Each has its own key.
       const swaps = new Map([['native', nativeSwap(await connect())]])
       const wires: RedisWire[] = []
       for (const { name } of cluster.servers) {
@@ -90,6 +93,7 @@ test(
       }
       const writers = new Map([...swaps].map(([name, swap]) => [name, new Writer(swap)]))
 
+      /** Describes each step during which a writer was overtaken. */
       const violations: string[] = []
       const checkOrderDuring = async (what: string, act: () => Promise<void>) => {
         await act()
@@ -102,6 +106,7 @@ test(
 
       try {
         await checkOrderDuring('the start', async () => {})
+        // The slot of the keys moves to c1, and then to c0, whose head is moved and restarted below.
         for (const chain of ['c1', 'c0'])
           await checkOrderDuring(`a move to ${chain}`, () =>
             operator.type(`catenary slots move ${slotOfKey(asKey(TAG))} --to ${chain}`),

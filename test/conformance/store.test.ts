@@ -15,20 +15,21 @@ import { DeferredStore } from '../../storage/deferred-store.ts'
 import type { DurableStore } from '../../storage/durable-store.ts'
 import { DATA_FILE, PAGE_BYTES } from '../../storage/lmdb/file-options.ts'
 import { openLmdbStore } from '../../storage/lmdb/lmdb-store.ts'
+import { KEY_SEGMENT_BYTES } from '../../storage/lmdb/physical-keys.ts'
 import { StoreModel } from '../storage/store-model.ts'
 
 /**
- * A store under test. `disturb` does something that must change no data, such as a background flush or a
- * restart.
+ * A store under test. `disturb` does something that must change no data, such as a background flush, or
+ * closing and reopening the store.
  */
 interface Subject {
   readonly store: CleanStore
   disturb(how: Disturbance): Promise<void>
   close(): Promise<void>
 }
-type Disturbance = 'begin-batch' | 'flush' | 'reopen'
+type Disturbance = 'begin-flush' | 'flush' | 'reopen'
 
-/** Keys for generated data. The LMDB store cuts the long ones into segments of 1940 bytes. */
+/** Keys for generated data. The LMDB store cuts the long ones into segments. */
 const KEYS = [
   '',
   'a',
@@ -37,10 +38,12 @@ const KEYS = [
   'b',
   '\0',
   '\xff',
-  'l'.repeat(1940),
+  'l'.repeat(KEY_SEGMENT_BYTES),
   ...['m', 'z', 'a'].map((end) => 'l'.repeat(4000) + end),
 ]
 const NO_LIMIT = 1e9
+/** The owner of some client sessions. The store only keeps the name, and counts the sessions that have it. */
+const OWNER = 'ann/1'
 
 let root: string
 let openSubjects: Subject[]
@@ -62,6 +65,7 @@ const memory = (): Subject => ({
 })
 
 let directoryCount = 0
+/** Opens an LMDB store, by default in a new directory. `wrap` puts another store in front of it. */
 function lmdb(
   wrap: (store: DurableStore) => DurableStore = (store) => store,
   directory = join(root, String(directoryCount++)),
@@ -74,7 +78,7 @@ function lmdb(
       return store
     },
     async disturb(how) {
-      if (how === 'begin-batch')
+      if (how === 'begin-flush')
         void store.flush() // not awaited, so the next operations overlap with the flush
       else if (how === 'flush') await store.flush()
       else {
@@ -87,14 +91,13 @@ function lmdb(
 }
 
 const bytes = (text: string) => new Uint8Array(Buffer.from(text, 'latin1'))
-const key = (text: string) => asKey(text)
 /** Builds one write of an entry. An expiry of 0 means that the key never expires. */
-const put = (name: string, value: string | Uint8Array, { expiresAtWallMs = 0 } = {}) => ({
-  key: key(name),
+const put = (key: string, value: string | Uint8Array, { expiresAtWallMs = 0 } = {}) => ({
+  key: asKey(key),
   value: typeof value === 'string' ? bytes(value) : value,
   expiresAtWallMs: asMillis(expiresAtWallMs),
 })
-const del = (name: string) => ({ key: key(name), value: null, expiresAtWallMs: asMillis(0) })
+const del = (key: string) => ({ key: asKey(key), value: null, expiresAtWallMs: asMillis(0) })
 const entry = (seq: number, ...writes: Entry['writes'][number][]): Entry => ({
   epoch: asEpoch(1),
   seq: asSeq(seq),
@@ -103,11 +106,11 @@ const entry = (seq: number, ...writes: Entry['writes'][number][]): Entry => ({
   sessions: null,
 })
 const item = (
-  name: string,
+  key: string,
   value: string,
   { version, expiresAtWallMs = 0 }: { version: number; expiresAtWallMs?: number },
 ): StoredItem => ({
-  key: key(name),
+  key: asKey(key),
   value: bytes(value),
   version: asSeq(version),
   expiresAtWallMs: asMillis(expiresAtWallMs),
@@ -129,12 +132,18 @@ const origin = (
 })
 const text = (value: Uint8Array | undefined) =>
   value === undefined ? null : Buffer.from(value).toString('latin1')
-const allItems = (store: CleanStore) => store.scan({ prefix: key(''), after: null, limit: NO_LIMIT })
-const names = (items: readonly { key: string }[]) => items.map((found) => found.key)
+const allItems = (store: CleanStore) => store.scan({ prefix: asKey(''), after: null, limit: NO_LIMIT })
+const keysOf = (items: readonly { key: string }[]) => items.map((found) => found.key)
 
 function edgeCaseKeys(): string[] {
   const everyByte = Array.from({ length: 256 }, (_, i) => String.fromCharCode(i))
   const long = (first: string, last: string) => first.repeat(4096 - last.length) + last
+  // The LMDB store cuts long keys into segments. In the expiry index, a time of 8 bytes precedes the key, so
+  // a segment ends 8 bytes earlier there.
+  const lengthsNearSegmentEnds = [
+    ...[-9, -8, -7, -1, 0, 1].map((offset) => KEY_SEGMENT_BYTES + offset),
+    ...[-9, -8, -1, 0, 1].map((offset) => 2 * KEY_SEGMENT_BYTES + offset),
+  ]
   const keys = [
     '',
     '\0',
@@ -150,11 +159,7 @@ function edgeCaseKeys(): string[] {
       long(first, '\xff'),
       long(first, 'zz'),
     ]),
-    // The LMDB store cuts long keys into segments of 1940 bytes. These lengths are near a segment's end.
-    ...[1931, 1932, 1933, 1939, 1940, 1941, 3871, 3872, 3879, 3880, 3881].flatMap((length) => [
-      'a'.repeat(length),
-      `${'a'.repeat(length)}\0`,
-    ]),
+    ...lengthsNearSegmentEnds.flatMap((length) => ['a'.repeat(length), `${'a'.repeat(length)}\0`]),
   ]
   return [...new Set(keys)]
 }
@@ -170,10 +175,10 @@ describe.each([
     return subject
   }
 
-  /** Runs `check` four times: immediately, during a flush to disk, after the flush, and after a restart. */
+  /** Runs `check` four times: immediately, during a flush to disk, after the flush, and after reopening. */
   async function checkAtEachStage(subject: Subject, check: (store: CleanStore) => void): Promise<void> {
     check(subject.store)
-    for (const how of ['begin-batch', 'flush', 'reopen'] as const) {
+    for (const how of ['begin-flush', 'flush', 'reopen'] as const) {
       await subject.disturb(how)
       check(subject.store)
     }
@@ -185,7 +190,7 @@ describe.each([
       expect(store.keyCount).toBe(0)
       expect(store.sessionCount).toBe(0)
       expect(allItems(store)).toHaveLength(0)
-      expect(store.get(key('a'))).toBeNull()
+      expect(store.get(asKey('a'))).toBeNull()
     })
   })
 
@@ -195,15 +200,15 @@ describe.each([
     subject.store.apply(entry(2, put('a', 'three'), del('nothing')))
     subject.store.setMeta({ memberEpoch: asEpoch(4), receivingSnapshot: true })
     await checkAtEachStage(subject, (store) => {
-      expect(store.get(key('a'))).toEqual({ value: bytes('three'), version: 2, expiresAtWallMs: 0 })
-      expect(store.get(key('b'))).toEqual({ value: bytes('two'), version: 1, expiresAtWallMs: 500 })
+      expect(store.get(asKey('a'))).toEqual({ value: bytes('three'), version: 2, expiresAtWallMs: 0 })
+      expect(store.get(asKey('b'))).toEqual({ value: bytes('two'), version: 1, expiresAtWallMs: 500 })
       expect(store.meta).toEqual({ applied: { epoch: 1, seq: 2 }, memberEpoch: 4, receivingSnapshot: true })
       expect(store.keyCount).toBe(2)
     })
     subject.store.apply(entry(3, del('a')))
     await checkAtEachStage(subject, (store) => {
-      expect(store.get(key('a'))).toBeNull()
-      expect(names(allItems(store))).toEqual(['b'])
+      expect(store.get(asKey('a'))).toBeNull()
+      expect(keysOf(allItems(store))).toEqual(['b'])
       expect(store.keyCount).toBe(1)
     })
   })
@@ -211,32 +216,37 @@ describe.each([
   test('several writes of one key in one entry: the last one counts', async () => {
     const subject = openSubject()
     subject.store.apply(entry(1, put('a', 'x'), del('a'), put('b', 'y'), put('b', 'z')))
-    await checkAtEachStage(subject, (store) => expect(names(allItems(store))).toEqual(['b']))
-    expect(text(subject.store.get(key('b'))?.value)).toBe('z')
+    await checkAtEachStage(subject, (store) => expect(keysOf(allItems(store))).toEqual(['b']))
+    expect(text(subject.store.get(asKey('b'))?.value)).toBe('z')
   })
 
   test('keys of any bytes, from empty to 4096 bytes long, are stored and listed in byte order', async () => {
     const subject = openSubject()
     const keys = edgeCaseKeys()
-    for (const [i, name] of keys.toReversed().entries())
-      subject.store.apply(entry(i + 1, put(name, name.slice(-5), { expiresAtWallMs: 7 })))
+    // All keys expire at the same time, so `expired` lists them in byte order, too.
+    const expiresAtWallMs = 7
+    const valueOfKey = (key: string) => key.slice(-5)
+    for (const [i, key] of keys.toReversed().entries())
+      subject.store.apply(entry(i + 1, put(key, valueOfKey(key), { expiresAtWallMs })))
     const sorted = keys.toSorted()
     await checkAtEachStage(subject, (store) => {
-      expect(names(allItems(store))).toEqual(sorted)
-      for (const name of keys) expect(text(store.get(key(name))?.value)).toBe(name.slice(-5))
-      expect(names(store.expired(asMillis(7), NO_LIMIT))).toEqual(sorted)
-      // Scan page by page, starting after each key.
-      for (const [i, name] of sorted.entries()) {
-        const page = store.scan({ prefix: key(''), after: key(name), limit: 1 })
-        expect(names(page)).toEqual(sorted.slice(i + 1, i + 2))
-        const from = { at: asMillis(7), key: key(`${name}\0`) }
-        expect(names(store.expired(asMillis(7), 1, from))).toEqual(sorted.slice(i + 1, i + 2))
+      expect(keysOf(allItems(store))).toEqual(sorted)
+      for (const key of keys) expect(text(store.get(asKey(key))?.value)).toBe(valueOfKey(key))
+      expect(keysOf(store.expired(asMillis(expiresAtWallMs), NO_LIMIT))).toEqual(sorted)
+      // A page of one key that starts after a key has the next key, or none at the end.
+      for (const [i, key] of sorted.entries()) {
+        const nextKeyIfAny = sorted.slice(i + 1, i + 2)
+        const page = store.scan({ prefix: asKey(''), after: asKey(key), limit: 1 })
+        expect(keysOf(page)).toEqual(nextKeyIfAny)
+        // `from` is inclusive, and a zero byte makes the smallest key after this one.
+        const from = { at: asMillis(expiresAtWallMs), key: asKey(`${key}\0`) }
+        expect(keysOf(store.expired(from.at, 1, from))).toEqual(nextKeyIfAny)
       }
-      const prefix = 'a'.repeat(1950) // longer than one segment
-      const found = store.scan({ prefix: key(prefix), after: null, limit: 100 })
-      expect(names(found)).toEqual(sorted.filter((name) => name.startsWith(prefix)))
+      const prefix = 'a'.repeat(KEY_SEGMENT_BYTES + 10)
+      const found = store.scan({ prefix: asKey(prefix), after: null, limit: 100 })
+      expect(keysOf(found)).toEqual(sorted.filter((key) => key.startsWith(prefix)))
     })
-    for (const [i, name] of keys.entries()) subject.store.apply(entry(1000 + i, del(name)))
+    for (const [i, key] of keys.entries()) subject.store.apply(entry(1000 + i, del(key)))
     await checkAtEachStage(subject, (store) => {
       expect(store.keyCount).toBe(0)
       expect(allItems(store)).toHaveLength(0)
@@ -249,13 +259,13 @@ describe.each([
     for (const [i, size] of sizes.entries())
       subject.store.apply(entry(i + 1, put(`k${i}`, new Uint8Array(size).fill(i + 1))))
     await subject.disturb('reopen')
-    const read = sizes.map((_, i) => subject.store.get(key(`k${i}`))?.value)
+    const read = sizes.map((_, i) => subject.store.get(asKey(`k${i}`))?.value)
     const scanned = allItems(subject.store)
     for (let i = 0; i < sizes.length; i++)
       subject.store.apply(entry(100 + i, put(`k${i}`, new Uint8Array(3000).fill(99))))
     await subject.disturb('flush')
     // These reads would overwrite the earlier values if the store reused their buffer.
-    for (let i = 0; i < sizes.length; i++) subject.store.get(key(`k${i}`))
+    for (let i = 0; i < sizes.length; i++) subject.store.get(asKey(`k${i}`))
     for (const [i, size] of sizes.entries()) {
       const expected = new Uint8Array(size).fill(i + 1)
       expect(Buffer.compare(read[i] ?? bytes('absent'), expected)).toBe(0)
@@ -266,24 +276,25 @@ describe.each([
   test('scan obeys prefix, after and limit, and skips deleted keys', async () => {
     const subject = openSubject()
     const users = ['user:1', 'user:2', 'user:3', 'user:4']
-    subject.store.apply(entry(1, ...['use', ...users, 'user;', 'v'].map((name) => put(name, name))))
+    // 'use' sorts just before the prefix 'user:', and 'user;' just after it. Each value is its key at first.
+    subject.store.apply(entry(1, ...['use', ...users, 'user;', 'v'].map((key) => put(key, key))))
     await subject.disturb('flush')
     subject.store.apply(entry(2, del('user:2'), put('user:25', 'new'), put('user:3', 'changed')))
     await checkAtEachStage(subject, (store) => {
       const scan = (after: string | null, limit: number) =>
-        store.scan({ prefix: key('user:'), after: after === null ? null : key(after), limit })
-      expect(names(scan(null, 100))).toEqual(['user:1', 'user:25', 'user:3', 'user:4'])
+        store.scan({ prefix: asKey('user:'), after: after === null ? null : asKey(after), limit })
+      expect(keysOf(scan(null, 100))).toEqual(['user:1', 'user:25', 'user:3', 'user:4'])
       expect(scan(null, 3).map((found) => text(found.value))).toEqual(['user:1', 'new', 'changed'])
-      expect(names(scan('user:1', 1))).toEqual(['user:25'])
-      expect(names(scan('user:2', 10))).toEqual(['user:25', 'user:3', 'user:4'])
-      expect(names(scan('a', 1))).toEqual(['user:1'])
-      expect(names(scan('user:4', 10))).toEqual([])
-      expect(names(scan('z', 10))).toEqual([])
-      expect(names(scan(null, 0))).toEqual([])
+      expect(keysOf(scan('user:1', 1))).toEqual(['user:25'])
+      expect(keysOf(scan('user:2', 10))).toEqual(['user:25', 'user:3', 'user:4'])
+      expect(keysOf(scan('a', 1))).toEqual(['user:1'])
+      expect(keysOf(scan('user:4', 10))).toEqual([])
+      expect(keysOf(scan('z', 10))).toEqual([])
+      expect(keysOf(scan(null, 0))).toEqual([])
     })
   })
 
-  test('expired lists keys soonest first up to the limit, and skips deleted, renewed and permanent ones', async () => {
+  test('expired lists due keys soonest first, up to the limit, and follows later writes', async () => {
     const subject = openSubject()
     subject.store.apply(
       entry(
@@ -299,19 +310,19 @@ describe.each([
         2,
         put('renewed', 'x', { expiresAtWallMs: 50 }),
         put('deleted', 'x', { expiresAtWallMs: 50 }),
-        put('kept', 'x', { expiresAtWallMs: 50 }),
+        put('made permanent', 'x', { expiresAtWallMs: 50 }),
       ),
     )
     await subject.disturb('flush')
     subject.store.apply(
-      entry(3, put('renewed', 'x', { expiresAtWallMs: 1000 }), del('deleted'), put('kept', 'x')),
+      entry(3, put('renewed', 'x', { expiresAtWallMs: 1000 }), del('deleted'), put('made permanent', 'x')),
     )
     await checkAtEachStage(subject, (store) => {
       expect(store.expired(asMillis(99), 10)).toEqual([])
-      expect(names(store.expired(asMillis(100), 10))).toEqual(['soon'])
-      expect(names(store.expired(asMillis(999), 10))).toEqual(['soon', 'mid', 'late'])
-      expect(names(store.expired(asMillis(1000), 2))).toEqual(['soon', 'mid'])
-      expect(names(store.expired(asMillis(1000), 9))).toEqual(['soon', 'mid', 'late', 'renewed'])
+      expect(keysOf(store.expired(asMillis(100), 10))).toEqual(['soon'])
+      expect(keysOf(store.expired(asMillis(999), 10))).toEqual(['soon', 'mid', 'late'])
+      expect(keysOf(store.expired(asMillis(1000), 2))).toEqual(['soon', 'mid'])
+      expect(keysOf(store.expired(asMillis(1000), 9))).toEqual(['soon', 'mid', 'late', 'renewed'])
     })
   })
 
@@ -321,20 +332,20 @@ describe.each([
     subject.store.putSnapshotItem(item('a', 'four', { version: 4 }))
     subject.store.putSnapshotItem(item('b', 'nine', { version: 9, expiresAtWallMs: 77 }))
     await checkAtEachStage(subject, (store) => {
-      expect(text(store.get(key('a'))?.value)).toBe('four')
-      expect(store.get(key('b'))).toEqual({ value: bytes('nine'), version: 9, expiresAtWallMs: 77 })
+      expect(text(store.get(asKey('a'))?.value)).toBe('four')
+      expect(store.get(asKey('b'))).toEqual({ value: bytes('nine'), version: 9, expiresAtWallMs: 77 })
       expect(store.meta.applied.seq).toBe(5)
       expect(store.keyCount).toBe(2)
     })
     subject.store.putSnapshotItem(item('a', 'six', { version: 6 }))
-    expect(text(subject.store.get(key('a'))?.value)).toBe('six')
+    expect(text(subject.store.get(asKey('a'))?.value)).toBe('six')
   })
 
-  test('the checksum of an item is the same in memory and in the file, and covers its value and expiry', async () => {
+  test('an item’s checksum is the same in memory and on disk, and covers value and expiry', async () => {
     const subject = openSubject()
     const values = ['', 'x', 'y'.repeat(20_000)]
-    const items = KEYS.map((name, i) =>
-      item(name, values[i % values.length] ?? '', { version: i + 1, expiresAtWallMs: i % 2 }),
+    const items = KEYS.map((key, i) =>
+      item(key, values[i % values.length] ?? '', { version: i + 1, expiresAtWallMs: i % 2 }),
     )
     const checksums = (store: CleanStore) => store.checksums({ after: null, limit: 100 })
     for (const one of items) subject.store.putSnapshotItem(one)
@@ -344,8 +355,9 @@ describe.each([
     for (const change of [{ value: bytes('z') }, { expiresAtWallMs: asMillis(7) }]) {
       for (const one of items) subject.store.putSnapshotItem({ ...one, ...change })
       const after = checksums(subject.store)
-      expect(names(after)).toEqual(names(before))
-      expect(after.filter((row, i) => row.checksum === before[i]?.checksum)).toEqual([])
+      expect(keysOf(after)).toEqual(keysOf(before))
+      const unchanged = after.filter((row, i) => row.checksum === before[i]?.checksum)
+      expect(unchanged).toEqual([])
     }
   })
 
@@ -383,62 +395,67 @@ describe.each([
       expect(store.keyCount).toBe(0)
       expect(store.sessionCount).toBe(0)
       expect(allItems(store)).toHaveLength(0)
-      expect(store.get(key('a'))).toBeNull()
+      expect(store.get(asKey('a'))).toBeNull()
       expect(store.expired(asMillis(9), 9)).toEqual([])
       expect(store.session(asSessionId(1))).toBeNull()
     }
     await checkAtEachStage(subject, expectCleared)
     subject.store.apply(entry(1, put('a', 'again')))
-    await subject.disturb('begin-batch')
+    await subject.disturb('begin-flush')
     subject.store.clear() // Clear the store while it is writing a batch to disk.
     await checkAtEachStage(subject, expectCleared)
     subject.store.apply(entry(1, put('z', 'again')))
-    await checkAtEachStage(subject, (store) => expect(names(allItems(store))).toEqual(['z']))
+    await checkAtEachStage(subject, (store) => expect(keysOf(allItems(store))).toEqual(['z']))
   })
 
   test('a session keeps its results until they are confirmed or the session expires', async () => {
     const subject = openSubject()
     const session = asSessionId(1)
-    subject.store.apply({ ...entry(1), sessions: { opens: true, owner: 'ann/1' } })
-    subject.store.apply({ ...entry(2), origin: origin(1, { requestNumber: 1, answeredBelow: 1 }) })
-    subject.store.apply({ ...entry(3), origin: origin(1, { requestNumber: 2, answeredBelow: 1 }) })
+    const first = origin(session, { requestNumber: 1, answeredBelow: 1 })
+    const second = origin(session, { requestNumber: 2, answeredBelow: 1 })
+    // With `answeredBelow`, the third request confirms that the client has the results of the first two.
+    const third = origin(session, { requestNumber: 3, answeredBelow: 3 })
+    // The id of a session is the seq of the entry that opens it.
+    subject.store.apply({ ...entry(1), sessions: { opens: true, owner: OWNER } })
+    subject.store.apply({ ...entry(2), origin: first })
+    subject.store.apply({ ...entry(3), origin: second })
     await checkAtEachStage(subject, (store) => {
       expect(store.session(session)).toEqual({
         session,
-        owner: 'ann/1',
+        owner: OWNER,
         lastSeq: 3,
         origins: [
-          { seq: 2, origin: origin(1, { requestNumber: 1, answeredBelow: 1 }) },
-          { seq: 3, origin: origin(1, { requestNumber: 2, answeredBelow: 1 }) },
+          { seq: 2, origin: first },
+          { seq: 3, origin: second },
         ],
       })
     })
     // Read the session as a snapshot would. The result must be a copy that the next entry does not change.
     const [before] = subject.store.sessionsAfter(asSessionId(0), 1)
-    subject.store.apply({ ...entry(4), origin: origin(1, { requestNumber: 3, answeredBelow: 3 }) })
+    subject.store.apply({ ...entry(4), origin: third })
     expect(before?.origins.length).toBe(2)
     // This entry is a replay, which must not bring the confirmed result back.
-    subject.store.apply({ ...entry(3), origin: origin(1, { requestNumber: 2, answeredBelow: 1 }) })
+    subject.store.apply({ ...entry(3), origin: second })
     await checkAtEachStage(subject, (store) => {
-      const origins = [{ seq: 4, origin: origin(1, { requestNumber: 3, answeredBelow: 3 }) }]
-      const expected = { session, owner: 'ann/1', lastSeq: 4, origins }
+      const expected = { session, owner: OWNER, lastSeq: 4, origins: [{ seq: 4, origin: third }] }
       expect(store.session(session)).toEqual(expected)
       expect(store.sessionCount).toBe(1)
-      expect(store.sessionUse('ann/1').count).toBe(1)
+      expect(store.sessionUse(OWNER).count).toBe(1)
     })
     subject.store.apply({ ...entry(5), sessions: { expired: [session] } })
     await checkAtEachStage(subject, (store) => {
       expect(store.session(session)).toBeNull()
       expect(store.sessionCount).toBe(0)
-      expect(store.sessionUse('ann/1').count).toBe(0)
+      expect(store.sessionUse(OWNER).count).toBe(0)
     })
   })
 
-  test('the newer of two snapshot copies of a session wins, and sessions are listed by ascending id', async () => {
+  test('the newer snapshot copy of a session wins, and sessions are listed by ascending id', async () => {
     const subject = openSubject()
     const record = (session: number, { lastSeq }: { lastSeq: number }): ClientSessionRecord => ({
       session: asSessionId(session),
-      owner: session > 100 ? 'ann/1' : '',
+      // Some sessions have an owner, and some have none.
+      owner: session > 100 ? OWNER : '',
       lastSeq: asSeq(lastSeq),
       origins: [
         { seq: asSeq(lastSeq), origin: origin(session, { requestNumber: lastSeq, answeredBelow: 1 }) },
@@ -446,6 +463,7 @@ describe.each([
     })
     for (const session of [900, 7, 30, 1000])
       subject.store.putSnapshotSession(record(session, { lastSeq: 2000 }))
+    // An older copy of session 7 arrives, and a newer copy of session 30.
     subject.store.putSnapshotSession(record(7, { lastSeq: 1500 }))
     subject.store.putSnapshotSession(record(30, { lastSeq: 2500 }))
     await checkAtEachStage(subject, (store) => {
@@ -490,6 +508,7 @@ describe.each([
     await fc.assert(
       fc.asyncProperty(steps(), async (drawn) => {
         let subject = lmdb(wrap)
+        // The steps that the store reflects, and how many of them are surely on its disk.
         let done: Step[] = []
         let flushedCount = 0
         try {
@@ -497,7 +516,7 @@ describe.each([
             if (next.type !== 'crash') {
               await applyAndCompare(subject, applySteps(new StoreModel(), done), next)
               done.push(next)
-              if (next.type === 'disturb' && next.how !== 'begin-batch') flushedCount = done.length
+              if (next.type === 'disturb' && next.how !== 'begin-flush') flushedCount = done.length
               continue
             }
 
@@ -554,7 +573,7 @@ function contentOf(store: CleanStore): unknown {
   )
 }
 
-const arbitraryName = () => fc.constantFrom(...KEYS)
+const arbitraryKey = () => fc.constantFrom(...KEYS)
 const arbitraryValue = () => fc.constantFrom('', 'x', 'some value', 'y'.repeat(3000))
 const arbitraryExpiry = () => fc.constantFrom(0, 0, 10, 20, 30)
 const arbitraryWrite = () =>
@@ -562,10 +581,10 @@ const arbitraryWrite = () =>
     {
       weight: 2,
       arbitrary: fc
-        .tuple(arbitraryName(), arbitraryValue(), arbitraryExpiry())
-        .map(([name, value, expiresAtWallMs]) => put(name, value, { expiresAtWallMs })),
+        .tuple(arbitraryKey(), arbitraryValue(), arbitraryExpiry())
+        .map(([key, value, expiresAtWallMs]) => put(key, value, { expiresAtWallMs })),
     },
-    { weight: 1, arbitrary: arbitraryName().map(del) },
+    { weight: 1, arbitrary: arbitraryKey().map(del) },
   )
 
 type Step = ReturnType<typeof arbitraryStep> extends fc.Arbitrary<infer Value> ? Value : never
@@ -580,6 +599,7 @@ function arbitraryStep() {
         // How far the next entry's seq goes backwards. Seqs go backwards when entries are replayed onto a
         // snapshot that already has some of their effects.
         back: fc.constantFrom(0, 0, 0, 1, 3),
+        // The client request behind the entry, if any, and how many earlier results it leaves unconfirmed.
         request: fc.option(
           fc
             .tuple(sessionNumber, fc.integer({ min: 1, max: 3 }))
@@ -588,7 +608,7 @@ function arbitraryStep() {
         sessions: fc.constantFrom(
           null,
           { opens: true },
-          { opens: true, owner: 'ann/1' },
+          { opens: true, owner: OWNER },
           { expired: [asSessionId(1), asSessionId(2)] },
         ),
       }),
@@ -598,8 +618,8 @@ function arbitraryStep() {
       arbitrary: fc.record({
         type: fc.constant('item' as const),
         item: fc
-          .tuple(arbitraryName(), arbitraryValue(), fc.integer({ min: 1, max: 40 }), arbitraryExpiry())
-          .map(([name, value, version, expiresAtWallMs]) => item(name, value, { version, expiresAtWallMs })),
+          .tuple(arbitraryKey(), arbitraryValue(), fc.integer({ min: 1, max: 40 }), arbitraryExpiry())
+          .map(([key, value, version, expiresAtWallMs]) => item(key, value, { version, expiresAtWallMs })),
       }),
     },
     {
@@ -611,13 +631,13 @@ function arbitraryStep() {
       }),
     },
     { weight: 1, arbitrary: fc.constant({ type: 'clear' as const }) },
-    { weight: 2, arbitrary: fc.record({ type: fc.constant('delete-item' as const), name: arbitraryName() }) },
+    { weight: 2, arbitrary: fc.record({ type: fc.constant('delete-item' as const), key: arbitraryKey() }) },
     { weight: 1, arbitrary: fc.constant({ type: 'delete-sessions' as const }) },
     {
       weight: 4,
       arbitrary: fc.record({
         type: fc.constant('disturb' as const),
-        how: fc.constantFrom<Disturbance>('begin-batch', 'begin-batch', 'flush', 'reopen'),
+        how: fc.constantFrom<Disturbance>('begin-flush', 'begin-flush', 'flush', 'reopen'),
       }),
     },
   )
@@ -637,14 +657,14 @@ function applySteps<Store extends Omit<CleanStore, 'checksums'>>(
   for (const next of steps) {
     if (next.type === 'item') store.putSnapshotItem(next.item)
     if (next.type === 'clear') store.clear()
-    if (next.type === 'delete-item') store.deleteSnapshotItem(key(next.name))
+    if (next.type === 'delete-item') store.deleteSnapshotItem(asKey(next.key))
     if (next.type === 'delete-sessions') store.deleteSessions()
     if (next.type === 'session') {
       const { session, lastSeq } = next
       const origins = [
         { seq: asSeq(lastSeq), origin: origin(session, { requestNumber: 1, answeredBelow: 1 }) },
       ]
-      const owner = lastSeq % 2 === 0 ? 'ann/1' : ''
+      const owner = lastSeq % 2 === 0 ? OWNER : ''
       store.putSnapshotSession({ session: asSessionId(session), owner, lastSeq: asSeq(lastSeq), origins })
     }
     if (next.type === 'apply') {
@@ -670,9 +690,9 @@ function expectSameAsModel(store: CleanStore, model: StoreModel): void {
   expect(items).toEqual(model.items())
   expect(store.keyCount).toBe(items.length)
   expect(store.meta).toEqual(model.meta)
-  for (const name of KEYS) expect(store.get(key(name))).toEqual(model.get(key(name)))
+  for (const key of KEYS) expect(store.get(asKey(key))).toEqual(model.get(asKey(key)))
   for (const after of KEYS) {
-    const page = { prefix: key(after.slice(0, 1)), after: key(after), limit: 3 }
+    const page = { prefix: asKey(after.slice(0, 1)), after: asKey(after), limit: 3 }
     expect(store.scan(page)).toEqual(model.scan(page))
   }
   for (const { at, limit } of [
@@ -685,6 +705,5 @@ function expectSameAsModel(store: CleanStore, model: StoreModel): void {
   }
   expect(store.sessionsAfter(asSessionId(0), 100)).toEqual(model.sessionsAfter(asSessionId(0), 100))
   expect(store.sessionCount).toBe(model.sessionCount)
-  for (const owner of ['', 'ann/1', undefined])
-    expect(store.sessionUse(owner)).toEqual(model.sessionUse(owner))
+  for (const owner of ['', OWNER, undefined]) expect(store.sessionUse(owner)).toEqual(model.sessionUse(owner))
 }

@@ -37,7 +37,10 @@ const options = { cwd: ROOT, env, maxBuffer: 2 ** 28 }
 const podman = async (...words: string[]) => (await run('podman', words, options)).stdout
 const compose = (...words: string[]) =>
   run('podman-compose', ['-p', 'catenary-test', '-f', 'deploy/compose.yaml', ...words], options)
-const catenary = async (...words: string[]) => podman('exec', 'catenary-test_n1_1', 'catenary', ...words)
+/** The containers of the nodes n1 and n2, as podman-compose names them. */
+const N1 = 'catenary-test_n1_1'
+const N2 = 'catenary-test_n2_1'
+const catenaryIn = (container: string, ...words: string[]) => podman('exec', container, 'catenary', ...words)
 
 beforeAll(async () => {
   writeFileSync(env.CONTAINERS_CONF, PODMAN_CONFIG)
@@ -59,35 +62,35 @@ afterAll(async () => {
 }, TIMEOUT_MS)
 
 test.skipIf(missingPrograms.length > 0)(
-  'the compose file starts three nodes that are not root, and that survive the loss of one and a restart of all',
+  'the compose file starts three nodes without root, which survive a crash, a restart of all and a lost disk',
   async () => {
-    // The cluster is founded, and its nodes run as an ordinary user.
+    // The cluster is founded, and forms a chain of three. A node runs as the user 1000, and not as root.
     await compose('run', '--rm', '-T', 'n1', 'node', 'init', '--host=n1')
     await compose('up', '--detach')
-    const untilHealthy = () => vi.waitFor(() => catenary('health'), POLL_OPTIONS)
+    const untilHealthy = () => vi.waitFor(() => catenaryIn(N1, 'health'), POLL_OPTIONS)
     await untilHealthy()
-    expect(await catenary('status')).toMatch(/epoch \d+: n\d -> n\d -> n\d\n/)
-    expect(await podman('exec', 'catenary-test_n1_1', 'id', '--user')).toBe('1000\n')
-    await catenary('put', 'greeting', 'hello')
+    expect(await catenaryIn(N1, 'status')).toMatch(/epoch \d+: n\d -> n\d -> n\d\n/)
+    expect(await podman('exec', N1, 'id', '--user')).toBe('1000\n')
+    await catenaryIn(N1, 'put', 'greeting', 'hello')
 
-    // One node dies, and the others keep serving.
-    await podman('kill', 'catenary-test_n2_1')
-    expect(await catenary('get', 'greeting')).toBe('hello\n')
-    await catenary('put', 'greeting', 'good day')
+    // n2 dies, and the others keep serving.
+    await podman('kill', N2)
+    expect(await catenaryIn(N1, 'get', 'greeting')).toBe('hello\n')
+    await catenaryIn(N1, 'put', 'greeting', 'good day')
 
     // All nodes restart from their volumes.
     await compose('down')
     await compose('up', '--detach')
     await untilHealthy()
-    expect(await catenary('get', 'greeting')).toBe('good day\n')
+    expect(await catenaryIn(N1, 'get', 'greeting')).toBe('good day\n')
 
-    // The first node loses its disk. It must not found a second cluster. The deletion may report an error,
-    // because the node still runs. The log line below shows that the files are gone.
-    await podman('exec', 'catenary-test_n1_1', 'find', '/data', '-mindepth', '1', '-delete').catch(() => {})
-    await podman('restart', '--time=0', 'catenary-test_n1_1')
-    const logs = async () => (await run('podman', ['logs', 'catenary-test_n1_1'], options)).stderr
+    // n1, which has founded the cluster, loses its disk. It must not found a second cluster, but ask for a
+    // token with which to join. The deletion may report an error, because the node still runs.
+    await podman('exec', N1, 'find', '/data', '-mindepth', '1', '-delete').catch(() => {})
+    await podman('restart', '--time=0', N1)
+    const logs = async () => (await run('podman', ['logs', N1], options)).stderr
     await vi.waitFor(async () => expect(await logs()).toContain('no token was given'), POLL_OPTIONS)
-    expect(await podman('exec', 'catenary-test_n2_1', 'catenary', 'get', 'greeting')).toBe('good day\n')
+    expect(await catenaryIn(N2, 'get', 'greeting')).toBe('good day\n')
   },
   TIMEOUT_MS,
 )

@@ -12,7 +12,9 @@ import { EmulatedKubelet } from './emulated-kubelet.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const POLL_OPTIONS = { timeout: 180_000, interval: 500 }
+/** The tests run the commands of this page, which they find by the bold text above them. */
 const PAGE = readFileSync(join(ROOT, 'docs/operating/KUBERNETES.md'), 'utf8')
+/** The pods that the StatefulSet starts with. Each runs one node of Catenary. */
 const FIRST_PODS = ['catenary-0', 'catenary-1', 'catenary-2']
 const SERVER_HTTP_PORT = 8001
 const COORDINATOR_HTTP_PORT = 9001
@@ -45,6 +47,7 @@ async function startKubernetes() {
   /** Runs a line in a shell. `kubectl exec` needs a real kubelet, so the emulation takes its place. */
   const attempt = async (line: string): Promise<{ status: unknown; output: string }> => {
     const [, pod, words] = /^kubectl exec (\S+) -- (.*)/.exec(line) ?? []
+    // The pod of a job may not have started yet.
     if (pod?.startsWith('job/')) await expect.poll(() => kubelet.pod(pod).pid, POLL_OPTIONS).not.toBeNull()
     if (pod !== undefined) return kubelet.pod(pod).exec(['sh', '-c', words ?? ''])
     const script = `catenary() { node dist/cli/main.js "$@"; }; ${line}`
@@ -58,6 +61,7 @@ async function startKubernetes() {
       ),
     )
   }
+  /** Like `attempt`, but the line must succeed. Returns its output. */
   const run = async (line: string): Promise<string> => {
     const { status, output } = await attempt(line)
     expect(status, `${line}\n${output}`).toBe(0)
@@ -73,14 +77,14 @@ async function startDeployment() {
   const runCommandsBelow = async (text: string) => {
     for (const line of commandsBelow(text)) await run(line)
   }
-  const catenary = (words: string, pod = 'catenary-0') => `kubectl exec ${pod} -- catenary ${words}`
+  const catenaryLine = (words: string, pod = 'catenary-0') => `kubectl exec ${pod} -- catenary ${words}`
   const nodes = async (): Promise<{ node: string; host: string; coordinator: string }[]> =>
-    JSON.parse(await run(catenary('node list --json')))
+    JSON.parse(await run(catenaryLine('node list --json')))
   const clusterId = async () =>
     JSON.parse(await run('kubectl exec catenary-0 -- cat /data/node.json')).clusterId
   const nodeIn = async (pod: string) => (await nodes()).find(({ host }) => host.startsWith(`${pod}.`))?.node
   const expectFoundingRefused = async (pod: string, why: RegExp) =>
-    expect(await attempt(catenary('node init', pod))).toEqual({
+    expect(await attempt(catenaryLine('node init', pod))).toEqual({
       status: 1,
       output: expect.stringMatching(why),
     })
@@ -93,15 +97,16 @@ async function startDeployment() {
   }
 
   /**
-   * Waits until these pods are new, the cluster is healthy, and both clients of the application have written
-   * again. `kubelet.pods` lists every pod ever started; a pod is new if its index is at least `since`.
+   * Waits until these pods are ready, the cluster is healthy, and both clients of the application have
+   * written again. `kubelet.pods` lists every pod ever started. If `since` is an earlier length of that
+   * list, the pods must also have been replaced since then.
    */
   const untilRecovered = async (pods: readonly string[], { since = 0 } = {}) => {
-    const isNew = (name: string) =>
+    const isRecovered = (name: string) =>
       kubelet.pods.indexOf(kubelet.pod(name)) >= since && kubelet.isReady(kubelet.pod(name))
-    await expect.poll(() => pods.filter(isNew), POLL_OPTIONS).toEqual(pods)
+    await expect.poll(() => pods.filter(isRecovered), POLL_OPTIONS).toEqual(pods)
     await expect
-      .poll(async () => (await attempt(catenary('health'))).output, POLL_OPTIONS)
+      .poll(async () => (await attempt(catenaryLine('health'))).output, POLL_OPTIONS)
       .toContain('all is well')
     await untilApplicationWrites()
   }
@@ -128,6 +133,7 @@ async function foundCluster({ kubelet, run, runCommandsBelow, expectFoundingRefu
   await expect.poll(() => kubelet.pods.length, POLL_OPTIONS).toBe(FIRST_PODS.length)
   for (const pod of FIRST_PODS)
     await expect.poll(() => kubelet.pod(pod).output, POLL_OPTIONS).toContain('all peers are empty')
+  // The container's first process is an init process, and not Node.js.
   expect(await run('kubectl exec catenary-0 -- cat /proc/1/comm')).toBe('tini\n')
   // No cluster can be founded while a peer is down.
   kubelet.pod('catenary-2').signal('SIGKILL')
@@ -136,6 +142,7 @@ async function foundCluster({ kubelet, run, runCommandsBelow, expectFoundingRefu
   await expect
     .poll(() => kubelet.pod('catenary-2').output.match(/all peers are empty/g), POLL_OPTIONS)
     .toHaveLength(2)
+  // This also empties the list of restarts, which `growAndShrink` checks again.
   expect(kubelet.restarts.splice(0)).toEqual(['catenary-2'])
   await runCommandsBelow('**Found the cluster**')
 }
@@ -171,6 +178,7 @@ async function backUpAndRestore({ kubelet, run, runCommandsBelow }: Deployment) 
   await run('kubectl exec catenary-0 -- catenary put shop:day monday')
   await runCommandsBelow('**Create the volume for backups,**')
   const [file = ''] = BACKUP_FILE.exec(kubelet.pod('job/first-backup').output) ?? []
+  // With the label of the nodes, the backup's pod would count for the Services and the disruption budget.
   expect(await run('kubectl get pods -l app.kubernetes.io/name=catenary -o name')).not.toContain('backup')
 
   await run('kubectl exec catenary-0 -- catenary delete shop:day')
@@ -202,24 +210,29 @@ async function loseFoundersVolume({
   await runCommandsBelow('**A volume is lost.**')
   await expect.poll(() => kubelet.pods.length, POLL_OPTIONS).toBe(since + 1)
   await expect.poll(() => kubelet.pod('catenary-0').pid, POLL_OPTIONS).not.toBeNull()
+  // The pod is just starting. The refusal says "no node waits" if its node has not yet written its secret.
   await expectFoundingRefused('catenary-0', /no cluster was founded|no node waits/)
   await untilRecovered(['catenary-0'], { since })
   // The pod has joined as a new node, after n1 to n3.
   expect(await nodeIn('catenary-0')).toBe('n4')
 }
 
+/** The cluster grows to five nodes, each with a voting coordinator, and shrinks to three again. */
 async function growAndShrink({ kubelet, run, runCommandsBelow, nodes, nodeIn, untilRecovered }: Deployment) {
   await runCommandsBelow('**Grow.**')
   await untilRecovered(['catenary-3', 'catenary-4'])
   expect((await nodes()).filter(({ coordinator }) => /leader|follower/.test(coordinator))).toHaveLength(5)
   // The page calls the two new nodes n5 and n6, but they may have joined in either order.
-  const names = { n6: await nodeIn('catenary-4'), n5: await nodeIn('catenary-3') }
+  const realNames: Record<string, string | undefined> = {
+    n6: await nodeIn('catenary-4'),
+    n5: await nodeIn('catenary-3'),
+  }
   for (const line of commandsBelow('**Shrink.**'))
-    await run(line.replace(/\bn[56]\b/, (name) => names[name as keyof typeof names] ?? ''))
+    await run(line.replace(/\bn[56]\b/, (name) => realNames[name] ?? ''))
   await untilRecovered(FIRST_PODS)
   expect(await nodes()).toHaveLength(3)
   // Only the two pods that were removed may have restarted.
-  expect(kubelet.restarts.filter((pod) => !/-[34]$/.test(pod))).toEqual([])
+  expect(kubelet.restarts.filter((pod) => pod !== 'catenary-3' && pod !== 'catenary-4')).toEqual([])
 }
 
 /** In a rolling update, the server of a pod must not report that it is ready before its coordinator does. */
@@ -244,8 +257,8 @@ async function rollOutUpdate({ kubelet, runCommandsBelow, untilRecovered }: Depl
 }
 
 /**
- * One coordinator hangs, which uses up the disruption budget. When a second one hangs, all pods count
- * as ready, so that they stay in the Service.
+ * One coordinator hangs. Its pod is then not ready, which uses up the disruption budget. When a second one
+ * hangs, the majority is lost. All pods still serve and must count as ready, so that the Service keeps them.
  */
 async function hangCoordinators({ kubelet, run, untilApplicationWrites, untilRecovered }: Deployment) {
   const signalCoordinator = async (pod: string, signal: string) => {
@@ -261,20 +274,23 @@ async function hangCoordinators({ kubelet, run, untilApplicationWrites, untilRec
     .poll(() => FIRST_PODS.filter((pod) => kubelet.isReady(kubelet.pod(pod))), POLL_OPTIONS)
     .toEqual(FIRST_PODS)
   await untilApplicationWrites()
-  for (const pod of FIRST_PODS.slice(1)) await signalCoordinator(pod, 'CONT')
+  for (const pod of ['catenary-1', 'catenary-2']) await signalCoordinator(pod, 'CONT')
   await untilRecovered(FIRST_PODS)
 }
 
 /** Two machines die with their volumes, so their nodes cannot leave the chain gracefully. */
 async function loseTwoVolumes({ kubelet, run, runCommandsBelow, nodes, untilRecovered }: Deployment) {
   const since = kubelet.pods.length
-  for (const pod of FIRST_PODS.slice(0, 2)) await run(`kubectl exec ${pod} -- rm /data/node.json`)
-  for (const pod of FIRST_PODS.slice(0, 2)) kubelet.pod(pod).signal('SIGKILL')
+  const lostPods = ['catenary-0', 'catenary-1']
+  // Delete each node's identity first, so that a killed pod cannot restart as the same node.
+  for (const pod of lostPods) await run(`kubectl exec ${pod} -- rm /data/node.json`)
+  for (const pod of lostPods) kubelet.pod(pod).signal('SIGKILL')
   await runCommandsBelow('**Two volumes are lost.**')
-  await untilRecovered(['catenary-0', 'catenary-1'], { since })
+  await untilRecovered(lostPods, { since })
   expect(await nodes()).toHaveLength(3)
 }
 
+/** When the application stops, it reads back each client's acknowledged writes: at least 100, none lost. */
 async function stopApplicationAndCheckWrites({ run, applicationOutput }: Deployment) {
   await run('kubectl delete pod application')
   expect(
@@ -285,6 +301,7 @@ async function stopApplicationAndCheckWrites({ run, applicationOutput }: Deploym
     expect.stringMatching(/^native: \d{3,} acknowledged, 0 lost$/),
     expect.stringMatching(/^redis: \d{3,} acknowledged, 0 lost$/),
   ])
+  // No client has reported a TLS error.
   expect(applicationOutput()).not.toMatch(/certificate|altnames/)
 }
 

@@ -1,7 +1,7 @@
 /**
- * One page of `catenary lab --connect` stays open while a real cluster grows, and while a server dies. Each
- * `waitFor` is an assertion: it fails if the element does not appear. To look at the page, set SCREENSHOT to
- * the path of a PNG file.
+ * Opens the live view of `catenary lab --connect` in a browser, on real clusters. Each `waitFor` is an
+ * assertion: it fails if the element does not appear. To look at the page, set SCREENSHOT to the path of a
+ * PNG file.
  */
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { findFreePorts } from '../../server/node/process/free-ports.ts'
@@ -31,7 +31,7 @@ async function openLiveView(args: readonly string[]) {
 }
 
 test.each(['tcp', 'nats'])(
-  'the live view learns of replicas, chains, slots and problems, over %s',
+  'a page that stays open shows new replicas, chains, slot moves and problems, over %s',
   async (kind) => {
     const broker = kind === 'nats' ? await startNatsServer() : null
     onTestFinished(() => broker?.dispose())
@@ -47,7 +47,8 @@ test.each(['tcp', 'nats'])(
         expect(await catenary(words, { env })).toMatchObject({ status: 0 })
       await run('put', 'greeting', 'hello')
 
-      // The spare is down when the page opens, so the page must discover it later.
+      // The chain has two members, and the third server is a spare. The spare is down when the page opens,
+      // so the page must discover it later.
       const members = await membersOf(cluster)
       const spare =
         cluster.servers.find(({ name }) => !members.includes(name))?.name ?? expect.fail('there is no spare')
@@ -75,16 +76,18 @@ test.each(['tcp', 'nats'])(
       await run('scale', '--chains', '1', '--wait')
       await page.getByText('c1 was removed').waitFor()
 
-      // A member dies. The page must list the same problems as `catenary health`.
+      // The former spare, now a member, dies. The page must list the same problems as `catenary health`.
       await page.getByRole('tab', { name: 'Health' }).click()
       await page.getByText('All is well.').waitFor()
       await cluster.process(spare).kill()
+      // The problem has two wordings. "is 1 short" replaces "has fewer" once the manager has noticed.
       await page
         .getByText(/^c0 (has fewer than 3 serving|is 1 short of 3) members.*: if this lasts/)
         .waitFor()
       const shown = () => page.getByRole('region', { name: 'health' }).getByRole('listitem').allTextContents()
       await vi.waitFor(async () => {
         const { stdout } = await catenary(['health', '--json'], { env })
+        // The command puts code between backticks, which the page does not show.
         expect(await shown()).toEqual(JSON.parse(stdout.replaceAll('`', '')).problems)
       }, 90_000)
       if (process.env['SCREENSHOT'] !== undefined) await page.screenshot({ path: process.env['SCREENSHOT'] })
@@ -92,7 +95,7 @@ test.each(['tcp', 'nats'])(
   },
 )
 
-test('the client port of one server is enough to see the whole chain and its health', () =>
+test('one server’s client port and the coordinator’s address suffice to see the chain and its health', () =>
   withCluster({ coordinators: 1, sessionTimeoutMs: 5000 }, async ({ cluster }) => {
     const page = await openLiveView([
       '--connect',
@@ -108,11 +111,16 @@ test('the client port of one server is enough to see the whole chain and its hea
   }))
 
 test('the live view shows idle nodes by their names, and says that they need no lease', async () => {
-  const a = await found('a')
-  for (const name of ['b', 'c']) await node(name, { join: await tokenOf('a') }).says('is ready')
-  await a.says(REDUNDANT)
-  const url = `catenary://${addressOf('a')}`
-  const page = await openLiveView(['--connect', url, '--secret-file', directory('a').secretFile])
+  // The helpers identify a node by its directory. The page shows the names that the cluster gives: n1 to n3.
+  const founderDirectory = 'a'
+  const otherDirectories = ['b', 'c']
+  const founder = await found(founderDirectory)
+  for (const other of otherDirectories)
+    await node(other, { join: await tokenOf(founderDirectory) }).says('is ready')
+  await founder.says(REDUNDANT)
+  const url = `catenary://${addressOf(founderDirectory)}`
+  const { secretFile } = directory(founderDirectory)
+  const page = await openLiveView(['--connect', url, '--secret-file', secretFile])
   await page.getByRole('button', { name: 'Details' }).click()
   const groupCount = (label: string) => () =>
     page.getByRole('group', { name: new RegExp(`^${label}$`) }).count()

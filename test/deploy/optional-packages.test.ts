@@ -6,7 +6,7 @@ const ROOT = join(import.meta.dirname, '..', '..')
 const read = (path: string) => readFileSync(join(ROOT, path), 'utf8')
 const DEPENDENCIES = Object.keys(JSON.parse(read('package.json')).dependencies)
 
-test('ioredis is not installed with the program, and no command needs it in order to start', () => {
+test('ioredis is not installed with catenary, and no command needs it in order to start', () => {
   expect(DEPENDENCIES).not.toContain('ioredis')
   const sources = ['cli', 'coordinator', 'runtime', 'server', 'storage', 'workbench'].flatMap((folder) =>
     readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' })
@@ -23,6 +23,7 @@ test('ioredis is not installed with the program, and no command needs it in orde
   expect(staticImportersOf('ioredis')).toEqual([])
 })
 
+// yargs is copied into the bundle, because short commands would otherwise start much more slowly.
 test('the bundle imports each dependency except yargs, so that users can update them', () => {
   const code = readdirSync(join(ROOT, 'dist/bundle'))
     .filter((name) => name.endsWith('.js'))

@@ -70,6 +70,7 @@ describe.each(PACKAGES)('the tarball of %s', (name) => {
 
 describe.each(NODE_VERSIONS)('on Node.js %s, in an empty project', (version) => {
   const env = { ...process.env }
+  /** The folder of a project that has installed the package `catenary`, and not only the client. */
   let fullProject = ''
 
   async function projectWith(name: string): Promise<string> {
@@ -114,20 +115,20 @@ describe.each(NODE_VERSIONS)('on Node.js %s, in an empty project', (version) => 
     fullProject = await projectWith('catenary')
   })
 
-  test('the programs of README run beside `catenary dev`, and the first one also with catenary-client alone', async () => {
+  test('README’s examples run beside `catenary dev`, the first also with only catenary-client', async () => {
     const withStore = { ...env, CATENARY_URL: await start('dev --port 0') }
-    const programs = examplesOf('README.md').filter(
+    const examples = examplesOf('README.md').filter(
       ({ language, reasonNotRun }) => language === 'js' && reasonNotRun === null,
     )
-    expect(programs).toHaveLength(2)
-    for (const example of programs) {
+    expect(examples).toHaveLength(2)
+    for (const example of examples) {
       writeFileSync(join(fullProject, fileNameOf(example)), example.code)
       expect(await run(['node', fileNameOf(example)], fullProject, withStore)).toBe(promisedOutputOf(example))
     }
 
-    // The first program needs only the client package.
+    // The first example needs only the client package.
     const clientOnlyProject = await projectWith('catenary-client')
-    const [first = expect.fail()] = programs
+    const [first = expect.fail()] = examples
     writeFileSync(
       join(clientOnlyProject, fileNameOf(first)),
       first.code.replace("'catenary'", "'catenary-client'"),
@@ -139,12 +140,13 @@ describe.each(NODE_VERSIONS)('on Node.js %s, in an empty project', (version) => 
     expect(await run(['node', '-e', requires.join(';')], clientOnlyProject, env)).toBe('')
   })
 
-  test('a node serves over TLS', async () => {
+  test('a new node serves a put and a get at the URL that it prints', async () => {
     const catenary = (words: string) =>
       run(['npx', '--no', '--', 'catenary', ...words.split(' ')], fullProject, env)
     const ports = NODE_PORT_OPTION_NAMES.map((name) => `--${name}=0`).join(' ')
     await catenary(`node init --data data --host 127.0.0.1 ${ports}`)
     const printed = await start('node --data data --host 127.0.0.1')
+    // The node prints its URL with a placeholder for the password, because its output is not a terminal.
     const url = printed.replace(
       'PASSWORD',
       readFileSync(join(fullProject, 'data/app.password'), 'utf8').trim(),
@@ -181,9 +183,9 @@ test('a failover under fake timers', async () => {
   const store = await startStore({ replicas: 2 })
   const client = await connect(store.url, { timeoutMs: 60000 })
   await client.put('k', new TextEncoder().encode('v'))
-  const lost = new Promise((resolve) => client.once('disconnect', ({ server }) => resolve(server)))
+  const disconnectedServer = new Promise((resolve) => client.once('disconnect', ({ server }) => resolve(server)))
   const head = await store.kill('head')
-  expect(await lost).toBe(head)
+  expect(await disconnectedServer).toBe(head)
   await client.append('k', Buffer.from('w'))
   expect((await client.get('k'))?.text()).toBe('vw')
   expect((await client.get('k'))?.value).toBeInstanceOf(Uint8Array)
@@ -244,6 +246,7 @@ test.each([
   },
 )
 
+/** Runs four operations inside a span `request`, and prints their spans as JSON, one on each line. */
 const TRACED = `
 import { SpanStatusCode, trace } from '@opentelemetry/api'
 import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-node'
@@ -261,8 +264,7 @@ await trace.getTracer('application').startActiveSpan('request', async (request) 
   await client.increment('k').catch(() => {})
   for (const { name, attributes, parentSpanContext, status } of exporter.getFinishedSpans()) {
     const isChild = parentSpanContext?.spanId === request.spanContext().spanId
-    const lastAttributes = Object.values(attributes).slice(2).join()
-    console.log(name, isChild ? 'child' : 'detached', SpanStatusCode[status.code], lastAttributes)
+    console.log(JSON.stringify({ name, isChild, status: SpanStatusCode[status.code], attributes }))
   }
 })
 await store.stop()
@@ -272,11 +274,24 @@ test('the example for OpenTelemetry makes a child span of each operation', async
   const page = readFileSync(join(ROOT, 'docs/using/CLIENT-EVENTS.md'), 'utf8')
   write('tracing.mjs', /```js\n(.*?)```/s.exec(page)?.[1] ?? '')
   write('traced.mjs', TRACED)
-  expect((await run([process.execPath, 'traced.mjs'])).trim().split('\n')).toEqual([
-    // Each line has a span's name, its relation to the request's span, its status, and attributes.
-    'put child UNSET k,ok',
-    'get child UNSET k,ok',
-    'get child UNSET k,ok',
-    'increment child ERROR k,NOT_A_NUMBER,failed',
+  const lines = (await run([process.execPath, 'traced.mjs'])).trim().split('\n')
+  const childSpan = (name: string, status: string, outcomeAttributes: object) => ({
+    name,
+    isChild: true,
+    status,
+    attributes: {
+      'db.system.name': 'catenary',
+      'db.operation.name': name,
+      'catenary.key': 'k',
+      ...outcomeAttributes,
+    },
+  })
+  // OpenTelemetry leaves the status of a successful span unset.
+  const succeeded = (name: string) => childSpan(name, 'UNSET', { 'catenary.outcome': 'ok' })
+  expect(lines.map((line) => JSON.parse(line))).toEqual([
+    succeeded('put'),
+    succeeded('get'),
+    succeeded('get'),
+    childSpan('increment', 'ERROR', { 'error.type': 'NOT_A_NUMBER', 'catenary.outcome': 'failed' }),
   ])
 })

@@ -9,9 +9,11 @@ const RULES = join(import.meta.dirname, '../../deploy/prometheus-rules.yaml')
 const folder = mkdtempSync(join(tmpdir(), 'catenary-prometheus-'))
 afterAll(() => rmSync(folder, { recursive: true }))
 
-type Series = Readonly<Record<string, number | null>>
+/** The value of each time series, by its name. */
+type SeriesValues = Readonly<Record<string, number | null>>
 
 interface Values {
+  /** `null` if the series does not exist in a healthy cluster. */
   readonly healthy: number | null
   readonly failing: number
 }
@@ -19,8 +21,11 @@ interface Values {
 const HOUR_SECONDS = 3600
 const DAY_SECONDS = 86_400
 
-/** The series of each alert, with a healthy value and a value that is a problem. */
-const ALERTS: Readonly<Record<string, Readonly<Record<string, Values>>>> = {
+/**
+ * The series of each alert, with a healthy and a failing value. Where an alert has a threshold, the two
+ * values lie on either side of it. The value of a counter is its growth (see `samplesOf`).
+ */
+const SERIES_BY_ALERT: Readonly<Record<string, Readonly<Record<string, Values>>>> = {
   ProcessDown: { 'up{job="catenary"}': { healthy: 1, failing: 0 } },
   NoLeader: { catenary_raft_has_leader: { healthy: 1, failing: 0 } },
   NoCoordinators: {
@@ -39,11 +44,13 @@ const ALERTS: Readonly<Record<string, Readonly<Record<string, Values>>>> = {
     'catenary_chain_serving_members{chain="c0"}': { healthy: 3, failing: 2 },
     'catenary_chain_wanted_members{chain="c0"}': { healthy: 3, failing: 3 },
   },
+  // Both error alerts fire if more than 1% of the requests fail. MOVED and NoNode do not count as failures.
   ClientErrors: {
     'catenary_client_request_seconds_count{listener="redis"}': { healthy: 1000, failing: 1000 },
     'catenary_client_errors_total{listener="redis",code="MOVED"}': { healthy: 500, failing: 500 },
     'catenary_client_errors_total{listener="redis",code="TRYAGAIN"}': { healthy: 9, failing: 11 },
   },
+  // Both latency alerts fire if fewer than 99% of the 1000 requests in the row above them are fast.
   ClientLatency: {
     'catenary_client_request_seconds_bucket{listener="redis",le="0.5"}': { healthy: 991, failing: 989 },
   },
@@ -56,6 +63,7 @@ const ALERTS: Readonly<Record<string, Readonly<Record<string, Values>>>> = {
     'catenary_coordinator_request_seconds_bucket{le="0.5"}': { healthy: 991, failing: 989 },
   },
   NotReady: { catenary_ready: { healthy: 1, failing: 0 } },
+  // Only n1 fails, while n2 keeps its healthy value from `NoCoordinators`.
   NoLease: { 'catenary_hears_coordinators{instance="n1"}': { healthy: 1, failing: 0 } },
   ReplicaLags: { catenary_link_lag_entries: { healthy: 10_000, failing: 10_001 } },
   ConnectionsWait: { catenary_connections_waiting: { healthy: 50, failing: 51 } },
@@ -86,10 +94,10 @@ const ALERTS: Readonly<Record<string, Readonly<Record<string, Values>>>> = {
   },
 }
 
-const seriesOf = (alerts: readonly string[], state: keyof Values): Series =>
+const seriesOf = (alerts: readonly string[], state: keyof Values): SeriesValues =>
   Object.fromEntries(
     alerts
-      .flatMap((alert) => Object.entries(ALERTS[alert] ?? {}))
+      .flatMap((alert) => Object.entries(SERIES_BY_ALERT[alert] ?? {}))
       .map(([name, values]) => [name, values[state]]),
   )
 
@@ -103,12 +111,12 @@ function samplesOf(series: string, value: number | null): string {
 }
 
 /**
- * Expects that exactly these alerts fire after 70 minutes. A series with the value null does not exist, and a
- * counter begins at 0.
+ * Expects that exactly these alerts fire after 70 minutes. Their series have the failing values, and all
+ * others the healthy ones, unless `overrides` gives a value. A series with the value null does not exist.
  */
-function expectAlerts(alerts: readonly string[], overrides: Series = {}): void {
+function expectAlerts(alerts: readonly string[], overrides: SeriesValues = {}): void {
   const input = Object.entries({
-    ...seriesOf(Object.keys(ALERTS), 'healthy'),
+    ...seriesOf(Object.keys(SERIES_BY_ALERT), 'healthy'),
     ...seriesOf(alerts, 'failing'),
     ...overrides,
   })
@@ -133,7 +141,7 @@ function expectAlerts(alerts: readonly string[], overrides: Series = {}): void {
 }
 
 test('every alert has a test in this file', () => {
-  expect(readFileSync(RULES, 'utf8').match(/(?<=alert: Catenary)\w+/g)).toEqual(Object.keys(ALERTS))
+  expect(readFileSync(RULES, 'utf8').match(/(?<=alert: Catenary)\w+/g)).toEqual(Object.keys(SERIES_BY_ALERT))
 })
 
 test('a healthy cluster has no alerts', () => expectAlerts([]))
@@ -149,6 +157,6 @@ test.each([
   }),
 )
 
-test.each(Object.keys(ALERTS))('%s fires for its problem, and no other alert does', (alert) =>
+test.each(Object.keys(SERIES_BY_ALERT))('%s fires for its problem, and no other alert does', (alert) =>
   expectAlerts([alert]),
 )

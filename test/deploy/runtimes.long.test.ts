@@ -14,12 +14,19 @@ import { clusterCaFingerprint } from '../../transport/ca-fingerprint.ts'
 import { startTestCluster } from '../support/cluster.ts'
 import { FOREIGN_CA, openImpostor, withWrongKey } from '../support/impostor.ts'
 import { startNatsServer } from '../support/nats-server.ts'
-import { addressOf, caOf, directory, found, passwordOf, useNodes } from '../support/nodes.ts'
+import { addressOf, caOf, directory, found as foundCluster, passwordOf, useNodes } from '../support/nodes.ts'
 
-/** Runs the application with a URL or with the options of `connect`, and returns 'works' or its error. */
+/**
+ * Runs runtimes/try-mirror.mjs, which connects and uses a mirror. `target` is a URL or the options of
+ * `connect`. Returns 'works', or the error.
+ */
 type Application = (target: string | object) => Promise<string>
 
 const HOST = '127.0.0.1'
+/** The name by which the helpers of support/nodes.ts know the only node of a test's cluster. */
+const NODE = 'a'
+/** Nothing listens at this port. The client fails before it connects. */
+const NATS_TARGET = { servers: ['n1'], transport: `nats://${HOST}:1` }
 const NATS_IS_MISSING = /^BAD_ARGUMENT: .*npm install nats/
 const folder = mkdtempSync(join(tmpdir(), 'catenary-runtimes-'))
 const project = join(folder, 'project')
@@ -49,7 +56,10 @@ function runWith(...command: string[]): Application {
   return (target) => run([...command, JSON.stringify(target)])
 }
 
-/** Bundles the application into `file`. Unless that is in project/, the bundle finds no installed package. */
+/**
+ * Bundles the application into `file`, which the command `runtime` then runs. Unless the file is in project/,
+ * the bundle finds no installed package.
+ */
 async function bundle(bundler: readonly string[], file: string, ...runtime: string[]): Promise<Application> {
   const path = join(folder, file)
   expect(await run([...bundler, 'main.mjs', `--outfile=${path}`])).not.toMatch(/warn/i)
@@ -100,24 +110,23 @@ afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
 describe('without the package nats', () => {
   test.each(Object.entries(APPLICATIONS))('%s runs a mirror with TLS and a login', async (name, start) => {
-    // `found` starts a new cluster of one node, which the helpers below know by the name 'a'.
-    const [application] = await Promise.all([start(), found('a')])
-    const url = `catenarys://app:${passwordOf('app')}@${addressOf('a')}`
-    expect(await application(`${url}?ca=${directory('a').caFile}`)).toBe('works')
-    expect(await application(`${url}?fingerprint=${clusterCaFingerprint(caOf('a').ca)}`)).toBe('works')
+    const [application] = await Promise.all([start(), foundCluster(NODE)])
+    const url = `catenarys://app:${passwordOf('app')}@${addressOf(NODE)}`
+    expect(await application(`${url}?ca=${directory(NODE).caFile}`)).toBe('works')
+    expect(await application(`${url}?fingerprint=${clusterCaFingerprint(caOf(NODE).ca)}`)).toBe('works')
     // Without a CA or a fingerprint, the login fails only under Deno. The error says what to add to the URL.
     expect(await application(url)).toMatch(
       name === 'Deno' ? /^UNAUTHENTICATED: .*Deno.*\?ca=FILE/ : /^works$/,
     )
     // The client loads nats only when it is needed, and then explains that the package is missing.
-    expect(await application({ servers: ['n1'], transport: `nats://${HOST}:1` })).toMatch(NATS_IS_MISSING)
+    expect(await application(NATS_TARGET)).toMatch(NATS_IS_MISSING)
   })
 
   test('the CommonJS files of the client can be bundled, too', async () => {
-    const files = '--alias:catenary-client=./node_modules/catenary-client/dist/client/index.cjs'
-    const application = await bundle([...ESBUILD, files], 'required.cjs', process.execPath)
+    const useCommonJs = '--alias:catenary-client=./node_modules/catenary-client/dist/client/index.cjs'
+    const application = await bundle([...ESBUILD, useCommonJs], 'required.cjs', process.execPath)
     // This error comes from the client, so the bundle has loaded and runs.
-    expect(await application({ servers: ['n1'], transport: `nats://${HOST}:1` })).toMatch(NATS_IS_MISSING)
+    expect(await application(NATS_TARGET)).toMatch(NATS_IS_MISSING)
   })
 })
 
@@ -130,19 +139,23 @@ describe.each(['Bun', 'Deno'] as const)('under %s', (name) => {
   }
 
   test('a man in the middle cannot relay the login of a client that was given no CA', async () => {
-    await found('a')
-    const node = { host: HOST, port: directory('a').state.ports.port }
-    const { address } = await openImpostor({ host: HOST, port: 0 }, node)
-    expect(await logIn(address, {}, passwordOf('app'))).toMatch(/^UNAUTHENTICATED: .*(Deno|intercepts)/)
+    await foundCluster(NODE)
+    const relayTo = { host: HOST, port: directory(NODE).state.ports.port }
+    const { address } = await openImpostor({ host: HOST, port: 0 }, relayTo)
+    // Deno never logs in without a CA. Under Bun, the login is bound to TLS, which reveals the relay.
+    expect(await logIn(address, {}, passwordOf('app'))).toMatch(
+      name === 'Deno' ? /^UNAUTHENTICATED: .*Deno/ : /^UNAUTHENTICATED: .*intercepts/,
+    )
     // The relay itself works: the login succeeds if the client also trusts the impostor's CA.
-    expect(await logIn(address, { ca: FOREIGN_CA.pem + caOf('a').ca }, passwordOf('app'))).toBe('works')
+    expect(await logIn(address, { ca: FOREIGN_CA.pem + caOf(NODE).ca }, passwordOf('app'))).toBe('works')
   })
 
   test.for([
     ['a certificate of another CA', FOREIGN_CA.issue('db.example')],
     ['the right certificate without its key', withWrongKey(ca.issue('db.example'))],
   ] as const)('an impostor that shows %s receives no data', async ([, shown]) => {
-    const { address, seen } = await openImpostor({ host: HOST, port: 0 }, undefined, shown)
+    const noRelay = undefined
+    const { address, seen } = await openImpostor({ host: HOST, port: 0 }, noRelay, shown)
     for (const pin of [{ ca: ca.pem }, { fingerprint: clusterCaFingerprint(ca.pem) }])
       expect(await logIn(address, { servername: 'db.example', ...pin })).toMatch(/^UNAUTHENTICATED: /)
     expect(seen.text).toBe('')

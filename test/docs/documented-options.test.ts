@@ -29,6 +29,7 @@ const COMMANDS: Readonly<Record<string, CommandModule>> = {
   'client commands': getCommand,
 }
 
+/** Returns the options of a command. `key` has all their names, and `default` their defaults. */
 function optionsOf(name: string): { key: Record<string, true>; default: Record<string, unknown> } {
   const { builder } = COMMANDS[name] ?? expect.fail(`there is no command ${name}`)
   // The type declarations of yargs omit `getOptions`.
@@ -43,39 +44,44 @@ function optionRows(page: string): Record<string, string>[] {
       .trim()
       .split('\n')
       .map((line) => line.split('|').map((cell) => cell.trim()))
-    // Cell 0 is the empty text before the first `|`, so cell 1 is the first column.
-    const names = titles.map((title, i) => (i === 1 ? 'flags' : title.toLowerCase()))
+    // Cell 0 is the empty text before the first `|`, so cell 1 is the first column. Its title varies.
+    const names = titles.map((title, i) => (i === 1 ? 'options' : title.toLowerCase()))
     if (!names.includes('default')) return []
     return rows.map((cells) => Object.fromEntries(names.map((name, i) => [name, cells[i] ?? ''])))
   })
 }
 
-/** Pairs each command and flag of a row with its default. A row has one, or one per flag or command. */
+/**
+ * Pairs each command and option of a row with its default. A row has one default, or a list with one
+ * for each of its options or commands.
+ */
 function documentedDefaults(row: Record<string, string>) {
+  // The tables of COORDINATOR.md have no column for the command.
   const commands = (row['command'] ?? 'coordinator').split(', ')
-  const flags = (row['flags'] ?? '').replace(BACKTICKS_AND_LEADING_DASHES, '').split(', ')
+  const options = (row['options'] ?? '').replace(BACKTICKS_AND_LEADING_DASHES, '').split(', ')
   const defaults = normalize((row['default'] ?? '').replace(BACKTICKS_AND_REMARK, '')).split(', ')
   return commands.flatMap((command, commandIndex) =>
-    flags.map((flag, flagIndex) => {
-      const position = flags.length > 1 ? flagIndex : commandIndex
+    options.map((option, optionIndex) => {
+      const position = options.length > 1 ? optionIndex : commandIndex
       const documented = defaults.length === 1 ? defaults[0] : defaults[position]
-      return { command, flag, documented: documented ?? '' }
+      return { command, option, documented: documented ?? '' }
     }),
   )
 }
 
+/** The words with which the tables write some defaults. */
 const VALUE_BY_WORD: Readonly<Record<string, string>> = { on: 'true', none: 'false', empty: '' }
 
 test.each(['docs/operating/SEPARATE-PROCESSES.md', 'docs/using/COORDINATOR.md'])(
   '%s names real options and defaults',
   (page) => {
     const rows = optionRows(page)
-    expect(rows.length).toBeGreaterThan(5)
-    for (const { command, flag, documented } of rows.flatMap(documentedDefaults)) {
-      const options = optionsOf(command)
-      const where = `${command} --${flag}`
-      const actual = options.default[flag]
-      expect.soft(options.key[flag], where).toBe(true)
+    expect(rows.length, 'the tables were found').toBeGreaterThan(5)
+    for (const { command, option, documented } of rows.flatMap(documentedDefaults)) {
+      const defined = optionsOf(command)
+      const where = `${command} --${option}`
+      const actual = defined.default[option]
+      expect.soft(defined.key[option], where).toBe(true)
       if (actual === undefined)
         expect.soft(documented, `${where} has no default`).not.toMatch(NUMBER_OR_ADDRESS)
       else expect.soft(VALUE_BY_WORD[documented] ?? documented, where).toBe(String(actual))

@@ -1,4 +1,8 @@
-/** Tests docs/examples/casbin-rules.mjs, and the programs of its page, against a real server with two chains. */
+/**
+ * Tests docs/examples/casbin-rules.mjs and the examples of docs/using/FLAGS-AND-PERMISSIONS.md against a
+ * server with two chains. Each key holds one casbin rule. `['p', role, object]` permits a role to use an
+ * object, and `['g', user, role]` gives a user a role.
+ */
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -10,6 +14,7 @@ import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
 const EXAMPLES = join(import.meta.dirname, '../../docs/examples')
 const { mirroredEnforcer } = await import(join(EXAMPLES, 'casbin-rules.mjs'))
+/** A request is permitted if its subject, or a role of that subject, may use its object. */
 const MODEL = `
 [request_definition]
 r = sub, obj
@@ -58,7 +63,7 @@ async function startInstance(prefix: string, model: unknown = newModelFromString
 }
 
 test.each(['alice', 'admins'])(
-  'the very next check in every instance obeys the deletion of %s',
+  'the very next check in every instance obeys the deletion of the rule %s',
   async (key) => {
     const instances = await Promise.all([1, 2, 3].map(() => startInstance(`${key}/`)))
     const distinctAnswers = async () =>
@@ -73,6 +78,7 @@ test.each(['alice', 'admins'])(
 )
 
 test('a permitted request is never refused while transactions rename its role', async () => {
+  // The hash tag in braces keeps both rules in one chain, so that one transaction can write them.
   await writeRules('{renamed}/')
   const { allows } = await startInstance('{renamed}/')
   const answers = new Set<boolean>()
@@ -120,6 +126,7 @@ test('a value that is not a rule is reported, and the other rules still hold', a
 })
 
 test('a deny rule that becomes malformed still refuses its request', async () => {
+  // This model permits every request that no rule denies. The rule below denies the user '42'.
   const model = MODEL.replace('p = sub, obj', 'p = sub, obj, eft').replace(
     'some(where (p.eft == allow))',
     '!some(where (p.eft == deny))',
@@ -129,7 +136,7 @@ test('a deny rule that becomes malformed still refuses its request', async () =>
   const { allows } = await startInstance('deny/', model)
   expect(await allows('alice')).toBe(true)
   expect(await allows('42')).toBe(false)
-  // A field that is not a string makes the rule malformed.
+  // A field that is not a string makes the rule malformed. All requests are then refused.
   await rules.put('ban', ['p', 42, 'data', 'deny'])
   expect(await allows('42')).toBe(false)
   await rules.delete('ban')
@@ -145,21 +152,22 @@ test('a malformed rule that bans a user through a role still refuses that user',
   expect(await allows('alice')).toBe(false)
 })
 
-test('all requests are refused while the rules are too large to mirror, and a deletion meanwhile is obeyed', async () => {
+test('rules that are too large to mirror permit nothing, and a deletion meanwhile is obeyed', async () => {
   const rules = await writeRules('large/')
   const { allows, errors } = await startInstance('large/')
   expect(await allows('alice')).toBe(true)
-  await rules.put('load', 'x'.repeat(2 * MIRROR_BYTES_MAX))
+  await rules.put('oversized', 'x'.repeat(2 * MIRROR_BYTES_MAX))
   expect(await allows('alice')).toBe(false)
   expect(errors).toMatchObject([{ code: 'TOO_LARGE' }])
   await rules.delete('alice')
-  await rules.delete('load')
+  await rules.delete('oversized')
+  // The role `admin` is still permitted, so this waits until the rules are mirrored again.
   await expect.poll(() => allows('admin')).toBe(true)
   expect(await allows('alice')).toBe(false)
 })
 
 test.each(examplesOf('docs/using/FLAGS-AND-PERMISSIONS.md'))(
-  'the program in the section $section prints what its comments say',
+  'the example in the section $section prints what its comments say',
   async (example) => {
     const args = ['--input-type=module', '-e', example.code]
     const { stdout } = await promisify(execFile)(process.execPath, args, {

@@ -2,7 +2,8 @@
  * Runs the model checker on a chain. `traceOf` is empty if no invariant was violated, and a `frontier` of 0
  * means that no state is left to explore.
  *
- * In a scope, `flips` counts damaged values, `holds` delayed components, and `hasty` early retries.
+ * A scope says how many events of each kind may happen. `flips` counts damaged values, and `hasty` early
+ * retries. The second write of a scope with `flips` is a deletion. The chain has three members by default.
  */
 import { describe, expect, test } from 'vitest'
 import { Rng } from '../../workbench/sim/kernel/rng.ts'
@@ -18,10 +19,7 @@ interface Case {
   readonly statesMin: number
 }
 
-/**
- * The model checker tries every order of events in these scopes. A scope says how many writes, reads, crashes
- * and so on may happen. A kind of event that the scope does not name never happens.
- */
+// The model checker tries every order of events in these scopes. Events that are not named never happen.
 test.each<[what: string, Case]>([
   ['two writes and a read (CRAQ §2.3)', { scope: { writes: 2, reads: 1 }, statesMin: 5_000 }],
   ['a write and a crash', { scope: { writes: 1, crashes: 1 }, statesMin: 5_000 }],
@@ -55,8 +53,8 @@ test.each<[what: string, Case]>([
 
 /**
  * In these cases the model checker tries only some orders of events. Requests and faults happen at every
- * possible moment. All other events run in one fixed order, although some may be delayed. A `scope` limits
- * the number of events of each kind.
+ * possible moment. All other events run in one fixed order. `holds` is the number of components, such as
+ * links and disks, that the search may delay.
  */
 test.each<[what: string, Case]>([
   [
@@ -83,22 +81,25 @@ test.each<[what: string, Case]>([
 })
 
 test('the invariants hold for two writes, a read, a crash and a join, in every order up to a depth', () => {
-  const search = explored(new ChainModel(), { depthMax: 9 })
+  const search = explored(new ChainModel({ writes: 2, reads: 1, crashes: 1, joins: 1 }), { depthMax: 9 })
   expect(traceOf(search)).toBe('')
   expect(search.completeDepth).toBe(9)
   expect(search.states).toBeGreaterThan(10_000)
 })
 
+// The model treats equivalent states of a process as one state. The wrapper `unmerged` turns that off.
 describe('the merging of equivalent states', () => {
   test('does not change the behaviour of the model', () => {
+    const noBrokenRule = null
+    // These scopes add to the default of two writes, a read, a crash and a join.
     for (const scope of [{}, { partitions: 1, restarts: 2, hasty: 2 }, { snapshots: true, restarts: 1 }]) {
-      const [merged, apart] = [new ChainModel(scope), new ChainModel(scope, null, unmerged)]
+      const [merged, apart] = [new ChainModel(scope), new ChainModel(scope, noBrokenRule, unmerged)]
       const options = { walks: 20, steps: 150, rng: new Rng(7) }
       expect(firstDifference(merged, apart, options)).toBeNull()
     }
   })
 
-  test('is the same in every run', () => {
+  test('gives a search of the same size in every run', () => {
     const explore = () => explored(new ChainModel({ ...NO_EVENTS, writes: 1, crashes: 1 }))
     const first = explore()
     const second = explore()

@@ -22,14 +22,11 @@ const withoutReduction = (model: ExplorableModel): ExplorableModel => ({
 })
 
 /**
- * Each row names a chain protocol with a deliberate bug, and gives bounds for the model checker. The bounds
- * are small enough to visit every state, and still large enough to show the bug. `holds` is the number of
- * components, such as links and disks, that the search may delay.
+ * Each row names a safety rule that is deliberately broken. Its scope makes the one in
+ * `BROKEN_CHAIN_RULE_SCOPES` small enough to visit every state, but still large enough to show a violation.
+ * `holds` is the number of components, such as links and disks, that the search may delay.
  */
-const EXHAUSTIVE_BUG_CASES: readonly [
-  name: keyof typeof BROKEN_CHAIN_RULE_SCOPES,
-  scope: Partial<ChainScope>,
-][] = [
+const SMALL_CASES: readonly [name: keyof typeof BROKEN_CHAIN_RULE_SCOPES, scope: Partial<ChainScope>][] = [
   ['no-lease-check', { members: 2, holds: 1 }],
   ['session-before-lease', { members: 2, holds: 1 }],
   ['ack-before-durable', { members: 2, holds: 2 }],
@@ -39,7 +36,7 @@ const EXHAUSTIVE_BUG_CASES: readonly [
   ['last-one-dropped', { members: 1, holds: 1 }],
 ]
 
-test.each(EXHAUSTIVE_BUG_CASES)('with the bug %s, both searches find the same violations', (name, scope) => {
+test.each(SMALL_CASES)('with the broken rule %s, both searches find the same violations', (name, scope) => {
   const model = () =>
     new ChainModel({ ...BROKEN_CHAIN_RULE_SCOPES[name], ...scope }, ALL_BREAKABLE_RULES[name])
 
@@ -51,8 +48,8 @@ test.each(EXHAUSTIVE_BUG_CASES)('with the bug %s, both searches find the same vi
 })
 
 /** These cases are too large to explore completely, so only the first violation is compared. */
-const LARGE_BUG_CASES = ['tail-without-lease', 'handoff-to-commit', 'served-without-handoff'] as const
-test.each(LARGE_BUG_CASES)('with the bug %s, both searches find the same first violation', (name) => {
+const LARGE_CASES = ['tail-without-lease', 'handoff-to-commit', 'served-without-handoff'] as const
+test.each(LARGE_CASES)('with the broken rule %s, both searches find the same first violation', (name) => {
   const model = () => new ChainModel(BROKEN_CHAIN_RULE_SCOPES[name], ALL_BREAKABLE_RULES[name])
 
   const [full, reduced] = [explored(withoutReduction(model())), explored(model())]
@@ -61,7 +58,7 @@ test.each(LARGE_BUG_CASES)('with the bug %s, both searches find the same first v
   expect(reduced.violation?.message).toBe(full.violation?.message)
 })
 
-/** The reduction must give the same verdict for a correct chain, and must really skip states. */
+/** The reduction must really skip states. These chains have no broken rule. */
 test.each<[what: string, scope: Partial<ChainScope>]>([
   [
     'two reads and a join, with other events in a fixed order',
@@ -72,7 +69,7 @@ test.each<[what: string, scope: Partial<ChainScope>]>([
     { members: 2, writes: 1, reads: 0, crashes: 0, joins: 1, holds: 1 },
   ],
   ['two writes and a read, in every order', { members: 2, writes: 2, reads: 1, crashes: 0, joins: 0 }],
-])('%s: the reduced search reaches the same verdict from fewer states', (_, scope) => {
+])('%s: neither search finds a violation, and the reduced one visits fewer states', (_, scope) => {
   const [full, reduced] = [
     violationsOf(withoutReduction(new ChainModel(scope))),
     violationsOf(new ChainModel(scope)),

@@ -13,7 +13,10 @@ const UNREACHABLE_LITRES = 9
 const REACHABLE_STATES = 16
 const ACTIONS = [0, 1, 2, 3, 4, 5]
 
-/** A toy model for the search: the puzzle of measuring `wanted` litres with two jugs. */
+/**
+ * A toy model for the search: the puzzle of measuring `wanted` litres with two jugs. A state is the levels of
+ * the small and the large jug, and `act` leaves the next one in `after`. The solution counts as a violation.
+ */
 const jugs = (wanted: number) => ({
   width: 2,
   initial: () => Int32Array.of(0, 0),
@@ -39,7 +42,7 @@ const jugs = (wanted: number) => ({
 })
 
 describe('the search', () => {
-  test('visits every state once, and says that nothing is left', () => {
+  test('visits every state once, and leaves none unexplored in its frontier', () => {
     expect(explored(jugs(UNREACHABLE_LITRES))).toMatchObject({
       states: REACHABLE_STATES,
       transitions: REACHABLE_STATES * ACTIONS.length,
@@ -60,7 +63,7 @@ describe('the search', () => {
     expect(violation?.steps).toHaveLength(6)
   })
 
-  test('reports the depth up to which it is complete, and what it has not explored', () => {
+  test('reports the depth up to which it is complete, and that unexplored states are left', () => {
     const search = explored(jugs(UNREACHABLE_LITRES), { depthMax: 3 })
     expect(search.completeDepth).toBe(3)
     expect(search.frontier).toBeGreaterThan(0)
@@ -88,6 +91,7 @@ describe('the search', () => {
 test('visited states are recognised among many others', () => {
   const [visited, known, rng] = [new VisitedStates(), new Set<string>(), new Rng(1)]
   let mistakeCount = 0
+  // There are 9^6 = 531,441 possible states, so some are drawn twice.
   for (let i = 0; i < 100_000; i++) {
     const state = Int32Array.from({ length: 6 }, () => rng.below(9))
     const isNew = !known.has(state.join())
@@ -97,7 +101,7 @@ test('visited states are recognised among many others', () => {
   expect(mistakeCount).toBe(0)
   expect(visited.size).toBe(known.size)
   expect(known.size, 'some states were repeated').toBeLessThan(100_000)
-  expect(visited.missChance).toBeLessThan(1e-8)
+  expect(visited.missChance, 'the chance of a hash collision').toBeLessThan(1e-8)
 })
 
 test('queues are FIFO, and equal queues have the same id', () => {
@@ -112,8 +116,10 @@ test('queues are FIFO, and equal queues have the same id', () => {
 })
 
 describe('the text of a state', () => {
+  const now = 10
+  // The rules leave out `skipped`, and replace the time in `since` with the time that has passed.
   const rules = {
-    properties: { skipped: 'skip', age: (at: unknown) => 10 - Number(at) },
+    properties: { skipped: 'skip', since: (time: unknown) => now - Number(time) },
     open: () => undefined,
   } as const
 
@@ -132,10 +138,10 @@ describe('the text of a state', () => {
   })
 
   test('has the result of a rule in place of the value', () => {
-    expect(textOf({ age: 3 })).toBe('{age:7,}')
+    expect(textOf({ since: now - 7 })).toBe('{since:7,}')
   })
 
-  test('refuses a value that it cannot inspect', () => {
+  test('needs the rule `open` for an object with private fields', () => {
     class Closed {
       readonly #state = 1
       get state() {

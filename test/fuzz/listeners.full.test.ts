@@ -13,8 +13,9 @@ import type { Target } from './target.ts'
 let target: Target | null = null
 afterEach(() => target?.close())
 
-test('hostile connections harm neither the native port, the peer port, the HTTP listener nor another client', async () => {
+test('the native, peer and HTTP listeners survive hostile connections, and serve other clients', async () => {
   target = await startSoloTarget({ secret: null })
+  // 'native' attacks both the data server's own protocol and the peer listener of the coordinator.
   const native = await fuzz(target, { seed: 7, listeners: 'native', mutated: 1500 })
   expect(native.refused).toBeGreaterThan(100)
   expect(native.explained).toBe(native.refused)
@@ -23,7 +24,7 @@ test('hostile connections harm neither the native port, the peer port, the HTTP 
   expect(http.refused).toBeGreaterThan(50)
 }, 60_000)
 
-test('hostile connections harm neither the Redis listener, the ZooKeeper listener nor another client', async () => {
+test('the Redis and ZooKeeper listeners survive hostile connections, and serve other clients', async () => {
   target = await startSoloTarget({ secret: null })
   for (const listeners of ['redis', 'zookeeper'] as const) {
     const { refused, witnessCalls } = await fuzz(target, { seed: 7, listeners, mutated: 5000 })
@@ -32,7 +33,7 @@ test('hostile connections harm neither the Redis listener, the ZooKeeper listene
   }
 }, 60_000)
 
-test('a listener that requires authentication closes hostile connections, and logs the reason for each', async () => {
+test('a listener that requires a login closes hostile connections, and logs each reason', async () => {
   target = await startSoloTarget({ secret: 'a secret of thirty-two characters' })
   const { refused, explained } = await fuzz(target, { seed: 8, listeners: 'native', mutated: 300 })
   expect(refused).toBeGreaterThan(100)

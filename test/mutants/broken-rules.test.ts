@@ -1,6 +1,7 @@
 /**
- * A mutant is a deliberate bug that is patched into marked code. The mutation tests run rarely, so these fast
- * tests check that the code for each mutant still exists.
+ * Some of the broken rules in workbench/sim/broken/ have a mutant: a patch that removes the rule from the
+ * code below a mark, which is a comment with the mutant's name. The mutation tests run rarely, so these fast
+ * tests check that every patch still applies.
  */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -16,17 +17,19 @@ const marks = marksIn(project)
 
 const sortedNames = (named: readonly { name: string }[]) => named.map(({ name }) => name).sort()
 
-test('each mutant has exactly one line "// Mutant: name", and each such line has a mutant', () => {
+test('each mutant has exactly one mark, and each mark has a mutant', () => {
   expect(MUTANTS).not.toEqual([])
   expect(sortedNames(marks)).toEqual(sortedNames(MUTANTS))
 })
 
-test('each mutant changes the code below its line, and the result can be parsed', () => {
+test('each mutant changes the code below its mark, and the result can be parsed', () => {
   for (const mutant of MUTANTS) {
     const { file } =
-      marks.find(({ name }) => name === mutant.name) ?? expect.fail(`${mutant.name} has no line`)
+      marks.find(({ name }) => name === mutant.name) ?? expect.fail(`${mutant.name} has no mark`)
     const original = readFileSync(join(project, file), 'utf8')
-    const code = mutated(mutant, file, original, 'change')
+    // The patched code may call a function of this name. It is only parsed, so the function need not exist.
+    const replacementName = 'change'
+    const code = mutated(mutant, file, original, replacementName)
     expect(code, mutant.name).not.toBe(original)
     expect(parseSync(file, code).errors, mutant.name).toEqual([])
   }

@@ -1,6 +1,7 @@
 /**
- * A story is a scripted scenario that throws if the store misbehaves. This file runs each story as a test
- * against the correct code, without a mutant (a deliberate bug).
+ * A story is a scripted scenario that throws if the store misbehaves. The mutation tests expect a story to
+ * fail when a safety rule is removed (see tell-story.ts), so it must pass with the correct code. This file
+ * checks that for the tables below. Other tables of stories have test files in their own folders.
  */
 import { test } from 'vitest'
 import { BROADCAST_STORIES } from '../chain/broadcast-stories.ts'

@@ -12,7 +12,7 @@ import type { ClientToServerMessage } from '../../protocol/client-messages.ts'
 import type { ReadCommand, WriteCommand } from '../../protocol/commands.ts'
 import { asChainId, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 
-/** Returns the user Ann with these grants. */
+/** Returns the user Ann with these grants. Each is `role:prefix`, and an empty prefix means all keys. */
 const annWith = (...grants: string[]): Principal => ({
   name: 'ann',
   member: false,
@@ -82,7 +82,7 @@ describe('grants', () => {
 })
 
 describe('required grants', () => {
-  test('a read needs a grant for every key, and a scan or watch for its prefix', () => {
+  test('a read needs a grant for every key, and a scan or a request for changes for its prefix', () => {
     const reader = annWith('read:a')
     expect(whyAccessDenied(reader, get('a1', 'a2'))).toBeNull()
     expect(whyAccessDenied(reader, get('a1', 'b'))).toBe('user ann may not read "b"')

@@ -16,6 +16,7 @@ import { NODE_SCRAM_CRYPTO as primitives } from '../../transport/node-scram.ts'
 
 const derive = (password: string, salt: Uint8Array, iterations: number) =>
   pbkdf2Sync(password, salt, iterations, 32, 'sha256')
+/** The secret from which a server derives the fake salts of unknown users. */
 const unknownUsersKey = new Uint8Array(32).fill(7)
 
 /** The example exchange of RFC 7677 §3. */
@@ -38,6 +39,7 @@ function directory(user: string, password: string, salt: Uint8Array = RFC.salt):
 }
 
 const users = directory('user', 'pencil')
+/** Stands for the handshake frames of a connection. */
 const hellos = new Uint8Array(32).fill(1)
 
 interface ExchangeOptions {
@@ -94,7 +96,7 @@ describe('SCRAM-SHA-256', () => {
   test('a wrong password and an unknown user look the same', () => {
     const wrong = prove({ password: 'pencils' }).verdict()
     const unknown = prove({ user: 'nobody' }).verdict()
-    expect(wrong.type).toBe('refused')
+    expect(wrong).toMatchObject({ type: 'refused', code: 'invalid-proof' })
     expect(unknown).toEqual(wrong)
   })
 
@@ -116,11 +118,15 @@ describe('SCRAM-SHA-256', () => {
       code: 'channel-bindings-dont-match',
       reason: expect.stringContaining('something intercepts the connection'),
     })
-    // `c` is SCRAM's channel binding attribute. A man in the middle cannot replace it with the value that the
-    // server expects, because the client's proof also signs `c`.
+  })
+
+  test('a man in the middle cannot replace the channel binding, because the proof signs it', () => {
+    const other = new Uint8Array(32).fill(2)
     const { server, proof } = prove({ seen: { client: other, server: hellos } })
+    // The channel binding is the first attribute of the message, `c`.
     const expectedBinding = prove().proof.split(',')[0] ?? ''
-    expect(server.onFinal(proof.replace(/^c=[^,]+/, expectedBinding)).type).toBe('refused')
+    const forged = proof.replace(/^c=[^,]+/, expectedBinding)
+    expect(server.onFinal(forged)).toMatchObject({ type: 'refused', code: 'invalid-proof' })
   })
 
   test('an exchange is refused if only one side uses channel binding', () => {
@@ -138,15 +144,19 @@ describe('SCRAM-SHA-256', () => {
     expect(() => prove().server.onFinal(before.proof)).toThrow(/nonce does not match/)
   })
 
-  test('a server with a wrong password record refuses the client, and the client refuses a wrong verdict', () => {
+  test('a server that has the record of another password refuses the client', () => {
     const impostor = prove({ users: directory('user', 'guessed') })
-    expect(impostor.verdict().type).toBe('refused')
+    expect(impostor.verdict()).toMatchObject({ type: 'refused', code: 'invalid-proof' })
+  })
+
+  test('a client throws at the verdict of another exchange, at a refusal, and at an empty signature', () => {
     const { client } = prove()
     expect(() => client.onVerdict(RFC.verdict)).toThrow(/signature is wrong/)
     expect(() => client.onVerdict('e=invalid-proof')).toThrow(/wrong user name or password/)
     expect(() => client.onVerdict('v=')).toThrow(ScramError)
   })
 
+  // A challenge has a nonce `r`, a salt `s` and iterations `i`. Its nonce must extend the client's, 'mine'.
   test.each([
     ['too few iterations', 'r=mineX,s=AAAA,i=1000', /asks for 1000 SCRAM iterations/],
     ['too many iterations', 'r=mineX,s=AAAA,i=9000000', /asks for 9000000 SCRAM iterations/],
@@ -162,6 +172,7 @@ describe('SCRAM-SHA-256', () => {
   })
 
   test('a user name may contain the characters that separate SCRAM’s attributes', () => {
+    // SCRAM escapes `,` as `=2C` and `=` as `=3D`. This name has both characters and both escapes.
     const user = 'a=2C,=3Db'
     expect(prove({ user, users: directory(user, 'pencil') }).verdict().type).toBe('proved')
   })

@@ -20,6 +20,7 @@ function createDetector() {
   const noticesGain = (gainMs: number) => {
     state.monotonicMs += 0.37
     state.leadMs += gainMs
+    // A call of `nowMs` that notices a suspension sets `wokeAtMs` to the time that it returns.
     return detector.nowMs() === detector.wokeAtMs
   }
   return { state, detector, noticesGain }

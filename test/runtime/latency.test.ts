@@ -8,7 +8,7 @@ test.each([0.003, 0.05, 1, 777, 3_600_000])('a median of %f ms is accurate to 1.
 })
 
 test.each([1, 10, 100])(
-  'countsAtMost with a bound of %d ms includes a sample 4 percent below the bound, but none above it',
+  'countsAtMost with a bound of %d ms counts samples of 0 and of 96 percent of it, but none above it',
   (boundMs) => {
     const histogram = new LatencyHistogram()
     histogram.add(boundMs * 1.0001)

@@ -3,8 +3,10 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { runScript, tree, write } from './tree.ts'
 
-const BUILD =
-  "const { mkdirSync, writeFileSync } = require('node:fs'); mkdirSync('dist', { recursive: true }); writeFileSync('dist/.tsbuildinfo', '')"
+const BUILD = `
+  const { mkdirSync, writeFileSync } = require('node:fs')
+  mkdirSync('dist', { recursive: true })
+  writeFileSync('dist/.tsbuildinfo', '')`
 
 /**
  * Creates a package with a fake build command. Like the compiler, the command writes the file that marks the
@@ -35,8 +37,8 @@ test('the script builds if a source is newer than the build', () => {
   const root = packageTree({ buildStatus: 0 })
   run(root)
   backdate(root, 'dist/.tsbuildinfo', 60)
-  backdate(root, 'package.json', 120)
-  backdate(root, 'chain/a.ts', 30)
+  backdate(root, 'package.json', 120) // older than the build
+  backdate(root, 'chain/a.ts', 30) // newer than the build
   expect(run(root)).toEqual({ status: 0, lines: ['building: chain/a.ts is newer than dist/'] })
   expect(run(root).lines).toEqual([])
 })

@@ -1,5 +1,22 @@
+/**
+ * check-invariants.mjs compares *the table* of invariants in protocol/invariants.ts with *the page* that
+ * documents them, with the code and with the tests.
+ */
 import { describe, expect, test } from 'vitest'
 import { runScript, tree } from './tree.ts'
+
+const VALID_PAGE = `# Invariants
+
+## NoRust
+
+**A link isn't** rusty.
+
+Asserted in \`chain/a.ts\`.
+
+## EvenCount
+links come
+in pairs
+`
 
 // The invariant names here are invented. With real names, check-invariants.mjs would count this file as a
 // test of those invariants.
@@ -11,8 +28,7 @@ const VALID_PROJECT = {
         'in pairs',
     } as const
   `,
-  'docs/internals/INVARIANTS.md':
-    "# Invariants\n\n## NoRust\n\n**A link isn't** rusty.\n\nAsserted in `chain/a.ts`.\n\n## EvenCount\nlinks come\nin pairs\n",
+  'docs/internals/INVARIANTS.md': VALID_PAGE,
   'chain/a.ts': "invariant('NoRust', true, () => '')\ninvariant('EvenCount', true, () => '')",
   'test/chain/a.test.ts': "test('NoRust holds', () => {})",
   'test/scenarios/b.txt': '# EvenCount',
@@ -72,8 +88,16 @@ describe('the page', () => {
   })
 
   test('is reported for a differing statement, an unknown or repeated name, or a missing file', () => {
-    const text = `${VALID_PROJECT['docs/internals/INVARIANTS.md']}\n## NoRust\na link is rusty\n## Shine\n\n\`chain/gone.ts\`\n`
-    expect(offencesOfPage(text.replace('in pairs', 'in threes'))).toEqual([
+    const page = [
+      VALID_PAGE.replace('in pairs', 'in threes'), // lines 1 to 12, with the section EvenCount at line 9
+      '## NoRust', // line 13
+      'a link is rusty',
+      '## Shine', // line 15
+      '',
+      '`chain/gone.ts`', // line 17
+      '',
+    ]
+    expect(offencesOfPage(page.join('\n'))).toEqual([
       'docs/internals/INVARIANTS.md:9: EvenCount opens with "links come in threes", but protocol/invariants.ts says "links come in pairs"',
       'docs/internals/INVARIANTS.md:13: NoRust has a second section',
       'docs/internals/INVARIANTS.md:15: "Shine" is not a name in protocol/invariants.ts',
@@ -82,9 +106,7 @@ describe('the page', () => {
   })
 
   test('may show headings in a fenced block', () => {
-    expect(
-      offencesOfPage(`${VALID_PROJECT['docs/internals/INVARIANTS.md']}\n\`\`\`\n## Shine\n\`\`\`\n`),
-    ).toEqual([])
+    expect(offencesOfPage([VALID_PAGE, '```', '## Shine', '```', ''].join('\n'))).toEqual([])
   })
 })
 
@@ -95,7 +117,7 @@ test('an invariant that the code names only in a comment is reported as not asse
   ])
 })
 
-test('an invariant must be named by a test', () => {
+test('an invariant must be named by a test, and a longer word that contains its name does not count', () => {
   expect(offencesOf({ 'test/chain/a.test.ts': "test('NoRustAtAll', () => {})" })).toEqual([
     expect.stringMatching(/^protocol\/invariants\.ts:3: NoRust is named by no test/),
   ])

@@ -2,7 +2,10 @@ import { posix } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { runScriptHere, tree } from './tree.ts'
 
-/** Runs the script on these files, and returns its output without the summary line. */
+/**
+ * Runs the script on these files, and returns its output without the summary line. It also checks the exit
+ * status: every offence fails the script, unless it is only a notice.
+ */
 async function offencesOf(files: Readonly<Record<string, string>>): Promise<readonly string[]> {
   const { status, lines } = await runScriptHere('check-layers.mjs', '--root', tree(files))
   const offences = lines.filter((line) => !line.startsWith('layers: '))
@@ -40,7 +43,7 @@ describe('import edges', () => {
   ] as const
   test.each(forbidden)('%s may not import %s', async (from, to) => {
     const path = posix.relative(from, `${to}/b.ts`)
-    const files = { [`${from}/a.ts`]: `\nimport { b } from '${path}'\n`, 'chain/b.ts': '' }
+    const files = { [`${from}/a.ts`]: `// line 1\nimport { b } from '${path}'\n` }
     const [offence, ...others] = await offencesOf(files)
     expect(others).toEqual([])
     expect(offence).toContain(`${from}/a.ts:2: imports '${path}', but ${from}/ may import only `)
@@ -64,6 +67,7 @@ describe('import edges', () => {
   })
 
   test('imports that follow the layers are allowed, and tests may import everything', async () => {
+    // These return the text of a file that imports from the folders. It lies one or two folders deep.
     const from = (...folders: string[]) => folders.map((name) => `import '../${name}/a.ts'`).join('\n')
     const fromDeeper = (...folders: string[]) => from(...folders.map((name) => `../${name}`))
     const files = {
@@ -148,13 +152,14 @@ describe('import edges', () => {
 
   test('a folder of code that belongs to no layer is reported', async () => {
     expect(await offencesOf({ 'extras/a.ts': '' })).toEqual([
-      expect.stringMatching(/^extras\/a\.ts:1: extras\/ is not a folder of the plan/),
+      expect.stringMatching(/^extras\/a\.ts:1: extras\/ is not a known layer/),
     ])
   })
 })
 
 describe('pure cores', () => {
   const cores = ['protocol', 'chain', 'coordinator/raft', 'client/core', 'workbench/sim/checker']
+  /** Portable code runs both in real processes and in the simulator. This offence is in a file it imports. */
   const IMPURE_IMPORTED_FILE = expect.stringMatching(
     /^runtime\/a\.ts:1: .* inside code that portable code runs/,
   )
@@ -199,7 +204,8 @@ describe('pure cores', () => {
     ])
   })
 
-  test('code that runs in virtual time may use promises, but neither it nor its imports may read a clock', async () => {
+  test('portable code may use promises, but its imports may use no clock or Node.js API', async () => {
+    // The parameter `process` is a simulated process, and not the global of Node.js.
     const text = "import '../../../runtime/a.ts'\nexport const f = async (process: P) => process.start()"
     expect(
       await offencesOf({
@@ -213,7 +219,7 @@ describe('pure cores', () => {
       ])
   })
 
-  test('the simulated Redis listener may use Buffer but no clock, and other simulated code may not use Buffer', async () => {
+  test('the simulated Redis listener may also use Buffer, unlike other portable code', async () => {
     const text = "import '../../../runtime/a.ts'"
     expect(await offencesOf({ 'workbench/sim/redis/a.ts': text, 'runtime/a.ts': 'Buffer.alloc(1)' })).toEqual(
       [],
@@ -273,7 +279,7 @@ describe('pure cores', () => {
 })
 
 describe('shape of files', () => {
-  test('a file of 501 lines gets a notice, and comments and tests do not count', async () => {
+  test('a file above 500 lines gets a notice, and comments and tests do not count', async () => {
     const lines = (count: number) => 'export {} // code\n'.repeat(count)
     const files = {
       'cli/a.ts': lines(501),
@@ -285,8 +291,9 @@ describe('shape of files', () => {
 
   // The body of the function replaces the @.
   test.each(['function f() {@}', 'const f = () => {@}', 'class C { f() {@} }'])(
-    '%s gets a notice above 70 lines',
+    '%s gets a notice above 70 lines, except in a test',
     async (form) => {
+      /** Returns a function of `count` lines, plus a line of comment, which does not count. */
       const lines = (count: number) => form.replace('@', `\n// comment${'\n'.repeat(count - 1)}`)
       const files = { 'cli/a.ts': lines(71), 'cli/b.ts': lines(70), 'test/c.ts': lines(71) }
       expect(await offencesOf(files)).toEqual(['cli/a.ts:1: notice: a function of 71 lines'])

@@ -24,7 +24,7 @@ function createProject() {
     '.gitignore': '.long-checks',
     'package.json': '{ "type": "module" }',
     'test/redis/a.long.test.ts': '',
-    'test/redis/in-ci.full.test.ts': '',
+    'test/redis/in-ci.full.test.ts': '', // not a long check
     'test/storage/b.long.test.ts': '',
     'dist/workbench/sim/profiles.js': "export const PROFILE_NAMES = ['slots']",
     'dist/cli/main.js': CHECK,
@@ -79,6 +79,7 @@ test('a result is reused only until the code changes', () => {
 test('a seed search that --minutes has shortened does not count as the full search', () => {
   const { run } = createProject()
   expect(run(['seeds/large', '--minutes', '10'])).toMatchObject({ status: 0, begun: ['seeds/large'] })
+  // The default is 60 minutes, so the search runs again.
   expect(run(['seeds/large']).begun).toEqual(['seeds/large'])
 })
 

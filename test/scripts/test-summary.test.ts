@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { type Outcome, runScript, tree } from './tree.ts'
 
+/** The Vitest report of a run in which all five tests have passed. */
 const GREEN = {
   numPassedTests: 5,
   numFailedTests: 0,
@@ -22,7 +23,7 @@ test('a successful run prints its counts, and has status 0', () => {
   expect(summary(GREEN, { exitStatus: 0 })).toEqual({ status: 0, lines: ['5 passed, 0 failed, 0 skipped'] })
 })
 
-test('skipped tests are named, and not counted as passed', () => {
+test('a skipped test is named, and skipped and todo tests are counted together', () => {
   const file = {
     name: 'a.test.ts',
     status: 'passed',
@@ -55,6 +56,7 @@ test('a file that does not load counts as a failure', () => {
 })
 
 test('a failure outside of all tests is not hidden', () => {
+  // A run that `timeout` has ended has status 124. The summary counts the run itself as one failure.
   expect(summary(GREEN, { exitStatus: 124 })).toEqual({
     status: 124,
     lines: [

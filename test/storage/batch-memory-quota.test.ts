@@ -5,6 +5,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { BatchMemoryQuota } from '../../storage/lmdb/batch-memory-quota.ts'
 
+const FULL = 1
 const WRITE_SIZE = 1 / 1024
 /** A store counts as busy for 5 s after its last batch, so it is idle after this time. */
 const IDLE_MS = 6000
@@ -12,12 +13,16 @@ const IDLE_MS = 6000
 beforeEach(() => void vi.useFakeTimers({ toFake: ['performance'] }))
 afterEach(() => void vi.useRealTimers())
 
+/** Returns the quotas of this many stores in one process. */
 function createQuotas(count: number): BatchMemoryQuota[] {
   const all = new Set<BatchMemoryQuota>()
   return Array.from({ length: count }, () => new BatchMemoryQuota(all))
 }
 
-/** Lets these stores write equally fast. @returns the sizes of the batches that they complete. */
+/**
+ * Lets these stores write equally fast, until they have completed at least `batchCount` batches together.
+ * @returns the sizes of these batches.
+ */
 function writeBatches(busy: readonly BatchMemoryQuota[], batchCount: number): number[] {
   const stores = busy.map((quota) => ({ quota, size: 0 }))
   const batches: number[] = []
@@ -33,7 +38,7 @@ function writeBatches(busy: readonly BatchMemoryQuota[], batchCount: number): nu
 }
 
 test.each([1, 8, 256])('one busy store of %i has full batches', (count) => {
-  expect(writeBatches(createQuotas(count).slice(0, 1), 3)).toEqual([1, 1, 1])
+  expect(writeBatches(createQuotas(count).slice(0, 1), 3)).toEqual([FULL, FULL, FULL])
 })
 
 test.each([
@@ -59,15 +64,18 @@ test('a store gets a full batch at once when the others are closed', () => {
   const quotas = createQuotas(8)
   writeBatches(quotas, 8)
   for (const quota of quotas.slice(1)) quota.close()
-  expect(writeBatches(quotas.slice(0, 1), 1)).toEqual([1])
+  expect(writeBatches(quotas.slice(0, 1), 1)).toEqual([FULL])
 })
 
-test('stores that are busy one after another do not all get the page buffers of a full batch', () => {
-  const largest = createQuotas(8).flatMap((quota) => {
+// LMDB keeps buffers for the largest batch that a store has ever written, even while the store is idle.
+test('of stores that are busy one after another, only the first two get a full batch', () => {
+  const sizes = createQuotas(8).flatMap((quota) => {
     vi.advanceTimersByTime(IDLE_MS)
     return writeBatches([quota], 1)
   })
-  expect(largest.slice(0, 2)).toEqual([1, 1])
-  // Each of the 8 stores has an even share of 1 / 29. Together they may have 2 full batches more.
-  expect(largest.reduce((sum, size) => sum + size)).toBeCloseTo(2 + 8 / 29, 1)
+  const [first, second, ...later] = sizes
+  expect([first, second]).toEqual([FULL, FULL])
+  expect(Math.max(...later)).toBeLessThan(FULL)
+  // Each of the 8 stores is guaranteed 1 / 29. Together they may exceed that by 2 full batches.
+  expect(sizes.reduce((sum, size) => sum + size)).toBeCloseTo(8 / 29 + 2 * FULL, 1)
 })

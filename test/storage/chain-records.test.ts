@@ -1,13 +1,13 @@
 /**
  * The log of a data server on a real disk: appended entries come back, however they were combined into
- * records.
+ * records. A call of `log.write()` ends an iteration of the event loop.
  */
 
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import type { WriteAheadLogRecord } from '../../chain/events.ts'
+import type { ReplicaRecord } from '../../chain/events.ts'
 import { EntryPacker } from '../../protocol/codec/entry-batch.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq, type ChainId } from '../../protocol/ids.ts'
@@ -25,10 +25,10 @@ afterEach(() => rmSync(directory, { recursive: true, force: true }))
 
 const [C0, C1] = [asChainId('c0'), asChainId('c1')]
 
-/** Each chain packs its entries into a buffer of its own. */
+/** Each chain packs its entries into its own buffers. Only neighbours in one buffer can share a record. */
 const packers = { c0: new EntryPacker(), c1: new EntryPacker() }
 
-function entryRecord(seq: number, { bytes = 10, packer = packers.c0 } = {}): WriteAheadLogRecord {
+function entryRecord(seq: number, { bytes = 10, packer = packers.c0 } = {}): ReplicaRecord {
   const write = {
     key: asKey(`k${seq}`),
     value: new Uint8Array(bytes).fill(seq),
@@ -45,15 +45,15 @@ function open() {
 }
 
 /** Lists the single entries of a record, so that a comparison ignores how they were combined. */
-const unpack = (chain: ChainId, record: WriteAheadLogRecord | CopyMark): unknown[] =>
+const unpack = (chain: ChainId, record: ReplicaRecord | CopyMark): unknown[] =>
   record.type === 'entries' ? [...record.entries].map((entry) => ({ chain, entry })) : [{ chain, record }]
 
 describe('records', () => {
-  test('entries of one chain in an iteration are one record; all of them come back, in order', async () => {
+  test('small consecutive entries of a chain share a record, and all come back in order', async () => {
     const { wal } = open()
-    const truncate: WriteAheadLogRecord = { type: 'truncate', to: { epoch: asEpoch(1), seq: asSeq(2) } }
-    const commit: WriteAheadLogRecord = { type: 'commit', position: { epoch: asEpoch(1), seq: asSeq(1) } }
-    const appended: [ChainId, WriteAheadLogRecord][] = [
+    const truncate: ReplicaRecord = { type: 'truncate', to: { epoch: asEpoch(1), seq: asSeq(2) } }
+    const commit: ReplicaRecord = { type: 'commit', position: { epoch: asEpoch(1), seq: asSeq(1) } }
+    const appended: [ChainId, ReplicaRecord][] = [
       [C0, entryRecord(1)],
       [C0, entryRecord(2)],
       [C0, entryRecord(3)],

@@ -11,6 +11,7 @@ import type { Entry } from '../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import { type LmdbStore, openLmdbStore } from '../../storage/lmdb/lmdb-store.ts'
 
+/** The size of a compaction's steps, for tests that need many. `compact` calls its callback before each. */
 const STEP_BYTES = 64 * 1024
 const KEY_COUNT = 1500
 
@@ -32,16 +33,19 @@ afterEach(async () => {
   fs.rmSync(directory, { recursive: true, force: true })
 })
 
-function start(name = 'store'): LmdbStore {
+function openStore(name = 'store'): LmdbStore {
   const store = openLmdbStore({ path: join(directory, name) })
   stores.push(store)
   return store
 }
 
-/** Every seventh key is too long for LMDB, so that all databases of the file have rows. */
+/** Every seventh key is too long for LMDB. The store keeps the ends of such keys in a table of their own. */
 const keyOf = (i: number) => asKey(`${i % 7 === 0 ? `${i % 3}`.repeat(2000) : 'k'}${i}`)
 
-/** Writes the key with this number to the store and the model, or deletes it if `valueBytes` is null. */
+/**
+ * Writes the key with this number to the store and the model, or deletes it if `valueBytes` is null. The
+ * value of every third entry has an expiry time, so that the expiry index has rows too.
+ */
 function write(store: LmdbStore, i: number, valueBytes: number | null): void {
   const value = valueBytes === null ? null : new Uint8Array(valueBytes).fill(seq)
   const expiresAtWallMs = asMillis(value !== null && seq % 3 === 0 ? 1000 + seq : 0)
@@ -51,9 +55,9 @@ function write(store: LmdbStore, i: number, valueBytes: number | null): void {
   model.apply(entry)
 }
 
-/** Returns a store from which two thirds of the keys were deleted. */
+/** Returns a store with a few large values, in which only the keys 0, 3, 6 and so on were not deleted. */
 async function storeWithDeletions(): Promise<LmdbStore> {
-  const store = start()
+  const store = openStore()
   for (let i = 0; i < KEY_COUNT; i++) write(store, i, i % 50 === 0 ? 20_000 : 500)
   await store.flush()
   for (let i = 0; i < KEY_COUNT; i++) if (i % 3 !== 0) write(store, i, null)
@@ -81,17 +85,20 @@ test('the file shrinks, and the store has the same content, also after a restart
   expect(before.usedBytes).toBeLessThan(before.fileBytes / 2)
   await store.file.compact(() => {})
   expect(store.file.size.fileBytes).toBeLessThan(before.fileBytes / 2)
+  // `share` is the progress of a running compaction, and null if there is none.
   expect(store.file.compactions).toEqual({ count: 1, share: null, problem: null })
   expect(filesOf()).toEqual(ONLY_THE_STORE)
   expect(contentOf(store)).toEqual(contentOf(model))
   write(store, 1, 10)
   await store.close()
-  expect(contentOf(start())).toEqual(contentOf(model))
+  expect(contentOf(openStore())).toEqual(contentOf(model))
 })
+
+const CLEAR_STEP = 4
 
 test.for([
   { changes: 'writes', clearAtStep: null },
-  { changes: 'writes and a clear', clearAtStep: 4 },
+  { changes: 'writes and a clear', clearAtStep: CLEAR_STEP },
 ])('$changes during the copy reach the new file', async ({ clearAtStep }) => {
   const store = await storeWithDeletions()
   let steps = 0
@@ -105,9 +112,9 @@ test.for([
     for (let n = 0; n < 40; n++) write(store, (seq * 7919) % (KEY_COUNT + 200), n % 3 === 0 ? null : 100)
     void store.flush()
   }, STEP_BYTES)
-  expect(steps).toBeGreaterThanOrEqual(4)
+  expect(steps).toBeGreaterThanOrEqual(CLEAR_STEP)
   await store.close()
-  expect(contentOf(start())).toEqual(contentOf(model))
+  expect(contentOf(openStore())).toEqual(contentOf(model))
 })
 
 test('a snapshot keeps its state through two compactions', async () => {
@@ -126,24 +133,27 @@ test('a snapshot keeps its state through two compactions', async () => {
 
 test('a crash at any step leaves a whole store, and the next start deletes the copy', async () => {
   const store = await storeWithDeletions()
+  // An image is a copy of the store's folder, as a crash would leave it.
   const images: string[] = []
   const saveCrashImage = () => {
     images.push(`crash-${images.length}`)
     fs.cpSync(join(directory, 'store'), join(directory, images.at(-1) ?? ''), { recursive: true })
   }
+  // Save an image before each step, and after each of the renames that put the copy in place.
   const { rename } = fs.promises
   vi.spyOn(fs.promises, 'rename').mockImplementation((from, to) => rename(from, to).then(saveCrashImage))
   await store.file.compact(saveCrashImage, 8 * STEP_BYTES)
   // The image before the last one still has the folder of the copy.
   expect(filesOf(images.at(-2))).toEqual(['compacting', ...ONLY_THE_STORE])
   for (const image of images) {
-    expect(contentOf(start(image))).toEqual(contentOf(model))
+    expect(contentOf(openStore(image))).toEqual(contentOf(model))
     expect(filesOf(image)).toEqual(ONLY_THE_STORE)
   }
 })
 
 test('an abandoned compaction leaves no copy, and the next one works', async () => {
   const store = await storeWithDeletions()
+  // Give up as soon as some rows are copied.
   const refuse = ({ share }: { share: number }) => {
     if (share > 0) throw new Error('no room')
   }
@@ -157,12 +167,13 @@ test('an abandoned compaction leaves no copy, and the next one works', async () 
 
 test('closing the store ends a compaction, and deletes the copy', async () => {
   const store = await storeWithDeletions()
+  // Steps of one byte keep the compaction running until the close.
   const rejected = expect(store.file.compact(() => {}, 1)).rejects.toThrow('the store was closed')
   write(store, 0, 10)
   await store.close()
   expect(filesOf()).toEqual(ONLY_THE_STORE)
   await rejected
-  expect(contentOf(start())).toEqual(contentOf(model))
+  expect(contentOf(openStore())).toEqual(contentOf(model))
 })
 
 /** Returns a store whose compaction has failed because this file could not be replaced. */

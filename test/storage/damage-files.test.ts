@@ -1,4 +1,7 @@
-/** Tests damage marks and stores that are set aside, on real files. */
+/**
+ * Tests what damage leaves in a data directory, on real files. A *mark* is a file that says that a chain is
+ * damaged. A store that is *set aside* moves to another folder, and an empty store takes its place.
+ */
 
 import fs from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -21,6 +24,7 @@ const entry = (seq: number, key: string) => ({
 const keysOf = (store: LmdbStore) =>
   store.scan({ prefix: asKey(''), after: null, limit: 10 }).map(({ key }) => key)
 
+/** Opens the closed store at this path, and returns its keys. */
 async function keysIn(path: string | null): Promise<string[]> {
   const store = openLmdbStore({ path: path ?? expect.unreachable('no store was set aside') })
   const keys = keysOf(store)
@@ -28,7 +32,11 @@ async function keysIn(path: string | null): Promise<string[]> {
   return keys
 }
 
-/** Makes a data directory whose store has the key `old` in its file. */
+/**
+ * Makes a data directory in which the store of c0 has the key `old` in its file.
+ * @param options.freeBytes - the free space that the disk reports.
+ * @param options.isOpen - whether the store stays open.
+ */
 async function createDataDirectory({ freeBytes = 2 ** 40, isOpen = true } = {}) {
   const path = fs.mkdtempSync(join(tmpdir(), 'catenary-damage-'))
   const storePath = join(path, 'chains', C0)
@@ -49,9 +57,10 @@ async function createDataDirectory({ freeBytes = 2 ** 40, isOpen = true } = {}) 
   return { path, storePath, store, files, onDamage }
 }
 
-test('an open store that is set aside continues with an empty file, and the old file has all earlier writes', async () => {
+test('an open store that is set aside goes on empty, and its old file has all earlier writes', async () => {
   const { store, storePath, files } = await createDataDirectory()
   store.apply(entry(2, 'unflushed'))
+  // `setAside` returns the folder of the old store. It saves the given entries there too, for an operator.
   const aside = files.setAside(C0, 'diverged', [entry(2, 'unflushed')])
   store.apply(entry(1, 'new'))
   expect(keysOf(store)).toEqual(['new'])
@@ -61,7 +70,7 @@ test('an open store that is set aside continues with an empty file, and the old 
   expect(JSON.parse(fs.readFileSync(join(aside ?? '', 'entries.ndjson'), 'utf8'))).toMatchObject({ seq: 2 })
 })
 
-test('a store that is set aside reports the damage of its new file, and not that of the old one', async () => {
+test('a store that is set aside reports damage of its new file, and not of the old one', async () => {
   const { store, storePath, files, onDamage } = await createDataDirectory()
   const deleteFile = () => fs.rmSync(join(storePath, 'data.mdb'))
   store.apply(entry(2, 'unflushed'))
@@ -97,9 +106,10 @@ test.each([
   expect(await keysIn(storePath)).toEqual(keysInPlace)
 })
 
-test('a rebuild that begins again keeps the first store aside, and discards the partial snapshot', async () => {
+test('a second setAside keeps the first store, and discards the partial snapshot', async () => {
   const { store, files } = await createDataDirectory()
   const aside = files.setAside(C0, 'damaged', [])
+  // A part of a snapshot arrives in the new store.
   store.apply(entry(1, 'part'))
   await store.flush()
   files.setAside(C0, 'damaged', [])
@@ -109,10 +119,11 @@ test('a rebuild that begins again keeps the first store aside, and discards the 
   expect(await keysIn(aside)).toEqual(['old'])
 })
 
-test('clearing a mark deletes its damaged store, clearing the last deletes the log, and diverged stores stay', async () => {
+test('clearing a mark deletes its damaged store, the last also the log, but no diverged store', async () => {
   const { path, files } = await createDataDirectory({ isOpen: false })
   for (const chain of [C0, C1]) files.mark(chain, `${chain} is damaged`)
-  for (const what of ['log', 'damaged.c0', 'diverged.c0']) createAsideFolder(nodeStorage, path, what)
+  // Set aside the server's log, and two stores of c0. The folder of a store is named `<cause>.<chain>`.
+  for (const name of ['log', 'damaged.c0', 'diverged.c0']) createAsideFolder(nodeStorage, path, name)
   const causes = () =>
     files
       .listAside()

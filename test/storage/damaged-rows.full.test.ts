@@ -35,11 +35,12 @@ const WRITES = Array.from({ length: 60 }, (_, i) => ({
 
 const asText = (item: { value: Uint8Array } | null) =>
   item && { ...item, value: Buffer.from(item.value).toString('latin1') }
+/** Reads all items from a snapshot, as a backup does. */
 const readBackup = (store: LmdbStore) =>
   [...store.snapshot().items()].flatMap((item) => (item ? asText(item) : []))
 const checkAllRows = (store: LmdbStore) => [...store.checkRows(null)]
 
-/** Every way to read a store. `expected` holds their results for the undamaged store, in the same order. */
+/** Every way to read a store. */
 const READS: readonly ((store: LmdbStore) => unknown)[] = [
   ...WRITES.map(
     ({ key }) =>
@@ -58,14 +59,15 @@ const sessionRecord = (id: number) => ({
   lastSeq: asSeq(1),
   origins: [],
 })
-let expected: unknown[]
+/** The result of each of `READS` for the undamaged store. */
+let undamagedResults: unknown[]
 
 beforeAll(async () => {
   const store = openLmdbStore({ path: original })
   store.apply({ ...emptyEntry(asEpoch(1), asSeq(1)), writes: WRITES })
   for (const id of [1, 2, 3]) store.putSnapshotSession(sessionRecord(id))
   await store.flush()
-  expected = READS.map((read) => read(store))
+  undamagedResults = READS.map((read) => read(store))
   await store.close()
 })
 afterAll(() => fs.rmSync(directory, { recursive: true }))
@@ -76,7 +78,10 @@ function copyOfOriginal(): string {
   return path
 }
 
-/** A table or a kind that is listed several times is drawn more often. */
+/**
+ * Random damage to one row. The kinds flip a bit of its value or its key, cut the last byte off its value, or
+ * remove it. The table `tails` has the ends of long keys. What is listed several times is drawn more often.
+ */
 const damages = fc.record({
   table: fc.constantFrom('items', 'items', 'items', 'tails', 'expiries', 'sessions', 'state'),
   kind: fc.constantFrom('flip-value', 'flip-value', 'flip-key', 'cut', 'remove'),
@@ -84,6 +89,7 @@ const damages = fc.record({
   bit: fc.nat(),
 })
 
+/** Damages one row of a closed store. `how.row` and `how.bit` wrap around, so any number is valid. */
 async function damage(path: string, how: { table: string; kind: string; row: number; bit: number }) {
   const root = open({ path, noSubdir: false })
   const table = root.openDB<Buffer, Buffer>({ name: how.table, encoding: 'binary', keyEncoding: 'binary' })
@@ -112,13 +118,13 @@ function resultOrDamageError<Result>(read: () => Result): Result | DamagedRowErr
   }
 }
 
-test('each of 100 random damaged rows is refused or read correctly, and its store is repaired or needs a rebuild', {
+test('each of 100 damaged rows is refused or read correctly, and its store is repaired or needs a rebuild', {
   timeout: 120_000,
 }, async () => {
   const outcomes = new Set<string>()
   for (const how of fc.sample(fc.noBias(damages), { seed: 47, numRuns: 100 })) {
     const path = copyOfOriginal()
-    const name = JSON.stringify(how)
+    const label = JSON.stringify(how)
     await damage(path, how)
     const { store, reportedRows } = openAndCollectReports(path)
     if (store instanceof DamagedRowError) {
@@ -126,20 +132,21 @@ test('each of 100 random damaged rows is refused or read correctly, and its stor
       continue
     }
 
-    // A changed key moves its row here, and a single read cannot notice that a row is missing. The next test
-    // flips the bits of keys in place.
-    if (how.kind === 'remove') expect([...reportedRows], name).not.toEqual([])
-    else if (how.kind !== 'flip-key') expectRightOrRefused(store, name)
+    // A removed row is reported as soon as the store opens. `flip-key` moves a row to another position in its
+    // table, which a single read cannot notice. The next test flips the bits of keys in place.
+    if (how.kind === 'remove') expect([...reportedRows], label).not.toEqual([])
+    else if (how.kind !== 'flip-key') expectRightOrRefused(store, label)
 
     const backup = resultOrDamageError(() => readBackup(store))
     if (!(backup instanceof DamagedRowError))
-      expect(backup, name).toEqual(expected[READS.indexOf(readBackup)])
+      expect(backup, label).toEqual(undamagedResults[READS.indexOf(readBackup)])
 
+    // A row with a flipped key is missing under its right key. A missing row needs a rebuild of the store.
     const isRowMissing = how.kind === 'remove' || how.kind === 'flip-key'
     const needsRebuild =
       isRowMissing || resultOrDamageError(() => checkAllRows(store)) instanceof DamagedRowError
-    if (needsRebuild) await expectWholeStoreDamaged(store, reportedRows, name)
-    else await expectRowRepaired(store, path, reportedRows, name)
+    if (needsRebuild) await expectWholeStoreDamaged(store, reportedRows, label)
+    else await expectRowRepaired(store, path, reportedRows, label)
     outcomes.add(needsRebuild ? 'needs a rebuild' : 'repaired')
     await store.close()
   }
@@ -155,38 +162,46 @@ function openAndCollectReports(path: string) {
   return { store, reportedRows }
 }
 
-async function expectWholeStoreDamaged(store: LmdbStore, rows: Set<RowId | null>, name: string) {
-  expect(() => checkAllRows(store), name).toThrow(DamagedRowError)
+async function expectWholeStoreDamaged(store: LmdbStore, reportedRows: Set<RowId | null>, label: string) {
+  expect(() => checkAllRows(store), label).toThrow(DamagedRowError)
   const compaction = store.file.compact(() => {})
-  await expect(compaction, name).rejects.toThrow(DamagedRowError)
-  expect(rows, name).toContain(null)
+  await expect(compaction, label).rejects.toThrow(DamagedRowError)
+  expect(reportedRows, label).toContain(null)
 }
 
 /** Checks that a damaged value stays damaged through a compaction, and that one row's repair mends it. */
-async function expectRowRepaired(store: LmdbStore, path: string, rows: Set<RowId | null>, name: string) {
+async function expectRowRepaired(
+  store: LmdbStore,
+  path: string,
+  reportedRows: Set<RowId | null>,
+  label: string,
+) {
   await store.file.compact(() => {})
-  expectRightOrRefused(store, name)
-  expect([...rows], name).not.toContain(null)
+  expectRightOrRefused(store, label)
+  expect([...reportedRows], label).not.toContain(null)
   // No row is reported if the damage is in the marker row of a long key, whose value holds no data.
-  expect(rows.size, name).toBeLessThanOrEqual(1)
+  expect(reportedRows.size, label).toBeLessThanOrEqual(1)
 
-  for (const row of rows) {
+  for (const row of reportedRows) {
     const write = WRITES.find(({ key }) => key === row)
     if (write !== undefined) store.repairItem({ ...write, version: asSeq(1) })
     else store.repairSession(sessionRecord(Number(row)))
   }
   await store.close()
 
-  const repaired = openLmdbStore({ path, onDamage: (reason) => expect.fail(`${name}: ${reason}`) })
+  const repaired = openLmdbStore({ path, onDamage: (reason) => expect.fail(`${label}: ${reason}`) })
   checkAllRows(repaired)
   expect(
     READS.map((read) => read(repaired)),
-    name,
-  ).toEqual(expected)
+    label,
+  ).toEqual(undamagedResults)
   await repaired.close()
 }
 
-/** Flips a bit of a text in place, as a bad disk would. It also flips stale copies in old pages. */
+/**
+ * Flips a bit in the byte `offset` of a text in the file, as a bad disk would. It also flips stale copies of
+ * the text in old pages.
+ */
 function flipText(path: string, text: string, offset = 0): void {
   const file = join(path, 'data.mdb')
   const [bytes, handle] = [fs.readFileSync(file), fs.openSync(file, 'r+')]
@@ -196,21 +211,22 @@ function flipText(path: string, text: string, offset = 0): void {
   fs.closeSync(handle)
 }
 
-function expectRightOrRefused(store: LmdbStore, name: string): void {
+/** Checks that each of `READS` returns the right result or throws a `DamagedRowError`. */
+function expectRightOrRefused(store: LmdbStore, label: string): void {
   for (const [i, read] of READS.entries()) {
     const result = resultOrDamageError(() => read(store))
-    if (!(result instanceof DamagedRowError)) expect(result, name).toEqual(expected[i])
+    if (!(result instanceof DamagedRowError)) expect(result, label).toEqual(undamagedResults[i])
   }
 }
 
-test.each([0, 1, 2, 5, 6])('a flip in byte %i of a key hides no row', async (offset) => {
+// A stored key is the byte 1 and then its text. So these offsets hit that byte, `k`, `e`, and the two digits.
+test.each([0, 1, 2, 5, 6])('a key with a flip in byte %i is refused, and not absent', async (offset) => {
   for (const key of ['key 11', 'key 31', 'key 45', 'key 59']) {
     const path = copyOfOriginal()
-    // In the file, a key is stored after the byte 1.
     flipText(path, `\x01${key}`, offset)
     const store = openLmdbStore({ path })
     expect(() => store.get(asKey(key)), key).toThrow(DamagedRowError)
-    // After many absent keys, the store searches in another order.
+    // After 8 absent keys in a row, the store first tries to prove that a key is absent. Test that too.
     for (let i = 0; i < 60; i++) resultOrDamageError(() => store.get(asKey(`key ${i} absent`)))
     expect(() => store.get(asKey(key)), key).toThrow(DamagedRowError)
     expectRightOrRefused(store, key)
@@ -218,6 +234,7 @@ test.each([0, 1, 2, 5, 6])('a flip in byte %i of a key hides no row', async (off
   }
 })
 
+// The first text is in the row of session 2, and the second is in the row of the store's metadata.
 test.each(['owner 2', '"memberEpoch"'])('a scrub finds a flip in %s of an open store', async (text) => {
   const path = copyOfOriginal()
   const reports: string[] = []
@@ -226,7 +243,7 @@ test.each(['owner 2', '"memberEpoch"'])('a scrub finds a flip in %s of an open s
   const nowMs = asMillis(0)
   const member = { self: asServerId('n1'), store, limits: CHAIN_LIMITS, nowMs, wallMs: nowMs, scrub }
   const scrubSessions = () => {
-    // The scrub reads the sessions in two ranges: from the start, and after the last one.
+    // The scrub reads the sessions in two ranges: from the start, and after the last session, 3.
     for (const after of [null, { number: 3, key: asKey('') }])
       readScrubRange(member, { type: 'rows', table: 'sessions', after, limit: 10 })
     return reports[0] ?? null
@@ -246,6 +263,7 @@ test('a damaged session stays damaged after its next entry and a restart, until 
   const result = { type: 'unmatched', current: null } as const
   const origin = { session, requestNumber, answeredBelow: requestNumber, result }
   first.apply({ ...emptyEntry(asEpoch(1), asSeq(2)), origin })
+  // The list of damaged rows in the metadata must survive the restart too.
   first.setMeta({ damagedRows: [session, asKey('key 1')] })
   await first.close()
 
@@ -255,7 +273,7 @@ test('a damaged session stays damaged after its next entry and a restart, until 
   expect(store.meta.damagedRows).toEqual([session, 'key 1'])
   store.apply({ ...emptyEntry(asEpoch(1), asSeq(3)), sessions: { expired: [session] } })
   await store.flush()
-  expect(store.sessionsAfter(asSessionId(0), 9)).toEqual([1, 3].map(sessionRecord))
+  expect(store.sessionsAfter(asSessionId(0), 100)).toEqual([1, 3].map(sessionRecord))
   await store.close()
 })
 

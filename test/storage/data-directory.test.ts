@@ -53,18 +53,22 @@ describe('identity', () => {
     openAsN1().close()
   })
 
-  test('the error for a log of a newer format names the version that last used the directory', () => {
+  test('the error for a log of a newer format names the release that last used the directory', () => {
+    // When the data has been opened, the identity's field `version` names this release.
     const first = openAsN1()
-    expect(first.openAndRecordRelease(() => 'read')).toBe('read')
+    expect(first.openAndRecordRelease(() => 'the data')).toBe('the data')
     first.close()
     const { version } = identity()
     expect(version).toBe(packageVersion())
+
+    // Pretend that release 9.8.7 has used the directory since, and has left a log that we cannot read.
     editIdentity({ version: '9.8.7' })
     const later = openAsN1()
-    const refuse = () => {
-      throw new FormatError('log segment 00000001.wal', 99, 4)
+    const openNewerLog = () => {
+      const [foundFormat, expectedFormat] = [99, 4]
+      throw new FormatError('log segment 00000001.wal', foundFormat, expectedFormat)
     }
-    expect(() => later.openAndRecordRelease(refuse)).toThrow(
+    expect(() => later.openAndRecordRelease(openNewerLog)).toThrow(
       new RegExp(`start that one.*last used by version 9.8.7; this is version ${version}`),
     )
     later.close()
@@ -128,14 +132,15 @@ describe('identity', () => {
     expect(() => openAsN1()).toThrow(/that file is lost. Keep the directory/)
   })
 
-  test('the format rises with the version of the cluster, also during another write, and never falls', async () => {
+  test('the format rises with the protocol version, also during another write, and never falls', async () => {
     const data = openAsN1()
-    // Release 0.4 has the protocol version 10 and the format 7. The next version needs the format 8.
+    // Release 0.4 has the protocol version 10 and the format 7. The protocol version 11 needs format 8.
     data.raiseFormatFor({ protocolVersion: 10 })
     expect(identity()['format']).toBe(7)
-    const next = data.nextIncarnationAsync()
+    const otherWrite = data.nextIncarnationAsync()
     data.raiseFormatFor({ protocolVersion: 11 })
-    const incarnation = await next
+    const incarnation = await otherWrite
+    // A missing protocol version counts as an old one, and must not lower the format.
     data.raiseFormatFor({})
     data.close()
     expect(identity()).toMatchObject({ format: 8, incarnation })
@@ -143,16 +148,17 @@ describe('identity', () => {
   })
 
   test.each([
-    { kind: 'server', name: 'identity.json', open: openAsN1 },
+    { kind: 'server', identityFile: 'identity.json', open: openAsN1 },
     {
       kind: 'coordinator',
-      name: 'identity.json',
+      identityFile: 'identity.json',
       open: () => openDataDirectory({ path, kind: 'coordinator', id: 'n1' }),
     },
-    { kind: 'node', name: 'node.json', open: () => new NodeDirectory(path) },
+    { kind: 'node', identityFile: 'node.json', open: () => new NodeDirectory(path) },
   ])(
-    'a $kind refuses every older format by its number, and does not even replace a stale lock',
-    ({ name, open }) => {
+    'a $kind refuses every format that is too old, and does not even replace a stale lock',
+    ({ identityFile, open }) => {
+      // A successful opening would replace this lock file, and restrict these permissions.
       fs.writeFileSync(join(path, 'lock'), JSON.stringify({ pid: 999_999_999, started: 'another-boot:1' }))
       fs.chmodSync(path, 0o755)
       const state = () => [
@@ -160,9 +166,9 @@ describe('identity', () => {
         fs.readdirSync(path).map((file) => [file, fs.readFileSync(join(path, file), 'utf8')]),
       ]
       for (let format = 1; format < READABLE_DIRECTORY_FORMATS[0]; format++) {
-        fs.writeFileSync(join(path, name), JSON.stringify({ format }))
+        fs.writeFileSync(join(path, identityFile), JSON.stringify({ format }))
         const before = state()
-        // Only the newest unreadable format, 6, can be upgraded in place.
+        // Of these formats, only the newest, 6, can be upgraded in place.
         const advice = format === 6 ? 'catenary upgrade finish' : 'catenary backup.*catenary restore'
         expect(open).toThrow(new RegExp(`has format ${format},.*${advice}`))
         expect(state()).toEqual(before)
@@ -195,11 +201,14 @@ describe('lock', () => {
       expect(() => openAsN1()).toThrow(`in use by process ${holder.pid}`)
       fs.rmSync(join(path, 'lock'))
       expect(() => openAsN1()).toThrow('in use by another process')
+
+      // A node and a development store are refused too, and write nothing.
       expect(() => new NodeDirectory(path).lock()).toThrow('in use')
       await expect(startDevStore({ directory: path, logger: pino({ level: 'silent' }) })).rejects.toThrow(
         'in use',
       )
       expect(fs.readdirSync(path)).toEqual([])
+
       holder.kill('SIGKILL')
       await once(holder, 'exit')
       openAsN1().close()
@@ -223,11 +232,13 @@ test('a directory that other accounts could read is closed to them, with all tha
   fs.symlinkSync(elsewhere, join(path, 'link'))
   for (const name of ['', 'wal']) fs.chmodSync(join(path, name), 0o755)
   for (const name of ['wal/1.wal', 'identity.json', 'link']) fs.chmodSync(join(path, name), 0o644)
+
   const data = openAsN1()
+
   const modeOf = (name: string) => (fs.statSync(join(path, name)).mode & 0o777).toString(8)
   for (const folder of ['', 'wal']) expect(modeOf(folder), folder).toBe('700')
   for (const file of ['wal/1.wal', 'identity.json']) expect(modeOf(file), file).toBe('600')
-  expect(modeOf('link')).toBe('644') // not changed: an attacker may have created the link
+  expect(modeOf('link')).toBe('644') // the target is unchanged: an attacker may have created the link
   data.close()
   fs.rmSync(elsewhere)
 })

@@ -1,7 +1,7 @@
 /**
- * The device scrub reads a store's file from the device, and compares it with the page cache. It runs after
- * the scrub of the rows. These tests use a loop device, whose image can be changed behind the page cache.
- * Mounting it needs root.
+ * The device scrub reads a store's file from the device, and compares it with the page cache. It runs for
+ * each scrub of the rows, which is daily or ordered by an operator. These tests use a loop device, whose
+ * image can be changed behind the page cache. Mounting it needs root.
  */
 import { execFileSync, spawnSync } from 'node:child_process'
 import fs from 'node:fs'
@@ -17,7 +17,7 @@ const STEP_BYTES = 1024 * 1024
 const KEY_COUNT = 500
 const VALUE_BYTES = 12_000
 const SCRUB_TIMEOUT_MS = 30_000
-/** A scrub's `order` is the id of the operator's request for it. The daily scrub has none. */
+/** A scrub's `order` is the id of the operator's order. A daily scrub has none. */
 const DAILY = null
 
 /** Mounts a new ext4 image until the test ends, or skips the test if that is not allowed. */
@@ -46,8 +46,8 @@ const finishedRowScrub = (order: string | null): ScrubProgress => ({
   differences: [],
 })
 
-const openUndamagedStore = (path: string) =>
-  openLmdbStore({ path, onDamage: (reason) => expect.unreachable(reason) })
+/** Opens a store that fails the test if it meets damage that it cannot repair. */
+const openStore = (path: string) => openLmdbStore({ path, onDamage: (reason) => expect.unreachable(reason) })
 
 async function writeAllKeys(store: LmdbStore, round = 1): Promise<void> {
   for (let i = 0; i < KEY_COUNT; i++) {
@@ -75,7 +75,7 @@ function flipLowestBit(file: string, offset: number): void {
   fs.closeSync(fd)
 }
 
-/** Runs a requested device scrub to its end. @returns its reports of damage. */
+/** Runs an ordered device scrub to its end. @returns its reports of damage. */
 async function scrubDevice(store: LmdbStore, order: string): Promise<string[]> {
   const { deviceScrub } = store.file
   const rowScrub = finishedRowScrub(order)
@@ -89,21 +89,21 @@ async function scrubDevice(store: LmdbStore, order: string): Promise<string[]> {
 
 test('a bit that has flipped on the device is found, and repaired from the page cache', async (context) => {
   const { image, path } = mountImage(context)
-  const store = openUndamagedStore(path)
+  const store = openStore(path)
   await writeAllKeys(store)
   const findLastValueOnDevice = () => fs.readFileSync(image).indexOf(`value ${KEY_COUNT - 1} of`)
   const offset = findLastValueOnDevice()
 
   flipLowestBit(image, offset)
 
-  expect(await scrubDevice(store, 'first')).toEqual([expect.stringContaining("in 1 of the store's pages")])
-  expect(findLastValueOnDevice()).toBe(offset)
-  expect(await scrubDevice(store, 'second')).toEqual([])
+  expect(await scrubDevice(store, 'order 1')).toEqual([expect.stringContaining("in 1 of the store's pages")])
+  expect(findLastValueOnDevice(), 'the value is intact again').toBe(offset)
+  expect(await scrubDevice(store, 'order 2')).toEqual([])
   await store.close()
 })
 
 test('writes and compactions during a scrub are not reported as damage', async (context) => {
-  const store = openUndamagedStore(mountImage(context).path)
+  const store = openStore(mountImage(context).path)
   let isWriting = true
   const writing = rewriteAndCompact(store).finally(() => {
     isWriting = false
@@ -115,11 +115,11 @@ test('writes and compactions during a scrub are not reported as damage', async (
   await store.close()
 })
 
-test('a daily scrub resumes after a restart, and a requested scrub starts from the beginning', async (context) => {
+test('a daily scrub resumes after a restart, and an ordered scrub starts anew', async (context) => {
   const { path } = mountImage(context)
   const store = openLmdbStore({ path })
   await writeAllKeys(store)
-  // All running scrubs share one read rate. As one of 1,000, this scrub takes only one step before the close.
+  // Running scrubs share one read rate. As one of 1,000, this scrub takes only one step before the close.
   const slowPace = { order: DAILY, isBusy: false, runningCount: 1000 }
   store.file.deviceScrub.follow(finishedRowScrub(DAILY), slowPace, () => {})
   await store.close()
@@ -127,6 +127,6 @@ test('a daily scrub resumes after a restart, and a requested scrub starts from t
   const reopened = openLmdbStore({ path })
   const progressOf = (order: string | null) => reopened.file.deviceScrub.progressIn(finishedRowScrub(order))
   expect(progressOf(DAILY)).toMatchObject({ isRunning: true, readBytes: STEP_BYTES })
-  expect(progressOf('requested')).toMatchObject({ isRunning: true, readBytes: 0 })
+  expect(progressOf('an order')).toMatchObject({ isRunning: true, readBytes: 0 })
   await reopened.close()
 })

@@ -1,4 +1,4 @@
-/** Tests the store on file systems that are really full. Mounting them needs root. */
+/** Tests the store and `RestartWithRoom` on file systems that are really full. Mounting them needs root. */
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -25,6 +25,7 @@ function mountSmallDisk(size: string, { skip, onTestFinished }: TestContext): st
   return path
 }
 
+/** Returns an entry that writes the key `k<seq>`. Each of the value's 5,000 bytes is `seq % 256`. */
 const entry = (seq: number): Entry => ({
   epoch: asEpoch(1),
   seq: asSeq(seq),
@@ -50,24 +51,24 @@ test('a full disk is reported once, reads stay right, and a restart finds a pref
   while (failures.length === 0 && seq < 2000) {
     seq++
     store.apply(entry(seq))
-    if (seq % 10 === 0) await store.flush().catch(() => {})
+    if (seq % options.batchKeys === 0) await store.flush().catch(() => {})
   }
 
   expect(failures.length).toBe(1)
   expect(failures[0]?.message).toContain('cannot be written: ENOSPC')
   await expect(store.flush()).rejects.toThrow('cannot be written')
-  for (let i = 1; i <= seq; i++) expect(store.get(asKey(`k${i}`))?.value[0]).toBe(i & 0xff)
+  for (let i = 1; i <= seq; i++) expect(store.get(asKey(`k${i}`))?.value[0]).toBe(i % 256)
   expect(store.keyCount).toBe(seq)
   await store.close()
   expect(failures.length).toBe(1)
 
   // The file has all entries up to one that is at least as new as the last flush, and no later ones.
   const reopened = openLmdbStore(options)
-  const applied = reopened.meta.applied.seq
-  expect(applied).toBeGreaterThanOrEqual(flushed.at(-1) ?? 1)
-  expect(reopened.keyCount).toBe(applied)
+  const appliedSeq = reopened.meta.applied.seq
+  expect(appliedSeq).toBeGreaterThanOrEqual(flushed.at(-1) ?? 1)
+  expect(reopened.keyCount).toBe(appliedSeq)
   for (let i = 1; i <= seq; i++)
-    expect(reopened.get(asKey(`k${i}`))?.value[0]).toBe(i <= applied ? i & 0xff : undefined)
+    expect(reopened.get(asKey(`k${i}`))?.value[0]).toBe(i <= appliedSeq ? i % 256 : undefined)
   await reopened.close()
 })
 
@@ -78,7 +79,8 @@ test('a short write is blamed on the full disk, even if room is made before the 
   store.apply(entry(1))
   await store.flush()
 
-  // The filler leaves too little room for the next batch, and is deleted as soon as that write has failed.
+  // The filler leaves under 600 kB free, but the next batch has 740 kB. So only a part of it is written.
+  // The filler is deleted as soon as that write has failed.
   writeFileSync(join(disk, 'filler'), Buffer.alloc(1_500_000))
   const file = store.file as StoreFile
   const write = file.write.bind(file)
@@ -121,35 +123,38 @@ test.for([0, 1, 2, 3])(
   },
 )
 
-test('without free inodes, a process neither starts nor says that the disk has room', async (context) => {
+test('without free inodes, a start and a restart wait, and log only that reason', async (context) => {
   const path = mountSmallDisk('8m,nr_inodes=64', context)
   const fillers = Array.from({ length: 64 }, (_, i) => join(path, `filler${i}`))
   const useUpInodes = () => expect(() => fillers.map((file) => writeFileSync(file, ''))).toThrow('ENOSPC')
-  const lines: string[] = []
+  const logLines: string[] = []
   /** Each start adds one handler, so their number is the number of starts. */
   const failureHandlers: ((error: Error) => void)[] = []
   useUpInodes()
   const restarts = new RestartWithRoom({
     path,
-    logger: pino({}, { write: (line) => lines.push(JSON.parse(line).msg) }),
+    logger: pino({}, { write: (line) => logLines.push(JSON.parse(line).msg) }),
     start: async (onFailure) => {
       failureHandlers.push(onFailure)
       return { stop: async () => {} }
     },
-    onFatal: (error) => lines.push(String(error)),
+    onFatal: (error) => logLines.push(String(error)),
   })
+  /** Expects no start for a while. Then it frees the inodes, and waits for the start. */
   const expectStartOnlyWithInodes = async ({ earlierStarts }: { earlierStarts: number }) => {
     // Nothing may happen, so there is no event to wait for. The pause covers another check of the disk.
     await sleep(1500)
     expect(failureHandlers).toHaveLength(earlierStarts)
-    expect(lines).toEqual([expect.stringContaining('inodes')])
+    expect(logLines).toEqual([expect.stringContaining('inodes')])
     for (const file of fillers) rmSync(file, { force: true })
     await vi.waitUntil(() => failureHandlers.length > earlierStarts, 20_000)
   }
 
+  // The first start was requested by the constructor.
   await expectStartOnlyWithInodes({ earlierStarts: 0 })
 
-  lines.length = 0
+  // A write that fails with ENOSPC requests a restart.
+  logLines.length = 0
   useUpInodes()
   failureHandlers[0]?.(new Error('ENOSPC'))
   await expectStartOnlyWithInodes({ earlierStarts: 1 })
@@ -157,21 +162,23 @@ test('without free inodes, a process neither starts nor says that the disk has r
   await restarts.stop()
 })
 
-test('a snapshot ends before the disk is full, gives its space back, and the store goes on', async (context) => {
+test('a snapshot fails before the disk is full, frees its space, and the store goes on', async (context) => {
   const path = join(mountSmallDisk('40m', context), 'c0')
   const store = openLmdbStore({ path })
-  const writeAll = async (first: number) => {
+  /** Writes the same 2,000 keys at each call, in entries from `firstSeq` on. */
+  const writeAll = async ({ firstSeq }: { firstSeq: number }) => {
     for (let i = 0; i < 2000; i++) {
-      store.apply({ ...entry(i), seq: asSeq(first + i) })
+      store.apply({ ...entry(i), seq: asSeq(firstSeq + i) })
       if (i % 50 === 49) await store.flush()
     }
   }
-  await writeAll(1)
+  await writeAll({ firstSeq: 1 })
   const snapshot = store.snapshot()
-  // Overwriting all 2,000 keys makes the snapshot keep 10 MB of old values.
-  await writeAll(2001)
+  // Overwriting all 2,000 keys makes the snapshot keep 10 MB of old values. It gives up while the disk still
+  // has spare room for the store.
+  await writeAll({ firstSeq: 2001 })
   expect(() => [...snapshot.items()]).toThrow('the disk has no room for the old values')
   expect(store.failure).toBeNull()
-  expect(readdirSync(path).sort()).toEqual(['data.mdb', 'lock.mdb'])
+  expect(readdirSync(path).sort(), 'the file of old values is gone').toEqual(['data.mdb', 'lock.mdb'])
   await store.close()
 })

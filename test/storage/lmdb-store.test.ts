@@ -35,11 +35,11 @@ function start(options: Partial<LmdbStoreOptions> = {}): LmdbStore {
   return store
 }
 
-const entry = (seq: number, name: string, value: Uint8Array): Entry => ({
+const entry = (seq: number, key: string, value: Uint8Array): Entry => ({
   epoch: asEpoch(1),
   seq: asSeq(seq),
   origin: null,
-  writes: [{ key: asKey(name), value, expiresAtWallMs: asMillis(0) }],
+  writes: [{ key: asKey(key), value, expiresAtWallMs: asMillis(0) }],
   sessions: null,
 })
 
@@ -47,6 +47,8 @@ test('a value that was read from the file shares no buffer with the values of re
   const store = start()
   store.apply(entry(1, 'k', Uint8Array.of(1)))
   await store.flush()
+  // Decode a value as a request would: the bytes are its length, 1, and its content. This is done before and
+  // after the read, because a shared pool might begin a new buffer in between.
   const bufferOfRequestValue = () => new FieldReader(Uint8Array.of(1, 7)).bytes().buffer
   const before = bufferOfRequestValue()
   const bufferOfStoredValue = store.get(asKey('k'))?.value.buffer
@@ -74,19 +76,24 @@ test('an item is cached from its second read until it is written, in another buf
   expect(store.get(key)?.value).toEqual(Uint8Array.of(2))
 })
 
-test('a present key costs one search in LMDB, and each of many absent keys costs two', async () => {
+test('after many absent keys, the store first checks for absence, until it finds a row again', async () => {
+  // LMDB encodes the key once for each search.
   const searches = vi.spyOn(PHYSICAL_KEY_ENCODER, 'writeKey')
   const store = start()
   for (let i = 10; i < 50; i++) store.apply(entry(i, `row ${i}`, Uint8Array.of(i)))
   await store.flush()
-  const read = (name: string) => {
+  const read = (key: string) => {
     searches.mockClear()
-    return { byte: store.get(asKey(name))?.value[0], searches: searches.mock.calls.length }
+    return { byte: store.get(asKey(key))?.value[0], searches: searches.mock.calls.length }
   }
-  // After many absent keys, the store expects the next key to be absent too, and searches in another order.
+  // The keys that end in x are absent, and each lies between two other rows.
   for (let i = 10; i < 30; i++) read(`row ${i}x`)
+
+  // Two searches find the rows on both sides, which proves the absence. A search for the key itself is saved.
   expect(read('row 30x')).toEqual({ byte: undefined, searches: 2 })
-  expect(read('row 31')).toEqual({ byte: 31, searches: 2 }) // it was expected to be absent
+  // The check for absence finds the key at once, and a second search reads its value.
+  expect(read('row 31')).toEqual({ byte: 31, searches: 2 })
+  // Now the store searches for the key itself first.
   expect(read('row 32')).toEqual({ byte: 32, searches: 1 })
 })
 
@@ -108,21 +115,26 @@ test('the metadata is copied only after it has changed', () => {
   const before = store.meta
   expect(store.meta).toBe(before)
   store.apply(entry(2, 'k', Uint8Array.of(2)))
-  expect([before.applied.seq, store.meta.applied.seq]).toEqual([1, 2])
+  expect(store.meta.applied.seq).toBe(2)
+  expect(before.applied.seq, 'the earlier copy is unchanged').toBe(1)
 })
 
-test('a value in the overlay does not keep its batch in memory while other keys are rewritten', async () => {
+test('an unflushed value does not keep the buffer of its entry in memory while other keys are rewritten', async () => {
   const store = start()
   const packer = new EntryPacker()
   const first = packer.encode(entry(1, 'cold', Uint8Array.of(1, 2, 3)))
   store.applyBatch(first)
-  const batch = first.bytes.buffer
-  expect(store.get(asKey('cold'))?.value.buffer).toBe(batch)
+  const entryBuffer = first.bytes.buffer
+  expect(store.get(asKey('cold'))?.value.buffer).toBe(entryBuffer)
+
+  // Overwrite another key with 3 MB in total, without a flush.
   for (let seq = 2; seq <= 3000; seq++)
     store.applyBatch(packer.encode(entry(seq, 'hot', new Uint8Array(1000).fill(seq))))
-  expect(store.get(asKey('cold'))?.value.buffer === batch, 'the value is still in its batch').toBe(false)
-  const values = () => ['cold', 'hot'].map((key) => store.get(asKey(key))?.value)
-  const expected = [Uint8Array.of(1, 2, 3), new Uint8Array(1000).fill(3000)]
+  const usesEntryBuffer = store.get(asKey('cold'))?.value.buffer === entryBuffer
+  expect(usesEntryBuffer).toBe(false)
+
+  const values = () => ({ cold: store.get(asKey('cold'))?.value, hot: store.get(asKey('hot'))?.value })
+  const expected = { cold: Uint8Array.of(1, 2, 3), hot: new Uint8Array(1000).fill(3000 % 256) }
   expect(values()).toEqual(expected)
   await store.flush()
   expect(values()).toEqual(expected)
@@ -142,7 +154,7 @@ describe('reaching the disk', () => {
     // Full batches were written between the five calls of `flush`.
     expect(flushed.length).toBeGreaterThan(10)
     expect(store.flushedPosition).toEqual({ epoch: 1, seq: 1000 })
-    expect(store.overlayBytes).toBe(0)
+    expect(store.overlayBytes, 'no write waits in memory').toBe(0)
   })
 
   test('unflushed writes reach the disk after the batch delay', async () => {
@@ -188,7 +200,7 @@ describe('reaching the disk', () => {
     expect(copy.scan(everything)).toEqual(store.scan(everything))
   })
 
-  test('a new store answers before it has a file, and its first batch creates one', async () => {
+  test('a new store answers reads and takes a snapshot before its first batch creates its file', async () => {
     const store = start()
     store.apply(entry(1, 'a', new Uint8Array(1)))
     const everything = { prefix: asKey(''), after: null, limit: 10 }
@@ -209,14 +221,15 @@ describe('reaching the disk', () => {
   test('a file whose keys are written again and again reuses its pages', async () => {
     const store = start()
     const sizes: number[] = []
+    // Write the same 500 keys twenty times, and flush after each round.
     for (let seq = 1; seq <= 10_000; seq++) {
       store.apply(entry(seq, `k${seq % 500}`, new Uint8Array(100)))
       if (seq % 500 !== 0) continue
       await store.flush()
       sizes.push(fs.statSync(join(path, 'store', 'data.mdb')).size)
     }
-    // The file has reached its steady size by the fifth flush.
-    expect(sizes.at(-1)).toBeLessThan(1.5 * (sizes[4] ?? 0))
+    const steadySize = sizes[4] ?? 0 // the file has reached it by the fifth flush
+    expect(sizes.at(-1)).toBeLessThan(1.5 * steadySize)
   })
 
   test('a process that exits finishes the batch that it is writing, and keeps its exit status', () => {

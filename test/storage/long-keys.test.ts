@@ -9,6 +9,7 @@ import { asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import { FormatError } from '../../storage/files/format-error.ts'
 import { type LmdbStore, openLmdbStore } from '../../storage/lmdb/lmdb-store.ts'
 
+/** All keys expire at this time, so their order of expiry is the order of the keys. */
 const EXPIRES_AT = asMillis(7)
 
 let path: string
@@ -28,6 +29,7 @@ function start(): LmdbStore {
   return opened
 }
 
+/** Gives all these keys the same value. Null deletes them. */
 function write(store: LmdbStore, keys: readonly string[], value: Uint8Array | null): void {
   const writes = keys.map((key) => ({ key: asKey(key), value, expiresAtWallMs: EXPIRES_AT }))
   store.apply({ ...emptyEntry(asEpoch(1), asSeq(store.meta.applied.seq + 1)), writes })
@@ -59,6 +61,8 @@ const scan = (
   { prefix, after, limit }: { prefix: string; after?: string; limit: number },
 ) => store.scan({ prefix: asKey(prefix), after: after === undefined ? null : asKey(after), limit })
 
+// The store splits a long key into segments of 1,940 bytes. These keys have one, two and three segments.
+// A read may look at a few rows that it does not return, but never at all 1,000.
 describe.each([10, 2000, 4090])('1,000 keys that begin with the same %i bytes', (length) => {
   const prefix = 'k'.repeat(length)
   const keys = Array.from({ length: 1000 }, (_, i) => prefix + String(i).padStart(3, '0'))
@@ -75,14 +79,14 @@ describe.each([10, 2000, 4090])('1,000 keys that begin with the same %i bytes', 
   test('a scan from their middle reads at most three more rows than it returns', async () => {
     const store = await startWithKeys()
     const found = traceRead(() => scan(store, { prefix, after: middle, limit: 2 }))
-    expect(found.keys).toEqual(keys.slice(501, 503))
+    expect(found.keys).toEqual([keys[501], keys[502]])
     expect(found.rows).toBeLessThanOrEqual(found.keys.length + 3)
   })
 
   test('a search for expired keys from their middle reads at most two more rows than it returns', async () => {
     const store = await startWithKeys()
     const found = traceRead(() => store.expired(EXPIRES_AT, 2, { at: EXPIRES_AT, key: asKey(middle) }))
-    expect(found.keys).toEqual(keys.slice(500, 502))
+    expect(found.keys).toEqual([middle, keys[501]])
     expect(found.rows).toBeLessThanOrEqual(found.keys.length + 2)
   })
 
@@ -107,9 +111,13 @@ describe.each([10, 2000, 4090])('1,000 keys that begin with the same %i bytes', 
   })
 })
 
-test.each([2, 99])('a file of format %i is refused, and left as it is', async (format) => {
+test.each([
+  { age: 'older', format: 2 },
+  { age: 'newer', format: 99 },
+])('a file of the $age format $format is refused, and left as it is', async ({ format }) => {
   const root = lmdb.open({ path, noSubdir: false, pageSize: 4096, maxDbs: 4 })
   const state = root.openDB<Buffer, Buffer>({ name: 'state', keyEncoding: 'binary', encoding: 'binary' })
+  // The row `meta` holds the format. In the file, a key is stored after the byte 1.
   state.putSync(Buffer.from('\x01meta'), Buffer.from(JSON.stringify({ format })))
   await root.close()
   const before = fs.readFileSync(join(path, 'data.mdb'))

@@ -1,3 +1,4 @@
+/** A read-ahead reads a store's file once, to bring it into the page cache. It begins when it is created. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -18,16 +19,16 @@ async function watchedFile(fileBytes: number) {
   return { directory, readv }
 }
 
-test('a file is read ahead in few calls, because each must wait for an event loop that a join keeps busy', async () => {
+test('a file is read ahead in few calls, because each call may have to wait for a busy event loop', async () => {
   const fileBytes = 100 * 1024 * 1024
   const { directory, readv } = await watchedFile(fileBytes)
   const readAhead = new FileReadAhead(directory, () => fileBytes)
   onTestFinished(() => readAhead.close())
-  const counts = () => readv.mock.settledResults.map(({ value }) => value?.bytesRead)
-  await vi.waitUntil(() => counts().at(-1) === 0, { timeout: 60_000 })
-  expect(counts().reduce((sum, bytes) => sum + bytes, 0)).toBe(fileBytes)
+  const bytesPerCall = () => readv.mock.settledResults.map(({ value }) => value?.bytesRead)
+  await vi.waitUntil(() => bytesPerCall().at(-1) === 0, { timeout: 60_000 })
+  expect(bytesPerCall().reduce((sum, bytes) => sum + bytes, 0)).toBe(fileBytes)
   // Two calls of up to 64 MiB read the file, and a third finds its end. One short read is allowed.
-  expect(counts().length).toBeLessThanOrEqual(4)
+  expect(bytesPerCall().length).toBeLessThanOrEqual(4)
 })
 
 test('a read-ahead that is closed in the middle has closed its file, so that the disk can be unmounted', async () => {

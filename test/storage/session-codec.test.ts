@@ -5,14 +5,15 @@ import { decodeClientSessionRecord } from '../../storage/lmdb/session-codec.ts'
 
 test('a session that was stored before sessions had owners belongs to no user', () => {
   // The old layout has the session id, the last seq and the list of origins, and no owner.
+  const [session, lastSeq] = [7, 9]
   const old = beginPayload()
-  old.count(7)
-  old.count(9)
+  old.count(session)
+  old.count(lastSeq)
   old.list([], () => {})
   expect(decodeClientSessionRecord(old.end())).toEqual({
-    session: 7,
+    session,
     owner: NON_USER_SESSION_OWNER,
-    lastSeq: 9,
+    lastSeq,
     origins: [],
   })
 })

@@ -11,10 +11,13 @@ import { openLmdbStore } from '../../storage/lmdb/lmdb-store.ts'
 const path = mkdtempSync(join(tmpdir(), 'catenary-snapshot-'))
 afterAll(() => rmSync(path, { recursive: true, force: true }))
 
+const ANY_EXPIRY_MS = 77
+
+/** Returns one write of an entry. The value null deletes the key. */
 const write = (key: string, value: string | null) => ({
   key: asKey(key),
   value: value === null ? null : new Uint8Array(Buffer.from(value)),
-  expiresAtWallMs: asMillis(value === null ? 0 : 77),
+  expiresAtWallMs: asMillis(value === null ? 0 : ANY_EXPIRY_MS),
 })
 const entry = (seq: number, ...writes: Entry['writes'][number][]): Entry => ({
   epoch: asEpoch(2),
@@ -25,26 +28,28 @@ const entry = (seq: number, ...writes: Entry['writes'][number][]): Entry => ({
 })
 
 /** Lists the items as `key=value@version`. It skips the nulls, at which a snapshot lets its reader pause. */
-const textOf = (snapshot: StoreSnapshot): string[] =>
+const listItems = (snapshot: StoreSnapshot): string[] =>
   [...snapshot.items()].flatMap((item) =>
     item ? `${item.key}=${Buffer.from(item.value)}@${item.version}` : [],
   )
 
 const LONG_KEY = 'l'.repeat(3000)
 
-test('a snapshot is unchanged while rows on the disk, in a batch or in memory are changed, deleted and flushed', async () => {
+test('a snapshot is unchanged while rows on the disk and in unflushed batches are changed, deleted and flushed', async () => {
   const store = openLmdbStore({ path: join(path, 'store'), batchDelayMs: 1 })
-  store.apply(entry(1, write('a', 'disk'), write('b', 'disk'), write('c', 'disk'), write(LONG_KEY, 'long')))
+  // A value says where its row is: on the disk, in the sealed batch (which is being written), or in the
+  // active batch (which takes the new writes). A version is the seq of the entry.
+  store.apply(entry(1, write('a', 'disk'), write('b', 'disk'), write('c', 'disk'), write(LONG_KEY, 'disk')))
   await store.flush()
   store.apply(entry(2, write('b', 'sealed'), write('d', 'sealed')))
-  const flushing = store.flush() // the batch is now being written
+  const flushing = store.flush() // seals the batch, and begins to write it
   store.apply(entry(3, write('c', null), write('e', 'active')))
 
   const snapshot = store.snapshot()
-  const expected = ['a=disk@1', 'b=sealed@2', 'd=sealed@2', 'e=active@3', `${LONG_KEY}=long@1`]
+  const expected = ['a=disk@1', 'b=sealed@2', 'd=sealed@2', 'e=active@3', `${LONG_KEY}=disk@1`]
   expect(snapshot.applied).toEqual({ epoch: 2, seq: 3 })
-  expect(snapshot.keyCount).toBe(5)
-  expect(textOf(snapshot)).toEqual(expected)
+  expect(snapshot.keyCount).toBe(expected.length)
+  expect(listItems(snapshot)).toEqual(expected)
 
   // Delete, overwrite and create keys. Entry 21 also changes long keys. Every fifth entry is flushed.
   for (let seq = 4; seq < 40; seq++) {
@@ -52,7 +57,7 @@ test('a snapshot is unchanged while rows on the disk, in a batch or in memory ar
     if (seq === 21) writes.push(write(LONG_KEY, null), write('m'.repeat(3000), 'new'))
     store.apply(entry(seq, ...writes))
     if (seq % 5 === 0) await store.flush()
-    expect(textOf(snapshot)).toEqual(expected)
+    expect(listItems(snapshot)).toEqual(expected)
     await new Promise((resolve) => setImmediate(resolve))
   }
   await flushing
@@ -60,8 +65,8 @@ test('a snapshot is unchanged while rows on the disk, in a batch or in memory ar
 
   // A second snapshot has the new state, and keeps it when the first one is closed.
   const later = store.snapshot()
-  expect(textOf(later)).not.toEqual(expected)
-  expect(textOf(snapshot)).toEqual(expected)
+  expect(listItems(later)).not.toEqual(expected)
+  expect(listItems(snapshot)).toEqual(expected)
 
   snapshot.close()
   expect(later.get(asKey('a'))).toBeNull()
@@ -78,11 +83,11 @@ async function openWithSnapshot(name: string) {
 
 test('a snapshot may be closed twice, and cannot be read afterwards', async () => {
   const { store, snapshot } = await openWithSnapshot('closed')
-  const other = store.snapshot()
+  const other = store.snapshot() // the second close must not end this one
   snapshot.close()
   snapshot.close()
-  expect(() => textOf(snapshot)).toThrow(/was closed/)
-  expect(textOf(other)).toEqual(['a=disk@1'])
+  expect(() => listItems(snapshot)).toThrow(/was closed/)
+  expect(listItems(other)).toEqual(['a=disk@1'])
   await store.close()
 })
 
@@ -90,10 +95,10 @@ test('a snapshot cannot be read after its store was emptied or closed', async ()
   const { store, snapshot } = await openWithSnapshot('emptied')
   store.clear()
   await store.flush()
-  expect(() => textOf(snapshot)).toThrow('the store was emptied')
+  expect(() => listItems(snapshot)).toThrow('the store was emptied')
 
   await store.close()
-  expect(() => textOf(snapshot)).toThrow(/was closed/)
+  expect(() => listItems(snapshot)).toThrow(/was closed/)
 })
 
 test('a snapshot pins no pages, and lets its reader pause among the keys that were created later', async () => {
@@ -110,7 +115,7 @@ test('a snapshot pins no pages, and lets its reader pause among the keys that we
   for (let i = 0; i < 4; i++) await writeAll()
   const snapshot = store.snapshot()
   const { fileBytes } = store.file.size
-  const expected = textOf(snapshot)
+  const expected = listItems(snapshot)
   expect(expected).toHaveLength(keys.length)
 
   // If the snapshot pinned pages, each round would add a copy of all rows to the file.
@@ -119,9 +124,9 @@ test('a snapshot pins no pages, and lets its reader pause among the keys that we
 
   // The snapshot yields one null, a chance to pause, for each new key that it skips.
   await writeAll({ suffix: '+' })
-  expect(textOf(snapshot)).toEqual(expected)
+  expect(listItems(snapshot)).toEqual(expected)
   expect([...snapshot.items()].filter((item) => item === null)).toHaveLength(keys.length)
   expect(snapshot.get(asKey('k1000+'))).toBeNull()
   await store.close()
-  expect(readdirSync(folder).sort()).toEqual(['data.mdb', 'lock.mdb'])
+  expect(readdirSync(folder).sort(), 'no file of the snapshot is left').toEqual(['data.mdb', 'lock.mdb'])
 })

@@ -15,6 +15,9 @@ import { Rng } from '../../workbench/sim/kernel/rng.ts'
 import { type DirectoryImage, PowerCutModel } from './power-cut-model.ts'
 
 const OWNER = 'n1/c0'
+/** The log stores a type with each record, and does not interpret it. */
+const ANY_TYPE = 1
+/** An interval that never ends during a test. */
 const ONE_HOUR_MS = 3_600_000
 const POLICIES = ['sync', 'interval', 'never'] as const
 const SEEDS = Number(process.env['CATENARY_TEST_SEEDS'] ?? 12)
@@ -39,7 +42,7 @@ interface Cut {
 }
 
 /** What a running log has been given and has promised. A `Cut` takes a copy. */
-interface History {
+interface RunState {
   readonly appended: Uint8Array[]
   readonly drops: Cut['drops'][number][]
   promised: number
@@ -74,11 +77,12 @@ function expectRecovered(cut: Cut, wal: Wal, records: readonly { position: numbe
 
 /**
  * Starts a log from what a cut has left, checks the replay, and makes random calls.
- * @returns the next cut, which is taken at a random moment of this run.
+ * @returns the next cut, which is taken at a random moment of this run, and whether this start has found a
+ * torn record.
  */
 async function runAfter(cut: Cut, rng: Rng): Promise<{ next: Cut; wasTorn: boolean }> {
   const directory = directoryWith(cut.image)
-  const history: History = {
+  const run: RunState = {
     required: 0,
     appended: [...cut.appended],
     promised: cut.promised,
@@ -86,14 +90,15 @@ async function runAfter(cut: Cut, rng: Rng): Promise<{ next: Cut; wasTorn: boole
   }
   let next = cut
   let moments = 0
+  /** Offers this moment for the cut. The run goes on either way: a cut is only a copy of the state. */
   const considerCut = () => {
     // The nth moment replaces the chosen one with probability 1 / n, so all moments are equally likely.
     moments++
     if (rng.below(moments) !== 0) return
     next = {
-      promised: history.promised,
-      appended: [...history.appended],
-      drops: [...history.drops],
+      promised: run.promised,
+      appended: [...run.appended],
+      drops: [...run.drops],
       image: model.cut(rng),
     }
   }
@@ -107,21 +112,22 @@ async function runAfter(cut: Cut, rng: Rng): Promise<{ next: Cut; wasTorn: boole
       fsync: rng.pick(POLICIES),
       intervalMs: ONE_HOUR_MS,
       segmentBytesMax: rng.pick([2000, 20_000, 1e6]),
+      // Only the policy `sync` promises every durable record. The others promise those with a required sync.
       onDurable: (position) =>
-        markPromised(history, wal.policy === 'sync' ? position : Math.min(position, history.required)),
+        markPromised(run, wal.policy === 'sync' ? position : Math.min(position, run.required)),
     })
     const records = [...replay()]
     expectRecovered(cut, wal, records)
-    history.appended.length = wal.lastPosition
-    markPromised(history, wal.lastPosition)
+    run.appended.length = wal.lastPosition
+    markPromised(run, wal.lastPosition)
 
     for (let steps = rng.pick([0, 10, 40]); steps > 0; steps--) {
-      useRandomly(wal, history, rng)
+      useRandomly(wal, run, rng)
       for (let i = rng.below(3); i > 0; i--) await nextIteration()
       considerCut()
     }
     await wal.close()
-    markPromised(history, wal.lastPosition)
+    markPromised(run, wal.lastPosition)
     considerCut()
     return { next, wasTorn: wal.tornTail !== null }
   } finally {
@@ -129,24 +135,24 @@ async function runAfter(cut: Cut, rng: Rng): Promise<{ next: Cut; wasTorn: boole
   }
 }
 
-function markPromised(history: History, position: number): void {
-  history.promised = Math.max(history.promised, position)
+function markPromised(run: RunState, position: number): void {
+  run.promised = Math.max(run.promised, position)
 }
 
 /** Appends some records, and calls a random choice of the log's other methods. */
-function useRandomly(wal: Wal, history: History, rng: Rng): void {
-  appendSome(wal, history.appended, rng)
+function useRandomly(wal: Wal, run: RunState, rng: Rng): void {
+  appendSome(wal, run.appended, rng)
   const last = wal.lastPosition
   if (rng.chance(0.1)) wal.usePolicy(rng.pick(POLICIES))
   if (rng.chance(0.2)) wal.syncSoon()
-  if (rng.chance(0.05)) void wal.flush().then(() => markPromised(history, last))
+  if (rng.chance(0.05)) void wal.flush().then(() => markPromised(run, last))
   if (rng.chance(0.05)) {
     wal.requireSync()
-    history.required = last
+    run.required = last
   }
   if (rng.chance(0.15)) {
     const before = last - rng.below(10)
-    history.drops.push({ before, last })
+    run.drops.push({ before, last })
     wal.dropBefore(before)
   }
   if (rng.chance(0.5)) wal.writeHints()
@@ -156,8 +162,8 @@ function appendSome(wal: Wal, appended: Uint8Array[], rng: Rng): void {
   for (let i = rng.below(5); i > 0; i--) {
     const payload = randomPayload(rng)
     appended.push(payload)
-    if (rng.chance(0.25)) wal.appendHint(2, payload)
-    else wal.append(1, payload)
+    if (rng.chance(0.25)) wal.appendHint(ANY_TYPE, payload)
+    else wal.append(ANY_TYPE, payload)
   }
 }
 
@@ -186,14 +192,16 @@ test.each(POLICIES)('%s: a flipped bit in synced records is found without a clea
     intervalMs: ONE_HOUR_MS,
   })
   expect([...replay()]).toEqual([])
-  wal.append(1, Buffer.from('synced'))
+  wal.append(ANY_TYPE, Buffer.from('synced'))
   const flushed = wal.flush()
   await nextIteration()
-  wal.append(1, Buffer.from('written during that sync'))
+  wal.append(ANY_TYPE, Buffer.from('written during that sync'))
   await flushed
-  wal.append(1, Buffer.from('written after it'))
+  // The first write after a sync notes how far the log is synced. So a replay can tell damage from a tear.
+  wal.append(ANY_TYPE, Buffer.from('written after it'))
   await wal.flush()
 
+  // Copy the files before the close, as a crash would leave them.
   const image = new Map(
     fs.readdirSync(directory).map((name) => [name, fs.readFileSync(join(directory, name))]),
   )

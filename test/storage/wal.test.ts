@@ -1,7 +1,7 @@
 /**
- * Tests the write-ahead log on real files. In `append(type, payload)`, the type is an arbitrary byte.
- * A title that begins with `sync:`, `interval:` or `never:` names the fsync policy. A record is
- * *reported* when the log announces that it is durable.
+ * Tests the write-ahead log on real files. A title that begins with `sync:`, `interval:` or `never:` names
+ * the fsync policy. A record is *reported* when the log announces that it is durable. A record's position is
+ * its number in the log, from 1.
  */
 import { execFileSync } from 'node:child_process'
 import fs from 'node:fs'
@@ -12,9 +12,11 @@ import { crc32 } from 'node:zlib'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { nodeStorage } from '../../storage/files/node-storage.ts'
 import { WalCorruptError, WalFailedError, WalForeignError } from '../../storage/wal/errors.ts'
+import { RECORD_HEADER_BYTES } from '../../storage/wal/format.ts'
 import { openWal, type Wal, type WalOptions } from '../../storage/wal/wal.ts'
 
-const RECORD_HEADER_BYTES = 13
+/** The log stores a type with each record, and does not interpret it. */
+const ANY_TYPE = 1
 /** An interval that never ends during a test. */
 const ONE_HOUR_MS = 3_600_000
 
@@ -32,6 +34,7 @@ afterEach(async () => {
   fs.rmSync(directory, { recursive: true, force: true })
 })
 
+/** Opens the log, and returns it with the records that it has replayed. */
 function start(options: Partial<WalOptions> = {}) {
   const { wal, replay } = openWal({ environment: nodeStorage, directory, owner: 'n1/c0', ...options })
   openLogs.push(wal)
@@ -40,7 +43,7 @@ function start(options: Partial<WalOptions> = {}) {
 
 const text = (payload: Uint8Array) => Buffer.from(payload).toString()
 const textsOf = (records: readonly { payload: Uint8Array }[]) => records.map(({ payload }) => text(payload))
-const bytes = (content: string) => Buffer.from(content)
+const utf8 = (content: string) => Buffer.from(content)
 const segmentFiles = () =>
   fs
     .readdirSync(directory)
@@ -51,48 +54,50 @@ const segment = (number: number) => join(directory, `${String(number).padStart(8
 /** Writes a log with these payloads, and closes it. */
 async function writeClosedLog(...payloads: (string | Uint8Array)[]) {
   const { wal } = start()
-  for (const payload of payloads) wal.append(7, typeof payload === 'string' ? bytes(payload) : payload)
+  for (const payload of payloads) wal.append(ANY_TYPE, typeof payload === 'string' ? utf8(payload) : payload)
   await wal.close()
 }
 
-/** Removes the mark of the clean close, so that the log looks like that of a killed process. */
+/** Removes the extent file, which records a clean close, as if the process had been killed. */
 const forgetClose = () => fs.rmSync(join(directory, 'extent'))
 
 describe('appending and replaying', () => {
   test('what was flushed comes back in order, with types and positions', async () => {
     const { wal, records } = start()
     expect(records).toEqual([])
-    expect(wal.append(1, bytes('one'))).toBe(1)
-    expect(wal.append(255, bytes(''))).toBe(2)
+    const types = { short: 1, empty: 255, large: 3 }
+    // `append` returns the record's position.
+    expect(wal.append(types.short, utf8('one'))).toBe(1)
+    expect(wal.append(types.empty, utf8(''))).toBe(2)
     await wal.flush()
     expect(wal.durablePosition).toBe(2)
-    wal.append(3, Buffer.alloc(3_000_000, 5))
+    wal.append(types.large, Buffer.alloc(3_000_000, 5))
     await wal.close()
 
     const reopened = start()
     expect(
       reopened.records.map(({ type, position, payload }) => ({ type, position, bytes: payload.length })),
     ).toEqual([
-      { type: 1, position: 1, bytes: 3 },
-      { type: 255, position: 2, bytes: 0 },
-      { type: 3, position: 3, bytes: 3_000_000 },
+      { type: types.short, position: 1, bytes: 3 },
+      { type: types.empty, position: 2, bytes: 0 },
+      { type: types.large, position: 3, bytes: 3_000_000 },
     ])
-    expect(text(reopened.records[0]?.payload ?? bytes(''))).toBe('one')
+    expect(text(reopened.records[0]?.payload ?? utf8(''))).toBe('one')
     expect(reopened.wal.durablePosition).toBe(3)
-    expect(reopened.wal.append(1, bytes('four'))).toBe(4)
+    expect(reopened.wal.append(ANY_TYPE, utf8('four'))).toBe(4)
     await reopened.wal.close()
     expect(start().records.length).toBe(4)
   })
 
   test('appending before the replay has ended is refused', () => {
     const { wal } = openWal({ environment: nodeStorage, directory, owner: 'n1/c0' })
-    expect(() => wal.append(1, bytes('x'))).toThrow('not open')
+    expect(() => wal.append(ANY_TYPE, utf8('x'))).toThrow('not open')
   })
 
   test('the payload is copied: the caller may reuse its buffer', async () => {
     const { wal } = start()
-    const buffer = bytes('before')
-    wal.append(1, buffer)
+    const buffer = utf8('before')
+    wal.append(ANY_TYPE, buffer)
     buffer.fill(0)
     await wal.close()
     expect(textsOf(start().records)).toEqual(['before'])
@@ -118,10 +123,10 @@ describe('durability', () => {
     const durable: number[] = []
     const { wal } = start({ onDurable: (position) => durable.push(position) })
     writes.mockClear()
-    for (let i = 0; i < 1000; i++) wal.append(1, bytes(`record ${i}`))
+    for (let i = 0; i < 1000; i++) wal.append(ANY_TYPE, utf8(`record ${i}`))
     expect(wal.durablePosition).toBe(0)
     await nextIteration()
-    for (let i = 0; i < 500; i++) wal.append(1, bytes(`later ${i}`))
+    for (let i = 0; i < 500; i++) wal.append(ANY_TYPE, utf8(`later ${i}`))
     await wal.flush()
     expect(durable).toEqual([1000, 1500])
     expect(writes).toHaveBeenCalledTimes(2)
@@ -129,22 +134,22 @@ describe('durability', () => {
   })
 
   test('no sync blocks this thread, not even that of a new or a dropped segment', async () => {
-    let running = 0
+    let runningSyncs = 0
     const beginSync = () => {
-      running++
-      return () => void running--
+      runningSyncs++
+      return () => void runningSyncs--
     }
     const { wal } = start({ segmentBytesMax: 100, beginSync })
     const blocking = [vi.spyOn(fs, 'fdatasyncSync'), vi.spyOn(fs, 'fsyncSync')]
     for (let i = 0; i < 12; i++) {
-      wal.append(1, Buffer.alloc(60))
+      wal.append(ANY_TYPE, Buffer.alloc(60))
       wal.write()
-      if (i === 0) expect(running).toBe(1)
+      if (i === 0) expect(runningSyncs).toBe(1)
       await wal.flush()
     }
     wal.dropBefore(wal.lastPosition)
     await wal.close()
-    expect(running).toBe(0)
+    expect(runningSyncs).toBe(0)
     for (const spy of blocking) expect(spy).not.toHaveBeenCalled()
   })
 
@@ -152,7 +157,7 @@ describe('durability', () => {
     const durable: number[] = []
     const { wal } = start({ segmentBytesMax: 4096, onDurable: (position) => durable.push(position) })
     for (let round = 0; round < 50; round++) {
-      for (let i = 0; i < 20; i++) wal.append(1, Buffer.alloc(round * 10, i))
+      for (let i = 0; i < 20; i++) wal.append(ANY_TYPE, Buffer.alloc(round * 10, i))
       if (round % 3 === 0) await wal.flush()
       else await nextIteration()
     }
@@ -165,7 +170,7 @@ describe('durability', () => {
     const syncs = vi.spyOn(fs, 'fdatasync')
 
     const { wal } = start({ fsync: 'interval', intervalMs: ONE_HOUR_MS })
-    wal.append(1, bytes('x'))
+    wal.append(ANY_TYPE, utf8('x'))
     wal.write()
     expect(wal.durablePosition).toBe(1)
     expect(syncs.mock.calls).toHaveLength(0)
@@ -175,7 +180,7 @@ describe('durability', () => {
 
   test('interval: the timer syncs a record without a flush', async () => {
     const { wal } = start({ fsync: 'interval', intervalMs: 5 })
-    wal.append(1, bytes('x'))
+    wal.append(ANY_TYPE, utf8('x'))
     await expect.poll(() => wal.syncs).toBe(1)
   })
 
@@ -183,10 +188,12 @@ describe('durability', () => {
     const { wal } = start({ fsync: 'interval', intervalMs: ONE_HOUR_MS })
     const { syncs, finish } = holdSyncs()
 
-    wal.append(1, bytes('x'))
+    wal.append(ANY_TYPE, utf8('x'))
     const first = wal.flush()
     await expect.poll(() => finish.length).toBe(1)
-    wal.append(1, bytes('y'))
+
+    // The first fdatasync is running, and does not cover this record.
+    wal.append(ANY_TYPE, utf8('y'))
     wal.write()
     expect(wal.durablePosition).toBe(2)
     const second = wal.flush()
@@ -201,21 +208,21 @@ describe('durability', () => {
   test('interval: a sync that is requested during another one is left out, if that one covers everything', async () => {
     const { wal } = start({ fsync: 'interval', intervalMs: ONE_HOUR_MS })
     const { syncs, finish } = holdSyncs()
-    wal.append(1, bytes('x'))
+    wal.append(ANY_TYPE, utf8('x'))
     const first = wal.flush()
     await expect.poll(() => finish.length).toBe(1)
     const second = wal.flush()
     finish[0]?.()
     await Promise.all([first, second])
     await nextIteration()
-    for (const end of finish.slice(1)) end()
+    for (const end of finish.slice(1)) end() // a wrong second sync must fail the test, and not hang it
     syncs.mockRestore() // the close syncs the extent file
     expect(wal.syncs).toBe(1)
   })
 
   test('never: a record is reported as soon as it is written', async () => {
     const reported = new Promise<number>((resolve) => {
-      start({ fsync: 'never', onDurable: resolve }).wal.append(1, bytes('x'))
+      start({ fsync: 'never', onDurable: resolve }).wal.append(ANY_TYPE, utf8('x'))
     })
     expect(await reported).toBe(1)
   })
@@ -223,7 +230,7 @@ describe('durability', () => {
   test('never: a record is reported before the call of write() returns', () => {
     const durable: number[] = []
     const { wal } = start({ fsync: 'never', onDurable: (position) => durable.push(position) })
-    wal.append(1, bytes('x'))
+    wal.append(ANY_TYPE, utf8('x'))
     expect(durable).toEqual([])
     wal.write()
     expect(durable).toEqual([1])
@@ -231,13 +238,15 @@ describe('durability', () => {
 
   test.each(['interval', 'never'] as const)('%s: a required sync holds back the report', async (fsync) => {
     const { wal } = start({ fsync, intervalMs: ONE_HOUR_MS })
-    wal.append(1, bytes('vote'))
+    wal.append(ANY_TYPE, utf8('vote'))
     wal.requireSync()
     wal.write()
     expect(wal.durablePosition).toBe(0)
     await expect.poll(() => wal.durablePosition).toBe(1)
     expect(wal.syncs).toBe(1)
-    wal.append(1, bytes('entry'))
+
+    // The next record requires no sync, so it is reported at once.
+    wal.append(ANY_TYPE, utf8('entry'))
     wal.write()
     expect(wal.durablePosition).toBe(2)
     expect(wal.syncs).toBe(1)
@@ -245,29 +254,29 @@ describe('durability', () => {
 
   test('a new policy applies once all earlier records are synced', async () => {
     const { wal } = start({ fsync: 'never' })
-    wal.append(1, bytes('a'))
+    wal.append(ANY_TYPE, utf8('a'))
     wal.write()
     expect(wal.durablePosition).toBe(1)
     expect(wal.syncs).toBe(0)
 
     // Once `sync` applies, a record is durable only after its sync.
     wal.usePolicy('sync')
-    wal.append(1, bytes('b'))
+    wal.append(ANY_TYPE, utf8('b'))
     await expect.poll(() => wal.policy).toBe('sync')
     await expect.poll(() => wal.durablePosition).toBe(2)
     expect(wal.syncs).toBeGreaterThan(0)
-    wal.append(1, bytes('c'))
+    wal.append(ANY_TYPE, utf8('c'))
     wal.write()
-    expect(wal.durablePosition).toBe(2)
+    expect(wal.durablePosition, 'c is written, but not synced').toBe(2)
     await wal.flush()
     expect(wal.durablePosition).toBe(3)
 
     // Once `never` applies again, a written record counts as durable at once.
     wal.usePolicy('never')
     await expect.poll(() => wal.policy).toBe('never')
-    wal.append(1, bytes('d'))
+    wal.append(ANY_TYPE, utf8('d'))
     await wal.flush()
-    wal.append(1, bytes('e'))
+    wal.append(ANY_TYPE, utf8('e'))
     wal.write()
     expect(wal.durablePosition).toBe(5)
     await wal.close()
@@ -280,7 +289,7 @@ describe('durability', () => {
     const { wal } = start({ segmentBytesMax: 4096, onDurable: (position) => durable.push(position) })
     // Each round appends 5 records of 3 × round bytes. The periods 3, 4 and 7 combine the calls in every way.
     for (let round = 0; round < 120; round++) {
-      for (let i = 0; i < 5; i++) wal.append(1, Buffer.alloc(round * 3, i))
+      for (let i = 0; i < 5; i++) wal.append(ANY_TYPE, Buffer.alloc(round * 3, i))
       if (round % 3 === 0) wal.usePolicy(policies[(round / 3) % policies.length] ?? 'sync')
       if (round % 4 === 0) wal.write()
       if (round % 7 === 0) await wal.flush()
@@ -301,19 +310,20 @@ describe('durability', () => {
 
     const { wal } = start()
     writes.mockClear()
-    wal.appendHint(2, bytes('payload'), bytes('prefix '))
+    const prefix = utf8('prefix ') // is stored in front of the payload
+    wal.appendHint(ANY_TYPE, utf8('payload'), prefix)
     wal.write()
     await nextIteration()
     await nextIteration()
     expect(writes).toHaveBeenCalledTimes(0)
-    wal.append(1, bytes('record'))
+    wal.append(ANY_TYPE, utf8('record'))
     await wal.flush()
     expect(writes.mock.calls).toHaveLength(1)
     expect(syncs.mock.calls).toHaveLength(1)
     expect(wal.durablePosition).toBe(2)
     await nextIteration()
 
-    wal.appendHint(2, bytes('written alone'))
+    wal.appendHint(ANY_TYPE, utf8('written alone'))
     wal.writeHints()
     // Expect a second write but no second sync, because a hint record needs no sync. Poll, because the
     // write may have to wait until a background thread has extended the file with zeros.
@@ -327,15 +337,16 @@ describe('durability', () => {
   test('what a killed process left in the page cache is synced before anything counts as durable', async () => {
     await writeClosedLog('in the page cache')
     forgetClose()
-    const synced: number[] = []
-    vi.spyOn(fs, 'fsyncSync').mockImplementation((fd) => void synced.push(fs.fstatSync(fd).ino))
+    const syncedInodes: number[] = []
+    vi.spyOn(fs, 'fsyncSync').mockImplementation((fd) => void syncedInodes.push(fs.fstatSync(fd).ino))
 
     const { wal, replay } = openWal({ environment: nodeStorage, directory, owner: 'n1/c0' })
     openLogs.push(wal)
-    const duringReplay = Array.from(replay(), () => ({ durable: wal.durablePosition, syncs: synced.length }))
+    const progress = () => ({ durable: wal.durablePosition, syncs: syncedInodes.length })
+    const duringReplay = Array.from(replay(), progress)
     expect(duringReplay).toEqual([{ durable: 0, syncs: 0 }])
     expect(wal.durablePosition).toBe(1)
-    expect(synced.slice(0, 2)).toEqual([fs.statSync(segment(1)).ino, fs.statSync(directory).ino])
+    expect(syncedInodes.slice(0, 2)).toEqual([fs.statSync(segment(1)).ino, fs.statSync(directory).ino])
   })
 })
 
@@ -354,7 +365,7 @@ describe('a torn tail', () => {
           ? null
           : { file: segment(1), offset: lastRecordAt, bytes: length - lastRecordAt }
       expect(wal.tornTail).toEqual(torn)
-      expect(wal.append(1, bytes('third'))).toBe(3)
+      expect(wal.append(ANY_TYPE, utf8('third'))).toBe(3)
       await wal.close()
       expect(textsOf(start().records)).toEqual(['first', 'second', 'third'])
     }
@@ -370,11 +381,12 @@ describe('a torn tail', () => {
   })
 
   test('bytes of another log inside a torn record are not taken for a record of this one', async () => {
+    // Write another log, delete it, and store its whole segment as a payload of a new log.
     await writeClosedLog('someone else’s record')
     const foreign = fs.readFileSync(segment(1))
     fs.rmSync(segment(1))
     forgetClose()
-    await writeClosedLog('first', Buffer.concat([foreign, bytes('tail')]))
+    await writeClosedLog('first', Buffer.concat([foreign, utf8('tail')]))
     const whole = fs.readFileSync(segment(1))
     fs.writeFileSync(segment(1), whole.subarray(0, whole.length - 1))
     forgetClose()
@@ -384,20 +396,23 @@ describe('a torn tail', () => {
 
 describe('zeros after the records', () => {
   /**
-   * Waits until the log has reserved space by extending this segment file with zeros. That happens in the
-   * background, so a flush does not wait for it.
+   * Waits until the log has extended this segment file with zeros. That happens in the background, so a flush
+   * does not wait for it. The default for `bytesMin` is far more than the records of any of these tests.
    */
-  const untilReserved = (number: number, bytesMin = 110_000) =>
+  const untilPreallocated = (number: number, bytesMin = 110_000) =>
     expect.poll(() => fs.statSync(segment(number)).size).toBeGreaterThan(bytesMin)
 
-  /** Writes a log. @returns its segment as a killed process would leave it, and its size after a close. */
+  /**
+   * Writes a log, with a flush after each list of payloads.
+   * @returns its segment as a killed process would leave it, and the segment's size after a close.
+   */
   async function writeUnclosedLog(...writes: (readonly Uint8Array[])[]) {
     const { wal } = start()
     for (const payloads of writes) {
-      for (const payload of payloads) wal.append(7, payload)
+      for (const payload of payloads) wal.append(ANY_TYPE, payload)
       await wal.flush()
     }
-    await untilReserved(1)
+    await untilPreallocated(1)
     const whole = fs.readFileSync(segment(1))
     await wal.close()
     forgetClose()
@@ -405,7 +420,7 @@ describe('zeros after the records', () => {
   }
 
   test('are preallocated space: a replay ends at them, and a closed log has none', async () => {
-    const { whole, closedBytes } = await writeUnclosedLog([bytes('first')], [bytes('second')])
+    const { whole, closedBytes } = await writeUnclosedLog([utf8('first')], [utf8('second')])
     expect(whole.length).toBeGreaterThan(closedBytes + 100_000)
     fs.writeFileSync(segment(1), whole)
     const { wal, records } = start()
@@ -416,19 +431,19 @@ describe('zeros after the records', () => {
   test('are cut from a full segment before the next one begins', async () => {
     const { wal } = start({ segmentBytesMax: 1000 })
     for (const size of [500, 600, 100]) {
-      wal.append(1, Buffer.alloc(size, 1))
+      wal.append(ANY_TYPE, Buffer.alloc(size, 1))
       await wal.flush()
     }
     const first = fs.readFileSync(segment(1))
     // The first segment has two payloads of 1,100 bytes together and their headers, and ends in a payload.
     expect(first.length).toBeLessThan(1300)
-    expect(first.at(-1)).toBe(1)
-    await untilReserved(2, 250) // a quarter of a segment
+    expect(first.at(-1), 'the last byte is not a zero').toBe(1)
+    await untilPreallocated(2, 250) // the second segment gets zeros: at least a quarter of its 1,000 bytes
   })
 
   test('a missing sector in the last write discards its record and all later ones', async () => {
     const filler = Buffer.alloc(3000, 'x')
-    const { whole } = await writeUnclosedLog([bytes('durable')], [filler, filler, bytes('last')])
+    const { whole } = await writeUnclosedLog([utf8('durable')], [filler, filler, utf8('last')])
     const secondAt = whole.indexOf('xxx') - RECORD_HEADER_BYTES
     // The second sector of 512 bytes lies in the second record.
     const missing = Buffer.from(whole)
@@ -441,15 +456,16 @@ describe('zeros after the records', () => {
 
   test('do not hide the loss of a record that was synced before the next was written', async () => {
     const filler = Buffer.alloc(3000, 'x')
-    const { whole } = await writeUnclosedLog([filler, filler], [filler, bytes('last')])
-    // Zero a byte of the first record, a byte of the second, or a whole sector.
-    for (const [from, to] of [
-      [700, 701],
-      [3700, 3701],
-      [512, 1024],
-    ]) {
+    const { whole } = await writeUnclosedLog([filler, filler], [filler, utf8('last')])
+    // The second write notes that the records 1 and 2, of 3,000 bytes each, were synced before it.
+    const zeroedRanges = {
+      'a byte of record 1': { from: 700, to: 701 },
+      'a byte of record 2': { from: 3700, to: 3701 },
+      'a sector of record 1': { from: 512, to: 1024 },
+    }
+    for (const [what, { from, to }] of Object.entries(zeroedRanges)) {
       fs.writeFileSync(segment(1), Buffer.from(whole).fill(0, from, to))
-      expect(() => start()).toThrow('but the log was synced up to 2')
+      expect(() => start(), what).toThrow('but the log was synced up to 2')
     }
   })
 })
@@ -465,6 +481,7 @@ describe('corruption', () => {
     for (let offset = 0; offset < whole.length; offset++) {
       const flipped = Buffer.from(whole)
       flipped[offset] = (flipped[offset] ?? 0) ^ 0x40
+      // The error names the start of the header or record that contains the damage.
       const at = starts.findLast((startOffset) => startOffset <= offset)
       for (const damaged of [flipped, whole.subarray(0, offset)]) {
         fs.writeFileSync(segment(1), damaged)
@@ -475,65 +492,80 @@ describe('corruption', () => {
     }
   })
 
-  /** Writes four segments with two records each, and closes the log. */
+  /** Writes four segments with two records each, and closes the log. Each byte of record n is n. */
   async function writeFourSegments() {
     const { wal } = start({ segmentBytesMax: 100 })
     for (let i = 1; i <= 8; i++) {
-      wal.append(1, Buffer.alloc(100, i))
+      wal.append(ANY_TYPE, Buffer.alloc(100, i))
       if (i % 2 === 0) await wal.flush()
     }
     await wal.close()
     expect(segmentFiles().length).toBe(4)
   }
 
-  const zero =
-    (number: number, { from, to }: { from: number; to?: number }) =>
-    () =>
-      fs.writeFileSync(segment(number), fs.readFileSync(segment(number)).fill(0, from, to))
-  const remove =
-    (...numbers: number[]) =>
-    () => {
-      for (const number of numbers) fs.rmSync(segment(number))
-    }
+  const zeroBytes = (number: number, { from, to }: { from: number; to?: number }) =>
+    fs.writeFileSync(segment(number), fs.readFileSync(segment(number)).fill(0, from, to))
+  const zeroHeaderOfSegment = (number: number) => () => zeroBytes(number, { from: 0, to: 20 })
+  /** Byte 200 of a segment lies in its second record. */
+  const zeroEndOfSegment = (number: number) => () => zeroBytes(number, { from: 200 })
+  const removeSegments = (numbers: readonly number[]) => () => {
+    for (const number of numbers) fs.rmSync(segment(number))
+  }
+  const missingSegmentText = (number: number) =>
+    `0000000${number}.wal is corrupt at byte 0: this segment is missing`
 
-  // `kept` is the number of records before the damage. The byte 200 of a segment is in its second record.
   test.each([
     {
       what: 'a zeroed header',
-      damage: zero(2, { from: 0, to: 20 }),
-      kept: 2,
+      damage: zeroHeaderOfSegment(2),
+      recordsBeforeDamage: 2,
       errorText: 'checksum of the header',
     },
     {
       what: 'a zeroed first header',
-      damage: zero(1, { from: 0, to: 20 }),
-      kept: 0,
+      damage: zeroHeaderOfSegment(1),
+      recordsBeforeDamage: 0,
       errorText: 'checksum of the header',
     },
     {
       what: 'a bad end of an earlier segment',
-      damage: zero(2, { from: 200 }),
-      kept: 3,
+      damage: zeroEndOfSegment(2),
+      recordsBeforeDamage: 3,
       errorText: 'record 4 is next',
     },
     {
       what: 'a bad end of the last segment',
-      damage: zero(4, { from: 200 }),
-      kept: 7,
+      damage: zeroEndOfSegment(4),
+      recordsBeforeDamage: 7,
       errorText: 'synced up to 8',
     },
     {
       what: 'a gap',
-      damage: remove(2),
-      kept: 2,
-      errorText: '00000002.wal is corrupt at byte 0: this segment is missing',
+      damage: removeSegments([2]),
+      recordsBeforeDamage: 2,
+      errorText: missingSegmentText(2),
     },
-    { what: 'no first segment', damage: remove(1), kept: 0, errorText: 'missing' },
-    { what: 'no last segment', damage: remove(4), kept: 6, errorText: 'missing' },
-    { what: 'no segment', damage: remove(1, 2, 3, 4), kept: 0, errorText: 'missing' },
+    {
+      what: 'no first segment',
+      damage: removeSegments([1]),
+      recordsBeforeDamage: 0,
+      errorText: missingSegmentText(1),
+    },
+    {
+      what: 'no last segment',
+      damage: removeSegments([4]),
+      recordsBeforeDamage: 6,
+      errorText: missingSegmentText(4),
+    },
+    {
+      what: 'no segment',
+      damage: removeSegments([1, 2, 3, 4]),
+      recordsBeforeDamage: 0,
+      errorText: missingSegmentText(1),
+    },
   ])(
     'a log with $what fails to open; with onDamage, the files are kept and the earlier records are replayed',
-    async ({ damage, kept, errorText }) => {
+    async ({ damage, recordsBeforeDamage, errorText }) => {
       await writeFourSegments()
       damage()
       const contents = (folder: string, names: string[]) =>
@@ -543,13 +575,14 @@ describe('corruption', () => {
       expect(() => start()).toThrow(WalCorruptError)
       expect(() => start()).toThrow(errorText)
 
+      // `onDamage` returns the folder in which the damaged log's files are kept.
       const aside = fs.mkdtempSync(join(directory, 'aside'))
       const { wal, records } = start({ onDamage: () => aside })
-      const prefix = [1, 2, 3, 4, 5, 6, 7].slice(0, kept)
-      expect(records.map(({ payload }) => payload[0])).toEqual(prefix)
-      wal.append(1, Uint8Array.of(99))
+      const survivors = [1, 2, 3, 4, 5, 6, 7].slice(0, recordsBeforeDamage)
+      expect(records.map(({ payload }) => payload[0])).toEqual(survivors)
+      wal.append(ANY_TYPE, Uint8Array.of(99))
       await wal.close()
-      expect(start().records.map(({ payload }) => payload[0])).toEqual([...prefix, 99])
+      expect(start().records.map(({ payload }) => payload[0])).toEqual([...survivors, 99])
       expect(contents(aside, names)).toEqual(before)
     },
   )
@@ -583,7 +616,7 @@ describe('segments', () => {
   test('a full segment is followed by another, and a replay reads them all', async () => {
     const { wal } = start({ segmentBytesMax: 1000 })
     for (let i = 0; i < 30; i++) {
-      wal.append(1, Buffer.alloc(100, i))
+      wal.append(ANY_TYPE, Buffer.alloc(100, i))
       if (i % 2 === 0) await wal.flush()
     }
     await wal.close()
@@ -593,34 +626,36 @@ describe('segments', () => {
 
   test('dropBefore deletes whole segments below the position, and what is left replays with its positions', async () => {
     const { wal } = start({ segmentBytesMax: 100 })
+    // Each record fills a segment, so segment n holds record n.
     for (let i = 1; i <= 6; i++) {
-      wal.append(1, Buffer.alloc(200, i))
+      wal.append(ANY_TYPE, Buffer.alloc(200, i))
       await wal.flush()
     }
     wal.dropBefore(4)
     await expect.poll(segmentFiles).toEqual(['00000004.wal', '00000005.wal', '00000006.wal'])
-    wal.dropBefore(1_000)
+    wal.dropBefore(1_000) // the segment that is being written always stays
     await expect.poll(segmentFiles).toEqual(['00000006.wal'])
     await wal.close()
     const reopened = start({ segmentBytesMax: 100 })
     expect(reopened.records.map(({ position, payload }) => ({ position, byte: payload[0] }))).toEqual([
       { position: 6, byte: 6 },
     ])
-    expect(reopened.wal.append(1, bytes('seven'))).toBe(7)
+    expect(reopened.wal.append(ANY_TYPE, utf8('seven'))).toBe(7)
   })
 
   test('a log whose directory is deleted takes appends, but is damaged until its lost segments are dropped', async () => {
     const options = { directory: join(directory, 'wal'), extentFile: join(directory, 'extent') }
     const { wal } = start({ ...options, segmentBytesMax: 100 })
+    // Each record fills a segment. The segments 1 and 2 are lost with the directory.
     for (let i = 1; i <= 4; i++) {
       if (i === 3) fs.rmSync(options.directory, { recursive: true })
-      wal.append(1, Buffer.alloc(200, i))
+      wal.append(ANY_TYPE, Buffer.alloc(200, i))
       await wal.flush()
     }
     expect(() => start(options)).toThrow(WalCorruptError)
     wal.dropBefore(3)
-    // The extent file begins with the number of the first segment.
-    await expect.poll(() => wal.failure ?? fs.readFileSync(options.extentFile).readDoubleLE(0)).toBe(3)
+    const firstSegmentInExtentFile = () => fs.readFileSync(options.extentFile).readDoubleLE(0)
+    await expect.poll(() => wal.failure ?? firstSegmentInExtentFile()).toBe(3)
     await wal.close()
     expect(wal.failure).toBeNull()
     expect(start(options).records.map(({ position }) => position)).toEqual([3, 4])
@@ -630,10 +665,10 @@ describe('segments', () => {
     const data = join(directory, 'data')
     fs.mkdirSync(data)
     const { wal } = start({ directory: join(data, 'wal'), segmentBytesMax: 100 })
-    wal.append(1, Buffer.alloc(200))
+    wal.append(ANY_TYPE, Buffer.alloc(200))
     await wal.flush()
     fs.rmSync(data, { recursive: true })
-    wal.append(1, Buffer.alloc(200))
+    wal.append(ANY_TYPE, Buffer.alloc(200))
     await expect(wal.flush()).rejects.toThrow(WalFailedError)
     expect(fs.existsSync(data)).toBe(false)
   })
@@ -659,7 +694,7 @@ describe('a failing disk', () => {
     }
   }
 
-  test('a full disk is reported once, nothing becomes durable afterwards, and durable records survive', async () => {
+  test('a full disk calls onFailure once, and only the records that were durable by then survive', async () => {
     const disk = mountSmallDisk()
     const path = disk ?? join(directory, 'limited')
     const failures: WalFailedError[] = []
@@ -673,11 +708,12 @@ describe('a failing disk', () => {
         onDurable: (position) => durable.push(position),
       })
       for (let i = 0; i < 40 && failures.length === 0; i++) {
+        // The real disk is full after about ten records of 100 kB, so the mock fails then too.
         if (i === 10)
           mockedWrite?.mockImplementation(() => {
             throw new Error('ENOSPC: no space left on device')
           })
-        wal.append(1, Buffer.alloc(100_000, i))
+        wal.append(ANY_TYPE, Buffer.alloc(100_000, i))
         await wal.flush().catch((error: unknown) => expect(error).toBeInstanceOf(WalFailedError))
       }
 
@@ -685,7 +721,7 @@ describe('a failing disk', () => {
       expect(durableAtFailure).toBeGreaterThan(0)
       expect(failures.length).toBe(1)
       expect(failures[0]?.message).toContain('ENOSPC')
-      wal.append(1, bytes('x'))
+      wal.append(ANY_TYPE, utf8('x'))
       await expect(wal.flush()).rejects.toThrow(WalFailedError)
       expect(failures.length).toBe(1)
       expect(durable.at(-1)).toBe(durableAtFailure)
@@ -707,15 +743,15 @@ describe('a failing disk', () => {
     const failures: WalFailedError[] = []
     const durable: number[] = []
     const { wal } = start({ onFailure: (e) => failures.push(e), onDurable: (p) => durable.push(p) })
-    wal.append(1, bytes('durable'))
+    wal.append(ANY_TYPE, utf8('durable'))
     await wal.flush()
     const sync = vi
       .spyOn(fs, 'fdatasync')
       .mockImplementation((_fd, done) => done(new Error('EIO: i/o error')))
 
-    wal.append(1, bytes('lost'))
+    wal.append(ANY_TYPE, utf8('lost'))
     await expect(wal.flush()).rejects.toThrow('EIO')
-    wal.append(1, bytes('lost, too'))
+    wal.append(ANY_TYPE, utf8('lost, too'))
     await expect(wal.flush()).rejects.toThrow('EIO')
     await wal.close()
     expect(sync).toHaveBeenCalledTimes(1)

@@ -26,7 +26,7 @@ export async function withApacheZooKeeper(
   story: (zookeeper: ApacheZooKeeper) => Promise<void>,
 ): Promise<void> {
   const peer = createZooKeeperStoreDefinition({ heap: SMALL_HEAP, tickMs })
-  const missing = await peer.missing()
+  const missing = await peer.findInstallProblem()
   if (missing !== null) throw new Error(missing)
   const directory = mkdtempSync(join(tmpdir(), 'catenary-zookeeper-'))
   const { group, members } = await startThirdPartyServers(peer, {

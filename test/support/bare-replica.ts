@@ -3,7 +3,7 @@
  * arrives, when an iteration ends and when a sync completes. The explorer and the step tests each use a
  * subclass that routes the messages and replies.
  */
-import type { ReplicaEvent, ReplicaOutbox, WriteAheadLogRecord } from '../../chain/events.ts'
+import type { ReplicaEvent, ReplicaOutbox, ReplicaRecord } from '../../chain/events.ts'
 import type { ReplicaOptions } from '../../chain/extensions/create-replica.ts'
 import { createReplica } from '../../chain/extensions/create-replica.ts'
 import { restoreReplica } from '../../chain/recovery/restore.ts'
@@ -65,13 +65,13 @@ export abstract class StandaloneReplica<Store extends MemoryStore> implements Re
   abstract note(text: string): void
 
   /** Gives each entry a record of its own, so that a sync or a crash may end between any two. */
-  persist(record: WriteAheadLogRecord): void {
+  persist(record: ReplicaRecord): void {
     if (record.type !== 'entries') return this.append(record)
     for (const { seq } of record.entries)
       this.append({ type: 'entries', entries: record.entries.between(seq - 1, seq) })
   }
 
-  protected append(record: WriteAheadLogRecord): void {
+  protected append(record: ReplicaRecord): void {
     this.log.append(record)
   }
 

@@ -1,4 +1,4 @@
-import type { CacheDelegationHolder, ReplicaEvent, WriteAheadLogRecord } from '../../chain/events.ts'
+import type { CacheDelegationHolder, ReplicaEvent, ReplicaRecord } from '../../chain/events.ts'
 import type { ReplicaOptions } from '../../chain/extensions/create-replica.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
@@ -52,7 +52,7 @@ export interface WorldOptions {
 
 /** An effect that a replica asked its server to carry out. */
 export type Effect =
-  | { readonly type: 'persist'; readonly record: WriteAheadLogRecord }
+  | { readonly type: 'persist'; readonly record: ReplicaRecord }
   | { readonly type: 'send'; readonly to: ServerId; readonly message: ChainMessage }
   | {
       readonly type: 'reply'
@@ -146,7 +146,7 @@ export class ChainServer extends StandaloneReplica<IterationStore> {
     this.#world.afterIteration(this)
   }
 
-  protected override append(record: WriteAheadLogRecord): void {
+  protected override append(record: ReplicaRecord): void {
     if (record.type === 'reset' && record.to.seq > 0) this.#world.snapshots++
     super.append(deepFreeze(record))
     this.#show({ type: 'persist', record })

@@ -1,10 +1,10 @@
-import type { ReplicaEvent, WriteAheadLogRecord } from '../../chain/events.ts'
+import type { ReplicaEvent, ReplicaRecord } from '../../chain/events.ts'
 import type { LogPosition } from '../../protocol/ids.ts'
 import { WalRecoveryReplayer } from '../../workbench/sim/server/recovery-replayer.ts'
 import { CrashableLog } from './crashable-log.ts'
 
 /** The write-ahead log of one replica, for tests that control when each disk sync completes. */
-export class ManualSyncWal extends CrashableLog<WriteAheadLogRecord> {
+export class ManualSyncWal extends CrashableLog<ReplicaRecord> {
   /** Position of the last record that was there when this incarnation began. */
   #incarnationStart = 0
   /** Positions of the `truncate` and `reset` records of this incarnation. */
@@ -18,7 +18,7 @@ export class ManualSyncWal extends CrashableLog<WriteAheadLogRecord> {
     return this.#incarnationStart
   }
 
-  override append(record: WriteAheadLogRecord): number {
+  override append(record: ReplicaRecord): number {
     if (record.type === 'truncate' || record.type === 'reset') this.#rewrites.push(this.lastPosition + 1)
     return super.append(record)
   }
@@ -41,8 +41,7 @@ export class ManualSyncWal extends CrashableLog<WriteAheadLogRecord> {
    * commit point, never cause a sync of their own.
    */
   syncNext(): void {
-    const next = (): WriteAheadLogRecord | undefined =>
-      this.records[this.durablePosition - this.firstPosition + 1]
+    const next = (): ReplicaRecord | undefined => this.records[this.durablePosition - this.firstPosition + 1]
     const syncHints = () => {
       for (let record = next(); record !== undefined && positionOf(record) === null; record = next())
         this.onSynced(this.durablePosition + 1)
@@ -75,7 +74,7 @@ export class ManualSyncWal extends CrashableLog<WriteAheadLogRecord> {
   }
 }
 
-function positionOf(record: WriteAheadLogRecord): LogPosition | null {
+function positionOf(record: ReplicaRecord): LogPosition | null {
   switch (record.type) {
     case 'entries':
       return record.entries.lastPosition

@@ -1,4 +1,4 @@
-import type { CacheDelegationHolder, ReplicaEvent, WriteAheadLogRecord } from '../../chain/events.ts'
+import type { CacheDelegationHolder, ReplicaEvent, ReplicaRecord } from '../../chain/events.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import { orIfDamaged } from '../../chain/recovery/damage.ts'
 import type { SnapshotPage } from '../../chain/recovery/snapshot-state.ts'
@@ -504,7 +504,7 @@ const showScrubRange = (range: ScrubRange) =>
     ? `${range.table} row=${range.row.key}`
     : `${range.table} after=${range.after?.key ?? '-'} limit=${range.limit}`
 
-function describeRecord(record: WriteAheadLogRecord): string {
+function describeRecord(record: ReplicaRecord): string {
   switch (record.type) {
     case 'entries':
       return `entry ${[...record.entries].map(showEntry).join(' ')}`

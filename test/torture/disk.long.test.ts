@@ -22,7 +22,7 @@ async function mountDiskOrSkip(skip: TestContext['skip']) {
   const directory = mkdtempSync(join(tmpdir(), 'catenary-disk-test-'))
   const removeDirectory = () => rmSync(directory, { recursive: true, force: true })
   try {
-    const disk = await FaultableDisk.open(join(directory, 'mounted'), join(directory, 'image'), DISK_BYTES)
+    const disk = await FaultableDisk.open(join(directory, 'disk'), join(directory, 'image'), DISK_BYTES)
     onTestFinished(async () => {
       await disk.close()
       removeDirectory()
@@ -30,7 +30,8 @@ async function mountDiskOrSkip(skip: TestContext['skip']) {
     return { disk, file: join(disk.path, 'file') }
   } catch (error) {
     removeDirectory()
-    expect(String(error)).toMatch(/root|mkfs|mount|perl|loop/)
+    // Skip only if this is not root on Linux, or if a system command has failed. Other errors fail the test.
+    expect(String(error)).toMatch(/only root may mount|loop devices are Linux|mkfs\.ext4 |mount -o loop/)
     return skip(String(error))
   }
 }
@@ -54,9 +55,11 @@ describe('a disk with injected faults', () => {
   test('may keep a part of the unsynced end of a long file in a power cut', async ({ skip }) => {
     const { disk, file } = await mountDiskOrSkip(skip)
     const [unchangedBytes, endBytes] = [8 * 1024 ** 2, 1024 ** 2]
-    // A power cut may also keep all of the unsynced bytes or none, so try several seeds.
+    // With an rng, a power cut keeps a random part of the unsynced bytes. That may be all of them or none, so
+    // try several seeds.
     let isTorn = false
     for (let seed = 1; seed <= 20 && !isTorn; seed++) {
+      // Sync a file of zeros, and then overwrite its end with ones.
       const fd = openSync(file, 'w')
       writeSync(fd, Buffer.alloc(unchangedBytes + endBytes))
       fsyncSync(fd)

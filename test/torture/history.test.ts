@@ -1,3 +1,4 @@
+/** Tests how a torture run records its history of operations, checks it, and measures the cost of faults. */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -10,6 +11,8 @@ import { checkHistory, failedOrUnknownPartitions } from './checker.ts'
 import { computeFaultImpact } from './fault-impact.ts'
 import { eventsForOperations, writeVerdictPage } from './history-file.ts'
 
+const STOPPED_CLOCK = { nowUs: 7 }
+
 const verdictOf = (events: readonly HistoryEvent[]) =>
   checkHistory(events, { signal: new AbortController().signal, progress: () => {} })
 
@@ -21,7 +24,7 @@ afterEach(() => rmSync(directory, { recursive: true }))
 
 describe('the recorder', () => {
   test('gives every event a time of its own, in the order in which events were seen', () => {
-    const recorder = new HistoryRecorder({ nowUs: 7 })
+    const recorder = new HistoryRecorder(STOPPED_CLOCK)
     const operationCount = 1000
     for (let i = 0; i < operationCount; i++)
       recorder.ok(recorder.invoke('a', { f: 'get', key: 'x' }), { found: null })
@@ -32,30 +35,30 @@ describe('the recorder', () => {
   })
 
   test('leaves out failed operations, and keeps unanswered ones open', () => {
-    const recorder = new HistoryRecorder({ nowUs: 7 })
-    const invokePut = (client: string, value: string) =>
-      recorder.invoke(client, { f: 'put', key: 'x', value })
-    const refused = invokePut('a', '0')
-    const timedOut = invokePut('b', '1')
-    invokePut('c', '2')
+    const recorder = new HistoryRecorder(STOPPED_CLOCK)
+    const invokePut = (processName: string, value: string) =>
+      recorder.invoke(processName, { f: 'put', key: 'x', value })
+    const refused = invokePut('refused', '0')
+    const timedOut = invokePut('timed out', '1')
+    invokePut('still waiting', '2')
     recorder.fail(refused, 'OVERLOADED')
     // As in Jepsen, `info` records an unknown outcome.
     recorder.info(timedOut, 'TIMEOUT')
     expect(eventsToOperations(recorder.events)).toMatchObject([
-      { process: 'b', return: Number.POSITIVE_INFINITY },
-      { process: 'c', return: Number.POSITIVE_INFINITY },
+      { process: 'timed out', return: Number.POSITIVE_INFINITY },
+      { process: 'still waiting', return: Number.POSITIVE_INFINITY },
     ])
   })
 
-  test('writes what the checker reads', () => {
-    const recorder = new HistoryRecorder({ nowUs: 7 })
+  test('gives events that survive being written to a history file and parsed again', () => {
+    const recorder = new HistoryRecorder(STOPPED_CLOCK)
     recorder.ok(recorder.invoke('a', { f: 'put', key: 'x', value: '1' }), { version: 4 })
     recorder.ok(recorder.invoke('a', { f: 'multi-get', keys: ['{g}a', '{g}b'] }), { values: [null, null] })
     recorder.info(recorder.invoke('b', { f: 'increment', key: 'x', by: 2 }), 'TIMEOUT')
     const file = join(directory, 'history.ndjson')
     writeHistoryFile(file, recorder.events, { seed: 7 })
     const history = parseHistoryInAnyFormat(readFileSync(file, 'utf8'))
-    expect(history.model).toBe('transactions')
+    expect(history.model, 'the default of `writeHistoryFile`').toBe('transactions')
     expect(history.about).toEqual({ seed: 7 })
     expect(history.operations).toHaveLength(3)
   })
@@ -63,7 +66,7 @@ describe('the recorder', () => {
 
 describe('the verdict', () => {
   test('accepts a linearizable history, and checks each group of keys separately', async () => {
-    const recorder = new HistoryRecorder({ nowUs: 7 })
+    const recorder = new HistoryRecorder(STOPPED_CLOCK)
     recorder.ok(recorder.invoke('a', { f: 'put', key: 'x', value: '1' }), { version: 4 })
     recorder.ok(recorder.invoke('b', { f: 'get', key: 'x' }), { found: { value: '1', version: 4 } })
     recorder.ok(recorder.invoke('b', { f: 'multi-get', keys: ['{g}a', '{g}b'] }), { values: [null, null] })
@@ -74,9 +77,9 @@ describe('the verdict', () => {
   })
 
   test('finds a stale read, and writes a page with the command that repeats the run', async () => {
-    const recorder = new HistoryRecorder({ nowUs: 7 })
+    const recorder = new HistoryRecorder(STOPPED_CLOCK)
     recorder.ok(recorder.invoke('a', { f: 'put', key: 'x', value: '1' }), { version: 4 })
-    recorder.ok(recorder.invoke('b', { f: 'get', key: 'x' }), { found: null })
+    recorder.ok(recorder.invoke('b', { f: 'get', key: 'x' }), { found: null }) // stale: it misses the put
     recorder.ok(recorder.invoke('b', { f: 'get', key: 'y' }), { found: null })
     const verdict = await verdictOf(recorder.events)
     const [failed, ...others] = failedOrUnknownPartitions(verdict)
@@ -111,18 +114,16 @@ describe('the impact of a fault', () => {
       { type: 'invoke', op: 4, process: 'b', time: 0, input: { f: 'delete', key: 'x' } },
       { type: 'info', op: 4, time: 5500, reason: 'TIMEOUT' },
     ]
-    // Times are in microseconds. Operations 3 and 4 end during the fault. No read ends from 1 ms to 9 ms,
-    // and no write succeeds in the first 5 ms or in the last 5 ms.
     const fault = { kind: 'kill', what: '', fromUs: 4000, toUs: 6000 } as const
     const [kill, wholeRun] = computeFaultImpact(events, [fault], { fromUs: 0, toUs: 10_000 })
     expect(kill).toEqual({
       kind: 'kill',
-      count: 1,
-      ok: 1,
+      count: 1, // the number of faults
+      ok: 1, // operation 3
       failed: 0,
-      indefinite: 1,
-      readStallMs: 8,
-      writeStallMs: 5,
+      indefinite: 1, // operation 4
+      readStallMs: 8, // no read ends between 1 ms and 9 ms
+      writeStallMs: 5, // the only successful write ends at 5 ms, in a run of 10 ms
     })
     expect(wholeRun).toMatchObject({ kind: 'all', count: 1, ok: 3, indefinite: 1 })
   })

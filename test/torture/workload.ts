@@ -20,7 +20,7 @@ import { allKeysOfGroup, collectionReads, type RedisOperation, stringsRead } fro
  */
 const ECHOES = { share: 0.3, afterMs: [0, 5] } as const
 /** Share of the operations that use a boundary value for a time or a number. */
-const EDGE_SHARE = 0.05
+const BOUNDARY_SHARE = 0.05
 /** Time to wait for pending operations. It is longer than any operation's timeout. */
 const ENDED_WITHIN_MS = 20_000
 const READ_WITHIN_MS = 60_000
@@ -110,7 +110,7 @@ export class TortureWorkload {
         groups: this.#groups,
         thinkMs: [0, pauseMsMax],
         echoes: ECHOES,
-        edgeShare: EDGE_SHARE,
+        boundaryShare: BOUNDARY_SHARE,
         committed: null,
         programs: false,
         caches: cache,

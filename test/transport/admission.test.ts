@@ -7,6 +7,7 @@ import { ADMISSION_LIMITS, AdmissionQueue, type Caller } from '../../transport/a
 const { handshakesMax, oldestEvery, deferralsMax, timeShare } = ADMISSION_LIMITS
 const HANDSHAKE_MS = 3
 
+/** Owns an admission queue and its clock. Beginning a handshake takes `HANDSHAKE_MS`. None ends by itself. */
 class FakeServer {
   /** The names of the callers whose handshakes have begun, in order. */
   readonly begun: string[] = []
@@ -26,6 +27,7 @@ class FakeServer {
     })
   }
 
+  /** Adds a caller to the queue. */
   call(name: string, flags: Partial<Caller> = {}): Caller {
     const beginHandshake = () => {
       this.begun.push(name)
@@ -67,6 +69,7 @@ test('members go first, then callers from the address of a member, then other ca
 test('the oldest caller gets its handshake although members keep arriving', async () => {
   const server = new FakeServer()
   server.call('oldest')
+  // One handshake in every `oldestEvery` goes to the caller that has waited longest.
   while (server.begun.length < oldestEvery) {
     server.call('member', { claimsToBeMember: true })
     await server.iterate()
@@ -81,6 +84,7 @@ test('further handshakes begin only when others finish or stall', async () => {
   await server.runUntilIdle()
   expect(server.begun).toHaveLength(handshakesMax)
 
+  // The newest caller was among them. Its handshake finishes, which makes room for one more.
   server.queue.remove(newest)
   await server.runUntilIdle()
   expect(server.begun).toHaveLength(handshakesMax + 1)

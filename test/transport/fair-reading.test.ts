@@ -10,6 +10,7 @@ import { TcpConnection } from '../../transport/tcp-connection.ts'
 
 const FRAME_BYTES = 64 * 1024
 const PAYLOAD_COUNT = 64
+/** A connection pauses after 128 KiB, which is two frames. This bound allows twice as many. */
 const PAYLOADS_PER_ITERATION_MAX = 4
 
 /** A fake socket whose data is all available at once, like a socket whose kernel buffer is full. */
@@ -23,8 +24,8 @@ class FullSocket extends Duplex {
 }
 
 /**
- * Returns the largest number of 64 KiB payloads that are read in one iteration of the event loop, if handling
- * each payload takes `handlingMs`.
+ * Returns the largest number of payloads that are read in one iteration of the event loop, if handling each
+ * payload takes `handlingMs`.
  */
 async function peakPayloadsPerIteration({
   sender,
@@ -91,6 +92,7 @@ test('a connection with much to read lets timers and other connections run', asy
   expect(await peakPayloadsPerIteration({ sender: 'client', handlingMs: 0 })).toBeLessThanOrEqual(
     PAYLOADS_PER_ITERATION_MAX,
   )
+  // A connection from a server pauses only if its payloads have also taken 20 ms.
   expect(await peakPayloadsPerIteration({ sender: 'server', handlingMs: 10 })).toBeLessThanOrEqual(
     PAYLOADS_PER_ITERATION_MAX,
   )

@@ -10,6 +10,10 @@ import {
 } from '../../protocol/frame.ts'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 
+const PAYLOAD_BYTES_MAX = 40
+const anyPayloads = fc.array(fc.uint8Array({ maxLength: PAYLOAD_BYTES_MAX }), { maxLength: 12 })
+const anyCutPositions = fc.array(fc.nat(1000), { maxLength: 30 })
+
 /** Feeds the chunks to the splitter, and returns all complete payloads. */
 function split(splitter: FrameSplitter, chunks: readonly Uint8Array[]): Uint8Array[] {
   const payloads: Uint8Array[] = []
@@ -28,11 +32,10 @@ function cut(bytes: Uint8Array, at: readonly number[]): Uint8Array[] {
 
 describe('FrameSplitter', () => {
   test('finds the same payloads wherever the stream is cut', () => {
-    const payloads = fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 12 })
     fc.assert(
-      fc.property(payloads, fc.array(fc.nat(1000), { maxLength: 30 }), (sent, cuts) => {
+      fc.property(anyPayloads, anyCutPositions, (sent, cuts) => {
         const stream = new Uint8Array(Buffer.concat(sent.map(encodeFrame)))
-        expect(split(new FrameSplitter(40), cut(stream, cuts))).toEqual(sent)
+        expect(split(new FrameSplitter(PAYLOAD_BYTES_MAX), cut(stream, cuts))).toEqual(sent)
       }),
     )
   })
@@ -41,11 +44,10 @@ describe('FrameSplitter', () => {
     // Each chunk and each returned buffer is overwritten with this byte, so a late read corrupts a payload.
     const GARBAGE = 0xaa
     let lentInAllRuns = 0
-    const payloads = fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 12 })
     fc.assert(
-      fc.property(payloads, fc.array(fc.nat(1000), { maxLength: 30 }), (sent, cuts) => {
+      fc.property(anyPayloads, anyCutPositions, (sent, cuts) => {
         let lentCount = 0
-        const splitter = new FrameSplitter(40, {
+        const splitter = new FrameSplitter(PAYLOAD_BYTES_MAX, {
           take(bytes) {
             lentCount++
             lentInAllRuns++
@@ -73,7 +75,10 @@ describe('FrameSplitter', () => {
   test('joins a long payload from many chunks', () => {
     const payload = new Uint8Array(5_000_000).map((_, n) => n * 7)
     const stream = encodeFrame(payload)
-    const chunks = Array.from({ length: 100 }, (_, n) => stream.subarray(n * 50_001, (n + 1) * 50_001))
+    const chunkBytes = Math.ceil(stream.length / 100)
+    const chunks = Array.from({ length: 100 }, (_, n) =>
+      stream.subarray(n * chunkBytes, (n + 1) * chunkBytes),
+    )
     const [joined] = split(new FrameSplitter(payload.length), chunks)
     expect(Buffer.compare(joined ?? new Uint8Array(), payload)).toBe(0)
   })
@@ -113,12 +118,14 @@ describe('hello', () => {
       expect(() => decodeHello(good.subarray(0, bytes))).toThrow(FrameError)
     }
     expect(() => decodeHello(Uint8Array.of(...good, 0))).toThrow(/after its end/)
+    // A hello begins with a magic number.
     expect(() => decodeHello(good.with(0, 0))).toThrow(/not a hello/)
   })
 
   test('from an old release, which names only one version, is decoded as a range of that version', () => {
-    // Remove the last byte, which is the oldest version. Set byte 4, the newest version, to 4.
-    const old = encodeHello(hello).subarray(0, -1).with(4, 4)
-    expect(decodeHello(old).versions).toEqual({ oldest: 4, newest: 4 })
+    // An old hello lacks the last byte, which is the oldest version. Its version is where we have the newest.
+    const [newestVersionOffset, version] = [4, 4]
+    const old = encodeHello(hello).subarray(0, -1).with(newestVersionOffset, version)
+    expect(decodeHello(old).versions).toEqual({ oldest: version, newest: version })
   })
 })

@@ -1,3 +1,4 @@
+/** A link counts as silent if nothing answers what was sent. A peer that is known to be busy gets longer. */
 import { afterEach, expect, test, vi } from 'vitest'
 import type { Timers } from '../../protocol/timers.ts'
 import { SilenceDetector } from '../../transport/link-silence.ts'
@@ -29,7 +30,7 @@ test.each([
       SILENCE_LIMIT_MS,
       onSilent,
     )
-    detector.onSent()
+    detector.onSent() // no answer ever comes
 
     let seconds = 0
     while (onSilent.mock.calls.length === 0 && seconds < 100) {

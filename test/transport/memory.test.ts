@@ -1,7 +1,9 @@
+/** Tests the in-memory network (test/support/memory-network.ts), which other tests use in place of TCP. */
 import { expect, test } from 'vitest'
 import { createMemoryNetwork } from '../support/memory-network.ts'
 import { EventRecorder, numbered, numberOf } from './fabrics.ts'
 
+/** Returns the numbers of the payloads that a node has received. `numbered(n)` makes such a payload. */
 const numbersAt = ({ payloads }: EventRecorder) => payloads.map(({ payload }) => numberOf(payload))
 
 /** Opens the nodes a and b on a network that delivers only when the test calls `pump`. */

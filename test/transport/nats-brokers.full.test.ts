@@ -1,6 +1,6 @@
 /**
- * The transport over realistic brokers: with credentials, TLS, leaf nodes, clusters, slow consumers and bad
- * networks.
+ * The transport over realistic brokers: with credentials, TLS, leaf brokers, clusters, slow consumers and
+ * bad networks. A *node* is one end of the transport, and never a broker.
  */
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -75,26 +75,35 @@ describe('the login at a broker', () => {
   const secret = 'tell-nobody'
   const nkey = makeNkey()
   const operator = makeOperator()
-  const cases = [
-    [
-      'a user and a password file',
-      `authorization { user: u, password: ${secret} }`,
-      () => `user=u&password=${writeTempFile('password', `${secret}\n`)}`,
-    ],
-    ['a token file', `authorization { token: ${secret} }`, () => `token=${writeTempFile('token', secret)}`],
-    [
-      'an nkey file',
-      `authorization { users: [{ nkey: ${nkey.publicKey} }] }`,
-      () => `nkey=${writeTempFile('nkey', nkey.seed)}`,
-    ],
-    ['a credentials file', operator.config, () => `creds=${writeTempFile('user.creds', operator.creds)}`],
-  ] as const
+  const logins = [
+    {
+      name: 'password',
+      brokerConfig: `authorization { user: u, password: ${secret} }`,
+      urlQuery: () => `user=u&password=${writeTempFile('password', `${secret}\n`)}`,
+    },
+    {
+      name: 'token',
+      brokerConfig: `authorization { token: ${secret} }`,
+      urlQuery: () => `token=${writeTempFile('token', secret)}`,
+    },
+    {
+      name: 'nkey',
+      brokerConfig: `authorization { users: [{ nkey: ${nkey.publicKey} }] }`,
+      urlQuery: () => `nkey=${writeTempFile('nkey', nkey.seed)}`,
+    },
+    {
+      name: 'credentials',
+      brokerConfig: operator.config,
+      urlQuery: () => `creds=${writeTempFile('user.creds', operator.creds)}`,
+    },
+  ]
 
-  test.each(cases)('works with %s, and a refusal shows no password', async (name, config, query) => {
-    const broker = await startBroker(name.replaceAll(' ', '-'), config)
-    const url = `${broker.url}?${query()}`
+  test.each(logins)('works with the $name in a file, and a refusal shows no password', async (login) => {
+    const broker = await startBroker(login.name, login.brokerConfig)
+    const url = `${broker.url}?${login.urlQuery()}`
     await exchangePayloads(await openNode(url, 'n1'), await openNode(url, 'n2'))
 
+    // This URL has no login.
     await expect(openNode(broker.url, 'n3')).rejects.toMatchObject({
       code: 'CONNECTION_LOST',
       message: expect.stringMatching(/does it accept our credentials/),
@@ -120,6 +129,7 @@ test('with TLS both certificates are checked, and a broker without TLS is refuse
   const url = `${broker.url}?ca=${ca}&cert=${cert}&key=${key}`
   await exchangePayloads(await openNode(url, 'n1'), await openNode(url, 'n2'))
 
+  // The node n3 has no certificate to show. The node n4 does not know the CA of the broker's certificate.
   await expect(openNode(`${broker.url}?ca=${ca}`, 'n3')).rejects.toThrow(/does it accept our credentials/)
   await expect(openNode(`${broker.url}?tls=true`, 'n4')).rejects.toThrow(/certificate/)
 
@@ -127,16 +137,17 @@ test('with TLS both certificates are checked, and a broker without TLS is refuse
   await expect(openNode(`${withoutTls.url}?ca=${ca}`, 'n5')).rejects.toThrow(/TLS is required/)
 })
 
-test('nodes at a leaf node and at its hub reach each other', async () => {
+test('nodes at a leaf broker and at its hub reach each other, also after the hub has restarted', async () => {
   const [leafPort = 0] = await findFreePorts(1)
   const hub = await startBroker('hub', `leafnodes { listen: "127.0.0.1:${leafPort}" }`)
   const leaf = await startBroker(
     'leaf',
     `leafnodes { remotes: [{ url: "nats://127.0.0.1:${leafPort}" }], reconnect: 1 }`,
   )
-  const [atHub, atLeaf] = [await openNode(hub.url, 'n1'), await openNode(leaf.url, 'n2')]
+  const [atHub, atLeaf] = [await openNode(hub.url, 'at-hub'), await openNode(leaf.url, 'at-leaf')]
   await exchangePayloads(atHub, atLeaf)
 
+  // A payload for a node that exists at neither broker is reported as lost.
   const downsBefore = atHub.recorder.downs.length
   atHub.transport.send('absent', numbered(1))
   await atHub.recorder.until('the absent node is reported', () => atHub.recorder.downs.length > downsBefore)
@@ -164,26 +175,26 @@ test('a node whose broker dies goes on at another broker of the same cluster', a
   if (first === undefined || second === undefined) throw new Error('expected at least two brokers')
 
   // Each node knows one broker, and learns of the other brokers from it.
-  const [one, other] = [await openNode(first.url, 'n1'), await openNode(second.url, 'n2')]
-  await exchangePayloads(one, other)
+  const [n1, n2] = [await openNode(first.url, 'n1'), await openNode(second.url, 'n2')]
+  await exchangePayloads(n1, n2)
 
   await first.stop()
-  await waitForLinkDown(one)
-  await exchangePayloads(one, other)
+  await waitForLinkDown(n1)
+  await exchangePayloads(n1, n2)
 })
 
 test('a slow consumer is cut off by the broker, is told of the gap, and then receives again', async () => {
   const broker = await startBroker('slow', 'max_pending: 1048576\nwrite_deadline: "500ms"')
   const proxy = await startNatsProxy(broker.url)
   onTestFinished(() => proxy.close())
-  const [fast, slow] = [await openNode(broker.url, 'n1'), await openNode(proxy.url, 'n2')]
+  const [fast, slow] = [await openNode(broker.url, 'fast'), await openNode(proxy.url, 'slow')]
   await exchangePayloads(fast, slow)
   const receivedNumbers = () =>
     slow.recorder.payloads
       .filter(({ payload }) => payload.length === LARGE_PAYLOAD_BYTES)
       .map(({ payload }) => numberOf(payload))
 
-  // The proxy stops reading from the broker, so the messages for n2 pile up there.
+  // The proxy stops reading from the broker, so the messages for the slow node pile up there.
   proxy.deaf = true
   const floodCount = 64
   for (let n = 0; n < floodCount; n++) await sendLargePayload(fast, slow, n)
@@ -209,15 +220,15 @@ test('a silent connection is dialled again, whether its node is idle or has a fu
   const broker = await startBroker('silent', '')
   const proxy = await startNatsProxy(broker.url)
   onTestFinished(() => proxy.close())
-  const direct = await openNode(broker.url, 'n1')
-  const [idle, busy] = [await openNode(proxy.url, 'n2'), await openNode(proxy.url, 'n3')]
+  const direct = await openNode(broker.url, 'direct')
+  const [idle, busy] = [await openNode(proxy.url, 'idle'), await openNode(proxy.url, 'busy')]
   await exchangePayloads(direct, idle)
   await exchangePayloads(direct, busy)
 
   // Like a firewall, the proxy stops passing bytes on the open connections, and closes none of them.
   proxy.forget()
-  await sleep(1500) // lets each node send a ping before the buffer of n3 fills
-  for (let n = 0; n < 32; n++) busy.transport.send('n1', new Uint8Array(LARGE_PAYLOAD_BYTES))
+  await sleep(1500) // lets each node send a ping before the buffer of the busy one fills
+  for (let n = 0; n < 32; n++) busy.transport.send('direct', new Uint8Array(LARGE_PAYLOAD_BYTES))
 
   for (const node of [idle, busy]) {
     await waitForLinkDown(node)
@@ -257,21 +268,21 @@ test('on a lossy network, payloads arrive in order and once, and every gap is re
   const rng = new Rng(7)
   const proxy = await startNatsProxy(broker.url, () => rng.fraction())
   onTestFinished(() => proxy.close())
-  const { transport: sender } = await openNode(broker.url, 'n1')
+  const { transport: sender } = await openNode(broker.url, 'sender')
   const receiver = new ArrivalRecorder()
   const { arrivals } = receiver
-  await openNode(proxy.url, 'n2', receiver)
+  await openNode(proxy.url, 'receiver', receiver)
   proxy.loss = 0.05
   proxy.delayMs = 5
 
   const lastNumber = 500
   for (let n = 0; n < lastNumber; n++) {
-    sender.send('n2', numbered(n))
+    sender.send('receiver', numbered(n))
     sender.flush()
     if (n % 10 === 0) await sleep(1)
   }
   // The last payload is repeated, because it may be lost too.
-  const retryTimer = setInterval(() => sender.send('n2', numbered(lastNumber)), 20)
+  const retryTimer = setInterval(() => sender.send('receiver', numbered(lastNumber)), 20)
   await receiver
     .until('the last payload arrives', () => arrivals.includes(lastNumber))
     .finally(() => clearInterval(retryTimer))

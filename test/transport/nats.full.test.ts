@@ -1,3 +1,4 @@
+/** Tests the NATS transport: its inbox and its URLs without a broker, and then the whole of it with one. */
 import { once } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
@@ -16,7 +17,7 @@ import { EventRecorder, numbered } from './fabrics.ts'
 
 /**
  * Creates the receiving side of the NATS transport (`NatsInbox`), and records each of its callbacks as a line
- * of text.
+ * of text. `take` returns the lines that are new. `accept` delivers envelopes at time 0, and calls `take`.
  */
 function createInbox({ frameBytesMax = 1000 } = {}) {
   const eventLines: string[] = []
@@ -35,123 +36,140 @@ function createInbox({ frameBytesMax = 1000 } = {}) {
   return { inbox, accept, take }
 }
 
-/** The size of an envelope's header if the sender's name has one letter. */
-const HEADER_BYTES = 29
+/** The size of an envelope's header if the sender's name has two characters, like `n1`. */
+const HEADER_BYTES = 30
 
 /** Splits a text into envelopes, each of which carries at most `fragmentBytes` of it. */
-const envelopesOf = (text: string, { from = 'a', incarnation = 1, id = 0, fragmentBytes = 1000 } = {}) =>
+const envelopesOf = (
+  text: string,
+  { from = 'n1', streamId = 1, messageNumber = 0, fragmentBytes = 1000 } = {},
+) =>
   splitIntoEnvelopes(
-    { from, versions: SUPPORTED_PROTOCOL_VERSIONS, incarnation, id },
+    { from, versions: SUPPORTED_PROTOCOL_VERSIONS, streamId, messageNumber },
     Buffer.from(text),
     HEADER_BYTES + fragmentBytes,
   )
 
 describe('NatsInbox', () => {
-  // A sender numbers its messages with consecutive ids. It gets a new incarnation when it restarts.
-  test('a gap in the ids is reported as a loss before the next payload', () => {
+  // A sender numbers its messages consecutively. It starts a new stream when it restarts.
+  test('a gap in the message numbers is reported as a loss before the next payload', () => {
     const { accept } = createInbox()
-    expect(accept(...envelopesOf('x', { id: 0 }), ...envelopesOf('y', { id: 1 }))).toEqual([
-      'a up',
-      'a payload x',
-      'a payload y',
+    expect(
+      accept(...envelopesOf('x', { messageNumber: 0 }), ...envelopesOf('y', { messageNumber: 1 })),
+    ).toEqual(['n1 up', 'n1 payload x', 'n1 payload y'])
+    expect(accept(...envelopesOf('z', { messageNumber: 3 }))).toEqual([
+      'n1 down: messages were lost',
+      'n1 payload z',
     ])
-    expect(accept(...envelopesOf('z', { id: 3 }))).toEqual(['a down: messages were lost', 'a payload z'])
   })
 
   test('late and repeated messages are dropped', () => {
     const { accept } = createInbox()
-    expect(accept(...envelopesOf('x', { id: 0 }), ...envelopesOf('z', { id: 2 }))).toContain('a payload z')
-    expect(accept(...envelopesOf('late', { id: 1 }))).toEqual([])
-    expect(accept(...envelopesOf('repeated', { id: 2 }))).toEqual([])
+    expect(
+      accept(...envelopesOf('x', { messageNumber: 0 }), ...envelopesOf('z', { messageNumber: 2 })),
+    ).toContain('n1 payload z')
+    expect(accept(...envelopesOf('late', { messageNumber: 1 }))).toEqual([])
+    expect(accept(...envelopesOf('repeated', { messageNumber: 2 }))).toEqual([])
   })
 
-  test('a restart of the sender is reported, and messages of its old incarnation are dropped', () => {
+  test('a restart of the sender is reported, and messages of its old stream are dropped', () => {
     const { accept } = createInbox()
-    accept(...envelopesOf('x', { incarnation: 7, id: 0 }))
-    expect(accept(...envelopesOf('new', { incarnation: 8, id: 0 }))).toEqual([
-      'a down: it restarted',
-      'a payload new',
+    accept(...envelopesOf('x', { streamId: 7, messageNumber: 0 }))
+    expect(accept(...envelopesOf('new', { streamId: 8, messageNumber: 0 }))).toEqual([
+      'n1 down: it restarted',
+      'n1 payload new',
     ])
-    expect(accept(...envelopesOf('old', { incarnation: 7, id: 1 }))).toEqual([])
+    expect(accept(...envelopesOf('old', { streamId: 7, messageNumber: 1 }))).toEqual([])
   })
 
   test('fragments of several senders may alternate', () => {
     const { accept } = createInbox()
-    const a = envelopesOf('abcdef', { id: 0, fragmentBytes: 2 })
-    const b = envelopesOf('ghijkl', { from: 'b', id: 0, fragmentBytes: 2 })
-    expect(a.length).toBe(3)
-    const mixed = a.flatMap((fragment, index) => [fragment, b[index]])
-    expect(accept(...mixed)).toEqual(['a up', 'b up', 'a payload abcdef', 'b payload ghijkl'])
+    const fromN1 = envelopesOf('abcdef', { messageNumber: 0, fragmentBytes: 2 })
+    const fromN2 = envelopesOf('ghijkl', { from: 'n2', messageNumber: 0, fragmentBytes: 2 })
+    expect(fromN1).toHaveLength(3)
+    const mixed = fromN1.flatMap((fragment, index) => [fragment, fromN2[index]])
+    expect(accept(...mixed)).toEqual(['n1 up', 'n2 up', 'n1 payload abcdef', 'n2 payload ghijkl'])
   })
 
   test('a missing fragment loses only its own message', () => {
     const { accept } = createInbox()
-    accept(...envelopesOf('x', { id: 0 }))
-    const [first, , third] = envelopesOf('mnopqr', { id: 1, fragmentBytes: 2 })
+    accept(...envelopesOf('x', { messageNumber: 0 }))
+    const [first, , third] = envelopesOf('mnopqr', { messageNumber: 1, fragmentBytes: 2 })
     expect(accept(first, third)).toEqual([])
-    expect(accept(...envelopesOf('next', { id: 2 }))).toEqual([
-      'a down: messages were lost',
-      'a payload next',
+    expect(accept(...envelopesOf('next', { messageNumber: 2 }))).toEqual([
+      'n1 down: messages were lost',
+      'n1 payload next',
     ])
   })
 
   test('a message above the size limit is dropped and reported, and the next one arrives', () => {
     const { accept } = createInbox({ frameBytesMax: 10 })
     const eventLines = accept(
-      ...envelopesOf('x'.repeat(50), { id: 0, fragmentBytes: 3 }),
-      ...envelopesOf('ok', { id: 1 }),
+      ...envelopesOf('x'.repeat(50), { messageNumber: 0, fragmentBytes: 3 }),
+      ...envelopesOf('ok', { messageNumber: 1 }),
     )
-    expect(eventLines).toEqual(['a up', 'a down: a message was too large', 'a up', 'a payload ok'])
+    expect(eventLines).toEqual(['n1 up', 'n1 down: a message was too large', 'n1 up', 'n1 payload ok'])
   })
 
   test('a message without a common version is dropped, and reported once for all its fragments', () => {
     const { accept } = createInbox()
-    const header = { from: 'a', versions: { oldest: 200, newest: 201 }, incarnation: 1, id: 0 }
+    const header = { from: 'n1', versions: { oldest: 200, newest: 201 }, streamId: 1, messageNumber: 0 }
     expect(accept(...splitIntoEnvelopes(header, Buffer.from('abcdef'), HEADER_BYTES + 2))).toEqual([
-      'a is incompatible',
+      'n1 is incompatible',
     ])
   })
 
   test('half a message is given up when its rest does not come', () => {
     const { inbox, accept, take } = createInbox()
-    expect(accept(envelopesOf('abcdef', { id: 0, fragmentBytes: 2 })[0])).toEqual(['a up'])
-    // The inbox waits 30 s for the next fragment.
+    expect(accept(envelopesOf('abcdef', { messageNumber: 0, fragmentBytes: 2 })[0])).toEqual(['n1 up'])
+    // The inbox waits 30 s for the next fragment. `sweep` gets the current time in ms.
     inbox.sweep(29_000)
     expect(take()).toEqual([])
     inbox.sweep(31_000)
-    expect(take()).toEqual(['a down: the rest of a message did not come'])
+    expect(take()).toEqual(['n1 down: the rest of a message did not come'])
   })
 
   test('after a local interruption, a gap before the next message is not reported as a second loss', () => {
     const { inbox, accept } = createInbox()
-    accept(...envelopesOf('x', { id: 0 }))
-    expect(inbox.interrupt()).toEqual(['a'])
-    expect(accept(...envelopesOf('y', { id: 5 }))).toEqual(['a up', 'a payload y'])
+    accept(...envelopesOf('x', { messageNumber: 0 }))
+    // The receiver's own connection to the broker has broken. `interrupt` returns the known senders.
+    expect(inbox.interrupt()).toEqual(['n1'])
+    expect(accept(...envelopesOf('y', { messageNumber: 5 }))).toEqual(['n1 up', 'n1 payload y'])
   })
 
   test('a sender that says goodbye is reported down', () => {
     const { accept } = createInbox()
-    accept(...envelopesOf('x', { id: 0 }))
+    accept(...envelopesOf('x', { messageNumber: 0 }))
     expect(
-      accept(encodeByeEnvelope({ from: 'a', versions: SUPPORTED_PROTOCOL_VERSIONS, incarnation: 1, id: 1 })),
-    ).toEqual(['a down: it has left'])
+      accept(
+        encodeByeEnvelope({
+          from: 'n1',
+          versions: SUPPORTED_PROTOCOL_VERSIONS,
+          streamId: 1,
+          messageNumber: 1,
+        }),
+      ),
+    ).toEqual(['n1 down: it has left'])
   })
 
   test('garbage is reported, and does not disturb other messages', () => {
     const { accept } = createInbox()
-    const [good = new Uint8Array()] = envelopesOf('x', { id: 0 })
+    const notAnEnvelope = [expect.stringMatching(/^error: not a Catenary message/)]
+    const [good = new Uint8Array()] = envelopesOf('x', { messageNumber: 0 })
     // Cut the envelope at every byte of its header.
     for (let bytes = 0; bytes < HEADER_BYTES; bytes++) {
-      expect(accept(good.subarray(0, bytes))).toEqual([expect.stringMatching(/^error/)])
+      expect(accept(good.subarray(0, bytes))).toEqual(notAnEnvelope)
     }
-    const withWrongFirstByte = good.with(0, 1)
-    expect(accept(withWrongFirstByte)).toEqual([expect.stringMatching(/^error/)])
-    expect(accept(envelopesOf('x', { from: 'a.b', id: 0 })[0])).toEqual(['error: bad sender "a.b"'])
-    expect(accept(good)).toEqual(['a up', 'a payload x'])
+    // Byte 0 is the sender's newest version. Version 1 is below its oldest one, which is impossible.
+    expect(accept(good.with(0, 1))).toEqual(notAnEnvelope)
+    expect(accept(envelopesOf('x', { from: 'a.b', messageNumber: 0 })[0])).toEqual([
+      'error: bad sender "a.b"',
+    ])
+    expect(accept(good)).toEqual(['n1 up', 'n1 payload x'])
   })
 })
 
-test('a NATS URL is parsed into servers and credentials', () => {
+test('a NATS URL is parsed into its brokers (`servers`) and credentials', () => {
   expect(parseNatsUrl('nats://h')).toEqual({ servers: ['h:4222'] })
   expect(parseNatsUrl('nats://u:p%40@h:1,[::1]:2')).toEqual({
     servers: ['h:1', '[::1]:2'],
@@ -196,6 +214,7 @@ describe('with a broker that carries at most 2 KiB in a message', () => {
     await broker?.dispose()
     await rm(folder, { recursive: true, force: true })
   })
+  /** Each test uses a cluster name of its own, so that the tests share no subject. */
   const openNode = (self: string, recorder: EventRecorder, cluster: string) =>
     openNatsTransport({ url: broker.url, self, cluster, events: recorder })
 

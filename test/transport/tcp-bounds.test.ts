@@ -1,6 +1,6 @@
 /**
- * Tests the limits on the resources that unauthenticated clients can use at a listener, both per client and
- * in total.
+ * Tests how a listener that requires no login protects itself: it limits the time of a frame, the buffered
+ * bytes and the number of connections, and it refuses a peer with its own id.
  */
 
 import { connect, type Socket } from 'node:net'
@@ -37,6 +37,7 @@ async function listen(
 
 const reasons = (recorder: EventRecorder): string[] => recorder.errors.map(({ reason }) => reason)
 
+/** Opens a raw socket, which sends only what the test writes, and discards what it receives. */
 function dial(to: ListeningTransport): { socket: Socket; closed: Promise<void> } {
   const socket = connect({ ...to.address })
   open.push({ close: () => socket.destroy() })
@@ -60,6 +61,7 @@ const hello = (from: string) =>
 const KIB = 1024
 const MIB = 1024 * KIB
 
+/** Builds the header of a frame, which announces the length of its payload. */
 function frameHeader(payloadBytes: number): Uint8Array {
   const header = Buffer.alloc(4)
   header.writeUInt32BE(payloadBytes)
@@ -71,6 +73,7 @@ test('a frame must end in time, however many bytes of it trickle in', async () =
   const { socket, closed } = dial(n1)
   socket.write(hello('slow'))
   socket.write(frameHeader(256))
+  // At one byte every 10 ms, the frame would take more than 2 s.
   const trickle = setInterval(() => socket.write(Uint8Array.of(1)), 10)
   await closed
   clearInterval(trickle)
@@ -89,6 +92,7 @@ test('at the shared memory limit, only the connection with the largest buffer is
     `has the largest buffer, and all connections together may buffer only ${3 * MIB} bytes`,
   ])
 
+  // The other connection is still open, and can complete its frame.
   small.socket.write(new Uint8Array(KIB - 100))
   await recorder.until('the small frame arrives', () => recorder.payloads.length === 1)
 })
@@ -124,7 +128,7 @@ test('if too many connections have not sent a hello, the oldest is closed', asyn
   expect(reasons(recorder)).toEqual(['too many connections have not identified themselves'])
 })
 
-test('a node refuses a peer that uses the node’s own name', async () => {
+test('a listener refuses a peer that uses the listener’s own id', async () => {
   const { n1, recorder } = await listen({})
   const { socket, closed } = dial(n1)
   socket.write(hello('n1'))

@@ -1,3 +1,4 @@
+/** Tests how the real client dials its servers over tcp. The servers are fakes that listen on real ports. */
 import { afterEach, expect, test } from 'vitest'
 import { connect } from '../../client/index.ts'
 import { openTcpServerTransport } from '../../transport/tcp.ts'
@@ -24,10 +25,10 @@ async function startServers(names: readonly string[], cluster: FakeCluster): Pro
   return Object.values(addresses).map(({ host, port }) => `${host}:${port}`)
 }
 
-test('over tcp one address is enough: the client discovers the other servers, and reads from all', async () => {
+test('one address is enough: the client discovers the other servers, and reads from all', async () => {
   const cluster = new FakeCluster(fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2', 'n3'] })]))
-  const [, second = ''] = await startServers(['n1', 'n2', 'n3'], cluster)
-  const client = await connect({ servers: [second] })
+  const [, addressOfN2 = ''] = await startServers(['n1', 'n2', 'n3'], cluster)
+  const client = await connect({ servers: [addressOfN2] })
   closers.push(() => client.close())
   await client.put('k', 'v')
   const values = await Promise.all(Array.from({ length: 9 }, () => client.get('k')))
@@ -39,6 +40,7 @@ test('over tcp one address is enough: the client discovers the other servers, an
 test('a client skips the addresses at which nobody listens', async () => {
   const cluster = new FakeCluster(fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })]))
   const [address = ''] = await startServers(['n1'], cluster)
+  // Nobody listens on the ports 1 and 2.
   const client = await connect({ servers: ['127.0.0.1:1', address, '127.0.0.1:2'] })
   closers.push(() => client.close())
   expect((await client.put('k', 'v')).applied).toBe(true)

@@ -1,6 +1,7 @@
 /**
  * Tests authentication over tcp: which connections are accepted, and that refused connections do not disturb
- * the accepted ones.
+ * the accepted ones. A user logs in with a password. A `member` here is any process that logs in with the
+ * cluster's secret, such as a server or an operator's tool.
  */
 
 import { connect, type Socket } from 'node:net'
@@ -73,9 +74,11 @@ class FakeUserDirectory implements UserDirectory {
 }
 
 let userDirectory: FakeUserDirectory
+/** Records the events at n1. Each client has a recorder of its own. */
 let recorder: EventRecorder
 let n1: ListeningTransport
 
+/** @param options.refusalMs - how long the listener delays the refusal of a wrong login. */
 function linkAuthentication({ refusalMs = REFUSAL_MS } = {}): LinkAuthentication {
   const defaults = createLinkAuthentication(SECRET, userDirectory)
   return { ...defaults, authenticator: { ...defaults.authenticator, refusalMs } }
@@ -103,7 +106,7 @@ interface Client {
   readonly recorder: EventRecorder
 }
 
-/** Opens a client, which immediately sends a payload to n1. */
+/** Opens a client with the id `self`, which immediately sends a payload to `to`, a listener named n1. */
 function dial(self: string, credentials: PasswordCredentials | undefined, to = n1): Client {
   const ownRecorder = new EventRecorder()
   const options = { self, cluster: 'test', events: ownRecorder, ...PATIENT_HANDSHAKE }
@@ -114,7 +117,7 @@ function dial(self: string, credentials: PasswordCredentials | undefined, to = n
   return { transport, recorder: ownRecorder }
 }
 
-/** Opens a raw connection, and sends exactly this hello and these payloads. */
+/** Opens a raw connection to n1. It sends a hello that announces a login, and then only these payloads. */
 function dialRaw(hello: Partial<Hello>, ...payloads: readonly Uint8Array[]) {
   const socket: Socket = connect({ ...n1.address })
   open.push({ close: () => socket.destroy() })
@@ -133,11 +136,12 @@ function dialRaw(hello: Partial<Hello>, ...payloads: readonly Uint8Array[]) {
   return { socket, closed: new Promise<void>((resolve) => socket.once('close', () => resolve())) }
 }
 
+/** Returns the reasons of the errors that n1 has reported. */
 const reasons = () => recorder.errors.map(({ reason }) => reason)
 const hasPayloadFrom = (from: string) => recorder.payloads.some((item) => item.from === from)
 
 describe('successful authentication', () => {
-  test('a user’s payloads arrive under that user’s name, and are answered over the same connection', async () => {
+  test('a user’s payloads arrive under that user’s name, and the client gets the answer', async () => {
     const ann = dial('client-1', ANN_LOGIN)
     await recorder.until('ann is heard', () => hasPayloadFrom('client-1'))
     expect(recorder.payloads[0]?.principal).toBe(RECORDS.get('ann')?.principal)
@@ -152,54 +156,54 @@ describe('successful authentication', () => {
   })
 
   test('two servers authenticate each other as members', async () => {
-    const other = new EventRecorder()
-    const n2 = await listen('n2', other, linkAuthentication())
+    const atN2 = new EventRecorder()
+    const n2 = await listen('n2', atN2, linkAuthentication())
     n1.setAddress('n2', n2.address)
     n2.setAddress('n1', n1.address)
     n1.send('n2', numbered(1))
     n2.send('n1', numbered(2))
     await recorder.until('n2 is heard', () => hasPayloadFrom('n2'))
-    await other.until('n1 is heard', () => other.payloads.length === 1)
+    await atN2.until('n1 is heard', () => atN2.payloads.length === 1)
     expect(recorder.payloads[0]?.principal).toEqual(CLUSTER_MEMBER_PRINCIPAL)
-    expect(other.payloads[0]?.principal).toEqual(CLUSTER_MEMBER_PRINCIPAL)
+    expect(atN2.payloads[0]?.principal).toEqual(CLUSTER_MEMBER_PRINCIPAL)
   })
 })
 
 test('a member can connect although users have reached the connection limit of its address', async () => {
-  const ownRecorder = new EventRecorder()
-  const small = await listen('n1', ownRecorder, {
+  const atLimited = new EventRecorder()
+  const limited = await listen('n1', atLimited, {
     ...linkAuthentication(),
     connectionsMax: 2,
     connectionsPerAddressMax: 2,
   })
-  dial('client-1', ANN_LOGIN, small)
-  dial('client-2', BOB_LOGIN, small)
-  await ownRecorder.until('both are in', () => ownRecorder.ups.length === 2)
+  dial('client-1', ANN_LOGIN, limited)
+  dial('client-2', BOB_LOGIN, limited)
+  await atLimited.until('both are in', () => atLimited.ups.length === 2)
 
-  dial('client-3', BOB_LOGIN, small)
-  await ownRecorder.until('one is refused', () => ownRecorder.errors.length > 0)
-  expect(ownRecorder.errors[0]?.reason).toBe('its address has too many connections')
+  dial('client-3', BOB_LOGIN, limited)
+  await atLimited.until('one is refused', () => atLimited.errors.length > 0)
+  expect(atLimited.errors[0]?.reason).toBe('its address has too many connections')
 
-  dial('operator', MEMBER_LOGIN, small)
-  await ownRecorder.until('a member is heard', () =>
-    ownRecorder.payloads.some(({ principal }) => principal === CLUSTER_MEMBER_PRINCIPAL),
+  dial('operator', MEMBER_LOGIN, limited)
+  await atLimited.until('a member is heard', () =>
+    atLimited.payloads.some(({ principal }) => principal === CLUSTER_MEMBER_PRINCIPAL),
   )
 })
 
 test('one user cannot take the connection slots of others', async () => {
-  const ownRecorder = new EventRecorder()
-  const small = await listen('n1', ownRecorder, {
+  const atLimited = new EventRecorder()
+  const limited = await listen('n1', atLimited, {
     ...linkAuthentication(),
     connectionsMax: 4,
     connectionsPerAddressMax: 4,
   })
-  // Ann asks for all four connections.
-  for (const name of ['ann-1', 'ann-2', 'ann-3', 'ann-4']) dial(name, ANN_LOGIN, small)
-  await ownRecorder.until('one is refused', () => ownRecorder.errors.length > 0)
-  expect(ownRecorder.errors[0]?.reason).toBe('user "ann" has too many connections')
+  // Ann asks for all four connections, which is more than the quota of one user.
+  for (const name of ['ann-1', 'ann-2', 'ann-3', 'ann-4']) dial(name, ANN_LOGIN, limited)
+  await atLimited.until('one is refused', () => atLimited.errors.length > 0)
+  expect(atLimited.errors[0]?.reason).toBe('user "ann" has too many connections')
 
-  dial('bob-1', BOB_LOGIN, small)
-  await ownRecorder.until('bob is heard', () => ownRecorder.payloads.some(({ from }) => from === 'bob-1'))
+  dial('bob-1', BOB_LOGIN, limited)
+  await atLimited.until('bob is heard', () => atLimited.payloads.some(({ from }) => from === 'bob-1'))
 })
 
 describe('failed authentication', () => {
@@ -211,11 +215,11 @@ describe('failed authentication', () => {
   for (const [what, credentials] of Object.entries(invalidLogins)) {
     test(`${what} is refused after a delay, with one report that has the name but no password`, async () => {
       const begunMs = performance.now()
-      const eve = dial('client-1', credentials)
-      await eve.recorder.until('the client is refused', () => eve.recorder.refusals.length === 1)
+      const client = dial('client-1', credentials)
+      await client.recorder.until('the client is refused', () => client.recorder.refusals.length === 1)
       expect(performance.now() - begunMs).toBeGreaterThan(REFUSAL_MS)
       const reason = `as user "${credentials.user}": wrong user name or password`
-      expect(eve.recorder.refusals).toEqual([{ peer: 'n1', reason }])
+      expect(client.recorder.refusals).toEqual([{ peer: 'n1', reason }])
       expect(reasons()).toEqual([`user "${credentials.user}" failed to log in: wrong user name or password`])
       expect(JSON.stringify(recorder.errors)).not.toContain(credentials.password)
       expect(recorder.ups).toEqual([])
@@ -244,8 +248,9 @@ describe('failed authentication', () => {
 
   // A client accepts from 100,000 to 2,000,000 iterations.
   test.each([4096, 99_999, 2_000_001, 1_000_000_000])(
-    'an impostor that asks for a proof at %i iterations gets none, and the client goes on elsewhere',
+    'an impostor that asks for %i SCRAM iterations gets no proof, and the client goes on elsewhere',
     async (iterations) => {
+      // The impostor only announces `iterations`. Its record is made with few, so that the test is fast.
       const forgedRecord = {
         ...(await newPasswordRecord('unknown', 4096)),
         iterations,
@@ -278,6 +283,7 @@ describe('failed authentication', () => {
 
   test('a user is told to retry if the users finish loading only after the lookup', async () => {
     userDirectory.isLoaded = false
+    // The lookup does not find Ann. The loading ends before the listener has checked her proof.
     userDirectory.find = () => {
       setImmediate(() => {
         userDirectory.isLoaded = true
@@ -290,58 +296,61 @@ describe('failed authentication', () => {
     expect(ann.recorder.downs[0]?.reason).toMatch(/takes no logins at the moment/)
   })
 
-  test('wrong logins from one address are limited, and a server there can still log in', async () => {
-    const slow = await listen('n1', recorder, linkAuthentication({ refusalMs: 60_000 }))
+  test('wrong logins from one address are limited, and a member there can still log in', async () => {
+    const slowToRefuse = await listen('n1', recorder, linkAuthentication({ refusalMs: 60_000 }))
 
     for (let n = 0; n < WRONG_LOGINS_MAX + 1; n++)
-      dial(`eve-${n}`, { user: `user-${n}`, password: 'guess' }, slow)
+      dial(`eve-${n}`, { user: `user-${n}`, password: 'guess' }, slowToRefuse)
     await recorder.until('the limit is exceeded', () =>
       reasons().some((reason) => /too many wrong logins/.test(reason)),
     )
     expect(reasons().filter((reason) => /failed to log in/.test(reason))).toHaveLength(WRONG_LOGINS_MAX)
 
-    dial('n7', MEMBER_LOGIN, slow)
-    await recorder.until('a server is heard', () => hasPayloadFrom('n7'))
+    dial('operator', MEMBER_LOGIN, slowToRefuse)
+    await recorder.until('a member is heard', () => hasPayloadFrom('operator'))
   })
 
   test('many clients with one outdated password do not lock out another user at their address', async () => {
-    const slow = await listen('n1', recorder, linkAuthentication({ refusalMs: 60_000 }))
+    const slowToRefuse = await listen('n1', recorder, linkAuthentication({ refusalMs: 60_000 }))
 
-    for (let n = 0; n < WRONG_LOGINS_MAX; n++) dial(`shop-${n}`, { user: 'shop', password: 'outdated' }, slow)
+    for (let n = 0; n < WRONG_LOGINS_MAX; n++)
+      dial(`shop-${n}`, { user: 'shop', password: 'outdated' }, slowToRefuse)
     await recorder.until('all have tried', () => reasons().length >= WRONG_LOGINS_MAX)
     expect(reasons().filter((reason) => /failed to log in/.test(reason))).toHaveLength(
       WRONG_LOGINS_OF_NAME_MAX,
     )
 
-    dial('client-7', ANN_LOGIN, slow)
-    await recorder.until('ann is heard', () => hasPayloadFrom('client-7'))
+    dial('ann-1', ANN_LOGIN, slowToRefuse)
+    await recorder.until('ann is heard', () => hasPayloadFrom('ann-1'))
   })
 
   test('after too many wrong logins, a user can log in only with a correct generated password', async () => {
     // This password looks generated, so it cannot be guessed. Ann's password could be guessed, so she is
     // refused even when she gives it correctly.
     const app = { user: 'app', password: '9f86d081884c7d659a2feaa0c55ad015' }
+    // The record goes through its stored form, which must keep the flag that the password is generated.
     const stored = userFromJson(userToJson({ grants: [], record: await newPasswordRecord(app.password) }))
     const found = stored && { ...stored.record, principal: { name: 'app', member: false, grants: [] } }
     userDirectory.find = (name) => (name === 'app' ? found : (RECORDS.get(name) ?? null))
-    const slow = await listen('n1', recorder, linkAuthentication({ refusalMs: 60_000 }))
+    const slowToRefuse = await listen('n1', recorder, linkAuthentication({ refusalMs: 60_000 }))
 
     for (let n = 0; n < WRONG_LOGINS_MAX; n++)
-      dial(`eve-${n}`, { user: `user-${n}`, password: 'guess' }, slow)
+      dial(`eve-${n}`, { user: `user-${n}`, password: 'guess' }, slowToRefuse)
     await recorder.until('the limit is reached', () => reasons().length === WRONG_LOGINS_MAX)
 
     for (const [n, login] of [ANN_LOGIN, { ...app, password: 'wrong' }].entries()) {
-      const client = dial(`client-${n}`, login, slow)
+      const client = dial(`client-${n}`, login, slowToRefuse)
       await client.recorder.until('it is disconnected', () => client.recorder.downs.length === 1)
       expect(client.recorder.downs[0]?.reason).toMatch(/takes no logins at the moment/)
     }
 
-    dial('client-7', app, slow)
-    await recorder.until('the application is heard', () => hasPayloadFrom('client-7'))
+    dial('app-1', app, slowToRefuse)
+    await recorder.until('the application is heard', () => hasPayloadFrom('app-1'))
   })
 
   test('a payload in place of the login is refused as malformed, or as too long', async () => {
     await dialRaw({}, numbered(1)).closed
+    // A frame of the handshake may have at most 1,024 bytes.
     await dialRaw({}, new Uint8Array(2000)).closed
     expect(reasons()[0]).toMatch(/^invalid login message: the first SCRAM message is malformed/)
     expect(reasons()[1]).toMatch(/^frame of 2000 bytes/)
@@ -360,7 +369,7 @@ describe('client ids and user names', () => {
     const first = dial('twin', ANN_LOGIN)
     await recorder.until('the first', () => recorder.ups.length === 1)
 
-    // Neither an unauthenticated client nor Bob can take over Ann's client id.
+    // Neither a client that sends a payload in place of its login, nor Bob, can take over Ann's client id.
     await dialRaw({ from: 'twin' }, numbered(9)).closed
     const bob = dial('twin', BOB_LOGIN)
     await recorder.until('bob is refused', () =>
@@ -376,14 +385,15 @@ describe('client ids and user names', () => {
     expect(recorder.downs).toEqual([{ peer: 'twin', reason: 'replaced by a newer connection' }])
   })
 
-  test('a client that uses a server’s name without the secret does not disturb that server', async () => {
-    const other = new EventRecorder()
-    const n2 = await listen('n2', other, linkAuthentication())
+  test('a client that uses a server’s id without the secret does not disturb that server', async () => {
+    const atN2 = new EventRecorder()
+    const n2 = await listen('n2', atN2, linkAuthentication())
     n2.setAddress('n1', n1.address)
     n1.setAddress('n2', n2.address)
     n2.send('n1', numbered(1))
     await recorder.until('n2 is heard', () => hasPayloadFrom('n2'))
 
+    // Two clients claim to be n2. One sends a payload in place of its login, and one logs in as Ann.
     await dialRaw({ from: 'n2', listens: true }, numbered(9)).closed
     dial('n2', ANN_LOGIN)
     await recorder.until('ann is refused', () =>
@@ -392,7 +402,7 @@ describe('client ids and user names', () => {
     n2.send('n1', numbered(2))
     await recorder.until('n2 is still heard', () => recorder.payloads.length === 2)
     expect(recorder.downs).toEqual([])
-    expect(other.downs).toEqual([])
+    expect(atN2.downs).toEqual([])
   })
 
   test('the removal of a user closes only that user’s connection', async () => {

@@ -1,3 +1,7 @@
+/**
+ * Tests the tcp transport without logins or TLS. Each end of a connection begins with a *hello*, a frame that
+ * names its sender, its cluster and its protocol versions. Every later frame carries one payload.
+ */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { syncBuiltinESMExports } from 'node:module'
 import { type AddressInfo, connect, createServer, type Server, Socket } from 'node:net'
@@ -40,7 +44,7 @@ async function listen(
   return transport
 }
 
-function dial(
+function openClient(
   self: string,
   recorder: EventRecorder,
   more: { cluster?: string; connectTimeoutMs?: number } = {},
@@ -125,6 +129,7 @@ function copyGlobalTimersToModule(): void {
 
 const nextImmediate = () => new Promise((resolve) => setImmediate(resolve))
 
+/** Reads `count` frames from a raw socket, and returns their payloads. The first one is the hello. */
 function readPayloads(socket: Socket, count: number): Promise<Uint8Array[]> {
   const splitter = new FrameSplitter(1024)
   const payloads: Uint8Array[] = []
@@ -137,7 +142,8 @@ function readPayloads(socket: Socket, count: number): Promise<Uint8Array[]> {
   })
 }
 
-describe('a tcp listener with an unauthenticated client', () => {
+// The good client is a real transport. Each test adds a raw socket, which must not disturb that client.
+describe('a tcp listener with a client that misbehaves or is slow', () => {
   const HELLO_TIMEOUT_MS = 150
   let recorder: EventRecorder
   let n1: ListeningTransport
@@ -150,12 +156,12 @@ describe('a tcp listener with an unauthenticated client', () => {
     recorder = new EventRecorder()
     clientRecorder = new EventRecorder()
     n1 = await listen('n1', recorder, { helloTimeoutMs: HELLO_TIMEOUT_MS, limits: { frameBytesMax: 1000 } })
-    client = dial('client-1', clientRecorder)
+    client = openClient('client-1', clientRecorder)
     client.setAddress('n1', n1.address)
     client.send('n1', numbered(1))
     await recorder.until('the good client is heard', () => recorder.payloads.length === 1)
   })
-  // After each test, the well-behaved client must still be served.
+  // After each test, the good client must still be served.
   afterEach(async () => {
     vi.useRealTimers()
     copyGlobalTimersToModule()
@@ -166,9 +172,10 @@ describe('a tcp listener with an unauthenticated client', () => {
   })
 
   const cases: Record<string, { bytes: Uint8Array; reason: RegExp }> = {
+    // The listener reads the four bytes of "GET " as the length of a huge frame.
     'http instead of a hello': { bytes: Buffer.from('GET / HTTP/1.1\r\n\r\n'), reason: /frame of \d+ bytes/ },
     'a short frame that is not a hello': { bytes: encodeFrame(numbered(7)), reason: /not a hello/ },
-    'another version': {
+    'an outdated protocol version': {
       bytes: helloFrame('x', { to: '', versions: { oldest: 4, newest: 4 } }),
       reason: /no common protocol version: "x" speaks version 4/,
     },
@@ -188,11 +195,11 @@ describe('a tcp listener with an unauthenticated client', () => {
       await closed
       expect(recorder.errors.length).toBe(1)
       expect(recorder.errors[0]?.reason).toMatch(reason)
-      expect(recorder.payloads.length).toBe(1)
+      expect(recorder.payloads.length, 'only the good client is heard').toBe(1)
     })
   }
 
-  test('a client that sends only half a hello is disconnected at the timeout', async () => {
+  test('a client that sends only a part of its hello is disconnected at the timeout', async () => {
     const accepted = nextAcceptedSocket()
     const { socket, closed } = openRawSocket(n1)
     socket.write(helloFrame('x').subarray(0, 7))
@@ -207,7 +214,7 @@ describe('a tcp listener with an unauthenticated client', () => {
     await nextImmediate()
     expect(socketAtListener.destroyed, 'at the timeout').toBe(true)
     await closed
-    expect(recorder.payloads.length).toBe(1)
+    expect(recorder.payloads.length, 'only the good client is heard').toBe(1)
     expect(recorder.downs).toEqual([])
   })
 
@@ -235,11 +242,13 @@ describe('tcp connections', () => {
     socket.pause()
     let sentBytes = 0
     const payload = new Uint8Array(100_000)
-    while (sentBytes < 100_000_000 && n1.send('lazy', payload)) {
+    // `send` must fail long before this, as soon as the kernel's buffers and the listener's queue are full.
+    const giveUpBytes = 100_000_000
+    while (sentBytes < giveUpBytes && n1.send('lazy', payload)) {
       sentBytes += payload.length
       n1.flush()
     }
-    expect(sentBytes).toBeLessThan(100_000_000) // `send` fails once the kernel's buffers and ours are full
+    expect(sentBytes).toBeLessThan(giveUpBytes)
     await recorder.until('it is cut off', () => recorder.downs.some(({ peer }) => peer === 'lazy'))
     expect(recorder.downs[0]?.reason).toMatch(/reads too slowly/)
     expect(n1.send('lazy', payload)).toBe(false)
@@ -269,7 +278,7 @@ describe('tcp connections', () => {
   test('an alias reaches any server at its address, and an id reaches only its owner', async () => {
     const n1 = await listen('n1', new EventRecorder())
     const recorder = new EventRecorder()
-    const client = dial('client-1', recorder)
+    const client = openClient('client-1', recorder)
     client.setAddress('@seed', n1.address)
     client.send('@seed', numbered(0))
     await recorder.until('the alias answers', () => recorder.ups.includes('@seed'))
@@ -282,7 +291,7 @@ describe('tcp connections', () => {
   test('a connection to an alias does not replace the one to the same server under its id', async () => {
     const [atServer, atClient] = [new EventRecorder(), new EventRecorder()]
     const n1 = await listen('n1', atServer)
-    const client = dial('client-1', atClient)
+    const client = openClient('client-1', atClient)
     for (const [index, peer] of ['n1', '@seed', '@other-name'].entries()) {
       client.setAddress(peer, n1.address)
       client.send(peer, numbered(index))
@@ -291,20 +300,22 @@ describe('tcp connections', () => {
     expect(atServer.downs).toEqual([])
   })
 
+  // A connection to an alias gets a new id, made from the client's. Servers recognise a tunnel by the prefix.
   test('a client id of the maximum length keeps its prefix on a connection to an alias', async () => {
+    const idLengthMax = 64
     const atServer = new EventRecorder()
     const n1 = await listen('n1', atServer)
-    const client = dial(TUNNEL_ID_PREFIX.padEnd(64, 'x'), new EventRecorder())
+    const client = openClient(TUNNEL_ID_PREFIX.padEnd(idLengthMax, 'x'), new EventRecorder())
     client.setAddress('@seed', n1.address)
     client.send('@seed', numbered(0))
     await atServer.until('the client is connected', () => atServer.ups.length > 0)
     expect(atServer.ups[0]?.startsWith(TUNNEL_ID_PREFIX)).toBe(true)
   })
 
-  test('a server that does not answer: the dial times out, and what was queued is reported lost', async () => {
+  test('a dial times out if the server sends no hello, but the server is not reported absent', async () => {
     const silent = await startRawServer()
     const recorder = new EventRecorder()
-    const client = dial('client-1', recorder, { connectTimeoutMs: 500 })
+    const client = openClient('client-1', recorder, { connectTimeoutMs: 500 })
     client.setAddress('n1', silent)
     expect(client.send('n1', numbered(0))).toBe(true)
     await recorder.until('a timeout', () =>
@@ -313,9 +324,9 @@ describe('tcp connections', () => {
     expect(recorder.absent, 'a timeout does not show that nobody listens').toEqual([])
   })
 
-  test('the timeout of a handshake doubles after each failure, up to four times its first value', async () => {
+  test('a handshake’s timeout doubles after each failure, up to four times its first value', async () => {
     const recorder = new EventRecorder()
-    const client = dial('client-1', recorder, { connectTimeoutMs: 50 })
+    const client = openClient('client-1', recorder, { connectTimeoutMs: 50 })
     client.setAddress('n1', await startRawServer())
     for (const [attempt, timeoutMs] of [50, 100, 200, 200].entries()) {
       client.send('n1', numbered(attempt))
@@ -325,11 +336,11 @@ describe('tcp connections', () => {
   })
 
   test('each send to a closed port causes a dial, whose failure is reported', async () => {
-    const closedPort = await startRawServer()
+    const closedAddress = await startRawServer()
     await open.pop()?.close() // stops that server, and leaves its port unused
     const recorder = new EventRecorder()
-    const client = dial('client-1', recorder)
-    client.setAddress('n1', closedPort)
+    const client = openClient('client-1', recorder)
+    client.setAddress('n1', closedAddress)
     client.send('n1', numbered(0))
     await recorder.until('the first failure', () => recorder.downs.length === 1)
     client.send('n1', numbered(1))
@@ -343,7 +354,7 @@ describe('tcp connections', () => {
     const serverRecorder = new EventRecorder()
     const n1 = await listen('n1', serverRecorder)
     const recorder = new EventRecorder()
-    const client = dial('client-1', recorder)
+    const client = openClient('client-1', recorder)
     client.setAddress('n1', n1.address)
     client.send('n1', numbered(0))
     await recorder.until('the connection', () => recorder.ups.length === 1)
@@ -354,15 +365,15 @@ describe('tcp connections', () => {
   })
 
   test('a node name or cluster name with a special character of NATS is refused', () => {
-    expect(() => dial('a.b', new EventRecorder())).toThrow(/node name "a.b"/)
-    expect(() => dial('n1', new EventRecorder(), { cluster: 'a>b' })).toThrow(/cluster name/)
+    expect(() => openClient('a.b', new EventRecorder())).toThrow(/node name "a.b"/)
+    expect(() => openClient('n1', new EventRecorder(), { cluster: 'a>b' })).toThrow(/cluster name/)
   })
 
   test('the payloads of one iteration share one write to the socket', async () => {
     const { address, received } = await startCountingServer()
     const helloBytes = helloFrame('client-1').length
     const recorder = new EventRecorder()
-    const client = dial('client-1', recorder)
+    const client = openClient('client-1', recorder)
     client.setAddress('n1', address)
     const frameBytes = encodeFrame(numbered(0)).length
     const waitForFrames = (count: number) =>
@@ -383,6 +394,7 @@ describe('tcp connections', () => {
   })
 })
 
+// Before a reconnection, the backoff doubles from 50 ms up to 1 s. A random draw shortens it by up to half.
 test.each([
   { failures: 0, fullMs: 0 },
   { failures: 1, fullMs: 50 },

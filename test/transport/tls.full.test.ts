@@ -20,6 +20,7 @@ import { CertificateAuthority, pemOf } from '../support/certificates.ts'
 import { EventRecorder, numbered, PATIENT_HANDSHAKE } from './fabrics.ts'
 
 const [trustedCa, foreignCa] = [new CertificateAuthority(), new CertificateAuthority()]
+// Each of these constants has the paths of a certificate and its key.
 const MEMBER = trustedCa.sign('/OU=member/CN=n1')
 const NEWER = trustedCa.sign('/OU=member/CN=n1-newer')
 const FOR_OTHER_HOST = trustedCa.sign('/OU=member/CN=elsewhere', { names: 'subjectAltName=DNS:n1.example' })
@@ -40,6 +41,7 @@ afterAll(() => {
   foreignCa.remove()
 })
 
+/** Returns the TLS settings of a server. By default, it has the certificate `MEMBER` and the trusted CA. */
 const files = (more: Partial<TlsFilePaths> = {}): TlsFilePaths => ({
   ...MEMBER,
   ca: trustedCa.cert,
@@ -47,11 +49,12 @@ const files = (more: Partial<TlsFilePaths> = {}): TlsFilePaths => ({
   ...more,
 })
 
+/** Opens the listener n1, which uses no TLS if `tls` is null. */
 async function listen(
   tls: TlsFilePaths | null,
   recorder: EventRecorder,
-  helloTimeoutMs = PATIENT_HANDSHAKE.helloTimeoutMs,
-): Promise<ListeningTransport & { tls: ProcessTlsCertificates | null }> {
+  { helloTimeoutMs = PATIENT_HANDSHAKE.helloTimeoutMs } = {},
+): Promise<ListeningTransport & { certificates: ProcessTlsCertificates | null }> {
   const secure = tls === null ? null : new ProcessTlsCertificates(tls, log)
   if (secure !== null) open.push(secure)
   const transport = await openTcpServerTransport({
@@ -65,7 +68,7 @@ async function listen(
     helloTimeoutMs,
   })
   open.push(transport)
-  return Object.assign(transport, { tls: secure })
+  return Object.assign(transport, { certificates: secure })
 }
 
 /** Opens a client, which immediately sends a payload to n1. */
@@ -88,6 +91,7 @@ beforeEach(() => {
   logLines.length = 0
 })
 
+/** The TLS options of a client that trusts `trustedCa`, and has no certificate itself. */
 const TRUSTING = { ca: trustedCa.pem }
 const logged = () => logLines.map(({ text }) => text).join('\n')
 
@@ -96,15 +100,15 @@ describe('links over TLS', () => {
     const n1 = await listen(files(), recorder)
     const client = dial(n1, TRUSTING)
     await recorder.until('the first payload', () => recorder.payloads.length === 1)
-    const digest = createHash('sha256')
-    const expected = createHash('sha256')
+    const sentHash = createHash('sha256')
+    const receivedHash = createHash('sha256')
     const PAYLOADS = 600
-    // The sizes lie around the two thresholds that decide whether a payload is copied or written directly.
+    // A connection copies payloads of up to 32 KiB into a shared buffer, and writes larger ones directly.
     const sizes = [7, 300, 5000, 32 * 1024, 33 * 1024, 90_000]
 
     for (let i = 0; i < PAYLOADS; i++) {
       const payload = new Uint8Array(sizes[i % sizes.length] ?? 0).fill(i)
-      expected.update(payload)
+      sentHash.update(payload)
       n1.send('client-1', payload)
       // Vary how many payloads share one write, and one iteration of the event loop.
       if (i % 7 === 0) n1.flush()
@@ -112,8 +116,8 @@ describe('links over TLS', () => {
     }
 
     await client.recorder.until('all of them', () => client.recorder.payloads.length === PAYLOADS)
-    for (const { payload } of client.recorder.payloads) digest.update(payload)
-    expect(digest.digest('hex')).toBe(expected.digest('hex'))
+    for (const { payload } of client.recorder.payloads) receivedHash.update(payload)
+    expect(receivedHash.digest('hex')).toBe(sentHash.digest('hex'))
     expect(client.recorder.downs).toEqual([])
   })
 
@@ -196,7 +200,7 @@ describe('links over TLS', () => {
 
   test('a listener closes without waiting for the timeout of a silent client', async () => {
     // The test would time out long before the silent connection does.
-    const n1 = await listen(files(), recorder, 3_600_000)
+    const n1 = await listen(files(), recorder, { helloTimeoutMs: 3_600_000 })
     const socket = connect({ ...n1.address })
     open.push({ close: () => socket.destroy() })
     await new Promise((resolve) => socket.once('connect', resolve))
@@ -227,11 +231,12 @@ describe('certificates', () => {
     expect(await commonNameAt(n1)).toBe('n1')
 
     install(NEWER)
-    n1.tls?.reload()
+    n1.certificates?.reload()
     expect(await commonNameAt(n1)).toBe('n1-newer')
 
+    // Now the files have the newer certificate with the older key.
     copyFileSync(MEMBER.key, key)
-    n1.tls?.reload()
+    n1.certificates?.reload()
     expect(logged()).toMatch(/certificates could not be reloaded.*does not belong to/)
     expect(await commonNameAt(n1)).toBe('n1-newer')
     expect(client.recorder.downs).toEqual([])

@@ -1,7 +1,11 @@
 /**
  * Tests how a client authenticates a server whose certificate it cannot verify. A client with a password and
  * without a CA relies on the server's SCRAM proof, which is bound to the TLS connection. An impostor is a man
- * in the middle: it has a certificate of `FOREIGN_CA`, and relays to the real server.
+ * in the middle: it has a certificate of `FOREIGN_CA`, and relays to the real server. Its `seen.text` is all
+ * that clients have sent to it, decrypted.
+ *
+ * A client can be given a CA in three ways: the user names it (`ca`), the user gives its `fingerprint`, or
+ * the client has learnt it at an earlier login and stored it in its profile (`ca` with `isPinned`).
  */
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
@@ -26,6 +30,12 @@ const secret = new ClusterSecret(Buffer.from('the secret of this cluster'))
 const authentication = createLinkAuthentication(secret, null)
 const { credentials } = authentication
 const noop = () => {}
+/** Any process that has the secret can derive the cluster's CA from it. */
+const CLUSTER_CA_PEM = new ClusterCa(secret).pem
+/** The first message of a SCRAM login contains this text, which names the user of `credentials`. */
+const SCRAM_USER_FIELD = 'n=member'
+/** The error of a client whose `fingerprint` does not match the server's CA. */
+const WRONG_FINGERPRINT = 'not signed by the pinned CA'
 
 async function openServer(): Promise<Address> {
   const secure = await certificatesOfClusterCa(secret, HOST, {
@@ -82,8 +92,7 @@ test('without a password, or with a CA, NODE_TLS_REJECT_UNAUTHORIZED=0 has no ef
   expect(await dial(address, { credentials, tls: { ca: FOREIGN_CA.pem } })).toContain(
     'not signed by a trusted CA',
   )
-  // Any process that has the secret can derive the cluster's CA from it.
-  expect(await dial(address, { credentials, tls: { ca: new ClusterCa(secret).pem } })).toBe('up')
+  expect(await dial(address, { credentials, tls: { ca: CLUSTER_CA_PEM } })).toBe('up')
 })
 
 test('an impostor cannot relay the proof of a client with or without TLS, and gets no payload', async () => {
@@ -102,13 +111,11 @@ test('an unverified server without TLS 1.3 gets no proof', async () => {
     maxVersion: 'TLSv1.2',
   })
   expect(await dial(address, { credentials, tls: {} })).toContain('no TLS 1.3')
-  // The first SCRAM message would name the user after `n=`.
-  expect(seen.text).not.toContain('n=member')
+  expect(seen.text).not.toContain(SCRAM_USER_FIELD)
 })
 
 const fingerprintOf = (pem: string) => clusterCaFingerprint(pem) ?? expect.fail('the CA has no fingerprint')
-const ownCa = new ClusterCa(secret).pem
-const fingerprint = fingerprintOf(ownCa)
+const fingerprint = fingerprintOf(CLUSTER_CA_PEM)
 
 test('a fingerprint admits a server of its CA, even if the certificate is for another name', async () => {
   const tls = { fingerprint: fingerprint.toUpperCase(), servername: 'alias.example' }
@@ -117,29 +124,30 @@ test('a fingerprint admits a server of its CA, even if the certificate is for an
 
 test.for([
   ['its own CA', FOREIGN_CA.pem],
-  ['a copy of the pinned CA', ownCa],
+  ['a copy of the expected CA', CLUSTER_CA_PEM],
   ['no CA', ''],
-] as const)('with a fingerprint, an impostor that shows %s gets no byte', async ([, shown]) => {
+] as const)('with a fingerprint, an impostor that shows %s gets no byte', async ([, shownCa]) => {
+  // `cert` includes the certificate of its CA. The impostor shows `shownCa` in its place.
   const { cert, key } = FOREIGN_CA.issue(HOST)
   let received = ''
   const server = createServer(
-    { cert: String(cert).replace(FOREIGN_CA.pem, shown), key: String(key) },
+    { cert: String(cert).replace(FOREIGN_CA.pem, shownCa), key: String(key) },
     (socket) => socket.on('error', noop).on('data', (chunk) => (received += chunk)),
   )
   await once(server.listen(0, HOST), 'listening')
   const address = { host: HOST, port: (server.address() as AddressInfo).port }
   const tls = { fingerprint }
-  expect(await dial(address, { credentials, tls })).toContain('not signed by the pinned CA')
+  expect(await dial(address, { credentials, tls })).toContain(WRONG_FINGERPRINT)
+  // An HTTPS request checks the fingerprint too, before it sends its authorization.
   const [error] = await once(
     httpGet({ ...address, path: '/', authorization: 'a ticket', tls }, noop),
     'error',
   )
-  expect(error.message).toContain('not signed by the pinned CA')
+  expect(error.message).toContain(WRONG_FINGERPRINT)
   await once(server.close(), 'close')
   expect(received).toBe('')
 })
 
-// `isPinned` says that the CA was not given by the user, but learnt and stored in the client's profile.
 test('an impostor cannot relay a proof even if the profile has pinned its CA', async () => {
   const { address } = await openImpostor({ host: HOST, port: 0 }, await openServer())
   const tls = { ca: FOREIGN_CA.pem, isPinned: true }
@@ -159,6 +167,7 @@ test('an impostor cannot relay a proof even if the client has the fingerprint of
   expect(await dial(address, { credentials, tls })).toContain('something intercepts the connection')
 })
 
+// The binding needs `exportKeyingMaterial`, which Deno lacks.
 describe('in a runtime that cannot bind a login to TLS', () => {
   beforeEach(() => {
     const { exportKeyingMaterial } = TLSSocket.prototype
@@ -168,7 +177,7 @@ describe('in a runtime that cannot bind a login to TLS', () => {
 
   test('a CA or its fingerprint is enough', async () => {
     const address = await openServer()
-    expect(await dial(address, { credentials, tls: { ca: ownCa } })).toBe('up')
+    expect(await dial(address, { credentials, tls: { ca: CLUSTER_CA_PEM } })).toBe('up')
     expect(await dial(address, { credentials, tls: { fingerprint } })).toBe('up')
   })
 
@@ -179,21 +188,22 @@ describe('in a runtime that cannot bind a login to TLS', () => {
       { ca: FOREIGN_CA.pem, isPinned: true },
       'this runtime cannot bind a login',
     ],
-    ['the right CA', { ca: ownCa }, 'not signed by a trusted CA'],
-    ['the right fingerprint', { fingerprint }, 'not signed by the pinned CA'],
+    ['the right CA', { ca: CLUSTER_CA_PEM }, 'not signed by a trusted CA'],
+    ['the right fingerprint', { fingerprint }, WRONG_FINGERPRINT],
   ] as const)('with %s, an impostor gets no part of the login', async ([, tls, reason]) => {
     const { address, seen } = await openImpostor({ host: HOST, port: 0 }, await openServer())
     expect(await dial(address, { credentials, tls })).toContain(reason)
-    expect(seen.text).not.toContain('n=member')
+    expect(seen.text).not.toContain(SCRAM_USER_FIELD)
   })
 })
 
+// Under Deno, `requireIssuerInCa` checks the certificate again, and destroys the socket if it fails.
 test.for([
-  { what: 'accepts any CA of the file', tls: { ca: FOREIGN_CA.pem + ownCa }, error: undefined },
+  { what: 'accepts any of several CAs', tls: { ca: FOREIGN_CA.pem + CLUSTER_CA_PEM }, error: undefined },
   { what: 'refuses another CA', tls: { ca: FOREIGN_CA.pem }, error: DENO_NEEDS_ISSUER },
   { what: 'refuses every server if no CA is given', tls: {}, error: DENO_NEEDS_CA },
-])('the check for Deno $what', async ({ tls, error }) => {
-  // This server relays nothing. It only shows a certificate of the cluster's own CA.
+])('`requireIssuerInCa` $what', async ({ tls, error }) => {
+  // This server relays nothing. It only shows a certificate of the cluster's CA.
   const certificate = new ClusterCa(secret).issue(HOST)
   const { address } = await openImpostor({ host: HOST, port: 0 }, undefined, certificate)
   const socket = dialSocket(address, {}, { acceptsUnverified: true }).on('error', noop)

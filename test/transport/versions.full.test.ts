@@ -69,10 +69,12 @@ describe.each(['tcp', 'nats'])('over %s', (kind) => {
     await a.recorder.until('the link is down', () => a.recorder.downs.length > 0)
     await b.recorder.until('the report', () => b.recorder.errors.length > 0)
     expect(a.recorder.refusals.map(({ reason }) => reason)).toEqual([
-      'no common protocol version: "b" speaks version 7, and this process speaks versions 8 to 9. Upgrade "b", as "Upgrading" in docs/operating/UPGRADING.md says',
+      'no common protocol version: "b" speaks version 7, and this process speaks versions 8 to 9. ' +
+        'Upgrade "b", as "Upgrading" in docs/operating/UPGRADING.md says',
     ])
     expect(b.recorder.errors.map(({ reason }) => reason)).toEqual([
-      'no common protocol version: "a" speaks versions 8 to 9, and this process speaks version 7. Upgrade this process, as "Upgrading" in docs/operating/UPGRADING.md says',
+      'no common protocol version: "a" speaks versions 8 to 9, and this process speaks version 7. ' +
+        'Upgrade this process, as "Upgrading" in docs/operating/UPGRADING.md says',
     ])
     expect(b.recorder.payloads).toEqual([])
   })

@@ -19,6 +19,7 @@ export interface ProcFiles {
 /** The longest wait for a process in a group to finish its exit. */
 const EXIT_TIMEOUT_MS = 5000
 const EXIT_POLL_MS = 10
+/** The name of the temporary group in which `tryLimit` sets its limit. */
 const TRIAL_GROUP = 'trial'
 
 const sleepSync = (ms: number) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
@@ -141,7 +142,7 @@ export class ControlGroups {
 
 /**
  * Removes a group once it is empty. A process that is exiting can no longer be moved, and keeps its group
- * busy. The wait is synchronous, because groups are also removed while this program exits.
+ * busy. The wait is synchronous, because groups are also removed while this process exits.
  */
 function removeGroup(group: string): void {
   const deadlineMs = performance.now() + EXIT_TIMEOUT_MS

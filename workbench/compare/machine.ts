@@ -11,7 +11,11 @@ const SYNC_SAMPLE_COUNT = 101
 const BLOCK_BYTES = 4096
 const BUSY_SAMPLE_MS = 500
 
-/** Describes this machine for the report. It takes about a second if the disk is slow. */
+/**
+ * Describes this machine for the report. It takes about a second if the disk is slow.
+ *
+ * @param directory - where the syncs are timed, with a temporary file. It is created if it is missing.
+ */
 export function collectMachineDescription(directory: string): MachineDescription {
   mkdirSync(directory, { recursive: true })
   const processors = cpus()
@@ -97,7 +101,10 @@ function fileSystemOf(directory: string): string {
   return FILE_SYSTEMS[magic] ?? `type 0x${magic.toString(16)}`
 }
 
-/** Returns the git commit at `directory`, or `unknown` if there is none, as in an installed package. */
+/**
+ * Returns the git commit at `directory`, with a remark if tracked files differ from it. Returns `unknown` if
+ * there is no commit, as in an installed package.
+ */
 export function readGitCommit(directory: string): string {
   const git = (...args: string[]) =>
     execFileSync('git', ['-C', directory, ...args], {

@@ -1,3 +1,4 @@
+/** Reads the CPU time and the memory of a process from Linux's /proc. */
 import { readdirSync, readFileSync } from 'node:fs'
 
 /** /proc reports CPU time in hundredths of a second, whatever tick rate the kernel uses internally. */
@@ -30,6 +31,7 @@ export function readCpuSeconds(pid: number): number | null {
  */
 export function readLiveThreadsTotalCpuUs(pid: number): number | null {
   try {
+    // The first field of a thread's `schedstat` is its CPU time in nanoseconds.
     const ns = readdirSync(`/proc/${pid}/task`)
       .map((task) => Number.parseInt(readFileOrEmpty(`/proc/${pid}/task/${task}/schedstat`), 10) || 0)
       .reduce((sum, one) => sum + one, 0)

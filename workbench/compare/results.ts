@@ -15,6 +15,7 @@ export interface ExperimentResults {
   readonly began: string
   /** How long the run took. */
   readonly seconds: number
+  /** The Git commit of the code that was measured. */
   readonly commit: string
   /** The machine of the load generator, or null for a simulation. */
   readonly machine: MachineDescription | null
@@ -78,7 +79,7 @@ export interface TimeSliceResult {
    * The share of a core that the load generator used. Near 1, it was the bottleneck. Null in a simulation.
    */
   readonly clientCpuShare: number | null
-  /** The share of a core that the relay of delayed or narrowed links used. Absent if there was none. */
+  /** The share of a core that the relay, which delays and limits links, used. Absent without a relay. */
   readonly relayCpuShare?: number
   /** The share of all cores that was busy. Near 1, the machine was the bottleneck. Null if it is unknown. */
   readonly machineCpuShare: number | null
@@ -116,6 +117,7 @@ export interface SystemDescription {
   /** The name of the contender. */
   readonly id: string
   readonly title: string
+  /** `peer` means a third-party store. */
   readonly kind: 'catenary' | 'peer'
   /** The version of a third-party store begins with the product's name, such as `Valkey 9.1.0`. */
   readonly version: string

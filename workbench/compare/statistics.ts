@@ -1,4 +1,4 @@
-/** The median of repeated measurements, and how far they lie apart. */
+/** Summarizes repeated measurements: their median, their range, and whether they are still rising. */
 
 export interface MedianAndRange {
   readonly median: number

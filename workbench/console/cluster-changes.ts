@@ -81,6 +81,7 @@ function serverChanges(old: LiveServerStatus | undefined, current: LiveServerSta
   return lines
 }
 
+/** Returns the leader with the highest term, because a deposed leader may still report itself as one. */
 const leaderOf = (coordinators: readonly LiveCoordinatorStatus[]): LiveCoordinatorStatus | null =>
   coordinators.reduce<LiveCoordinatorStatus | null>(
     (best, one) =>
@@ -142,7 +143,8 @@ function chainChanges(
     ({ server, serving }) =>
       serving && old.members.some((member) => member.server === server && !member.serving),
   )
-  // `leaving` is set before every removal. So a member counts as having left only if it still answers.
+  // A removed member "has left" if it still answers, and otherwise "was dropped". Its flag `leaving` cannot
+  // tell the two apart, because the manager sets it before every removal.
   const stillAnswers = (server: string) =>
     servers.some(({ name, answers, isLate }) => name === server && answers && !isLate)
   const causes = [

@@ -1,4 +1,4 @@
-/** Answers `/live/members`, with which the page shows the first members of a collection. */
+/** Answers `/live/members`, with which the page shows the first members of a collection, such as a set. */
 import type { CollectionType } from '../../protocol/collections.ts'
 import { bytesToJsonField } from '../../runtime/json-records.ts'
 import { type KeyCall, sendJson } from '../../server/http/call.ts'

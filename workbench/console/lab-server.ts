@@ -1,5 +1,6 @@
 /**
- * Serves the course on the loopback interface, and the page of a real cluster with its keys and its state.
+ * A web server on the loopback interface. It serves the teaching page, and the live page, which shows the
+ * state and the keys of a real cluster.
  */
 import { randomBytes, timingSafeEqual } from 'node:crypto'
 import type { IncomingMessage, ServerResponse } from 'node:http'
@@ -33,7 +34,7 @@ interface Controls {
 export interface LabServerOptions {
   /** The port to listen on. 0 picks a free port. */
   readonly port: number
-  /** The cluster to poll. Without it, only the course is served. */
+  /** The cluster to poll. Without it, only the teaching page is served. */
   readonly watch?: ClusterStatusPollerOptions
   readonly controls?: Controls
   /** Runs the checks of `catenary health`. It is called only while a viewer has the health page open. */
@@ -51,9 +52,9 @@ export interface LabServerOptions {
   }
   /** Handles the requests of the board that displays a student's replicas. */
   readonly student?: (body: unknown) => Promise<unknown>
-  /** The directory of the built page. Default: the build's output directory. */
+  /** The directory of the built teaching page. Default: the build's output directory. */
   readonly pageDirectory?: string
-  /** The time between two polls. */
+  /** The time between two polls. Default: `POLL_INTERVAL_MS`. */
   readonly everyMs?: number
 }
 
@@ -67,6 +68,8 @@ const HOST = '127.0.0.1'
 const POLL_INTERVAL_MS = 500
 /** While no browser has the page open, the interval for polling the cluster is multiplied by this factor. */
 const IDLE_POLL_FACTOR = 2
+/** How long a browser waits before it opens a broken event stream again. */
+const STREAM_RETRY_MS = 1000
 const CONTROL_REQUEST_CHARACTERS_MAX = 1024
 const STUDENT_REQUEST_CHARACTERS_MAX = 1024 * 1024
 /** A viewer is an open page that receives the event stream. */
@@ -119,6 +122,7 @@ class LabServer implements RunningLabServer {
 
   async open(): Promise<void> {
     this.#listener = await openGuardedHttpServer(
+      // No path counts as protected, so the guard checks the `Host` header of every request.
       { host: HOST, port: this.#options.port, isProtected: () => false },
       (request, response, target) =>
         void (this.#keyApi?.serves(target.path)
@@ -259,7 +263,7 @@ class LabServer implements RunningLabServer {
     if (request.method === 'HEAD') return void response.end()
     this.#viewers.add(response)
     response.on('close', () => this.#viewers.delete(response))
-    response.write('retry: 1000\n\n')
+    response.write(`retry: ${STREAM_RETRY_MS}\n\n`)
     this.#sendEvent(response, this.#poller?.story ?? [])
   }
 

@@ -9,6 +9,7 @@ import type { DataServerStatus } from '../../protocol/status.ts'
 interface LiveMember {
   readonly server: string
   readonly serving: boolean
+  /** Whether the member is about to be dropped from the chain. */
   readonly leaving: boolean
 }
 
@@ -34,9 +35,13 @@ export interface LiveReplicaStatus {
   readonly epoch: number
   readonly serving: boolean
   readonly leaving: boolean
+  /** The seq of the newest entry in the replica's log. */
   readonly last: number
+  /** The seq of the newest entry that is safe on its disk. */
   readonly durable: number
+  /** The commit point. */
   readonly commit: number
+  /** The number of entries that wait for their commit. */
   readonly dirty: number
   readonly keys: number
   readonly receivingSnapshot: boolean
@@ -45,7 +50,7 @@ export interface LiveReplicaStatus {
   readonly versionQueries: number
   /**
    * Null if the replica has no successor, or the protocol is not a chain. `lag` counts the entries that the
-   * successor has not confirmed.
+   * successor has not confirmed. `hopMs` is the average round trip to the successor.
    */
   readonly successor: { readonly server: string; readonly lag: number; readonly hopMs: number } | null
 }

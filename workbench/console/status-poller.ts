@@ -33,6 +33,7 @@ export interface ClusterStatusPollerOptions {
    * Process names by address, if they are known in advance. They label processes that have never answered.
    */
   readonly names?: ReadonlyMap<string, string>
+  /** The name of the cluster, as in `ConnectOptions`. */
   readonly cluster?: string
   /** How clients reach the data servers. Default: tcp. */
   readonly transport?: string
@@ -112,9 +113,10 @@ export class ClusterStatusPoller {
   async attach(): Promise<void> {
     const { addresses } = this.#options
     const answers = await Promise.all(addresses.map((address) => this.#fetchStatus(address)))
-    const seeds = addresses.filter((_, i) => answers[i]?.type !== 'answered')
-    this.#client = await this.#connect(seeds)
-    if (this.#client !== null) this.#httpAddresses = addresses.filter((address) => !seeds.includes(address))
+    const otherAddresses = addresses.filter((_, i) => answers[i]?.type !== 'answered')
+    this.#client = await this.#connect(otherAddresses)
+    if (this.#client !== null)
+      this.#httpAddresses = addresses.filter((address) => !otherAddresses.includes(address))
   }
 
   /** @returns null if none of the addresses is the client port of a running server. */

@@ -27,13 +27,14 @@ export class AbdObserver extends GenericGroupObserver {
     if (abd === null || config === null) return
     const describeOperation = () =>
       `${isWrite ? 'a write' : 'a read'} of "${key}" with ${JSON.stringify(register.tag)}`
-    // A member that is down is left out, because its registers cannot be seen. It counts as a holder below.
+    // A member that is down is left out, because its registers cannot be seen.
     const syncedRegisters = config.members.flatMap(
       ({ server }) => this.#hostAt(server, chain)?.registers.synced(key) ?? [],
     )
     checkOneValuePerTag(serverName, register, syncedRegisters, describeOperation)
     // Without the write-back, reads break this invariant by design. The checker reports the stale reads.
     if (!isWrite && !abd.writesBack) return
+    // A holder is a member that has synced this tag or a higher one. A member that is down counts as one.
     const holderCount =
       abd.memberCount - syncedRegisters.filter(({ tag }) => isHigherTag(register.tag, tag)).length
     assertInvariant(
@@ -44,8 +45,8 @@ export class AbdObserver extends GenericGroupObserver {
     )
   }
 
-  #hostAt(id: string, chain: ChainId): AbdHost | null {
-    const host = this.servers.find((server) => server.id === id)?.hosted(chain)
+  #hostAt(serverId: string, chain: ChainId): AbdHost | null {
+    const host = this.servers.find((server) => server.id === serverId)?.hosted(chain)
     return host instanceof AbdHost ? host : null
   }
 }

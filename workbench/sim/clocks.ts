@@ -17,6 +17,7 @@ export async function checkHeadsHaveRightClocks(cluster: SimCluster): Promise<vo
   const { servers } = cluster
   if (hasFixedMembers(cluster.shape.replication)) return
   const apartMs = (a: SimDataServer, b: SimDataServer) => Math.abs(a.process.wallMs() - b.process.wallMs())
+  // The factors of 2 leave a margin around the limit, so that only clear cases count.
   const isOutlier = (server: SimDataServer) => {
     const others = servers.filter((other) => other !== server)
     return others.every(
@@ -37,7 +38,7 @@ export async function checkHeadsHaveRightClocks(cluster: SimCluster): Promise<vo
   )
 }
 
-/** Sets the clocks of all servers to the latest one, so that none jumps backwards. */
+/** Sets the wall clocks of all servers to the latest one, so that none jumps backwards. */
 export function setWallClocks({ servers }: SimCluster): void {
   const latestMs = Math.max(...servers.map(({ process }) => process.wallMs()))
   for (const { process } of servers) process.skewWallClock(latestMs - process.wallMs())

@@ -12,8 +12,8 @@ import { Violation } from './rules/violation.ts'
 export type ClusterFaults = ReturnType<typeof createClusterFaults>
 
 /**
- * The interface through which the nemesis inspects and acts on the cluster. Faults of single
- * processes, disks and links are injected directly, not through it.
+ * The interface through which the nemesis inspects and acts on the cluster. It injects most faults of
+ * single processes, disks and links into the objects that `process`, `disk` and `network` give it.
  */
 export function createClusterFaults(cluster: SimCluster) {
   const server = (name: string) => cluster.servers.find((one) => one.name === name)
@@ -80,6 +80,7 @@ export function createClusterFaults(cluster: SimCluster) {
     override: (chain: string) => override(cluster, chain),
     backUpCoordinators: () => backUpCoordinators(cluster),
     wipeCoordinators: () => wipeCoordinators(cluster),
+    /** Begins the scenario in which one node is restored from an old backup. */
     setBackNode: (tools: SetBackNodeTools, fault: SetBackNodeFault) =>
       new SetBackNodeScenario(cluster, tools, fault, (except) => backUpCoordinators(cluster, except)).begin(),
     /** Gives our coordinators' addresses to another cluster, which then answers the data servers. */
@@ -200,8 +201,8 @@ function newestConfigOnServers({ servers }: SimCluster, chain: string): ChainCon
 }
 
 /**
- * Forces a dead chain to restart from the running server that has the newest data. As with the real manager,
- * this is refused while a serving member of the chain is alive.
+ * Resets a dead chain: forces it to restart from the running server that has the newest data. As with the
+ * real manager, this is refused while a serving member of the chain is alive.
  *
  * @returns whether the chain was reset.
  */

@@ -47,7 +47,7 @@ export interface SimClusterShape {
   readonly mirroringClients: number
   /** The prefix that these clients mirror. Default: the keys of the workload. */
   readonly mirroredPrefix?: Key
-  /** How long an unread mirror keeps its delegations. Default: short for every other client. */
+  /** How long an unread mirror keeps its delegations. Default: a short time for half of the clients. */
   readonly mirrorUnreadMs?: number
   /**
    * Whether caching clients have the cluster's secret, so that servers trust them. If an untrusted client
@@ -61,10 +61,10 @@ export interface SimClusterShape {
   readonly delegationMs: number
   /** Share of the recalls (messages that tell a client to stop caching a key) that never reach the client. */
   readonly lostRecalls: number
-  /** Share of the writes whose key another client reads while they are in flight. */
+  /** Share of the writes that get an echo: the same client reads their key while they are in flight. */
   readonly echoShare: number
   /** Share of the operations that use a boundary value for a time, a number or a size. */
-  readonly edgeShare: number
+  readonly boundaryShare: number
   /** Whether some keys store their value in a hash (Redis's map type). */
   readonly hashes: boolean
   /**
@@ -137,7 +137,7 @@ export const SMALL_CLUSTER_SHAPE: SimClusterShape = {
   delegationMs: 1_000,
   lostRecalls: 0,
   echoShare: 0,
-  edgeShare: 0,
+  boundaryShare: 0,
   hashes: false,
   codec: false,
   snapshotEntries: 10_000,

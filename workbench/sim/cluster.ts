@@ -118,8 +118,8 @@ export interface SimClusterOptions {
    */
   readonly leasesHold?: boolean
   /**
-   * If false, keys may move between chains. Two weak reads of one key may then return log positions of
-   * different chains, and such positions cannot be compared. Default: true.
+   * If false, keys may move between chains. Two weak reads of one key may then return seqs of different
+   * chains, and such seqs cannot be compared. Default: true.
    */
   readonly slotsStay?: boolean
   /** Default: `ALONE_AFTER_MS`. */
@@ -141,6 +141,7 @@ export interface SimClusterOptions {
    * without the chain's group commit. Each is a zone of its own, and no observer checks them.
    */
   readonly measured?: {
+    /** Whether the manager replaces members that make their chain slow. */
     readonly demoteSlow: boolean
     /** Called when a replica applies an entry to its store. */
     onCommitted(server: SimDataServer, chain: ChainId, entry: Entry): void
@@ -170,7 +171,7 @@ const GROUP_OBSERVERS: {
   'primary-backup-local': PrimaryBackupObserver,
 }
 
-/** How long `waitWithSmallCopies` keeps pages small. They prolong a copy, so that faults can hit it. */
+/** How long `waitWithSmallCopies` keeps the pages of a copy small, so that faults have time to hit it. */
 export const SMALL_COPIES_S = 30
 
 /**
@@ -201,8 +202,10 @@ export class SimCluster extends SimWorld {
   readonly pluggableClients: PluggableSimClient[] = []
   readonly operator: SimOperator
   readonly history: HistoryRecorder
+  /** The groups of keys that the workloads use. `groupObserver` is about groups of replicas instead. */
   readonly groups: WorkloadKeyGroupPool
   readonly atlas: FaultAtlas = new FaultAtlas(this)
+  /** The rates at which messages between coordinators are lost, duplicated and delayed. */
   readonly messageFaults = new AdjustableMessageFaultRates()
   readonly view: ObservedCluster
   readonly diskModel: DiskLatencyModel
@@ -274,6 +277,7 @@ export class SimCluster extends SimWorld {
     return Array.from({ length: this.shape.coordinators }, (_, i) => `coordinator-${i + 1}`)
   }
 
+  /** The options with which a manager creates the cluster. */
   get options(): Omit<ClusterOptions, 'clusterId'> {
     const { chains, replicationFactor, durability, replication, sessionTimeoutMs } = this.shape
     // A cluster has at least one chain. If there are no data servers, that chain never gets members.
@@ -434,7 +438,7 @@ export class SimCluster extends SimWorld {
       },
       mayLoseMessages: index % 3 === 2, // every third client expects losses, as over NATS
       caches: this.#clientHasCache(index),
-      mirrors: this.#mirroredPrefix(index),
+      mirroredPrefix: this.#mirroredPrefix(index),
       lostRecalls,
       hasFastPath: this.shape.hasFastPath,
       listens: this.shape.listens,
@@ -444,7 +448,7 @@ export class SimCluster extends SimWorld {
   }
 
   #makeWorkload(client: SimClient, index: number): KvClientWorkload {
-    const { thinkMs, echoShare, edgeShare, replication } = this.shape
+    const { thinkMs, echoShare, boundaryShare, replication } = this.shape
     const hasOneLog = this.#options.slotsStay !== false && !isLeaderless(replication)
     return new KvClientWorkload({
       client,
@@ -453,7 +457,7 @@ export class SimCluster extends SimWorld {
       groups: this.groups,
       thinkMs,
       echoes: { share: echoShare, afterMs: this.#dirtyMs },
-      edgeShare,
+      boundaryShare,
       protocol: REPLICATION_PROTOCOLS[replication],
       committed: hasOneLog ? this.#committedWrites : null,
       programs: this.#options.extend === undefined,

@@ -2,7 +2,7 @@
 
 import { asKey, asMillis } from '../../protocol/ids.ts'
 import { hasFixedMembers, REPLICATION_PROTOCOLS, supportsFeature } from '../../protocol/replication.ts'
-import { ExpiryWorkload } from './client/expiry-workload.ts'
+import { EXPIRING_KEY_PREFIX, ExpiryWorkload } from './client/expiry-workload.ts'
 import { SimClient } from './client/sim-client.ts'
 import type { SimCluster } from './cluster.ts'
 import { type FaultPlan, guaranteesUnderFaultPlan } from './faults/plan.ts'
@@ -34,7 +34,7 @@ export function startExpiryWorkload(cluster: SimCluster, plan: FaultPlan): Expir
     servers: cluster.servers.map(({ name }) => name),
     exactlyOnce: true,
     caches: cachingClients > 0,
-    mirrors: hasMirror ? asKey('expiring ') : undefined,
+    mirroredPrefix: hasMirror ? asKey(EXPIRING_KEY_PREFIX) : undefined,
     lostRecalls,
     hasFastPath,
     codec,

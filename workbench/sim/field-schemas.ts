@@ -11,7 +11,7 @@ import {
 export class FieldValidationError extends RangeError {
   /** The path of the value, such as `actions.0.atMs`. Empty for the top level. */
   readonly where: string
-  /** The fault of the value, such as `1 is not a string`. */
+  /** What is wrong with the value, such as `1 is not a string`. */
   readonly what: string
 
   constructor(where: string, what: string) {

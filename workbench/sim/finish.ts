@@ -34,8 +34,8 @@ export async function advanceTimeUntilOrFail(
 }
 
 /**
- * Stops all clients. Each must receive its pending answers, and every key must be readable. Then all
- * invariants are checked once more.
+ * Stops all clients. Each must receive its pending answers, every coordinator session must work, and every
+ * key must be readable. Then it checks all invariants once more, and looks for leaked parts of collections.
  */
 export async function stopClientsAndRunFinalChecks(cluster: SimCluster): Promise<void> {
   const clients = [...cluster.workloads, ...cluster.pipelines.values(), ...cluster.znodeClients]
@@ -45,10 +45,10 @@ export async function stopClientsAndRunFinalChecks(cluster: SimCluster): Promise
   )
   await checkZnodeSessions(cluster)
 
-  const { workloads, groups } = cluster
+  const { workloads, groups: keyGroups } = cluster
   let finishedReaders = 0
   workloads.forEach((workload, i) => {
-    const ownGroups = groups.all.filter((_, index) => index % workloads.length === i)
+    const ownGroups = keyGroups.all.filter((_, index) => index % workloads.length === i)
     workload.readAll(ownGroups, () => {
       finishedReaders++
     })
@@ -117,13 +117,13 @@ function describeChains(cluster: SimCluster): string {
   return [...lines, ...(cluster.groupObserver?.describe() ?? [])].join('\n')
 }
 
-/** Checks the history of the store's clients. Returns null if the run has already failed. */
+/** Fails the run if the history of the store's clients is not linearizable. Null if it has failed before. */
 export function checkKvClientHistory(cluster: SimCluster): LinearizabilityVerdict | null {
   if (cluster.failure !== null) return null
-  return failIfNotLinearizable(cluster, 'keys', checkGroups(eventsToOperations(cluster.history.events)))
+  return failIfNotLinearizable(cluster, 'keys', checkKeyGroups(eventsToOperations(cluster.history.events)))
 }
 
-/** Checks the history of the coordinators' clients. Returns null if the run has already failed. */
+/** Fails the run if the history of the znode clients is not linearizable. Null if it has failed before. */
 export function checkZnodeClientHistory(
   cluster: SimCluster,
   history: HistoryRecorder,
@@ -138,7 +138,7 @@ export function checkZnodeClientHistory(
 }
 
 /** Checks each key group with its own search limit, so that one group cannot use up the limit of all. */
-function checkGroups(operations: readonly HistoryOperation[]): LinearizabilityVerdict {
+function checkKeyGroups(operations: readonly HistoryOperation[]): LinearizabilityVerdict {
   const groups = keyValueModel.partition(operations)
   return combineVerdicts(
     'transactions',

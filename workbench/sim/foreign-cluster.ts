@@ -40,7 +40,7 @@ export class ForeignSimCluster {
       clusterId: CLUSTER_ID,
       sessionTimeoutMs: ours.shape.sessionTimeoutMs,
     })
-    ours.observer.watch(COORDINATOR, () => this.#checkOneCluster())
+    ours.observer.replaceCheck(COORDINATOR, () => this.#checkOneCluster())
   }
 
   /** Checks the invariant OneCluster: none of our servers has registered at this cluster's coordinator. */
@@ -75,7 +75,7 @@ export class ForeignSimCluster {
         name: COORDINATOR,
         options: this.#ours.options,
         clusterId: CLUSTER_ID,
-        limits: { gatherMs: 0 },
+        limits: { gatherMs: 0 }, // create the chains without waiting for more servers
       },
     )
   }

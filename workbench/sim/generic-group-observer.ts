@@ -4,8 +4,8 @@ import { isReplicaGroupWhole, ReplicaGroupObserver } from './replica-group-obser
 import type { SimDataServer } from './server/sim-data-server.ts'
 
 /**
- * Observes the groups of any protocol, through the status of their replicas. It knows no invariant of the
- * protocol, so a run relies on the checker of the clients' history. A subclass may add invariants.
+ * Observes the groups of any protocol, through the status of their replicas. It adds no invariant to those of
+ * its base class, so a run relies on the checker of the clients' history. A subclass may add invariants.
  */
 export class GenericGroupObserver extends ReplicaGroupObserver {
   protected readonly agreementInvariant = 'CleanMeansCommitted'

@@ -106,7 +106,7 @@ export async function checkLiveness(cluster: SimCluster): Promise<void> {
   const what = () => `while the faults last, ${whyNotBest().join('; ')}`
   const isBest = () => whyNotBest().length === 0
   const bestWithinS = 2 * withinS + PROBATION_WAIT_S_MAX
-  // This first wait uses up to `SMALL_COPIES_S` of that time.
+  // This first wait, in which snapshots still have small pages, uses up to `SMALL_COPIES_S` of that time.
   await cluster.waitWithSmallCopies(isBest)
   await advanceTimeUntilOrFail(cluster, what, bestWithinS - SMALL_COPIES_S, isBest)
 }
@@ -116,6 +116,7 @@ export async function checkLiveness(cluster: SimCluster): Promise<void> {
  */
 function whyChainCouldBeBetter(cluster: SimCluster, chain: ChainId): string | null {
   const config = cluster.config(chain)
+  // `lastMembers` is set while a chain has not fully recovered from an outage.
   if (config === null || config.lastMembers !== undefined || findViableMember(cluster, config) === null)
     return null
   const view = viewOfHealthyManager(cluster)
@@ -227,13 +228,15 @@ async function checkCutOffServers(cluster: SimCluster): Promise<void> {
     )
     const { chains } = server.view
     const needsOthers = ({ members }: ChainConfig) => members.some((member) => member.server !== name)
-    const refusesClients = server.health.cutOff !== null && server.local.count === 0
+    const hasWaitingRequests = server.local.count > 0
+    const refusesClients = server.health.cutOff !== null && !hasWaitingRequests
     return isAlone && chains.length > 0 && chains.every(needsOthers) && !refusesClients
   }
   const what = () => `${servers.find(letsClientsWait)?.name} is cut off, and must refuse its clients`
   await advanceTimeUntilOrFail(cluster, what, CUT_OFF_WITHIN_S, () => !servers.some(letsClientsWait))
 }
 
+/** Fails the run with `stuck` unless each chain with a viable member acknowledges a write in time. */
 async function requireWrites(cluster: SimCluster, requirement: WriteRequirement): Promise<void> {
   const pendingChains = new Set(cluster.chains)
   const canBeWritten = (config: ChainConfig | null) =>

@@ -40,7 +40,7 @@ export class SimOperator {
   readonly #network: Network
   readonly #coordinators: readonly string[]
   #session: CoordinatorClient | null = null
-  /** The newest order for each path. An older order is no longer retried. */
+  /** The action that was ordered last for each path. An order with the opposite action is not retried. */
   readonly #orders = new Map<string, 'create' | 'delete'>()
   /** The replication factor that was ordered last, or null if none was. */
   #orderedReplicas: number | null = null
@@ -99,7 +99,7 @@ export class SimOperator {
     }
   }
 
-  /** Does what `catenary scale --chains` does, also while slots move. It is tried once. */
+  /** Does what `catenary scale --chains` does. It is tried once, and skipped during a recovery. */
   scaleChains(count: number): void {
     if (!this.#isRecovering) this.#tryOnce((session) => submitChainCountOrder(session, count))
   }
@@ -111,7 +111,7 @@ export class SimOperator {
     return () => this.#order(path, 'delete')
   }
 
-  /** Does what `catenary slots cancel` does. It is tried once. */
+  /** Does what `catenary slots cancel` does. It is tried once, and skipped during a recovery. */
   cancelSlots(): void {
     if (!this.#isRecovering) this.#tryOnce((session) => cancelSlotMoveOrders(session))
   }

@@ -17,7 +17,7 @@ export class QuorumObserver extends ReplicaGroupObserver {
       new RaftInvariantObserver(asObservedCluster(this.servers, chain)),
     ]),
   )
-  /** The clock of each member after its last event. */
+  /** The clock of each member when its read lease was last checked. */
   readonly #lastClockMs = new WeakMap<QuorumHost, number>()
 
   override checkAfterEvent(name: string): void {
@@ -29,6 +29,7 @@ export class QuorumObserver extends ReplicaGroupObserver {
     }
   }
 
+  /** CommitAtHolders: a member that holds a read lease has the newest committed entry in its log. */
   #checkReadLease(server: SimDataServer, chain: ChainId): void {
     const host = server.hosted(chain)
     // A member that has not read its clock in this event cannot know that its lease has ended.
@@ -37,6 +38,7 @@ export class QuorumObserver extends ReplicaGroupObserver {
     const { raft } = host
     const committed = this.committed(chain)
     if (raft === null || !host.holdsReadLease || raft.commit >= committed.last) return
+    // The committed entries of a Raft group carry their term in the field `epoch`.
     const term: number | null = raft.log.termAt(asLogIndex(committed.last))
     assertInvariant(
       'CommitAtHolders',

@@ -56,7 +56,7 @@ export const EMPTY_RAFT_DISK_CONTENT: RaftDiskContent = {
   snapshot: { meta: EMPTY_SNAPSHOT_META, bytes: new Uint8Array() },
 }
 
-/** One write that the core has asked to make durable. */
+/** One write that the core has asked to make durable. The field `write` is its id, as in the core. */
 type RaftWrite = { readonly write: DiskWriteId } & (
   | { readonly type: 'record'; readonly record: RaftDiskWrite }
   | { readonly type: 'install'; readonly snapshot: StoredSnapshot }
@@ -197,7 +197,10 @@ export class RaftNode {
 
   // Events.
 
-  /** Hands an event to the core. While the member is down, nothing happens. */
+  /**
+   * Hands an event to the core, begins the disk writes that it asks for, and sends or holds its messages. The
+   * other effects are left to the caller. While the member is down, nothing happens.
+   */
   step(event: RaftEvent): RaftEffects {
     if (!this.up) return new RaftEffects([])
     const { broken } = this.#options
@@ -267,7 +270,7 @@ export class RaftNode {
   }
 
   /**
-   * Stores a snapshot of the member's own state machine on the disk.
+   * Stores a snapshot of the member's own state machine on the disk, and tells the core.
    *
    * @param options.keepsLog - if true, the log on the disk keeps the entries that the snapshot covers.
    */
@@ -277,7 +280,7 @@ export class RaftNode {
     return this.step({ type: 'compacted', meta: snapshot.meta })
   }
 
-  /** Reads the part of the snapshot that the core wants to send, or the first part of a newer snapshot. */
+  /** Hands the core the part of the snapshot that it wants to send, or the first part of a newer snapshot. */
   readSnapshot({ to, meta: wanted, offset: from, bytesMax }: EffectOf<'read-snapshot'>): RaftEffects {
     const { meta, bytes } = this.written.snapshot
     const offset = wanted?.lastIndex === meta.lastIndex ? from : 0
@@ -299,6 +302,7 @@ export class RaftNode {
         `AckAfterDurable: term ${term}, vote ${votedFor} not persisted: ${JSON.stringify(hardState)}`,
       )
     const from = asLogIndex(log.snapshot.lastIndex + 1)
+    // A log that a snapshot has made obsolete may still be on the disk, but it does not count.
     const stored = staleLogFrom === null ? entries.filter(({ index }) => index >= from) : []
     const inMemory = log.slice(from, log.last)
     if (inMemory.length !== stored.length || inMemory.some((entry, n) => !isSameRaftEntry(entry, stored[n])))

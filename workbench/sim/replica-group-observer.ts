@@ -38,7 +38,7 @@ export abstract class ReplicaGroupObserver {
   /** The entries that a group has committed and applied so far. */
   committed(chain: string): CommittedLog {
     const log = this.logs.get(chain as ChainId)
-    if (log === undefined) throw new RangeError(`no copies are called ${chain}`)
+    if (log === undefined) throw new RangeError(`there is no replica group named ${chain}`)
     return log
   }
 
@@ -54,7 +54,7 @@ export abstract class ReplicaGroupObserver {
       entry.seq <= log.last && log.isSame(entry),
       server.name,
       () =>
-        `commits ${entry.epoch}/${entry.seq} of ${chain}; committed was something else, up to ${log.last}`,
+        `commits ${entry.epoch}/${entry.seq} of ${chain}, which does not match the committed log (up to ${log.last})`,
     )
   }
 
@@ -86,11 +86,12 @@ export abstract class ReplicaGroupObserver {
   describe(): string[] {
     return this.servers.flatMap((server) =>
       [...this.logs.keys()].map(
-        (chain) => `${server.name} ${chain}: ${this.describeReplica(server, chain) ?? 'no part in it'}`,
+        (chain) => `${server.name} ${chain}: ${this.describeReplica(server, chain) ?? 'no replica'}`,
       ),
     )
   }
 
+  /** Describes the state of a replica for the report of a failure. Returns null if the server has none. */
   protected abstract describeReplica(server: SimDataServer, chain: ChainId): string | null
 }
 

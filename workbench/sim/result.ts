@@ -54,6 +54,7 @@ export interface SimulationResult {
   readonly virtualSeconds: number
   /** Number of events that the scheduler has run. */
   readonly events: number
+  /** Operations of the native clients on the store's keys. */
   readonly operations: OperationCounts
   /** Operations on the coordinators' tree. */
   readonly znodeOperations: OperationCounts
@@ -68,6 +69,7 @@ export interface SimulationResult {
   readonly faultsFromSeconds: number
   /** Number of keys, or groups of keys, whose history the checker gave up on. */
   readonly undecided: number
+  /** The calls and answers that `operations` counts. `znodeHistory` holds those of `znodeOperations`. */
   readonly history: readonly HistoryEvent[]
   readonly znodeHistory: readonly HistoryEvent[]
 }

@@ -7,7 +7,9 @@ import { advanceTimeUntilOrFail } from './finish.ts'
 import type { SimDataServer } from './server/sim-data-server.ts'
 
 const SCRUB_WITHIN_S = 180
+/** How many scrubs are ordered at most, if the chain's configuration changes during each of them. */
 const SCRUBS_MAX = 3
+/** The row to change is drawn from this many first rows of the store. */
 const CANDIDATE_ROWS_MAX = 1000
 const VERSIONS_AGREE_WITHIN_S = 10
 
@@ -16,9 +18,11 @@ const VERSIONS_AGREE_WITHIN_S = 10
  * that it has found damaged are rebuilt, if the replication protocol rebuilds members.
  */
 export async function scrubAllChains(cluster: SimCluster): Promise<void> {
+  // An order is identified by its text, so the time makes it a new one.
   const order = `at ${cluster.scheduler.nowUs}`
   const keepsDamagedMembers = !rebuildsDamagedMembers(cluster.shape.replication)
   const hasEnded = (member: SimDataServer, chain: ChainId) => {
+    // A damaged member is done only if nothing will rebuild it.
     if (member.server?.damage.reasonFor(chain)) return keepsDamagedMembers
     const progress = member.hosted(chain)?.store.scrubProgress
     return progress?.order === order && !progress.isRunning

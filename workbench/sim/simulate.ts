@@ -163,6 +163,7 @@ function createCluster(
   return cluster
 }
 
+/** Draws a variant of the named profile, and fills in the options that the caller has not given. */
 function withProfile(rng: Rng, options: SimulationOptions): SimulationOptions {
   if (options.profile === undefined) return options
   const { variants, ...common }: SimulationProfile = SIMULATION_PROFILES[options.profile]
@@ -183,7 +184,7 @@ const SCRUB_SHARE = 0.25
 
 function drawShape(rng: Rng, options: SimulationOptions): SimClusterShape {
   const servers = options.servers ?? options.shape?.servers ?? rng.pick([3, 3, 4, 4, 5])
-  const edges = rng.fork('edges')
+  const boundaryRng = rng.fork('edges')
   return {
     ...SMALL_CLUSTER_SHAPE,
     coordinators: rng.chance(0.1) ? 5 : 3,
@@ -202,11 +203,11 @@ function drawShape(rng: Rng, options: SimulationOptions): SimClusterShape {
     delegationMs: rng.fork('delegations').pick([1_000, 3_000]),
     lostRecalls: rng.fork('recalls').pick([0, 0.05, 0.3]),
     echoShare: rng.fork('echoes').pick([0, 0.3, 1]),
-    edgeShare: edges.pick([0.02, 0.1, 0.3]),
+    boundaryShare: boundaryRng.pick([0.02, 0.1, 0.3]),
     hashes: rng.fork('hashes').chance(0.3),
     // A run encodes its messages to bytes if either draw says so. The second draw makes such runs frequent
     // enough to test the encoding with boundary values too.
-    codec: rng.chance(0.05) || edges.chance(0.15),
+    codec: rng.chance(0.05) || boundaryRng.chance(0.15),
     snapshotEntries: rng.pick([50, 300, 10_000]),
     retainedBytesMax: rng.pick([2_000, 20_000, 64 * 1024 * 1024]),
     segmentBytes: rng.fork('segments').pick([1_024, 4_096, 4_096]),
@@ -235,8 +236,8 @@ function withSites(rng: Rng, shape: SimClusterShape, options: SimulationOptions)
 }
 
 /**
- * Draws the replication settings. A quorum gets an odd number of members, because adding one more member
- * would not let it tolerate more failures.
+ * Draws the replication settings. A protocol with quorums gets three or five members, if there are enough
+ * servers. With one more member, it would not tolerate more failures.
  */
 function drawReplication(
   rng: Rng,
@@ -298,7 +299,9 @@ function hasRedis(rng: Rng, options: SimulationOptions): boolean {
   const { leasesHold, writesStay } = guaranteesUnderFaultPlan(plan ?? { kinds: faults })
   const isPossible = replication === 'craq' && leasesHold && writesStay
   if (redis === true && !isPossible)
-    throw new RangeError('Redis clients need the replication craq, and no fault beyond the promises')
+    throw new RangeError(
+      'Redis clients need the protocol craq, and no fault that breaks leases or loses writes',
+    )
   return (
     redis ??
     (isPossible &&
@@ -320,6 +323,7 @@ function drawRedisShape(rng: Rng, options: SimulationOptions): SimClusterShape {
     chains: options.chains ?? rng.fork('chains').pick([1, 2, 2, 2]),
     clients: options.clients ?? 2,
     thinkMs: [50, 1500],
+    // With this tiny limit, ordinary entries count as large, so heads hold them back.
     ...(rng.fork('large writes').chance(0.3) && { largeWriteBytes: 24 }),
     hashes: false,
     znodeClients: 0,
@@ -388,6 +392,7 @@ function drawPlan(
   return { ...plan, clients: shape.clients }
 }
 
+/** Returns the allowed kinds of faults that the protocol supports. No `kinds` means the default kinds. */
 function supportedKinds({ faults, replication = 'craq' }: SimulationOptions): {
   kinds?: readonly FaultKind[]
 } {

@@ -6,10 +6,14 @@ import type { Rng } from './kernel/rng.ts'
 export interface SiteLayout {
   /** The home sites of the servers n1, n2 and so on, and likewise of the coordinators. The list repeats. */
   readonly homes: readonly string[]
+  /** The wanted number of a chain's members in each site, the most preferred site first. */
   readonly placement: SitePlacement
   /** The extra one-way delay of a message to another site. */
   readonly distanceUs: number
 }
+
+/** The share of layouts that say how many members each site gets. The others leave that to the manager. */
+const PLACEMENT_SHARE = 0.75
 
 /** Draws two or three sites. The placement may ask for more servers than a site has. */
 export function generateSiteLayout(rng: Rng, replicationFactor: number): SiteLayout {
@@ -25,7 +29,7 @@ export function generateSiteLayout(rng: Rng, replicationFactor: number): SiteLay
   }))
   return {
     homes,
-    placement: rng.chance(0.75) ? placement : [],
+    placement: rng.chance(PLACEMENT_SHARE) ? placement : [],
     distanceUs: rng.pick([2_000, 10_000, 40_000]),
   }
 }
@@ -36,6 +40,7 @@ export function siteOfProcess({ homes }: SiteLayout, process: string): string {
   return homes[(number - 1) % homes.length] ?? ''
 }
 
+/** Returns a function that gives the extra one-way delay between two processes, in microseconds. */
 export const createSiteDelayFunction = (layout: SiteLayout) => (a: string, b: string) =>
   siteOfProcess(layout, a) === siteOfProcess(layout, b) ? 0 : layout.distanceUs
 

@@ -6,7 +6,11 @@ export function writeHistoryFile(file: string, ...history: Parameters<typeof for
   writeFileSync(file, formatHistoryFile(...history))
 }
 
-/** Returns the text of a history file: a header and the events, each as one line of JSON. */
+/**
+ * Returns the text of a history file: a header and the events, each as one line of JSON.
+ *
+ * @param about - the origin of the history, such as its seed. It is only displayed.
+ */
 export function formatHistoryFile(
   events: readonly HistoryEvent[],
   about: Readonly<Record<string, string | number>>,

@@ -10,7 +10,10 @@ export interface BackgroundThrottle {
   readonly uncommitted: Seq[]
 }
 
-/** The throttles of a head's background work in one epoch (see `background.ts`). */
+/**
+ * The throttles of a head's background work in one epoch (see `background.ts`). The four kinds delete expired
+ * keys, the parts of deleted collections, the parts of trimmed collections, and idle client sessions.
+ */
 export type BackgroundThrottles = Readonly<
   Record<'expiry' | 'purge' | 'trims' | 'sessions', BackgroundThrottle>
 >

@@ -5,7 +5,8 @@
  * own position. So a replica stores only the waiting request, and a slow client costs it nothing.
  * A mirror's requests also carry its delegations (`client-caches/mirrors.ts`).
  *
- * A waiting request is *idle* if it has seen all committed entries, and *active* otherwise.
+ * A *watch* is a client's series of requests for the changes of one prefix, and not ZooKeeper's watch. A
+ * waiting request is *idle* if it has seen all committed entries, and *active* otherwise.
  */
 
 import type { EntryBatch } from '../../../protocol/codec/entry-batch.ts'
@@ -134,7 +135,10 @@ const SEEN_POSITIONS_MAX = 1024
 /** The prefix that matches every key. */
 const ALL_KEYS_PREFIX = asKey('')
 
-/** Handles a client's request for changes. A request without a position begins a watch. */
+/**
+ * Handles a client's request for changes. A request without a position begins a watch. A mirror's request
+ * first ends the delegations that it returns, even if it is then refused.
+ */
 export function onChangefeedRequest(
   replica: Replica,
   { request, command, sender }: Extract<ReplicaEvent, { type: 'changes' }>,

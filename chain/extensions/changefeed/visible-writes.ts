@@ -22,7 +22,8 @@ interface CollectionWrites {
 
 /**
  * Returns the writes of one entry as changefeed clients see them. A collection, such as a hash, is stored as
- * a *root* under its own key and as separate *parts*, such as its fields.
+ * a *root* under its own key and as separate *parts*. A *member* here is an element of a collection, such as
+ * a field of a hash, and not a server.
  *
  * - A change of a collection appears as the changed parts, with the time to live of the collection's key. The
  *   root appears only if no part has changed, for example with a new time to live.

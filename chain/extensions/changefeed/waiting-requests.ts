@@ -18,6 +18,7 @@ export interface WaitingChangefeedRequest {
    * The positions that the client has seen. Each has a seq of this log, and the client's stamp as `epoch`.
    */
   readonly seen: readonly LogPosition[]
+  /** When the request arrived. */
   readonly since: Millis
   /**
    * Whether a position in `seen` was beyond the log's end when the request arrived. Such a request never gets
@@ -75,7 +76,7 @@ export class WaitingChangefeedRequests {
     for (const requests of this.#idle.matching(key)) for (const waiting of requests) this.#wake(waiting, at)
   }
 
-  /** Wakes the idle requests that pass a test. */
+  /** Wakes the idle requests that pass a test. Their search continues after `at`. */
   wakeIf(test: RequestPredicate, at: LogPosition): void {
     for (const requests of this.#idle.values())
       for (const waiting of requests) if (test(waiting)) this.#wake(waiting, at)
@@ -100,7 +101,11 @@ export class WaitingChangefeedRequests {
     this.isDue = true
   }
 
-  /** Removes and returns the requests that pass a test. The test must not depend on `after`. */
+  /**
+   * Removes and returns the requests that pass a test. The test must not depend on `after`.
+   *
+   * @param commit - the commit point, which becomes `after` of the idle requests among them.
+   */
   take(test: RequestPredicate, commit: LogPosition): WaitingChangefeedRequest[] {
     this.wakeIf(test, commit)
     const taken = this.active.filter(test)

@@ -8,7 +8,7 @@ export interface MirrorSender {
   readonly mayDelegate: boolean
 }
 
-/** Tells how long a write has waited for one client's delegation. */
+/** A *recall* asks a client to return a delegation. This tells how long the replica has waited for that. */
 export interface EndedRecall {
   readonly client: string
   readonly waitedMs: number

@@ -109,7 +109,7 @@ export class DelegationTable {
    * other delegations until `untilMs`, unless they have been recalled.
    *
    * @param newKeyEndsAt - when the key expires, on the replica's monotonic clock. Default: never.
-   * @returns how many recalls this client has been sent.
+   * @returns how many recalls this client has been sent. The client uses that count to detect a lost recall.
    */
   add(
     key: Key,
@@ -169,9 +169,8 @@ export class DelegationTable {
   }
 
   /**
-   * Called when the log was truncated, so that new entries replace the entries at `seq` and above. The new
-   * entries may write the same keys as the dropped ones. So if a dropped entry was waiting for a client to
-   * stop caching a key, the entry at `seq` now waits for that.
+   * Makes the entry at `seq` wait for every delegation for which a later entry has waited. This is needed
+   * after the log was truncated: the new entries from `seq` on may write the same keys as the dropped ones.
    */
   #moveWaitsBackTo(seq: Seq): void {
     for (const delegation of this.#awaited) if (delegation.awaitedBy > seq) delegation.awaitedBy = seq

@@ -132,7 +132,7 @@ export function recallForWrite(
   if (delegations.mirrors.count === 0 || isReservedKey(key)) return isCached
   // A mirror does not answer reads of expired keys or of collections, but sends them to the chain. So the
   // head's background work, which writes only such keys and cannot be held, need not wait for mirrors.
-  // The deletion of an expired key carries the time at which the head found it expired. Others carry 0.
+  // The deletion of an expired key carries the time at which the head found it expired. Other writes get 0.
   const expiredAtWallMs = 'value' in write && write.value === null ? write.expiresAtWallMs : 0
   const isCollection = () => {
     const found = orIfDamaged(() => store.get(key), null)

@@ -12,7 +12,10 @@ import type { CacheDelegationHolder } from '../../events.ts'
 import { PrefixIndex } from '../changefeed/prefix-index.ts'
 import type { RecallLog } from './recall-log.ts'
 
-/** The holder of a mirror's delegation: one request (*round*) of one mirror of one client. */
+/**
+ * The holder of a mirror's delegation: one request of one mirror of one client. A mirror numbers its requests
+ * in `round`. With `returnsBelow`, a request returns the delegations of all lower rounds.
+ */
 export interface MirrorHolder extends MirrorRequest {
   readonly client: string
   readonly prefix: Key
@@ -33,6 +36,7 @@ interface DelegationTimes {
 interface Delegation {
   readonly times: DelegationTimes
   readonly holder: MirrorHolder
+  /** The counter's value when the delegation was granted. */
   readonly number: number
   /** When the first write began to wait for this delegation, or null if none has. */
   recalledAtMs: Millis | null
@@ -229,7 +233,11 @@ export class MirrorTable {
     return mirrored === undefined ? [] : this.#remove(mirrored, returned, nowMs, { isAnswered: true })
   }
 
-  /** Removes the delegations of the round `call`. @returns the keys whose notices are now confirmed. */
+  /**
+   * Removes the delegations that a `returned` message names. For a mirror, its field `call` is the round.
+   *
+   * @returns the keys whose notices are now confirmed.
+   */
   giveBack(prefix: Key, { client, call }: CacheDelegationHolder, nowMs: Millis): Key[] {
     const mirrored = this.#prefixes.get(prefix)
     if (mirrored === undefined) return []

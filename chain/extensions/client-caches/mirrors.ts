@@ -43,7 +43,7 @@ const DIRTY_KEYS_BYTES_MAX = 256 * 1024
 /** Each dirty key counts this many bytes in addition to its length. */
 const DIRTY_KEY_OVERHEAD_BYTES = 64
 
-/** A mirror sends this as its round if it wants no delegation. */
+/** A mirror numbers its requests in `round`. It sends this round if it wants no delegation. */
 const ROUND_WITHOUT_DELEGATION = 0
 
 /** Returns the holder of the delegation that a mirror's request may get, or null for a plain watch. */
@@ -70,8 +70,8 @@ export function onMirrorRequest(replica: Replica, request: RequestWithSender, ou
 }
 
 /**
- * Handles a `returned` message, which names a cached key or a mirror's prefix. If the mirror's request of
- * that round still waits here, its reply will carry no delegation.
+ * Handles a `returned` message, which names a cached key or a mirror's prefix. For a mirror, `holder.call`
+ * is a round. If the request of that round still waits here, its reply will carry no delegation.
  */
 export function onDelegationReturned(
   replica: Replica,
@@ -121,6 +121,7 @@ export function pageForMirror(
   // The client counts all times from its request, which has waited here.
   const waitedMs = Math.floor(nowMs - waiting.since)
   const wallLeadMs = replica.wallMs + EXPIRY_MARGIN_MS - nowMs
+  // The mirror gets the wall clock as of the request's arrival, plus the margin, and expires keys by it.
   const wallMs = asMillis(Math.max(0, Math.ceil(waiting.since + wallLeadMs)))
   // Mutant: mirror-delegated-behind
   const isUpToDate = next.seq === log.commit.seq
@@ -132,8 +133,11 @@ export function pageForMirror(
   return { wallMs, delegation: { ms: waitedMs + ms, dirty } }
 }
 
-/** Returns the delegation that a request may get now, or null. */
-function possibleDelegation(replica: Replica, request: RequestWithSender) {
+/** Returns the delegation that a request may get now, or null. It lasts `ms`, and excludes `dirty` keys. */
+function possibleDelegation(
+  replica: Replica,
+  request: RequestWithSender,
+): { holder: MirrorHolder; ms: number; dirty: Key[] } | null {
   const { command, sender } = request
   const holder = mirrorHolderOf(request)
   if (holder === null || holder.round === ROUND_WITHOUT_DELEGATION || sender?.mayDelegate !== true)

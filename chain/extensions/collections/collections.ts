@@ -71,13 +71,14 @@ export function withCollectionTombstones(
     if (before === UNKNOWN_VERSION) damagedKeys.push(key)
     return before
   })
+  // A damaged value may have been a collection, so look for its parts in the store.
   for (const key of damagedKeys) tombstones.push(...tombstonesForStoredParts(replica.store, key))
   return tombstones.length === 0 ? writes : [...writes, ...tombstones]
 }
 
 const writesReservedKey = ({ key }: KeyWrite): boolean => isReservedKey(key)
 
-/** Runs one step of background work. @returns whether parts of deleted collections are left. */
+/** Runs one step of the purge at the head. @returns whether its pass over the tombstones is unfinished. */
 export function purgeDeletedCollections(replica: Replica, out: ReplicaOutbox): boolean {
   const { background, collections, store, log, limits } = replica
   if (!store.hasParts) return false

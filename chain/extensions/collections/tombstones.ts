@@ -31,9 +31,11 @@ const ITEMS_PER_TOMBSTONE = 2
 /**
  * Returns a tombstone for each collection, such as a hash, that these writes delete or replace.
  *
- * A *packed* collection keeps its members in its root, so it has no parts and needs no tombstone. But if the
- * entry also writes reserved keys, the changefeed shows changes of members. The entry then gets a
+ * A *packed* collection keeps its elements in its root, so it has no parts and needs no tombstone. But if the
+ * entry also writes reserved keys, the changefeed shows changes of elements. The entry then gets a
  * changefeed hint in place of the tombstone, so that watchers also see the deletion of the collection.
+ *
+ * @param newest - returns the value of a key before these writes.
  */
 export function tombstonesForDeletedCollections(
   writes: readonly KeyWrite[],

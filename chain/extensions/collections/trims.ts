@@ -35,17 +35,18 @@ const SCANNED_RECORDS_MAX = 64
 
 /** Returns the writes of the next step for one trim record. */
 export function nextTrimCleanupWrites(
-  record: Key,
+  recordKey: Key,
   view: TrimCleanupStoreView,
   programRunner: ProgramRunner,
   budget: BackgroundStepBudget,
 ): KeyWrite[] {
-  const { key, born } = collectionOfTrimRecord(record)
+  const { key, born } = collectionOfTrimRecord(recordKey)
   const found = view.newest(key)
   // `born` distinguishes this collection from a later one with the same key.
   // If the collection has been deleted, its tombstone covers all its parts.
   if (found === null || decodeCollectionRoot(found.value)?.born !== born)
-    return [{ key: record, value: null, expiresAtWallMs: NEVER_EXPIRES }]
+    return [{ key: recordKey, value: null, expiresAtWallMs: NEVER_EXPIRES }]
+  // `trimBudget` tells the runner what to do, so the call needs no payload.
   const call = { type: 'call', keys: [key], payload: NO_PAYLOAD } as const
   // The time 0 makes sure that no key counts as expired.
   const { writes } = programRunner(call, { trimBudget: budget, wallMs: asMillis(0), ...view })

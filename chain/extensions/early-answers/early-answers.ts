@@ -35,6 +35,7 @@ declare module '../../events.ts' {
       /** The user who asks, as `sessionOwnerName` returns it. */
       readonly owner: string
       readonly client: string
+      /** The number of the client's `listen` call. */
       readonly call: number
       /** True to start listening, and false to stop. */
       readonly isOn: boolean
@@ -77,7 +78,10 @@ export function onListen(replica: Replica, { session, owner, client, call, isOn 
   if (isOn && bySession.size < limits.sessionsMax) bySession.set(session, { client, call })
 }
 
-/** Sends early answers for the entries that have committed since the last call. */
+/**
+ * Sends early answers for the entries that have committed since the last call, except for refused writes and
+ * large results. It also forgets expired sessions, and all sessions if this member may no longer answer.
+ */
 export function sendEarlyAnswers(replica: Replica, out: ReplicaOutbox): void {
   const { earlyAnswers, log } = replica
   const { bySession } = earlyAnswers
@@ -101,6 +105,6 @@ export function sendEarlyAnswers(replica: Replica, out: ReplicaOutbox): void {
 }
 
 /** Forgets a client that has disconnected. */
-export function endEarlyAnswersTo({ earlyAnswers: { bySession } }: Replica, peer: string): void {
-  for (const [session, { client }] of bySession) if (client === peer) bySession.delete(session)
+export function endEarlyAnswersTo({ earlyAnswers: { bySession } }: Replica, client: string): void {
+  for (const [session, recipient] of bySession) if (recipient.client === client) bySession.delete(session)
 }

@@ -62,7 +62,8 @@ export function findExpiredItems(
 
 /**
  * Makes a read wait if any item that it has seen has expired by this replica's clock. Only the head may
- * decide that a key has expired, so the read waits for the head's answer (its *verdict*).
+ * decide that a key has expired, so the read waits for the head's verdict. If the key is moving to another
+ * chain, a repeated read waits for the next configuration instead.
  *
  * @returns whether the read waits. The caller must then discard its answer.
  */

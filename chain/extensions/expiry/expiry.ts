@@ -49,7 +49,8 @@ const INDEX_PAGE_KEYS = 128
 /**
  * Returns a deletion for each of these distinct keys that has expired, until the budget is spent. It skips
  * keys in slots that this chain does not own or has handed over, because another chain decides about them and
- * may still return them.
+ * may still return them. Each deletion carries the head's time in `expiresAtWallMs`, which distinguishes it
+ * from a client's deletion.
  */
 export function deletionsForExpiredKeys(
   replica: Replica,
@@ -86,6 +87,7 @@ export function deleteExpiredKeysStep(replica: Replica, out: ReplicaOutbox): boo
       // The search passes over a damaged page of the index. Its keys are deleted when they are next used.
       const page = orIfDamaged(() => store.expired(wallMs, INDEX_PAGE_KEYS, expiry.searchCursor), [])
       for (const { key, at } of page) {
+        // The key plus a zero byte is the next possible key.
         expiry.searchCursor = { key: asKey(`${key}\0`), at }
         yield key
       }
@@ -130,8 +132,8 @@ export function withExpiryDeletions(
 }
 
 /**
- * Whether this replica is the head and a key expires soon. If so, the server must not slow down its timer as
- * it usually does when idle, or the key would be deleted late.
+ * Whether this replica is the head and a key expires within `stallMs`. If so, the server must not slow down
+ * its timer as it usually does when idle, or the key would be deleted late.
  */
 export function isHeadWithKeyExpiringSoon(replica: Replica): boolean {
   const { store, wallMs, limits, expiry } = replica

@@ -31,7 +31,7 @@ interface Verdict {
 
 /**
  * The reads that wait for the head to check their expired keys. A read is first in `#unasked`. It moves to
- * `#query` when the head is asked, and to `#decided` when the head has answered. At most one query is in
+ * `#query` when the head is asked, and to `#decided` when the verdict has arrived. At most one query is in
  * flight.
  */
 export class ReadsAwaitingVerdict<Read> {
@@ -39,7 +39,7 @@ export class ReadsAwaitingVerdict<Read> {
   #query: ExpiryQuery<Read> | null = null
   #lastQueryId = 0
   /**
-   * The reads that the head has answered, oldest first. Each group waits until the head's entries up to
+   * The reads that have their verdict, oldest first. Each group waits until the head's entries up to
    * `upTo`, which delete the expired keys, have committed here.
    */
   #decided: { readonly upTo: Seq; readonly wallMs: Millis; readonly held: readonly HeldRead<Read>[] }[] = []
@@ -82,8 +82,8 @@ export class ReadsAwaitingVerdict<Read> {
   }
 
   /**
-   * Records the head's answer to the current query about expired keys. The query's reads now wait until
-   * `upTo` has committed.
+   * Records the verdict on the current query, and ignores any other. The query's reads now wait until `upTo`
+   * has committed.
    */
   decide({ query, upTo, wallMs }: Verdict): void {
     if (this.#query?.id !== query) return
@@ -103,15 +103,15 @@ export class ReadsAwaitingVerdict<Read> {
     return reads
   }
 
-  /** Makes the current query due for a repeat. The answer to an earlier copy still counts. */
+  /** Makes the current query due for a repeat. The verdict on an earlier copy still counts. */
   sendAgain(): void {
     if (this.#query !== null) this.#query.sentAt = null
   }
 
   /**
-   * Discards the current query about expired keys and the head's earlier answers, so that all waiting reads
-   * ask the head again. This is needed in a new epoch: each answer names a seq to wait for, and that seq may
-   * now belong to another entry.
+   * Discards the current query and the earlier verdicts, so that all waiting reads ask the head again. This
+   * is needed in a new epoch: each verdict names a seq to wait for, and that seq may now belong to another
+   * entry.
    */
   restartQueries(): void {
     const asked = [...this.#decided.flatMap(({ held }) => held), ...(this.#query?.held ?? [])]

@@ -1,7 +1,8 @@
 /**
  * The fast path of a strong read (docs/internals/chain.md). Nearly every read finds a clean key under a
- * lease, and needs no request id, event or reply effect. The listeners ask here first. In any other case they
- * send the usual `read` event, which waits or explains the refusal.
+ * lease, and needs no request id, event or reply effect. The server's listeners first try the `...AtOnce`
+ * functions here. If those cannot answer, the read takes the *usual path*: a `read` event, which may wait or
+ * be refused with a reason.
  */
 
 import { hasPastOrCurrentSlotMove } from '../../../protocol/chain-config.ts'

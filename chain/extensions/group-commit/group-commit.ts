@@ -83,12 +83,12 @@ export const readsPerSecondFromHereToTail = ({ groupCommit, downstream, limits }
   )
 
 /**
- * Starts the next batch if its time has come, and otherwise asks for a `flush` at that time. Call it once in
- * each `flush`.
+ * Starts the next batch if its time has come, and otherwise asks for a `flush` at that time. It also updates
+ * the rate of reads. Call it once in each `flush`.
  *
  * @returns the last seq that may go to the successor now.
  */
-export function releaseBatchIfDue(replica: Replica, out: ReplicaOutbox): Seq {
+export function startBatchIfDue(replica: Replica, out: ReplicaOutbox): Seq {
   const { groupCommit, log, nowMs } = replica
   if (out.holdLog === undefined || replica.limits.batchIntervalMsMax === 0) return log.last
   measureReads(replica)

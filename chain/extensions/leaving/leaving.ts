@@ -86,15 +86,15 @@ export function recordLeavingProgress(replica: Replica, report: ReplicaReport): 
 
 /**
  * Holds a write while this head drains its writes, in order to leave or to yield. If a yielding head has
- * resumed but earlier writes are still held, the new write also waits, so that it does not overtake them.
+ * stopped draining but earlier writes are still held, the new write also waits, to keep their order.
  *
  * @returns whether the write was held, or refused because too many are held.
  */
 export function holdWriteWhileLeaving(replica: Replica, write: ClientWrite, out: ReplicaOutbox): boolean {
   if (replica.leavingSince === null) return false
   const isYielding = isYieldingHead(replica)
-  const wouldOvertake = isYielding && replica.waitingWrites.heldCount('yielding-head') > 0
-  if (!isDrainingWrites(replica) && !wouldOvertake) return false
+  const hasHeldWrites = isYielding && replica.waitingWrites.heldCount('yielding-head') > 0
+  if (!isDrainingWrites(replica) && !hasHeldWrites) return false
   holdWrite(replica, write, isYielding ? 'yielding-head' : 'leaving-head', out)
   return true
 }
@@ -116,7 +116,10 @@ export function isOvertakenHead(replica: Replica, previous: PreviousConfigAndRol
   return isAhead && ownMemberRecord(replica) !== null && !isHead(replica)
 }
 
-/** Begins to leave the chain, or to yield as the head, if the new configuration says so. */
+/**
+ * Begins to leave the chain, or to yield as the head, if the new configuration says so, and otherwise stops
+ * doing so. Both recall all delegations. A leaving member also fails its waiting reads.
+ */
 export function beginLeavingOrYieldingIfOrdered(
   replica: Replica,
   previous: PreviousConfigAndRole,

@@ -8,7 +8,7 @@ import type { AbsentSince } from '../../../protocol/programs.ts'
 import type { Replica } from '../../state.ts'
 import { newestVersionOfKey } from '../../write-path.ts'
 import { versionOfLastEntry } from '../slots/version-shift.ts'
-import type { AbsentKeyHistory } from './programs.ts'
+import type { AbsentKeyLookup } from './programs.ts'
 import type { RecentDeletions } from './recent-deletions.ts'
 
 declare module '../../state.ts' {
@@ -19,7 +19,7 @@ declare module '../../state.ts' {
 
 const lastSlotMove = ({ config }: Replica): number => (config === null ? 0 : lastSlotMoveNumber(config))
 
-export const absentKeyHistory = (replica: Replica): AbsentKeyHistory => ({
+export const absentKeyLookup = (replica: Replica): AbsentKeyLookup => ({
   lastMove: lastSlotMove(replica),
   mayHaveExisted: (key, since) => mayHaveExisted(replica, key, since),
 })

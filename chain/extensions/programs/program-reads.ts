@@ -8,7 +8,7 @@ import type { StoredItem } from '../../store/clean-store.ts'
 import { withCacheDelegation } from '../client-caches/delegations.ts'
 import { holdReadIfKeyExpired } from '../expiry/expiry-reads.ts'
 import { admitReadIfSlotOwner, isAboutToOwnMovedKeys, ownedKeyFilter } from '../slots/slot-owner.ts'
-import { absentKeyHistory } from './absent-keys.ts'
+import { absentKeyLookup } from './absent-keys.ts'
 import { LongRead, type LongReads, mayPauseRead } from './long-reads.ts'
 import { type ProgramRunner, readOnlyProgramAnswer, runReadOnlyProgram } from './programs.ts'
 import {
@@ -46,7 +46,7 @@ export function answerReadOnlyProgram(
   const outcome = runReadOnlyProgram(call, replica, {
     at,
     undeclared,
-    absentKeys: () => absentKeyHistory(replica),
+    absentKeys: () => absentKeyLookup(replica),
     mayPause: out.defer !== undefined && mayPauseRead(replica.longReads, replica.limits),
     onExpired: (item) => expired.push(item),
     ownedKeyFilter: () => ownedKeyFilter(replica),

@@ -8,9 +8,9 @@ import type { Replica } from '../../state.ts'
 import type { StoredItem } from '../../store/clean-store.ts'
 import { scanPageWithDirtyVersions } from '../scans/dirty-scan.ts'
 import { isAboutToOwnMovedKeys, refuseOrHoldIfNotSlotOwner } from '../slots/slot-owner.ts'
-import { absentKeyHistory } from './absent-keys.ts'
+import { absentKeyLookup } from './absent-keys.ts'
 import type {
-  AbsentKeyHistory,
+  AbsentKeyLookup,
   ProgramKeyPage,
   ProgramOutcome,
   ProgramPageOptions,
@@ -62,11 +62,12 @@ class ProgramRun extends UndeclaredKeyCollector implements ProgramStoreView {
   }
 
   keysFrom(options: ProgramPageOptions): ProgramKeyPage {
+    // The scan also visits the dirty keys, to merge them into the page.
     return { items: this.newestFrom(options), skippedCount: this.#replica.log.dirtyKeyCount }
   }
 
-  absentKeys(): AbsentKeyHistory {
-    return absentKeyHistory(this.#replica)
+  absentKeys(): AbsentKeyLookup {
+    return absentKeyLookup(this.#replica)
   }
 }
 

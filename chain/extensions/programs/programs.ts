@@ -23,14 +23,14 @@ import type { BackgroundStepBudget } from '../background/budget.ts'
 import { scanVisibleKeys } from '../scans/visible-keys.ts'
 
 /**
- * Lets a program, such as a Lua script, use keys that the request does not list in advance
+ * Lets a program, such as a Lua script, use keys that its call does not declare
  * (`undeclared-keys.ts`).
  */
 export interface UndeclaredKeyAccess {
   /** Whether this chain owns all slots, so that no key can belong to another chain. */
   readonly isOnlyChain: boolean
   /**
-   * Call this before the program reads or changes a key that its request does not list. The replica checks
+   * Call this before the program reads or changes a key that its call does not declare. The replica checks
    * those keys afterwards, and may then discard the result and run the program again later.
    */
   use(key: Key): void
@@ -39,7 +39,7 @@ export interface UndeclaredKeyAccess {
 }
 
 /** Tells whether an absent key has been absent all the time, for Redis's WATCH (`absent-keys.ts`). */
-export interface AbsentKeyHistory {
+export interface AbsentKeyLookup {
   /** The number of this chain's last slot move. */
   readonly lastMove: number
   /** Whether a key that is absent now may have existed since an earlier read found it absent. */
@@ -74,8 +74,8 @@ export interface ProgramStoreView {
   newestFrom(options: ProgramPageOptions): readonly StoredItem[]
   /** Lists the keys that clients see. If absent, the program cannot list keys. */
   keysFrom?(options: ProgramPageOptions): ProgramKeyPage
-  /** Returns the history of absent keys. It is not set if the replica remembers no deletions. */
-  readonly absentKeys?: (() => AbsentKeyHistory) | undefined
+  /** Returns the lookup for absent keys. It is not set if the replica remembers no deletions. */
+  readonly absentKeys?: (() => AbsentKeyLookup) | undefined
   /** In a write, the version that the program's changes get. In a read, the commit point as a version. */
   readonly seq: Seq
   readonly wallMs: Millis

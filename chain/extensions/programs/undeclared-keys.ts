@@ -16,7 +16,7 @@ import type { UndeclaredKeyAccess } from './programs.ts'
 
 /**
  * A command that reads all keys that a program has really used. The replica runs its usual checks on this
- * command, because the program's own request may not list all of them.
+ * command, because the program's call may not declare all of them.
  */
 export type UsedKeysReadCommand = Extract<ReadCommand, { type: 'get' | 'scan' }>
 
@@ -52,7 +52,7 @@ export class UndeclaredKeyCollector implements UndeclaredKeyAccess {
 
   /**
    * A command that reads all keys that the run has used, or null if it has used only declared keys. If the
-   * program has scanned keys, this is a scan. But if it has also used a key of another chain, it is a `get`,
+   * program has listed keys, this is a scan. But if it has also used a key of another chain, it is a `get`,
    * because the checks of a scan would not find that key.
    */
   get usedKeys(): UsedKeysReadCommand | null {
@@ -66,7 +66,7 @@ export class UndeclaredKeyCollector implements UndeclaredKeyAccess {
 /**
  * Refuses a program, such as a Lua script, that has used an invalid key or a key of another chain. The error
  * is not `WRONG_CHAIN`, which would make the client retry. The retry would come here again, because the keys
- * that the request declares belong to this chain.
+ * that the call declares belong to this chain.
  *
  * @param isAboutToOwn - whether this chain is about to become the owner of the slots of all these keys.
  */

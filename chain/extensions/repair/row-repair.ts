@@ -49,7 +49,10 @@ const LOST_ROW_PAUSE_FACTOR = 4
 const lostRowRetryAt = ({ nowMs, limits }: Replica): Millis =>
   asMillis(nowMs + LOST_ROW_PAUSE_FACTOR * limits.retryMs)
 
-/** Answers a request for a row, or stores a reply. The caller has checked the message's epoch. */
+/**
+ * Answers a request for a row, or keeps a reply for `repairRows`. A reply may also come unasked, to replace a
+ * row that a scrub has found stale. The caller has checked the message's epoch.
+ */
 export function onRowMessage(
   replica: Replica,
   from: ServerId,
@@ -115,7 +118,10 @@ const readRow = (store: CleanStore, row: RowId): RowCopy => {
   return found && { ...found, key: row }
 }
 
-/** Takes the stored reply, and returns its row brought up to the commit point, or null if there is none. */
+/**
+ * Takes the stored reply, and returns its row brought up to the commit point, or null if there is none. It
+ * records a sender that lacks the row, and pauses the repair if all other serving members lack it.
+ */
 function takeReply(replica: Replica, row: RowId, damagedRow: DamagedRow): RowCopy {
   const { log, limits, nowMs } = replica
   const { reply } = damagedRow

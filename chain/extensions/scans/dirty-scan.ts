@@ -14,8 +14,9 @@ import { type PageOptions, scanVisibleKeys } from './visible-keys.ts'
 /**
  * Returns a page of keys in which dirty versions replace clean ones.
  *
+ * @param options.skippedMax - limits how many keys of other chains are skipped (see `scanVisibleKeys`).
  * @param chooseDirtyVersion - returns the dirty version to use for a key, or null to use the clean one.
- * @returns the page. It is `committed` if no dirty version lies in the scanned range.
+ * @returns the page. It is `committed` if no dirty version was chosen for this page or a later one.
  */
 export function scanPageWithDirtyVersions(
   replica: Replica,

@@ -8,7 +8,8 @@ import { countOwnedKeys, ownedKeyFilter } from '../slots/slot-owner.ts'
 import { SCAN_SKIPPED_KEYS_MAX, scanVisibleKeys } from './visible-keys.ts'
 
 /**
- * Answers a scan with one page of the clean store. If the page has an expired key, the read waits instead.
+ * Answers a scan with one page of the clean store. If the page has an expired key, the read waits for its
+ * deletion instead. A read that has already waited once gets the keys before it, if there are any.
  *
  * @param at - the commit point, as a version.
  */

@@ -2,6 +2,7 @@ import { isReservedKey, RESERVED_KEYS_END } from '../../../protocol/collections.
 import type { Key } from '../../../protocol/ids.ts'
 import type { CleanStore, StoredItem } from '../../store/clean-store.ts'
 
+/** Selects one page of keys. The fields mean the same as in the store's `ScanOptions`. */
 export interface PageOptions {
   prefix: Key
   after: Key | null

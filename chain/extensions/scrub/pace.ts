@@ -2,7 +2,7 @@
  * Paces a scrub, so that it reads the whole store within `scrubIntervalMs`. `owedBytes` is how far the scrub
  * is behind that schedule: it grows with time, and shrinks with each range that is read. While the scrub is a
  * whole step behind, it takes extra steps without waiting for `scrubPauseMs`, even if the server is busy. The
- * pace depends only on the store's size, so a restart or a new head needs no history.
+ * pace depends only on the store's size, so nothing must be kept for a restart or a new head.
  */
 import type { ScrubbedMember } from './scrub-state.ts'
 

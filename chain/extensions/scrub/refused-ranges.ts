@@ -46,6 +46,7 @@ export function withoutComparedKeys(
   const refusedRanges = progress.refusedRanges?.flatMap((range) => {
     const isReached = (after === null || after < range.first) && (upTo === null || range.first <= upTo)
     if (!isReached || !canCompareRange(range, voters)) return range
+    // `upTo` plus a zero byte is the least key after `upTo`.
     return upTo === null || range.last <= upTo ? [] : { ...range, first: asKey(`${upTo}\0`) }
   })
   return { ...progress, ...(refusedRanges && { refusedRanges }) }

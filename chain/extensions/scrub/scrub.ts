@@ -40,7 +40,10 @@ const mayVote = ({ serving, incoming, damage, decodeFailure, scrub }: Replica): 
 
 const leadsScrub = (replica: Replica): boolean => isHead(replica) && mayVote(replica)
 
-/** Plans the steps until the next tick, and gives up a step whose request or reply was lost. */
+/**
+ * A damaged server withdraws its votes, and any other one asks for the right copy of a stale row. The head
+ * also gives up a step whose request or reply was lost, and plans the steps until the next tick.
+ */
 export function onScrubTick(replica: Replica, out: ReplicaOutbox): void {
   const { scrub, nowMs, limits } = replica
   scrub.nextStepAtMs ??= nowMs + limits.scrubDelayMs
@@ -149,7 +152,7 @@ export function runScrub(replica: Replica, out: ReplicaOutbox): void {
   while (isStepDue(replica) && scrub.pendingStep === null && beginStep(replica, out)) sendReply(replica, out)
 }
 
-/** Sends the request for the next step. Returns false if no step may begin now. */
+/** Sends the next step's request, and appends an entry if needed. Returns false if no step may begin now. */
 function beginStep(replica: Replica, out: ReplicaOutbox): boolean {
   const { scrub, store, config, log, nowMs } = replica
   forgetStepsOfOldEpoch(replica)
@@ -213,6 +216,7 @@ export function onScrubMessage(
   if (message.type === 'scrub-request') onRequest(replica, message, out)
 }
 
+/** Passes a step's request on, and reads its range once the commit point is at the named position. */
 function onRequest(replica: Replica, message: ScrubRequest, out: ReplicaOutbox): void {
   const { scrub, config, self, hasPrimary } = replica
   if (config === null) return
@@ -239,6 +243,7 @@ export function readRangeIfAtPosition(replica: Replica): void {
   scrub.reply = { ...awaited, summary }
 }
 
+/** Sends this member's summary to the head, and reports any damage that reading the range has found. */
 function sendReply(replica: Replica, out: ReplicaOutbox): void {
   const { scrub, config, self } = replica
   const { reply, damage } = scrub

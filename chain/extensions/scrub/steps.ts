@@ -111,7 +111,7 @@ function scheduleSteps(
   else scrub.stepsLeft = differences.length
 }
 
-/** Whether the list has become empty, and a new scrub would find the rows for which it had no room. */
+/** Whether `differences` is empty again, and a new scrub would find the rows for which it had no room. */
 const canListMoreRows = (
   { differences, unlisted, refusedRanges = [] }: ScrubProgress,
   voters: readonly ServerId[],
@@ -194,7 +194,11 @@ export function takeNextScrubRange(member: ScrubbedMember): ScrubRange | null {
 const nextRowToRecheck = ({ scrub }: ScrubbedMember, { differences }: ScrubProgress) =>
   differences.find((listed) => !scrub.rechecked.some(({ difference }) => namesSameRowAs(listed)(difference)))
 
-/** Ends a step with the summaries of all members. Returns the members to rebuild, each with the reason. */
+/**
+ * Ends a step with the summaries of all members, which have read `range` at the seq `at`.
+ *
+ * @returns the members to rebuild, each with the reason.
+ */
 export function endScrubStep(
   member: ScrubbedMember,
   { range, at }: { readonly range: ScrubRange; readonly at: Seq },
@@ -299,7 +303,10 @@ function advanceCursor(
   return differs ? withUnlisted(advanced, membersOutsideMajority(summaries)) : advanced
 }
 
-/** Returns the last row that all members have reached, because their ranges may end at different rows. */
+/**
+ * Returns the last row that all members have reached, because their ranges may end at different rows. `count`
+ * is the number of rows in the range that ends there. `row` is null if no member has read any.
+ */
 function earliestEnd(summaries: readonly ScrubSummary[]): { row: ScrubRowId | null; count: number } {
   let row: ScrubRowId | null = null
   let count = 0

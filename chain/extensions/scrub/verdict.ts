@@ -12,7 +12,7 @@ import type { RowVerdict } from './scrub-state.ts'
 
 export type SummariesByMember = ReadonlyMap<ServerId, ScrubSummary>
 
-/** The members that have the same row. `found` is null if they lack it. */
+/** One summary of a row, and all members that have voted for it. `found` is null if they lack the row. */
 interface Vote {
   readonly found: ScrubSummary | null
   readonly members: ServerId[]

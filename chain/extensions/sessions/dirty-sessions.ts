@@ -85,6 +85,7 @@ export class DirtySessionIndex {
     entries.between(0, this.#upTo).visit({ onRun: (first, count) => this.#removeRun(first, count) })
   }
 
+  /** Removes `count` consecutive entries that answer consecutive requests (see `BatchVisitor.onRun`). */
   #removeRun({ seq, origin, sessions }: EntryHeader, count: number): void {
     if (sessions?.opens) {
       this.#owners.delete(asSessionId(seq))

@@ -21,7 +21,8 @@ import { dirtySessionIndex } from './session-state.ts'
  * Answers a write that the client has sent before, so that it is not executed twice
  * (docs/internals/PROTOCOL.md, trap 13). If the first attempt has committed, the retry gets the stored
  * result. If its entry is still dirty, the retry waits for the commit. A write whose session is unknown or
- * full is refused, and so is a retry of a request whose reply the client has already confirmed.
+ * full is refused, and so is a retry of a request whose reply the client has already confirmed. Each
+ * write in a known session is also noted as activity, so that the session does not expire.
  *
  * @returns false for a new request that may be executed.
  */

@@ -71,7 +71,8 @@ export function findIdleSessions(
 }
 
 /**
- * Runs one step of background work at the head: it appends an entry that expires idle client sessions.
+ * Runs one step of background work at the head: it appends an entry that expires idle client sessions. The
+ * last step of a search also appends a time mark, if one is needed.
  *
  * @returns whether the search continues.
  */

@@ -72,6 +72,8 @@ export function validateSessionQuota(replica: Replica, command: WriteCommand, ow
  *
  * The client's oldest unanswered request is never refused. A client confirms results in order, and only
  * confirmed results are dropped. So the session cannot shrink until that request is answered.
+ *
+ * @param clean - the session's committed results, or null if the entry that opens it is still dirty.
  */
 export function validateSessionNotFull(
   replica: Replica,

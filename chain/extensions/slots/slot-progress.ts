@@ -20,7 +20,8 @@ export function recordSlotCopyStep({ config, chain, slots, nowMs }: Replica): vo
 
 /**
  * Updates what the head reports about a move. It is called at each tick. Each new report is a write at the
- * coordinators, so the progress is updated only once per `moveReportMs`.
+ * coordinators, so the progress is updated only once per `moveReportMs`. The source forgets that the copy
+ * has caught up if no request has shown this for `stallMs`.
  */
 export function updateSlotMoveProgress({ slots, store, limits, nowMs }: Replica): void {
   const { progress, caughtUp } = slots

@@ -39,7 +39,7 @@ export interface SlotHandover {
 export interface StoredSlotMoveState {
   /**
    * The number of the last slot move after which all keys of other chains have been deleted from the store.
-   * It is negative if a move to this chain was aborted, and the keys copied so far must still be deleted.
+   * It is negative if a copy to this chain must begin again, and the keys copied so far must be deleted.
    */
   readonly swept: number
   /** The number that is added to the seq of each later entry to get its version (`version-shift.ts`). */

@@ -73,7 +73,10 @@ export function onSlotsPageRequest(
   if (!replica.lacksRows) sendNextPageOrHold(replica, from, message, move, handover, out)
 }
 
-/** Sends the next page, or holds a request that waits for the row count or for the order to hand over. */
+/**
+ * Sends the next page, or holds a request that waits for the row count or for the order to hand over. Once
+ * the copy has caught up, it notes that for the manager, and recalls the cached keys of the moving slots.
+ */
 function sendNextPageOrHold(
   replica: Replica,
   from: ServerId,
@@ -119,11 +122,11 @@ function waitsForOrder({ slots, log }: Replica, { epoch, request, upTo }: SlotsR
 }
 
 /**
- * Whether `position` is at or after the position `entry`. The log is not consulted, because it may no longer
- * hold either entry.
+ * Whether `position` is at or after `other`. The log is not consulted, because it may no longer hold either
+ * entry.
  */
-const isAtOrAfter = (position: LogPosition, entry: LogPosition): boolean =>
-  position.epoch >= entry.epoch && position.seq >= entry.seq
+const isAtOrAfter = (position: LogPosition, other: LogPosition): boolean =>
+  position.epoch >= other.epoch && position.seq >= other.seq
 
 /**
  * Returns an empty page that is marked as the last one of a slot move. It answers a target that has already
@@ -175,7 +178,7 @@ export function handOverSlotsIfOrdered(replica: Replica, out: ReplicaOutbox): vo
   const value = encodeSlotRecord({ move: move.number, to: move.to, slots: move.slots, at })
   const writes = [{ key: SLOT_HANDOVER_KEY, value, expiresAtWallMs: NEVER_EXPIRES }]
   appendAtHead(replica, { origin: null, writes, sessions: null }, out)
-  out.note(`gives up the slots of move ${move.number}, for ${move.to}`)
+  out.note(`hands over the slots of move ${move.number} to ${move.to}`)
 }
 
 /**

@@ -53,7 +53,7 @@ interface SlotMoveState {
    * has reached the disk, so that the move may be reported to the manager.
    */
   completeMove: (NonNullable<ReplicaReport['took']> & { isOnDisk: boolean }) | null
-  /** The number of the source's last query whether the target has written the slots (`slot-reads.ts`). */
+  /** The number of the source's last `slots-query`, which asks if the move has ended (`slot-reads.ts`). */
   lastQuery: number
   /** The cached shift at the commit point (`version-shift.ts`), or null if it must be read from the store. */
   cleanShift: number | null

@@ -57,8 +57,8 @@ export function requestSlotsPage(replica: Replica, out: ReplicaOutbox): void {
   // All keys have been copied, so ask the source only once per `retryMs`. Its replies are still needed,
   // because they show whether it has changed its epoch since the copy was completed.
   if (copy?.wholeIn != null && hasAskedRecently) return
-  // A repeated request keeps its number. If it got a new number, and the link were slower than the retry
-  // interval, every reply would carry an old number and be ignored.
+  // A repeated request keeps its id. If it got a new id, and the link were slower than the retry interval,
+  // every reply would carry an old id and be ignored.
   const { id: lastId = 0, isOpen = false } = slots.pageRequest ?? {}
   const id = isOpen ? lastId : lastId + 1
   slots.pageRequest = { id, askedAt: nowMs, isOpen: true, broughtKeys: false }
@@ -77,8 +77,7 @@ export function requestSlotsPage(replica: Replica, out: ReplicaOutbox): void {
 }
 
 /**
- * Handles the reply to the pending page request. Request numbers restart in each epoch, so the epoch must
- * match:
+ * Handles the reply to the pending page request. Request ids restart in each epoch, so the epoch must match:
  * 1. n2 appends the first page, sends request 2 for the keys after it, and loses the page in a crash.
  * 2. n2 comes back as the head in a later epoch, and begins again with the first page.
  * 3. The old reply arrives. If it were accepted for a new request, the keys before it would be missing.

@@ -73,6 +73,7 @@ export function setOwnSpaceLimit(replica: Replica, own: MemberSpaceLimit | null)
 export function setOtherSpaceLimits(replica: Replica, limits = NO_LIMITS): void {
   const { space, config, self } = replica
   if (limits.length === 0 && space.own === null && space.all.length === 0) return
+  // No member follows the tail, or a backup under primary/backup, so these keep no limits of others.
   const isLast = isTail(replica) || (replica.hasPrimary && !isHead(replica))
   space.others = limits.filter(
     ({ server }) => !isLast && server !== self && config !== null && findMember(config, server) !== null,
@@ -130,6 +131,8 @@ export function holdWriteIfWindowFull(replica: Replica, write: ClientWrite, out:
  * `DISK_FULL` is an outcome like that of a failed condition: it gets an entry without writes, and the session
  * records it. So it is final, even if another attempt of the same request arrives when there is room again.
  * And a pipelined write that must follow this one may go ahead, because this one counts as executed.
+ *
+ * If the full members are about to leave, the refusal is an `OVERLOADED` failure, which the client retries.
  */
 export function outcomeWithinSpace(replica: Replica, outcome: CommandOutcome): CommandOutcome | Failure {
   if (replica.space.all.length === 0) return outcome

@@ -15,6 +15,8 @@ const GROWTH_OF_DELETES = -1
 /**
  * Returns by how many bytes of keys and values these writes grow the store. The result is negative if they
  * shrink it.
+ *
+ * @param newest - returns the version of a key that a write would replace, or null if the key is absent.
  */
 export function storeGrowthBytes(
   writes: readonly KeyWrite[],
@@ -26,9 +28,9 @@ export function storeGrowthBytes(
     if (isChangefeedHintKey(key)) continue // no store keeps it
     const old = newest(key)?.value ?? null
     bytes += rowBytes(key, value) - rowBytes(key, old)
-    // Removing members from a collection may first add a record, and free their parts only later. Subtract an
-    // allowance for that record, so that the removal counts as shrinking the store.
-    if (memberCount(value) < memberCount(old)) bytes -= key.length + PACKED_COLLECTION_BYTES_MAX
+    // Removing elements from a collection may first add a record, and free their parts only later. Subtract
+    // an allowance for that record, so that the removal counts as shrinking the store.
+    if (elementCount(value) < elementCount(old)) bytes -= key.length + PACKED_COLLECTION_BYTES_MAX
   }
   return bytes
 }
@@ -36,6 +38,6 @@ export function storeGrowthBytes(
 const rowBytes = (key: Key, value: Uint8Array | null): number =>
   value === null ? 0 : ROW_OVERHEAD_BYTES + key.length + value.length
 
-/** Returns the number of members if the value is the root of a collection, and otherwise 0. */
-const memberCount = (value: Uint8Array | null): number =>
+/** Returns the number of elements if the value is the root of a collection, and otherwise 0. */
+const elementCount = (value: Uint8Array | null): number =>
   value === null ? 0 : (decodeCollectionRoot(value)?.counts[0] ?? 0)

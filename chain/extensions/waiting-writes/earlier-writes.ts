@@ -18,10 +18,11 @@ export function holdWriteBehindEarlierOnes(
   const { waitingWrites } = replica
   const { identity, command } = write
   if (waitingWrites.count === 0 || identity === null) return false
+  // Any new write shows which waiting writes of its session the client has given up.
   waitingWrites.noteAnswered(identity)
   if (identity.after === undefined) return false
   // A correct client names only lower request numbers. Higher ones could make writes wait for each other.
-  if (identity.after.some((number) => number >= identity.requestNumber)) return false
+  if (identity.after.some((named) => named >= identity.requestNumber)) return false
   const earlier = waitingWrites.namedBy(identity)
   if (earlier.length === 0) return false
   const waiting = holdWrite(replica, write, 'earlier-write', out)

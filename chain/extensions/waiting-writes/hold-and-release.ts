@@ -20,11 +20,12 @@ declare module '../../events.ts' {
 /**
  * The bounds of the queue, as shares of `dirtyEntriesMax` and `dirtyBytesMax`. Each kind has its own, so that
  * the writes which wait for a dead caching client do not use up the room that a change of the head needs.
+ * `awaited` names the cause in the error message.
  */
 const BOUNDS: Record<WaitKind, { countShare: number; bytesShare: number; awaited: string }> = {
   configuration: { countShare: 1, bytesShare: 1, awaited: 'the next configuration' },
   space: { countShare: 1 / 4, bytesShare: 1 / 4, awaited: 'room on a disk' },
-  // A server allows one user more waiting requests than this, so the user's other writes are not refused.
+  // This count is below a server's limit on a user's waiting requests, so that user can still write.
   conflict: { countShare: 1 / 8, bytesShare: 1, awaited: 'caching clients or for large writes' },
 }
 

@@ -196,7 +196,7 @@ export class WaitingWriteQueue {
     return this.get(request)?.reason !== reason
   }
 
-  /** Returns the writes that wait because of a conflict, and that a write names as its predecessors. */
+  /** Returns the writes that wait because of a conflict, and that a new write names in its `after`. */
   namedBy({ session, after = [] }: ExactlyOnceWriteId): WaitingWrite[] {
     return after.flatMap(
       (requestNumber) => this.#byIdentity.get(identityKey({ session, requestNumber })) ?? [],

@@ -89,6 +89,7 @@ export function answerWeakRead(replica: Replica, read: WaitingRead, out: Replica
     return serveStrongRead(replica, read, out)
   if (refuseOrHoldIfNotSlotOwner(replica, read, out)) return
   if (command.type === 'scan') return answerWeakScan(replica, read, out)
+  // A `call` runs a program, which is always served as a strong read.
   if (command.type === 'call') return serveStrongRead(replica, read, out)
   let committed = true
   const values = readValuesWithinLimit(replica, command.keys, (key) => {
@@ -225,6 +226,8 @@ function isBehind(replica: Replica, { options, hasFoundExpired }: ReadAwaitingCa
  * Fails the weak reads that have waited too long for a version that their client has already seen. There are
  * two possible causes. This replica may lag, and then another replica may have the version.
  * Or the client saw an uncommitted write that was later lost (docs/internals/PROTOCOL.md, trap 19).
+ *
+ * It also ends the reads whose clients no longer wait for a reply.
  */
 export function timeOutWeakReads(replica: Replica, out: ReplicaOutbox): void {
   const isLate = ({ since, request }: WaitingRead) =>

@@ -87,7 +87,7 @@ export const takeBackupCommand = defineCommand({
     checkKeepOption(args)
     const target = resolveClusterTarget(args)
     const backup = await backUp(args, await discoverCluster(target))
-    printResult(args, backup)
+    reportResult(args, backup)
     if (!isWholeBackup(backup.head)) return
     const record = () => recordOrWarn(target, backup)
     if (args.keep === undefined) return record()
@@ -104,10 +104,10 @@ function checkKeepOption({ keep, path }: Arguments): void {
 }
 
 /** Records the backup's time in the cluster. A failure is only a warning, because the backup is whole. */
-async function recordOrWarn(target: ClusterTarget, { path, head }: BackupResult): Promise<void> {
+async function recordOrWarn(target: ClusterTarget, { path, head: header }: BackupResult): Promise<void> {
   if (!isStoredInFile(path))
     return printToStderr('catenary: LASTSAVE and the metrics do not count a backup into a pipe or a device')
-  await recordBackup(target, head).catch((error: Error) =>
+  await recordBackup(target, header).catch((error: Error) =>
     printToStderr(
       `catenary: the backup is whole, but LASTSAVE and the metrics may not count it: ${error.message}`,
     ),
@@ -214,15 +214,16 @@ async function takeWithProgress(
     .finally(progress.stop)
 }
 
-function printResult(args: Arguments, { head, ...backup }: BackupResult): void {
+/** Prints what the backup contains. If it is not whole, also warns and sets the exit status. */
+function reportResult(args: Arguments, { head: header, ...backup }: BackupResult): void {
   const isPiped = isStandardOutput(args.path)
   const print = isPiped ? printToStderr : printToStdout
-  if (args.json) print(JSON.stringify({ ...backup, head }))
+  if (args.json) print(JSON.stringify({ ...backup, head: header }))
   else {
     print(formatBackupChainTable(backup.chains))
     print(
       `${isPiped ? 'standard output' : backup.path}: ${formatCount(countBackupKeys(backup.chains), 'key')}, ${backup.znodes} znodes, ${backup.bytes} bytes, sha256 ${backup.end.sha256}`,
     )
   }
-  warnAndSetExitCodeIfNotWhole(head, args['allow-incomplete'])
+  warnAndSetExitCodeIfNotWhole(header, args['allow-incomplete'])
 }

@@ -15,7 +15,7 @@ import { flagOption, requiredStringOption } from '../../options/option-kinds.ts'
 import { formatTable, printJson, printToStderr, printToStdout } from '../../output/print.ts'
 import { ProgressIndicator } from '../../records/progress.ts'
 
-/** The exit status for a backup that is intact, but not whole. */
+/** The exit status for a backup that is intact, but not whole: it lacks users or znodes, or has warnings. */
 const EXIT_INCOMPLETE = 3
 
 export const allowIncompleteOption = {
@@ -26,7 +26,7 @@ export const allowIncompleteOption = {
 
 export const verifyBackupCommand = defineCommand({
   command: 'verify <file>',
-  describe: 'Read a whole backup and check every checksum; needs no cluster',
+  describe: 'Read a backup to its end and check every checksum; needs no cluster',
   positionals: {
     file: requiredStringOption('A file that `catenary backup` has written, or - for standard input'),
   },
@@ -38,15 +38,15 @@ export const verifyBackupCommand = defineCommand({
   handler: async (args) => {
     const backup = await openBackup(args.file)
     const summary = await verifyWithProgress(backup)
-    const { head, chains, end, bytes } = summary
+    const { head: header, chains, end, bytes } = summary
     if (args.json) printJson({ file: args.file, ...summary })
     else {
       printToStdout(formatBackupChainTable(chains))
       printToStdout(
-        `${backup.name} is intact: started ${head.begunAt}, ${formatCount(countBackupKeys(chains), 'key')}, ${bytes} bytes, sha256 ${end.sha256}`,
+        `${backup.name} is intact: started ${header.begunAt}, ${formatCount(countBackupKeys(chains), 'key')}, ${bytes} bytes, sha256 ${end.sha256}`,
       )
     }
-    warnAndSetExitCodeIfNotWhole(head, args['allow-incomplete'])
+    warnAndSetExitCodeIfNotWhole(header, args['allow-incomplete'])
   },
 })
 

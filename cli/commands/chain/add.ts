@@ -77,7 +77,7 @@ export const chainAddCommand = defineCommand({
   },
 })
 
-/** @returns whether the server was drained or on probation. */
+/** Cancels the server's drain, and orders the end of its probation. Returns whether it had either. */
 async function endDrainAndProbation(
   client: CoordinatorClient,
   metadata: ClusterMetadata,

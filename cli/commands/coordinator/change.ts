@@ -61,7 +61,8 @@ export const replaceCoordinatorCommand = defineCommand({
   },
   options: ensembleCommandOptions,
   examples: {
-    '$0 coordinator replace coordinator-3 coordinator-4=127.0.0.1:2884:2184': '',
+    '$0 coordinator replace coordinator-3 coordinator-4=127.0.0.1:2884:2184':
+      'after coordinator-4 was started',
   },
   handler: (args) =>
     changeEnsemble(args, {

@@ -29,7 +29,7 @@ export const listCoordinatorsCommand = defineCommand({
   describe: 'Show the members of the ensemble, and which of them answer',
   options: ensembleCommandOptions,
   examples: {
-    '$0 coordinator list': '',
+    '$0 coordinator list': 'finds the coordinators through a data server',
     '$0 coordinator list --coordinator 10.0.0.1:2181': 'while no data server answers',
   },
   handler: async (args) => {
@@ -40,9 +40,9 @@ export const listCoordinatorsCommand = defineCommand({
       tls,
     )
     if (!firstProbes.some(({ serves }) => serves)) return printWithoutMajority(firstProbes, args.json)
-    const { config, nodes } = await withCoordinatorSession(target, args, async (client) => ({
-      config: await readEnsembleConfig(client),
-      nodes: await readClusterNodes(client).catch(() => []), // reading the nodes may need a login
+    const { config, nodes } = await withCoordinatorSession(target, args, async (session) => ({
+      config: await readEnsembleConfig(session),
+      nodes: await readClusterNodes(session).catch(() => []), // reading the nodes may need a login
     }))
     const others = ensembleClientAddresses(config).filter(
       (address) => !firstProbes.some(({ client }) => client === formatAddress(address)),
@@ -72,7 +72,7 @@ async function warnOfOtherEnsembles(
 
 /**
  * Prints only the coordinators that an option or a data server names. The full list of coordinators cannot be
- * read while they have no leader.
+ * read while they have no leader. Then reports the missing majority as an error.
  */
 function printWithoutMajority(probes: readonly CoordinatorProbeResult[], json: boolean): void {
   const rows = probes.map(({ client, state }) => [client, state])

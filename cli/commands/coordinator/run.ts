@@ -83,7 +83,7 @@ const options = {
     ),
     'jute-max-buffer': numberOptionWithDefault(
       DEFAULT_PACKET_BYTES_MAX,
-      'ZooKeeper’s jute.maxbuffer: longest packet of a client in bytes, at most 16777216. It must be the same at all members',
+      `ZooKeeper’s jute.maxbuffer: longest packet of a client in bytes, at most ${CONFIGURABLE_PACKET_BYTES_MAX}. It must be the same at all members`,
     ),
     'four-letter-words': stringOptionWithDefault(
       DEFAULT_FOUR_LETTER_WORDS.join(','),
@@ -184,7 +184,7 @@ export const runCoordinatorCommand = defineCommand({
 
 const REPORT_EVERY_MS = 250
 
-/** Sends the coordinator's status to its node, which is the parent process: once now, and then regularly. */
+/** Sends the coordinator's report to its node, which is the parent process: once now, and then regularly. */
 async function reportToNode(restarter: { readonly running: Promise<CoordinatorProcess> }): Promise<void> {
   const send = (report: CoordinatorReport) =>
     new Promise((resolve) => (process.send === undefined ? resolve(null) : process.send(report, resolve)))
@@ -256,7 +256,7 @@ function parseListenerSettings(args: InferredOptionTypes<typeof options>): Zooke
     treeBytesMax: integerOption('max-tree-bytes', 1, Number.MAX_SAFE_INTEGER),
     fourLetterWords: words,
     ...(superDigest === undefined ? {} : { superDigest }),
-    isClosed: args.closed,
+    restrictsApplications: args.closed,
     extendedTypesEnabled: args['extended-types'],
     containerCheckMs: integerOption('container-check-interval'),
   }

@@ -28,9 +28,9 @@ export function createLiveReports(
 
 const toLiveActivity = (activity: ClusterActivity): LiveActivity => ({
   unanswered: activity.unanswered.map(describeUnanswered),
-  tables: [clientSection(activity), holderSection(activity)].map(({ title, head, rows }) => ({
+  tables: [clientSection(activity), holderSection(activity)].map(({ title, columnNames, rows }) => ({
     title,
-    head,
+    head: columnNames,
     rows: rows.slice(0, ACTIVITY_LIMITS.rowsMax),
     // Each process also cuts its own report at this length, so a table of exactly this length may lack rows.
     isCut: rows.length >= ACTIVITY_LIMITS.rowsMax,

@@ -14,7 +14,10 @@ export const labEventTimeoutOption = {
 
 const EXIT_CODE_NOT_GRADABLE = 2
 
-/** Runs `work` on a student's file. If the file cannot be used, prints the reason and sets the exit status. */
+/**
+ * Runs `work` on a student's file. If the file cannot be used, prints the reason and sets the exit status.
+ * It also makes a signal stop the student's processes.
+ */
 export async function withStudentFileErrorReporting(
   { json = false },
   work: () => Promise<void>,

@@ -23,7 +23,7 @@ export const listNodesCommand = defineCommand({
   command: 'list',
   describe: 'Show the machines of the cluster, and what each of them does',
   options: { ...jsonOption, ...coordinatorConnectionOptions },
-  examples: { '$0 node list': '' },
+  examples: { '$0 node list': 'one line for each node that was not removed' },
   handler: (args) =>
     withDiscoveredCoordinatorSession(args, async (client, target) => {
       const [nodes, metadata] = await Promise.all([readClusterNodes(client), readClusterMetadata(client)])
@@ -48,6 +48,7 @@ export const listNodesCommand = defineCommand({
     }),
 })
 
+/** Describes the state of a node's data server, for the column `data`. */
 export function describeServer(metadata: ClusterMetadata, server: string): string {
   const incarnation = metadata.servers.get(server)?.incarnation
   if (incarnation === undefined) return 'down'
@@ -64,8 +65,9 @@ export function describeServer(metadata: ClusterMetadata, server: string): strin
   return servedChains.length === 0 ? 'joining' : `serves ${servedText}, is joining others`
 }
 
-function describeCoordinator(probe: CoordinatorProbeResult | undefined, hasSession: boolean): string {
+/** @param probe - undefined if the node runs no coordinator. */
+function describeCoordinator(probe: CoordinatorProbeResult | undefined, isServerUp: boolean): string {
   if (probe === undefined) return 'none'
-  if (!probe.answers) return hasSession ? 'does not answer' : 'down'
+  if (!probe.answers) return isServerUp ? 'does not answer' : 'down'
   return probe.state === 'observer' ? 'learner, no vote' : probe.state
 }

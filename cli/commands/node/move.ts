@@ -59,12 +59,14 @@ function printUnusedAndMissingAddresses(directory: NodeDirectory, nodes: readonl
         `This node knows no coordinator on ${serverIdForNode(number)}, so it does not need that address.`,
       )
 
+  // Nodes are numbered from 1, so 0 matches no coordinator.
   const namedIds = [ownNumber ?? 0, ...nodes.map(({ number }) => number)].map(coordinatorIdForNode)
   for (const { id, host } of coordinators)
     if (!namedIds.includes(id))
       printToStdout(`--nodes does not name ${id}, so this node still looks for it at ${host}.`)
 }
 
+/** Matches one entry of `--nodes`: name=host, or name=host:peerPort:coordinatorPort. */
 const MOVED_NODE = /^n(?<number>\d+)=(?<host>\[.+\]|[^:]+)(?::(?<peer>\d+):(?<client>\d+))?$/
 
 /** @throws {UsageError} */

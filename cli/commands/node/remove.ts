@@ -30,7 +30,7 @@ export const removeNodeCommand = defineCommand({
     'If there is a spare, a running node stays until the spare has its data. If the command is interrupted, repeat it.',
   ].join(' '),
   handler: async (args) => {
-    const removal: Removal = { name: args.node, yes: args.yes, hasBegun: false }
+    const removal: Removal = { name: args.node, acceptsOneCopy: args.yes, hasBegun: false }
     const { remaining, node, hasDeletedSecret } = await withDiscoveredCoordinatorSession(
       { ...args, endless: true },
       (client, target) =>
@@ -54,7 +54,8 @@ export const removeNodeCommand = defineCommand({
 
 interface Removal {
   readonly name: string
-  readonly yes: boolean
+  /** Whether `--yes` was given. */
+  readonly acceptsOneCopy: boolean
   /** Whether the order to drain the node has been written. */
   hasBegun: boolean
 }
@@ -86,7 +87,7 @@ async function remove(
   if (node === undefined) throw new Error(`there is no node ${name}: \`catenary node list\` shows the nodes`)
   await removeNode(client, {
     number: node.number,
-    acceptsOneCopy: removal.yes,
+    acceptsOneCopy: removal.acceptsOneCopy,
     countWorking: async (rows, config) => {
       const probes = await probeCoordinators(ensembleClientAddresses({ ...config, rows }), target.tls)
       // A coordinator that answers but has no leader does not count, because it cannot confirm a change.
@@ -100,6 +101,7 @@ async function remove(
   return { node, remaining, hasDeletedSecret: await awaitDeletedSecret(client, node) }
 }
 
+/** Returns whether the node has confirmed within the timeout that it has deleted the secret. */
 async function awaitDeletedSecret(client: CoordinatorClient, node: ClusterNode): Promise<boolean> {
   printToStdout(`Waiting up to ${CONFIRM_TIMEOUT_MS / 1000} s for ${node.name} to delete the secret.`)
   const untilMs = performance.now() + CONFIRM_TIMEOUT_MS

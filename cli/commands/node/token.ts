@@ -36,7 +36,7 @@ const listTokensCommand = defineCommand({
   command: 'list',
   describe: 'Show the ids of the tokens that are valid',
   options: { ...jsonOption, ...coordinatorConnectionOptions },
-  examples: { '$0 node token list': '' },
+  examples: { '$0 node token list': 'to find the id of a token that should be revoked' },
   handler: async (args) => {
     const tokens = await withDiscoveredCoordinatorSession(args, listTokens)
     const rows = tokens.map(({ id, host, expires: expiresAtSeconds }) => ({

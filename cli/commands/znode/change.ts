@@ -9,7 +9,7 @@ import { withDiscoveredCoordinatorSession } from '../../connection/connect-coord
 import { formatAcl, formatPermissions, parseAclText } from '../../coordinators/acl-text.ts'
 import {
   listDescendants,
-  parseDataVersionOption,
+  parseVersionOption,
   parseZnodePath,
   statToJson,
   znodeCommandOptions,
@@ -93,7 +93,7 @@ export const setZnodeCommand = defineCommand({
   epilogue: 'The manager alone writes below /catenary/chains: to change a chain, see catenary chain.',
   handler: async (args) => {
     const path = parseZnodePath(args.path)
-    const version = parseDataVersionOption(args.version)
+    const version = parseVersionOption(args.version)
     return withDiscoveredCoordinatorSession(args, async (client) => {
       const stat = await client.setData(path, args.data, version)
       if (args.json) printJson({ path, ...statToJson(stat) })
@@ -120,7 +120,7 @@ export const deleteZnodeCommand = defineCommand({
     if (path === '/') throw new UsageError('the root cannot be deleted')
     if (args.recursive && args.version !== undefined)
       throw new UsageError('use --recursive or --version, not both')
-    const version = parseDataVersionOption(args.version)
+    const version = parseVersionOption(args.version)
     return withDiscoveredCoordinatorSession(args, async (client) => {
       const descendants: string[] = []
       if (args.recursive)
@@ -155,7 +155,7 @@ export const aclZnodeCommand = defineCommand({
     'Permissions: c and d create and delete children, r reads, w writes, a changes this list. It is not inherited.',
   handler: async (args) => {
     const path = parseZnodePath(args.path)
-    const version = parseDataVersionOption(args.version)
+    const version = parseVersionOption(args.version)
     const newAcl = args.acl === undefined ? null : parseAclText(args.acl)
     if (newAcl === null && args.version !== undefined)
       throw new UsageError('--version needs a new access list')

@@ -46,8 +46,8 @@ interface Snapshot {
 }
 
 /**
- * A request for the next page of the snapshot or of changes. `round` identifies the delegation that its
- * reply may grant. It is `NO_ROUND` if the request asks for none.
+ * A request for the next page of the snapshot or of changes. A *round* is the id of one request for a
+ * delegation, and of the delegation that its reply may grant. It is `NO_ROUND` if the request asks for none.
  */
 interface PageRequest {
   readonly request: PendingRequest
@@ -55,7 +55,7 @@ interface PageRequest {
   readonly sentAtMs: number
 }
 
-const NEVER = Number.NEGATIVE_INFINITY
+const LONG_AGO = Number.NEGATIVE_INFINITY
 const NO_ROUND = 0
 /** The id by which a head tells copies apart is a random number below this one. */
 const ID_LIMIT = 2 ** 48
@@ -68,30 +68,30 @@ const RETRY_PAUSE_MS = 100
 export class ChainCopy {
   readonly layout: ChainLayout
   /** When the delegation ends, by the client's monotonic clock. */
-  #untilMs = NEVER
+  #untilMs = LONG_AGO
   /** The names of the keys that the delegation does not cover. */
   readonly #dirty = new Set<string>()
   /** Whether the chain no longer has the changes that this copy needs, so that it must be replaced. */
   isLost = false
   /** Why the head has refused the last delegation, or null. */
   refusal: CacheRefusal | null = null
-  /** A version that a listing waits for. */
-  wantedVersion = 0
+  /** The highest seq that a listing (`listing.ts`) has asked this copy to reach. */
+  wantedSeq = 0
   /** The log positions that this copy has seen. With them, a replica notices that its chain was set back. */
   readonly seen = new SeenPositions()
   readonly #id: number
   #snapshot: Snapshot | null
   #position: LogPosition | null = null
-  /** The newest version that any item of this copy may show. */
+  /** The newest seq that any item of this copy may show. */
   #changedUpTo = 0
   /** The delegation that we have not returned yet: its round, and the head that granted it. */
   #delegation: { readonly round: number; readonly server: string | null } | null = null
   /** The wall-clock time in the newest reply, and when its request was sent, by our monotonic clock. */
-  #clock = { wallMs: 0, atMs: NEVER }
+  #clock = { wallMs: 0, atMs: LONG_AGO }
   #pageRequest: PageRequest | null = null
-  /** A request for the changes up to `wantedVersion`, which does not wait for the head's next page. */
+  /** A request for the changes up to `wantedSeq`, which does not wait for the head's next page. */
   #catchUp: PendingRequest | null = null
-  #pausedUntilMs = NEVER
+  #pausedUntilMs = LONG_AGO
 
   constructor({ state, mirror }: MirrorContext, layout: ChainLayout) {
     this.layout = layout
@@ -99,8 +99,8 @@ export class ChainCopy {
     this.#snapshot = { items: new MirrorItems(mirror.handle.prefix), after: null, hasMorePages: true }
   }
 
-  /** The version of the chain that the mirror's items show, or null while the snapshot is being read. */
-  get version(): number | null {
+  /** The seq up to which the mirror's items show this chain, or null while the snapshot is being read. */
+  get shownSeq(): number | null {
     return this.#snapshot === null ? (this.#position?.seq ?? null) : null
   }
 
@@ -134,6 +134,7 @@ export class ChainCopy {
   // Mutant: mirror-shows-expired
   mayHaveExpired({ expiresAtWallMs }: { readonly expiresAtWallMs: number }, nowMs: number): boolean {
     const { wallMs, atMs } = this.#clock
+    // The remaining time to live gets the same safety margins as a delegation.
     return expiresAtWallMs !== NEVER_EXPIRES && nowMs >= delegatedUntilMs(atMs, expiresAtWallMs - wallMs)
   }
 
@@ -151,7 +152,7 @@ export class ChainCopy {
       this.#pageRequest = null
       if (outcome instanceof StoreError) this.#onFailure(context, outcome)
       else if (outcome.type === 'page') this.#onSnapshotPage(outcome)
-      else if (outcome.type === 'changes') this.#onRound(context, outcome, pending)
+      else if (outcome.type === 'changes') this.#onChangesPage(context, outcome, pending)
     }
     this.sendRequests(context)
   }
@@ -166,7 +167,7 @@ export class ChainCopy {
       this.#pageRequest = null
     }
     if (this.#pageRequest === null) this.#requestNextPage(context)
-    if (this.#catchUp === null && (this.version ?? Infinity) < this.wantedVersion)
+    if (this.#catchUp === null && (this.shownSeq ?? Infinity) < this.wantedSeq)
       this.#catchUp = this.#requestChanges(context, { round: NO_ROUND, returnsBelow: NO_ROUND }, asMillis(0))
   }
 
@@ -211,7 +212,7 @@ export class ChainCopy {
     })
   }
 
-  /** Adds a page to the snapshot. Pages differ in version, so the changefeed starts at the lowest one. */
+  /** Adds a page to the snapshot. Pages show different seqs, so the changefeed starts at the lowest. */
   #onSnapshotPage({
     keys,
     values,
@@ -253,8 +254,8 @@ export class ChainCopy {
     this.seen.advanceTo(next)
   }
 
-  /** Handles the reply to a round: its changes, the snapshot that they may complete, and its delegation. */
-  #onRound(context: MirrorContext, page: ChangefeedPage, pageRequest: PageRequest): void {
+  /** Handles a page: its changes, the snapshot that they may complete, and its delegation. */
+  #onChangesPage(context: MirrorContext, page: ChangefeedPage, pageRequest: PageRequest): void {
     this.#onChanges(context, page)
     if (pageRequest.round !== NO_ROUND) this.refusal = page.cacheRefusal ?? null
     // Keep only `no-grant`, which lasts until the user's permissions change. Other refusals end by
@@ -265,7 +266,7 @@ export class ChainCopy {
     this.#adoptDelegation(context, page, pageRequest)
   }
 
-  /** Whether no item of this copy shows a later version than the page's end. */
+  /** Whether no item of this copy shows a later seq than the page's end. */
   #isNewest(page: ChangefeedPage): boolean {
     return page.next.seq >= this.#changedUpTo
   }
@@ -313,7 +314,7 @@ export class ChainCopy {
   /** Stops using the delegation, and tells its head at once, because the next request may go elsewhere. */
   returnDelegation(context: MirrorContext): void {
     // Mutant: mirror-uses-returned-lease
-    this.#untilMs = NEVER
+    this.#untilMs = LONG_AGO
     this.#dirty.clear()
     if (this.#delegation !== null) this.#sendReturned(context, this.#delegation)
     this.#delegation = null

@@ -21,6 +21,7 @@ export class MirrorFreshness {
   /** The mirror has every write that was acknowledged before this time of the monotonic clock. */
   currentAtMs = Number.NEGATIVE_INFINITY
   #probe: MirrorListing | null = null
+  /** How long probes have run since the last proof. */
   #waitedMs = 0
   #advancedAtMs = 0
 
@@ -53,7 +54,7 @@ export class MirrorFreshness {
   }
 
   /** Returns why the mirror is cut off, or null. It returns `known` while the reason stays the same. */
-  findOutage({ state, mirror }: MirrorContext, known: StoreError | null): StoreError | null {
+  findCutOffError({ state, mirror }: MirrorContext, known: StoreError | null): StoreError | null {
     const failure = findLockout(state) ?? (this.#waitedMs >= CUT_OFF_AFTER_MS ? NO_PROOF : null)
     if (failure === null) return null
     if (failure.code === known?.code) return known

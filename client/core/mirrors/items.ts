@@ -9,14 +9,15 @@ export interface MirrorItem extends VersionedValue {
   decoded: unknown
 }
 
+/** Compares a chain's wall-clock expiry time with the client's monotonic time. `ChainCopy` implements it. */
 interface ExpiryClock {
   mayHaveExpired(item: { readonly expiresAtWallMs: number }, nowMs: number): boolean
 }
 
 /** The memory of an item without its key and value: its objects, and its entries in the tables and lists. */
 const ITEM_BYTES = 448
-/** The memory that decoded JSON needs beyond its text, for each object or array, and for each member. */
-const DECODED_BYTES = { container: 32, member: 16 } as const
+/** The memory that decoded JSON needs beyond its text, for each object or array, and for each element. */
+const DECODED_BYTES = { container: 32, element: 16 } as const
 const [OPEN_BRACE, OPEN_BRACKET, COMMA] = [0x7b, 0x5b, 0x2c]
 
 /** Copies the value, because a reply's bytes are a view of a large buffer. */
@@ -125,7 +126,7 @@ function estimateBytes({ key, value }: MirrorItem): number {
   if (value[0] !== OPEN_BRACE && value[0] !== OPEN_BRACKET) return bytes
   for (let index = 0; index < value.length; index++) {
     const byte = value[index]
-    if (byte === COMMA) bytes += DECODED_BYTES.member
+    if (byte === COMMA) bytes += DECODED_BYTES.element
     else if (byte === OPEN_BRACE || byte === OPEN_BRACKET) bytes += DECODED_BYTES.container
   }
   return bytes

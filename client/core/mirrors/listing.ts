@@ -4,12 +4,13 @@ import type { PendingRequest } from '../state.ts'
 import type { ChainCopy } from './chain-copy.ts'
 import { beginOwnRead, cancelOwnRead, invalidatesMirror, type MirrorContext } from './own-reads.ts'
 
-/** The version that one chain's copy must reach before a listing may show it. */
+/** The seq that one chain's copy must reach before a listing may show it. */
 interface Goal {
+  /** What the listing is reading at the chain. */
   step: 'commit-point' | 'expired-keys' | 'done'
-  /** The unanswered reads of this step. The versions in their answers raise `version`. */
+  /** The reads of this step. Their answers raise `seq`. */
   reads: PendingRequest[]
-  version: number
+  seq: number
 }
 
 const KEYS_PER_READ = 256
@@ -41,7 +42,7 @@ export class MirrorListing {
   /** Sends the next reads for a copy, and returns whether it has reached its goal. */
   #advanceGoal(context: MirrorContext, copy: ChainCopy): boolean {
     const { mirror, state } = context
-    if (copy.version === null) return false
+    if (copy.shownSeq === null) return false
     const goal = this.#goals.get(copy) ?? this.#newGoal(copy)
     // Mutant: listing-skips-commit-point
     if (copy.mayShowAll(mirror.items, state.nowMs)) {
@@ -57,24 +58,26 @@ export class MirrorListing {
     if (goal.step === 'commit-point' && goal.reads.length === 0) goal.reads = [readCommitPoint(context, copy)]
     for (const { outcome } of goal.reads) {
       if (outcome === null || outcome instanceof StoreError) return false
-      if (outcome.type === 'changes') goal.version = Math.max(goal.version, outcome.next.seq)
-      if (outcome.type === 'values') goal.version = Math.max(goal.version, outcome.at)
+      if (outcome.type === 'changes') goal.seq = Math.max(goal.seq, outcome.next.seq)
+      if (outcome.type === 'values') goal.seq = Math.max(goal.seq, outcome.at)
     }
-    copy.wantedVersion = Math.max(copy.wantedVersion, goal.version)
-    if (copy.version < goal.version) return false
+    copy.wantedSeq = Math.max(copy.wantedSeq, goal.seq)
+    if (copy.shownSeq < goal.seq) return false
     goal.reads = goal.step === 'commit-point' ? readExpiredKeys(context, copy) : []
     goal.step = goal.reads.length > 0 ? 'expired-keys' : 'done'
     return goal.step === 'done'
   }
 
   #newGoal(copy: ChainCopy): Goal {
-    const goal: Goal = { step: 'commit-point', reads: [], version: 0 }
+    const goal: Goal = { step: 'commit-point', reads: [], seq: 0 }
     this.#goals.set(copy, goal)
     return goal
   }
 
+  /** Drops a goal whose read has failed, and passes a lasting error on to the mirror or the copy. */
   #startOver(context: MirrorContext, copy: ChainCopy): void {
     for (const read of this.#goals.get(copy)?.reads ?? []) {
+      // TOO_LARGE means here that one reply was too long, not that the mirror is too large.
       if (invalidatesMirror(read.outcome) && read.outcome.code !== 'TOO_LARGE')
         context.mirror.error ??= read.outcome
       copy.isLost ||= read.outcome instanceof StoreError && read.outcome.code === 'POSITION_LOST'

@@ -1,7 +1,8 @@
 /**
  * A mirror: the client's copy of all keys with one prefix, from which it answers strong reads
- * (docs/internals/mirrors.md). Each chain supplies one part (`chain-copy.ts`). Like a replica, the mirror
- * answers a read of a clean key by itself while it has a delegation, and otherwise asks the chain.
+ * (docs/internals/mirrors.md). Each chain supplies one part of it, a *chain copy* (`chain-copy.ts`). Like a
+ * replica, the mirror answers a read of a clean key by itself while it has a delegation, and otherwise asks
+ * the chain.
  */
 import { lastSlotMoveNumber } from '../../../protocol/chain-config.ts'
 import type { CacheRefusal } from '../../../protocol/commands.ts'
@@ -24,7 +25,7 @@ import { isUnfinished, type MirrorContext } from './own-reads.ts'
 const RETRY_MS = { min: 500, max: 30_000 } as const
 /** An attempt that ends with TOO_LARGE has read `bytesMax` bytes, so the pause grows with `bytesMax`. */
 const RETRY_BYTES_PER_MS = 8 * 1024
-/** The limit on listings that run at a time. Further calls of `sync` wait, and then share one. */
+/** The limit on running listings (`listing.ts`). Further calls of `sync` wait, and then share one. */
 const LISTINGS_MAX = 8
 const CURRENT = { type: 'current', error: null } as const
 
@@ -34,10 +35,10 @@ export class MirrorState implements ClientMirror {
   error: StoreError | null = null
   condition: MirrorCondition = { type: 'opening', error: null }
   readAtMs: number
-  /** The copies of the chains. No two share a slot. */
-  #copies: ChainCopy[] = []
+  /** No two chain copies share a slot. */
+  #chainCopies: ChainCopy[] = []
   hasAllSlots = false
-  /** The value of the router's `changeCount` for which the copies were made. */
+  /** The value of the router's `changeCount` for which the chain copies were made. */
   #routerChangeCount: number | null = null
   /** The reads that were sent to the chain. The mirror answers one if its key becomes clean first. */
   #reads: PendingRequest[] = []
@@ -46,6 +47,7 @@ export class MirrorState implements ClientMirror {
   /** The calls of `sync` that wait for the next listing. A running one may miss writes that precede them. */
   readonly #waitingSyncs: PendingRequest[] = []
   readonly #freshness = new MirrorFreshness()
+  /** When a mirror without a copy tries again, and the last pause before its jitter. */
   #retry = { atMs: 0, pauseMs: 0 }
 
   constructor(handle: MirrorHandle, nowMs: number) {
@@ -55,7 +57,7 @@ export class MirrorState implements ClientMirror {
   }
 
   get refusal(): CacheRefusal | null {
-    return this.#copies.find((copy) => copy.refusal !== null)?.refusal ?? null
+    return this.#chainCopies.find((chainCopy) => chainCopy.refusal !== null)?.refusal ?? null
   }
 
   get currentAtMs(): number {
@@ -72,24 +74,24 @@ export class MirrorState implements ClientMirror {
   }
 
   #mayShowAll(nowMs: number): boolean {
-    for (const copy of this.#copies) if (!copy.mayShowAll(this.items, nowMs)) return false
+    for (const chainCopy of this.#chainCopies) if (!chainCopy.mayShowAll(this.items, nowMs)) return false
     return this.hasAllSlots
   }
 
   find(name: string, nowMs: number): MirrorItem | null | undefined {
     this.readAtMs = nowMs
     const item = this.items.byName.get(name) ?? null
-    // Nearly always all copies can answer, so that the key's slot need not be computed.
+    // Nearly always all chain copies can answer, so that the key's slot need not be computed.
     const isPlain = item === null || (item.expiresAtWallMs === NEVER_EXPIRES && !item.isCollection)
     if (this.hasAllSlots && isPlain) {
       let isCovered = true
-      for (const copy of this.#copies) isCovered &&= copy.covers(name, nowMs)
+      for (const chainCopy of this.#chainCopies) isCovered &&= chainCopy.covers(name, nowMs)
       if (isCovered) return item
     }
     const key = asKey(this.handle.prefix + name)
-    const copy = this.#copies.find((candidate) => candidate.owns(key))
-    if (copy === undefined || !copy.covers(name, nowMs)) return undefined
-    return item === null || copy.mayShow(item, nowMs) ? item : undefined
+    const chainCopy = this.#chainCopies.find((candidate) => candidate.owns(key))
+    if (chainCopy === undefined || !chainCopy.covers(name, nowMs)) return undefined
+    return item === null || chainCopy.mayShow(item, nowMs) ? item : undefined
   }
 
   onRead(state: ClientState, request: PendingRequest, out: ClientOutbox): void {
@@ -120,7 +122,7 @@ export class MirrorState implements ClientMirror {
   advance(state: ClientState, out: ClientOutbox): void {
     const context = { state, out, mirror: this }
     if (this.#listings.size + this.#waitingSyncs.length > 0) this.readAtMs = state.nowMs
-    if (state.nowMs >= this.#retry.atMs) this.#advanceCopies(context)
+    if (state.nowMs >= this.#retry.atMs) this.#advanceChainCopies(context)
     if (this.error?.code === 'OTHER_CLUSTER') return this.end(state, this.error, out)
     if (this.error !== null) this.#dropCopyAndPause(context, this.error)
     if (this.#reads.length > 0)
@@ -130,14 +132,14 @@ export class MirrorState implements ClientMirror {
     out.onMirrorAdvance?.(this.handle)
   }
 
-  #advanceCopies(context: MirrorContext): void {
+  #advanceChainCopies(context: MirrorContext): void {
     this.#followRouting(context)
-    for (const copy of this.#copies) if (this.error === null) copy.advance(context)
+    for (const chainCopy of this.#chainCopies) if (this.error === null) chainCopy.advance(context)
     this.#checkSize()
     if (this.error !== null) return
     this.#advanceListings(context)
     this.#checkFreshness(context)
-    for (const copy of this.#copies) copy.sendRequests(context)
+    for (const chainCopy of this.#chainCopies) chainCopy.sendRequests(context)
   }
 
   #advanceListings(context: MirrorContext): void {
@@ -154,7 +156,7 @@ export class MirrorState implements ClientMirror {
     const isWaiting = (request: PendingRequest) => isUnfinished(state, request)
     // The newest call is usually the last to time out.
     if (requests.findLast(isWaiting) !== undefined) {
-      const isReady = listing.advance(context, this.#copies)
+      const isReady = listing.advance(context, this.#chainCopies)
       if (!isReady) return
       this.#becomeCurrent(state, listing.beganAtMs)
       for (const request of requests.filter(isWaiting))
@@ -164,13 +166,14 @@ export class MirrorState implements ClientMirror {
     this.#listings.delete(listing)
   }
 
+  /** Sets the condition to `current` if there is a proof of that, or to `cut-off` if a proof is overdue. */
   #checkFreshness(context: MirrorContext): void {
     const { state } = context
     const isDelegated = this.#mayShowAll(state.nowMs)
     if (isDelegated) this.#freshness.endProbe(context)
-    const currentAtMs = isDelegated ? state.nowMs : this.#freshness.advanceProbe(context, this.#copies)
+    const currentAtMs = isDelegated ? state.nowMs : this.#freshness.advanceProbe(context, this.#chainCopies)
     if (currentAtMs !== null) return this.#becomeCurrent(state, currentAtMs)
-    const error = this.hasCopy ? this.#freshness.findOutage(context, this.condition.error) : null
+    const error = this.hasCopy ? this.#freshness.findCutOffError(context, this.condition.error) : null
     if (error !== null) this.condition = { type: 'cut-off', error }
   }
 
@@ -197,31 +200,33 @@ export class MirrorState implements ClientMirror {
     this.#routerChangeCount = null
     this.items = new MirrorItems(this.handle.prefix)
     this.#freshness.endProbe(context)
-    for (const copy of this.#copies.splice(0)) copy.end(context)
+    for (const chainCopy of this.#chainCopies.splice(0)) chainCopy.end(context)
     for (const listing of this.#listings.keys()) listing.end(context)
     for (const request of [...this.#listings.values(), this.#waitingSyncs.splice(0)].flat())
       if (isUnfinished(context.state, request)) failRequest(context.state, request, error, context.out)
     this.#listings.clear()
   }
 
-  /** Replaces the copies whose chains have other slots now, or have lost the changes that they need. */
+  /** Replaces the chain copies whose chains have other slots now, or have lost the changes that they need. */
   #followRouting(context: MirrorContext): void {
     const { routing } = context.state
-    if (routing.changeCount === this.#routerChangeCount && !this.#copies.some(({ isLost }) => isLost)) return
+    if (routing.changeCount === this.#routerChangeCount && !this.#chainCopies.some(({ isLost }) => isLost))
+      return
     this.#routerChangeCount = routing.changeCount
-    const old = this.#copies
-    this.#copies = layoutsOf(routing).map(
+    const old = this.#chainCopies
+    this.#chainCopies = layoutsOf(routing).map(
       (layout) =>
-        old.find((copy) => !copy.isLost && isSameLayout(copy.layout, layout)) ??
+        old.find((chainCopy) => !chainCopy.isLost && isSameLayout(chainCopy.layout, layout)) ??
         new ChainCopy(context, layout),
     )
-    for (const copy of old) if (!this.#copies.includes(copy)) copy.end(context)
-    const ranges = this.#copies.flatMap(({ layout }) => layout.slots)
+    for (const chainCopy of old) if (!this.#chainCopies.includes(chainCopy)) chainCopy.end(context)
+    const ranges = this.#chainCopies.flatMap(({ layout }) => layout.slots)
     this.hasAllSlots = ranges.reduce((sum, [first, last]) => sum + last - first + 1, 0) === SLOT_COUNT
   }
 
+  /** Sets `error` to TOO_LARGE if the keys need more than `bytesMax`. */
   #checkSize(): void {
-    const snapshotBytes = this.#copies.reduce((sum, copy) => sum + copy.snapshotBytes, 0)
+    const snapshotBytes = this.#chainCopies.reduce((sum, chainCopy) => sum + chainCopy.snapshotBytes, 0)
     // If the mirror has a copy, the snapshots will replace its items, so the two sizes do not add up.
     const bytes = this.hasCopy ? Math.max(this.items.bytes, snapshotBytes) : this.items.bytes + snapshotBytes
     if (bytes <= this.handle.bytesMax) return
@@ -230,8 +235,9 @@ export class MirrorState implements ClientMirror {
   }
 
   returnDelegation(state: ClientState, out: ClientOutbox, chain: string | null = null): void {
-    for (const copy of this.#copies)
-      if (chain === null || copy.layout.chain === chain) copy.returnDelegation({ state, out, mirror: this })
+    for (const chainCopy of this.#chainCopies)
+      if (chain === null || chainCopy.layout.chain === chain)
+        chainCopy.returnDelegation({ state, out, mirror: this })
   }
 
   end(state: ClientState, error: StoreError, out: ClientOutbox): void {

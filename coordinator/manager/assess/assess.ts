@@ -1,4 +1,4 @@
-/** The first stage: turns the servers' reports into grades (docs/internals/manager.md). */
+/** The planner's first stage: turns the servers' reports into grades (docs/internals/manager.md). */
 import { type ServerIncarnation, toServerIds } from '../../../protocol/chain-config.ts'
 import { type ChainContext, hasLasted } from '../chain-context.ts'
 import { once } from '../once.ts'
@@ -21,6 +21,7 @@ import { assessRoom } from './room.ts'
 export function assessChain(chain: ChainContext): AssessedChain {
   const { view, config } = chain
   const members = config.members.map((member): ServerInRole => ({ role: 'member', ...member }))
+  // The servers that the configuration lists: the members, and then the joiner.
   const listed = config.joining ? [...members, asNonMember(config.joining, 'joiner')] : members
   const { faultOf, dispute } = findFaults(chain, listed)
   const isHealthyAndStaying = (who: ServerInRole) => !who.leaving && faultOf(who) === null
@@ -32,13 +33,13 @@ export function assessChain(chain: ChainContext): AssessedChain {
   )
   const lowRoomOf = assessRoom(chain, () => [...listed, ...spares()].filter(isHealthyAndStaying))
   // Keep tracking a member's slowness during its hearing, because the member may stay after all.
-  const staying = listed.filter(({ leaving }) => !leaving)
+  const notLeaving = listed.filter(({ leaving }) => !leaving)
   const candidates = () =>
-    [...staying, ...spares().filter(isHealthyAndStaying)].filter((who) => lowRoomOf(who) === null)
-  const { slownessOf, ...delays } = assessDelays(chain, staying, candidates, isHealthyAndStaying)
+    [...notLeaving, ...spares().filter(isHealthyAndStaying)].filter((who) => lowRoomOf(who) === null)
+  const { slowConditionOf, ...delays } = assessDelays(chain, notLeaving, candidates, isHealthyAndStaying)
 
   const assess = (who: ServerInRole): AssessedServer => {
-    const condition = faultOf(who) ?? (who.leaving ? null : (lowRoomOf(who) ?? slownessOf(who)))
+    const condition = faultOf(who) ?? (who.leaving ? null : (lowRoomOf(who) ?? slowConditionOf(who)))
     return {
       condition,
       grade: condition?.grade ?? 'fine',
@@ -76,7 +77,7 @@ export function assessChain(chain: ChainContext): AssessedChain {
  * Finds the fault of each server in three steps. Each step looks only at the members that the earlier ones
  * have left without a fault, so their order decides who is removed:
  *
- * 1. A server's own fault, which its own report or its silence shows.
+ * 1. A server's own fault, which can be found without comparing it with other servers (conditions.ts).
  * 2. The faults of staying members that `blameStayingMembers` concludes from the reports of others.
  * 3. The blame for a stall of the chain, if it falls on exactly one member. Shared blame is a `dispute`.
  *

@@ -33,6 +33,7 @@ export interface Blame {
 // Mutant: cut-off-member-stays
 export function blameStall(chain: ChainContext, members: readonly ServerInRole[]): Blame | null {
   const { view } = chain
+  // A member can be blamed only if another one serves, because the chain must go on without it.
   const replaceable = members.filter((who) => members.some((other) => other !== who && other.serving))
   if (!members.some((one) => members.some((other) => isLinkCut(view, one, other))))
     return blameStuckLink(chain, members, replaceable)
@@ -54,7 +55,7 @@ export function blameStall(chain: ChainContext, members: readonly ServerInRole[]
   return { who, tiedWith, condition: cutOffFrom(cutOffPeers, chooseHearingMs(chain, members, who, accusers)) }
 }
 
-/** Returns how long the manager waits for further reports before it acts on the silence of `who`. */
+/** Returns how long the manager waits for further reports before it acts on the accusations against `who`. */
 function chooseHearingMs(
   chain: ChainContext,
   members: readonly ServerInRole[],

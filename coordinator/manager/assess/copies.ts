@@ -43,6 +43,7 @@ export function estimateBytesToCopy(chain: ChainContext, who: ServerInRole): num
   if (held === undefined || held.damage !== undefined || held.unreadable !== undefined) {
     if (config.members.some((one) => !one.leaving && currentReplicaReport(reports, config, one)?.hasLostRow))
       return Number.POSITIVE_INFINITY
+    // Without `held`, any bytes that the server stores are a partial copy from an interrupted join.
     return held === undefined ? wholeCopyBytes - (1 - UNCOMPARED_SHARE) * oldCopyBytes : wholeCopyBytes
   }
   const chainLastSeq = Math.max(held.last, ...config.members.map((one) => heldBy(one)?.last ?? 0))

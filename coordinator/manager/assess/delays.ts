@@ -4,8 +4,8 @@
  * includes load and the wait for clients' caches.
  *
  * A *part* of a chain is one server or one link. It is slow if it alone delays a write far more than the
- * quickest chain that the servers could form. So no part is slow if all are equally slow, and two slow
- * members cannot hide each other's slowness.
+ * *baseline*: the quickest chain that the servers could form. So no part is slow if all are equally slow, and
+ * two slow members cannot hide each other's slowness.
  *
  * A slow part is at first only *suspected*. It is *proven* slow after a waiting time, called the *patience*.
  */
@@ -16,10 +16,10 @@ import { once } from '../once.ts'
 import type { SlownessRecord } from '../planner-state.ts'
 import { formatServerIds, type ManagerClusterView } from '../view.ts'
 import { noteSlowMembers, slowMemberWaitMs } from './futile-replacements.ts'
-import { alternativeSize, type Condition, type Delays, type ServerInRole } from './grades.ts'
+import { baselineSize, type Condition, type Delays, type ServerInRole } from './grades.ts'
 import { hasHungDisk, reportedHealth, reportedLinkHealth } from './reports.ts'
 
-/** A round trip may be this many times the normal one before the rest counts as a delay. */
+/** A round trip may be this many times the distance (`distanceOf`) before the rest counts as a delay. */
 const DISTANCE_TOLERANCE = 1.7
 
 /**
@@ -37,64 +37,64 @@ type Part = readonly [ServerInRole] | readonly [ServerInRole, ServerInRole]
  * Returns functions that give the delay of any chain of these servers, and the slowness of one server. A
  * slow link to a neighbour counts against a member. A slow link to the tail counts against any other server.
  *
- * @param staying - the staying members, and then the joiner.
- * @param candidates - returns those of `staying` and of the spares that have room on their disks. Only the
+ * @param notLeaving - the members that are not leaving, and then the joiner.
+ * @param candidates - returns those of `notLeaving` and of the spares that have room on their disks. Only the
  * healthy ones are compared.
  */
 export function assessDelays(
   chain: ChainContext,
-  staying: readonly ServerInRole[],
+  notLeaving: readonly ServerInRole[],
   candidates: () => readonly ServerInRole[],
   isHealthy: (who: ServerInRole) => boolean,
-): Delays & { slownessOf: (who: ServerInRole) => Condition | null } {
+): Delays & { slowConditionOf: (who: ServerInRole) => Condition | null } {
   const { view, state } = chain
   const isEnabled = view.options.demoteSlow !== false
-  const quickest = once(() =>
-    findQuickestChain(chain, candidates().filter(isHealthy), alternativeSize(chain, candidates())),
+  const baseline = once(() =>
+    findBaseline(chain, candidates().filter(isHealthy), baselineSize(chain, candidates())),
   )
-  const tracked = isEnabled ? partsOf(staying) : []
-  const records = tolerateSlowParts(chain, tracked, trackSlowParts(chain, tracked, quickest))
+  const tracked = isEnabled ? partsOf(notLeaving) : []
+  const records = deferSlowParts(chain, tracked, trackSlowParts(chain, tracked, baseline))
 
   // A slow spare counts as proven at once, because it costs nothing to skip a spare for a moment.
-  const slownessIn = (
+  const findPartSlowness = (
     part: Part,
-  ): Pick<SlownessRecord, 'delayMs' | 'quickestMs' | 'isProven'> | undefined => {
+  ): Pick<SlownessRecord, 'delayMs' | 'baselineMs' | 'isProven'> | undefined => {
     if (part.every(({ role }) => role !== 'spare'))
       return records.size === 0 ? undefined : records.get(keyOf(part))
     const delayMs = isEnabled ? attributableDelayOf(view, part) : 0
-    const isSlow = delayMs >= state.limits.slowMs && delayMs >= quickest().toleratedMs
-    return isSlow ? { delayMs, isProven: true, ...quickest() } : undefined
+    const isSlow = delayMs >= state.limits.slowMs && delayMs >= baseline().toleratedMs
+    return isSlow ? { delayMs, isProven: true, ...baseline() } : undefined
   }
 
   // The members sync in parallel, so only the slowest counts. The delays of the links add up.
-  const delayOf = (list: readonly ServerInRole[], certainty: 'proven' | 'suspected'): number => {
-    const msOf = (part: Part) => {
-      const found = slownessIn(part)
+  const chainDelayOf = (list: readonly ServerInRole[], certainty: 'proven' | 'suspected'): number => {
+    const countedDelayOf = (part: Part) => {
+      const found = findPartSlowness(part)
       return found && (found.isProven || certainty === 'suspected') ? found.delayMs : 0
     }
     let serverMs = 0
     let linksMs = 0
     for (const [i, one] of list.entries()) {
       const next = list[i + 1]
-      serverMs = Math.max(serverMs, msOf([one]))
-      if (next) linksMs += msOf([one, next])
+      serverMs = Math.max(serverMs, countedDelayOf([one]))
+      if (next) linksMs += countedDelayOf([one, next])
     }
     return serverMs + linksMs
   }
 
-  const members = staying.filter(({ role }) => role === 'member')
-  const slownessOf = (who: ServerInRole): Condition | null => {
+  const members = notLeaving.filter(({ role }) => role === 'member')
+  const slowConditionOf = (who: ServerInRole): Condition | null => {
     const i = members.indexOf(who)
     const neighbours = i < 0 ? members.slice(-1) : members.filter((_, j) => Math.abs(i - j) === 1)
     const parts: Part[] = [[who], ...neighbours.map((other) => [who, other] as const)]
-    const found = parts.map(slownessIn).find((one) => one?.isProven)
+    const found = parts.map(findPartSlowness).find((one) => one?.isProven)
     if (found === undefined) return null
     return { grade: 'fine', why: 'is slow', evidence: describeDelay(chain, who.server, found), cause: 'slow' }
   }
   return {
-    slownessOf,
-    provenDelayOf: (list) => delayOf(list, 'proven'),
-    suspectedDelayOf: (list) => delayOf(list, 'suspected'),
+    slowConditionOf,
+    provenDelayOf: (list) => chainDelayOf(list, 'proven'),
+    suspectedDelayOf: (list) => chainDelayOf(list, 'suspected'),
   }
 }
 
@@ -111,7 +111,7 @@ function keyOf([a, b]: Part): string {
 function trackSlowParts(
   { view, state, config }: ChainContext,
   parts: readonly Part[],
-  quickest: () => Baseline,
+  currentBaseline: () => Baseline,
 ): ReadonlyMap<string, SlownessRecord> {
   const { slowMs, slowPatienceMinMs, slowPatienceMaxMs } = state.limits
   const records = new Map<string, SlownessRecord>()
@@ -121,19 +121,20 @@ function trackSlowParts(
     const stored = state.slowness.get(config.chain)?.get(key)
     if (delayMs < slowMs && stored === undefined) continue
     // Discard a record whose baseline was a chain of another length.
-    const previous = stored?.size === quickest().size ? stored : undefined
+    const previous = stored?.size === currentBaseline().size ? stored : undefined
     const progress = advancePatience(previous, view.nowMs)
-    // The load of a joiner must not excuse the member that it is to replace.
+    // Copying the data to a joiner slows the other servers, which raises the baseline. A part that is proven
+    // slow could then seem normal, so it keeps its earlier baseline during the join.
     const keepsEarlierBaseline =
       previous &&
       progress.isProven &&
       config.joining !== null &&
-      previous.toleratedMs < quickest().toleratedMs
-    const baseline = keepsEarlierBaseline ? previous : quickest()
+      previous.toleratedMs < currentBaseline().toleratedMs
+    const baseline = keepsEarlierBaseline ? previous : currentBaseline()
     // The slower a part is, the shorter is its patience.
     const patienceMs = Math.max(
       slowPatienceMinMs,
-      (slowPatienceMaxMs * slowMs) / (delayMs - baseline.quickestMs),
+      (slowPatienceMaxMs * slowMs) / (delayMs - baseline.baselineMs),
     )
     if (delayMs >= baseline.toleratedMs)
       records.set(key, { ...baseline, ...progress, delayMs, sharePerMs: 1 / patienceMs })
@@ -158,33 +159,36 @@ function advancePatience(
 }
 
 /**
- * Lets the chain tolerate its slow parts for a while if its last replacements gained nothing. It notes their
+ * Defers the replacement of a chain's slow parts if its last replacements gained nothing. It notes their
  * servers in the streak (futile-replacements.ts), and tells operators why the chain waits.
  *
- * @returns the records of the parts that are not tolerated.
+ * @returns the records of the parts that are not deferred.
  */
-function tolerateSlowParts(
+function deferSlowParts(
   chain: ChainContext,
   parts: readonly Part[],
   records: ReadonlyMap<string, SlownessRecord>,
 ): ReadonlyMap<string, SlownessRecord> {
   const waitMs = records.size === 0 ? 0 : slowMemberWaitMs(chain)
   if (waitMs === 0) return records
-  const kept = new Map(records)
+  const due = new Map(records)
   const slow: ServerInRole[] = []
   for (const part of parts.filter(([one]) => one.role === 'member')) {
     const record = records.get(keyOf(part))
     if (record === undefined || record.provenForMs >= waitMs) continue
-    kept.delete(keyOf(part))
+    due.delete(keyOf(part))
+    // A hung disk counts without proof: the streak also covers replacements of hung members, and a hang may
+    // end before the patience is used up.
     if (record.isProven || (part.length === 1 && hasHungDisk(chain.view, part[0]))) slow.push(...part)
     if (!record.isProven) continue
     const subject = `${part.length === 1 ? '' : 'the link between '}${formatServerIds(part, ' and ')}`
+    const replaced = formatServerIds(part, ' or ')
     chain.waiting.push(
-      `${subject} is slow, but replacing slow members has gained ${chain.config.chain} nothing, so it waits until that has lasted for ${waitMs / 1000} s. \`catenary chain drain\` does not wait`,
+      `${subject} is slow. Earlier replacements did not make ${chain.config.chain} faster, so the manager replaces ${replaced} only after ${part.length === 1 ? 'it' : 'the link'} has been slow for ${waitMs / 1000} s. \`catenary chain drain\` does not wait`,
     )
   }
   noteSlowMembers(chain, slow)
-  return kept
+  return due
 }
 
 /**
@@ -192,7 +196,7 @@ function tolerateSlowParts(
  * only the lag of its event loop counts.
  */
 function attributableDelayOf(view: ManagerClusterView, part: Part): number {
-  if (part.every(({ role }) => role !== 'joiner')) return partDelayOf(view, part)
+  if (part.every(({ role }) => role !== 'joiner')) return measuredDelayOf(view, part)
   return part.length === 1 ? (reportedHealth(view, part[0].server)?.lagMs ?? 0) : 0
 }
 
@@ -203,30 +207,36 @@ const partsOf = (servers: readonly ServerInRole[]): Part[] =>
     ...(one.role === 'member' ? servers.slice(i + 1).map((other) => [one, other] as const) : []),
   ])
 
-/** The length and delay of the quickest possible chain, and the delay from which a part counts as slow. */
-type Baseline = Pick<SlownessRecord, 'size' | 'quickestMs' | 'toleratedMs'>
+/** The length and delay of the baseline chain, and the delay from which a part counts as slow. */
+type Baseline = Pick<SlownessRecord, 'size' | 'baselineMs' | 'toleratedMs'>
 
 /**
  * Finds the baseline for slowness: the chain of `size` servers that gives the lowest tolerated delay. It must
- * include a member, because a spare may be quick only because it is idle. The normal round trip of that chain
- * is added to both sides of the comparison. So a chain across sites keeps a member whose delay is small
- * compared with the distance.
+ * include a member, because a spare may be quick only because it is idle.
+ *
+ * With `distanceMs` as the distance between the baseline's servers, a part is slow if both of these hold:
+ * - `delayMs >= baselineMs + slowMs`
+ * - `distanceMs + delayMs >= slowFactor * (distanceMs + baselineMs)`
+ *
+ * So a chain across sites keeps a member whose delay is small compared with the distance.
+ *
+ * @param size - 1 or 2 (`baselineSize`), so each possible chain is one server, or the two ends of a link.
  */
 // Mutant: slow-members-shield-each-other
-function findQuickestChain(
+function findBaseline(
   { view, state }: ChainContext,
   healthy: readonly ServerInRole[],
   size: number,
 ): Baseline {
   const { slowMs, slowFactor } = state.limits
   const jitterMs = sharedJitterOf(view)
-  let best = { size, quickestMs: Number.POSITIVE_INFINITY, toleratedMs: Number.POSITIVE_INFINITY }
+  let best = { size, baselineMs: Number.POSITIVE_INFINITY, toleratedMs: Number.POSITIVE_INFINITY }
   for (const [a, b] of partsOf(healthy).filter((part) => part.length === size && part[0].role === 'member')) {
     const serverMs = Math.max(serverDelayOf(view, a.server), b ? serverDelayOf(view, b.server) : 0)
-    const quickestMs = Math.max(jitterMs, serverMs + (b ? partDelayOf(view, [a, b]) : 0))
+    const baselineMs = Math.max(jitterMs, serverMs + (b ? measuredDelayOf(view, [a, b]) : 0))
     const distanceMs = b ? distanceOf(view, a.server, b.server) : 0
-    const toleratedMs = Math.max(quickestMs + slowMs, slowFactor * (distanceMs + quickestMs) - distanceMs)
-    if (toleratedMs < best.toleratedMs) best = { size, quickestMs, toleratedMs }
+    const toleratedMs = Math.max(baselineMs + slowMs, slowFactor * (distanceMs + baselineMs) - distanceMs)
+    if (toleratedMs < best.toleratedMs) best = { size, baselineMs, toleratedMs }
   }
   return best
 }
@@ -242,7 +252,7 @@ function sharedJitterOf({ health }: ManagerClusterView): number {
   return jitters.sort((a, b) => a - b)[Math.floor((jitters.length - 1) / 4)] ?? 0
 }
 
-const partDelayOf = (view: ManagerClusterView, [a, b]: Part): number =>
+const measuredDelayOf = (view: ManagerClusterView, [a, b]: Part): number =>
   b === undefined ? serverDelayOf(view, a.server) : linkDelayOf(view, a.server, b.server)
 
 /**
@@ -265,7 +275,7 @@ function linkDelayOf(view: ManagerClusterView, a: ServerId, b: ServerId): number
 }
 
 /**
- * Returns the normal round trip between two servers.
+ * Returns the *distance* between two servers: the time that a round trip takes if nothing delays it.
  * - In one site it is 0, because the operator has said that they are near each other.
  * - Between two sites it is the best present round trip from either server to the other site. So a slow link
  *   between the sites makes nobody slow, and a server whose own links are slow differs from its neighbours.
@@ -301,7 +311,7 @@ function lesserMeasurement(
 function describeDelay(
   { view, config }: ChainContext,
   server: ServerId,
-  record: Pick<SlownessRecord, 'delayMs' | 'quickestMs'>,
+  record: Pick<SlownessRecord, 'delayMs' | 'baselineMs'>,
 ): string {
   const ms = (time: number) => `${Math.round(time)} ms`
   const { syncMs = 0, lagMs = 0 } = reportedHealth(view, server) ?? {}
@@ -310,5 +320,5 @@ function describeDelay(
     return roundTripMs === null ? [] : [`round trip to ${other} ${ms(roundTripMs)}`]
   })
   const numbers = [`sync ${ms(syncMs)}`, `event loop lag ${ms(lagMs)}`, ...trips].join(', ')
-  return `${numbers}; a write is delayed by ${ms(record.delayMs)} with it, and by ${ms(record.quickestMs)} without it`
+  return `${numbers}; a write is delayed by ${ms(record.delayMs)} with it, and by ${ms(record.baselineMs)} without it`
 }

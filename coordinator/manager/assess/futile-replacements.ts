@@ -91,7 +91,10 @@ export function noteRecovery(chain: ChainContext, probation: ProbationTimers): v
   keepLongestHang(probation, last?.record.longestHangMs ?? 0)
 }
 
-/** Keeps a streak from being forgotten, as long as the slowness goes on moving between the members. */
+/**
+ * Records which members are slow now. If all of them differ from those recorded before, the slowness still
+ * moves between the members. The timer after which the streak is forgotten then starts again.
+ */
 export function noteSlowMembers(chain: ChainContext, members: readonly ServerInRole[]): void {
   const last = members.length === 0 ? undefined : lastProbationOfStreak(chain)
   if (!last?.record.isOver) return

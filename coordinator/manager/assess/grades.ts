@@ -7,7 +7,8 @@ import { type ChainContext, SERVING_MEMBERS_MIN } from '../chain-context.ts'
 export const GRADES = {
   fine: 'It works, although it may be slow, or unable to be the head.',
   'refuses-writes': 'Its disk is nearly full, while two other servers have ample room.',
-  'cannot-join': 'It does not serve yet, and is drained, too old, too busy or too small, or has just failed.',
+  'cannot-join':
+    'It does not serve yet, and is drained, busy, short of room or not upgraded, or its join has failed.',
   'blocks-commits': 'It runs, but its disk hangs, it is cut off, or it reports that it cannot take part.',
   gone: 'Its process refuses connections. It may come back with a whole copy.',
   damaged: 'Some rows of its copy are damaged. It can serve only the keys that are not affected.',
@@ -99,10 +100,10 @@ export const describeCondition = ({ why, evidence }: Condition): string =>
 
 /**
  * A server counts as slow, or as short of room, only if a better chain could be formed from `servers`. That
- * chain is the *alternative* (see delays.ts and room.ts). Returns how many servers it must have.
+ * chain is the *baseline* (see delays.ts and room.ts). Returns how many servers it must have.
  *
  * With only two servers the size is 1, so they are compared with each other. Neither is removed for being
  * worse, but operators are told, and the result breaks the tie in a dispute.
  */
-export const alternativeSize = ({ wanted }: ChainContext, servers: readonly ServerInRole[]): number =>
+export const baselineSize = ({ wanted }: ChainContext, servers: readonly ServerInRole[]): number =>
   servers.length > SERVING_MEMBERS_MIN ? Math.min(wanted, SERVING_MEMBERS_MIN) : 1

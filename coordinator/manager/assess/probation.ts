@@ -2,6 +2,8 @@
  * Keeps a demoted server out of its chain until it has proved to be healthy (docs/internals/health.md). The
  * records are stored at the coordinators. The timers are not: a new manager starts them again, so a change of
  * the manager can only make a probation longer.
+ *
+ * A server is *well* while it has no condition that keeps its probation from ending (`preventsRecovery`).
  */
 
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
@@ -20,12 +22,12 @@ import { haveMembersAmpleRoom } from './room.ts'
 
 /** The evidence of a demotion is cut to this many characters, because all records must fit into one znode. */
 const WHY_LENGTH_MAX = 400
-/** A probation ends only if the server has been well during this final share of it. */
+/** A probation ends only if the server was well during this final share of it. See `isCompleted`. */
 const WELL_SHARE = 1 / 4
 
 const keyOf = (chain: ChainId, server: ServerId) => `${chain}/${server}`
 
-/** Begins a server's probation, which is twice as long as its last one. */
+/** Begins a server's probation. If it has had one recently, the new one is twice as long. */
 export function beginProbation(
   view: ManagerClusterView,
   { probations, limits }: PlannerState,
@@ -93,7 +95,8 @@ export const liftedProbations = ({ orders, probations = [] }: ManagerClusterView
 
 /**
  * Ends a server's probation if its time has passed and the server has been well during its last part, or if
- * the chain has taken the server back.
+ * the chain has taken the server back. It also times the server's hangs and its recovery, for the chain's
+ * streak (futile-replacements.ts).
  *
  * @returns the cause of the probation, or null if none holds now.
  */
@@ -169,7 +172,8 @@ const isSuspended = (chain: ChainContext, cause: DemotionCause): boolean =>
 
 /**
  * Returns how long a probation lasts in the chain as it is now. Redundancy comes first: if no spare has taken
- * the server's place, even a probation that has doubled many times lasts at most `slowProbationMs`.
+ * the server's place, even a probation that has doubled many times lasts at most `slowProbationMs`. A
+ * probation for a full disk is never shortened.
  */
 function presentLengthMs(
   view: ManagerClusterView,

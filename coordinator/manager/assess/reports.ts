@@ -38,8 +38,10 @@ export const hasHungDisk = (view: ManagerClusterView, { server }: ServerIncarnat
   reportedHealth(view, server)?.isDiskHung === true
 
 /**
- * Whether another server may be put in the place of a serving member without a handoff. The safety checks and
- * an operator's reset call this, so it uses no assessment and no state of the planner.
+ * Whether another server may be put in the place of a serving member without a handoff. That is so if the
+ * member is dead, hung or damaged, or if its chain serves no client because it waits for a second member.
+ *
+ * The safety checks and an operator's reset call this, so it uses no assessment and no state of the planner.
  */
 export const isOutOfService = (view: ManagerClusterView, config: ChainConfig, member: Member): boolean =>
   !isMemberAlive(view, member) ||

@@ -12,7 +12,7 @@ import { AMPLE_MEMBERS_TO_LEAVE, isSpaceAtOrBelow } from '../../../protocol/spac
 import type { ChainContext } from '../chain-context.ts'
 import { once } from '../once.ts'
 import { chainBytesOf } from './copies.ts'
-import { alternativeSize, type Condition, type ServerInRole } from './grades.ts'
+import { baselineSize, type Condition, type ServerInRole } from './grades.ts'
 import { registeredMembersNotLeaving } from './reports.ts'
 
 /** The room that a member has, or that a spare would have after it has copied the chain. */
@@ -50,12 +50,10 @@ export function assessRoom(
   chain: ChainContext,
   candidates: () => readonly ServerInRole[],
 ): (who: ServerInRole) => Condition | null {
-  const hasAmpleAlternative = once(
-    () => countAmple(chain, candidates()) >= alternativeSize(chain, candidates()),
-  )
+  const hasAmpleBaseline = once(() => countAmple(chain, candidates()) >= baselineSize(chain, candidates()))
   const hearingMs = chain.state.limits.spaceHearingMs
   return (who) =>
-    classifyRoom(chain, who) === 'low' && hasAmpleAlternative()
+    classifyRoom(chain, who) === 'low' && hasAmpleBaseline()
       ? { grade: 'refuses-writes', why: 'has hardly any room on its disk', cause: 'full', hearingMs }
       : null
 }

@@ -2,12 +2,12 @@
  * Balances the load of the servers, by choosing which member to move next. This only begins a move. The usual
  * steps finish it, because the same `placementCost` decides who is surplus.
  *
- * A move is made only if it lowers the chain's `placementCost`, and harms none of its aims (cost.ts). That
- * also lowers the cost of the whole cluster: the sums, over all servers, of the squares of their members,
- * bytes, heads and tails, compared in this order. These sums cannot fall for ever, so balancing ends, and no
- * move is undone while the chains keep their sizes. Moving a head may take several rotations of its chain.
- * After each rotation the manager chooses the best move again, which gains at least as much as the remaining
- * rotations would.
+ * A move is made only if it lowers the chain's `placementCost`, and does not raise its cost by the aims
+ * (cost.ts). Such a move also lowers the cost of the whole cluster: the sums, over all servers, of the
+ * squares of their members, bytes, heads and tails, compared in this order. These sums cannot fall for ever,
+ * so balancing ends, and no move is undone while the chains keep their sizes. Moving a head may take several
+ * rotations of its chain. After each rotation the manager chooses the best move again, which gains at least
+ * as much as the remaining rotations would.
  */
 
 import { toServerIds } from '../../../protocol/chain-config.ts'
@@ -89,7 +89,7 @@ function headMoves(chain: AssessedChain, presentCost: readonly number[]): Balanc
 interface Candidate {
   readonly members: Lineup
   readonly description: string
-  /** The aims that the move must not harm. */
+  /** The aims whose cost the move must not raise. */
   readonly aims: typeof MEMBER_AIMS
   /** Breaks the tie between moves with the same gain. Its unit is one rotation. */
   readonly effort: number
@@ -97,14 +97,14 @@ interface Candidate {
   readonly countedGains: number
 }
 
-/** Returns the move to the candidate's members, or null if it gains nothing or harms an aim. */
+/** Returns the move to the candidate's members, or null if it gains nothing or raises the aims' cost. */
 function moveIfBetter(chain: AssessedChain, presentCost: readonly number[], candidate: Candidate) {
   const { members, description, aims, effort, countedGains } = candidate
   const changes = placementCost(chain, toServerIds(members)).map((cost, i) => cost - (presentCost[i] ?? 0))
   const decidingChange = changes.slice(0, countedGains).find((change) => change !== 0)
   if (decidingChange === undefined || decidingChange > 0) return null
-  const harmsAim = compareTuples(costOf(aims, chain, members), costOf(aims, chain, chain.members)) > 0
-  if (harmsAim) return null
+  const raisesCost = compareTuples(costOf(aims, chain, members), costOf(aims, chain, chain.members)) > 0
+  if (raisesCost) return null
   const reason = `${description}: then ${PLACEMENT_GAINS[changes.indexOf(decidingChange)]}`
   return { chain: chain.config.chain, members, reason, rank: [...changes, effort] }
 }

@@ -1,4 +1,4 @@
-/** The second stage: finds the chain with the lowest cost that safe steps can reach (cost.ts). */
+/** The planner's second stage: finds the chain with the lowest cost that safe steps can reach (cost.ts). */
 import { toServerIds } from '../../../protocol/chain-config.ts'
 import { type AssessedChain, type AssessedServer, isFit } from '../assess/grades.ts'
 import { once } from '../once.ts'
@@ -17,7 +17,7 @@ import {
 import { countInZoneOf, placementCost } from './placement.ts'
 import { countServersInSite, countStrays, rankSiteForTail, siteOfServer } from './sites.ts'
 
-/** Returns the best members among the present ones and the spares. Newcomers come last, in joining order. */
+/** Returns the best members among `staying`, the joiner and the spares. Spares come last, best first. */
 export function chooseMembers(chain: AssessedChain, staying: Lineup = chain.staying): Lineup {
   const joiner = chain.newcomer?.role === 'joiner' ? [chain.newcomer] : []
   const spares = reachesAll(MEMBER_AIMS, chain, staying) ? [] : bestSpares(chain)
@@ -90,7 +90,8 @@ export function chooseAmong(chain: AssessedChain, servers: Lineup): Lineup {
     }
   }
 
-  // A newcomer begins to serve only if the chain commits. So a chain that cannot must keep a serving member.
+  // A newcomer begins to serve only if the chain commits. If the present members cannot commit, one of them
+  // must therefore stay.
   const canCommit = present.some((one) => isFit(one) || one.grade === 'damaged')
   const isReachable = ({ members }: Candidate) =>
     members.length <= chain.wanted && (canCommit || members.some(({ serving }) => serving))
@@ -104,7 +105,7 @@ interface Candidate {
 }
 
 /**
- * Ranks chains that reach the aims equally well. The number of newcomers is compared first, because each must
+ * Ranks chains that reach the aims equally well. The number of spares is compared first, because each must
  * copy the data. So the later criteria never cause a copy. The joiner is not counted while balancing is on,
  * because balancing may have begun that join (balance.ts).
  */
@@ -118,7 +119,7 @@ function tieBreakers(chain: AssessedChain, servers: Lineup, members: Lineup): nu
     // If one link of a member is proven slow, its other links show who is to blame.
     chain.suspectedDelayOf(members),
     Number(!members.some(({ server }) => server === view.orders.heads.get(config.chain))),
-    sumOfPositions(spares),
+    sumOfPositions(spares), // `servers` lists the better spares first (`bestSpares`)
     ...placementCost(chain, toServerIds(members)),
     sumOfPositions(members), // the later member leaves, so that the head stays
   ]
@@ -173,6 +174,8 @@ export const rotationsOf = (members: Lineup): Reordering[] =>
  * 2. Without strays, some rotation of the chain is in order.
  *
  * A member rejoins only if its site has another member, so two members in two sites serve meanwhile.
+ *
+ * @param mayRejoin - whether the chain can do without a member while that member leaves and joins again.
  */
 export function chooseOrder(chain: AssessedChain, mayRejoin: boolean): Reordering | undefined {
   if (reachesAll(ORDER_AIMS, chain, chain.members)) return undefined
@@ -194,11 +197,11 @@ function usefulRejoinsAfter(chain: AssessedChain, { rotations, members }: Reorde
   const { view, config } = chain
   return members.toReversed().flatMap((rejoins) => {
     const others = members.filter((one) => one !== rejoins)
-    const isReplaceable =
+    const mayLeave =
       rejoins.server !== view.orders.heads.get(config.chain) &&
       countServersInSite(view, toServerIds(others), siteOfServer(view, rejoins.server)) > 0
     const after = [...others, rejoins]
-    const isUseful = isReplaceable && countStraysOfChain(chain, after) < countStraysOfChain(chain, members)
+    const isUseful = mayLeave && countStraysOfChain(chain, after) < countStraysOfChain(chain, members)
     return isUseful ? [{ rotations, rejoins, members: after }] : []
   })
 }

@@ -125,7 +125,7 @@ export const ORDER_AIMS: readonly Aim[] = [
 export const costOf = (aims: readonly Aim[], chain: AssessedChain, members: Lineup): number[] =>
   aims.map(({ missed }) => Number(missed(members, chain)))
 
-/** Whether no other chain could be better than this one. */
+/** Whether these members reach every one of the aims, so that no other members could cost less. */
 export const reachesAll = (aims: readonly Aim[], chain: AssessedChain, members: Lineup): boolean =>
   aims.every(({ missed }) => !missed(members, chain))
 
@@ -148,7 +148,10 @@ export const joinCost = ({ isOutrun, holdBackMs, bytesToCopy }: AssessedServer):
   bytesToCopy,
 ]
 
-/** A spare must lack less than this share of what the joiner lacks, because both numbers are estimates. */
+/**
+ * A spare displaces the joiner only if it has less than this share of the joiner's `bytesToCopy`. The margin
+ * is needed because both numbers are estimates.
+ */
 const DISPLACING_SHARE = 0.9
 
 /** Whether a spare would serve so much sooner than the joiner that it may interrupt the joiner's copy. */
@@ -158,6 +161,7 @@ export function isQuickerThanJoiner({ newcomer }: AssessedChain, spare: Assessed
   return spare.holdBackMs === 0 && !spare.isOutrun && spare.bytesToCopy < DISPLACING_SHARE * joinerBytesToCopy
 }
 
+/** Whether the chain lacks its second member, and this spare would serve sooner than the joiner. */
 const isQuickerSecondCopy = (chain: AssessedChain, spare: AssessedServer): boolean =>
   chain.staying.length < Math.min(chain.wanted, SERVING_MEMBERS_MIN) && isQuickerThanJoiner(chain, spare)
 

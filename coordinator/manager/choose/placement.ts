@@ -1,4 +1,7 @@
-/** Places new chains, and says how well a chain is spread over sites, zones and servers. */
+/**
+ * Chooses the servers of new chains, and says how well a chain is spread over sites, zones and servers. The
+ * *placement* is the operator's list of sites, with the number of members that each must have.
+ */
 import {
   type ChainConfig,
   type Member,
@@ -48,7 +51,7 @@ export function countInZoneOf(
   return zones.filter((other) => other === zone).length
 }
 
-/** Returns how many zones a chain of this length could use. A placement limits that in each site. */
+/** Returns how many zones a chain of this length could use, given the members that each site must have. */
 function countUsableZones(view: ManagerClusterView, length: number): number {
   const servers = serversEligibleForNewChain(view)
   const { placement = [] } = view.options
@@ -58,7 +61,7 @@ function countUsableZones(view: ManagerClusterView, length: number): number {
 }
 
 /**
- * Whether waiting for more servers could improve the placement of new chains. That is so if there are several
+ * Whether new chains could be spread better after a wait for more servers. That is so if there are several
  * chains to spread, or if there are fewer failure zones than a chain has members.
  */
 export function wouldMoreServersHelpPlacement(view: ManagerClusterView): boolean {
@@ -108,16 +111,16 @@ export function buildInitialChainConfig(
   index: number,
 ): ChainConfig {
   const servers = serversEligibleForNewChain(view)
-  const size = Math.min(view.options.replicationFactor, servers.length)
+  const length = Math.min(view.options.replicationFactor, servers.length)
   const chosen: ServerRegistration[] = []
-  for (let position = 0; position < size; position++) {
+  for (let position = 0; position < length; position++) {
     const rank = (one: ServerRegistration) => {
       const { heads, tails, replicas } = loads.of(one.server)
       const isHead = position === 0
-      const tailLoad = position === size - 1 ? tails : 0
+      const tailLoad = position === length - 1 ? tails : 0
       // The multiple of `servers.length` only keeps the remainder from being negative.
       const roundRobinRank =
-        (servers.indexOf(one) - index - position + servers.length * (index + size)) % servers.length
+        (servers.indexOf(one) - index - position + servers.length * (index + length)) % servers.length
       return [
         rankSiteForTail(view, toServerIds(chosen), one.site),
         Number(isHead && !mayBeHead(view, one.server)),
@@ -157,7 +160,7 @@ function groupBySiteAndZone(chosen: readonly ServerRegistration[], loads: Server
   return tailLoadOf(byZone.at(-1)) > tailLoadOf(bySite.at(-1)) ? bySite : byZone
 }
 
-/** Says what a change gains if it lowers each element of `placementCost`. */
+/** For each element of `placementCost`, says what a chain gains if that element falls. */
 export const PLACEMENT_GAINS = [
   'its members fit the placement better',
   'its members use more zones',
@@ -172,14 +175,14 @@ export const PLACEMENT_GAINS = [
  * names its elements, in the same order.
  */
 export function placementCost({ view, loads, config }: ChainContext, members: readonly ServerId[]): number[] {
-  const others = members.map((server) => loads.of(server, config.chain))
+  const otherLoads = members.map((server) => loads.of(server, config.chain))
   return [
     countMembersMissingInSites(view, members),
     members.length - countZones(registrationsOf(view, members)),
-    others.reduce((sum, { replicas }) => sum + replicas, 0),
-    loads.weight(config.chain) * others.reduce((sum, { stored }) => sum + stored, 0),
-    others[0]?.heads ?? 0,
-    others.at(-1)?.tails ?? 0,
+    otherLoads.reduce((sum, { replicas }) => sum + replicas, 0),
+    loads.weight(config.chain) * otherLoads.reduce((sum, { stored }) => sum + stored, 0),
+    otherLoads[0]?.heads ?? 0,
+    otherLoads.at(-1)?.tails ?? 0,
   ]
 }
 

@@ -4,7 +4,8 @@ import type { ChainConfigProposal } from '../view.ts'
 
 /**
  * Begins a new history (`protocol/history.ts`) if the proposal restores or resets a chain, because the disk
- * that it goes on from may be an old copy. A new or upgraded chain gets its first history.
+ * that it goes on from may be an old copy. A new or upgraded chain gets its first history. No history
+ * begins while the chain may still go back to release 0.4, which does not know histories.
  */
 export function withNewHistoryIfDue(proposal: ChainConfigProposal, newId: () => number): ChainConfigProposal {
   const { config, step } = proposal

@@ -31,7 +31,7 @@ import {
   longestSessionTimeoutMs,
   wasNeverUsed,
 } from '../view.ts'
-import { lastMembersBack, whyLastMembersMayBeOld } from './set-back.ts'
+import { registeredLastMembers, whyLastMembersMayBeOld } from './set-back.ts'
 
 /** The last member that is to restore a chain. */
 export interface Restorer {
@@ -39,7 +39,8 @@ export interface Restorer {
   /**
    * Why its log is good enough:
    * - `compared`: it is the newest of two or more. The chain serves when a second member has it.
-   * - `trusted`: it never stopped, or no other server was meant to have the chain's writes.
+   * - `trusted`: it never stopped, no other server was meant to have the chain's writes, or the replication
+   *   protocol compares no logs (`rebuildsDamagedMembers` is false).
    * - `alone`: no second last member has returned in time, so it may lack acknowledged writes.
    */
   readonly basis: 'compared' | 'trusted' | 'alone'
@@ -48,7 +49,8 @@ export interface Restorer {
 }
 
 /**
- * Returns the next step that restores a chain, `wait` if the chain is down and must not change, or null.
+ * Returns the next step that restores a chain, or `wait` if the chain is down and must not change. Null means
+ * that there is nothing to restore now, so the usual steps apply.
  */
 export function restoreFromLastMembers(chain: AssessedChain): ChainConfigChange | 'wait' | null {
   // Mutant: last-one-dropped
@@ -79,7 +81,7 @@ const isUnfitToContinue = (chain: AssessedChain, member: AssessedServer): boolea
 /** Lets the best of the last members restore a chain that is down. The others join behind it. */
 function restoreDownChain(chain: AssessedChain): ChainConfigChange | null {
   const { config } = chain
-  const back = lastMembersBack(chain.view, config)
+  const back = registeredLastMembers(chain.view, config)
   const restorer = restorerOfUnusedChain(chain, back) ?? chooseRestorer(chain, back)
   if (restorer === null) return null
   if (isInManagerElectionGracePeriod(chain.view, chain.state) && lastMembersOf(config).length > 1) {
@@ -108,7 +110,7 @@ function replaceHungMembers(chain: AssessedChain): ChainConfigChange | null {
     live.some((one) => !hung.includes(one) && one.grade !== 'damaged')
   )
     return null
-  const back = lastMembersBack(view, config).filter((registration) => !hasHungDisk(view, registration))
+  const back = registeredLastMembers(view, config).filter((registration) => !hasHungDisk(view, registration))
   const restorer = back.length === 0 ? null : chooseRestorer(chain, back)
   if (restorer === null) return null
   // If a hung member cannot reach the restorer, the restorer may have died again. It counts as alive once its
@@ -153,6 +155,7 @@ function restoreChainFromMember(
   const others = last.filter((other) => other !== server).join(', ')
   const isOtherLiveServer = (who: ServerIncarnation) => who.server !== server && isMemberAlive(view, who)
   const isChainOfOne = last.length === 1 && chain.wanted === 1
+  // Only protocols that rebuild damaged members compare two logs after an outage, and so need the list.
   const recordsLastMembers = rebuildsDamagedMembers(view.options.replication) && !isChainOfOne
   const needsSecondMember = basis === 'compared' && chain.wanted > 1
   // Mutant: one-copy-commits
@@ -288,7 +291,7 @@ const hasOldProtocol = ({ config }: AssessedChain, registration: ServerRegistrat
 /**
  * Returns why a server's data may not restore the chain, or null if it may. The epoch on its disk may be
  * older than the configuration's, because the server may have died before it saw the newest configurations.
- * But that epoch must not be newer.
+ * But that epoch must not be newer. The text continues the sentence "n1 is back, but ...".
  */
 function whyNotChosen(chain: AssessedChain, registration: ServerRegistration): string | null {
   const { config, view } = chain
@@ -307,6 +310,11 @@ function whyNotChosen(chain: AssessedChain, registration: ServerRegistration): s
     : null
 }
 
+/**
+ * Tells operators what a chain that is down waits for.
+ *
+ * @param best - the last member that could go on alone, if there is one.
+ */
 function describeWait(
   chain: AssessedChain,
   back: readonly ServerRegistration[],

@@ -50,7 +50,7 @@ export const FORCED_RECOVERY_EPOCH_JUMP = 1_000_000
 
 /**
  * Returns the configurations to continue from. This function is pure: the caller decides which servers are
- * asked, and how.
+ * asked, and how. A chain with doubts gets a much higher epoch (`FORCED_RECOVERY_EPOCH_JUMP`).
  *
  * @param survivingConfigs - the configurations of a coordinator that was not lost; perhaps old ones.
  */
@@ -75,9 +75,9 @@ export function recoverChainConfigs(
     }
     const chainDoubts = doubtsAbout(newest, reports)
     doubts.push(...chainDoubts)
-    const epochs = reports.map(({ held }) => held.get(chain) ?? 0)
-    const epoch = Math.max(newest.epoch, ...epochs) + FORCED_RECOVERY_EPOCH_JUMP
-    configurations.push(chainDoubts.length === 0 ? newest : { ...newest, epoch: asEpoch(epoch) })
+    const heldEpochs = reports.map(({ held }) => held.get(chain) ?? 0)
+    const epochAfterJump = Math.max(newest.epoch, ...heldEpochs) + FORCED_RECOVERY_EPOCH_JUMP
+    configurations.push(chainDoubts.length === 0 ? newest : { ...newest, epoch: asEpoch(epochAfterJump) })
   }
   return { configurations, doubts, unknown }
 }

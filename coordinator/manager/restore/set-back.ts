@@ -19,23 +19,23 @@ import { asChainId } from '../../../protocol/ids.ts'
 import { rebuildsDamagedMembers } from '../../../protocol/replication.ts'
 import { isMemberAlive, type ManagerClusterView, reportedDamage } from '../view.ts'
 
-/** Returns the last members that are registered, in the order of the chain. */
-export const lastMembersBack = (view: ManagerClusterView, config: ChainConfig): ServerRegistration[] =>
+/** Returns the last members that have registered at the coordinators, in the order of the chain. */
+export const registeredLastMembers = (view: ManagerClusterView, config: ChainConfig): ServerRegistration[] =>
   lastMembersOf(config).flatMap((server) => view.servers.get(server) ?? [])
 
 /**
- * Returns why the last members that are back may all lack writes that an absent one has, or null. All chains
+ * Returns why the registered last members may all lack writes that an absent one has, or null. All chains
  * of these servers are searched, because a machine is set back as a whole, and an idle chain shows no sign.
  */
 // Mutant: set-back-node-restores
 export function whyLastMembersMayBeOld(view: ManagerClusterView, config: ChainConfig): string | null {
-  const back = lastMembersBack(view, config)
-  if (back.length === lastMembersOf(config).length) return null
+  const registered = registeredLastMembers(view, config)
+  if (registered.length === lastMembersOf(config).length) return null
   if (!rebuildsDamagedMembers(view.options.replication)) return null
-  for (const chain of new Set([config.chain, ...back.flatMap(({ holds }) => Object.keys(holds))])) {
+  for (const chain of new Set([config.chain, ...registered.flatMap(({ holds }) => Object.keys(holds))])) {
     const searchedConfig = view.chains.get(asChainId(chain))?.config
     if (!searchedConfig) continue
-    for (const registration of back) {
+    for (const registration of registered) {
       const sign = findSignOfOldData(view, searchedConfig, registration)
       if (sign !== null) return sign
     }
@@ -63,7 +63,7 @@ function findSignOfOldData(
   const reports = view.chains.get(chain)?.reports ?? []
   const damage = held.damage ?? held.unreadable ?? reportedDamage(reports, registration)
   if (damage !== null) return `${server} has damaged data of ${chain}`
-  const ahead = lastMembersBack(view, config).find((other) => lacksCommitOf(held, other.holds[chain]))
+  const ahead = registeredLastMembers(view, config).find((other) => lacksCommitOf(held, other.holds[chain]))
   return ahead === undefined ? null : `${server} lacks writes of ${chain} that ${ahead.server} has committed`
 }
 

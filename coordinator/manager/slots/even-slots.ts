@@ -9,8 +9,8 @@ import {
 } from '../../../protocol/slots.ts'
 
 /**
- * Returns the moves of hash slots after which all chains own equally many, give or take one. As few slots
- * move as possible.
+ * Returns the moves of hash slots after which all chains own equally many, give or take one. A chain
+ * either gives slots or takes them. Its position decides whether its share is the larger one.
  *
  * @param owned - the slots that each chain has now; a new chain has none. Slots that none of these chains has
  * are also distributed.
@@ -41,9 +41,9 @@ function lastSlots(ranges: readonly SlotRange[], count: number): SlotRange[] {
   let remaining = count
   for (const [first, last] of [...ranges].reverse()) {
     if (remaining <= 0) break
-    const from = Math.max(first, last - remaining + 1)
-    taken.unshift([from, last])
-    remaining -= last - from + 1
+    const firstTaken = Math.max(first, last - remaining + 1)
+    taken.unshift([firstTaken, last])
+    remaining -= last - firstTaken + 1
   }
   return taken
 }
@@ -54,9 +54,9 @@ function withoutLastSlots(ranges: readonly SlotRange[], count: number): SlotRang
   let remaining = countSlots(ranges) - count
   for (const [first, last] of ranges) {
     if (remaining <= 0) break
-    const to = Math.min(last, first + remaining - 1)
-    kept.push([first, to])
-    remaining -= to - first + 1
+    const lastKept = Math.min(last, first + remaining - 1)
+    kept.push([first, lastKept])
+    remaining -= lastKept - first + 1
   }
   return kept
 }

@@ -88,6 +88,7 @@ export function currentSlotMoveStatus(state: PlannerState): SlotMoveStatusNote |
   const { move, steps, copiedBytes, idleMs } = state.moveProgress
   const { from, to, handover } = move
   const deadlineMs = deadlineMsOf(state, move)
+  // A move counts as stalled at half its deadline at the latest, so operators see that before it is undone.
   // A repeated attempt counts as stalled until it shows progress, so that an alert stays on meanwhile.
   const isStalled =
     idleMs >= Math.min(state.limits.moveStalledMs, deadlineMs / 2) ||

@@ -13,7 +13,10 @@ type RemovalStep =
   | { readonly type: 'propose'; readonly proposal: ChainConfigProposal }
   | { readonly type: 'wait'; readonly reason: string }
 
-/** Returns the next step in the removal of a chain, or null if the chain is not to be removed. */
+/**
+ * Returns the next step in the removal of a chain, or null if the chain is not to be removed, or still has or
+ * moves slots. It also records in `emptySinceMs` since when the chain has been without slots.
+ */
 export function planChainRemoval(
   view: ManagerClusterView,
   { emptySinceMs, limits }: PlannerState,

@@ -1,8 +1,11 @@
 /**
  * Moves slots between chains, as operators have ordered (docs/internals/shards.md). The chains copy the
- * keys themselves. The planner begins a move, starts the handover, and ends the move or undoes it. To
- * begin and to end, it writes the configurations of both chains in one transaction, so a slot always belongs
- * to exactly one chain.
+ * keys themselves. The planner begins a move, starts the handover, and finishes the move in one of two ways:
+ * - It *ends* the move: the target chain (`to`) owns the slots.
+ * - It *cancels* the move: the source chain (`from`) keeps them. Operators are told that it is "undone".
+ *
+ * To begin and to finish, it writes the configurations of both chains in one transaction, so a slot always
+ * belongs to exactly one chain.
  */
 
 import {
@@ -40,7 +43,7 @@ const UNKNOWN_HANDOVER_VERSION = Number.MAX_SAFE_INTEGER - 1
 interface SlotPlan {
   readonly proposal: ChainConfigProposal | null
   readonly waiting: ChainStatusNote | null
-  /** The orders that have ended: each has been carried out, or its target chain is being removed. */
+  /** The orders that are done: each has been carried out, or its target chain is being removed. */
   readonly done: readonly SlotMoveOrder[]
 }
 
@@ -141,7 +144,7 @@ export function whySlotsCannotMove({ options }: ManagerClusterView): string | nu
 }
 
 /**
- * Returns a message if a member has not yet seen the end of the last move of hash slots, otherwise null. The
+ * Returns a message if a member has not yet seen that the last slot move has finished, otherwise null. The
  * next move must wait for that member. Moves are numbered, and a client that scans all keys compares these
  * numbers to detect that it has missed moved keys. After a further move, the client might not notice that
  * this member is behind.
@@ -161,7 +164,7 @@ function describeLaggingMember(
   return null
 }
 
-/** Ends a move, undoes it if it is overdue or no longer ordered, or starts its handover. */
+/** Ends a move, cancels it if it is overdue or no longer ordered, or starts its handover. */
 function continueMove(
   view: ManagerClusterView,
   chains: ReadonlyMap<ChainId, VersionedConfig>,
@@ -194,8 +197,8 @@ function proposeEnd(
   to: VersionedConfig,
   move: SlotMove,
 ): ChainConfigProposal {
-  const nextFrom = withMoveEnded(withGivenUpTo(view, from.config, move), move, slotsWithout(from, move))
-  const nextTo = withMoveEnded(to.config, move, slotsWith(to, move))
+  const nextFrom = withMoveFinished(withGivenUpTo(view, from.config, move), move, slotsWithout(from, move))
+  const nextTo = withMoveFinished(to.config, move, slotsWith(to, move))
   const reason = `${describeSlotMove(move)}: ${move.to} has them now`
   return proposeForBothChains(from, to, nextFrom, nextTo, 'end-move', reason)
 }
@@ -206,8 +209,8 @@ function proposeCancel(
   move: SlotMove,
   isOverdue: boolean,
 ): ChainConfigProposal {
-  const nextFrom = withMoveEnded(from.config, move, slotsWith(from, move))
-  const nextTo = withMoveEnded(to.config, move, slotsWithout(to, move))
+  const nextFrom = withMoveFinished(from.config, move, slotsWith(from, move))
+  const nextTo = withMoveFinished(to.config, move, slotsWithout(to, move))
   const reason = `${describeSlotMove(move)}: undone${isOverdue ? ' because it has stalled' : ''}, ${move.from} keeps them`
   return proposeForBothChains(from, to, nextFrom, nextTo, 'cancel-move', reason)
 }
@@ -252,7 +255,7 @@ function proposeHandover(
 }
 
 /**
- * If only one of the two chains has finished a move of hash slots, returns how the move ended there. Normally
+ * If only one of the two chains has finished a move of hash slots, returns the outcome there. Normally
  * both configurations are written together. They can differ only after a recovery from the servers, which may
  * find a newer configuration for one chain than for the other.
  */
@@ -261,7 +264,7 @@ function outcomeAtOneChain(from: ChainConfig, to: ChainConfig, move: SlotMove): 
   // Only one chain still lists the move. If that is the source, the target has finished it.
   const hasTargetFinished = from.moving?.number === move.number
   const finished = hasTargetFinished ? to : from
-  // A configuration from before the move does not list it either. Then the move is undone.
+  // A configuration from before the move does not list it either. Then the move is cancelled.
   if (lastSlotMoveNumber(finished) < move.number) return 'cancel'
   const ownsSlots = intersectRanges(finished.slots, move.slots).length > 0
   const haveSlotsMoved = hasTargetFinished ? ownsSlots : !ownsSlots
@@ -270,8 +273,8 @@ function outcomeAtOneChain(from: ChainConfig, to: ChainConfig, move: SlotMove): 
 
 /**
  * Whether a move of hash slots can end: every member of both chains reports that it has the handover of the
- * slots on its disk. The reports count only if the source chain's epoch has not changed since the handover.
- * Otherwise that chain may have lost the handover in a power cut, and accepted more writes to those slots.
+ * slots on its disk (`took`). The reports count only if the source chain's epoch has not changed since the
+ * handover. Otherwise that chain may have lost it in a power cut, and accepted more writes to those slots.
  */
 // Mutant: moved-before-whole
 const isHandoverDurable = (
@@ -303,7 +306,7 @@ function withGivenUpTo(view: ManagerClusterView, from: ChainConfig, move: SlotMo
   return { ...from, givenUpTo: took?.version ?? UNKNOWN_HANDOVER_VERSION }
 }
 
-function withMoveEnded(
+function withMoveFinished(
   config: ChainConfig,
   { number, from, to }: SlotMove,
   slots: ChainConfig['slots'],

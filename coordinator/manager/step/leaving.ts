@@ -36,9 +36,9 @@ const leastUnfitness = (servers: Lineup): number => Math.min(...servers.filter(i
 // Mutant: last-carrier-leaves
 export function keepBetterLeavers(chain: AssessedChain): ChainConfigChange | null {
   const others = chain.staying.filter(isServing)
-  const best = leastUnfitness(chain.members)
-  if (leastUnfitness(others) === best || others.some(({ isInHearing }) => isInHearing)) return null
-  const kept = chain.members.filter((one) => one.serving && unfitness(one) === best)
+  const least = leastUnfitness(chain.members)
+  if (leastUnfitness(others) === least || others.some(({ isInHearing }) => isInHearing)) return null
+  const kept = chain.members.filter((one) => one.serving && unfitness(one) === least)
   const { why, demotions } = explainLeaving(others, 'cannot serve')
   return {
     step: 'stay',
@@ -74,7 +74,7 @@ function askUnfitMembersToLeave(chain: AssessedChain): ChainConfigChange | null 
 function settleDispute(chain: AssessedChain): ChainConfigChange | null {
   const { staying, dispute } = chain
   if (!dispute) return null
-  // The list is reversed, so that its last member leaves on a tie.
+  // The list is reversed, so that a tie goes against the member that is listed last.
   const loser = lowestBy(dispute.among.toReversed(), (one) => {
     const best = chooseMembers(chain, otherFitMembers(chain, one))
     return [...costOf(MEMBER_AIMS, chain, best), chain.suspectedDelayOf(best)]
@@ -112,6 +112,7 @@ export function askSurplusMemberToLeave(chain: AssessedChain): ChainConfigChange
   // A healthy member stays while another is suspected of being slow, because the slow one should leave.
   if (leaver === undefined || (!leaver.condition && isDelayInDoubt(chain, serving))) return null
   const why = leaver.whyRetiring ?? `is not needed, because ${chain.wanted} members are wanted`
+  // A `demote` step must keep two serving members (invariant TwoServeOn), so a chain of one uses `leave`.
   const step = leaver.condition && chain.wanted > 1 ? 'demote' : 'leave'
   return { ...askToLeave(chain, [leaver], why), step }
 }
@@ -128,8 +129,8 @@ export function askToLeave(chain: AssessedChain, servers: Lineup, defaultReason:
 }
 
 /**
- * Returns the reason why these servers leave, as text for the log. Also returns a demotion, which is the
- * record of a server's fault, for each server whose condition has a `cause`.
+ * Returns the reason why these servers leave, as text for the log. Also returns the record of a demotion for
+ * each server whose condition has a `cause`.
  */
 export function explainLeaving(
   servers: Lineup,
@@ -183,7 +184,6 @@ export function dropLeavers(chain: AssessedChain): ChainConfigChange | null {
     ? explainLeaving(dropped, '').why
     : `${formatServerIds(dropped)} has no lease any more`
   return {
-    // Operators see these names in the manager's log. `drop-gone` means that the sessions have expired.
     step: haveExpired ? 'drop-gone' : 'drop-left',
     members,
     joining: newcomer?.grade === 'expired' ? null : config.joining,

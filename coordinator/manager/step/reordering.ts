@@ -53,7 +53,7 @@ function finishRotation(chain: AssessedChain): ChainConfigChange | 'wait' {
   const [head, next] = config.members
   const haveAllReported = config.members.every((member) => reportedReplicaState(chain, member) !== undefined)
   if (haveAllReported && head && reportedReplicaState(chain, head) === 'yielded') {
-    const reason = `${head.server} has ended its writes: it is the tail of ${config.chain}, and ${next?.server} the head`
+    const reason = `${head.server} has stopped accepting writes: it is the tail of ${config.chain}, and ${next?.server} the head`
     return { step: 'rotate', members: rotateHeadToTail(config.members), reason }
   }
   if (view.nowMs - (state.yields.get(config.chain)?.sinceMs ?? view.nowMs) >= state.limits.yieldMs) {
@@ -65,7 +65,7 @@ function finishRotation(chain: AssessedChain): ChainConfigChange | 'wait' {
     }
   }
   chain.waiting.push(
-    `${config.chain} rotates when ${head?.server} has ended its writes, and all members have reported`,
+    `${config.chain} rotates when ${head?.server} has stopped accepting writes, and all members have reported`,
   )
   return 'wait'
 }
@@ -74,8 +74,8 @@ function finishRotation(chain: AssessedChain): ChainConfigChange | 'wait' {
 // Mutant: rotation-without-yielding
 export function reorder(chain: AssessedChain): ChainConfigChange | null {
   const { config, state, view } = chain
-  if (!isChainSettled(view, config) || whyHeadOrderEnds(chain) !== null) return null
-  const best = chooseOrder(chain, canSpareMember(chain))
+  if (!isChainSettled(view, config) || whyHeadRequestEnds(chain) !== null) return null
+  const best = chooseOrder(chain, mayMemberRejoin(chain))
   if (best === undefined || isDelayInDoubt(chain, best.members)) return null
   const { rotations, rejoins: rejoiner } = best
   if (rotations === 0) {
@@ -83,9 +83,9 @@ export function reorder(chain: AssessedChain): ChainConfigChange | null {
     const why = `is to join again next to the others of site ${siteOfServer(view, rejoiner.server)}`
     return { ...askToLeave(chain, [{ ...rejoiner, condition: null }], why), rejoins: rejoiner.server }
   }
-  const orderedHead = view.orders.heads.get(config.chain)
-  const reason = orderedHead
-    ? `${orderedHead} will become the head of ${config.chain}`
+  const requestedHead = view.orders.heads.get(config.chain)
+  const reason = requestedHead
+    ? `${requestedHead} will become the head of ${config.chain}`
     : `${config.chain} rotates to put its members in order`
   if (!state.rotationBackoffs.has(config.chain)) return { step: 'yield', reason }
   chain.waiting.push(describeRotationBackoff(config.chain, state))
@@ -96,25 +96,27 @@ export function reorder(chain: AssessedChain): ChainConfigChange | null {
  * Whether a member may leave the chain to join it again. Every member must be allowed to be the head.
  * Otherwise the chain could rotate meanwhile, and the member would return to the wrong position.
  */
-const canSpareMember = ({ view, config, members, wanted }: AssessedChain): boolean =>
+const mayMemberRejoin = ({ view, config, members, wanted }: AssessedChain): boolean =>
   isChainSteady(view, config) && members.length === wanted && members.every((one) => one.mayBeHead)
 
 export const describeRotationBackoff = (chain: ChainId, { limits }: PlannerState): string =>
   `${chain} did not rotate in time; each try stops its writes, so the manager waits ${limits.rotationBackoffMs / 1000} s between tries`
 
-/** Returns why an operator's order to move the head is done or impossible, or null if it is neither. */
-export function whyHeadOrderEnds(chain: AssessedChain): string | null {
+/** Returns why an operator's head request for the chain is done or impossible, or null if it is neither. */
+export function whyHeadRequestEnds(chain: AssessedChain): string | null {
   const { config, view } = chain
-  const head = view.orders.heads.get(config.chain)
-  if (head === undefined || !isChainSettled(view, config) || config.yielding) return null
-  const refusal = whyCannotBeHead(view, config, head)
+  const requestedHead = view.orders.heads.get(config.chain)
+  if (requestedHead === undefined || !isChainSettled(view, config) || config.yielding) return null
+  const refusal = whyCannotBeHead(view, config, requestedHead)
   if (refusal !== null) return refusal
   // Rotations are enough, unless there is a *stray*: a member that stands apart from the others of its site.
-  if (countStrays(view, toServerIds(config.members), head) === 0)
-    return config.members[0]?.server === head ? `${head} is the head of ${config.chain}` : null
-  return canSpareMember(chain)
+  if (countStrays(view, toServerIds(config.members), requestedHead) === 0)
+    return config.members[0]?.server === requestedHead
+      ? `${requestedHead} is the head of ${config.chain}`
+      : null
+  return mayMemberRejoin(chain)
     ? null
-    : `${head} cannot become the head of ${config.chain}: a member of its site would have to join again for that, and the chain cannot spare one now`
+    : `${requestedHead} cannot become the head of ${config.chain}: a member of its site would have to join again for that, and the chain cannot spare one now`
 }
 
 /** Returns the reason why a server cannot become the head of a chain, or null if it can. */

@@ -129,7 +129,7 @@ function explainOutrunServers(chain: AssessedChain, joiner: AssessedServer): voi
     const outcome =
       one === joiner ? `It goes on trying; ${whyNoSpareJoins(chain)}` : `${joiner.server} is tried instead`
     chain.waiting.push(
-      `${one.server} cannot catch up with ${chain.config.chain}: its disk or link is too slow for the writes, which give up at most a quarter of their rate. ${outcome}`,
+      `${one.server} cannot catch up with ${chain.config.chain}: its disk or link is too slow for the writes, and a join may slow them down by at most a quarter. ${outcome}`,
     )
   }
 }

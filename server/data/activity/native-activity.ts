@@ -18,6 +18,7 @@ export interface BegunRequest {
 /** Records the requests of native clients, except those that a server forwards for its own callers. */
 export class NativeActivity {
   readonly #activity: ClientActivity
+  /** The caller of each connected client, by the client's id. */
   readonly #connected = new Map<string, Caller>()
   /** The result of the last lookup. Requests come in batches from one client, so most can reuse it. */
   #lastLookup: { readonly client: string; readonly caller: Caller | null } | null = null
@@ -77,6 +78,7 @@ export class NativeActivity {
     return this.#answered.length > 0
   }
 
+  /** Records the latencies of the requests that were answered in this iteration. */
   endIteration(nowMs: number): void {
     if (!this.hasAnswers) return
     for (const { caller, command, beganMs } of this.#answered) {

@@ -35,6 +35,7 @@ export class ActivityWindow {
   readonly #clients = createClientTable(TABLE_ROWS_MAX)
   readonly #keys = new BoundedTable<KeyCounts>(
     TABLE_ROWS_MAX,
+    // A dirty read is usually among `reads` too, but not if another server has forwarded it.
     ({ reads, writes, dirtyReads }) => Math.max(reads, dirtyReads) + writes,
   )
   readonly #sample: Readonly<Record<'request' | 'key' | 'dirtyRead' | 'error', () => number>>

@@ -106,7 +106,7 @@ export function backupRoute(options: BackupRouteOptions): RouteHandler {
   }
 }
 
-/** Streams a backup that has begun. If that fails, it tells the client why. */
+/** Streams a backup that has begun, and logs the outcome. If it fails, the client is told why. */
 async function sendBackup(
   response: ServerResponse,
   backup: ChainBackup,
@@ -221,7 +221,8 @@ function requireStaleSource(server: DataServer, chain: ChainId): ReplicaHost {
 }
 
 /**
- * Opens a snapshot of a chain.
+ * Opens a snapshot of a chain, and builds the header of its backup.
+ * @param staleSlots - the slots of a stale backup, or null for a normal backup.
  * @throws if the replica may not be copied, or the server has closed its stores.
  */
 function beginBackup(
@@ -258,7 +259,7 @@ function beginBackup(
 
 /**
  * Streams the items, one block in each event loop iteration. After each block it pauses for as long as that
- * block took, so that a backup uses at most half of one core.
+ * block took, so that a backup uses at most half of one CPU core.
  * @returns the number of items.
  */
 async function streamItems(

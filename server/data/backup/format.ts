@@ -50,7 +50,11 @@ export const BACKUP_ERROR_TRAILER = 'catenary-error'
 const BLOCK_TYPES = ['head', 'chain', 'items', 'chain-end', 'end', 'znodes'] as const
 type BlockType = (typeof BLOCK_TYPES)[number]
 
-/** One of the two steps of a restore: the keys, or the znodes with the users and settings. */
+/**
+ * One of the two steps of a restore.
+ * - `keys` restores the keys that begin with `prefix`, or all keys if that is null.
+ * - `tree` restores the znodes with the users and settings. With `replaces`, it overwrites existing ones.
+ */
 export type RestorePart = SchemaOutput<typeof restorePartSchema>
 const restorePartSchema = v.variant('type', [
   v.object({ type: v.literal('keys'), prefix: v.nullable(v.string()) }),
@@ -74,7 +78,7 @@ export const backupHeaderSchema = v.object({
   /** An ISO 8601 time. */
   begunAt: v.string(),
   chains: v.array(v.string()),
-  /** Number of the coordinators' znodes. Absent: the backup has none. */
+  /** Number of the coordinators' znodes. Absent if the backup has none. */
   znodes: v.exactOptional(countSchema),
   /** Number of znodes that could not be read. Absent or 0 if there are none. */
   znodesLeftOut: v.exactOptional(countSchema),

@@ -9,6 +9,7 @@ import type { FastReadPath } from '../hosting/replica-host.ts'
 
 /**
  * Connects the listeners to the fast path of a chain's replica. A read here has no effect that needs a flush.
+ * A method returns undefined or false if the read must go to the replica as an event instead.
  */
 export class ChainFastPath implements FastReadPath {
   /** Whether a read was answered since the host last reset this flag. If so, the server keeps its lease. */

@@ -28,7 +28,7 @@ export class ChainHost extends ChainOutboxHost {
   readonly #reconfigurations: ReconfigurationLogger
   /** The last seq and the configuration at the last tick, to detect whether the replica is idle. */
   #atLastTick: { readonly last: Seq; readonly config: ChainConfig | null } | null = null
-  /** Whether the replica was unchanged at the last tick, and had no key to expire soon. */
+  /** Whether the replica was unchanged at the last tick, and had no key that expires soon. */
   #wasIdle = false
 
   /** @param options.tailReadsOnly - only the tail answers strong reads, as in plain chain replication. */
@@ -73,11 +73,13 @@ export class ChainHost extends ChainOutboxHost {
     this.stepCore(event)
   }
 
+  /** Sends an early answer. It is dropped if the client's queue is full, because the head answers too. */
   answerEarly(client: string, answer: EarlyAnswer): void {
     const { outgoing } = this.server
     if (!outgoing.isFull(client)) outgoing.toClient(client, answer)
   }
 
+  /** Delays the write of this chain's log records until the next flush, at `untilMs` at the latest. */
   holdLog(untilMs: Millis): void {
     this.flushAt(untilMs)
     this.server.log.hold(this.chain)
@@ -88,6 +90,7 @@ export class ChainHost extends ChainOutboxHost {
     return this.server.sendQuotas.maySend(this.chain, to)
   }
 
+  /** Tells the server's send quotas how many bytes this replica has sent downstream without confirmation. */
   #reportBytesInFlight(): void {
     const { downstream } = this.replica
     const bytes = downstream === null ? 0 : downstreamBytesInFlight(downstream)

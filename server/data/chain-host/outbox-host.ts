@@ -4,8 +4,8 @@ import type {
   LogReadEvent,
   ReplicaEvent,
   ReplicaOutbox,
+  ReplicaRecord,
   ResumedRequestEvent,
-  WriteAheadLogRecord,
 } from '../../../chain/events.ts'
 import type { EndedRecall } from '../../../chain/extensions/client-caches/cache-events.ts'
 import { awaitsDifferingKeys } from '../../../chain/extensions/scrub/scrub.ts'
@@ -75,6 +75,7 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
     super(options, CHAIN_MESSAGES)
   }
 
+  /** Passes an event on. It also notes readers, counts snapshot bytes, and may discard damaged data. */
   override step(event: ChainHostEvent): void {
     if (needsLease(event, this.replica)) this.noteReader()
     if (event.type === 'message' && event.message.type === 'snapshot-page')
@@ -148,6 +149,7 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
     super.flush()
   }
 
+  /** Describes the data on this replica's disk (see `describeStoredData`). */
   get held(): ReplicaHost['held'] {
     const held = describeStoredData(this.replica)
     const mayLackWrites = held?.damage !== undefined && this.server.damage.hasLostFiles(this.chain)
@@ -178,7 +180,7 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
     trimLogToBytes(this.replica, bytesMax)
   }
 
-  restore(records: readonly WriteAheadLogRecord[]): void {
+  restore(records: readonly ReplicaRecord[]): void {
     restoreReplica(this.replica, records, this)
     this.server.environment.retainedLog?.onRestored(this.chain, this.replica.log.lastPosition)
   }
@@ -193,7 +195,7 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
       .catch(environment.onBug)
   }
 
-  checkpointRecords(): readonly WriteAheadLogRecord[] | null {
+  checkpointRecords(): readonly ReplicaRecord[] | null {
     return buildCheckpointRecords(this.replica)
   }
 
@@ -247,6 +249,7 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
     if (this.#awaitsStore) this.scheduleFlush()
   }
 
+  /** Reports the state of a row's repair to the operator, and starts to write the store to the disk. */
   reportRow(row: RowId, state: 'damaged' | 'repaired' | 'replaced'): void {
     this.server.damage.onRowRepair(this.chain, row, state)
     this.store.flush().catch((error) => this.server.failStorage(error))

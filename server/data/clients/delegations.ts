@@ -108,6 +108,7 @@ export class CacheDelegationRelay {
    */
   admitOrRefuse(request: DelegationRequest): CacheRefusal | null {
     const { principal, wanted } = request
+    // In a cluster without logins, every client has `principal.member` set, as the servers have.
     if (principal.member && this.#server.options.pausesHoldersWithoutLogin === false) return null
     const prefixes = wanted.type === 'cache' ? wanted.keys : [wanted.prefix]
     if (!prefixes.every((prefix) => mayCachePrefix(principal, prefix))) return 'no-grant'
@@ -136,6 +137,7 @@ export class CacheDelegationRelay {
     this.#slowHolders.onRecallEnded(recall)
   }
 
+  /** Tells the replica that a client has returned a delegation, unless the sender may not return it. */
   onReturned(
     client: string,
     { call, chain, key }: ClientToServerMessage & { type: 'returned' },

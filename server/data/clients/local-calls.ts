@@ -1,6 +1,6 @@
 /**
- * Requests from inside this process, such as those of the Redis listener. They are handled like requests of
- * native clients, but are answered by a callback.
+ * Handles requests that are made by a function call inside this process, such as those of the Redis listener.
+ * They are treated like requests of native clients, but are answered by a callback.
  */
 
 import type { ProgramStoreView } from '../../../chain/extensions/programs/programs.ts'
@@ -43,7 +43,7 @@ type Result = WriteResult | ReadResult | ChangefeedPage | Failure
  */
 type Done = (result: Result) => void
 
-interface WaitingCall {
+interface WaitingRequest {
   readonly chain: ChainId
   readonly done: Done
   readonly category: RequestLatencyCategory
@@ -93,7 +93,7 @@ export class LocalCalls {
    */
   readonly #taskQueue: WorkQueue
   readonly times = new ListenerTimes()
-  readonly #waiting = new ShortLivedMap<RequestId, WaitingCall>()
+  readonly #waiting = new ShortLivedMap<RequestId, WaitingRequest>()
   /** The last request id. Local ids count down from zero, and those of native clients count up. */
   #lastRequestId = 0
   /** The summed length of all ticks. A pause of this process counts as one tick, so it causes no timeout. */
@@ -253,7 +253,10 @@ export class LocalCalls {
     this.#failEach((waiting) => unansweredFailure(waiting, reason))
   }
 
-  /** Fails the requests that have reached their deadline. */
+  /**
+   * Fails the requests that have reached their deadline.
+   * @param stepMs - the interval of the ticks.
+   */
   onTick(stepMs: number): void {
     this.#tickedMs += stepMs
     if (this.#tickedMs < this.#nextDeadlineMs) return
@@ -271,7 +274,7 @@ export class LocalCalls {
     })
   }
 
-  #failEach(failureOf: (waiting: WaitingCall) => Failure | null): void {
+  #failEach(failureOf: (waiting: WaitingRequest) => Failure | null): void {
     for (const request of [...this.#waiting.keys()]) {
       const waiting = this.#waiting.get(request)
       const failure = waiting === undefined ? null : failureOf(waiting)
@@ -295,8 +298,8 @@ export class LocalCalls {
   }
 }
 
-const isWrite = ({ category }: WaitingCall): boolean =>
+const isWrite = ({ category }: WaitingRequest): boolean =>
   category !== UNTIMED && !isReadLatencyCategory(category)
 
-const unansweredFailure = (waiting: WaitingCall, reason: string): Failure =>
+const unansweredFailure = (waiting: WaitingRequest, reason: string): Failure =>
   isWrite(waiting) ? uncertainWriteFailure(reason) : tryAgainFailure(reason)

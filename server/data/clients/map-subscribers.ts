@@ -41,7 +41,7 @@ export class ClusterMapSubscribers {
     this.#outgoing = outgoing
   }
 
-  /** Answers a client's request for the map. */
+  /** Answers a client's request for the map, and remembers the client for updates. */
   answer(client: string, call: number): void {
     this.forget(client)
     this.#askedAtMsByClient.set(client, this.#nowMs())

@@ -50,9 +50,7 @@ import type { WantedDelegation } from './slow-holders.ts'
 const USER_WEIGHT_MAX = CHAIN_LIMITS.waitingReadsMax / 4
 /** The most requests of all clients together that may wait for a replica's reply. */
 const WAITING_REQUESTS_MAX = 16 * CHAIN_LIMITS.waitingReadsMax
-/**
- * A request weighs 1, plus 1 for each multiple of this size. Only a write also counts the fraction.
- */
+/** A request weighs 1, plus its size divided by this. The weight is rounded down, except for a write. */
 const BYTES_PER_WEIGHT = CHAIN_LIMITS.dirtyBytesMax / CHAIN_LIMITS.waitingReadsMax
 const TOO_MANY_WAITING: Failure = {
   type: 'failure',
@@ -158,11 +156,12 @@ export class NativeProtocolListener {
   }
 
   /**
-   * Handles one request.
+   * Handles one message of a client.
    * @param principal - the authenticated sender.
    */
   onMessage(client: string, message: ClientToServerMessage, principal: Principal): void {
     this.activity.onMessage(client, message)
+    // `member` is set for the cluster's own processes, and for all clients of a cluster without logins.
     const refusal = principal.member ? null : whyAccessDenied(principal, message)
     if (refusal !== null) return this.#forbid(client, message.call, refusal)
     if (message.type === 'returned') return this.#server.delegations.onReturned(client, message, principal)
@@ -285,8 +284,8 @@ export class NativeProtocolListener {
     const command =
       message.command.lastMove === undefined ? { lastMove: 0, ...message.command } : message.command
     const event = { type: 'changes', request, command } as const
-    // A mirror's request also returns delegations, so it is served as a plain one if the user may not do
-    // that.
+    // A mirror's request also gives delegations back. If this user may not give them back, the request is
+    // served as one without a mirror.
     if (mirror === undefined || !this.#server.delegations.mayReturn(client, principal))
       return hosted.step(event)
     // Round 0 asks for no delegation.
@@ -349,12 +348,13 @@ export class NativeProtocolListener {
   /**
    * Refuses the requests of a client of another cluster. The client has an outdated address, or this server
    * has taken over that address.
+   * @param cluster - the id of the cluster that the client expects.
    */
   refuseCluster(client: string, messages: readonly ClientToServerMessage[], cluster: string): void {
-    const message = `it belongs to cluster "${this.#server.view.map.clusterId}", but the client first connected to "${cluster}"`
+    const reason = `it belongs to cluster "${this.#server.view.map.clusterId}", but the client first connected to "${cluster}"`
     for (const { call } of messages)
       if (!this.#server.outgoing.refuses(client))
-        this.#fail(client, call, { type: 'failure', code: 'OTHER_CLUSTER', message })
+        this.#fail(client, call, { type: 'failure', code: 'OTHER_CLUSTER', message: reason })
   }
 
   /** Refuses a request that has waited too long in the scheduler. No replica has seen it. */
@@ -364,9 +364,9 @@ export class NativeProtocolListener {
   }
 
   /** Tells a user that the request is not allowed. */
-  #forbid(client: string, call: number, message: string): void {
+  #forbid(client: string, call: number, reason: string): void {
     if (!this.#server.outgoing.refuses(client))
-      this.#fail(client, call, { type: 'failure', code: 'FORBIDDEN', message })
+      this.#fail(client, call, { type: 'failure', code: 'FORBIDDEN', message: reason })
   }
 
   /**
@@ -431,7 +431,7 @@ export class NativeProtocolListener {
     } else this.#server.outgoing.toClient(client, { type: 'write-reply', call, result })
   }
 
-  /** Tells a client that the head holds its write. It does nothing for a request of another listener. */
+  /** Tells a client that its write waits at the head. It does nothing for a request of another listener. */
   onHeld(request: RequestId): void {
     const pending = this.#pending.get(request)
     if (pending !== null) this.#server.outgoing.toClient(pending.client, { type: 'held', call: pending.call })

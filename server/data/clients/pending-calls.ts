@@ -6,7 +6,7 @@ import type { BegunRequest } from '../activity/native-activity.ts'
 import type { RequestLatencyCategory } from './listener-times.ts'
 import type { ScanCommand } from './scan-queue.ts'
 
-/** A request that a replica will answer. */
+/** A client's call: one request that a replica will answer. */
 interface PendingCall {
   readonly request: RequestId
   readonly client: string
@@ -45,6 +45,7 @@ export const uncertainWriteFailure = (reason: string): Failure => ({
   message: `${reason}; the write may have happened`,
 })
 
+/** The positions in the ring buffer. A request's position is its id modulo this number. */
 const RING_SIZE = 4096
 
 /**

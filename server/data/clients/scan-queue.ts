@@ -26,7 +26,7 @@ interface PageRequest {
   refuse(): void
 }
 
-interface WaitingPage extends PageRequest {
+interface WaitingRequest extends PageRequest {
   readonly sinceMs: number
 }
 
@@ -49,7 +49,7 @@ export class ScanQueue {
   readonly #nowMs: () => number
   readonly #largePrefixes = new Set<Key>()
   /** The waiting requests, oldest first. */
-  readonly #waiting: WaitingPage[] = []
+  readonly #waiting: WaitingRequest[] = []
   #isScheduled = false
   #servedCount = 0
 
@@ -98,12 +98,12 @@ export class ScanQueue {
     this.#schedule()
   }
 
-  #takeNext(): WaitingPage {
+  #takeNext(): WaitingRequest {
     const waiting = this.#waiting
     const leading = furthest(waiting)
     const isForOtherGroup = ++this.#servedCount % OTHER_GROUP_EVERY === 0
-    const other = isForOtherGroup ? waiting.find((page) => !isSameGroup(page, leading)) : undefined
-    const next = other ? furthest(waiting.filter((page) => isSameGroup(page, other))) : leading
+    const other = isForOtherGroup ? waiting.find((request) => !isSameGroup(request, leading)) : undefined
+    const next = other ? furthest(waiting.filter((request) => isSameGroup(request, other))) : leading
     waiting.splice(waiting.indexOf(next), 1)
     return next
   }
@@ -115,5 +115,5 @@ const isSameGroup = (a: PageRequest, b: PageRequest): boolean =>
 const reachedKey = ({ scan }: PageRequest): Key => scan.after ?? scan.prefix
 
 /** Returns the oldest of the requests that have reached the greatest key. The list must not be empty. */
-const furthest = (pages: readonly WaitingPage[]): WaitingPage =>
-  pages.reduce((best, page) => (reachedKey(page) > reachedKey(best) ? page : best))
+const furthest = (requests: readonly WaitingRequest[]): WaitingRequest =>
+  requests.reduce((best, request) => (reachedKey(request) > reachedKey(best) ? request : best))

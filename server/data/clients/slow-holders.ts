@@ -6,6 +6,7 @@
  * - A user could avoid that by reconnecting. So a user whose connections are late for much of the time is
  *   paused too: its new connections get no delegations. Ordinary client crashes stay far below that limit.
  *
+ * A holder is one connection, and the string `client` is its name.
  * Nothing here ends a delegation, so no read's safety depends on it.
  */
 import type { EndedRecall } from '../../../chain/extensions/client-caches/cache-events.ts'
@@ -34,6 +35,7 @@ const CONNECTION_PAUSE = { firstMs: 5_000, msMax: 80_000, forgivenMs: 120_000 } 
  * - `burstDelegations` is the overdue time allowed at once, as a multiple of the duration of a delegation.
  * - `pauseMs` is the length of the pause of a user who exceeds the limit.
  * - A return within `toleratedMs` does not count, because the brief stalls of many clients would add up.
+ *   That time allows two slow round trips of 300 ms, plus a margin.
  */
 const USER_LIMIT = { share: 0.2, burstDelegations: 5, pauseMs: 60_000, toleratedMs: 620 } as const
 /**
@@ -127,6 +129,7 @@ export class SlowHolders {
    */
   admitOrRefuse(request: DelegationRequest): CacheRefusal | null {
     const { principal, client } = request
+    // The protocol has no refusal for a name that is still in use, so the nearest one is sent.
     if (this.isNameHeldByOtherUser(principal, client)) return 'late-connection'
     const nowMs = this.#options.nowMs()
     this.#forgetIdleConnections(nowMs)
@@ -171,6 +174,7 @@ export class SlowHolders {
     return this.#options.nowMs() - known.askedAtMs < 2 * this.#options.delegationMs
   }
 
+  /** Records the wait that a client has caused. If it was late, its connection or its user may be paused. */
   onRecallEnded(recall: EndedRecall): void {
     const { client, waitedMs, endedAtMs, isAnswered } = recall
     const connection = this.#connections.get(client)
@@ -216,7 +220,7 @@ class Connection {
   /** The total wait that it has caused up to `countedUntilMs`. Waits that overlap count once. */
   waitedMs = 0
   countedUntilMs = Number.NEGATIVE_INFINITY
-  readonly #id: string
+  readonly #client: string
   #caller: Caller
   #hasCache = false
   /** The prefixes of its mirrors, and when each was last asked for. */
@@ -228,7 +232,7 @@ class Connection {
   #resumedAtMs = Number.NEGATIVE_INFINITY
 
   constructor({ client, caller }: DelegationRequest, user: User, nowMs: number) {
-    this.#id = client
+    this.#client = client
     this.#caller = caller
     this.user = user
     this.beganAtMs = nowMs
@@ -250,6 +254,7 @@ class Connection {
       this.#prefixes.set(truncatedCopy(prefix, ACTIVITY_LIMITS.keyBytesMax), nowMs)
   }
 
+  /** Counts a late return, and pauses the connection if it has reached `CONNECTION_LIMIT`. */
   onLate({ waitedMs, endedAtMs, isAnswered }: EndedRecall): void {
     // One stall makes a client late for many keys, prefixes and chains. It counts once.
     if (endedAtMs - waitedMs < this.#resumedAtMs) return
@@ -271,7 +276,7 @@ class Connection {
 
   describe(nowMs: number): DelegationHolder {
     return {
-      id: this.#id,
+      id: this.#client,
       client: identifyCaller(this.#caller),
       prefixes: [...this.#prefixes.keys()],
       hasCache: this.#hasCache,
@@ -287,6 +292,7 @@ class Connection {
 class OverdueTime {
   /** The milliseconds that leave the bucket in each millisecond. */
   readonly #leakRate: number
+  /** The most that one wait can add. */
   readonly #waitMsMax: number
   /** The content of the bucket at `#atMs`, which is when the last wait ended. */
   #ms = 0
@@ -303,7 +309,7 @@ class OverdueTime {
     return Math.max(0, this.#ms - (nowMs - this.#atMs) * this.#leakRate)
   }
 
-  /** Adds a wait that has just ended. */
+  /** Adds a wait that has just ended, multiplied by `weight`. */
   add(waitedMs: number, nowMs: number, weight = 1): void {
     const uncountedMs = Math.min(this.#waitMsMax, this.#uncountedMs + nowMs - this.#atMs)
     const countedMs = Math.min(waitedMs, uncountedMs)

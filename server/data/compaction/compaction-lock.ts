@@ -22,7 +22,7 @@ export class CompactionLock {
 
   /**
    * Releases any earlier lock, and takes the lock of a chain without waiting for it.
-   * @returns null if the lock was taken, otherwise the name of its holder, for a message to the operator.
+   * @returns null if this session now holds the lock, otherwise its holder, for a message to the operator.
    */
   async take(chain: ChainId): Promise<string | null> {
     await this.release()

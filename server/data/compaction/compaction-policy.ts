@@ -19,8 +19,8 @@ const COMPACTION_LIMITS = {
 const RETRY_MS_MAX = 3_600_000
 /** The wait restarts when the data shrinks below this share of its size at the start of the wait. */
 const SHRINKING_SHARE = 0.9
-/** A compaction leaves this much room plus the size of the data, or the disk's reserve if that is less. */
-const SPARE_BYTES_MIN = 4 * 1024 * 1024
+/** A compaction leaves this much free plus the size of the data, or the disk's reserve if that is less. */
+const MARGIN_BYTES_MIN = 4 * 1024 * 1024
 
 /** Decides when to compact one store. It is told the time, and reads no clock. */
 export class CompactionPolicy {
@@ -55,6 +55,7 @@ export class CompactionPolicy {
     this.#waiting = null
   }
 
+  /** Notes a failed compaction. The next attempt waits, and each further failure doubles that wait. */
   onFailed(nowMs: number): void {
     this.#notBeforeMs = nowMs + this.#retryMs
     this.#retryMs = Math.min(2 * this.#retryMs, RETRY_MS_MAX)
@@ -79,8 +80,8 @@ export function checkDiskRoomForCompaction(
   copy: { usedBytes: number; copiedBytes: number },
 ): void {
   const { usedBytes, copiedBytes } = copy
-  const spareBytes = Math.min(disk.reserveBytes, usedBytes + SPARE_BYTES_MIN)
-  const neededBytes = Math.max(0, usedBytes - copiedBytes) + spareBytes
+  const marginBytes = Math.min(disk.reserveBytes, usedBytes + MARGIN_BYTES_MIN)
+  const neededBytes = Math.max(0, usedBytes - copiedBytes) + marginBytes
   if (disk.freeBytes >= neededBytes) return
   throw new Error(
     `the copy needs ${formatBinaryBytes(neededBytes)} on the disk, and ${formatBinaryBytes(disk.freeBytes)} are free. Make room`,

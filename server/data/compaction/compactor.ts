@@ -80,6 +80,7 @@ export class Compactor {
     this.#session = null
   }
 
+  /** Begins the next compaction, if one may begin, and publishes the progress of the orders. */
   readonly #poll = (): void => {
     const due = this.#dueChains() // the policies must see the sizes of the files even without a session
     const session = this.#session

@@ -67,6 +67,7 @@ export class CutOffDetector {
   }
 }
 
+/** Whether the other server does not answer. One that refuses connections counts as silent here, too. */
 const isSilent = (link: LinkHealth | null): boolean => link !== null && link.state !== 'answers'
 
 /** Returns the members whose silence keeps this server from writing to a chain. */

@@ -5,7 +5,7 @@ import { HEALTH_LIMITS } from './limits.ts'
  * The way in which a report differs from the published one.
  * - `state`: a link, the disk or the clock has stopped working or works again, or the report is the first
  *   of its incarnation. The manager must know at once.
- * - `numbers`: a duration has changed considerably, `isBusy` has changed, or other links are measured.
+ * - `numbers`: a duration has changed considerably, `isBusy` has changed, or the set of links has changed.
  */
 export type HealthReportChangeKind = 'state' | 'numbers' | 'nothing'
 

@@ -147,7 +147,10 @@ export class HealthMonitor {
     if (options.noticesCutOff !== false) this.#watchCutOff(stepMs)
   }
 
-  /** Fails the requests that wait while this server is cut off, so that their clients go elsewhere. */
+  /**
+   * Updates `cutOff`, and logs when it begins or ends. While this server is cut off, the waiting requests
+   * fail, so that their clients go elsewhere.
+   */
   #watchCutOff(stepMs: number): void {
     const { id, view, options, environment, failWaiting } = this.#server
     const reason = this.#cutOffDetector.onTick(stepMs, {
@@ -171,7 +174,7 @@ export class HealthMonitor {
     this.onCutOff()
   }
 
-  /** Publishes the report if it has changed enough. */
+  /** Publishes the report if it has changed enough, and logs a new state of the disk or the clock. */
   #publish(): void {
     const { report } = this
     const nowMs = this.#nowMs
@@ -270,11 +273,12 @@ export class HealthMonitor {
 
   /**
    * Chooses the links. All servers of a chain probe each other, so that a third one can tell which end of
-   * a broken link is at fault. A server in no chain and all others probe each other, too, so that the manager
-   * knows whether it would be a good member. A silent link is probed until it answers, whatever the chains are:
+   * a broken link is at fault. A spare probes every server and is probed by every server, so that the manager
+   * knows whether it would be a good member. A silent link is probed until it answers, even if the two
+   * servers no longer share a chain. Otherwise this could happen:
    * 1. The head n1 is cut off. Its successor n2 leaves the chain, but stays a member of another one.
-   * 2. If n1 and n2 stopped probing each other, n2 would seem healthy, and would join again.
-   * 3. The next successor, n3, would leave in the same way, and n1 would never be blamed.
+   * 2. n1 and n2 stop probing each other, so n2 seems healthy, and joins again.
+   * 3. The next successor, n3, leaves in the same way, and n1 is never blamed.
    */
   #chooseLinks(): void {
     const { id, view } = this.#server
@@ -321,6 +325,7 @@ export class HealthMonitor {
     if (!this.#registered.has(from)) this.#heardUnregisteredMs.set(from, this.#nowMs)
   }
 
+  /** Handles a sign of life from a server that does long work. */
   onWorkSign({ server, incarnation, isResponsive }: WorkSign): void {
     const link = this.#links.get(server)
     if (link?.sensor.incarnation !== incarnation) return
@@ -338,15 +343,16 @@ export class HealthMonitor {
   }
 
   /**
-   * Returns whether another server accepts clients, as far as this one knows. A `silent` server may still
-   * have clients. A server that has lost only the coordinators is `ready` for as long as it is heard.
+   * Returns what this server knows of another one: it accepts clients (`ready`), it does not answer but may
+   * still have clients (`silent`), or it has left (`gone`). A server that has lost only the coordinators is
+   * `ready` for as long as it is heard.
    */
   presenceOf(server: ServerId): 'ready' | 'silent' | 'gone' {
     const state = this.#links.get(server)?.sensor.health?.state
     if (state === 'refuses') return 'gone'
     if (this.#registered.has(server)) return state === 'silent' ? 'silent' : 'ready'
     const heardMs = this.#heardUnregisteredMs.get(server) ?? Number.NEGATIVE_INFINITY
-    // Such a server probes at least every `spareProbeEveryMs`. Allow it twice that time.
+    // A running server probes at least every `spareProbeEveryMs`. Allow it twice that time.
     const isHeard = state === 'answers' || this.#nowMs - heardMs < 2 * HEALTH_LIMITS.spareProbeEveryMs
     return isHeard && state !== 'silent' ? 'ready' : 'gone'
   }
@@ -362,6 +368,7 @@ export class HealthMonitor {
     iteration.schedule()
   }
 
+  /** Answers a probe, and notes whether its sender hears this server. */
   onProbe(from: ServerId, { sentAt, wasQueued, isUnheard }: HealthProbe): void {
     const { outgoing, replicas, environment } = this.#server
     const nowMs = this.#nowMs

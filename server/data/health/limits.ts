@@ -3,8 +3,8 @@ export const HEALTH_LIMITS = {
   /** The interval of probes between servers that share a chain, and from a spare to the heads. */
   probeEveryMs: 400,
   /**
-   * A server that has sent nothing for this long is probed at this shorter interval, if it is normally probed
-   * every `probeEveryMs` or has not answered a probe. The first probes of a link use this interval, too.
+   * A link is quiet if nothing has arrived for this long. This is also the shortest interval of probes. It
+   * applies to a new link, and to a quiet one that has an unanswered probe or normally uses `probeEveryMs`.
    */
   quietMs: 200,
   /** The interval of probes on all other links, such as those to a server that is in no chain. */
@@ -23,7 +23,7 @@ export const HEALTH_LIMITS = {
    * A server that still hears most others waits this long for the coordinators before it counts as cut off.
    */
   cutOffInMajorityMs: 10_000,
-  /** A tick that is this late shows that the process was paused. */
+  /** A tick that comes this late shows that the process was paused. */
   pauseMs: 100,
   /** A server ignores complaints that it is not heard for this long after a pause of its process. */
   afterPauseMs: 1000,
@@ -47,7 +47,7 @@ export const HEALTH_LIMITS = {
   diskProbeEveryMs: 1000,
   /** The interval of probe syncs at a server that is in no chain, and whose disk has not been slow. */
   spareDiskProbeEveryMs: 30_000,
-  /** The lag of the event loop counts only while the process uses less than this share of a core. */
+  /** The lag of the event loop counts only while the process uses less than this share of a CPU core. */
   idleCpuShare: 0.2,
   /**
    * Replaces `idleCpuShare` during long work. It is lower, because the server shares its node's CPU quota
@@ -55,8 +55,8 @@ export const HEALTH_LIMITS = {
    */
   starvedCpuShare: 0.08,
   /**
-   * A process becomes busy when it uses this share of a core, and stays busy until it uses less than
-   * `calmCpuShare`. The share is low, because a process on a crowded machine never gets a whole core.
+   * A process becomes busy when it uses this share of a CPU core, and stays busy until it uses less than
+   * `calmCpuShare`. The share is low, because a process on a crowded machine never gets a whole one.
    */
   busyCpuShare: 0.25,
   calmCpuShare: 0.15,

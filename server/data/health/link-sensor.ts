@@ -47,11 +47,13 @@ export class LinkSensor {
   /** The ticks since the oldest probe after which nothing has arrived, or null if there is no such probe. */
   #unansweredTicks: number | null = null
   #sinceProbeMs = Number.POSITIVE_INFINITY
+  /** How often the link has broken since the last answer. */
   #redials = 0
   /** Answers to probes that were sent before this time are ignored. */
   #countsFromMs: number
   #sampleCount = 0
   #shortestMs = Number.POSITIVE_INFINITY
+  /** The latest round trips. Null until `FIRST_SAMPLES` have been measured. */
   #roundTrips: RecentDurationSamples | null = null
   /**
    * The amounts by which round trips were shorter than the one before. Jitter causes many such decreases, and
@@ -169,7 +171,7 @@ export class LinkSensor {
     return this.#roundTrips?.median ?? this.#shortestMs
   }
 
-  /** The health of the link, or null if nothing is known yet. */
+  /** The link's health, or null if too little is known yet. Silence in either direction makes it `silent`. */
   get health(): LinkHealth | null {
     const state = this.#state === 'answers' && this.#isUnheard ? 'silent' : this.#state
     if (state === 'answers' && this.#roundTrips === null) return null

@@ -1,7 +1,8 @@
 /**
  * Tells the other servers and the coordinators that this server is alive, while long work holds its event loop
  * (docs/internals/health.md#long-work). Long work reports its progress to `advance`, which sends the signs.
- * A second thread repeats a sign only while the process uses CPU time, so a frozen process falls silent.
+ * A second thread (the carrier) repeats a sign only while the process uses CPU time, so a frozen process
+ * falls silent.
  */
 
 import type { ServerId } from '../../../protocol/ids.ts'
@@ -36,10 +37,10 @@ export interface DataServerForWorkSigns extends ServerContext {
 
 export class WorkSigns {
   readonly #server: DataServerForWorkSigns
-  /** The work of this iteration, and how much of it was done when the clock was last read. */
+  /** The units of work in this iteration, and how many of them were done when the clock was last read. */
   #units = 0
   #unitsAtClockRead = 0
-  /** When bulk work was last seen. */
+  /** When bulk work was last seen. This is a time of `environment.clock`, like the start of a sync. */
   #bulkAtMs = Number.NEGATIVE_INFINITY
   /** When the clock was first read in this iteration, or null. */
   #beganMs: number | null = null
@@ -61,7 +62,10 @@ export class WorkSigns {
     return this.hasDelayed || this.#bulkAtMs > beganMs - AFTER_BULK_MS
   }
 
-  /** Notes that work has advanced. It may be called in the middle of any step, but not while encoding. */
+  /**
+   * Notes that work has advanced, and sends a sign if one is due. It may be called in the middle of any
+   * step, except while a message is being encoded.
+   */
   readonly advance = (units: number): void => {
     this.#units += units
     if (this.#units - this.#unitsAtClockRead < UNITS_PER_CLOCK_READ) return

@@ -1,5 +1,5 @@
 import { newFailure } from '../../../chain/commands/validation.ts'
-import type { WriteAheadLogRecord } from '../../../chain/events.ts'
+import type { ReplicaRecord } from '../../../chain/events.ts'
 import { DamagedRowError } from '../../../chain/store/clean-store.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { CodecError } from '../../../protocol/codec/field-reader.ts'
@@ -27,7 +27,7 @@ import type { ReplicaHost, ReplicaHostEvent } from './replica-host.ts'
 /** Converts a protocol's messages to and from the messages that servers exchange. */
 export interface MessageCodec<Message> {
   pack(message: Message): ReplicaMessage
-  /** @throws {CodecError} the message does not belong to this protocol. */
+  /** @throws {CodecError} if the message does not belong to this protocol. */
   unpack(message: ReplicaMessage): Message
 }
 
@@ -60,7 +60,7 @@ export type ProtocolEvent<Message> =
  * Wraps a protocol's own bytes in a record of the write-ahead log. Each replica numbers its own records 1, 2,
  * 3 and so on. A `durable` event reports that number as `position.seq`.
  */
-export const payloadToWalRecord = (recordNumber: number, payload: Uint8Array): WriteAheadLogRecord => ({
+export const payloadToWalRecord = (recordNumber: number, payload: Uint8Array): ReplicaRecord => ({
   type: 'encoded',
   to: { epoch: RECORD_EPOCH, seq: asSeq(recordNumber) },
   payload,
@@ -110,7 +110,7 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
   abstract readonly config: ChainConfig | null
   abstract readonly held: ReplicaHost['held']
   abstract readonly status: ReplicaStatus
-  abstract restore(records: readonly WriteAheadLogRecord[]): void
+  abstract restore(records: readonly ReplicaRecord[]): void
   /** Passes one event to the protocol. */
   protected abstract run(event: ProtocolEvent<Message> | OwnEvent): void
 
@@ -125,6 +125,7 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
     this.run({ type: 'clock', nowMs, wallMs })
   }
 
+  /** Runs an event, and schedules a flush. A damaged row stops the replica, and fails the event's request. */
   step(event: ProtocolEvent<Message> | OwnEvent): void {
     try {
       this.run(event)
@@ -219,7 +220,7 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
     this.server.outgoing.toServer(to, this.chain, this.#codec.pack(message))
   }
 
-  /** Asks for a `flush` at `atMs` at the latest. Call it during a `flush`. The next one cancels it. */
+  /** Asks for a `flush` at `atMs` at the latest. Call it during a `flush`. The next `flush` cancels it. */
   flushAt(atMs: Millis): void {
     this.#flushAtMs = Math.min(atMs, this.#flushAtMs ?? atMs)
   }
@@ -229,8 +230,11 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
     return this.server.health.deliveredUntilMs(server)
   }
 
-  /** Appends to the write-ahead log. A `durable` event follows. */
-  persist(record: WriteAheadLogRecord): void {
+  /**
+   * Appends to the write-ahead log. A `durable` event follows. The bytes count against the free space on the
+   * disk, and those of entries also against the running client's share of the event loop.
+   */
+  persist(record: ReplicaRecord): void {
     const bytes = estimateRecordBytes(record)
     if (record.type === 'entries') this.server.scheduler.spendBytes(ENTRY_COPIES * bytes)
     this.server.space.spend(bytes)

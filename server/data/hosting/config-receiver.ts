@@ -46,6 +46,7 @@ export class ChainConfigReceiver {
   /** The newest epoch of each chain that is on the disk or is being written. */
   readonly #begunEpochs: Map<ChainId, number>
   readonly #waiting = new Map<ChainId, WaitingForConfig>()
+  /** The number of configurations that are being written. */
   #writeCount = 0
 
   constructor(server: DataServerForConfigs) {
@@ -62,6 +63,7 @@ export class ChainConfigReceiver {
   /**
    * Takes a configuration from the coordinators. Resolves when the server adopts it or a newer one. That
    * does not happen while the disk hangs.
+   * @param adopt - makes the server use the configuration. It is not called if a newer one replaces it.
    */
   take(config: ChainConfig, adopt: () => void): Promise<void> {
     let waiting = this.#waiting.get(config.chain)
@@ -132,6 +134,7 @@ export class ChainConfigReceiver {
     return replicas.has(chain) || !space.isDiskFull // without room, the server refuses the chain
   }
 
+  /** Begins to store a configuration, and makes the chain's messages wait until it is on the disk. */
   #waitFor(config: ChainConfig): WaitingForConfig {
     const { chain, epoch } = config
     const waiting = this.#waiting.get(chain) ?? {
@@ -147,7 +150,10 @@ export class ChainConfigReceiver {
     return waiting
   }
 
-  /** Ends a chain's wait, and passes the messages that were held back to its replica. */
+  /**
+   * Ends a chain's wait, and passes the messages that were held back to its replica. If messages of a server
+   * were dropped, the replica is told that the link to that server broke.
+   */
   #release(chain: ChainId): void {
     const waiting = this.#waiting.get(chain)
     if (waiting === undefined) return

@@ -77,6 +77,7 @@ export class DamageTracker {
   hasLostFiles(chain: ChainId): boolean {
     const aside = this.#tryListAside()
     if (aside === null) return true
+    // A store that has `diverged` was not damaged: it had committed entries that the chain lacks.
     return aside.some(
       (files) => files.cause === 'log' || (files.chain === chain && files.cause !== 'diverged'),
     )

@@ -113,6 +113,10 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
 
   // Lease and session.
 
+  /**
+   * Gives all replicas a renewed lease, shortened by the longest suspension that can go unnoticed.
+   * @param sentAtMs - when the renewal was requested. A suspension since then makes the lease void.
+   */
   renewLease(grantedUntilMs: Millis, sentAtMs: number): void {
     const nowMs = this.#readClock()
     // Mutant: renewal-survives-suspension

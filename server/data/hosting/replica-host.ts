@@ -5,7 +5,7 @@
  *
  * A group of replicas is called a chain here, whichever protocol replicates it.
  */
-import type { CacheDelegationHolder, WriteAheadLogRecord } from '../../../chain/events.ts'
+import type { CacheDelegationHolder, ReplicaRecord } from '../../../chain/events.ts'
 import type { MirrorSender } from '../../../chain/extensions/client-caches/cache-events.ts'
 import type { ListenEvent } from '../../../chain/extensions/early-answers/early-answers.ts'
 import type { ProgramStoreView } from '../../../chain/extensions/programs/programs.ts'
@@ -77,7 +77,7 @@ export interface ReplicaHost {
   /** The number of keys that clients see, or null while it is not known. */
   readonly keyCount: number | null
 
-  restore(records: readonly WriteAheadLogRecord[]): void
+  restore(records: readonly ReplicaRecord[]): void
   /** Sets the replica's clocks. This has no other effect. */
   setClock(nowMs: Millis, wallMs: Millis): void
   /**
@@ -92,6 +92,7 @@ export interface ReplicaHost {
   flush(): void
   /**
    * Called when the store is durable up to `applied`. The host may then release the log records up to there.
+   * @param memberEpoch - the last epoch in which this replica was a member, as the store has saved it.
    */
   onStoreFlushed(applied: LogPosition, memberEpoch: Epoch): void
 
@@ -102,7 +103,7 @@ export interface ReplicaHost {
    * possible now. It is called when the store has all applied entries on the disk, and the replica still
    * keeps the shared log from being trimmed. Absent if a flush of the store releases every record.
    */
-  checkpointRecords?(): readonly WriteAheadLogRecord[] | null
+  checkpointRecords?(): readonly ReplicaRecord[] | null
   /**
    * Counts the writes that have got their final place in the order of writes, so that no later write can
    * overtake them. If the count grows during a `write` event, the server can submit the client's next
@@ -201,11 +202,11 @@ export type ReplicaHostEvent =
   | { readonly type: 'tick' }
   /**
    * This replica's log records up to `position` are durable. The position is local: it need not mean anything
-   * at other replicas. `rewrites` counts the `truncate` and `reset` records up to there, so that the replica can
-   * ignore a sync from before the last of them.
+   * at other replicas. `rewrites` counts the `truncate` and `reset` records up to there, so that the replica
+   * can ignore a sync from before the last of them.
    */
   | { readonly type: 'durable'; readonly position: LogPosition; readonly rewrites: number }
-  /** The manager has written this configuration. It may be older than one that the replica knows. */
+  /** The manager has written this configuration, for `reason`. The replica may already know a newer one. */
   | { readonly type: 'config'; readonly config: ChainConfig; readonly reason?: string | null }
   /**
    * The server's lease: the manager will not replace this server before `untilMs`. 0 means that there is no

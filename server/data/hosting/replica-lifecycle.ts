@@ -1,4 +1,4 @@
-import type { WriteAheadLogRecord } from '../../../chain/events.ts'
+import type { ReplicaRecord } from '../../../chain/events.ts'
 import { noOpProgramRunner } from '../../../chain/extensions/programs/programs.ts'
 import { DamagedRowError } from '../../../chain/store/clean-store.ts'
 import { type ChainConfig, isMemberOrJoiner } from '../../../protocol/chain-config.ts'
@@ -63,7 +63,7 @@ export class ReplicaLifecycle {
    *
    * @returns null if this server takes no part in the chain (see `#staysOut`).
    */
-  #openUnlessDamaged(chain: ChainId, records: readonly WriteAheadLogRecord[] | null): ReplicaHost | null {
+  #openUnlessDamaged(chain: ChainId, records: readonly ReplicaRecord[] | null): ReplicaHost | null {
     const { damage } = this.#server
     const open = () => {
       const hosted = this.#open(chain)
@@ -105,9 +105,10 @@ export class ReplicaLifecycle {
 
   /**
    * Passes a configuration from the coordinators to its replica. Opens the replica first if this server is a
-   * member or the joiner. A store that cannot be opened counts as a storage failure.
+   * member or the joiner. A store that cannot be opened counts as a storage failure. If the disk has no room
+   * for the replica, or its damage cannot be repaired, the manager is told that the replica has failed.
    *
-   * @param reason - why the manager wrote the configuration, for the log.
+   * @param reason - why the manager wrote the configuration, for the logger.
    */
   adopt(config: ChainConfig, reason: string | null): void {
     const { id, view } = this.#server

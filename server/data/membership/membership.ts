@@ -69,11 +69,11 @@ export class ClusterMembershipAgent {
   }
 
   /**
-   * Registers the server with the coordinators, as the given incarnation. If the session is lost later, the
-   * server registers again by itself, with a higher number.
+   * Registers the server with the coordinators, as the incarnation `number`. If the session is lost later,
+   * the server registers again by itself, with a higher number.
    */
-  start(incarnation: Incarnation): void {
-    this.#inBackground(this.#connectToOwnCluster(() => incarnation))
+  start(number: Incarnation): void {
+    this.#inBackground(this.#connectToOwnCluster(() => number))
   }
 
   /**
@@ -86,9 +86,9 @@ export class ClusterMembershipAgent {
     const found = await this.#clusterVerifier.find()
     if (found === null) return
     this.#options.savedState?.learnOptions(found.options)
-    const incarnation = await nextNumber()
-    if (this.#isStopped || incarnation === null) return found.client.close()
-    this.#beginIncarnation(found, incarnation)
+    const number = await nextNumber()
+    if (this.#isStopped || number === null) return found.client.close()
+    this.#beginIncarnation(found, number)
   }
 
   #beginIncarnation({ client, askedMs, clusterVersion }: ClusterVerifiedSession, number: Incarnation): void {
@@ -208,8 +208,8 @@ export class ClusterMembershipAgent {
    * Returns the path of the ephemeral znode that stands for one incarnation of this server. Writes to the
    * registration check that this znode exists, so a delayed write of an earlier incarnation fails.
    */
-  #incarnationPath(incarnation: Incarnation): string {
-    return incarnationPath(this.#server.id, incarnation)
+  #incarnationPath(number: Incarnation): string {
+    return incarnationPath(this.#server.id, number)
   }
 
   #registration(incarnation: IncarnationState): string {
@@ -260,7 +260,8 @@ export class ClusterMembershipAgent {
    * Deletes the existing registration under this server's id, if an earlier incarnation of the same data
    * directory wrote it. That incarnation is over, because this process holds the directory's lock, so there
    * is no need to wait for its session to expire. A server with another directory, or with a copy of this
-   * one, may still be alive, so its registration stays.
+   * one, may still be alive, so its registration stays. If this incarnation wrote the registration itself, it
+   * now counts as registered.
    *
    * The earlier incarnation's znode is deleted too, and every write to a registration checks that znode.
    * Otherwise:
@@ -337,7 +338,10 @@ export class ClusterMembershipAgent {
     this.#inBackground(incarnation.lease.run())
   }
 
-  /** Writes the registration again. An idle server's registration does not change, so it writes nothing. */
+  /**
+   * Writes the registration again, and registers anew if it was deleted. With `if-changed`, an idle server
+   * writes nothing, because its registration does not change.
+   */
   async #publish(incarnation: IncarnationState, when: 'always' | 'if-changed'): Promise<void> {
     if (!incarnation.isRegistered || !this.#isCurrent(incarnation)) return
     const json = this.#registration(incarnation)
@@ -418,7 +422,7 @@ export class ClusterMembershipAgent {
     this.#giveUp(incarnation, 'the coordinators no longer serve this cluster')
   }
 
-  /** Stores the options of the cluster, which an operator may have changed. */
+  /** Stores the cluster's options, which an operator may have changed. An older generation is ignored. */
   #learnOptions(options: ClusterOptions): void {
     const { savedState } = this.#options
     if ((options.generation ?? 0) < (savedState?.options?.generation ?? 0)) return

@@ -45,8 +45,8 @@ export class SavedClusterState {
     this.#environment = environment
     this.#directory = directory
     syncSavedFiles(files, directory)
-    const options = joinPath(directory, OPTIONS_FILE)
-    if (files.size(options) !== null) this.#options = clusterOptionsFromJson(readChecked(files, options))
+    const file = joinPath(directory, OPTIONS_FILE)
+    if (files.size(file) !== null) this.#options = clusterOptionsFromJson(readChecked(files, file))
     for (const config of readSavedConfigurations(files, directory)) this.#chains.set(config.chain, config)
   }
 
@@ -73,18 +73,18 @@ export class SavedClusterState {
   /** Stores a configuration if it is the newest of its chain, and calls `onStored` when it is durable. */
   learn(config: ChainConfig, onStored: () => void = () => {}): void {
     const { chain, epoch } = config
-    const directory = joinPath(this.#directory, CONFIGURATIONS_FOLDER)
+    const folder = joinPath(this.#directory, CONFIGURATIONS_FOLDER)
     this.#write(async () => {
       if ((this.#chains.get(chain)?.epoch ?? -1) >= epoch) return
       this.beforeStoring(config)
       const { files } = this.#environment
-      if (files.size(directory) === null) {
-        files.createDirectory(directory)
+      if (files.size(folder) === null) {
+        files.createDirectory(folder)
         await syncPathAsync(files, this.#directory)
       }
       await writeJsonAtomicallyAsync(
         this.#environment,
-        joinPath(directory, `${chain}.json`),
+        joinPath(folder, `${chain}.json`),
         withChecksum(config),
       )
       this.#chains.set(chain, config)

@@ -82,7 +82,7 @@ export class ServerBroadcast implements BroadcastDriver {
       gap: (hasLostOwn) => {
         const reason = 'this server may have missed published messages'
         this.subscribers?.onGap(reason)
-        if (hasLostOwn) this.#finishBatch(uncertainFailure(reason))
+        if (hasLostOwn) this.#finishBatch(indefiniteFailure(reason))
       },
     })
     server.peers.broadcast = this
@@ -140,6 +140,10 @@ export class ServerBroadcast implements BroadcastDriver {
     if (message !== null) this.#updatedChain().onMessage(from, message)
   }
 
+  /**
+   * Fails the requests that have waited too long, or all of them if this server is cut off. Then probes a
+   * silent chain. `stepMs` is the time since the last tick.
+   */
   onTick(stepMs: number): void {
     this.#tickedMs += stepMs
     this.#updatedChain().onTick(stepMs)
@@ -164,8 +168,10 @@ export class ServerBroadcast implements BroadcastDriver {
   #failRequestsBegunBy(beganAtMs: number, reason: string): void {
     const isLate = (request: PublishRequest | undefined) =>
       request !== undefined && request.beganAtMs <= beganAtMs
-    if (isLate(this.#submitted[0]))
-      this.#finishBatch(this.#chain.giveUp() ? uncertainFailure(reason) : tryAgainFailure(reason))
+    if (isLate(this.#submitted[0])) {
+      const mayBeDelivered = this.#chain.giveUp()
+      this.#finishBatch(mayBeDelivered ? indefiniteFailure(reason) : tryAgainFailure(reason))
+    }
     if (!isLate(this.#waiting[0])) return
     for (const { messages, done } of this.#waiting.splice(0, this.#waiting.findLastIndex(isLate) + 1)) {
       this.#waitingBytes -= bytesOfMessages(messages)
@@ -214,7 +220,7 @@ export class ServerBroadcast implements BroadcastDriver {
 
 const chainIdOfNumber = (number: number) => asChainId(`c${number}`)
 
-const uncertainFailure = (reason: string): Failure => ({
+const indefiniteFailure = (reason: string): Failure => ({
   type: 'failure',
   code: 'CONNECTION_LOST',
   message: `${reason}; the message may have been published`,

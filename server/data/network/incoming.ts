@@ -81,12 +81,12 @@ export class IncomingMessageDispatcher {
   /**
    * Handles the messages of one payload.
    *
-   * @param principal - the authenticated sender. A member of the cluster may send any message.
+   * @param principal - the authenticated sender. A server of the cluster (`member`) may send any message.
    * @throws {FrameError} the sender claims to be a server, but is not in this cluster.
    */
   onBatch(from: string, batch: MessageBatch, principal: Principal = UNRESTRICTED_PRINCIPAL): void {
     if (batch.type === 'client') return this.#inputOf(from).push(batch, principal)
-    if (batch.type === 'server') return // these are replies, which only a client expects
+    if (batch.type === 'server') return // replies to a client; messages between servers have the type `chain`
     const { view, replicas, iteration, peers, health, options } = this.#server
     this.#checkServer(batch, principal)
     // A work sign comes alone, and may use a connection whose name is not that of its server.

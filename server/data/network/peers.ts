@@ -40,7 +40,7 @@ export class PeerRouter {
 
   // The next two callbacks route no message, and this class never calls them. The Redis listener, which is
   // optional, registers them here together with `onPeerPayload`, and other parts of the server call them.
-  /** The `IterationDriver` calls this at each tick, with its interval, so the Redis listener needs no timer. */
+  /** `ServerIterationDriver` calls this with the interval of each tick, so the listener needs no timer. */
   onTick: (stepMs: number) => void = () => {}
   /** The `HealthMonitor` calls this when another server says that long work keeps it from answering. */
   onBusy: (server: ServerId) => void = () => {}

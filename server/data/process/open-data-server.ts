@@ -32,6 +32,7 @@ import { ServerTunnels } from './tunnels.ts'
 interface OpenDataServerOptions extends WiredServerOptions {
   /** Returns the free disk space. Default: asks the system about the disk of the data directory. */
   readonly disk?: () => DiskSpace
+  /** Overrides options of each LMDB store. */
   readonly store?: { readonly batchDelayMs: number }
   readonly clusterName: string
   /** The name of the transport, such as `tcp`. */
@@ -115,6 +116,7 @@ function nodeMachine(options: OpenDataServerOptions, sent: SentTrafficCounters):
   const storePath = (chain: ChainId) => join(chainsPath, chain)
   const stores = new Map<ChainId, LmdbStore>()
   const { batchBytes, batchPageBytes } = sharesOfReserve(options)
+  // In the worst case, each key of a batch rewrites a page of its own.
   const batch = { batchBytes, batchKeys: Math.floor(batchPageBytes / PAGE_BYTES) }
   return {
     clock: new SuspendDetector({ monotonicMs: () => performance.now(), wallMs: () => Date.now() }),

@@ -31,9 +31,11 @@ export async function openServerHttpListener(options: {
   readonly cluster: ClusterOptions
   readonly listen: Address
   readonly binding: Binding
+  /** Handlers of POST requests, by path. They must authenticate their callers themselves. */
   readonly posts?: Readonly<Record<string, RouteHandler>> | undefined
+  /** Serves `/kv` and `/changes`. Default: there are no such paths. */
   readonly keys?: KeyApi | undefined
-  /** The answer to `/syncedz`. Default: `whyServerNotSynced`. */
+  /** Returns why `/syncedz` fails, or null if it succeeds. Default: `whyServerNotSynced`. */
   readonly unsynced?: ((status: DataServerStatus, query: URLSearchParams) => string | null) | undefined
   readonly accessControl: Pick<AccessControl, 'logins' | 'loginCounts' | 'certificates' | 'users'>
   readonly tls: ProcessTlsCertificates | null

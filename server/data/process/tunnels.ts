@@ -12,7 +12,10 @@ import { lookupForSocket as lookup } from '../../../transport/name-lookup.ts'
 import { Tunnel } from '../../../transport/tunnel.ts'
 import type { ClusterView } from '../cluster-view.ts'
 
-/** The most tunnels of one user. The target counts their connections against this server's own quota. */
+/**
+ * The most tunnels of one user. A target sees all tunnels as connections from this server, so without a limit
+ * one user could use up the connections that the target allows this server.
+ */
 const TUNNELS_MAX = { operator: 64, other: 16 }
 /** The first payload of a tunnel is its target, as `host:port`. Only this much of it is read. */
 const TARGET_BYTES_MAX = 300
@@ -55,6 +58,10 @@ export class ServerTunnels {
     this.#open.delete(from)
   }
 
+  /**
+   * Returns why this user may not open a tunnel to `target`, or null. Every user may reach the native ports.
+   * An operator (an admin, or a server of the cluster) may also reach the http ports and the coordinators.
+   */
   #whyRefused(target: string, principal: Principal): string | null {
     const { view, coordinators } = this.#parts
     const isOperator = principal.member || isAdmin(principal)

@@ -30,8 +30,8 @@ interface ReplicaSpace {
 const PLENTY_RESERVES = 4
 /** While room is low, the stores write their changes this often, so that deletes soon free their pages. */
 const LOW_FLUSH_EVERY_MS = 500
-/** The least time between two log lines, because a disk at its limit changes its level often. */
-const LOG_EVERY_MS = 10_000
+/** The least time between two warnings about a full disk, because its level may change often. */
+const WARN_EVERY_MS = 10_000
 /** A measurement is due when the bytes written since the last one exceed both of these fractions. */
 const MEASURE_AFTER = { reserveShare: 1 / 64, roomShare: 1 / 16 }
 /** A registered size is rounded down by up to this fraction of itself or of the reserve. */
@@ -58,7 +58,7 @@ export class SpaceMonitor {
   #isFlushing = false
   #neededPauseAtMeasurement = false
   #flushedAtMs = Number.NEGATIVE_INFINITY
-  #logged = { isFull: false, atMs: Number.NEGATIVE_INFINITY }
+  #lastWarning = { isFull: false, atMs: Number.NEGATIVE_INFINITY }
 
   constructor(server: DataServerForSpace) {
     this.#server = server
@@ -89,7 +89,10 @@ export class SpaceMonitor {
     if (this.#bytesUntilMeasurement < 0) this.measure()
   }
 
-  /** Measures the room, and tells the replicas of changes. No replica may be in the middle of a step. */
+  /**
+   * Measures the room, and acts on the result: it limits the retained log, tells the replicas of changes, and
+   * flushes the stores if room is low or the log is large. No replica may be in the middle of a step.
+   */
   measure(): void {
     const { environment, replicas, hasStorageFailed } = this.#server
     this.#bytesUntilMeasurement = Number.POSITIVE_INFINITY
@@ -116,7 +119,7 @@ export class SpaceMonitor {
     const isFlushDue =
       isSpaceAtOrBelow(level, 'low') && environment.clock.nowMs() - this.#flushedAtMs >= LOW_FLUSH_EVERY_MS
     if (room.needsFlush || isFlushDue) this.#flushStores()
-    this.#logChange(isSpaceAtOrBelow(level, 'full'), disk)
+    this.#warnOfChange(isSpaceAtOrBelow(level, 'full'), disk)
   }
 
   #limitRetainedLog(disk: DiskSpace | null): void {
@@ -210,10 +213,10 @@ export class SpaceMonitor {
       .catch(environment.onBug)
   }
 
-  #logChange(isFull: boolean, disk: DiskSpace): void {
+  #warnOfChange(isFull: boolean, disk: DiskSpace): void {
     const { logger, clock } = this.#server.environment
-    if (isFull === this.#logged.isFull || clock.nowMs() - this.#logged.atMs < LOG_EVERY_MS) return
-    this.#logged = { isFull, atMs: clock.nowMs() }
+    if (isFull === this.#lastWarning.isFull || clock.nowMs() - this.#lastWarning.atMs < WARN_EVERY_MS) return
+    this.#lastWarning = { isFull, atMs: clock.nowMs() }
     if (isFull && disk.freeBytes === 0) logger.error(disk, 'the disk has no free bytes or inodes. Make room')
     else if (isFull) logger.error(disk, 'the disk is full, except for its reserve. Delete keys, or make room')
     else logger.warn(disk, 'the disk has room again')

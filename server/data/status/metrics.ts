@@ -335,10 +335,10 @@ const REPLICAS: readonly MetricFamily<ServerMetricsSource>[] = [
 
 const DAMAGE: readonly MetricFamily<ServerMetricsSource>[] = [
   defineGauge('catenary_replica_damaged', '1 from the discovery of damage until the repair', ({ status }) => {
-    const marked = new Set(status.damage?.marks.map(({ chain }) => chain))
-    for (const { chain, damagedRows } of status.replicas) if (damagedRows) marked.add(chain)
-    const chains = new Set([...status.replicas.map(({ chain }) => chain), ...marked])
-    return Array.from(chains, (chain): MetricSample => [{ chain }, marked.has(chain) ? 1 : 0])
+    const damaged = new Set(status.damage?.marks.map(({ chain }) => chain))
+    for (const { chain, damagedRows } of status.replicas) if (damagedRows) damaged.add(chain)
+    const chains = new Set([...status.replicas.map(({ chain }) => chain), ...damaged])
+    return Array.from(chains, (chain): MetricSample => [{ chain }, damaged.has(chain) ? 1 : 0])
   }),
   defineCounter(
     'catenary_damage_found_total',

@@ -26,6 +26,7 @@ export const LOAD_SAMPLE_SECONDS = 3
 const PAGE_BYTES = 128 * 1024
 /** A smaller item counts as this large, so that a page has a limited number of items. */
 const ITEM_BYTES_MIN = 64
+/** The most requests that the two routes work on at once. Further ones get the status 503. */
 const CONCURRENT_COUNTS_MAX = 4
 const HEARTBEAT_EVERY_MS = 1000
 
@@ -42,6 +43,7 @@ export async function measureSlotSizes(snapshot: UncountedSnapshot, onPage: () =
   let pageBeganAtMs = performance.now()
   let readBytes = 0
   for (const item of snapshot.items()) {
+    // Null stands for a key that was created after the snapshot. It counts only towards the next pause.
     const itemBytes = item === null ? 0 : item.key.length + item.value.length
     const slot = item === null ? null : slotOfStoredKey(item.key)
     if (item !== null && slot !== null) {

@@ -12,12 +12,12 @@ export function newestChainConfigs(statuses: Statuses): Map<string, ChainConfig>
 }
 
 /**
- * Whether every chain has exactly `members` members and no joiner. Each member must itself report that it
- * serves in the chain's newest epoch.
+ * Whether every chain has exactly `memberCount` members and no joiner. Each member must itself report that
+ * it serves in the chain's newest epoch.
  */
 export function areAllChainsFullyReplicated(
   statuses: Statuses,
-  { chainCount, members }: { readonly chainCount: number; readonly members: number },
+  { chainCount, memberCount }: { readonly chainCount: number; readonly memberCount: number },
 ): boolean {
   const known = newestChainConfigs(statuses)
   for (const chain of new Set([...chainIdsForCount(chainCount), ...known.keys()])) {
@@ -28,7 +28,8 @@ export function areAllChainsFullyReplicated(
     const epoch = Math.max(0, ...replicas.map((replica) => replica.epoch))
     const serving = replicas.filter((replica) => replica.epoch === epoch && replica.serving)
     const first = serving[0]
-    if (first === undefined || first.members.length !== members || serving.length !== members) return false
+    if (first === undefined || first.members.length !== memberCount || serving.length !== memberCount)
+      return false
     if (!first.members.every((member) => member.serving) || first.joining) return false
   }
   return true

@@ -29,11 +29,13 @@ export interface ClusterMetadata {
   readonly chains: readonly ChainZnode[]
   /** Names of chains that have been removed. They are not among `chains`. */
   readonly removed: readonly string[]
+  /** The orders to move slots that the chain manager has yet to complete. */
   readonly slotOrders: readonly SlotMoveOrder[]
   /** Registered servers by id. */
   readonly servers: ReadonlyMap<string, ServerRegistration>
   /** The servers that an operator has marked for draining, which removes them from their chains. */
   readonly drains: readonly string[]
+  /** The operator's other orders to the chain manager, such as to move a head. */
   readonly orders: OperatorOrders
   /** The chain manager's explanations of what each chain is waiting for. */
   readonly notes: readonly ChainStatusNote[]

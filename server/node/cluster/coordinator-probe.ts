@@ -57,7 +57,8 @@ async function probeCoordinator(
     }
   const mode = /^Mode: (\w+)/m.exec(answer)?.[1]
   if (mode !== undefined) return { client, answers: true, serves: true, state: mode }
-  // The answer has no error code, so match ZooKeeper's text, which our coordinators also send.
+  // The answer has no error code, so match ZooKeeper's text, which our coordinators also send. Any other
+  // answer counts as serving, in an unknown role.
   if (!answer.includes('not currently serving'))
     return { client, answers: true, serves: true, state: 'answers' }
   const reported = (await fetchCoordinatorEnvironment(address, tls)).get('catenary.admission')

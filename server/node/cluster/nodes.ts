@@ -6,7 +6,7 @@ import { isCoordinatorInRoster } from '../ensemble-step.ts'
 import { readEnsembleAndRoster, serverIdForNode } from '../roster.ts'
 
 export interface ClusterNode {
-  /** The node's name, which is also the id of its data server. */
+  /** The node's name, `n<number>`, which is also the id of its data server. */
   readonly name: string
   readonly number: number
   readonly host: string
@@ -29,5 +29,5 @@ export async function readClusterNodes(client: CoordinatorClient): Promise<Clust
 }
 
 /** Returns the name of the node that runs the coordinator with this client address, if a node does. */
-export const nodeNameOfCoordinator = (nodes: readonly ClusterNode[], client: string): string | undefined =>
-  nodes.find(({ coordinator }) => coordinator === client)?.name
+export const nodeNameOfCoordinator = (nodes: readonly ClusterNode[], address: string): string | undefined =>
+  nodes.find(({ coordinator }) => coordinator === address)?.name

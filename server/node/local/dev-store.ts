@@ -73,10 +73,10 @@ const UNFINISHED_FILE = '.unfinished'
 const FREE_PORTS: DevPorts = { native: 0, http: 0, redis: 0, coordinator: 0 }
 
 /**
- * The settings of a new store. The timeouts are long, because all members share one thread: if one is slow,
+ * The options of a new store. The timeouts are long, because all members share one thread: if one is slow,
  * all are. `aloneAfterMs` is short, because all members start together: a missing one will not come later.
  */
-const NEW_STORE: Omit<ClusterOptions, 'clusterId'> = {
+const NEW_STORE_OPTIONS: Omit<ClusterOptions, 'clusterId'> = {
   chainCount: 1,
   replicationFactor: 1,
   replication: 'craq',
@@ -114,7 +114,7 @@ export async function startDevStore(options: DevStoreOptions): Promise<DevStore>
   }
 }
 
-/** @param stops - gets a function for each part that has started. */
+/** Starts the coordinator, the servers and the manager, and adds to `stops` a function that stops each. */
 async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit<DevStore, 'stop'>> {
   const { directory, host = LOOPBACK_ADDRESS, ports = FREE_PORTS } = options
   const highestServerNumber = claimDirectory(directory, stops)
@@ -128,7 +128,7 @@ async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit
   })
   stops.push(coordinator.stop)
   const address = formatAddress({ host, port: coordinator.ports.client })
-  const { sessionTimeoutMs } = NEW_STORE
+  const { sessionTimeoutMs } = NEW_STORE_OPTIONS
   const session = openSession({ ...coordinator.access, servers: address, sessionTimeoutMs })
   stops.push(() => session.close())
 
@@ -148,7 +148,7 @@ async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit
   if (existsSync(unfinished)) await resumeFirstStart(session, servers)
   const manager = coordinator.manage({ options: cluster, limits: { graceMs: 0, quietMs: 0 } })
   stops.push(() => manager.stop()) // it stops first, so that the chain keeps all its members
-  await untilReady(servers, { chainCount: cluster.chainCount, members: replicas })
+  await untilReady(servers, { chainCount: cluster.chainCount, memberCount: replicas })
   rmSync(unfinished, { force: true })
   await session.close()
   return { replicas, ...clientAddresses(host, coordinator.ports, servers) }
@@ -156,6 +156,7 @@ async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit
 
 /**
  * Creates and locks the store's directory, and marks a new store as unfinished.
+ * A directory that it creates gets a `.gitignore`.
  *
  * @returns the highest number of a data server that has a directory in it, or 0.
  */
@@ -255,7 +256,7 @@ async function createOrUpdateOptions(
   const found = await readClusterOptions(session, () => {})
   if (found === null) {
     const options = {
-      ...NEW_STORE,
+      ...NEW_STORE_OPTIONS,
       clusterId: randomUUID(),
       replicationFactor: replicas ?? 1,
       protocolVersion: SUPPORTED_PROTOCOL_VERSIONS.newest,
@@ -267,7 +268,7 @@ async function createOrUpdateOptions(
     return found.options
   return changeClusterOptions(session, (current) => ({
     replicationFactor: replicas ?? current.replicationFactor,
-    chainReplicas: {},
+    chainReplicas: {}, // no chain keeps a length of its own
   }))
 }
 
@@ -297,6 +298,7 @@ async function resumeFirstStart(
     await session.create(chainResetOrderPath(chain), JSON.stringify(order))
 }
 
+/** Waits until every chain serves, and then at most `JOIN_WAIT_MS_MAX` until each has all its members. */
 async function untilReady(
   servers: readonly RunningDataServer[],
   wanted: Parameters<typeof areAllChainsFullyReplicated>[1],

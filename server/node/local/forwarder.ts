@@ -11,6 +11,8 @@ export interface PortForwarder {
 }
 
 /**
+ * Opens a port on loopback, and forwards each connection to the first target that accepts it.
+ *
  * @param port - 0 takes a free one.
  * @param targets - returns the ports to try for a new connection, in order. If none accepts, or the call
  * fails, the connection is closed.

@@ -14,7 +14,7 @@ import { ClusterSecret } from '../../../runtime/security/secret.ts'
 import { restrictToOwner } from '../../../storage/files/private-files.ts'
 import { NODEJS_MEMORY_FLAGS } from '../process/memory-flags.ts'
 import { LOOPBACK_ADDRESS } from './forwarder.ts'
-import { findFreeNodePorts, LocalStore, type LocalStoreOptions } from './local-store.ts'
+import { DEFAULT_CHAIN_LENGTH, findFreeNodePorts, LocalStore, type LocalStoreOptions } from './local-store.ts'
 import { type Flags, StoreProcess, type StoreProcessOptions, toFlags } from './store-process.ts'
 
 /** The host on which a process runs, as addressed by the other processes and the parent. */
@@ -25,6 +25,7 @@ export interface ProcessHost {
 }
 
 export interface LocalClusterOptions extends LocalStoreOptions {
+  /** The number of coordinators that found the ensemble. Default: 3. */
   readonly coordinators?: number
   /** The names of further coordinators, which are not members yet. They ask the others for the ensemble. */
   readonly joining?: readonly string[]
@@ -35,6 +36,7 @@ export interface LocalClusterOptions extends LocalStoreOptions {
   readonly ensemble?: { readonly addresses: readonly string[] }
   /** Puts each data server into its own zone, named after the server. Default: false. */
   readonly ownZones?: boolean
+  /** The number of data servers. Default: 3. */
   readonly servers?: number
   /** The replication protocol. Default: craq. */
   readonly protocol?: ReplicationProtocolName
@@ -135,7 +137,7 @@ export class LocalCluster extends LocalStore<StoreProcess, LocalClusterOptions> 
   }
 
   /**
-   * Starts every process, and waits until all chains are whole.
+   * Starts every process, and waits until all chains are whole: each serves with all its members.
    * @throws as soon as a process exits.
    */
   async start(): Promise<void> {
@@ -167,7 +169,7 @@ export async function prepareLocalCluster(options: LocalClusterOptions): Promise
   mkdirSync(logs, { recursive: true, mode: 0o700 })
   restrictToOwner(logs)
   const secret = secretOf(options)
-  const shared = { entry, env: environmentOf(options), readSecret: () => secret }
+  const shared = { entry, env: prepareEnvironment(options), readSecret: () => secret }
   const create = (kind: keyof typeof NODEJS_MEMORY_FLAGS, location: Location, flags: Flags) =>
     new StoreProcess({
       ...shared,
@@ -184,15 +186,15 @@ export async function prepareLocalCluster(options: LocalClusterOptions): Promise
   const addresses = founders.map(({ host, ports }) => formatAddress({ host, port: ports.port }))
   const coordinatorList = (ensemble?.addresses ?? addresses).join(',')
   const members = founders.map(formatMember).join(',')
-  const shape = shapeFlags(options)
+  const clusterFlags = newClusterFlags(options)
   const coordinators = [
-    ...founders.map((at) => create('coordinator', at, { ...ownFlags(at), members, ...shape })),
+    ...founders.map((at) => create('coordinator', at, { ...ownFlags(at), members, ...clusterFlags })),
     ...(await locate(options.joining ?? [], options)).map((at) =>
       create('coordinator', at, { ...ownFlags(at), members: formatMember(at), join: coordinatorList }),
     ),
   ]
   const managers = (await locate(ensemble ? ['manager-1'] : [], options)).map((at) =>
-    create('manager', at, { name: at.name, coordinator: coordinatorList, ...shape }),
+    create('manager', at, { name: at.name, coordinator: coordinatorList, ...clusterFlags }),
   )
   const servers = (await locate(numberedNames('n', options.servers ?? 3), options)).map((at) =>
     create('server', at, {
@@ -213,6 +215,7 @@ export async function prepareLocalCluster(options: LocalClusterOptions): Promise
   )
 }
 
+/** Chooses a host, free ports and a data directory for each name. */
 async function locate(
   names: readonly string[],
   { directory, hostOf }: LocalClusterOptions,
@@ -232,12 +235,13 @@ const numberedNames = (prefix: string, length: number) =>
 const formatMember = ({ name, host, ports }: Location): string =>
   `${name}=${bracketedHost(host)}:${ports['peer-port']}:${ports.port}`
 
+/** The flags that a coordinator and a data server both have, with values of their own. */
 const ownFlags = (at: Location): Flags => ({ id: at.name, data: at.path, 'http-port': at.ports['http-port'] })
 
 /** The flags with which the first manager sets up a new cluster. */
-const shapeFlags = (options: LocalClusterOptions): Flags => ({
+const newClusterFlags = (options: LocalClusterOptions): Flags => ({
   chains: options.chains ?? 1,
-  replicas: options.replication ?? 3,
+  replicas: options.replication ?? DEFAULT_CHAIN_LENGTH,
   replication: options.protocol ?? 'craq',
   durability: options.durability ?? 'sync',
   'session-timeout': options.sessionTimeoutMs ?? 2000,
@@ -251,7 +255,7 @@ const secretOf = ({ secret }: LocalClusterOptions): ClusterSecret | null =>
  * Writes the secret's file, and returns the environment of all processes. Credentials go into the
  * environment, because other users of the machine can see a command line.
  */
-function environmentOf(options: LocalClusterOptions) {
+function prepareEnvironment(options: LocalClusterOptions) {
   const { directory, transport = 'tcp' } = options
   const secretFile = join(directory, SECRET_FILE)
   if (options.secret !== undefined) writeFileSync(secretFile, options.secret, { mode: 0o600 })

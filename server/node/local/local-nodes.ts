@@ -22,6 +22,7 @@ interface Logins {
 
 const ERROR_OUTPUT_CHARS_MAX = 1500
 
+/** A command of `catenary` has failed. `output` is all that it has printed. */
 export class CommandError extends Error {
   readonly output: string
 
@@ -42,8 +43,8 @@ export class LocalNodes<Node extends LocalNode = LocalNode> extends LocalStore<N
   }
 
   /**
-   * Founds a cluster on these empty nodes, and resolves when all have joined. They get their numbers in
-   * order.
+   * Founds a cluster on these empty nodes, and resolves when all have joined. They join one at a time, so
+   * the first becomes n1, the second n2, and so on.
    * @param settings - commands that run before the second node joins.
    */
   async found(
@@ -109,13 +110,19 @@ export class LocalNodes<Node extends LocalNode = LocalNode> extends LocalStore<N
     return tokenIn(await this.#runAt(at, ['node', 'token', '--data', at.options.path]))
   }
 
+  /** Runs a command on a node's host, with that node's build and without a login. */
   #runAt({ options, entry }: Node, args: readonly string[]): Promise<string> {
     return this.#run(options.launcher ?? [], entry, args)
   }
 
+  /**
+   * Runs a command, and appends it with its output to `operator.log`.
+   * @param url - the cluster's URL with a login, which the command gets as `CATENARY_URL`.
+   */
   #run(launcher: readonly string[], entry: string, args: readonly string[], url?: string): Promise<string> {
     const { directory, signal, waitTimeoutMs: timeout = DEFAULT_WAIT_TIMEOUT_MS } = this.options
     const [program = '', ...rest] = [...launcher, process.execPath, entry, ...args]
+    // `XDG_CONFIG_HOME` keeps the command away from the configuration of the user who runs it.
     const env = { ...inheritedVariables(), XDG_CONFIG_HOME: directory, CATENARY_URL: url }
     const line = `catenary ${args.join(' ')}`
     const startTime = new Date().toISOString()
@@ -154,6 +161,7 @@ export class LocalNodes<Node extends LocalNode = LocalNode> extends LocalStore<N
   }
 }
 
+/** Returns the join token that a command has printed. */
 const tokenIn = (output: string): string => /cat1_\S+/.exec(output)?.[0] ?? ''
 
 /**

@@ -20,6 +20,7 @@ export interface LocalProcessOptions {
 
 const STOP_GRACE_MS = 10_000
 
+/** The children that have not ended. They are killed when this process exits. */
 const running = new Set<ChildProcess>()
 process.on('exit', () => {
   for (const child of running) child.kill('SIGKILL')
@@ -31,7 +32,7 @@ export class LocalProcess<Options extends LocalProcessOptions = LocalProcessOpti
   /** The path of the program that the next start runs. Change it to start another build. */
   entry: string
   #child: ChildProcess | null = null
-  #isPaused = false
+  #isSuspended = false
   #pipedOutput = ''
   #exited: Promise<number | null> = Promise.resolve(null)
 
@@ -56,7 +57,7 @@ export class LocalProcess<Options extends LocalProcessOptions = LocalProcessOpti
 
   /** Whether the process can answer: it is running, and is not suspended by a signal. */
   get isAwake(): boolean {
-    return this.isRunning && !this.#isPaused
+    return this.isRunning && !this.#isSuspended
   }
 
   /** The text that the process has printed in all its starts. */
@@ -92,12 +93,12 @@ export class LocalProcess<Options extends LocalProcessOptions = LocalProcessOpti
         this.#pipedOutput += chunk
       })
     this.#child = child
-    this.#isPaused = false
+    this.#isSuspended = false
     running.add(child)
     this.#exited = new Promise((resolve) => {
-      const ended = (code: number | null) => {
+      const ended = (status: number | null) => {
         running.delete(child)
-        resolve(code)
+        resolve(status)
       }
       // A pipe may still hold output when the process exits.
       child.once(log === null ? 'close' : 'exit', ended)
@@ -107,11 +108,11 @@ export class LocalProcess<Options extends LocalProcessOptions = LocalProcessOpti
 
   /** Sends a signal such as SIGSTOP or SIGCONT, without waiting. */
   signal(signal: NodeJS.Signals): void {
-    if (signal === 'SIGSTOP' || signal === 'SIGCONT') this.#isPaused = signal === 'SIGSTOP'
+    if (signal === 'SIGSTOP' || signal === 'SIGCONT') this.#isSuspended = signal === 'SIGSTOP'
     this.#child?.kill(signal)
   }
 
-  /** Ends the process by SIGKILL, as if its power were cut. */
+  /** Ends the process by SIGKILL, and waits until it has exited. */
   async kill(): Promise<void> {
     this.signal('SIGKILL')
     await this.#exited
@@ -123,11 +124,12 @@ export class LocalProcess<Options extends LocalProcessOptions = LocalProcessOpti
     const { child } = this
     child.kill('SIGTERM')
     const killTimer = setTimeout(() => child.kill('SIGKILL'), graceMs)
-    const code = await this.#exited
+    const status = await this.#exited
     clearTimeout(killTimer)
-    return code
+    return status
   }
 
+  /** Resolves when the last start has ended: with the exit status, or null if there is none. */
   get exited(): Promise<number | null> {
     return this.#exited
   }

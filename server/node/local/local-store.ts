@@ -8,19 +8,21 @@ import { findFreePorts } from '../process/free-ports.ts'
 import type { StoreProcess } from './store-process.ts'
 
 export interface LocalStoreOptions {
-  /** The directory that holds the logs. */
+  /** The directory that holds the processes' output. */
   readonly directory: string
   /** The path of the `catenary` program. */
   readonly entry: string
   /** The number of chains. Default: 1. */
   readonly chains?: number
-  /** The number of members of a whole chain. Default: 3. */
+  /** The number of members that each chain should have. With all of them it is *whole*. Default: 3. */
   readonly replication?: number
   /** The time limit of each wait and of each command. */
   readonly waitTimeoutMs?: number
+  /** Aborts every wait and every command. */
   readonly signal?: AbortSignal | undefined
 }
 
+export const DEFAULT_CHAIN_LENGTH = 3
 export const DEFAULT_WAIT_TIMEOUT_MS = 180_000
 export const POLL_MS = 100
 const RETRY_MS = 500
@@ -68,15 +70,16 @@ export abstract class LocalStore<Process extends StoreProcess, Options extends L
   }
 
   /** Whether every chain has `members` members, which all serve in the same epoch. */
-  async isWhole(members = this.options.replication ?? 3): Promise<boolean> {
+  async isWhole(members = this.options.replication ?? DEFAULT_CHAIN_LENGTH): Promise<boolean> {
     const chainCount = this.options.chains ?? 1
-    return areAllChainsFullyReplicated(await this.serverStatuses(), { chainCount, members })
+    return areAllChainsFullyReplicated(await this.serverStatuses(), { chainCount, memberCount: members })
   }
 
   untilWhole({ members, timeoutMs }: { members?: number; timeoutMs?: number } = {}): Promise<void> {
     return this.until('all chains are whole', () => this.isWhole(members), timeoutMs)
   }
 
+  /** Waits until `holds` returns true. `what` describes that condition, for the error after the timeout. */
   until(what: string, holds: () => boolean | Promise<boolean>, timeoutMs?: number): Promise<void> {
     const check = async () => {
       if (await holds()) return

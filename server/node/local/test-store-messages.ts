@@ -20,6 +20,7 @@ export interface TestMember {
   readonly pid: number | null
 }
 
+/** The result of `start`. `TestStore` in testing.ts describes these fields. */
 export interface TestStoreInfo {
   readonly url: string
   readonly redisUrl: string
@@ -27,16 +28,19 @@ export interface TestStoreInfo {
   readonly directory: string
 }
 
-/** The calls that the store's process answers. */
+/** The calls that the store's process answers. `TestStore` in testing.ts describes all but `start`. */
 export interface TestStoreIpcMethods {
   start(replicas: number): Promise<TestStoreInfo>
   members(): Promise<TestMember[]>
+  /** `member` is a name or a role. Returns the name. */
   kill(member: string): Promise<string>
+  /** Null restarts all members that are down. */
   restart(member: string | null): Promise<void>
   settled(): Promise<void>
 }
 
 export interface TestStoreIpcRequest {
+  /** The reply has the same id. */
   readonly id: number
   readonly call: keyof TestStoreIpcMethods
   readonly argument: unknown
@@ -45,5 +49,6 @@ export interface TestStoreIpcRequest {
 export interface TestStoreIpcReply {
   readonly id: number
   readonly result?: unknown
+  /** The error's message, if the call has failed. There is no `result` then. */
   readonly error?: string
 }

@@ -19,6 +19,7 @@ const FAILURE_TIMEOUT_MS = 4000
 const SETTLE_MS_MAX = 60_000
 const POLL_EVERY_MS = 20
 const LOG_LINES_SHOWN = 5
+const ONLY_CHAIN = 'c0'
 
 export class TestStoreInChildProcess implements TestStoreIpcMethods {
   readonly #directory: string
@@ -65,14 +66,14 @@ export class TestStoreInChildProcess implements TestStoreIpcMethods {
 
   async members(): Promise<TestMember[]> {
     const cluster = this.#cluster
-    const chain = servingIn(await this.#settledChain())
+    const serving = servingNames(await this.#settledChain())
     const roleOf = ({ name, isRunning }: StoreProcess): TestMember['role'] => {
       if (!isRunning) return 'down'
-      if (!chain.includes(name)) return 'waiting'
-      if (name === chain[0]) return 'head'
-      return name === chain.at(-1) ? 'tail' : 'middle'
+      if (!serving.includes(name)) return 'waiting'
+      if (name === serving[0]) return 'head'
+      return name === serving.at(-1) ? 'tail' : 'middle'
     }
-    const rank = ({ name }: StoreProcess) => (chain.includes(name) ? chain.indexOf(name) : chain.length)
+    const rank = ({ name }: StoreProcess) => (serving.includes(name) ? serving.indexOf(name) : serving.length)
     return cluster.servers
       .toSorted((a, b) => rank(a) - rank(b))
       .map((server) => ({
@@ -126,9 +127,9 @@ export class TestStoreInChildProcess implements TestStoreIpcMethods {
       const names = servers.map(({ name }) => name).join(', ')
       throw new Error(`there is no member "${member}": name head, middle, tail, or one of ${names}`)
     }
-    const chain = servingIn(await this.#settledChain())
-    const name = { head: chain[0], middle: chain.slice(1, -1)[0], tail: chain.at(-1) }[member]
-    if (name === undefined) throw new Error(`the chain has no ${member}: ${chain.length} members serve`)
+    const serving = servingNames(await this.#settledChain())
+    const name = { head: serving[0], middle: serving.slice(1, -1)[0], tail: serving.at(-1) }[member]
+    if (name === undefined) throw new Error(`the chain has no ${member}: ${serving.length} members serve`)
     return this.#cluster.process(name)
   }
 
@@ -146,10 +147,11 @@ export class TestStoreInChildProcess implements TestStoreIpcMethods {
       if (failed !== undefined) throw new Error(`${failed.name} has ended by itself. ${logOf(failed)}`)
       const statuses = await cluster.serverStatuses()
       if (statuses.length === 0) return null
-      const config = newestChainConfigs(statuses).get('c0') ?? null
+      const config = newestChainConfigs(statuses).get(ONLY_CHAIN) ?? null
       if (config !== null && statuses.every((status) => status?.admitted)) {
         if (this.#waitsForKilledMember(config, statuses)) return null
-        if (areAllChainsFullyReplicated(statuses, { chainCount: 1, members: statuses.length })) return config
+        if (areAllChainsFullyReplicated(statuses, { chainCount: 1, memberCount: statuses.length }))
+          return config
       }
       if (performance.now() > untilMs) {
         const logs = cluster.processes.map(logOf).join('\n')
@@ -175,7 +177,7 @@ export class TestStoreInChildProcess implements TestStoreIpcMethods {
 const redisUrlOf = (port: number): string => `redis://${LOOPBACK_ADDRESS}:${port}`
 
 /** Returns the names of the serving members, head first. */
-const servingIn = (config: ChainConfig | null): string[] =>
+const servingNames = (config: ChainConfig | null): string[] =>
   config?.members.filter(({ serving }) => serving).map(({ server }) => server) ?? []
 
 const logOf = ({ name, output }: StoreProcess): string =>

@@ -36,7 +36,7 @@ export async function findFreePorts(count: number, host = '127.0.0.1'): Promise<
 export function claimPort(port: number): Promise<boolean> {
   const socket = createSocket('udp4').unref()
   return new Promise((resolve) => {
-    socket.once('error', () => resolve(false))
+    socket.once('error', () => socket.close(() => resolve(false)))
     socket.bind({ port, address: '127.0.0.1', exclusive: true }, () => resolve(true))
   })
 }

@@ -82,7 +82,7 @@ import { openStartListener, type StartListener } from './start-listener.ts'
 import { checkStoresAfterDeaths } from './store-check.ts'
 import { waitForClusterOptions } from './wait-for-options.ts'
 
-const FAULT_LINES_PER_SECOND = 1
+const BUG_LINES_PER_SECOND = 1
 
 interface ServerProcessOptions {
   readonly id: string
@@ -120,6 +120,7 @@ interface ServerProcessOptions {
   /** Provides the coordinators' addresses if these can change. Default: the fixed list `coordinators`. */
   readonly coordinatorSource?: CoordinatorSource
   readonly clusterName: string
+  /** `tcp`, or the URL of a NATS server. */
   readonly transport: string
   /**
    * The least fraction of its time that a busy replica spends on sending a snapshot to a joining replica.
@@ -160,7 +161,7 @@ export interface RunningDataServer {
 }
 
 /**
- * Starts a data server. Resolves once it listens. It takes part in chains when the manager gives it one.
+ * Starts a data server. Resolves once it listens. It hosts a replica once the manager adds it to a chain.
  * If its disk becomes completely full, it restarts once there is free space.
  *
  * @throws if the directory is another server's, a port is taken, the log is damaged and the protocol cannot
@@ -207,9 +208,14 @@ interface StartContext extends Resources {
   readonly incarnation: Incarnation
   readonly wiring: MembershipWiring
   readonly programs: SharedProgramServices
+  /** How long the syncs to the disk take. */
   readonly syncTimes: LatencyHistogram
 }
 
+/**
+ * Runs one start of the server, and opens all its listeners.
+ * @param startListener - holds the http port until the real listener opens.
+ */
 async function startParts(
   options: ServerProcessOptions,
   onFailure: (error: Error) => void,
@@ -232,7 +238,7 @@ async function startParts(
   const wiring = new MembershipWiring()
   // The Redis listener needs the server, so it opens later. The server's status reads this variable.
   let redis: NodeRedisListener | null = null
-  const programs = new SharedProgramServices(nodeRedisListenerEnvironment, createFaultLogger(logger, 'redis'))
+  const programs = new SharedProgramServices(nodeRedisListenerEnvironment, createBugLogger(logger, 'redis'))
   const syncTimes = new LatencyHistogram()
   const context: StartContext = { ...resources, ...start, options, wiring, programs, syncTimes }
   const server = await openServer(context, { protocol, onFailure, redis: () => redis })
@@ -411,11 +417,14 @@ function joinCluster(
 }
 
 function createSignThread(
-  { transport, clusterName: cluster, secret = null }: ServerProcessOptions,
+  { transport, clusterName, secret = null }: ServerProcessOptions,
   tls: ProcessTlsCertificates | null,
 ): SignThread {
   const credentials = secret === null ? null : clusterMemberCredentials(secret)
-  return new SignThread({ transport, cluster, ...(credentials && { credentials }) }, tls?.dial ?? null)
+  return new SignThread(
+    { transport, cluster: clusterName, ...(credentials && { credentials }) },
+    tls?.dial ?? null,
+  )
 }
 
 /** Validates names and addresses before the server's data directory is created. */
@@ -504,7 +513,7 @@ async function stopAll(parts: RunningParts, recordCleanStop: () => void): Promis
  * servers from this one.
  */
 function createKeyApi(
-  { transport, clusterName: cluster, secret = null, site, logger }: ServerProcessOptions,
+  { transport, clusterName, secret = null, site, logger }: ServerProcessOptions,
   server: DataServer,
   tls: ProcessTlsCertificates | null,
 ): KeyApi {
@@ -514,7 +523,7 @@ function createKeyApi(
         servers: [server.address === null ? server.id : formatAddress(server.address)],
         name: FORWARDER_NAME,
         transport,
-        cluster,
+        cluster: clusterName,
         ...(site !== undefined && { site }),
         ...(secret !== null && clusterMemberCredentials(secret)),
         ...(tls !== null && { tls: tls.dial }),
@@ -522,7 +531,7 @@ function createKeyApi(
     readLocally: createLocalReader(server),
     whyCutOff: () => server.health.cutOff,
     hasBareETags: () => server.view.mayGoBackToRelease04,
-    onFault: createFaultLogger(logger, 'http'),
+    onFault: createBugLogger(logger, 'http'),
   })
 }
 
@@ -538,12 +547,13 @@ async function openRedis(
   }: {
     readonly accessControl: AccessControl
     readonly tls: ProcessTlsCertificates | null
+    /** Whether the port now accepts connections without TLS beside those with it. */
     readonly takesPlain: () => boolean
     readonly programs: SharedProgramServices
   },
 ): Promise<NodeRedisListener | null> {
   const { redisPort = null, redisProxy = false, secret = null, host, logger } = options
-  const { transport, clusterName: cluster, site, binding = BIND_AS_ADVERTISED } = options
+  const { transport, clusterName, site, binding = BIND_AS_ADVERTISED } = options
   if (redisPort === null) return null
   const local = new LocalRedisStore(server)
   const { address } = server
@@ -559,7 +569,7 @@ async function openRedis(
     ...(tls !== null && { tls: tls.dial }),
   }
   const dial = (self: string, events: TransportEvents) =>
-    openClientTransport({ transport, self, cluster, events, ...security })
+    openClientTransport({ transport, self, cluster: clusterName, events, ...security })
   return openRedisListener({
     programs,
     store: redisProxy
@@ -582,11 +592,11 @@ async function openRedis(
  * Logs exceptions that have aborted a request. The lines are rate-limited, because a client can repeat its
  * request.
  */
-function createFaultLogger(logger: Logger, listener: 'redis' | 'http'): (error: unknown) => void {
+function createBugLogger(logger: Logger, listener: 'redis' | 'http'): (error: unknown) => void {
   const log = createClosedConnectionLogger(
     logger,
     `${listener}: a request has failed because of a bug; please report it`,
-    FAULT_LINES_PER_SECOND,
+    BUG_LINES_PER_SECOND,
   )
   return (error) => log('a client', (error instanceof Error && error.stack) || String(error))
 }

@@ -12,11 +12,14 @@ export type StartListenerMessage = { readonly type: 'heartbeat' } | { readonly t
 
 /** If the main thread sends no heartbeat for this long, it is taken to be in an endless loop. */
 const SILENCE_MS_MAX = 15 * 60_000
+/** A connection is closed after this time, even if its request has not arrived. */
 const CONNECTION_MS_MAX = 5000
 const CONNECTIONS_MAX = unidentifiedConnectionsMax(1024)
 /** The real listener has the same limit. */
 const HEADER_BYTES_MAX = 32 * 1024
 const HEALTH_CHECKS = ['healthz', 'readyz', 'syncedz']
+/** The paths of applications and monitors, which are answered with a request to try again. */
+const REFUSED_PATHS = ['kv', 'changes', 'metrics']
 const STARTING_TEXT = 'this server is starting'
 
 let lastHeartbeatAtMs = performance.now()
@@ -25,7 +28,7 @@ const server = createServer({ maxHeaderSize: HEADER_BYTES_MAX }, ({ url = '' }, 
   response.setHeader('connection', 'close')
   const [, firstSegment = ''] = url.split(/[/?]/)
   if (HEALTH_CHECKS.includes(firstSegment)) return answerHealthCheck(response, firstSegment)
-  if (['kv', 'changes', 'metrics'].includes(firstSegment)) return refuse(response)
+  if (REFUSED_PATHS.includes(firstSegment)) return refuse(response)
   // The other paths are for our own processes and commands, which try again after a broken connection.
   response.destroy()
 })
@@ -33,8 +36,8 @@ server.on('connection', (socket) => {
   const timer = setTimeout(() => socket.destroy(), CONNECTION_MS_MAX)
   socket.on('close', () => clearTimeout(timer))
 })
-// A TLS handshake is a client error here, too. Serving TLS would slow the server's start. Such a client has
-// not sent its request yet, so it can safely ask another server.
+// This listener has no TLS, which would slow the server's start, so a TLS handshake ends up here. Such a
+// client has not sent its request yet, so it can safely ask another server.
 server.on('clientError', (_, socket) => socket.destroy())
 server.maxConnections = CONNECTIONS_MAX
 server.listen(workerData)
@@ -44,7 +47,7 @@ parentPort?.on('message', ({ type }: StartListenerMessage) => {
   if (type !== 'close') return
   // The `close` of an http server would also drop the connections whose request is still on its way.
   TcpServer.prototype.close.call(server, () => parentPort?.close())
-  parentPort?.postMessage(null)
+  parentPort?.postMessage(null) // tells the main thread that the port is free
 })
 
 function answerHealthCheck(response: ServerResponse, check: string): void {

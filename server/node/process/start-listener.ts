@@ -12,6 +12,7 @@ export interface StartListener {
   readonly close: () => Promise<void>
 }
 
+/** How often the main thread shows that it runs. After a long silence, the thread lets `/healthz` fail. */
 const HEARTBEAT_MS = 10_000
 
 /** Opens the listener, unless the port is 0 or is taken. The real listener reports a taken port later. */

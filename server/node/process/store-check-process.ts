@@ -9,27 +9,28 @@ import type { StoreCheckMessage, StoreCheckRequest } from './store-check.ts'
 
 const send = (message: StoreCheckMessage) => new Promise((resolve) => process.send?.(message, resolve))
 
+/** Damaged rows are only recorded, for a later repair. Any other damage makes the verdict `damaged`. */
 async function check({ path, near }: StoreCheckRequest): Promise<StoreCheckMessage> {
   try {
-    const reasons: string[] = []
-    const rows = new Set<RowId>()
+    const storeDamageReasons: string[] = []
+    const newDamagedRows = new Set<RowId>()
     const store = openLmdbStore({
       path,
       onDamage: (reason, where) => {
-        if (where?.row == null) reasons.push(reason)
-        else if (rows.size <= CORE_LIMITS.damagedRowsMax) rows.add(where.row)
+        if (where?.row == null) storeDamageReasons.push(reason)
+        else if (newDamagedRows.size <= CORE_LIMITS.damagedRowsMax) newDamagedRows.add(where.row)
       },
     })
     try {
       for (const _ of store.checkRows(near)) await send({ type: 'progress' })
       // Only a write reads LMDB's list of free pages. So write once, without changing a row: record which
       // rows are damaged. The server repairs them later.
-      const damagedRows = [...new Set([...(store.meta.damagedRows ?? []), ...rows])]
+      const damagedRows = [...new Set([...(store.meta.damagedRows ?? []), ...newDamagedRows])]
       if (store.meta.applied.seq > 0 && !isDiskFull(path)) store.setMeta({ damagedRows })
     } finally {
       await store.close()
     }
-    const [reason] = reasons
+    const [reason] = storeDamageReasons
     return reason === undefined ? { type: 'sound' } : { type: 'damaged', reason }
   } catch (error) {
     return { type: error instanceof DamagedRowError ? 'damaged' : 'unknown', reason: asError(error).message }

@@ -1,10 +1,11 @@
 /**
  * Some damage makes LMDB end the process, or hang, so that a server would die again after every restart. A
- * server cannot tell whether its last run has crashed or was killed. So it tests its stores
+ * server cannot tell whether its last run has crashed or was killed. So it checks its stores
  * (docs/internals/damage.md):
- * 1. After two deaths in a row, the stores note the keys that they are about to read or write.
+ * 1. After two deaths (runs without a clean stop) in a row, the stores note the keys that they are about to
+ *    read or write.
  * 2. At the next start, a child process opens each store, and reads the rows around its last keys.
- * 3. The store is blamed only if the child finds damage, crashes or hangs.
+ * 3. The store counts as damaged only if the child finds damage, crashes or hangs.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process'
@@ -47,7 +48,7 @@ interface StoreCheckOptions {
   readonly logger: Logger
 }
 
-/** Holds the number of runs since the last clean stop or long run. */
+/** Holds the number of runs since the last clean stop or long run. At a start, all of them are deaths. */
 const UNFINISHED_RUNS_FILE = 'unfinished-runs'
 const DEATHS_BEFORE_CHECK = 2
 /** After this long, a run is not part of a crash loop. A scrub that causes the crash resumes much sooner. */
@@ -93,6 +94,7 @@ function storesIn(dataPath: string): (readonly [ChainId, string])[] {
   return namesIn(nodeFiles, folder).map((name) => [asChainId(name), join(folder, name)])
 }
 
+/** Has a child process read each suspect store, and records the damage that it finds. */
 async function checkStores(
   options: StoreCheckOptions,
   { hasDiedTwice }: { readonly hasDiedTwice: boolean },
@@ -136,7 +138,7 @@ function recordDamage(
   logger.error({ event: 'damaged', chain }, `${chain} is damaged on this server: ${reason}`)
   try {
     files.mark(chain, reason + OWN_MARK_SUFFIX)
-    // A store with a damaged row stays, because it may be the last copy of its other rows.
+    // A store that can still be read stays, because it may have the last copy of its sound rows.
     if (type === 'damaged' || !maySetAside) return
     const kept = files.setAside(chain, 'unopenable', [])
     logger.warn({ event: 'set-aside', chain, path: kept }, `the old store of ${chain} is kept in ${kept}`)

@@ -17,7 +17,10 @@ export interface RedisAuthenticator {
    * certificates do not identify users.
    */
   identify?(socket: ClientSocket): Principal | null
-  /** Checks a password. A refusal is delayed on purpose. If the client `hasLeft`, no hash is computed. */
+  /**
+   * Checks a password. A refusal is delayed on purpose. If the client `hasLeft`, no hash is computed.
+   * @param remote - the client's address without the port.
+   */
   login(user: string, password: string, remote: string, hasLeft?: () => boolean): Promise<LoginResult>
   /** All users, in the order of their names. */
   users(): readonly Principal[]
@@ -25,7 +28,7 @@ export interface RedisAuthenticator {
    * Registers a callback that is called when a user's permissions change (`grants`) or a user is removed
    * (`gone`).
    */
-  onChange(listener: (principal: Principal, change: 'grants' | 'gone') => void): void
+  onChange(callback: (principal: Principal, change: 'grants' | 'gone') => void): void
 }
 
 /** The user that AUTH logs in if it is given only a password. */

@@ -1,6 +1,6 @@
 /**
  * Permissions at the Redis listener. Users have roles on key prefixes, and refusals use the error messages
- * of Redis's ACLs.
+ * of Redis's ACLs. This file also decides which commands are written to the audit log.
  */
 
 import { hasRoleOnPrefix, isAdmin, type Principal, type Role } from '../../../protocol/access.ts'
@@ -154,6 +154,7 @@ export function mayPublish(principal: Principal, channel: string): boolean {
   return hasRoleOnPrefix(principal, 'write', carriesEvents ? ALL_KEYS_PREFIX : asKey(channel))
 }
 
+/** True if a user may subscribe. That needs the right to read the keys that the channel is about. */
 export function maySubscribe(principal: Principal, kind: SubscriptionKind, channel: string): boolean {
   // Every user may subscribe to invalidations, because a client receives them only for keys that it may read.
   if (kind === 'channels' && channel === CACHE_INVALIDATION_CHANNEL) return true

@@ -59,7 +59,8 @@ export class ScriptKeyGuard {
   }
 
   /**
-   * Checks that the script may use a key. Call this before a command of the script reads or writes the key.
+   * Checks that the script may use a key, and records the use for the replica and for a caching client. Call
+   * this before a command of the script reads or writes the key.
    * @throws {ReplyError} the script may not use the key.
    */
   admit(key: Key, role: 'read' | 'write'): void {

@@ -10,6 +10,7 @@ import { SortedSet } from './sorted/sorted-set.ts'
 /** A copy must fit into one log entry. The limit on work may refuse even a smaller collection. */
 const COPIED_MEMBERS_MAX = CHAIN_LIMITS.writesPerEntryMax
 
+/** The end of the error message for a collection that is too large to be copied or renamed. */
 export const POINTER_KEY_ADVICE =
   'A collection is copied member by member. Leave a large one under its name, and keep that name in a pointer key, which SET changes at once'
 

@@ -3,6 +3,7 @@ import { type CollectionType, decodeCollectionRoot } from '../../../protocol/col
 import { decodeLatin1 } from '../resp/latin1.ts'
 import { parseInt64OrNull } from '../resp/numbers.ts'
 
+// The limits up to which Redis uses each compact encoding.
 const LISTPACK_MEMBERS_MAX = 128
 const LISTPACK_BYTES_MAX = 64
 const INTSET_MEMBERS_MAX = 512

@@ -15,7 +15,6 @@ import { fitsCompactEncoding } from './encodings.ts'
 import {
   CollectionPartKeys,
   checkCollectionPartKeyLength,
-  EMPTY_MEMBER_VALUE,
   findCollectionRoot,
   hashMemberName,
   memberKeySuffix,
@@ -45,6 +44,8 @@ const NEIGHBOURS = 16
 const RUNS_MAX = 1000
 /** A draw of at least 1/3 of the members reads all of them, because random positions would often repeat. */
 const READ_ALL_RATIO = 3
+/** The body of a packed collection without members. */
+const EMPTY_BODY = new Uint8Array(0)
 
 /**
  * A hash or a set, as one command reads and changes it. Call `close` after any change.
@@ -68,6 +69,7 @@ export class HashOrSetCollection {
   #packed: PackedCollectionMembers | null
   /** Whether Redis would still use its compact encoding. It never switches back. */
   #isCompact: boolean
+  /** How many parts this command has deleted. */
   #deletedPartCount = 0
 
   constructor(keyspace: ProgramKeyspace, key: Key, root: CollectionRoot) {
@@ -101,6 +103,7 @@ export class HashOrSetCollection {
   }
 
   /**
+   * Adds a member, or replaces its value.
    * @returns whether the member is new.
    * @throws {ReplyError} its name is too long.
    */
@@ -130,7 +133,7 @@ export class HashOrSetCollection {
     }
     this.#keyspace.spendOnItem(bytes)
     this.#packed = packed.with(found, member)
-    this.#keyspace.note(key, value, found >= 0)
+    this.#keyspace.showChange(key, value, found >= 0)
     return found < 0
   }
 
@@ -153,7 +156,7 @@ export class HashOrSetCollection {
       this.#keyspace.spendOnItem(found < 0 ? name.length : packed.body.length)
       if (found < 0) return false
       this.#packed = packed.without(found)
-      this.#keyspace.note(key, null, true)
+      this.#keyspace.showChange(key, null, true)
     }
     this.size--
     return true
@@ -170,7 +173,7 @@ export class HashOrSetCollection {
     for (const { name, value } of this.members()) {
       const part = checkCollectionPartKeyLength(copy.#keyOfMember(name))
       if (this.#packed === null) keyspace.putPart(part, value)
-      else keyspace.note(part, value, false)
+      else keyspace.showChange(part, value, false)
     }
     copy.close()
   }
@@ -268,7 +271,7 @@ export class HashOrSetCollection {
   #drawRun(length: number, random: () => number): PackedCollectionMember[] {
     const skipped = Math.floor(random() * NEIGHBOURS)
     const read: PackedCollectionMember[] = []
-    let position = Math.floor(random() * 2 ** 32)
+    let position = Math.floor(random() * 2 ** 32) // a position is a 32-bit hash
     for (;;) {
       for (const member of this.members(position, skipped + length - read.length)) {
         read.push(member)
@@ -340,7 +343,7 @@ export const openOrCreateHashOrSet = (
       type,
       born: keyspace.seq,
       counts: [0, 0],
-      body: EMPTY_MEMBER_VALUE,
+      body: EMPTY_BODY,
     },
   )
 

@@ -19,7 +19,7 @@ import {
   sliceItem,
 } from '../../../protocol/list-layout.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
-import { CollectionPartKeys, checkCollectionPartKeyLength, EMPTY_MEMBER_VALUE } from './parts.ts'
+import { CollectionPartKeys, checkCollectionPartKeyLength } from './parts.ts'
 
 /**
  * The target size of a full chunk. Larger chunks would slow down pushes, which rewrite a whole chunk. Smaller
@@ -35,6 +35,7 @@ const CHUNK_HEADER_BYTES = 1
 /** The units of work for skipping an item in a chunk, and for decoding or encoding one. */
 const COST_PER_SKIPPED_ITEM = 1 / 64
 const COST_PER_COPIED_ITEM = 1 / 8
+const NO_ITEMS = new Uint8Array(0)
 
 /**
  * Stores the items of one list under consecutive numbers (`protocol/list-layout.ts`). There are two forms:
@@ -42,7 +43,7 @@ const COST_PER_COPIED_ITEM = 1 / 8
  * - A small list is *packed*: all its items are in its root.
  * - A larger list is split into *chunks*. Each chunk is a part that covers a fixed range of numbers.
  *
- * The caller reports changes to watchers, with `noteAdded`, `noteReplaced` and `noteRemoved`. Only
+ * The caller reports changes to watchers, with `reportAdded`, `reportReplaced` and `reportRemoved`. Only
  * `deleteTrimmed` does that by itself.
  */
 export class ListItemStorage {
@@ -68,7 +69,7 @@ export class ListItemStorage {
     this.first = first
     this.end = first + size
     this.#itemsPerChunk = chunkItems
-    this.#packedItems = root.body ?? EMPTY_MEMBER_VALUE
+    this.#packedItems = root.body ?? NO_ITEMS
   }
 
   get isPacked(): boolean {
@@ -162,9 +163,8 @@ export class ListItemStorage {
     from: number,
     items: readonly Uint8Array[],
   ): Uint8Array {
-    const before = old === null ? EMPTY_MEMBER_VALUE : encodedBetween(old, low, Math.min(from, high))
-    const after =
-      old === null ? EMPTY_MEMBER_VALUE : encodedBetween(old, Math.max(from + items.length, low), high)
+    const before = old === null ? NO_ITEMS : encodedBetween(old, low, Math.min(from, high))
+    const after = old === null ? NO_ITEMS : encodedBetween(old, Math.max(from + items.length, low), high)
     const at = this.isPacked ? 0 : CHUNK_HEADER_BYTES
     const bytes = new Uint8Array(at + before.length + encodedItemsBytes(items, this.inlineMax) + after.length)
     bytes.set(before, at)
@@ -174,7 +174,7 @@ export class ListItemStorage {
 
   /**
    * Keeps only the items from number `first` up to `end`. The caller must then `release` the others, or leave
-   * their chunks to the background.
+   * their chunks to a background job (`trims.ts`).
    */
   keep(first: number, end: number): void {
     if (this.isPacked) this.#packedItems = encodedBetween(this.encodedItemsAt(first), first, end)
@@ -194,10 +194,10 @@ export class ListItemStorage {
   }
 
   /**
-   * Deletes a chunk that a large trim has left, and shows watchers the removal of its items. Nothing happens
+   * Deletes a chunk that a large trim has left, and reports the removal of its items. Nothing happens
    * if the chunk is gone, or in use again. A push also calls this before it reuses the chunk's numbers.
    *
-   * @param reused - the numbers that get new items in the same command. Watchers are shown the new items
+   * @param reused - the numbers that get new items in the same command. The new items are reported
    * instead of a removal.
    * @returns how many numbers the deleted chunk covered, or 0 if nothing was deleted.
    */
@@ -209,28 +209,28 @@ export class ListItemStorage {
     this.#deleteLargeItems(encodedItemsOfChunk(chunk, start), start, end)
     this.#keyspace.deletePart(this.#partKey(chunkKeySuffix(start)))
     for (let number = start; number < end; number++)
-      if (number < reused[0] || number >= reused[1]) this.noteRemoved(number)
+      if (number < reused[0] || number >= reused[1]) this.reportRemoved(number)
       else this.#keyspace.markKnown(this.#partKey(largeItemKeySuffix(number)))
     return end - start
   }
 
-  /** Shows watchers an item whose number was not in use. */
-  noteAdded(number: number, item: Uint8Array): void {
-    this.#note(number, item, false)
+  /** Reports an item whose number was not in use. */
+  reportAdded(number: number, item: Uint8Array): void {
+    this.#report(number, item, false)
   }
 
-  /** Shows watchers the new value of an existing item. */
-  noteReplaced(number: number, item: Uint8Array): void {
-    this.#note(number, item, true)
+  /** Reports the new value of an existing item. */
+  reportReplaced(number: number, item: Uint8Array): void {
+    this.#report(number, item, true)
   }
 
-  /** Shows watchers the removal of an item. */
-  noteRemoved(number: number): void {
-    this.#note(number, null, true)
+  /** Reports the removal of an item. */
+  reportRemoved(number: number): void {
+    this.#report(number, null, true)
   }
 
-  #note(number: number, item: Uint8Array | null, existed: boolean): void {
-    this.#keyspace.note(this.#partKey(largeItemKeySuffix(number)), item, existed)
+  #report(number: number, item: Uint8Array | null, existed: boolean): void {
+    this.#keyspace.showChange(this.#partKey(largeItemKeySuffix(number)), item, existed)
   }
 
   /** Writes the root, or deletes an empty list. A list that has outgrown its root moves into chunks. */
@@ -250,7 +250,7 @@ export class ListItemStorage {
     const items = this.read(this.first, this.end)
     // Become an empty list of chunks, so that `write` does not look for chunks that do not exist yet.
     this.#itemsPerChunk = chooseItemsPerChunk(items)
-    this.#packedItems = EMPTY_MEMBER_VALUE
+    this.#packedItems = NO_ITEMS
     this.end = this.first
     this.write(this.first, items)
   }
@@ -281,7 +281,7 @@ export class ListItemStorage {
 }
 
 function encodedBetween(encoded: EncodedListItems, from: number, to: number): Uint8Array {
-  if (from >= to) return EMPTY_MEMBER_VALUE
+  if (from >= to) return NO_ITEMS
   const { bytes } = encoded
   const at = itemOffset(encoded, from)
   return bytes.subarray(at, itemOffset({ bytes, at, first: from }, to))

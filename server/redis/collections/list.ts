@@ -119,7 +119,7 @@ export class RedisList {
     const items = this.#items
     if (this.size === 0) items.keep(FIRST_ITEM_NUMBER, FIRST_ITEM_NUMBER)
     const [next, step] = end === 'left' ? [items.first - 1, -1] : [items.end, 1]
-    for (const [i, item] of added.entries()) items.noteAdded(next + i * step, item)
+    for (const [i, item] of added.entries()) items.reportAdded(next + i * step, item)
     if (end === 'left') items.write(items.first - added.length, added.toReversed())
     else items.write(items.end, added)
   }
@@ -144,7 +144,7 @@ export class RedisList {
     else items.keep(items.first, from)
     if (count <= REPORTED_ITEMS_MAX) return this.#reportAndRelease(from, to)
     if (this.size === 0) return // `close` deletes an empty list, and all its chunks with it
-    // The job gets only whole chunks. At least one item is deleted now, so that watchers are shown the
+    // The job gets only whole chunks. At least one item is deleted now, so that the report names the
     // removal of an item, and not a change of the key itself.
     const jobFrom = items.endOfChunk(from)
     const jobTo = items.startOfChunk(to)
@@ -155,15 +155,15 @@ export class RedisList {
 
   /** Reports the removal of a range of numbers to watchers, and deletes what is stored for them. */
   #reportAndRelease(from: number, to: number): void {
-    for (let number = from; number < to; number++) this.#items.noteRemoved(number)
+    for (let number = from; number < to; number++) this.#items.reportRemoved(number)
     this.#items.release(from, to)
   }
 
-  /** Replaces existing items, from an index on. Above `REPORTED_ITEMS_MAX`, watchers are not told. */
+  /** Replaces existing items, from an index on. Above `REPORTED_ITEMS_MAX`, nothing is reported. */
   set(index: number, items: readonly Uint8Array[]): void {
     const from = this.#items.first + index
     if (items.length <= REPORTED_ITEMS_MAX)
-      for (const [i, item] of items.entries()) this.#items.noteReplaced(from + i, item)
+      for (const [i, item] of items.entries()) this.#items.reportReplaced(from + i, item)
     this.#items.write(from, items)
   }
 
@@ -176,9 +176,9 @@ export class RedisList {
       : [item, ...this.between(index, this.size)]
     if (rewritten.length > REPORTED_ITEMS_MAX) {
       items.write(movesLeftSide ? items.first - 1 : items.first + index, rewritten)
-      return items.noteReplaced(items.first + index, item)
+      return items.reportReplaced(items.first + index, item)
     }
-    // Overwrite the existing numbers, and push the outermost item, so that watchers are shown each change.
+    // Overwrite the existing numbers, and push the outermost item, so that each change is reported.
     if (movesLeftSide) {
       this.set(0, rewritten.slice(1))
       this.push('left', rewritten.slice(0, 1))
@@ -235,7 +235,7 @@ export function replaceKeyWithList(keyspace: ProgramKeyspace, key: Key, items: r
   list.close()
 }
 
-/** Encodes the background job of a large `drop`: the range of numbers whose chunks it must delete. */
+/** Encodes the job of a trim, which is a large `drop`: the range of numbers whose chunks it must delete. */
 const encodeTrimJob = (from: number, to: number): Uint8Array => encodeLatin1(`${from} ${to}`)
 
 /** Runs a job that `drop` has scheduled. It deletes one chunk after another until the budget is spent. */

@@ -21,6 +21,8 @@ export const ERR_MEMBER_NAME_TOO_LONG = 'ERR the name of a member and its key ar
 
 /** The most parts that one range scan reads. A long read can pause only between two scans. */
 const PARTS_PER_PAGE = 256
+/** Each page of a scan is this many times as large as the one before, up to `PARTS_PER_PAGE`. */
+const PAGE_GROWTH_FACTOR = 4
 
 /**
  * Returns the root at a key, or null if the key is absent.
@@ -92,7 +94,7 @@ export function* scanCollectionMemberPages(
     const first = keyspace.item(after)
     if (first !== null) yield [{ key: after, ...first }]
   }
-  for (let [left, limit] = [countMax, wanted]; left > 0; limit *= 4) {
+  for (let [left, limit] = [countMax, wanted]; left > 0; limit *= PAGE_GROWTH_FACTOR) {
     const page = keyspace.itemsFrom(prefix, after, Math.min(limit, left, PARTS_PER_PAGE))
     after = page.at(-1)?.key ?? null
     if (after === null) return
@@ -109,8 +111,8 @@ const positionText = (position: number): string =>
   String.fromCharCode(position >>> 24, (position >>> 16) & 0xff, (position >>> 8) & 0xff, position & 0xff)
 
 /**
- * Returns a non-zero 32-bit hash. It is FNV-1a with an extra mixing step, because FNV-1a alone gives close
- * values for similar names.
+ * Returns a member's position: a 32-bit hash that is never 0, because the cursor 0 ends a scan. It is FNV-1a
+ * with an extra mixing step, because FNV-1a alone gives close values for similar names.
  */
 export function hashMemberName(name: string): number {
   return mixBits(fnv1a(name)) || 1

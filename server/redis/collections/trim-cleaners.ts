@@ -14,7 +14,10 @@ const CLEANERS: Readonly<Partial<Record<CollectionType, TrimCleaner>>> = {
   zset: (keyspace, key, root, job, budget) => new SortedSet(keyspace, key, root).cleanUp(job, budget),
 }
 
-/** Returns the changes of one background step for a trimmed collection. The step has no time limit. */
+/**
+ * Returns the changes of one background step for the trimmed collections at `keys`. Only `budget` bounds the
+ * step: the time limit of programs does not apply.
+ */
 export function computeTrimCleanupMutations(
   keys: readonly Key[],
   view: ProgramStoreView,

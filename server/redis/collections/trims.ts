@@ -1,5 +1,6 @@
 /**
  * Records the work that a large trim leaves for the background (`chain/extensions/collections/trims.ts`).
+ * A *trim* removes a range of members from a list or a sorted set, as LTRIM does.
  *
  * The work consists of *jobs*, whose bytes only the collection's type understands. Each job is a part of the
  * collection, so it is deleted with the collection. The jobs are numbered from 0, and the collection's trim
@@ -31,6 +32,7 @@ export type TrimCleaner = (
   budget: BackgroundStepBudget,
 ) => Uint8Array | null
 
+/** The letter that marks a part as a job. It differs from all `MEMBER_KEY_TYPE_TAGS`. */
 const JOB_KEY_MARK = 'j'
 
 const jobKey = (key: Key, born: Seq, index: number): Key =>

@@ -81,6 +81,7 @@ const dryRun: SessionCommandHandler = (session, args, reply) => {
   else reply.text(refusal.dryRun)
 }
 
+/** Implements ACL CAT, which lists all categories, or the commands of one category. */
 const categories: SessionCommandHandler = ({ listener }, args, reply) => {
   if (args.count === 2) return reply.texts(ACL_CATEGORIES)
   const wanted = args.lower(2)
@@ -96,7 +97,7 @@ const generatePassword: SessionCommandHandler = ({ listener }, args, reply) => {
   const bits = args.count > 2 ? parseInt64Argument(args, 2) : BigInt(PASSWORD_BITS_DEFAULT)
   if (bits < 1n || bits > BigInt(PASSWORD_BITS_MAX))
     throw new ReplyError(
-      'ERR ACL GENPASS argument must be the number of bits for the output password, a positive number up to 4096',
+      `ERR ACL GENPASS argument must be the number of bits for the output password, a positive number up to ${PASSWORD_BITS_MAX}`,
     )
   const hexDigits = Math.ceil(Number(bits) / 4)
   reply.text(Buffer.from(listener.environment.randomBytes(hexDigits)).toString('hex').slice(0, hexDigits))
@@ -133,6 +134,6 @@ export const ACL_COMMANDS: readonly SessionCommand[] = [
     ...commandWithSubcommands('acl', ACL),
     flags: ['admin', 'noscript', 'loading', 'stale'],
     group: 'server',
-    summary: 'Users, and who this is.',
+    summary: 'Shows the users and their permissions.',
   },
 ]

@@ -29,6 +29,7 @@ interface Field {
 interface Step {
   readonly type: 'GET' | 'SET' | 'INCRBY'
   readonly field: Field
+  /** The number that SET writes or INCRBY adds. It is 0 for GET. */
   readonly amount: bigint
   readonly overflow: Overflow
 }

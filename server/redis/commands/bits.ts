@@ -156,7 +156,7 @@ export const BIT_COMMANDS: readonly RedisCommand[] = [
     ...WRITE,
     name: 'setbit',
     arity: 4,
-    summary: 'Sets a bit and reads the one before.',
+    summary: 'Sets a bit and returns its old value.',
     events: changeEvent('setbit'),
     run: setBit,
   },
@@ -173,7 +173,7 @@ export const BIT_COMMANDS: readonly RedisCommand[] = [
     },
   },
   { ...READ, name: 'bitcount', arity: -2, summary: 'Counts the set bits.', run: bitCount },
-  { ...READ, name: 'bitpos', arity: -3, summary: 'Finds the first such bit.', run: bitPosition },
+  { ...READ, name: 'bitpos', arity: -3, summary: 'Finds the first 0 or 1 bit.', run: bitPosition },
   {
     ...WRITE,
     name: 'bitop',

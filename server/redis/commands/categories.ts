@@ -30,6 +30,7 @@ const CATEGORY_BY_GROUP: Readonly<Record<string, string>> = {
   hash: '@hash',
   string: '@string',
   bitmap: '@bitmap',
+  pubsub: '@pubsub',
   transactions: '@transaction',
   connection: '@connection',
   scripting: '@scripting',

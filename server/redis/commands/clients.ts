@@ -11,9 +11,12 @@ import { invalidationRedirectClientId } from './tracking.ts'
 /** A client is selected if it matches all fields that are given. */
 interface ClientFilter {
   ids?: number[]
+  /** The client's address, with its port. */
   remote?: string
+  /** The address to which the client has connected. */
   local?: string
   user?: string
+  /** A name that matches `CLIENT_TYPE`. Only `normal` and `pubsub` select any client. */
   type?: string
   /** The id of a client that is left out. */
   except?: number
@@ -32,7 +35,7 @@ function selectClients(
 ): RedisSession[] {
   const { ids, remote, local, user, type, except } = filter
   const wanted = ids && new Set(ids)
-  meter.spend(listener.sessionCount * COST_OF_TEST)
+  meter.spend(listener.connectionCount * COST_OF_TEST)
   return [...listener.sessions].filter(
     (client) =>
       client.id !== except &&
@@ -117,7 +120,7 @@ function parseKillFilter(session: RedisSession, args: RespRequestArguments): Cli
   return filter
 }
 
-/** Returns a client's line of CLIENT LIST. */
+/** Returns a client's line of CLIENT LIST. Fields that describe only Redis's internals are placeholders. */
 export function describeClient(session: RedisSession): string {
   const now = session.listener.environment.timers.nowMs()
   const { channels, patterns, shardChannels } = session.subscriptions
@@ -156,6 +159,7 @@ export function describeClient(session: RedisSession): string {
     .join(' ')
 }
 
+/** Returns Redis's letters: P if subscribed, x inside MULTI, r after READONLY, and N if none applies. */
 function flagsOf(session: RedisSession): string {
   const flags = `${session.isSubscribed ? 'P' : ''}${session.multi.isOpen ? 'x' : ''}${session.readOnly ? 'r' : ''}`
   return flags === '' ? 'N' : flags

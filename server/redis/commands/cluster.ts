@@ -1,4 +1,7 @@
-/** CLUSTER shows chains as shards of a Redis Cluster. */
+/**
+ * CLUSTER shows chains as shards of a Redis Cluster. Node, master and replica have Redis's meanings here
+ * (`RedisClusterNode`).
+ */
 import { asKey } from '../../../protocol/ids.ts'
 import { SLOT_COUNT, type SlotRange, slotOfKey } from '../../../protocol/slots.ts'
 import { checkArity } from '../command.ts'
@@ -27,7 +30,7 @@ import {
  * The offset of a Redis node's cluster bus port. Our servers have no such port, but the reply needs the
  * field.
  */
-const BUS_OFFSET = 10_000
+const BUS_PORT_OFFSET = 10_000
 const PORT_MAX = 65_535
 
 function writeEndpoint({ id, address }: ChainMemberRedisEndpoint, reply: ReplyWriter): void {
@@ -96,7 +99,7 @@ function nodeLine(
   const flags = [...(isMe ? ['myself'] : []), master === null ? 'master' : 'slave']
   return [
     id,
-    `${address.host}:${address.port}@${Math.min(PORT_MAX, address.port + BUS_OFFSET)}`,
+    `${address.host}:${address.port}@${Math.min(PORT_MAX, address.port + BUS_PORT_OFFSET)}`,
     flags.join(','),
     master === null ? '-' : topology.idOf(master),
     '0', // when a ping was sent
@@ -197,7 +200,7 @@ async function cluster(session: RedisSession, args: RespRequestArguments): Promi
   }
   return (reply) =>
     session.listener.writeReplyOrError(reply, () =>
-      createSubcommandDispatcher('cluster', CLUSTER)(session, args, reply, false),
+      createSubcommandDispatcher('cluster', CLUSTER)(session, args, reply, /* mayWait */ false),
     )
 }
 

@@ -32,6 +32,10 @@ const ERR_LOGIN_NOT_CHECKED =
   'ERR this login was not checked: too many logins from your address are pending, or this server does not know its users yet; try again in a second'
 const ERR_WRONG_PASSWORD = 'WRONGPASS invalid username-password pair or user is disabled.'
 
+/**
+ * Checks a password, and makes its user the user of the connection.
+ * @throws {ReplyError} the password is wrong, or was not checked.
+ */
 async function login(session: RedisSession, user: string, password: string): Promise<void> {
   const address = unbracketedHost(session.remote.replace(/:\d+$/, ''))
   const check = session.listener.access.login(user, fromUtf8(password), address, () => session.hasLeft)
@@ -68,16 +72,19 @@ async function hello(session: RedisSession, args: RespRequestArguments): Promise
     protocol = wanted === 3n ? 3 : 2
   }
   let name: string | null = null
+  let credentials: { user: string; password: string } | null = null
   for (let i = 2; i < args.count; i++) {
     const option = args.upper(i)
     if (option === 'AUTH' && i + 2 < args.count) {
-      await login(session, args.text(i + 1), args.text(i + 2))
+      credentials = { user: args.text(i + 1), password: args.text(i + 2) }
       i += 2
     } else if (option === 'SETNAME' && i + 1 < args.count) {
       i++
       name = parseClientName(args, i)
     } else throw new ReplyError(`ERR Syntax error in HELLO option '${args.text(i)}'`)
   }
+  // The login comes last, so that an invalid option leaves the connection's user unchanged.
+  if (credentials !== null) await login(session, credentials.user, credentials.password)
   if (session.principal === null && !session.listener.hasOpenSentinel)
     throw new ReplyError(
       'NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time',
@@ -123,6 +130,7 @@ const CLIENT: SubcommandTable = {
       reply.ok()
     },
   },
+  // The name and version of the client's library are checked, but not stored.
   setinfo: {
     arity: 4,
     serve: (_, args, reply) => {
@@ -160,7 +168,7 @@ const ERR_WAIT_AT_REPLICA =
 
 /**
  * Implements WAIT. It answers at once, because every acknowledged write is already on all members of its
- * chain.
+ * chain. The reply is the number of serving members of the shortest chain, without the head.
  */
 const wait: SessionCommandHandler = (session, args, reply) => {
   parseInt64Argument(args, 1) // the number of replicas is only validated
@@ -172,6 +180,7 @@ const wait: SessionCommandHandler = (session, args, reply) => {
   reply.integer(Math.min(...routes.map(({ config }) => servingMembers(config).length - 1)))
 }
 
+/** Implements PING without regard to subscriptions, as a replica runs it in a program. */
 function pong(_: unknown, args: RespRequestArguments, reply: ReplyWriter): void {
   if (args.count > 2) throw new ReplyError(wrongArityMessage('ping'))
   if (args.count === 2) reply.bulk(args.bytes(1))

@@ -27,7 +27,7 @@ const counter = (
   ...COUNTER,
   name,
   arity,
-  summary: 'Adds to a value that is an integer.',
+  summary: 'Adds to or subtracts from a value that is an integer.',
   events: changeEvent('incrby'),
   run: (keyspace, args, reply) => {
     const key = readKeyArgument(args, 1)

@@ -28,12 +28,13 @@ import { parseExpiryArgument } from './set-options.ts'
 
 /**
  * The maximum number of collection members that RESTORE accepts. All of them are written in one log entry,
- * which has a limited number of writes.
+ * which has a limited number of writes. One of these writes is for the collection's root.
  */
 const MEMBERS_MAX = CHAIN_LIMITS.writesPerEntryMax - 1
 const ERR_TOO_MANY_MEMBERS = `ERR more than ${MEMBERS_MAX} members cannot be restored at once`
 /**
- * The maximum size of a payload and its decompressed strings together. The largest allowed value always fits.
+ * The maximum size of a DUMP payload and its decompressed strings together. The largest allowed value fits
+ * even if it is counted in both forms. The extra kilobyte is for the payload's header and trailer.
  */
 const PAYLOAD_BYTES_MAX = 2 * VALUE_BYTES_MAX + 1024
 
@@ -62,7 +63,7 @@ const dump: KeyspaceCommandHandler = (keyspace, args, reply) => {
   reply.bulk(writer.end())
 }
 
-/** @throws {ReplyError} there are too many items for one reply. */
+/** @throws {ReplyError} the payload is too long for one reply. */
 function writeList(list: RedisList, writer: DumpPayloadWriter): void {
   writer.count(list.size)
   for (const item of list.between(0, list.size)) {
@@ -71,7 +72,7 @@ function writeList(list: RedisList, writer: DumpPayloadWriter): void {
   }
 }
 
-/** @throws {ReplyError} there are too many members for one reply. */
+/** @throws {ReplyError} the payload is too long for one reply. */
 function writeHashOrSet(collection: HashOrSetCollection, writer: DumpPayloadWriter): void {
   const { type, size } = collection
   writer.count(size)
@@ -84,7 +85,7 @@ function writeHashOrSet(collection: HashOrSetCollection, writer: DumpPayloadWrit
   }
 }
 
-/** @throws {ReplyError} there are too many members for one reply. */
+/** @throws {ReplyError} the payload is too long for one reply. */
 function writeSortedSet(zset: SortedSet, writer: DumpPayloadWriter): void {
   writer.count(zset.size)
   for (const { name, score } of zset.inOrder()) {
@@ -150,7 +151,10 @@ const restore: KeyspaceCommandHandler = (keyspace, args, reply) => {
   reply.ok()
 }
 
-/** @throws {RdbError} the members are corrupt. */
+/**
+ * @param value - null if the payload's version or checksum is wrong.
+ * @throws {RdbError} the members are corrupt.
+ */
 function putValue(keyspace: ProgramKeyspace, key: Key, value: RdbValue | null): void {
   if (value === null) throw new ReplyError('ERR DUMP payload version or checksum are wrong')
   if (value.type === 'unsupported') throw new ReplyError(`ERR ${value.reason}`)

@@ -49,8 +49,8 @@ const openOrCreateHash = (keyspace: ProgramKeyspace, args: RespRequestArguments)
  * Sets the fields of HSET and HMSET.
  * @returns how many fields are new.
  */
-function setFields(keyspace: ProgramKeyspace, args: RespRequestArguments, name: string): number {
-  if (args.count % 2 !== 0) throw new ReplyError(wrongArityMessage(name))
+function setFields(keyspace: ProgramKeyspace, args: RespRequestArguments, commandName: string): number {
+  if (args.count % 2 !== 0) throw new ReplyError(wrongArityMessage(commandName))
   const hash = openOrCreateHash(keyspace, args)
   let added = 0
   for (let i = 2; i < args.count; i += 2) if (hash.set(args.text(i), args.bytes(i + 1))) added++
@@ -140,7 +140,7 @@ export const HASH_COMMANDS: readonly RedisCommand[] = [
     ...WRITE,
     name: 'hsetnx',
     arity: 4,
-    summary: 'Sets a field if there is none.',
+    summary: 'Sets a field unless it exists.',
     events: changeEvent('hset'),
     run: setIfAbsent,
   },
@@ -204,7 +204,7 @@ export const HASH_COMMANDS: readonly RedisCommand[] = [
     ...READ,
     name: 'hstrlen',
     arity: 3,
-    summary: 'Length of the value of a field.',
+    summary: 'Reads the length of the value of a field.',
     run: (keyspace, args, reply) => reply.integer(openHash(keyspace, args)?.get(args.text(2))?.length ?? 0),
   },
   {

@@ -1,4 +1,4 @@
-/** The text of INFO. */
+/** The text of INFO. Those of Redis's fields that this server does not measure have constant values. */
 import { hasRoleOnPrefix } from '../../../protocol/access.ts'
 import { lastBackupUnixSeconds } from '../../../protocol/cluster.ts'
 import { asKey } from '../../../protocol/ids.ts'
@@ -40,7 +40,7 @@ function server({ listener }: RedisSession): Fields {
 
 function clients({ listener }: RedisSession): Fields {
   return {
-    connected_clients: listener.sessionCount,
+    connected_clients: listener.connectionCount,
     cluster_connections: 0,
     maxclients: listener.connectionsMax,
     blocked_clients: 0,
@@ -49,13 +49,13 @@ function clients({ listener }: RedisSession): Fields {
 }
 
 function memory({ listener }: RedisSession): Fields {
-  const { residentBytes, heapUsedBytes, heapBytes } = listener.environment.processFacts()
+  const { residentBytes, heapUsedBytes, machineMemoryBytes } = listener.environment.processFacts()
   return {
     used_memory: heapUsedBytes,
     used_memory_human: megabytes(heapUsedBytes),
     used_memory_rss: residentBytes,
     used_memory_rss_human: megabytes(residentBytes),
-    total_system_memory: heapBytes,
+    total_system_memory: machineMemoryBytes,
     maxmemory: 0,
     maxmemory_human: '0B',
     maxmemory_policy: 'noeviction',
@@ -240,7 +240,11 @@ export function answerInfoAfterKeyCount(
   )
 }
 
-/** Counts the keys of each database for INFO. Resolves to null if that takes longer than `COUNT_WAIT_MS`. */
+/**
+ * Counts the keys of each database for INFO. Resolves to null if that fails, or takes longer than
+ * `COUNT_WAIT_MS`.
+ * @param isAll - true for INFO ALL, which waits longer and may begin a full count.
+ */
 function countKeysWithTimeout(session: RedisSession, isAll: boolean): Promise<KeyCounts> {
   return new Promise((resolve) => {
     const timer = session.listener.environment.timers.after(COUNT_WAIT_MS[isAll ? 'all' : 'plain'], () =>

@@ -17,6 +17,8 @@ import { createSubcommandDispatcher, type SubcommandTable } from './subcommands.
 const NAMES_MAX = 1024
 const COMMAND_INFO_FIELD_COUNT = 10
 const NO_KEYS = { first: 0, last: 0, step: 0 }
+/** The arity that is reported for every subcommand: at least the command's name and its own. */
+const SUBCOMMAND_ARITY = -2
 
 function writeCommandInfo(
   command: Pick<SessionCommand, 'name' | 'arity' | 'flags' | 'keys' | 'keysOf' | 'subcommands' | 'group'>,
@@ -38,7 +40,10 @@ function writeCommandInfo(
   reply.array(subcommands.length)
   for (const each of subcommands) {
     const subcommandKeys = each === 'help' ? NO_KEYS : keys
-    writeCommandInfo({ name: `${name}|${each}`, arity: -2, flags, keys: subcommandKeys, group }, reply)
+    writeCommandInfo(
+      { name: `${name}|${each}`, arity: SUBCOMMAND_ARITY, flags, keys: subcommandKeys, group },
+      reply,
+    )
   }
 }
 
@@ -66,7 +71,7 @@ const commandDocs: SessionCommandHandler = ({ listener }, args, reply) => {
   reply.map(known.length)
   for (const { name, summary, group } of known) {
     reply.text(name)
-    reply.fields({ summary, since: '1.0.0', group })
+    reply.fields({ summary, since: '1.0.0', group }) // `since` is a placeholder
   }
 }
 
@@ -89,6 +94,7 @@ const commandList: SessionCommandHandler = ({ listener }, args, reply) => {
   reply.texts(commands.map(({ name }) => name))
 }
 
+/** Finds the command that COMMAND GETKEYS is given as its arguments, and the keys of that command. */
 function keysOfCommand({ listener }: RedisSession, args: RespRequestArguments) {
   const inner = RespRequestArguments.of(args.texts(2))
   const command = listener.commands.get(args.lower(2))
@@ -129,8 +135,9 @@ export const INTROSPECTION_COMMANDS: readonly SessionCommand[] = [
     summary: 'The commands that this server knows.',
     subcommands: Object.keys(COMMAND),
     serve: (session, args, reply) => {
-      if (args.count === 1) commandInfo(session, args, reply, false)
-      else createSubcommandDispatcher('command', COMMAND)(session, args, reply, false)
+      const mayWait = false
+      if (args.count === 1) commandInfo(session, args, reply, mayWait)
+      else createSubcommandDispatcher('command', COMMAND)(session, args, reply, mayWait)
     },
   },
 ]

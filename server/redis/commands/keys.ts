@@ -107,6 +107,7 @@ const expireCommand = (name: string, format: ExpiryArgumentFormat): RedisCommand
   },
 })
 
+/** Copies a key to its new name, and deletes it. Returns false if `onlyIfFree` and the new name exists. */
 function rename(
   keyspace: ProgramKeyspace,
   args: RespRequestArguments,
@@ -266,7 +267,7 @@ export const KEY_COMMANDS: readonly RedisCommand[] = [
     name: 'rename',
     arity: 3,
     keys: KEY_SPEC_FIRST_TWO_ARGUMENTS,
-    summary: 'Gives a value another key.',
+    summary: 'Renames a key.',
     events: eventsOfRename,
     run: (keyspace, args, reply) => {
       rename(keyspace, args, { onlyIfFree: false })
@@ -278,7 +279,7 @@ export const KEY_COMMANDS: readonly RedisCommand[] = [
     name: 'renamenx',
     arity: 3,
     keys: KEY_SPEC_FIRST_TWO_ARGUMENTS,
-    summary: 'Gives a value another key, if that one is free.',
+    summary: 'Renames a key, if the new name is free.',
     events: eventsOfRename,
     run: (keyspace, args, reply) => reply.integer(rename(keyspace, args, { onlyIfFree: true }) ? 1 : 0),
   },

@@ -78,17 +78,17 @@ const popCommand = (name: string, end: ListEnd): RedisCommand => ({
   },
 })
 
-/** Turns an index that may count from the end into one that counts from the beginning. */
-const fromStart = (index: number, list: RedisList): number => (index < 0 ? list.size + index : index)
+/** Converts a negative index, which counts from the right end, to one that counts from the left end. */
+const indexFromLeft = (index: number, list: RedisList): number => (index < 0 ? list.size + index : index)
 
-/** Converts the start and stop arguments to a range of indices. `to` is exclusive. */
+/** Converts the arguments `start` and `stop` (inclusive) to a range of indices, whose `to` is exclusive. */
 function rangeOf(
   start: number,
   stop: number,
   list: RedisList,
 ): { readonly from: number; readonly to: number } {
-  const from = Math.max(0, fromStart(start, list))
-  const to = Math.min(list.size, fromStart(stop, list) + 1)
+  const from = Math.max(0, indexFromLeft(start, list))
+  const to = Math.min(list.size, indexFromLeft(stop, list) + 1)
   return from < to ? { from, to } : { from: list.size, to: list.size }
 }
 
@@ -124,7 +124,7 @@ const trim: KeyspaceCommandHandler = (keyspace, args, reply) => {
 const get: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const list = openStoredList(keyspace, args)
   if (list === null) return reply.null()
-  const index = fromStart(parseIntegerArgument(args, 2), list)
+  const index = indexFromLeft(parseIntegerArgument(args, 2), list)
   if (index < 0 || index >= list.size) reply.null()
   else list.replyWithChunk(index, index + 1, reply)
 }
@@ -132,22 +132,22 @@ const get: KeyspaceCommandHandler = (keyspace, args, reply) => {
 const set: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const list = openStoredList(keyspace, args)
   if (list === null) throw new ReplyError(ERR_NO_SUCH_KEY)
-  const index = fromStart(parseIntegerArgument(args, 2), list)
+  const index = indexFromLeft(parseIntegerArgument(args, 2), list)
   if (index < 0 || index >= list.size) throw new ReplyError('ERR index out of range')
   list.set(index, [args.bytes(3)])
   list.close()
   reply.ok()
 }
 
-/** Runs LINSERT key BEFORE|AFTER pivot item. */
+/** Runs LINSERT key BEFORE|AFTER pivot item. The reply is the new size, or -1 if the pivot is not found. */
 const insert: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const where = args.upper(2)
   if (where !== 'BEFORE' && where !== 'AFTER') throwSyntaxError()
   const list = openStoredList(keyspace, args)
   if (list === null) return reply.integer(0)
-  const [pivot] = list.indicesOf(args.bytes(3), 'left')
-  if (pivot === undefined) return reply.integer(-1)
-  list.insert(where === 'BEFORE' ? pivot : pivot + 1, args.bytes(4))
+  const [pivotIndex] = list.indicesOf(args.bytes(3), 'left')
+  if (pivotIndex === undefined) return reply.integer(-1)
+  list.insert(where === 'BEFORE' ? pivotIndex : pivotIndex + 1, args.bytes(4))
   list.close()
   reply.integer(list.size)
 }
@@ -168,7 +168,7 @@ function skipAndTake(
   return found
 }
 
-/** Runs LREM key count item. A negative count begins at the end. */
+/** Runs LREM key count item. A negative count searches from the right end, and 0 removes all matches. */
 const remove: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const count = parseIntegerArgument(args, 2)
   const list = openStoredList(keyspace, args)
@@ -188,7 +188,7 @@ const ERR_RANK_ZERO =
 /** Runs LPOS key item [RANK rank] [COUNT count] [MAXLEN items]. */
 const position: KeyspaceCommandHandler = (keyspace, args, reply) => {
   let rank = 1
-  let itemsMax = 0
+  let itemsMax = 0 // 0 means the whole list
   let count: number | null = null
   for (let i = 3; i < args.count; i += 2) {
     const option = args.upper(i)

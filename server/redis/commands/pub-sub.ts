@@ -24,7 +24,7 @@ import { commandWithSubcommands, type Subcommand, type SubcommandTable } from '.
 
 /** The maximum number of subscriptions of each kind for one connection. */
 const SUBSCRIPTIONS_MAX = 10_000
-/** The units of work for looking at a name, and at a subscriber. */
+/** The units of work for examining one subscribed channel or pattern, and one of its subscribers. */
 const COST_OF_NAME = 1 / 4
 const COST_OF_SUBSCRIBER = 1 / 64
 /** Comparing this many characters with a pattern counts as one unit of work. */
@@ -44,11 +44,15 @@ export function untilSubscribable(
       const kind = SUBSCRIPTION_KIND_BY_COMMAND[command.name]
       return kind !== undefined && args.texts(1).some((name) => matches(kind, name))
     })
-  const feedStarted = isAskedFor(canMatchKeyspaceEventChannel) ? changes.untilBegun() : null
+  const feedBegun = isAskedFor(canMatchKeyspaceEventChannel) ? changes.untilBegun() : null
   const messagesArrive = isAskedFor(canMatchPublishedChannel) ? channels.untilCurrent() : null
-  return feedStarted === null && messagesArrive === null ? null : Promise.all([feedStarted, messagesArrive])
+  return feedBegun === null && messagesArrive === null ? null : Promise.all([feedBegun, messagesArrive])
 }
 
+/**
+ * Confirms that a subscription has begun or ended, and reports how many the connection has now.
+ * @param name - the channel or pattern, or null if there was no subscription to end.
+ */
 function writeConfirmation(
   session: RedisSession,
   commandName: string,
@@ -68,20 +72,20 @@ function subscribeCommand(commandName: string, kind: SubscriptionKind): SessionC
     const { listener, subscriptions } = session
     const added: string[] = []
     try {
-      for (const channel of args.texts(1)) {
-        if (kind === 'shardChannels') checkShard(listener, channel)
-        const isNew = !subscriptions[kind].has(channel)
+      for (const name of args.texts(1)) {
+        if (kind === 'shardChannels') checkShardChannel(listener, name)
+        const isNew = !subscriptions[kind].has(name)
         if (isNew && subscriptions[kind].size >= SUBSCRIPTIONS_MAX)
           throw new ReplyError(`ERR a connection has at most ${SUBSCRIPTIONS_MAX} subscriptions of a kind`)
-        listener.channels.subscribe(session, kind, channel)
-        if (isNew) added.push(channel)
-        if (canMatchPublishedChannel(kind, channel)) session.noteUseOfData()
-        writeConfirmation(session, commandName, channel, kind, reply)
+        listener.channels.subscribe(session, kind, name)
+        if (isNew) added.push(name)
+        if (canMatchPublishedChannel(kind, name)) session.noteUseOfData()
+        writeConfirmation(session, commandName, name, kind, reply)
       }
     } catch (error) {
       // Undo the subscriptions that this command has already added. The client gets only the error and no
       // confirmation, so it expects no messages from these channels.
-      for (const channel of added) listener.channels.unsubscribe(session, kind, channel)
+      for (const name of added) listener.channels.unsubscribe(session, kind, name)
       throw error
     }
   }
@@ -113,18 +117,18 @@ const unsubscribeCommand = (commandName: string, kind: SubscriptionKind): Sessio
   serve: (session, args, reply) => {
     const names = args.count > 1 ? args.texts(1) : [...session.subscriptions[kind]]
     if (names.length === 0) writeConfirmation(session, commandName, null, kind, reply)
-    for (const channel of names) {
-      session.listener.channels.unsubscribe(session, kind, channel)
-      writeConfirmation(session, commandName, channel, kind, reply)
+    for (const name of names) {
+      session.listener.channels.unsubscribe(session, kind, name)
+      writeConfirmation(session, commandName, name, kind, reply)
     }
   },
 })
 
 /**
- * A shard channel belongs to a slot, like a key.
+ * Checks that this server serves a shard channel. Such a channel belongs to a slot, like a key.
  * @throws {ReplyError} no replica at this server has that slot.
  */
-const checkShard = (listener: RedisListenerServices, channel: string) =>
+const checkShardChannel = (listener: RedisListenerServices, channel: string) =>
   listener.routeFor({ readOnly: true }, { flags: [] }, [asKey(channel)])
 
 const maySeeChannel = ({ principal }: RedisSession, kind: SubscriptionKind, name: string): boolean =>
@@ -132,7 +136,8 @@ const maySeeChannel = ({ principal }: RedisSession, kind: SubscriptionKind, name
 
 /**
  * Counts subscribers. A cluster client sees each of a server's two ports as a node of its own, so only the
- * subscribers at the asker's port count for it.
+ * subscribers at the asker's port count for it. All count at a proxy, and if `asker` is null, which means
+ * that the client is connected to another server.
  */
 function countAtPort(
   clients: ReadonlySet<RedisClientState> | undefined,
@@ -232,7 +237,7 @@ const publishFromScript =
 
 const publishHandlers = (kind: 'channels' | 'shardChannels'): Pick<SessionCommand, 'message' | 'run'> => ({
   message: (listener, args) => {
-    if (kind === 'shardChannels') checkShard(listener, args.text(1))
+    if (kind === 'shardChannels') checkShardChannel(listener, args.text(1))
     return encodePubSubMessageForServers(kind, args.text(1), args.bytes(2))
   },
   run: publishFromScript(kind),

@@ -44,6 +44,7 @@ import type { RespRequestArguments } from '../resp/request-reader.ts'
 import { callStoreAsPromise } from '../routing/client-adapter.ts'
 import { countKeysInScript, listKeysInScript, scanInScript } from './script-listings.ts'
 
+/** FLUSHDB and FLUSHALL read and delete this many keys at a time. */
 const KEYS_PER_DELETE = 500
 const DELETE_RETRY_MS = 50
 /**
@@ -136,14 +137,16 @@ async function resolveCursor(
   const slotsByChain = session.listener.proxies
     ? []
     : chainRoutesVisibleToSession(session).map(({ config }) => mergeRanges(config.slots))
-  const fitting = [visibleSlots, ...slotsByChain].filter((slots) => cursors.belongsToSlots(cursor, slots))
-  if (fitting.length === 0) {
+  const matchingSlots = [visibleSlots, ...slotsByChain].filter((slots) =>
+    cursors.belongsToSlots(cursor, slots),
+  )
+  if (matchingSlots.length === 0) {
     const mayBeOtherShard = session.listener.topology.routes.length > 1 && !session.listener.proxies
     throw new ReplyError(
       `ERR invalid cursor${mayBeOtherShard ? ': it belongs to another shard. Scan each master by itself' : ''}`,
     )
   }
-  const start = { slots: mergeRanges(fitting.flat()), after: null }
+  const start = { slots: mergeRanges(matchingSlots.flat()), after: null }
   const resumeKeyHash = resumeKeyHashInCursor(cursor)
   if (last) {
     const nearLast = await findResumePosition(
@@ -208,6 +211,7 @@ async function countKeys(session: RedisSession): Promise<AsyncReply> {
   return (reply) => reply.integer(total ?? scanned)
 }
 
+/** Implements DBSIZE inside MULTI, where it cannot wait for a scan. */
 function countInTransaction(session: RedisSession, reply: ReplyWriter): void {
   const total = localKeyCount(session)
   if (total === null)
@@ -216,8 +220,9 @@ function countInTransaction(session: RedisSession, reply: ReplyWriter): void {
 }
 
 /**
- * Deletes keys page by page. This is not atomic, and a key that is set meanwhile may stay. If slots move
- * between the read of a page and its deletion, that page is read again.
+ * Implements FLUSHDB and FLUSHALL. It deletes keys page by page. This is not atomic, and a key that is set
+ * meanwhile may stay. If slots move between the read of a page and its deletion, that page is read again.
+ * A failure after the first deletion has begun is reported as UNCERTAIN.
  */
 async function flush(session: RedisSession, args: RespRequestArguments): Promise<AsyncReply> {
   if (args.count > 2 || (args.count === 2 && !/^(a?sync)$/i.test(args.text(1)))) throwSyntaxError()
@@ -235,7 +240,7 @@ async function flush(session: RedisSession, args: RespRequestArguments): Promise
         scanKeys(session, { slots, after, count: KEYS_PER_DELETE }),
         KEYS_PER_DELETE,
       )
-      if (page.length === 0) return withCacheFlush(session, (reply) => reply.ok())
+      if (page.length === 0) return withCacheInvalidation(session, (reply) => reply.ok())
       mayHaveDeleted = true
       try {
         await deleteKeys(session, page)
@@ -251,12 +256,12 @@ async function flush(session: RedisSession, args: RespRequestArguments): Promise
     if (!mayHaveDeleted || !(error instanceof ReplyError)) throw error
     const reasonWithoutCode = error.message.replace(/^[A-Z]+ /, '')
     const text = `UNCERTAIN some keys may be left: ${reasonWithoutCode}`
-    return withCacheFlush(session, (reply) => session.listener.refuse(reply, text))
+    return withCacheInvalidation(session, (reply) => session.listener.refuse(reply, text))
   }
 }
 
-/** Tells a tracking client to flush its cache, right after the reply. Redis does so with NOLOOP, too. */
-function withCacheFlush(session: RedisSession, writeReply: AsyncReply): AsyncReply {
+/** Tells a tracking client to empty its cache, right after the reply. Redis does so with NOLOOP, too. */
+function withCacheInvalidation(session: RedisSession, writeReply: AsyncReply): AsyncReply {
   return (reply) => {
     writeReply(reply)
     session.listener.tracking.invalidateAll(session)
@@ -280,7 +285,7 @@ async function deleteKeys({ listener: { store } }: RedisSession, found: readonly
   }
 }
 
-/** Runs CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT. */
+/** Returns the keys for CLUSTER COUNTKEYSINSLOT slot, and for CLUSTER GETKEYSINSLOT slot count. */
 export async function scanKeysInSlot(session: RedisSession, args: RespRequestArguments): Promise<Key[]> {
   // An argument that is not an integer gets the same error as a negative one.
   const slot = Number(parseInt64OrNull(args.text(2)) ?? -1n)

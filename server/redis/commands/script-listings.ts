@@ -20,15 +20,20 @@ import { ReplyError } from '../resp/reply-error.ts'
 const KEYS_PER_PAGE = 256
 /** The units of work for hashing a key into a cursor. */
 const COST_OF_CURSOR = 2
+/** A cursor is made from this many digits of a key's hash (see `cursorForKey`). */
 const CURSOR_HEX_DIGITS = 11
+/** The number of cursors that a server remembers for all scripts together. */
 const CURSORS_MAX = 1024
 const ERR_NEEDS_ONE_CHAIN =
   'ERR a script may use KEYS, SCAN and DBSIZE only in a cluster of one chain, or at a proxy with a pattern that begins with a {tag}'
 
 interface KeyRange {
   readonly databasePrefix: string
+  /** Only keys whose names in the database have this prefix are listed. Default: all keys. */
   readonly prefix?: string
+  /** The listing starts after this key. Default: at the first key. */
   readonly after?: Key | null
+  /** How many keys are read from the store at a time. Default: `KEYS_PER_PAGE`. */
   readonly pageKeys?: number
 }
 
@@ -42,7 +47,8 @@ function* listKeys(keyspace: ProgramKeyspace, range: KeyRange): Generator<Key, v
   const policy = declareListing(keyspace, wantedPrefix)
   const skipsOtherDatabases = policy.isFromProxy && databasePrefix === ''
   const isSkipped = (key: Key) => skipsOtherDatabases && isOutsideDefaultDatabase(key)
-  // Scan only the prefixes that the last user may read. Each key is still checked for all users.
+  // All users of the policy must be allowed to read a key. So it is enough to scan the prefixes that one of
+  // them may read. We take the last one, which is the Redis client's user if there is a client.
   for (const prefix of permittedReadPrefixesUnder(policy.users.at(-1) ?? null, wantedPrefix)) {
     let after = range.after ?? null
     if (after !== null && !after.startsWith(prefix)) {
@@ -83,11 +89,11 @@ function matches(
 
 export const listKeysInScript: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const { databasePrefix } = args
-  const pattern = splitGlob(readGlobPatternArgument(args, 1))
-  const names = Array.from(listKeys(keyspace, { databasePrefix, prefix: pattern.prefix }), (key) =>
+  const glob = splitGlob(readGlobPatternArgument(args, 1))
+  const names = Array.from(listKeys(keyspace, { databasePrefix, prefix: glob.prefix }), (key) =>
     key.slice(databasePrefix.length),
   )
-  reply.texts(names.filter((name) => matches(keyspace, pattern, name)))
+  reply.texts(names.filter((name) => matches(keyspace, glob, name)))
 }
 
 export const countKeysInScript: KeyspaceCommandHandler = (keyspace, { databasePrefix }, reply) => {
@@ -128,13 +134,13 @@ export const scanInScript: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const glob = splitGlob(pattern ?? '*')
   const range = { databasePrefix, prefix: glob.prefix }
   let after = resolveCursor(keyspace, cursor, range)
-  let next = '0'
+  let nextCursor = '0'
   let left = count
   const names: string[] = []
   for (const key of listKeys(keyspace, { ...range, after, pageKeys: Math.min(count + 1, KEYS_PER_PAGE) })) {
     if (left === 0) {
-      next = cursorForKey(keyspace, key)
-      rememberCursor(keyspace, next, after)
+      nextCursor = cursorForKey(keyspace, key)
+      rememberCursor(keyspace, nextCursor, after)
       break
     }
     left--
@@ -143,7 +149,7 @@ export const scanInScript: KeyspaceCommandHandler = (keyspace, args, reply) => {
     if (matches(keyspace, glob, name) && (type === null || type === typeAt(keyspace, key))) names.push(name)
   }
   reply.array(2)
-  reply.text(next)
+  reply.text(nextCursor)
   reply.texts(names)
 }
 

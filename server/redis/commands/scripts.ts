@@ -93,6 +93,7 @@ function runScript(
   const keyGuard = new ScriptKeyGuard(readDeclaredKeys(args), keyspace)
   const { databasePrefix } = args
   const allowsWrites = !isReadOnly && parseScriptFlags(source)?.has('no-writes') !== true
+  // Runs a command for the script. The returned buffer begins with the encoded reply.
   const call = (request: RespRequestArguments, protocol: 2 | 3): Uint8Array => {
     request.databasePrefix = databasePrefix
     callReply.rewind(0)
@@ -205,6 +206,7 @@ const SCRIPT: SubcommandTable = {
         input.source,
         multi.meter ?? new WorkMeter(programServices, tooMuchLua),
       )
+      // A script that this server already knows is not sent.
       const shouldSendToProxies =
         listener.proxies &&
         input.source.length <= SENT_SCRIPT_BYTES_MAX &&

@@ -1,4 +1,7 @@
-/** The subcommands of SENTINEL with which clients find their master (`peers/sentinel.ts`). */
+/**
+ * The subcommands of SENTINEL with which clients find their master (`peers/sentinel.ts`). "Master" and
+ * "replica" have Redis's meaning here: they are the main port and the replica port of a proxy.
+ */
 
 import { parseHostPort, resolveWildcard } from '../../../protocol/address.ts'
 import type { RedisSession, SessionCommand, SessionCommandHandler } from '../connection/session.ts'
@@ -20,7 +23,10 @@ function requireMaster(session: RedisSession): ProxyEndpoint {
   return asSeenBy(session, master)
 }
 
-/** Returns the fields that masters, replicas and sentinels have. Predis reads them by their positions. */
+/**
+ * Returns the fields that masters, replicas and sentinels have. The client library Predis reads them by their
+ * positions, so their order matters. The flag `s_down` means that the sentinel seems to be down.
+ */
 const commonFields = (
   { listener }: RedisSession,
   { server, address }: ProxyEndpoint,
@@ -80,7 +86,7 @@ function checkIsSentinel({ listener }: RedisSession): void {
     throw new ReplyError('ERR only a server with --redis-proxy is a sentinel; use a client of Redis Cluster')
 }
 
-/** Creates a subcommand without arguments. Its reply waits until we know each client's proxy. */
+/** Creates a subcommand without arguments. Its reply waits until we know which proxies the clients use. */
 function subcommand(write: SentinelReply): Subcommand {
   const serve: SessionCommandHandler = (session, _, reply, mayWait) => {
     checkIsSentinel(session)

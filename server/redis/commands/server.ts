@@ -125,7 +125,7 @@ async function debug({ listener }: RedisSession, args: RespRequestArguments) {
   return (reply: ReplyWriter) => reply.ok()
 }
 
-/** Implements ROLE. In Redis's reply, `connect` means that a replica has no link to its master yet. */
+/** Implements ROLE. `connect` and the offset -1 mean that a Redis replica has no link to its master yet. */
 const role: SessionCommandHandler = (session, _, reply) => {
   if (reportsRedisReplicaRole(session)) {
     const { host, port, offset } = replicaReplicationInfo(session)
@@ -154,7 +154,7 @@ const FAST = { flags: ['loading', 'stale', 'fast'], group: 'server', arity: 1 } 
 const ADMIN = { flags: ['admin', 'noscript', 'loading', 'stale'], group: 'server' } as const
 
 /**
- * Creates a stub for a blocking list command such as BLPOP, which is not supported. The stub always refuses,
+ * Creates a stub for a blocking command such as BLPOP, which is not supported. The stub always refuses,
  * so that a job queue library that needs the command fails at startup.
  */
 const unsupportedBlockingCommand = (name: string): SessionCommand => ({

@@ -26,18 +26,19 @@ import { replyWithScoredMembers } from './sorted-sets.ts'
 type Operation = 'union' | 'inter' | 'diff'
 type Aggregate = (a: number, b: number) => number
 
-/** The members of a plain or a sorted set, as the operations read them. */
+/** A plain or a sorted set, as the operations read it. */
 interface Operand {
   readonly size: number
+  /** Returns null if the set has no such member. */
   score(name: string): number | null
   /** @param wanted - how many members the caller expects to take. Default: all. */
   inOrder(wanted?: number): Iterable<ScoredMember>
 }
 
-/** One input key of an operation. */
+/** The operand at one input key of an operation, with its weight. */
 interface Source {
   /** Null if the key is absent, which counts as an empty set. */
-  readonly members: Operand | null
+  readonly operand: Operand | null
   /** The factor by which each score of this set is multiplied (option WEIGHTS). */
   readonly weight: number
 }
@@ -91,7 +92,7 @@ function combine(operation: Operation, sources: readonly Source[], aggregate = s
 function union(sources: readonly Source[], aggregate: Aggregate): Map<string, number> {
   const scores = new Map<string, number>()
   for (const source of sources)
-    for (const { name, score: unweighted } of source.members?.inOrder() ?? []) {
+    for (const { name, score: unweighted } of source.operand?.inOrder() ?? []) {
       const score = weightedScore(source, unweighted)
       const earlier = scores.get(name)
       scores.set(name, earlier === undefined ? score : aggregate(earlier, score))
@@ -110,7 +111,7 @@ function* intersection(
 ): Generator<NameAndScore, void> {
   const [smallest, ...others] = [...sources].sort((a, b) => sizeOf(a) - sizeOf(b))
   if (smallest === undefined) return
-  for (const { name, score: unweighted } of smallest.members?.inOrder(wanted) ?? []) {
+  for (const { name, score: unweighted } of smallest.operand?.inOrder(wanted) ?? []) {
     const score = aggregateIfCommon(name, weightedScore(smallest, unweighted), others, aggregate)
     if (score !== null) yield [name, score]
   }
@@ -125,7 +126,7 @@ function aggregateIfCommon(
 ): number | null {
   let score = firstScore
   for (const other of others) {
-    const otherScore = other.members?.score(name) ?? null
+    const otherScore = other.operand?.score(name) ?? null
     if (otherScore === null) return null
     score = aggregate(score, weightedScore(other, otherScore))
   }
@@ -150,12 +151,12 @@ function* difference([first, ...others]: readonly Source[]): Generator<NameAndSc
     others.filter((other) => sizeOf(other) <= sizeOf(first)),
     sum,
   )
-  for (const { name, score: unweighted } of first.members?.inOrder() ?? [])
-    if (!inSmaller.has(name) && larger.every(({ members }) => members?.score(name) === null))
+  for (const { name, score: unweighted } of first.operand?.inOrder() ?? [])
+    if (!inSmaller.has(name) && larger.every(({ operand }) => operand?.score(name) === null))
       yield [name, weightedScore(first, unweighted)]
 }
 
-const sizeOf = ({ members }: Source): number => members?.size ?? 0
+const sizeOf = ({ operand }: Source): number => operand?.size ?? 0
 
 /**
  * Reads a count of keys at argument `at`, and the keys after it.
@@ -222,7 +223,8 @@ const sortByScore = (scores: ReadonlyMap<string, number>): ScoredMember[] =>
 const COST_PER_RESULT_MEMBER = 2
 
 /**
- * Opens the sorted or plain sets of a request, and reads its options. Argument `at` is the number of sets.
+ * Opens the sorted or plain sets of a request, and reads its options. The argument at index `at` is the
+ * number of sets.
  */
 function openSortedSources(
   keyspace: ProgramKeyspace,
@@ -230,9 +232,9 @@ function openSortedSources(
   { at, allowed }: { at: number; allowed: readonly OptionName[] },
 ): { readonly sources: readonly Source[]; readonly options: Options } {
   const keys = readCountedKeys(args, at)
-  const sets = keys.map((key) => openOperand(keyspace, key))
+  const operands = keys.map((key) => openOperand(keyspace, key))
   const options = parseOptions(args, at + 1 + keys.length, keys.length, allowed)
-  return { sources: sets.map((members, i) => ({ members, weight: options.weights[i] ?? 1 })), options }
+  return { sources: operands.map((operand, i) => ({ operand, weight: options.weights[i] ?? 1 })), options }
 }
 
 /** Computes the union, intersection or difference of the sets that `openSortedSources` opens. */
@@ -290,7 +292,7 @@ const zintercard: KeyspaceCommandHandler = (keyspace, args, reply) => {
 }
 
 const openPlainSources = (keyspace: ProgramKeyspace, keys: readonly Key[]): Source[] =>
-  keys.map((key) => ({ members: openPlainSet(keyspace, key), weight: 1 }))
+  keys.map((key) => ({ operand: openPlainSet(keyspace, key), weight: 1 }))
 
 const combinePlain = (
   keyspace: ProgramKeyspace,
@@ -341,7 +343,7 @@ function readSintercardKeys(args: RespRequestArguments): Key[] {
 
 const sintercard: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const keys = readSintercardKeys(args)
-  const { limit } = parseOptions(args, 2 + keys.length, 0, ['LIMIT'])
+  const { limit } = parseOptions(args, 2 + keys.length, keys.length, ['LIMIT'])
   reply.integer(countCommon(openPlainSources(keyspace, keys), limit))
 }
 

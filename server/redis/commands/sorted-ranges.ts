@@ -111,6 +111,7 @@ function readRangeCommand(name: string, implied: ImpliedOptions = {}): RedisComm
       if (zset === null) return reply.array(0)
       const selection = selectSortedSetRange(zset, query.range, query)
       if (query.withScores) keyspace.spend((selection.to - selection.from) * COST_PER_SCORE)
+      // Without the test `admits`, all members within the ranks are selected, and can be copied directly.
       if (selection.admits === undefined) replyWithRankRange(zset, selection, reply, query)
       else replyWithScoredMembers(readSelectedMembers(zset, selection, query.isReverse), reply, query)
     },

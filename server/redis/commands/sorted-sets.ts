@@ -58,14 +58,14 @@ function parseZaddArguments(args: RespRequestArguments, implied: readonly ZaddOp
     if (!isZaddOption(option)) break
     options.add(option)
   }
-  const count = args.count - at
-  if (count === 0 || count % 2 !== 0) throwSyntaxError()
+  const remaining = args.count - at
+  if (remaining === 0 || remaining % 2 !== 0) throwSyntaxError()
   const has = (option: ZaddOption) => options.has(option)
   if (has('NX') && has('XX'))
     throw new ReplyError('ERR XX and NX options at the same time are not compatible')
   if (Number(has('GT')) + Number(has('LT')) + Number(has('NX')) > 1)
     throw new ReplyError('ERR GT, LT, and/or NX options at the same time are not compatible')
-  if (has('INCR') && count > 2)
+  if (has('INCR') && remaining > 2)
     throw new ReplyError('ERR INCR option supports a single increment-element pair')
   const pairs: ScoredMember[] = []
   for (; at < args.count; at += 2) pairs.push({ score: parseScore(args.text(at)), name: args.text(at + 1) })

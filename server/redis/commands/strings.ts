@@ -97,7 +97,7 @@ const getAndDelete: KeyspaceCommandHandler = (keyspace, args, reply) => {
 }
 
 /**
- * Finds the positions of the keys of MSET and MSETNX.
+ * Returns the argument indexes of the keys of MSET and MSETNX.
  * @throws {ReplyError} a key has no value.
  */
 function keyIndexesOfPairs(args: RespRequestArguments): number[] {

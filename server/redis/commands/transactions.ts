@@ -111,7 +111,7 @@ export const watchedKeysThatWereAbsent = (
  *
  * 1. The client watches x, which is absent.
  * 2. Another client creates x, and our client reads it.
- * 3. x is deleted. EXEC finds x absent again, although the transaction rests on the value that was read.
+ * 3. x is deleted. EXEC finds x absent again, although the transaction depends on the value that was read.
  *
  * The pipeline must be empty.
  */
@@ -241,7 +241,7 @@ function writeExecReply(
     })
   meter.reportWork()
   session.multi.meter = null
-  session.caching = null
+  session.caching = null // the choice made with CLIENT CACHING ends with the transaction
 }
 
 /** The units of work for a queued command about the connection or the server that is slow, such as INFO. */

@@ -62,7 +62,7 @@ export interface RedisConnectionServices extends RedisListenerServices {
   /** Logs the command if it is about to change the server, or to delete all keys. */
   audit(connection: RedisClientConnection, command: RedisCommand, args: RespRequestArguments): void
   /** Counts the connection against a user's quota. Returns false if the user has too many connections. */
-  takeConnectionSlot(connection: RedisClientConnection, principal: Principal | null): boolean
+  countAgainstQuota(connection: RedisClientConnection, principal: Principal | null): boolean
   onClosed(connection: RedisClientConnection): void
   /** Reports why we close a connection: it has broken the protocol, or exceeded a limit. */
   onProtocolError(remote: string, reason: string): void
@@ -113,7 +113,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   #awaitsScheduler = false
   /** The part of the listener's `inputBytes` that this connection has added. */
   #countedInputBytes = 0
-  /** Whether input has just arrived, and all its requests so far were short reads (`short-reads.ts`). */
+  /** Whether input has just arrived, and all its requests so far took the fast path (`short-reads.ts`). */
   #isOnFastPath = false
   /** The replies that wait for the listener's next burst. */
   #burstReplies: Buffer | null = null
@@ -172,16 +172,18 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   get principal(): Principal | null {
     if (this.#principal !== null || this.#closed) return this.#principal
     const identified = this.listener.access.identify?.(this.#socket) ?? null
-    if (identified === null || this.listener.takeConnectionSlot(this, identified))
-      this.#principal = identified
+    if (identified === null || this.listener.countAgainstQuota(this, identified)) this.#principal = identified
     else this.giveUp(TOO_MANY_USER_CONNECTIONS)
     return this.#principal
   }
 
-  /** @throws {ReplyError} the user has too many connections. */
+  /**
+   * Logs the connection in, or out if `principal` is null.
+   * @throws {ReplyError} the user has too many connections.
+   */
   set principal(principal: Principal | null) {
     if (this.#closed) return // the client has left during its login, so nothing would free the slot
-    if (!this.listener.takeConnectionSlot(this, principal))
+    if (!this.listener.countAgainstQuota(this, principal))
       throw new ReplyError(`ERR ${TOO_MANY_USER_CONNECTIONS}`)
     if (principal !== this.#principal) this.listener.tracking.onRightsChanged(this)
     this.#principal = principal
@@ -352,7 +354,10 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     }
   }
 
-  /** Dispatches the request that has waited, or else the next one of the input. */
+  /**
+   * Dispatches the request that has waited, or else the next one of the input.
+   * @returns `answered-at-once` for a short read, and `taken` for any other request that need not wait.
+   */
   #takeNextRequest(reply: ReplyWriter): 'no-request' | 'must-wait' | 'taken' | 'answered-at-once' {
     const { shortReadCount } = this.pipeline
     const args = this.#waitingRequest ?? this.#readNextRequest()
@@ -443,7 +448,10 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     }
   }
 
-  /** Ends the connection if no further request can come, and all have been answered. */
+  /**
+   * Ends the connection if no further request can come, and all have been answered. If the input could not be
+   * parsed, it first reports that error to the client and to the listener.
+   */
   #endIfDone(reply: ReplyWriter): void {
     if (!this.#isIdle) return
     if (this.#protocolError !== null) {
@@ -507,7 +515,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   }
 
   /**
-   * Answers a request with an error.
+   * Answers a request with an error. If it is an HTTP request, closes the connection instead.
    *
    * @param admitted - its command, or null if that is unknown or not allowed.
    * @returns false if it has to wait for earlier requests.
@@ -670,7 +678,10 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     this.listener.bursts.add(this)
   }
 
-  /** Sends the replies or messages that wait for a burst. Whatever else is written must follow them. */
+  /**
+   * Sends the replies or messages that wait for a burst. Whatever else is written must follow them. It closes
+   * the connection if the messages make the unread output exceed `outputBytesMax`.
+   */
   sendBurst(): void {
     const messages = this.#burstMessages
     const bytes = messages?.written ?? this.#burstReplies
@@ -684,14 +695,14 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
 
   /**
    * Applies backpressure: stops reading from the socket while too many bytes of requests wait, and resumes
-   * later. It also updates the total of such bytes for all connections.
+   * later. It also updates the total of such bytes for all connections. If that total is too large, it closes
+   * this connection if it holds more than an equal share.
    */
   #applyBackpressure(): void {
     if (this.#closed) return
     const bytes = this.inputBytes
     this.listener.inputBytes += bytes - this.#countedInputBytes
     this.#countedInputBytes = bytes
-    // If all connections together hold too much, close this one if it holds more than an equal share.
     if (
       this.listener.inputBytes > REDIS_LISTENER_LIMITS.inputBytesMax &&
       bytes > REDIS_LISTENER_LIMITS.inputBytesMax / REDIS_LISTENER_LIMITS.connectionsMax

@@ -27,6 +27,7 @@ export function trackBeforeReply(
   outcome: BatchOutcome,
 ): void {
   const { tracking } = session.listener
+  // The outcome `changed` means that EXEC did nothing, because a watched key had changed.
   // Mutant: abort-overtakes-invalidation
   if (outcome.type === 'changed') tracking.invalidate(session, [...(batch.watched?.keys() ?? [])])
   if (!batch.requests.some(({ command }) => isWriteCommand(command))) return

@@ -168,7 +168,7 @@ export class CommandPipeline {
   }
 
   /**
-   * Adds a command on keys to the pipeline.
+   * Adds a command on keys to the pipeline. A short read may be answered at once instead, into `reply`.
    *
    * @returns false if it has to wait for earlier requests.
    * @throws {ReplyError} another server has to answer it, or no server can.
@@ -397,7 +397,7 @@ export class CommandPipeline {
     } catch (error) {
       if (!(error instanceof ReplyError)) throw error
       this.#split = null
-      const hasWritten = split.hasBegun && isWriteCommand(split.command)
+      const hasWritten = split.hasExecutedPart && isWriteCommand(split.command)
       const text = hasWritten
         ? `UNCERTAIN only some of the keys were changed: ${error.message}`
         : error.message
@@ -406,7 +406,10 @@ export class CommandPipeline {
     }
   }
 
-  /** @throws {ReplyError} another server has the keys, or the request must not overtake a refused write. */
+  /**
+   * Finds the chain of the keys. If that fails for a write, it records the refusal (`refused-writes.ts`).
+   * @throws {ReplyError} another server has the keys, or the request must not overtake a refused write.
+   */
   #route(command: Pick<RedisCommand, 'flags'>, keys: readonly Key[]): RedisChainRoute {
     this.#listener.programServices.onWork(keys.length)
     this.#refusedWrites.check(keys)
@@ -419,8 +422,11 @@ export class CommandPipeline {
     }
   }
 
-  #groupWith(request: RedisRequestWithKeys, tracked = isNextReadCachedByClient(this.#session)): RequestGroup {
-    return { requests: [request], keys: [...request.keys], watched: null, isTracked: tracked }
+  #groupWith(
+    request: RedisRequestWithKeys,
+    isTracked = isNextReadCachedByClient(this.#session),
+  ): RequestGroup {
+    return { requests: [request], keys: [...request.keys], watched: null, isTracked }
   }
 
   /**
@@ -582,6 +588,7 @@ export class CommandPipeline {
     if (batch.refusals !== null) for (const text of batch.refusals) this.#listener.refuse(reply, text)
   }
 
+  /** Writes the replies of a batch. After reads, it also frees their memory and sizes the next batch. */
   #writeReplies(batch: Batch, outcome: BatchOutcome, reply: ReplyWriter): void {
     const listener = this.#listener
     const { requests, transaction } = batch
@@ -608,6 +615,7 @@ export class CommandPipeline {
     else if (this.#readKeysMax < REDIS_LISTENER_LIMITS.readKeysMax) this.#readKeysMax *= 2
   }
 
+  /** Writes the error reply for a failure. It tells `#refusedWrites` about a failed write. */
   #writeFailure({ requests }: Batch, key: Key | null, failure: Failure, reply: ReplyWriter): void {
     const text = failureToRedisError(failure, key, this.#listener.topology)
     if (key !== null && requests.some(({ command }) => isWriteCommand(command)))
@@ -615,6 +623,7 @@ export class CommandPipeline {
     this.#refuse(reply, text, requests)
   }
 
+  /** Writes an error reply. A request that was too large gets advice, and is counted for its user. */
   #refuse(reply: ReplyWriter, error: string, requests: Batch['requests']): void {
     if (isTooLargeError(error)) this.#listener.refusedWork.note(this.#session.principal?.name ?? '')
     this.#listener.refuse(reply, withAdvice(error, requests))

@@ -1,4 +1,7 @@
-/** Tells a client what to do about a request that was too large. The advice depends on the command. */
+/**
+ * Tells a client what to do about a request that was too large. The advice depends on the command. Its
+ * numbers come from the table of limits in docs/using/REDIS-COMMANDS.md, and must change with it.
+ */
 
 import { isOverLimitMessage } from '../../../protocol/limit-messages.ts'
 import { POINTER_KEY_ADVICE } from '../collections/copy-key.ts'

@@ -76,8 +76,8 @@ export interface ExecutedBatchResult extends ProgramSideEffects {
 }
 
 /**
- * Commands on keys that run atomically and have one combined reply: the queued commands of an EXEC, or a
- * WATCH.
+ * Commands on keys that run atomically and have one combined reply, such as the queued commands of an EXEC,
+ * or a WATCH. A single PUBLISH is a transaction with one message and no commands.
  */
 export interface RedisTransaction {
   /** The command name under which the transaction appears in the list of slow requests. */
@@ -143,7 +143,7 @@ export interface RedisListenerServices {
   readonly refusedWork: RefusedWork
   /** Counts the keys of each database. See `DatabaseKeyCounts.get`. */
   readonly keyCounts: {
-    get(session: RedisSession, mayScan: boolean): Promise<ReadonlyMap<string, number> | null>
+    get(session: RedisSession, mayRunFullCount: boolean): Promise<ReadonlyMap<string, number> | null>
   }
   /** The number of passwords that were accepted without TLS. */
   plainLogins: number
@@ -157,7 +157,7 @@ export interface RedisListenerServices {
   readonly hasOpenSentinel: boolean
   readonly port: number
   readonly sessions: Iterable<RedisSession>
-  readonly sessionCount: number
+  readonly connectionCount: number
   readonly connectionsMax: number
   /**
    * Returns a user's SCAN cursors. They are kept per user, so that one user's scans cannot evict those of
@@ -173,6 +173,7 @@ export interface RedisListenerServices {
   /** `classes` is the setting `notify-keyspace-events`, with one letter for each enabled class of events. */
   readonly events: { classes: string }
   readonly tracking: ClientCacheTracking
+  /** Follows the change feed, for keyspace events and invalidations. */
   readonly changes: ChangeFollower
   /** Called with an error that is a bug of ours. */
   readonly onBug: (error: unknown) => void
@@ -207,7 +208,7 @@ export const reportsRedisReplicaRole = ({
   listener,
   isReplicaPort,
 }: Pick<RedisSession, 'listener' | 'isReplicaPort'>): boolean =>
-  isReplicaPort || (!listener.proxies && !listener.topology.leadsAny)
+  isReplicaPort || (!listener.proxies && !listener.topology.isHeadOfAny)
 
 /**
  * Returns the mode that this server reports to clients. A proxy reports `standalone`: it answers for all

@@ -1,7 +1,7 @@
 /**
- * The fast path of Redis reads. A short read (see `isShort`) of clean keys writes its reply directly, without
- * a batch or a program. If the read fails or has to wait, the connection's pipeline runs it again from the
- * beginning.
+ * The fast path of Redis reads. A `GET` or a short read (see `isShort`) of clean keys writes its reply
+ * directly, without a batch or a program. If the read fails or has to wait, the connection's pipeline runs it
+ * again from the beginning.
  */
 
 import type { ProgramStoreView } from '../../../chain/extensions/programs/programs.ts'

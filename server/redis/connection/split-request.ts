@@ -47,8 +47,7 @@ export class SplitRequest {
     return this.#remainingIndexes.length === 0
   }
 
-  /** Whether some part has been executed. */
-  get hasBegun(): boolean {
+  get hasExecutedPart(): boolean {
     return this.#remainingIndexes.length < this.#whole.keys.length
   }
 
@@ -91,7 +90,7 @@ export class SplitRequest {
     for (const index of this.#currentIndexes) {
       const headerEnd = reply.indexOf('\n', start) + 1
       const length = Number.parseInt(reply.toString('latin1', start + 1, headerEnd), 10)
-      const end = length >= 0 ? headerEnd + length + 2 : headerEnd
+      const end = length >= 0 ? headerEnd + length + '\r\n'.length : headerEnd
       this.#values[index] = reply.subarray(start, end)
       start = end
     }

@@ -3,7 +3,8 @@ import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
 
 /**
  * Counts the writes in flight for each user, across all of the user's connections, so that they can be
- * limited. The cluster's own processes, and the clients of a cluster without users, have no limit.
+ * limited. The cluster's own processes, and the clients of a cluster without users, have no limit. Their
+ * principals have `member` set.
  */
 export class WritesInFlight {
   readonly #counts = new Map<string, number>()

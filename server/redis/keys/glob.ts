@@ -1,4 +1,4 @@
-/** Patterns of KEYS, SCAN and CONFIG GET: `*`, `?`, `[a-z]`, `[^a]`, and `\` before a literal character. */
+/** Patterns of commands such as KEYS: `*`, `?`, `[a-z]`, `[^a]`, and `\` before a literal character. */
 import { ReplyError } from '../resp/reply-error.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
 

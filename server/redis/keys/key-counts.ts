@@ -64,18 +64,19 @@ export class DatabaseKeyCounts {
   /**
    * Returns the result of a quick count if possible. Otherwise it returns the last full count, or null.
    *
-   * @param mayScan - whether to begin a full count if one is due. The call waits for that count only if no
-   * result is cached.
+   * @param mayRunFullCount - whether to begin a full count if one is due. The call waits for that count only
+   * if no result is cached.
    */
-  async get(session: RedisSession, mayScan: boolean): Promise<KeyCounts | null> {
+  async get(session: RedisSession, mayRunFullCount: boolean): Promise<KeyCounts | null> {
     const { timers } = this.#listener.environment
     if (timers.nowMs() >= this.#nextQuickCountAtMs) {
       const counts = await countKeysByDatabase(session, KEYS_PER_SCAN_PAGE)
       if (counts !== null || !this.#listener.proxies) return counts
       this.#nextQuickCountAtMs = timers.nowMs() + QUICK_COUNT_BACKOFF_MS
     }
-    if (mayScan && timers.nowMs() >= this.#nextFullCountAtMs) this.#runningFullCount ??= this.#runFullCount()
-    return this.#cachedCounts ?? (mayScan ? this.#runningFullCount : null)
+    if (mayRunFullCount && timers.nowMs() >= this.#nextFullCountAtMs)
+      this.#runningFullCount ??= this.#runFullCount()
+    return this.#cachedCounts ?? (mayRunFullCount ? this.#runningFullCount : null)
   }
 
   async #runFullCount(): Promise<KeyCounts | null> {

@@ -114,7 +114,10 @@ export function readErrorToReplyError({ topology }: RedisListenerServices, error
   return new ReplyError(failureToRedisError({ type: 'failure', code, message }, null, topology))
 }
 
-/** Reads the keys of all databases in byte order, under their names in the store. */
+/**
+ * Reads the keys of all databases in byte order, under their names in the store. It pauses whenever the
+ * session's time slice is over, and ends early if the session closes.
+ */
 export async function* scanKeysOfAllDatabases(
   session: Pick<RedisSession, 'listener' | 'queue' | 'closed'>,
   range: KeyScanRange,
@@ -216,8 +219,9 @@ function scanOneKey(
 }
 
 /**
- * Returns the number of keys according to this server's own replicas, or null if they do not know it. The
- * number may miss writes whose acks are on their way here, unless `fetchKeyCount` has just been answered.
+ * Returns the number of keys according to this server's own replicas. It is null at a proxy, and if they do
+ * not know it. The number may miss writes whose acks are on their way here, unless `fetchKeyCount` has just
+ * been answered.
  */
 export function localKeyCount(session: RedisSession): number | null {
   if (session.listener.proxies) return null

@@ -14,7 +14,10 @@ interface ScanOptions {
   readonly type: string | null
 }
 
-/** @throws {ReplyError} an option is unknown, or its value is missing or invalid. */
+/**
+ * Reads the options, which follow the command's name and the cursor.
+ * @throws {ReplyError} an option is unknown, or its value is missing or invalid.
+ */
 export function readScanOptions(args: RespRequestArguments): ScanOptions {
   let pattern: string | null = null
   let count = DEFAULT_COUNT

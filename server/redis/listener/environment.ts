@@ -21,7 +21,7 @@ export interface ProcessFacts {
   readonly uptimeSeconds: number
   readonly residentBytes: number
   readonly heapUsedBytes: number
-  readonly heapBytes: number
+  readonly machineMemoryBytes: number
   readonly userCpuSeconds: number
   readonly systemCpuSeconds: number
 }

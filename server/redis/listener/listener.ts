@@ -45,7 +45,7 @@ import { buildRedisConfigValues, REDIS_LISTENER_LIMITS, type RedisConfigValues }
 import { RedisStatistics, RefusedWork } from './statistics.ts'
 import { UnauthenticatedClientLimiter, type UnauthenticatedClientLimits } from './unauthenticated-clients.ts'
 
-/** Matches the general commands that clients also send to a sentinel. An open sentinel allows them, too. */
+/** Matches the general commands that clients also send to a sentinel. See `hasOpenSentinel`. */
 const SENTINEL_CONNECTION_COMMANDS = /^(ping|p?unsubscribe|client\|set(name|info))$/
 
 export interface RedisListenerCoreOptions {
@@ -104,13 +104,15 @@ export class RedisListenerCore implements RedisConnectionServices {
   readonly commands = REDIS_COMMANDS_BY_NAME
   readonly reply = new ReplyWriter()
   readonly bursts: ReplyBursts
+  /** The bytes that have arrived at all connections and wait to be handled. */
   inputBytes = 0
+  /** The client whose replies are being written, if any. `refuse` counts its error for this client. */
   replyingTo: RedisClientState | null = null
   readonly onProtocolError: (remote: string, reason: string) => void
   readonly onBug: (error: unknown) => void
   /** True if the cluster has no users. Every request is then allowed without a check. */
   readonly #isUnrestricted: boolean
-  /** The cursors by user name, so that a scan can go on whichever of a user's two passwords is used. */
+  /** The SCAN cursors by user name, so that a scan can continue with either of a user's two passwords. */
   readonly #cursors = new Map<string, ScanCursorTable>()
   readonly channels: PubSubChannels
   readonly peerRequests: PeerRequests
@@ -172,9 +174,9 @@ export class RedisListenerCore implements RedisConnectionServices {
     this.changes.consumers.push(this.events, this.tracking)
     store.peers.listen({
       onPeerPayload: (payload, from) => this.#onPeerPayload(payload, from),
-      onTick: (ms) => this.#onTick(ms),
+      onTick: (stepMs) => this.#onTick(stepMs),
     })
-    options.store.onCutOff = () => {
+    store.onCutOff = () => {
       for (const connection of this.#connections.values()) connection.endAfterReplies()
     }
     this.#isUnrestricted = this.access === UNRESTRICTED_AUTHENTICATOR
@@ -228,11 +230,12 @@ export class RedisListenerCore implements RedisConnectionServices {
     return buildRedisConfigValues({ host: this.#options.host, port, proxies, eventClasses, connectionsMax })
   }
 
+  /** The open connections. Commands see each of them as a `RedisSession`. */
   get sessions(): Iterable<RedisClientConnection> {
     return this.#connections.values()
   }
 
-  get sessionCount(): number {
+  get connectionCount(): number {
     return this.#connections.size
   }
 
@@ -256,7 +259,10 @@ export class RedisListenerCore implements RedisConnectionServices {
     return this.#knowsCluster
   }
 
-  /** Serves a new connection. `isReplicaPort` is true if it arrived at the replica port. */
+  /**
+   * Serves a new connection, or closes it if this server does not know the cluster yet.
+   * @param isReplicaPort - true if it arrived at the port at which this server appears as a Redis replica.
+   */
   accept(socket: ClientSocket, isReplicaPort: boolean): void {
     if (!this.knowsCluster) return void socket.destroy()
     const connection = new RedisClientConnection(this, socket, { id: this.#nextId++, isReplicaPort })
@@ -268,7 +274,7 @@ export class RedisListenerCore implements RedisConnectionServices {
    * Counts a connection against a user's quota, or stops counting it if `principal` is null.
    * @returns false if the user has too many connections.
    */
-  takeConnectionSlot(connection: RedisClientConnection, principal: Principal | null): boolean {
+  countAgainstQuota(connection: RedisClientConnection, principal: Principal | null): boolean {
     const previousOwner = this.#quotaOwners.get(connection)
     const owner = principal === null ? undefined : sessionOwnerName(principal)
     if (owner === previousOwner) return true
@@ -283,7 +289,7 @@ export class RedisListenerCore implements RedisConnectionServices {
   }
 
   onClosed(connection: RedisClientConnection): void {
-    this.takeConnectionSlot(connection, null)
+    this.countAgainstQuota(connection, null)
     this.memoryLimit.forget(connection)
     this.channels.forget(connection)
     this.tracking.end(connection)
@@ -326,6 +332,7 @@ export class RedisListenerCore implements RedisConnectionServices {
     throw new ReplyError(`NOAUTH Authentication required.${isForSentinel ? advice : ''}`)
   }
 
+  /** Whether clients may ask this proxy's sentinel without a login. */
   get hasOpenSentinel(): boolean {
     return this.proxies && this.programServices.settings().openSentinel === true
   }
@@ -387,6 +394,7 @@ export class RedisListenerCore implements RedisConnectionServices {
     throw new ReplyError(topology.redirection(keys[0] as Key))
   }
 
+  /** Returns the chain of a key, or null if `routeFor` would refuse a read of that key. */
   chainForRead(client: { readOnly: boolean }, key: Key): ChainId | null {
     const route = this.topology.routeOfKey(key)
     if (route === null) return null
@@ -398,15 +406,17 @@ export class RedisListenerCore implements RedisConnectionServices {
    * master. So such a server answers reads of its other chains even without READONLY.
    */
   #readsAsReplica({ readOnly }: { readOnly: boolean }, { isReader }: RedisChainRoute): boolean {
-    return isReader && (readOnly || this.topology.leadsAny)
+    return isReader && (readOnly || this.topology.isHeadOfAny)
   }
 
+  /** Writes an error reply, and counts it. */
   refuse(reply: ReplyWriter, text: string): void {
     this.statistics.countError(text)
     if (this.replyingTo !== null) this.store.activity.redis.onError(this.replyingTo, countedErrorCode(text))
     reply.error(text)
   }
 
+  /** Calls `write`, which writes one reply. If it throws, an error reply replaces what it has written. */
   writeReplyOrError(reply: ReplyWriter, write: () => void): void {
     const replyStart = reply.length
     try {

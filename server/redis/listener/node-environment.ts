@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto'
+import { totalmem } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
 import { residentBytes } from '../../../runtime/resident-bytes.ts'
 import { nodeEventLoop } from '../../../transport/node-timers.ts'
@@ -18,7 +19,6 @@ export const nodeRedisListenerEnvironment: RedisListenerEnvironment = {
 const MICROSECONDS_PER_SECOND = 1e6
 
 function processFacts(): ProcessFacts {
-  const { used_heap_size: heapUsed, total_heap_size: heapTotal } = getHeapStatistics()
   const { user, system } = process.cpuUsage()
   return {
     pid: process.pid,
@@ -26,8 +26,8 @@ function processFacts(): ProcessFacts {
     executable: process.execPath,
     uptimeSeconds: Math.floor(process.uptime()),
     residentBytes: residentBytes(),
-    heapUsedBytes: heapUsed,
-    heapBytes: heapTotal,
+    heapUsedBytes: getHeapStatistics().used_heap_size,
+    machineMemoryBytes: totalmem(),
     userCpuSeconds: user / MICROSECONDS_PER_SECOND,
     systemCpuSeconds: system / MICROSECONDS_PER_SECOND,
   }

@@ -35,8 +35,8 @@ const LISTEN_RETRY_MS = 1000
 export class NodeRedisListener extends RedisListenerCore {
   readonly #options: NodeRedisListenerOptions
   readonly #addressLimiter: PerAddressConnectionLimiter
-  readonly #server: Server
-  readonly #replicaServer: Server | null
+  readonly #mainSocketServer: Server
+  readonly #replicaSocketServer: Server | null
   /** The plain connections that a port with TLS has accepted. */
   readonly #plainSockets = new Set<Socket>()
   #isClosed = false
@@ -49,12 +49,12 @@ export class NodeRedisListener extends RedisListenerCore {
     this.#addressLimiter = new PerAddressConnectionLimiter(
       options.connectionsPerAddressMax ?? REDIS_LISTENER_LIMITS.connectionsPerAddressMax,
     )
-    this.#server = this.#createServer({ isReplicaPort: false })
-    this.#replicaServer =
-      (options.replicaPort ?? null) === null ? null : this.#createServer({ isReplicaPort: true })
+    this.#mainSocketServer = this.#createSocketServer({ isReplicaPort: false })
+    this.#replicaSocketServer =
+      (options.replicaPort ?? null) === null ? null : this.#createSocketServer({ isReplicaPort: true })
   }
 
-  #createServer({ isReplicaPort }: { isReplicaPort: boolean }): Server {
+  #createSocketServer({ isReplicaPort }: { isReplicaPort: boolean }): Server {
     const { tls = null, takesPlain = () => false } = this.#options
     return createSocketServer({
       listener: 'redis',
@@ -79,9 +79,9 @@ export class NodeRedisListener extends RedisListenerCore {
 
   async listen(): Promise<void> {
     const { host, port, replicaPort } = this.#options
-    this.port = await this.#open(this.#server, { host, port })
-    if (this.#replicaServer !== null)
-      this.replicaPort = await this.#open(this.#replicaServer, { host, port: replicaPort ?? 0 })
+    this.port = await this.#open(this.#mainSocketServer, { host, port })
+    if (this.#replicaSocketServer !== null)
+      this.replicaPort = await this.#open(this.#replicaSocketServer, { host, port: replicaPort ?? 0 })
   }
 
   /**
@@ -91,28 +91,29 @@ export class NodeRedisListener extends RedisListenerCore {
    *
    * @returns the number of the port.
    */
-  async #open(server: Server, address: Address): Promise<number> {
-    if (address.port === 0 || this.knowsCluster) return (await listen(server, address, this.#onError)).port
+  async #open(socketServer: Server, address: Address): Promise<number> {
+    if (address.port === 0 || this.knowsCluster)
+      return (await listen(socketServer, address, this.#onError)).port
     const probe = createServer((socket) => socket.destroy())
     const bound = await listen(probe, address, this.#onError)
     probe.close()
-    this.#listenWhenClusterIsKnown(server, bound)
+    this.#listenWhenClusterIsKnown(socketServer, bound)
     return bound.port
   }
 
-  #listenWhenClusterIsKnown(server: Server, address: Address): void {
+  #listenWhenClusterIsKnown(socketServer: Server, address: Address): void {
     if (this.#isClosed) return
-    const tryAgain = () => this.#listenWhenClusterIsKnown(server, address)
+    const tryAgain = () => this.#listenWhenClusterIsKnown(socketServer, address)
     if (!this.knowsCluster) return this.store.view.afterNextConfig(tryAgain)
-    listen(server, address, this.#onError).catch((error: Error) => {
+    listen(socketServer, address, this.#onError).catch((error: Error) => {
       this.#onError(error)
       // The failed attempt has left its callback registered.
-      server.removeAllListeners('listening')
+      socketServer.removeAllListeners('listening')
       setTimeout(tryAgain, LISTEN_RETRY_MS).unref()
     })
   }
 
-  /** Reports an error of a port. It concerns no client, so `listener` takes the place of the address. */
+  /** Reports an error of a port. It concerns no client, so the word `listener` replaces the address. */
   readonly #onError = (error: Error) => this.onProtocolError('listener', error.message)
 
   /** Closes the connections without TLS that a port with TLS has accepted. */
@@ -124,7 +125,7 @@ export class NodeRedisListener extends RedisListenerCore {
   #admits(socket: Socket): boolean {
     this.statistics.connectionsReceived++
     if (
-      this.sessionCount < this.connectionsMax &&
+      this.connectionCount < this.connectionsMax &&
       this.#addressLimiter.admits(socket) &&
       takeClientDescriptor(socket)
     )
@@ -135,8 +136,8 @@ export class NodeRedisListener extends RedisListenerCore {
 
   override async close(): Promise<void> {
     this.#isClosed = true
-    const closed = [this.#server, this.#replicaServer].map(
-      (server) => server && new Promise<void>((resolve) => server.close(() => resolve())),
+    const closed = [this.#mainSocketServer, this.#replicaSocketServer].map(
+      (socketServer) => socketServer && new Promise<void>((resolve) => socketServer.close(() => resolve())),
     )
     await Promise.all([...closed, super.close()])
   }

@@ -8,9 +8,9 @@ interface ConnectionWithReplies {
 }
 
 /**
- * Collects connections that have replies to short reads or messages to send, and lets them all send in one
- * burst, as Redis does. If each reply were sent at once, the process of a client with many connections would
- * block between two replies. Waking that process again costs the server more than the read does.
+ * Collects connections that have pub/sub messages or the replies of short reads to send. It lets them all
+ * send in one burst, as Redis does. If each reply were sent at once, the process of a client with many
+ * connections would block between two replies. Waking that process costs the server more than the read does.
  */
 export class ReplyBursts {
   readonly #loop: Pick<EventLoop, 'nextIteration'>

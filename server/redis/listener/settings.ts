@@ -103,6 +103,7 @@ export function buildRedisConfigValues(listener: {
     ['bind', listener.host],
     [
       'client-output-buffer-limit',
+      // For each class of clients: the hard limit, the soft limit and its seconds. 0 means no limit.
       `normal ${REDIS_LISTENER_LIMITS.outputBytesMax} 0 0 slave 0 0 0 pubsub ${REDIS_LISTENER_LIMITS.outputBytesMax} 0 0`,
     ],
     ['client-query-buffer-limit', String(REDIS_LISTENER_LIMITS.requestBytesMax)],
@@ -116,7 +117,7 @@ export function buildRedisConfigValues(listener: {
     ['port', String(listener.port)],
     ['proto-max-bulk-len', String(REDIS_LISTENER_LIMITS.bulkBytesMax)],
     ['save', ''],
-    ['slowlog-log-slower-than', String(ACTIVITY_LIMITS.slowMs * 1000)],
+    ['slowlog-log-slower-than', String(ACTIVITY_LIMITS.slowMs * 1000)], // microseconds
     ['slowlog-max-len', String(ACTIVITY_LIMITS.slowRequestsMax)],
     ['timeout', '0'],
     ['tls-port', '0'],

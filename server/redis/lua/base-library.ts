@@ -1,6 +1,7 @@
 /**
  * Replacements for functions of Lua's base, `table` and `math` libraries. Unlike the originals, they cannot
- * change state that outlives a script, and they convert integers as Redis does (see integers.ts).
+ * change state that outlives a script, and they convert integers as Redis does (see integers.ts). As in Lua's
+ * C API, each function pushes its results on the stack of `thread`, and returns their number.
  */
 import { withArgumentsCastToInt, wrapLuaTonumber } from './integers.ts'
 import { getStandardLuaFunction, type LuaLibrary } from './library.ts'
@@ -15,6 +16,7 @@ const LUA_GCCOUNT = 3
 /** Functions that Redis does not offer. */
 const REMOVED_FUNCTIONS = ['dofile', 'loadfile', 'print', 'newproxy', 'getfenv', 'setfenv']
 
+/** Opens Lua's base, `table`, `string` and `math` libraries, without the `REMOVED_FUNCTIONS`. */
 export function openStandardLibraries(lua: LuaVm): void {
   const { api, main } = lua
   for (const open of [api.luaopen_base, api.luaopen_table, api.luaopen_string, api.luaopen_math]) open(main)
@@ -49,6 +51,7 @@ export function createLuaStandardLibraryOverrides(
       load: (thread) => load(lua, thread),
       loadstring: (thread) => loadString(lua, thread),
       collectgarbage: (thread) => collectGarbage(lua, thread),
+      // The numbers are the positions of the integer arguments.
       unpack: withArgumentsCastToInt(lua, base('unpack'), 2, 3),
       select: withArgumentsCastToInt(lua, base('select'), 1),
       error: withArgumentsCastToInt(lua, base('error'), 2),
@@ -166,6 +169,7 @@ function pcall(lua: LuaVm, thread: number): number {
   return api.lua_gettop(thread)
 }
 
+/** Implements `loadstring(source, name)`. As in Lua, the name defaults to the source. */
 function loadString(lua: LuaVm, thread: number): number {
   const source = lua.argumentText(thread, 1)
   const name = lua.api.lua_type(thread, 2) > LUA_TYPE.nil ? lua.argumentText(thread, 2) : source

@@ -55,6 +55,7 @@ const DEFAULTS: JsonSettings = {
   decodeInvalid: ON,
 }
 
+/** Creates the library. Each function other than `encode` and `decode` reads or changes settings. */
 export function createLuaCjsonLibrary(lua: LuaVm): LuaLibrary {
   // The settings return to their defaults when a new script first uses them.
   let current = { ...DEFAULTS }
@@ -160,6 +161,7 @@ function setOption(
     if (!options.includes(text)) return lua.failArgument(thread, 1, `invalid option '${text}'`)
     settings[name] = options.indexOf(text)
   }
+  // The script gets `off` and `on` as booleans, and any further option by its name.
   if (settings[name] < SWITCH.length) api.lua_pushboolean(thread, settings[name])
   else lua.pushText(thread, options[settings[name]] ?? '')
   return 1
@@ -183,6 +185,8 @@ const COST_OF_BYTE = 1 / 256
 const COST_OF_ESCAPE = 0.05
 /** Long texts are escaped in chunks of this size, because a regular expression cannot be interrupted. */
 const ESCAPE_CHUNK_BYTES = 16 * 1024
+/** The number of Lua stack slots that are reserved for each level of nesting. */
+const STACK_SLOTS_PER_LEVEL = 3
 const escapeCharacter = (c: string) => ESCAPES[c] ?? `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`
 
 class JsonWriter {
@@ -196,7 +200,7 @@ class JsonWriter {
     this.#settings = settings
   }
 
-  /** Encodes the value on top of the stack. */
+  /** Encodes the value on top of the stack. `depth` counts the tables around the value. */
   encodeValue(depth: number): string {
     const { api } = this.#lua
     const type = api.lua_type(this.#thread, -1)
@@ -237,7 +241,10 @@ class JsonWriter {
 
   #encodeTable(depth: number): string {
     const { api } = this.#lua
-    if (depth > this.#settings.encodeDepthMax || api.lua_checkstack(this.#thread, 3) === 0)
+    if (
+      depth > this.#settings.encodeDepthMax ||
+      api.lua_checkstack(this.#thread, STACK_SLOTS_PER_LEVEL) === 0
+    )
       this.#lua.fail(this.#thread, `Cannot serialise, excessive nesting (${depth})`)
     const length = this.#arrayLength()
     if (length === null || length <= 0) return this.#encodeObject(depth)
@@ -257,7 +264,8 @@ class JsonWriter {
   }
 
   /**
-   * Finds the largest index of the table on top of the stack.
+   * Finds the largest index of the table on top of the stack. For a sparse table it raises a Lua error,
+   * unless `sparseAsObject` is on.
    * @returns null if the table must be encoded as an object: it has keys that are not indexes, or is sparse.
    */
   #arrayLength(): number | null {

@@ -32,6 +32,11 @@ const TYPE = {
 } as const
 const ARRAY_TYPES = { fix: TYPE.fixArray, count16: TYPE.array16, count32: TYPE.array32 } as const
 const MAP_TYPES = { fix: TYPE.fixMap, count16: TYPE.map16, count32: TYPE.map32 } as const
+/** The largest string, the largest array or map, and the integers that the `fix` types can hold. */
+const FIX_STR_BYTES_MAX = 31
+const FIX_COUNT_MAX = 15
+const FIX_INT_MIN = -32
+const FIX_INT_MAX = 127
 const PACKED_NIL = String.fromCharCode(TYPE.nil)
 const PACKED_FALSE = String.fromCharCode(TYPE.false)
 const PACKED_TRUE = String.fromCharCode(TYPE.true)
@@ -41,7 +46,7 @@ const NESTING_MAX = 16
 /** The units of work for packing a value, and for unpacking one. */
 const COST_OF_PACKING = 0.8
 const COST_OF_UNPACKING = 0.2
-/** The free slots of the Lua stack that are reserved before a table is packed, and a value is unpacked. */
+/** The number of Lua stack slots that are reserved for packing a table, and for unpacking a value. */
 const STACK_SLOTS_FOR_PACKING = 4
 const STACK_SLOTS_FOR_UNPACKING = 3
 
@@ -109,7 +114,7 @@ class Packer {
   #packString(): string {
     const text = this.#lua.text(this.#thread, -1)
     const { length } = text
-    if (length < 32) return String.fromCharCode(TYPE.fixStr | length) + text
+    if (length <= FIX_STR_BYTES_MAX) return String.fromCharCode(TYPE.fixStr | length) + text
     if (length < 2 ** 8) return packWithType(TYPE.str8, 1, length) + text
     if (length < 2 ** 16) return packWithType(TYPE.str16, 2, length) + text
     return packWithType(TYPE.str32, 4, length) + text
@@ -161,7 +166,7 @@ class Packer {
 
 /** Packs the header of an array or a map that has `count` elements. */
 function packHeader({ fix, count16, count32 }: typeof ARRAY_TYPES | typeof MAP_TYPES, count: number): string {
-  if (count < 16) return String.fromCharCode(fix | count)
+  if (count <= FIX_COUNT_MAX) return String.fromCharCode(fix | count)
   return count < 2 ** 16 ? packWithType(count16, 2, count) : packWithType(count32, 4, count)
 }
 
@@ -177,7 +182,7 @@ function packNumber(number: number): string {
 
 function packInteger(number: number): string {
   // A small integer is its own type byte.
-  if (number >= -32 && number < 128) return String.fromCharCode(number & 0xff)
+  if (number >= FIX_INT_MIN && number <= FIX_INT_MAX) return String.fromCharCode(number & 0xff)
   if (number >= 0) {
     if (number < 2 ** 8) return packWithType(TYPE.uint8, 1, number)
     if (number < 2 ** 16) return packWithType(TYPE.uint16, 2, number)

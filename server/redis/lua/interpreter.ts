@@ -56,9 +56,9 @@ export class LuaScriptInterpreter {
   run(script: LuaScriptInvocation, call: RedisCallHandler, reply: ReplyWriter, meter: WorkMeter): void {
     const replyStart = reply.length
     const error = this.#runInSandbox(meter, (sandbox) => {
-      const compiled = this.#compileOrReuse(sandbox, script.source)
+      const reference = this.#compileOrReuse(sandbox, script.source)
       try {
-        return sandbox.run(compiled, script, call, reply)
+        return sandbox.run(reference, script, call, reply)
       } catch (thrown) {
         reply.rewind(replyStart)
         throw thrown
@@ -69,7 +69,7 @@ export class LuaScriptInterpreter {
 
   /**
    * Runs `action` in the sandbox. A JavaScript exception that passes through Lua leaves the sandbox
-   * unusable, so the next script then gets a new one.
+   * unusable, so the next script then gets a new one. It also gets a new one if this one has grown too large.
    */
   #runInSandbox<T>(meter: WorkMeter, action: (sandbox: LuaSandbox) => T): T {
     if (this.#sandbox === null) meter.announce(COST_OF_SANDBOX)
@@ -97,6 +97,10 @@ export class LuaScriptInterpreter {
     this.#mostRecentSource = ''
   }
 
+  /**
+   * Returns the registry reference of the compiled script, and keeps it in the cache.
+   * @throws {ScriptRefusedError} the script does not compile, or its shebang line is invalid.
+   */
   #compileOrReuse(sandbox: LuaSandbox, source: string): number {
     const cached = this.#scripts.get(source)
     if (cached !== undefined) {
@@ -107,23 +111,23 @@ export class LuaScriptInterpreter {
     const result = sandbox.compile(source)
     if (result.type === 'failed')
       throw new ScriptRefusedError(`ERR Error compiling script (new function): ${result.message}`)
-    this.#markMostRecent(source, result.script)
+    this.#markMostRecent(source, result.reference)
     this.#cacheBytes += source.length + SCRIPT_OVERHEAD_BYTES
     this.#evictLeastRecentlyUsed(sandbox)
-    return result.script
+    return result.reference
   }
 
-  #markMostRecent(source: string, compiled: number): void {
+  #markMostRecent(source: string, reference: number): void {
     this.#scripts.delete(source)
-    this.#scripts.set(source, compiled)
+    this.#scripts.set(source, reference)
     this.#mostRecentSource = source
   }
 
   #evictLeastRecentlyUsed(sandbox: LuaSandbox): void {
-    for (const [source, compiled] of this.#scripts) {
+    for (const [source, reference] of this.#scripts) {
       if (this.#cacheBytes <= CACHE_BYTES_MAX || source === this.#mostRecentSource) return
       this.#scripts.delete(source)
-      sandbox.forget(compiled)
+      sandbox.forget(reference)
       this.#cacheBytes -= source.length + SCRIPT_OVERHEAD_BYTES
     }
   }
@@ -131,7 +135,8 @@ export class LuaScriptInterpreter {
 
 /**
  * Converts an exception that came out of Lua to an error for the client. `LuaPanic` means that Lua is out of
- * memory. V8 throws a `RangeError` or a `RuntimeError` on a stack overflow.
+ * memory. A stack overflow appears as a `RangeError`, or as a WebAssembly trap, so every trap counts as one.
+ * Any other exception is returned unchanged.
  */
 function toScriptError(thrown: unknown): unknown {
   if (thrown instanceof LuaPanic) return new ScriptLimitError('ERR not enough memory')

@@ -7,6 +7,7 @@ export type LuaLibrary = Readonly<Record<string, LuaFunction | string | number |
 
 /**
  * Adds libraries to the globals; the name `_G` means the globals themselves. Existing entries are replaced.
+ * Each call of an added function counts as work.
  */
 export function registerLuaLibraries(lua: LuaVm, libraries: Readonly<Record<string, LuaLibrary>>): void {
   const { api, main } = lua

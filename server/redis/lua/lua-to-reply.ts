@@ -29,6 +29,7 @@ export class LuaToReplyConverter {
   readonly #thread: number
   /** The registry references of the field names. Pushing a stored name is faster than creating the string. */
   readonly #fieldNameReferences: Readonly<Record<Field, number>>
+  /** The reply that is being written. `write` replaces this empty placeholder. */
   #reply = new ReplyWriter(0)
   /**
    * The protocol version that the script chose with `redis.setresp`. It determines how booleans are written.
@@ -130,7 +131,7 @@ export class LuaToReplyConverter {
     return true
   }
 
-  /** Writes a value that is one line in RESP3, and a bulk string in RESP2. */
+  /** Writes a value that is a bulk string in RESP2, and in RESP3 one line that begins with `typeByte`. */
   #writeScalar(typeByte: string, text: string): void {
     if (this.#reply.protocol === 3) this.#reply.raw(Buffer.from(`${typeByte}${text}\r\n`, 'latin1'))
     else this.#reply.text(text)

@@ -139,7 +139,7 @@ export class LuaVm {
   }
 
   /**
-   * Makes functions callable from Lua.
+   * Makes functions callable from Lua. A function's address is its index in WebAssembly's function table.
    * @returns the address of the first function. The others have consecutive addresses.
    */
   addFunctions(functions: readonly LuaFunction[]): number {
@@ -162,7 +162,7 @@ export class LuaVm {
     return address
   }
 
-  /** Returns the address of a scratch buffer, for bytes that are passed to Lua immediately. */
+  /** Returns the address of a scratch buffer for bytes that Lua gets at once, and counts their copying. */
   #reserveScratch(bytes: number): number {
     if (bytes > SHORT_BYTES) this.spendBytes(bytes)
     if (bytes > this.#scratchBytes) {
@@ -268,7 +268,7 @@ export class LuaVm {
     return this.buffer.toString('latin1', address, address + length)
   }
 
-  /** Reads a zero-terminated string from the memory. */
+  /** Reads a zero-terminated string from the memory, and cuts it off at `MESSAGE_BYTES_MAX`. */
   textAt(address: number): string {
     const length = this.buffer.indexOf(0, address) - address
     return this.#decodeLatin1(address, Math.min(length, MESSAGE_BYTES_MAX))

@@ -52,11 +52,11 @@ const OPERAND_COUNTS = Array.from(
 /**
  * Returns a copy of a WebAssembly module that counts its loop iterations and function calls.
  *
- * @param hostFunction - index of an imported function that has no parameters and returns a positive integer.
+ * @param hostFunctionIndex - an imported function that has no parameters and returns a positive integer.
  * @throws the module has an instruction that is not known here, such as one that copies a large block of
  * memory.
  */
-export function addWasmMetering(module: Uint8Array, hostFunction: number): Uint8Array {
+export function addWasmMetering(module: Uint8Array, hostFunctionIndex: number): Uint8Array {
   const reader = new Reader(module)
   const parts = [reader.bytes(HEADER_BYTES)]
   let counterIndex = 0
@@ -65,20 +65,21 @@ export function addWasmMetering(module: Uint8Array, hostFunction: number): Uint8
     const section = new Reader(reader.bytes(reader.integer()))
     let body = section.rest()
     if (id === GLOBAL_SECTION) {
-      // The counter is a new last global, so its index is the old number of globals.
+      // The counter is a new last global, so its index is the old number of globals. It starts at 1.
       counterIndex = section.integer()
       const global = Uint8Array.of(I32, MUTABLE, I32_CONST, 1, END)
       body = Buffer.concat([Uint8Array.from(encodeLeb128(counterIndex + 1)), section.rest(), global])
-    } else if (id === CODE_SECTION) body = meteredFunctions(section, countDown(counterIndex, hostFunction))
+    } else if (id === CODE_SECTION)
+      body = meteredFunctions(section, countDown(counterIndex, hostFunctionIndex))
     parts.push(Uint8Array.of(id, ...encodeLeb128(body.length)), body)
   }
   return Buffer.concat(parts)
 }
 
 /** Returns the code of `if (--counter === 0) counter = hostFunction()`. */
-function countDown(counter: number, hostFunction: number): Uint8Array {
-  const get = [GLOBAL_GET, ...encodeLeb128(counter)]
-  const set = [GLOBAL_SET, ...encodeLeb128(counter)]
+function countDown(counterIndex: number, hostFunctionIndex: number): Uint8Array {
+  const get = [GLOBAL_GET, ...encodeLeb128(counterIndex)]
+  const set = [GLOBAL_SET, ...encodeLeb128(counterIndex)]
   const decrement = [...get, I32_CONST, 1, I32_SUB, ...set]
   return Uint8Array.from([
     ...decrement,
@@ -87,7 +88,7 @@ function countDown(counter: number, hostFunction: number): Uint8Array {
     IF,
     NO_RESULT,
     CALL,
-    ...encodeLeb128(hostFunction),
+    ...encodeLeb128(hostFunctionIndex),
     ...set,
     END,
   ])
@@ -103,6 +104,7 @@ function meteredFunctions(section: Reader, countDownCode: Uint8Array): Uint8Arra
   return Buffer.concat(parts)
 }
 
+/** Inserts `countDownCode` at the start of a function's body, and at the start of each of its loops. */
 function meteredFunction(body: Uint8Array, countDownCode: Uint8Array): Uint8Array {
   const reader = new Reader(body)
   // Each group of local variables has a count and a type.

@@ -10,7 +10,8 @@ const MASK = (1n << 48n) - 1n
 const INITIAL_STATE = 0x1234abcd330en
 /** A seed fills the high 32 bits of the state, and this constant fills the rest. */
 const SEED_LOW_BITS = 0x330en
-/** The largest number that `lrand48` returns. It consists of the high 31 bits of the state. */
+/** `lrand48` drops the low bits of the state, and returns the high 31 bits. */
+const DROPPED_BITS = 17n
 const RESULT_MAX = 2 ** 31 - 1
 
 export class LuaRandom {
@@ -24,6 +25,7 @@ export class LuaRandom {
   /** Returns a number from 0 up to, but not including, 1. */
   next(): number {
     this.#state = (this.#state * FACTOR + INCREMENT) & MASK
-    return (Number(this.#state >> 17n) % RESULT_MAX) / RESULT_MAX
+    // As in Redis, the remainder turns the largest result into 0, so that the quotient is never 1.
+    return (Number(this.#state >> DROPPED_BITS) % RESULT_MAX) / RESULT_MAX
   }
 }

@@ -54,8 +54,8 @@ export class LuaReadOnlyTableGuard {
   }
 
   /**
-   * Makes the table of globals and every library table read-only. Leaves the real, writable table of globals
-   * on the Lua stack.
+   * Makes the table of globals and every library table read-only, and makes reading an undefined global an
+   * error. Leaves the real, writable table of globals on the Lua stack.
    */
   makeGlobalsReadOnly(): void {
     const { api, main } = this.#lua
@@ -88,7 +88,7 @@ export class LuaReadOnlyTableGuard {
     api.lua_setmetatable(main, -2)
   }
 
-  /** Wraps a function so that it refuses to change a read-only table. */
+  /** Wraps a function that changes its first argument, so that it refuses a read-only table. */
   wrapWriter(original: LuaFunction): LuaFunction {
     return (thread) => {
       if (!this.isFirstArgumentReadOnly(thread)) return original(thread)

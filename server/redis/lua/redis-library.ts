@@ -112,6 +112,7 @@ export class LuaRedisLibrary {
         log: (thread) => this.#checkLogArguments(thread),
         setresp: (thread) => this.#setProtocol(thread),
         set_repl: (thread) => this.#checkReplicationFlags(thread),
+        // These three do nothing. A script's effects are always replicated, and there is no debugger.
         replicate_commands: (thread) => this.#returnBoolean(thread, true),
         breakpoint: (thread) => this.#returnBoolean(thread, false),
         debug: () => 0,
@@ -139,7 +140,7 @@ export class LuaRedisLibrary {
     return 1
   }
 
-  /** Executes the command of a `redis.call` or `redis.pcall`. */
+  /** Executes the command of a `redis.call`, which raises an error, or `redis.pcall`, which returns it. */
   #callCommand(thread: number, onError: 'raise' | 'return'): number {
     const lua = this.#lua
     const problem = this.#collectArguments(thread)

@@ -23,6 +23,7 @@ export class ReplyToLuaConverter {
     this.#lua = lua
   }
 
+  /** Pushes the Lua value of the reply with which these bytes begin. */
   push(thread: number, reply: Uint8Array): void {
     this.#bytes = reply
     this.#at = 0
@@ -33,20 +34,21 @@ export class ReplyToLuaConverter {
     const lua = this.#lua
     const type = String.fromCharCode(this.#bytes[this.#at++] as number)
     switch (type) {
-      case ':':
+      case ':': // integer
         lua.api.lua_pushnumber(thread, this.#readInteger())
         return
       case '$': {
+        // A bulk string. A negative length means null, which scripts see as `false`.
         const length = this.#readInteger()
         if (length < 0) lua.api.lua_pushboolean(thread, 0)
         else this.#pushBulk(thread, length)
         return
       }
-      case '*':
+      case '*': // array
         return this.#pushArray(thread, this.#readInteger())
-      case '+':
+      case '+': // status
         return pushSingleFieldTable(lua, thread, 'ok', this.#readLine())
-      case '-':
+      case '-': // error
         return pushLuaErrorTable(lua, thread, `-${this.#readLine()}`)
       default:
         return this.#pushResp3Value(thread, type)
@@ -57,26 +59,26 @@ export class ReplyToLuaConverter {
   #pushResp3Value(thread: number, type: string): void {
     const { api } = this.#lua
     switch (type) {
-      case '_':
+      case '_': // null
         this.#readLine()
         api.lua_pushnil(thread)
         return
-      case '#':
+      case '#': // boolean
         api.lua_pushboolean(thread, this.#readLine().startsWith('t') ? 1 : 0)
         return
-      case ',':
+      case ',': // double
         api.lua_createtable(thread, 0, 1)
         this.#lua.pushText(thread, 'double')
         api.lua_pushnumber(thread, toDouble(this.#readLine()))
         api.lua_rawset(thread, -3)
         return
-      case '(':
+      case '(': // big number
         return pushSingleFieldTable(this.#lua, thread, 'big_number', this.#readLine())
-      case '=':
+      case '=': // verbatim string
         return this.#pushVerbatim(thread, this.#readInteger())
-      case '%':
+      case '%': // map
         return this.#pushPairs(thread, 'map', this.#readInteger())
-      case '~':
+      case '~': // set
         return this.#pushPairs(thread, 'set', this.#readInteger())
       default:
         throw new Error(`a reply in RESP cannot begin with '${type}'`)
@@ -89,6 +91,7 @@ export class ReplyToLuaConverter {
     this.#at = end + CRLF_BYTES
   }
 
+  /** Pushes an array. A negative count means null, which scripts see as `false`. */
   #pushArray(thread: number, count: number): void {
     const { api } = this.#lua
     if (count < 0) {
@@ -120,6 +123,7 @@ export class ReplyToLuaConverter {
     api.lua_rawset(thread, -3)
   }
 
+  /** Pushes a verbatim string as `{verbatim_string = {format = ..., string = ...}}`. */
   #pushVerbatim(thread: number, length: number): void {
     const { api } = this.#lua
     const start = this.#at

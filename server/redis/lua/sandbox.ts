@@ -1,4 +1,7 @@
-/** A Lua instance that runs scripts one after another. No script can leave state behind for the next. */
+/**
+ * A Lua instance that runs scripts one after another. No script can leave variables or settings behind for
+ * the next. As in Redis, the scripts share the sequence of `math.random`.
+ */
 
 import { sha1 } from '../programs/sha1.ts'
 import { ScriptLimitError } from '../resp/reply-error.ts'
@@ -30,7 +33,8 @@ const DEBUG_BYTES = 100
 const WHAT_OFFSET = 12
 const SOURCE_OFFSET = 16
 const LINE_OFFSET = 20
-/** The status of `lua_pcall` when Lua has run out of memory. */
+/** The statuses of `lua_pcall` after success, and when Lua has run out of memory. */
+const LUA_OK = 0
 const LUA_ERRMEM = 4
 
 /** The libraries that are implemented in JavaScript. */
@@ -43,8 +47,8 @@ const ownLibraries = (lua: LuaVm): Readonly<Record<string, LuaLibrary>> => ({
 })
 
 type CompileResult =
-  /** `script` is a reference into Lua's registry. */
-  | { readonly type: 'compiled'; readonly script: number }
+  /** `reference` is the key under which Lua's registry keeps the compiled script. */
+  | { readonly type: 'compiled'; readonly reference: number }
   | { readonly type: 'failed'; readonly message: string }
 
 export class LuaSandbox {
@@ -79,22 +83,24 @@ export class LuaSandbox {
   compile(source: string): CompileResult {
     const { api, main } = this.lua
     if (this.lua.compile(main, withoutShebang(source), '@user_script'))
-      return { type: 'compiled', script: api.luaL_ref(main, LUA_REGISTRY_INDEX) }
+      return { type: 'compiled', reference: api.luaL_ref(main, LUA_REGISTRY_INDEX) }
     const message = this.lua.messageText(main, -1)
     api.lua_settop(main, IDLE_STACK_TOP)
     return { type: 'failed', message }
   }
 
-  forget(script: number): void {
-    this.lua.api.luaL_unref(this.lua.main, LUA_REGISTRY_INDEX, script)
+  /** Frees a compiled script. */
+  forget(reference: number): void {
+    this.lua.api.luaL_unref(this.lua.main, LUA_REGISTRY_INDEX, reference)
   }
 
   /**
    * Runs a compiled script and writes its reply.
    * @returns the error that has ended the script, or null.
+   * @throws {ScriptLimitError} the script has used up its memory.
    */
   run(
-    script: number,
+    reference: number,
     { source, keys, args, isAllowed }: LuaScriptInvocation,
     call: RedisCallHandler,
     reply: ReplyWriter,
@@ -104,11 +110,11 @@ export class LuaSandbox {
     this.#redis.begin(call, isAllowed)
     this.#setList(KEYS_NAME, keys)
     this.#setList(ARGV_NAME, args)
-    api.lua_rawgeti(main, LUA_REGISTRY_INDEX, script)
+    api.lua_rawgeti(main, LUA_REGISTRY_INDEX, reference)
     const status = api.lua_pcall(main, 0, 1, ON_ERROR)
     if (status === LUA_ERRMEM) throw new ScriptLimitError('ERR not enough memory')
-    const error = status === 0 ? null : this.#errorText(source)
-    if (status === 0) this.#replyConverter.write(reply, this.#redis.protocol)
+    const error = status === LUA_OK ? null : this.#errorText(source)
+    if (status === LUA_OK) this.#replyConverter.write(reply, this.#redis.protocol)
     api.lua_settop(main, IDLE_STACK_TOP)
     this.#redis.end()
     return error
@@ -126,7 +132,7 @@ export class LuaSandbox {
     api.lua_rawset(main, REAL_GLOBALS)
   }
 
-  /** The error handler for uncaught Lua errors. It converts the error to `{err = 'CODE text'}`. */
+  /** Handles an uncaught Lua error: records its location, and converts it to `{err = 'CODE text'}`. */
   #onError(thread: number): number {
     const { lua } = this
     const { api } = lua
@@ -157,6 +163,7 @@ export class LuaSandbox {
     return null
   }
 
+  /** Formats the error on top of the stack as Redis does, with the script's hash and the error's location. */
   #errorText(source: string): string {
     const { lua } = this
     const { api, main } = lua

@@ -42,6 +42,7 @@ export function createLuaStringLibraryOverrides(lua: LuaVm): LuaLibrary {
 const DIRECTIVE = /%(?:%|([-+ #0]{0,5})(?!0)(\d{0,2})(?:\.(\d{0,2}))?([^-+ #0-9.]))/g
 
 const RADIX_BY_CONVERSION: Readonly<Record<string, number>> = { o: 8, x: 16, X: 16 }
+/** The units of work for each directive of a format that has to be rewritten. */
 const COST_OF_DIRECTIVE = 0.5
 
 interface Directive {
@@ -63,17 +64,18 @@ function format(lua: LuaVm, thread: number, nativeFormat: LuaFunction): number {
     const number = api.lua_tonumber(thread, index)
     return !(number >= 0 && number < 2 ** 31)
   }
-  let firstLong = 2
-  while (firstLong <= count && !needs64Bits(firstLong)) firstLong++
-  if (firstLong > count) return nativeFormat(thread)
+  // Argument 1 is the format, and the values follow it.
+  let firstLongArgument = 2
+  while (firstLongArgument <= count && !needs64Bits(firstLongArgument)) firstLongArgument++
+  if (firstLongArgument > count) return nativeFormat(thread)
   const text = lua.argumentText(thread, 1)
   let newFormat = ''
-  let copied = 0
-  let index = 1
+  let copiedLength = 0
+  let index = 1 // the argument of the latest directive
   for (const match of text.matchAll(DIRECTIVE)) {
     lua.spend(COST_OF_DIRECTIVE)
     const [whole, flags = '', width, precision, conversion] = match
-    if (conversion === undefined) continue
+    if (conversion === undefined) continue // `%%` takes no argument
     index++
     if (index > count) break
     if (!'diouxX'.includes(conversion) || !needs64Bits(index)) continue
@@ -81,10 +83,10 @@ function format(lua: LuaVm, thread: number, nativeFormat: LuaFunction): number {
     const directive = { flags, width: Number(width), precision: digits, conversion }
     lua.pushText(thread, formatInteger(api.lua_tonumber(thread, index), directive))
     api.lua_replace(thread, index)
-    newFormat += `${text.slice(copied, match.index)}%s`
-    copied = match.index + whole.length
+    newFormat += `${text.slice(copiedLength, match.index)}%s`
+    copiedLength = match.index + whole.length
   }
-  lua.pushText(thread, newFormat + text.slice(copied))
+  lua.pushText(thread, newFormat + text.slice(copiedLength))
   api.lua_replace(thread, 1)
   return nativeFormat(thread)
 }

@@ -11,6 +11,7 @@ import type { LuaLibrary } from './library.ts'
 import type { LuaVm } from './lua-vm.ts'
 
 const INTEGER_BYTES_MAX = 32
+/** The alignment of a `!` that has no size in the format. */
 const ALIGNMENT_DEFAULT = 8
 /** The size of an `i` or `I` that has no size in the format. */
 const INT_BYTES = 4
@@ -64,36 +65,38 @@ class Format {
   }
 
   /**
-   * Reads the next item, which starts at byte offset `position`.
+   * Reads the next item. Its padding depends on `bytesBefore`, the size of the packed data before it.
    * @returns null at the end of the format.
    */
-  next(position: number): Item | null {
+  next(bytesBefore: number): Item | null {
     while (this.#at < this.#text.length) {
       this.#lua.spend(COST_OF_LETTER)
       const letter = this.#text[this.#at++] ?? ''
-      const size = this.#size(letter)
+      const size = this.#readSize(letter)
       if (size === null) {
         this.#applyOption(letter)
         continue
       }
       // A number is aligned to its own size, but at most to the alignment that `!` has set.
       const unit = letter === 'c' || letter === 's' ? 0 : Math.min(size, this.#alignment)
-      const padding = unit === 0 ? 0 : (unit - (position & (unit - 1))) & (unit - 1)
+      const padding = unit === 0 ? 0 : (unit - (bytesBefore & (unit - 1))) & (unit - 1)
       return { letter, size, isLittleEndian: this.#isLittleEndian, padding }
     }
     return null
   }
 
-  #size(letter: string): number | null {
-    if (letter === 'c') return this.#number(1)
+  /** Returns the size of the item that begins with this letter, or null if the letter is not an item. */
+  #readSize(letter: string): number | null {
+    if (letter === 'c') return this.#readNumber(1)
     if (letter !== 'i' && letter !== 'I') return SIZES[letter] ?? null
-    const size = this.#number(INT_BYTES)
+    const size = this.#readNumber(INT_BYTES)
     if (size > INTEGER_BYTES_MAX)
       this.#fail(`integral size ${size} is larger than limit of ${INTEGER_BYTES_MAX}`)
     return size
   }
 
-  #number(defaultValue: number): number {
+  /** Consumes the digits that follow a letter. Returns their value, or `defaultValue` if there are none. */
+  #readNumber(defaultValue: number): number {
     const digits = /\d*/y
     digits.lastIndex = this.#at
     const [text = ''] = digits.exec(this.#text) ?? []
@@ -108,7 +111,7 @@ class Format {
     if (letter === '>') this.#isLittleEndian = false
     else if (letter === '<') this.#isLittleEndian = true
     else if (letter === '!') {
-      const alignment = this.#number(ALIGNMENT_DEFAULT)
+      const alignment = this.#readNumber(ALIGNMENT_DEFAULT)
       if (alignment === 0 || (alignment & (alignment - 1)) !== 0)
         this.#fail(`alignment ${alignment} is not a power of 2`)
       this.#alignment = alignment
@@ -126,6 +129,7 @@ export const createLuaStructLibrary = (lua: LuaVm): LuaLibrary => ({
   size: (thread) => packedSize(lua, thread),
 })
 
+/** Implements `struct.pack(format, ...)`. `c0` packs the whole string. */
 function pack(lua: LuaVm, thread: number): number {
   const format = new Format(lua, thread)
   let result = ''
@@ -165,6 +169,10 @@ function floatBytes(number: number, size: number): Buffer {
   return bytes
 }
 
+/**
+ * Implements `struct.unpack(format, data, offset)`. The script gets the values, and then the offset at which
+ * to continue. Scripts count offsets from 1.
+ */
 function unpack(lua: LuaVm, thread: number): number {
   const { api } = lua
   const format = new Format(lua, thread)
@@ -178,7 +186,7 @@ function unpack(lua: LuaVm, thread: number): number {
     if (!(size >= 0 && from + size <= length)) lua.failArgument(thread, 2, 'data string too short')
   }
   let at = unsignedOffset - 1
-  let results = 0
+  let resultCount = 0
   for (let item = format.next(at); item !== null; item = format.next(at)) {
     const { letter, isLittleEndian, padding } = item
     let { size } = item
@@ -187,11 +195,11 @@ function unpack(lua: LuaVm, thread: number): number {
     api.luaL_checkstack(thread, 2, lua.constantAddress('too many results'))
     if (letter === 'c' && size === 0) {
       // `c0` takes its length from the previous result, and replaces that result.
-      if (results === 0 || api.lua_isnumber(thread, -1) === 0)
+      if (resultCount === 0 || api.lua_isnumber(thread, -1) === 0)
         return lua.fail(thread, "format 'c0' needs a previous size")
       size = Math.trunc(api.lua_tonumber(thread, -1))
       api.lua_settop(thread, -2)
-      results--
+      resultCount--
       checkBounds(at, size)
     }
     if (letter === 's') {
@@ -204,11 +212,11 @@ function unpack(lua: LuaVm, thread: number): number {
       const bytes = Buffer.from(lua.buffer.subarray(start + at, start + at + size))
       api.lua_pushnumber(thread, decodeNumber(isLittleEndian ? bytes : bytes.reverse(), letter))
     }
-    if (letter !== 'x') results++
+    if (letter !== 'x') resultCount++
     at += size
   }
   api.lua_pushnumber(thread, at + 1)
-  return results + 1
+  return resultCount + 1
 }
 
 /** Reads a number whose lowest byte comes first. */

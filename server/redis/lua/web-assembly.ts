@@ -107,6 +107,10 @@ const FUNCTIONS = [
   'lua_error',
 ] as const
 
+/**
+ * Lua's C API (https://www.lua.org/manual/5.1/manual.html#3). Its macros are missing, so `lua_pop(thread, 1)`
+ * is written as `lua_settop(thread, -2)`.
+ */
 export type LuaCApi = Readonly<Record<(typeof FUNCTIONS)[number], Func>>
 
 export interface LuaWasmInstance {
@@ -132,6 +136,7 @@ let compiledModule: Module | undefined
 const COUNTER_IMPORT = '_emscripten_get_now_is_monotonic'
 /** The work of a running script is counted after this many steps, which are loop iterations and calls. */
 const STEPS_PER_COUNT = 5000
+/** This many steps, or this many copied bytes, count as one unit of work. */
 const STEPS_PER_UNIT = 100
 const COPIED_BYTES_PER_UNIT = 4096
 const WASM_PAGE_BYTES = 65_536
@@ -173,7 +178,8 @@ export function instantiateLua(host: Host): LuaWasmInstance {
     exit(): never {
       throw new LuaPanic('the Lua interpreter aborted')
     },
-    // Calls a function and catches Lua errors. Any other exception destroys this Lua instance.
+    // Emscripten's `setjmp`: calls the function at `index` with two arguments, and reports a `longjmp` to the
+    // C code with `setThrew`. Any other exception destroys this Lua instance.
     invoke_vii(index: number, a: number, b: number): void {
       const stack = api.stackSave()
       try {
@@ -192,6 +198,7 @@ export function instantiateLua(host: Host): LuaWasmInstance {
       host.spend(bytes / COPIED_BYTES_PER_UNIT)
       new Uint8Array(memory.buffer).copyWithin(to, from, from + bytes)
     },
+    // Grows the memory to `bytes`. Returns 1 for success, and 0 if that would exceed the limit.
     emscripten_resize_heap(bytes: number): number {
       // The size is an unsigned 32-bit integer.
       if (bytes >>> 0 > host.memoryBytesMax) return 0
@@ -200,7 +207,7 @@ export function instantiateLua(host: Host): LuaWasmInstance {
       return 1
     },
   }
-  // The library asks for environment variables when it starts. The code 1 means that there are none.
+  // The C library asks for environment variables when it starts. An error code makes it go on without any.
   imports['wasi_snapshot_preview1'] = { ...imports['wasi_snapshot_preview1'], environ_sizes_get: () => 1 }
   const { exports } = new WebAssembly.Instance(module, imports)
   const memory = exports['memory'] as WasmMemory

@@ -44,9 +44,11 @@ export function runTaskHere<Input, Output>(
 
 /**
  * Runs a task at this listener and, if this is a proxy, at all others. The command fails if one of them
- * does not answer.
+ * does not answer. This listener runs the task last.
  *
+ * @param options.mayWait - false inside MULTI. The command is then refused if other listeners must be asked.
  * @param writeReply - writes the reply from the outputs of all listeners.
+ * @returns undefined if the reply is already written, or else a promise of the function that writes it.
  */
 export function serveEverywhere<Input, Output>(
   session: RedisSession,

@@ -9,7 +9,7 @@ export interface SentinelReport {
   readonly type: 'sentinel'
   /** The time for which the sender has been ready, or null if it is not. */
   readonly readyMs: number | null
-  /** The client addresses that have data connections to the sender, and for how long each has had any. */
+  /** The client hosts that have data connections to the sender, and for how long each has had any. */
   readonly addresses: readonly (readonly [host: string, ageMs: number])[]
   /** Whether the sender lacks the reports of others. */
   readonly wantsReport: boolean
@@ -17,7 +17,7 @@ export interface SentinelReport {
 
 export type ListenerMessage =
   | SentinelReport
-  /** The answer repeats `id`. The id 0 means that the sender wants no answer. */
+  /** Asks to run the `ListenerTask` called `name`. The answer repeats `id`; the id 0 asks for no answer. */
   | { readonly type: 'request'; readonly id: number; readonly name: string; readonly input: unknown }
   /** `error` is the reply for the client if the request has failed. */
   | { readonly type: 'answer'; readonly id: number; readonly output?: unknown; readonly error?: string }
@@ -25,7 +25,9 @@ export type ListenerMessage =
   | {
       readonly type: 'counts'
       readonly counts: readonly SubscriberCount[]
+      /** The number of the sender's latest sweep. A sweep repeats all counts, in one or more messages. */
       readonly sweep: number
+      /** True in a sweep's last message. The receiver then forgets the counts of earlier sweeps. */
       readonly endsSweep: boolean
     }
 

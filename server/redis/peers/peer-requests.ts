@@ -11,12 +11,14 @@ import { encodeListenerMessage, type ListenerMessage } from './messages.ts'
 
 /** The id of a request whose sender does not wait. */
 const NO_ANSWER_WANTED = 0
+/** An unanswered request is sent again at this interval, and fails at the deadline. */
 const RESEND_MS = 1000
 const DEADLINE_MS = 10_000
 /** These limits keep requests and answers from filling the connections that the chains also use. */
 const REQUEST_BYTES_MAX = 1024 * 1024
 const ANSWER_BYTES_MAX = 12 * 1024 * 1024
 const PENDING_BYTES_MAX = 8 * 1024 * 1024
+/** These limits bound the cache of answers. A request whose answer is not cached may run twice. */
 const CACHED_ANSWERS_MAX = 20_000
 const CACHED_ANSWER_BYTES_MAX = 100
 
@@ -28,7 +30,8 @@ type AwaitedPeers = 'all' | 'ready'
 
 interface PendingRequest {
   readonly payload: Uint8Array
-  readonly waitsFor: Set<ServerId>
+  /** The servers whose answers are still missing. */
+  readonly unanswered: Set<ServerId>
   readonly outputs: unknown[]
   readonly awaited: AwaitedPeers
   waitedMs: number
@@ -64,15 +67,18 @@ export class PeerRequests {
   }
 
   /**
-   * Sends a request to all other listeners, and repeats it until they answer.
+   * Asks the `awaited` listeners to run a task, and repeats the request until they answer.
    *
-   * @throws {PeersSilentError | ReplyError} a listener has not answered in time, or has refused.
+   * @param name - the name of the `ListenerTask`.
+   * @returns the outputs of the task, in the order of their arrival.
+   * @throws {PeersSilentError | ReplyError} a listener has not answered in time or has refused, or the
+   * request exceeds a limit.
    */
   ask(name: string, input: unknown, awaited: AwaitedPeers): Promise<unknown[]> {
     const id = ++this.#lastId
     const payload = encodeListenerMessage({ type: 'request', id, name, input })
-    const waitsFor = this.#peersToAwait(awaited)
-    if (waitsFor.size === 0) return Promise.resolve([])
+    const unanswered = this.#peersToAwait(awaited)
+    if (unanswered.size === 0) return Promise.resolve([])
     if (payload.length > REQUEST_BYTES_MAX)
       return Promise.reject(
         new ReplyError(`ERR a request to all nodes has at most ${REQUEST_BYTES_MAX} bytes; ask for less`),
@@ -80,9 +86,9 @@ export class PeerRequests {
     if (this.#pendingBytes + payload.length > PENDING_BYTES_MAX)
       return Promise.reject(new ReplyError('TRYAGAIN too many requests wait for the other nodes'))
     this.#pendingBytes += payload.length
-    this.#store.peers.sendToRedisListeners(payload, [...waitsFor])
+    this.#store.peers.sendToRedisListeners(payload, [...unanswered])
     return new Promise((resolve, reject) =>
-      this.#pending.set(id, { payload, waitsFor, outputs: [], awaited, waitedMs: 0, resolve, reject }),
+      this.#pending.set(id, { payload, unanswered, outputs: [], awaited, waitedMs: 0, resolve, reject }),
     )
   }
 
@@ -127,12 +133,13 @@ export class PeerRequests {
 
   onAnswer(from: ServerId, { id, output, error }: Extract<ListenerMessage, { type: 'answer' }>): void {
     const pending = this.#pending.get(id)
-    if (pending?.waitsFor.delete(from) !== true) return
+    if (pending?.unanswered.delete(from) !== true) return
     pending.outputs.push(output)
     if (error !== undefined) this.#end(id, pending, new ReplyError(error))
-    else if (pending.waitsFor.size === 0) this.#end(id, pending, null)
+    else if (pending.unanswered.size === 0) this.#end(id, pending, null)
   }
 
+  /** Ages the cached answers, resends requests, and ends those that are complete or have failed. */
   onTick(stepMs: number): void {
     this.#cacheAgeMs += stepMs
     if (this.#cacheAgeMs >= DEADLINE_MS) {
@@ -143,16 +150,16 @@ export class PeerRequests {
     if (this.#pending.size === 0) return
     const peers = { all: this.#peersToAwait('all'), ready: this.#peersToAwait('ready') }
     for (const [id, pending] of this.#pending) {
-      const { waitsFor, payload } = pending
+      const { unanswered, payload } = pending
       const isResendDue =
         Math.floor((pending.waitedMs + stepMs) / RESEND_MS) > Math.floor(pending.waitedMs / RESEND_MS)
       pending.waitedMs += stepMs
-      for (const server of waitsFor)
-        if (!peers[pending.awaited].has(server)) waitsFor.delete(server)
+      for (const server of unanswered)
+        if (!peers[pending.awaited].has(server)) unanswered.delete(server)
         else if (isResendDue) this.#store.peers.sendToRedisListeners(payload, [server])
-      if (waitsFor.size === 0) this.#end(id, pending, null)
+      if (unanswered.size === 0) this.#end(id, pending, null)
       else if (pending.waitedMs >= DEADLINE_MS || this.#store.cutOff !== null)
-        this.#end(id, pending, new PeersSilentError(`no answer has come from ${[...waitsFor].join(', ')}`))
+        this.#end(id, pending, new PeersSilentError(`no answer has come from ${[...unanswered].join(', ')}`))
     }
   }
 

@@ -1,10 +1,11 @@
 /**
- * Lets a proxy answer as a Redis Sentinel. Every proxy can serve every request, so each client address may
- * have a different master. Clients close even busy connections when their master changes. So the proxies
- * report to each other which addresses use their data, and all follow these rules:
+ * Lets a proxy answer as a Redis Sentinel. Every proxy can serve every request, so each client host (IP
+ * address) may have a different master. Clients close even busy connections when their master changes. So the
+ * proxies report to each other which hosts have *data connections* to them, which are connections that have
+ * used keys or channels. All proxies follow these rules:
  *
- * 1. An address keeps the ready proxy at which it has had data connections for the longest time.
- * 2. Any other address gets a proxy that has been ready for a while, by a rendezvous hash.
+ * 1. A host keeps the ready proxy at which it has had data connections for the longest time.
+ * 2. Any other host gets a proxy that has been ready for a while, by a rendezvous hash.
  * 3. Subscribers are told of a new master only when theirs has failed.
  */
 
@@ -22,14 +23,14 @@ import { encodeListenerMessage, type SentinelReport } from './messages.ts'
 /** The name of the master. It is the one in the examples of Redis and of its clients. */
 export const MASTER_NAME = 'mymaster'
 
-/** A proxy gets new addresses once it has been ready for this long. */
-const SETTLED_MS = 10_000
+/** A proxy gets new client hosts once it has been ready for this long. */
+const STABLE_MS = 10_000
 const REPORT_EVERY_MS = 1000
-/** A changed report is delayed by this time per address, so that long reports are sent less often. */
-const REPORT_MS_PER_ADDRESS = 0.1
+/** A changed report is delayed by this time per client host, so that long reports are sent less often. */
+const REPORT_MS_PER_HOST = 0.1
 /**
- * If this process stalls for this long, its clients may have moved to another proxy. After a start or such a
- * stall, this is also the longest wait for the reports of the others.
+ * If this process pauses for this long, its clients may have moved to another proxy. After a start or such a
+ * pause, this is also the longest wait for the reports of the others.
  */
 const PAUSE_MS = 2000
 
@@ -37,10 +38,10 @@ type Client = Pick<RedisClientState, 'remote'>
 
 export type ProxyEndpoint = Pick<RedisPeer, 'server' | 'address'>
 
-/** The times since which a proxy has been ready, and each address has had data connections there. */
+/** The times since which a proxy has been ready, and each client host has had data connections there. */
 interface ProxyState {
   readonly readySinceMs: number
-  readonly addresses: ReadonlyMap<string, { readonly sinceMs: number }>
+  readonly clientHosts: ReadonlyMap<string, { readonly sinceMs: number }>
 }
 
 type ReadyProxy = ProxyEndpoint & ProxyState
@@ -49,7 +50,8 @@ export class Sentinel {
   readonly #store: RedisStore
   readonly #channels: PubSubChannels
   readonly #timers: Pick<Timers, 'nowMs'>
-  readonly #addresses = new Map<string, { sinceMs: number; connections: number }>()
+  /** The hosts with data connections to this proxy: since when each has had any, and how many it has. */
+  readonly #clientHosts = new Map<string, { sinceMs: number; connections: number }>()
   /** The last report of each other proxy. Null if it has said that it is not ready; absent if none is known. */
   readonly #reports = new Map<ServerId, ProxyState | null>()
   /** When the last known failure of each proxy (this one too) ended. A proxy is ready only since then. */
@@ -60,6 +62,7 @@ export class Sentinel {
   #lastActiveMs = -Infinity
   #reportedAtMs = -Infinity
   #isReportOutdated = false
+  /** The functions that resolve the promises of `untilInformed`. */
   readonly #waiting: (() => void)[] = []
 
   constructor(store: RedisStore, channels: PubSubChannels, timers: Pick<Timers, 'nowMs'>) {
@@ -92,27 +95,27 @@ export class Sentinel {
     return this.#isInformed ? null : new Promise((resolve) => this.#waiting.push(resolve))
   }
 
-  /** Counts a connection to the master's port: 1 when it first accesses keys, and -1 when it closes. */
+  /** Counts a data connection: 1 when it first uses keys or channels, and -1 when it closes. */
   countDataConnection(client: Client, change: 1 | -1): void {
     const host = hostOf(client)
-    const known = this.#addresses.get(host) ?? { sinceMs: this.#timers.nowMs(), connections: 0 }
+    const known = this.#clientHosts.get(host) ?? { sinceMs: this.#timers.nowMs(), connections: 0 }
     this.#isReportOutdated ||= known.connections === 0 || known.connections + change === 0
     known.connections += change
-    if (known.connections === 0) this.#addresses.delete(host)
-    else this.#addresses.set(host, known)
+    if (known.connections === 0) this.#clientHosts.delete(host)
+    else this.#clientHosts.set(host, known)
   }
 
   onReport(from: ServerId, { readyMs, addresses, wantsReport }: SentinelReport): void {
     this.#noticePause()
     const nowMs = this.#timers.nowMs()
-    const before = this.#reports.get(from)?.addresses
+    const before = this.#reports.get(from)?.clientHosts
     const hosts = addresses.map(([host, ageMs]) => {
-      // Reports are delayed by varying times. That must not change which proxy has had an address the longest.
+      // Reports are delayed by varying times. That must not change which proxy has had a host the longest.
       const known = before?.get(host)
       const sinceMs = nowMs - ageMs
       return [host, known && Math.abs(known.sinceMs - sinceMs) < PAUSE_MS ? known : { sinceMs }] as const
     })
-    const state = readyMs === null ? null : { readySinceMs: nowMs - readyMs, addresses: new Map(hosts) }
+    const state = readyMs === null ? null : { readySinceMs: nowMs - readyMs, clientHosts: new Map(hosts) }
     this.#reports.set(from, state)
     this.#isReportOutdated ||= wantsReport
     this.#endWaiting()
@@ -150,6 +153,7 @@ export class Sentinel {
     this.#lastActiveMs = nowMs
   }
 
+  /** Whether all ready proxies have reported since the last pause, or the wait for them has timed out. */
   get #isInformed(): boolean {
     const { id, view } = this.#store
     if (this.#timers.nowMs() - (this.#failureEndedAtMs.get(id) ?? 0) >= PAUSE_MS) return true
@@ -172,15 +176,16 @@ export class Sentinel {
 
   #withState({ server, address }: ProxyEndpoint): ReadyProxy {
     const report = this.#reports.get(server)
-    const addresses = server === this.#store.id ? this.#addresses : (report?.addresses ?? new Map())
+    const clientHosts = server === this.#store.id ? this.#clientHosts : (report?.clientHosts ?? new Map())
     const failureEndedAtMs = this.#failureEndedAtMs.get(server) ?? -Infinity
     const readySinceMs = Math.max(report?.readySinceMs ?? -Infinity, failureEndedAtMs)
-    return { server, address, addresses, readySinceMs }
+    return { server, address, clientHosts, readySinceMs }
   }
 
+  /** Sends a report to the other proxies if one is due. `self` is undefined if this proxy is not ready. */
   #report(self: ReadyProxy | undefined): void {
     const nowMs = this.#timers.nowMs()
-    const waitMs = this.#isReportOutdated ? this.#addresses.size * REPORT_MS_PER_ADDRESS : REPORT_EVERY_MS
+    const waitMs = this.#isReportOutdated ? this.#clientHosts.size * REPORT_MS_PER_HOST : REPORT_EVERY_MS
     const { others } = this
     if (nowMs - this.#reportedAtMs < waitMs || others.length === 0) return
     this.#reportedAtMs = nowMs
@@ -188,7 +193,7 @@ export class Sentinel {
     const report = encodeListenerMessage({
       type: 'sentinel',
       readyMs: self === undefined ? null : nowMs - self.readySinceMs,
-      addresses: Array.from(this.#addresses, ([host, { sinceMs }]) => [host, nowMs - sinceMs]),
+      addresses: Array.from(this.#clientHosts, ([host, { sinceMs }]) => [host, nowMs - sinceMs]),
       wantsReport: !this.#isInformed,
     })
     this.#store.peers.sendToRedisListeners(report, toServerIds(others))
@@ -204,14 +209,14 @@ export class Sentinel {
     this.#isReportOutdated = true
     for (const client of this.#channels.receiversOf(['+switch-master', '+sdown', '+slave'])) {
       const tell = (channel: string, text: string) =>
-        this.#channels.tellOne(client, channel, encodeLatin1(text))
-      const old = chooseMaster(before, hostOf(client), nowMs)
+        this.#channels.sendToClient(client, channel, encodeLatin1(text))
+      const oldMaster = chooseMaster(before, hostOf(client), nowMs)
       const master = chooseMaster(this.#readyAtLastTick, hostOf(client), nowMs)
       if (master === null) continue
-      if (old !== null && failed.includes(old)) {
+      if (oldMaster !== null && failed.includes(oldMaster)) {
         // node-redis ignores `+switch-master`. It asks for the master again after any of the other events.
-        tell('+sdown', `master ${MASTER_NAME} ${formatHostAndPort(old)}`)
-        tell('+switch-master', `${MASTER_NAME} ${formatHostAndPort(old)} ${formatHostAndPort(master)}`)
+        tell('+sdown', `master ${MASTER_NAME} ${formatHostAndPort(oldMaster)}`)
+        tell('+switch-master', `${MASTER_NAME} ${formatHostAndPort(oldMaster)} ${formatHostAndPort(master)}`)
       }
       for (const proxy of [...failed, ...returned]) {
         const address = this.#store.view.redisReplicaAddress(proxy.server)
@@ -233,16 +238,16 @@ const hostOf = ({ remote }: Client): string => remote.replace(/^\[?(?:::ffff:)?(
 
 /** Applies rules 1 and 2 from the top of this file. */
 function chooseMaster(proxies: readonly ReadyProxy[], host: string, nowMs: number): ReadyProxy | null {
-  const sinceMsAt = ({ addresses, readySinceMs }: ReadyProxy) =>
-    Math.max(addresses.get(host)?.sinceMs ?? Infinity, readySinceMs)
+  const sinceMsAt = ({ clientHosts, readySinceMs }: ReadyProxy) =>
+    Math.max(clientHosts.get(host)?.sinceMs ?? Infinity, readySinceMs)
   const [longestUsed] = proxies
-    .filter(({ addresses }) => addresses.has(host))
+    .filter(({ clientHosts }) => clientHosts.has(host))
     .sort((a, b) => sinceMsAt(a) - sinceMsAt(b))
   if (longestUsed !== undefined) return longestUsed
-  const settled = proxies.filter(({ readySinceMs }) => nowMs - readySinceMs >= SETTLED_MS)
+  const stable = proxies.filter(({ readySinceMs }) => nowMs - readySinceMs >= STABLE_MS)
   let best: ReadyProxy | null = null
   let bestScore = ''
-  for (const proxy of settled.length > 0 ? settled : proxies) {
+  for (const proxy of stable.length > 0 ? stable : proxies) {
     const score = sha1(`${host} ${proxy.server}`)
     if (score > bestScore) [best, bestScore] = [proxy, score]
   }

@@ -6,6 +6,7 @@ import { isProxyWithPeers, type RedisListenerServices } from '../connection/sess
 import { SHA1_HEX_LENGTH } from '../programs/sha1.ts'
 import { askOthersIfPossible, type ListenerTask } from './listener-tasks.ts'
 
+/** Loads a script and returns its hash. The script counts against the quota of the user `owner`. */
 export const KEEP_SCRIPT: ListenerTask<{ source: string; owner: string }, string> = {
   name: 'keep-script',
   run: ({ programServices }, { source, owner }) => programServices.scripts.load(source, owner),

@@ -16,9 +16,9 @@ const SWEEP_EVERY_MS = 1000
 const COUNTS_PER_MESSAGE = 2000
 /** The counts of a server are forgotten if it has sent none for this long. */
 const FORGET_MS = 5000
-/** Most names of one kind that are kept for one server. */
+/** The maximum number of names of one kind that are kept for one server. */
 const NAMES_MAX = 200_000
-/** Most character comparisons for matching one server's patterns. Further patterns are not counted. */
+/** The limit on character comparisons for one server's patterns. Further patterns are not counted. */
 const COMPARISONS_MAX = 200_000
 
 /** Returns the name as it is sent: a long channel name is replaced by its hash. */
@@ -35,6 +35,7 @@ export class SubscriberCountSender {
   readonly #peers: RedisPeerLinks
   readonly #loop: EventLoop
   #changed: SubscribedName[] = []
+  /** The number of the current or last sweep. */
   #sweep: number
   /** The names that the current sweep has not sent yet, or null between two sweeps. */
   #remainingNames: Iterator<SubscribedName> | null = null

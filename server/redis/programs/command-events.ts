@@ -20,7 +20,7 @@ export const eventsPerKey =
   (changed, args) =>
     changed.map((each) => [each.key, namesOf(each, args)])
 
-/** Creates the rule of a command that changes a value. A collection that becomes empty is deleted, too. */
+/** Creates a rule that gives the event `name`, followed by `del` if a collection has become empty. */
 export function changeEvent(name: string): EventRule {
   const kept = [name]
   const emptied = [name, 'del']

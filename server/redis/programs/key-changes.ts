@@ -8,7 +8,7 @@ import {
 import type { Mutation, VersionedValue } from '../../../protocol/commands.ts'
 import { asMillis, type Key } from '../../../protocol/ids.ts'
 
-/** A key that one command has changed. */
+/** A key that one command has changed, and whether it existed before the command and exists after it. */
 export interface ChangedKey {
   readonly key: Key
   readonly existed: boolean
@@ -21,19 +21,20 @@ interface Change {
   readonly item: VersionedValue | null | undefined
   /** The value that watchers are shown, null for a deletion, or undefined if they are shown nothing. */
   readonly shown: Uint8Array | null | undefined
-  /** Whether watchers knew the member before the batch. Undefined means: yes, if the key is stored. */
-  readonly existed: boolean | undefined
+  /** Whether watchers knew the member before the program. If undefined, they did if the key is stored. */
+  readonly wasKnown: boolean | undefined
 }
 
 /**
- * The changes that a batch of Redis commands has made so far, and that become the writes of one entry. For a
- * member of a collection, what is stored can differ from what watchers (the readers of the change feed) are
- * shown. The entry then has a hint, which is a write that only the feed reads (`protocol/collections.ts`).
+ * The changes that a program has made so far, and that become the writes of one entry. The members of a
+ * collection, such as hash fields, are stored in *parts*, which are items under reserved keys. For a member,
+ * what is stored can differ from what watchers (the readers of the change feed) are shown. The entry then has
+ * a hint, which is a write that only the feed reads (`protocol/collections.ts`).
  */
 export class PendingKeyChanges {
   /** The changes, in the order in which watchers are shown them. */
   readonly #byKey = new Map<Key, Change>()
-  /** The undo log of the current command: the previous entry of `#byKey` for each change. */
+  /** The undo log of the current command: the previous value in `#byKey` for each change. */
   #undoLog: { readonly key: Key; readonly change: Change | undefined }[] = []
   /** The keys of `#byKey` in byte order. It is built when the first range is read. */
   #sorted: SortedList<Key> | null = null
@@ -56,27 +57,27 @@ export class PendingKeyChanges {
     const before = this.#byKey.get(key)
     // A silently written part holds a member that was stored elsewhere before, so watchers know that member.
     const wasWrittenSilently = before?.shown === undefined && before?.item != null
-    const existed = wasWrittenSilently ? true : before?.existed
-    this.#change(key, before, { item, shown: item?.value ?? null, existed })
+    const wasKnown = wasWrittenSilently ? true : before?.wasKnown
+    this.#change(key, before, { item, shown: item?.value ?? null, wasKnown })
   }
 
   /** Stores or deletes an item, and shows nothing. */
   writeSilently(key: Key, item: VersionedValue | null): void {
     const before = this.#byKey.get(key)
-    this.#change(key, before, { item, shown: before?.shown, existed: before?.existed })
+    this.#change(key, before, { item, shown: before?.shown, wasKnown: before?.wasKnown })
   }
 
   /** Shows a change of a member to watchers, and stores nothing. */
-  note(key: Key, shown: Uint8Array | null, existed: boolean): void {
+  showChange(key: Key, shown: Uint8Array | null, wasKnown: boolean): void {
     const before = this.#byKey.get(key)
     const isFirst = before?.shown === undefined
-    this.#change(key, before, { item: before?.item, shown, existed: isFirst ? existed : before.existed })
+    this.#change(key, before, { item: before?.item, shown, wasKnown: isFirst ? wasKnown : before.wasKnown })
   }
 
-  /** Records that watchers knew a changed member before the batch, so that they are shown its removal. */
+  /** Records that watchers knew a changed member before the program, so that they are shown its removal. */
   markKnown(key: Key): void {
     const before = this.#byKey.get(key)
-    if (before?.existed === false) this.#change(key, before, { ...before, existed: true })
+    if (before?.wasKnown === false) this.#change(key, before, { ...before, wasKnown: true })
   }
 
   /** Discards the change of a key. */
@@ -144,13 +145,13 @@ export class PendingKeyChanges {
 /** Returns the hint that a member of a collection needs if what is shown differs from what is written. */
 function hintFor(
   key: Key,
-  { item, shown, existed }: Change,
+  { item, shown, wasKnown }: Change,
   isWritten: boolean,
   isStored: (key: Key) => boolean,
 ): Mutation | null {
-  // Watchers are shown a removal only if they knew the member before the batch. If this change deletes the
+  // Watchers are shown a removal only if they knew the member before the program. If this change deletes the
   // part, `isWritten` already says whether the store has it.
-  const isUnknownRemoval = shown === null && !(existed ?? (item === null ? isWritten : isStored(key)))
+  const isUnknownRemoval = shown === null && !(wasKnown ?? (item === null ? isWritten : isStored(key)))
   if (shown === undefined || isUnknownRemoval)
     return isWritten && isMemberKey(key) ? mutationOf(hideFromChangefeedHintKey(key), null) : null
   if (isWritten && isSame(shown, item?.value ?? null)) return null
@@ -159,6 +160,7 @@ function hintFor(
 
 const isMemberKey = (key: Key): boolean => decodeCollectionPartKey(key)?.type != null
 
+/** Returns a put, or a deletion if `value` is null. The expiry time 0 means never. */
 const mutationOf = (key: Key, value: Uint8Array | null, atWallMs = asMillis(0)): Mutation =>
   value === null ? { type: 'delete', key } : { type: 'put', key, value, expiry: { type: 'set', atWallMs } }
 

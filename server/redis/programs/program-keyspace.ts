@@ -1,5 +1,5 @@
 import type {
-  AbsentKeyHistory,
+  AbsentKeyLookup,
   ProgramPageOptions,
   ProgramStoreView,
 } from '../../../chain/extensions/programs/programs.ts'
@@ -55,7 +55,7 @@ const COST_PER_SKIPPED_KEY = 1 / 8
 /** 2^32 divided by the golden ratio. Multiplying by it spreads consecutive numbers over all 32 bits. */
 const GOLDEN_RATIO_32 = 0x9e3779b1
 
-/** Parts of a collection that stay decoded in memory, so that a batch of commands writes each only once. */
+/** Parts of a collection that stay decoded in memory, so that a program writes each only once. */
 interface PartBuffer {
   /** Writes the changed parts. */
   flush(): void
@@ -65,7 +65,7 @@ type Item = VersionedValue & { readonly key: Key }
 
 /**
  * The keys as one program (an atomic batch of commands) sees them: the replica's state, plus the changes that
- * the batch has made so far. A collection is stored as a root under its own key, and parts under reserved
+ * the program has made so far. A collection is stored as a root under its own key, and parts under reserved
  * keys (`protocol/collections.ts`). Every access counts toward the program's work limit.
  */
 export class ProgramKeyspace {
@@ -100,9 +100,10 @@ export class ProgramKeyspace {
   #buffers: Map<Key, { readonly root: Uint8Array; readonly buffer: PartBuffer }> | null = null
   readonly #meter: WorkMeter
   #luaMeter: WorkMeter | null = null
+  /** The number of calls of `random`. */
   #draws = 0
 
-  /** `seed` varies the results of `random`. Only a batch of read-only commands may have a seed. */
+  /** `seed` varies the results of `random`. Only a read-only program may have a seed. */
   constructor(
     view: ProgramStoreView,
     seed = 0,
@@ -126,7 +127,7 @@ export class ProgramKeyspace {
   }
 
   /**
-   * Raises the work limit of this batch to the limit for scripts. The commands that a script calls count
+   * Raises the work limit of this program to the limit for scripts. The commands that a script calls count
    * toward it.
    *
    * @returns a separate meter for the Lua code itself, with half of that limit.
@@ -140,11 +141,11 @@ export class ProgramKeyspace {
   }
 
   /** The replica's record of deleted keys, or null if it keeps none. */
-  get absentKeys(): AbsentKeyHistory | null {
+  get absentKeys(): AbsentKeyLookup | null {
     return this.#view.absentKeys?.() ?? null
   }
 
-  /** The version that every key written by this batch of commands will get. */
+  /** The version that every key written by this program will get. */
   get seq(): Seq {
     return this.#view.seq
   }
@@ -168,7 +169,7 @@ export class ProgramKeyspace {
     return this.#meter.units + (this.#luaMeter?.units ?? 0)
   }
 
-  /** Reports the work that the server has not been told of. Call it when the batch ends or pauses. */
+  /** Reports the work that the server has not been told of. Call it when the program ends or pauses. */
   reportWork(): void {
     this.#meter.reportWork()
     this.#luaMeter?.reportWork()
@@ -181,7 +182,7 @@ export class ProgramKeyspace {
 
   /**
    * Counts `cost` units of work, each about a microsecond.
-   * @throws {BatchAbortedError} the batch of commands has exceeded its work limit.
+   * @throws {BatchAbortedError} the program has exceeded its work limit.
    */
   spend(cost: number): void {
     this.#meter.spend(cost)
@@ -189,27 +190,25 @@ export class ProgramKeyspace {
 
   /**
    * Counts the work of copying `bytes` bytes.
-   * @throws {BatchAbortedError} the batch of commands has exceeded its work limit.
+   * @throws {BatchAbortedError} the program has exceeded its work limit.
    */
   spendBytes(bytes: number): void {
     this.spend(Math.floor(bytes / BYTES_PER_UNIT))
   }
 
-  /**
-   * Counts the work of a calculation that examines each of `bytes` bytes, toward the request's work limit.
-   */
+  /** Counts the work of a calculation that examines each of `bytes` bytes. */
   spendOnEachByte(bytes: number): void {
     this.spend(bytes / EXAMINED_BYTES_PER_UNIT)
   }
 
-  /** Counts the work of handling one item of the given size, toward the request's work limit. */
+  /** Counts the work of handling one item: `cost` units, plus those for copying its `bytes`. */
   spendOnItem(bytes: number, cost = 1): void {
     this.spend(cost + Math.floor(bytes / BYTES_PER_UNIT))
   }
 
   /**
    * Queues a pub/sub message, which is sent after the commit.
-   * @throws {BatchAbortedError} the batch of commands publishes too much.
+   * @throws {BatchAbortedError} the program publishes too much.
    */
   publish(message: Uint8Array): void {
     this.spend(COST_OF_MESSAGE)
@@ -285,7 +284,7 @@ export class ProgramKeyspace {
     this.#replace(key, before, { value, expiresAtWallMs })
   }
 
-  /** Sets when a key expires, whatever it holds. */
+  /** Sets when a key expires, whatever it holds. A time that has passed deletes the key. */
   expire(key: Key, expiry: Exclude<Expiry, { type: 'keep' }>): void {
     const before = this.item(key)
     const expiresAtWallMs = absoluteExpiryTime(expiry, this.wallMs)
@@ -297,6 +296,7 @@ export class ProgramKeyspace {
     if (before !== null) this.#replace(key, before, null)
   }
 
+  /** Replaces the item of a key that clients see. The key is deleted if `newItem` is null or has expired. */
   #replace(key: Key, before: VersionedValue | null, newItem: Omit<VersionedValue, 'version'> | null): void {
     const isAlreadyExpired =
       newItem !== null && newItem.expiresAtWallMs !== NO_EXPIRY && newItem.expiresAtWallMs <= this.wallMs
@@ -305,7 +305,7 @@ export class ProgramKeyspace {
         ? null
         : { value: newItem.value, version: this.#view.seq, expiresAtWallMs: newItem.expiresAtWallMs }
     const root = before === null ? null : decodeCollectionRoot(before.value)
-    // If this batch has created the collection and now replaces it, its parts need never be stored.
+    // If this program has created the collection and now replaces it, its parts need never be stored.
     if (
       root?.born === this.#view.seq &&
       (next === null || decodeCollectionRoot(next.value)?.born !== root.born)
@@ -315,8 +315,8 @@ export class ProgramKeyspace {
   }
 
   /**
-   * Discards the buffered changes to the parts of a deleted collection. They are not needed,
-   * because the head deletes the stored members later.
+   * Discards the pending changes to the parts of a deleted collection. They are not needed,
+   * because the head deletes the stored parts later.
    */
   forgetParts(prefix: Key): void {
     for (const part of [...this.#changes.keysFrom(prefix, null)]) {
@@ -328,7 +328,7 @@ export class ProgramKeyspace {
   /**
    * Writes the root of a collection.
    *
-   * @param buffer - holds changed parts that belong to this root. Later commands of the batch get it from
+   * @param buffer - holds changed parts that belong to this root. Later commands of the program get it from
    * `bufferAt`, and it is flushed at the end if this is still the root. `undo` cannot restore a buffer, so a
    * command must not fail once it has changed or set one.
    */
@@ -348,7 +348,7 @@ export class ProgramKeyspace {
     return kept !== undefined && kept.root === this.#changes.item(key)?.value ? kept.buffer : undefined
   }
 
-  /** Stores a part of a collection. If the part is a member, watchers are shown the change. */
+  /** Stores a part of a collection. If it holds a member, the watchers of the change feed see the change. */
   putPart(key: Key, value: Uint8Array): void {
     this.#change(key, { value, version: this.#view.seq, expiresAtWallMs: NO_EXPIRY })
   }
@@ -380,9 +380,9 @@ export class ProgramKeyspace {
    * @param value - its new value, or null if it was removed.
    * @param existed - whether the collection had the member before this change.
    */
-  note(key: Key, value: Uint8Array | null, existed: boolean): void {
+  showChange(key: Key, value: Uint8Array | null, existed: boolean): void {
     this.#spendOnChange(key, value)
-    this.#changes.note(key, value, existed)
+    this.#changes.showChange(key, value, existed)
   }
 
   /** Records that watchers already know the key of a new member, because a trimmed member had that key. */
@@ -405,7 +405,7 @@ export class ProgramKeyspace {
       const last = stored.at(-1)?.key ?? null
       const items = stored.filter(({ key }) => this.#changes.item(key) === undefined)
       const itemsMax = items.length + limit
-      // Merge in the items that this batch of commands has changed. Leave out those after `last`, the end of
+      // Merge in the items that this program has changed. Leave out those after `last`, the end of
       // this page, because they belong to a later page.
       for (const key of this.#changes.keysFrom(prefix, from)) {
         if (items.length === itemsMax || (last !== null && key > last)) break
@@ -452,7 +452,7 @@ export class ProgramKeyspace {
     return [...this.#changes.keys].filter((key) => !isReservedKey(key))
   }
 
-  /** Ends the batch: flushes the buffered parts, and returns the writes and hints of its entry. */
+  /** Ends the program: flushes the buffered parts, and returns the writes and hints of its entry. */
   flushToMutations(): Mutation[] {
     for (const key of this.#buffers?.keys() ?? []) this.bufferAt(key)?.flush()
     return this.#changes.mutations((key) => this.#stored(key) !== null)

@@ -6,8 +6,8 @@ import { ReplyError } from '../resp/reply-error.ts'
 import { ScriptCache } from './script-cache.ts'
 
 /**
- * The state that one server process needs to run programs, such as its script
- * cache. Its replicas and its Redis listener share it.
+ * The state that one server process needs to run programs, such as its script cache. Its replicas and its
+ * Redis listener share it.
  */
 export class SharedProgramServices {
   readonly environment: RedisListenerEnvironment
@@ -30,7 +30,8 @@ export class SharedProgramServices {
   }
 
   /**
-   * Turns what a command has thrown into the error for its caller.
+   * Turns what a command has thrown into the error for its caller. An unexpected exception is also reported
+   * to `onFault`.
    *
    * @throws the same exception if it is a violated invariant or comes from the store.
    */

@@ -77,14 +77,14 @@ export class RedisProgram implements ProgramCall {
   readonly watched: WatchedKeyVersions
 
   constructor(
-    given: readonly RedisRequest[],
+    requests: readonly RedisRequest[],
     { protocol, principal, listener }: ClientContext,
     options: ProgramOptions = {},
   ) {
-    const { keys = keysOfAll(given), watched, reportsKeys = false, mayEndEarly = false } = options
+    const { keys = keysOfAll(requests), watched, reportsKeys = false, mayEndEarly = false } = options
     // Repeated keys do no harm, but count toward the limit on the keys of one command.
     this.keys = keys.length <= REDIS_LISTENER_LIMITS.readKeysMax ? keys : [...new Set(keys)]
-    this.requests = expandScriptHashes(given, listener.programServices.scripts)
+    this.requests = cacheAndExpandScripts(requests, listener.programServices.scripts)
     this.flags = { protocol, reportsKeys, mayEndEarly, isFromProxy: listener.proxies }
     this.user = principal
     this.watched = watched ?? NOTHING_WATCHED
@@ -110,12 +110,15 @@ const keysOfAll = (requests: readonly RedisRequest[]): readonly Key[] =>
 const SCRIPT_BYTES_MIN = 4096
 
 /**
- * Expands each EVALSHA to its script.
+ * Caches the script of each EVAL, and expands each EVALSHA to its script.
  * @throws {ReplyError} the expanded requests are too long together.
  */
-function expandScriptHashes(given: readonly RedisRequest[], scripts: ScriptCache): readonly RedisRequest[] {
+function cacheAndExpandScripts(
+  requests: readonly RedisRequest[],
+  scripts: ScriptCache,
+): readonly RedisRequest[] {
   let bytes = 0
-  return given.map((request, i) => {
+  return requests.map((request, i) => {
     const expanded = cacheOrExpandScript(request, scripts)
     // The first request is not counted, so that a single EVALSHA is never refused for its size.
     if (i > 0 && expanded !== request) bytes += Math.max(expanded.args.byteLength, SCRIPT_BYTES_MIN)
@@ -157,8 +160,8 @@ export function createProgramRunner(programServices: SharedProgramServices): Pro
 }
 
 /**
- * Runs a program atomically. If it throws, the error becomes its reply and
- * nothing is changed. Only failures of the store are thrown to the caller.
+ * Runs a program atomically. If it throws, the error becomes its reply and nothing is changed. Only failures
+ * of the store and violated invariants are thrown to the caller.
  */
 export function runProgram(
   call: ProgramCall,
@@ -190,9 +193,11 @@ export function runProgram(
  */
 const COST_OF_WATCHED = 2
 
+/** Whether a key may have changed since its WATCH. */
 function hasChanged(view: ProgramStoreView, key: Key, watched: WatchedVersion): boolean {
   const version = view.newest(key)?.version ?? null
   if (watched === null || typeof watched === 'number') return version !== watched
+  // The key was absent at the WATCH. It may have been created and deleted again since then.
   return version !== null || (view.absentKeys?.().mayHaveExisted(key, watched) ?? true)
 }
 
@@ -204,6 +209,7 @@ function refusalFor(error: unknown, programServices: SharedProgramServices): Pro
   return { writes: [], reply: encodeProgramRefusal(Buffer.from(message)) }
 }
 
+/** Returns a user who has only these permissions. */
 const userWith = (grants: readonly AccessGrant[]): Principal => ({
   ...UNRESTRICTED_PRINCIPAL,
   member: false,
@@ -226,14 +232,16 @@ function undeclaredKeyPolicyFor(
 }
 
 /**
- * Limits for decoding a program. They are needed because any client of Catenary's
- * own protocol can send one, and decoding happens before the work limit applies. They still allow the largest
- * transaction that a Redis listener accepts, with its watched keys, scripts and permissions.
+ * Limits for decoding a program. They are needed because any client of Catenary's own protocol can send one,
+ * and decoding happens before the work limit applies. They still allow the largest transaction that a Redis
+ * listener accepts, with its watched keys, scripts and permissions.
  */
 const PROGRAM_LIMITS = {
+  // Besides its arguments, a program has three lists: requests, watched keys and permissions.
   itemsMax: REDIS_LISTENER_LIMITS.argumentsMax + 3 * REDIS_LISTENER_LIMITS.queuedMax,
   keyBytesMax: PAYLOAD_BYTES_MAX,
 }
+/** The commands and the scripts may each have `queuedBytesMax`. The rest is room for keys and permissions. */
 const PROGRAM_BYTES_MAX = 2 * REDIS_LISTENER_LIMITS.queuedBytesMax + PAYLOAD_BYTES_MAX
 
 /** @throws {CodecError | ReplyError} the program is malformed, or may not run here. */
@@ -276,17 +284,17 @@ function refuseScripts(requests: readonly RedisRequest[]): void {
 }
 
 /**
- * A batch of independent reads stops early after this many units of work (a few milliseconds), so that other
- * clients are served before its remaining reads.
+ * A program of independent reads stops early after this many units of work (a few milliseconds), so that
+ * other clients are served before its remaining reads.
  */
 const EARLY_END_COST = 4000
 
-/** The buffer for replies. Every batch of commands reuses it. */
+/** The buffer for replies. Every program reuses it. */
 const sharedReplies = new ReplyWriter(undefined, MULTI_GET_BYTES_MAX)
 
 /**
- * Runs the Redis commands of one batch in order, and collects their replies and writes.
- * @throws {ReplyError} the whole batch is refused.
+ * Runs the requests of a program in order, and collects their replies and writes.
+ * @throws {ReplyError} the whole program is refused.
  */
 function runRequests(
   { requests, flags, user }: ProgramContent,
@@ -294,8 +302,8 @@ function runRequests(
   programServices: SharedProgramServices,
   undeclaredKeyPolicy: UndeclaredKeyPolicy | null,
 ): ProgramOutcome {
-  // Whether the reply may become part of a log entry. That can happen even if the batch only reads, because a
-  // client can send read-only commands to the head as a write.
+  // Whether the reply may become part of a log entry. That can happen even if the program only reads, because
+  // a client can send read-only commands to the head as a write.
   const isLogged = view.isRepeated || requests.some(({ command }) => isWriteCommand(command))
   const seed = isLogged ? 0 : Math.floor(programServices.environment.rng.next() * 2 ** 32)
   const keyspace = new ProgramKeyspace(view, seed, user, programServices)
@@ -303,32 +311,33 @@ function runRequests(
   if (flags.reportsKeys) keyspace.trackedKeys = new Set()
   sharedReplies.reset(false)
   sharedReplies.protocol = flags.protocol
-  const ends: number[] = []
-  // Only the first of a batch of independent reads may pause. If it does, the batch ends with that read.
+  const replyEnds: number[] = []
+  // In a program of independent reads, only the first may pause. If it does, the program ends with that read.
   let pausesAtCost = view.mayPause && flags.mayEndEarly ? programServices.readSliceUnits : undefined
   try {
     for (const request of requests) {
       const steps = runCommandInProgram(keyspace, request, sharedReplies, pausesAtCost)
       if (steps !== null) return new PausedRead(keyspace, request, steps).pause()
       pausesAtCost = undefined
-      ends.push(sharedReplies.length)
+      replyEnds.push(sharedReplies.length)
       if (
         flags.mayEndEarly &&
         (keyspace.cost > EARLY_END_COST || sharedReplies.length > REDIS_LISTENER_LIMITS.readBatchBytesTarget)
       )
         break
     }
-    return outcomeOf(keyspace, encodeProgramReplies(sharedReplies.written, ends))
+    return finishProgram(keyspace, encodeProgramReplies(sharedReplies.written, replyEnds))
   } finally {
     keyspace.reportWork()
   }
 }
 
-function outcomeOf(keyspace: ProgramKeyspace, answer: Uint8Array): ProgramOutcome {
+/** Ends a program: flushes its changes, and adds the tracked keys and published messages to its replies. */
+function finishProgram(keyspace: ProgramKeyspace, replies: Uint8Array): ProgramOutcome {
   const reported =
     keyspace.trackedKeys === null
-      ? answer
-      : withAccessedKeys(answer, [...keyspace.trackedKeys], keyspace.changed)
+      ? replies
+      : withAccessedKeys(replies, [...keyspace.trackedKeys], keyspace.changed)
   return {
     writes: keyspace.flushToMutations(),
     reply: withPublishedMessages(reported, keyspace.messages),
@@ -368,7 +377,7 @@ class PausedRead implements PausedProgram {
       const untilCost = view.mayPause ? keyspace.cost + keyspace.programServices.readSliceUnits : Infinity
       if (!runSteps(keyspace, this.#steps, untilCost)) return this.pause()
       this.#keepWritten()
-      return outcomeOf(keyspace, encodeProgramReplies(Buffer.concat(this.#written), [this.bytes]))
+      return finishProgram(keyspace, encodeProgramReplies(Buffer.concat(this.#written), [this.bytes]))
     } catch (error) {
       return refusalFor(error, keyspace.programServices)
     } finally {
@@ -376,6 +385,10 @@ class PausedRead implements PausedProgram {
     }
   }
 
+  /**
+   * Copies the new part of the reply out of the shared buffer.
+   * @throws {ReplyTooLongError} the reply has become too long.
+   */
   #keepWritten(): void {
     this.bytes += sharedReplies.length
     if (this.bytes > MULTI_GET_BYTES_MAX) throw new ReplyTooLongError(MULTI_GET_BYTES_MAX)

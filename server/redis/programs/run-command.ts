@@ -13,8 +13,8 @@ const COST_OF_ERROR = 3
 const PARSED_BYTES_PER_UNIT = 256
 
 /**
- * Runs one command of a program and writes its reply. If the reply is an error, the command has
- * changed nothing, and the following commands still run.
+ * Runs one command of a program, records its keyspace events, and writes its reply. If the reply is an error,
+ * the command has changed nothing, and the following commands still run.
  *
  * @param pausesAtCost - lets a long read pause once the program has done this much work. Default: never.
  * @returns the steps that a paused read has left to do, or null.
@@ -62,6 +62,7 @@ export function runSteps(keyspace: ProgramKeyspace, steps: Iterator<void>, until
   return false
 }
 
+/** Counts the work for the arguments, refuses a command that no program may run, and tracks read keys. */
 function beginCommand(keyspace: ProgramKeyspace, command: RedisCommand, args: RespRequestArguments): void {
   keyspace.spend(args.count / ARGUMENTS_PER_UNIT)
   keyspace.spendBytes(args.byteLength)

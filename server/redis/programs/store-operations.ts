@@ -80,6 +80,7 @@ export function batchToStoreReadCommand(batch: AtomicRequestBatch, session: Redi
     : programOf(batch, batch.requests.map(withArguments), session)
 }
 
+/** Restores the arguments of a GET that `copyReadRequest` has not copied. */
 const withArguments = (request: RedisRequestWithKeys): RedisRequest =>
   request.args === UNCOPIED_GET_ARGUMENTS
     ? { command: request.command, args: RespRequestArguments.of(['get', ...request.keys]) }
@@ -93,6 +94,7 @@ const withArguments = (request: RedisRequestWithKeys): RedisRequest =>
 export function batchToStoreWriteCommand(batch: AtomicRequestBatch, session: RedisSession): WriteCommand {
   if (batch.watched !== null) return programOf(batch, batch.requests, session)
   const { command, args, keys } = batch.requests[0] as RedisRequestWithKeys
+  // The arguments are `SET key value [options]`.
   const options = command.name === 'set' ? parseSetCommandOptions(args, 3, session.listener.wallMs()) : null
   // The keyspace events of a `put` are inferred from what it stores. They would differ from Redis's with
   // KEEPTTL or with an absolute time, which may be in the past. So such a SET runs as a program.
@@ -124,12 +126,17 @@ export function runKeylessBatch(
 ): BatchOutcome | { readonly type: 'needs-key'; readonly key: Key } {
   const { listener } = session
   const wanted: Key[] = []
-  const use = (key: Key) => {
+  const abortAtKey = (key: Key) => {
     wanted.push(key)
     throw new BatchAbortedError('ERR the script needs a key')
   }
   // A script may list keys without a hash tag only if there is one chain, so any key leads to that chain.
-  const undeclared = { isOnlyChain: listener.topology.isOneChain, use, useAll: () => use(asKey('*')) }
+  const undeclared = {
+    isOnlyChain: listener.topology.isOneChain,
+    use: abortAtKey,
+    useAll: () => abortAtKey(asKey('*')),
+  }
+  // An empty store, because the run is stopped before it reads any key.
   const view = {
     newest: () => null,
     newestFrom: () => [],
@@ -149,6 +156,7 @@ export function storeResultToBatchOutcome(
 ): BatchOutcome {
   if (result.type === 'failure') return result
   if (result.type === 'refused') {
+    // Redis clients know a full store as OOM. The store's message completes the sentence.
     const prefix = result.code === 'DISK_FULL' ? 'OOM command not allowed when' : 'ERR'
     return { type: 'refused', reason: `${prefix} ${result.message}` }
   }

@@ -51,6 +51,7 @@ export class WorkMeter {
   #beganMs: number | null = null
 
   /**
+   * @param host - null if no server needs to know of the work. There is no time limit then.
    * @param refusal - the error for a request that exceeds the limit.
    * @param hasTimeLimit - false if other replicas run the same request, because all must get the same result.
    */
@@ -80,6 +81,7 @@ export class WorkMeter {
     this.#beganMs = null
   }
 
+  /** Enforces the limits of work and of time, and reports the progress to the server. */
   #check(): void {
     if (this.units > this.unitsMax) throw new BatchAbortedError(this.#refusal(this.unitsMax))
     this.#nextReportUnits = Math.min(this.units + UNITS_PER_REPORT, this.unitsMax)

@@ -1,7 +1,6 @@
 /**
- * Reads the change feed while a Redis client needs it for keyspace events
- * or client-side caching. A proxy reads the feed of all chains. Any other server reads the feed of the chains
- * whose reads it answers.
+ * Reads the change feed while a Redis client needs it for keyspace events or client-side caching. A proxy
+ * reads the feed of all chains. Any other server reads the feed of the chains whose reads it answers.
  *
  * A silent feed does not prove that nothing has changed, because its replica may be cut off or far behind. So
  * this module also sends a strong read (a *probe*) to each chain twice a second. When the feed reaches the
@@ -42,7 +41,7 @@ import type { RedisClusterTopology } from '../routing/topology.ts'
 
 export interface KeyChangeConsumer {
   /** Whether any client needs the changes now. */
-  readonly isListening: boolean
+  readonly needsChanges: boolean
   /** An estimate of the steps needed to deliver one change to all clients. If absent, that work is small. */
   readonly fanOut?: number
   /** Set if `onChanges` also wants the keyspace events of each entry, which come before its changes. */
@@ -80,6 +79,7 @@ interface Progress {
 interface FollowerServices {
   readonly store: RedisStore
   readonly topology: RedisClusterTopology
+  /** Whether this server is a proxy. */
   readonly proxies: boolean
   readonly environment: EventLoop
   readonly onBug: (error: unknown) => void
@@ -115,6 +115,7 @@ export class ChangeFollower {
   readonly #services: FollowerServices
   #feed: ChangeFeed | null = null
   #ticker: TimerHandle | null = null
+  /** The last time at which a consumer needed the changes. */
   #neededAtMs = 0
   readonly #progress = new Map<ChainId, Progress>()
   /**
@@ -210,7 +211,7 @@ export class ChangeFollower {
   }
 
   #onTick(): void {
-    if (this.consumers.some(({ isListening }) => isListening)) this.#neededAtMs = this.#nowMs
+    if (this.consumers.some(({ needsChanges }) => needsChanges)) this.#neededAtMs = this.#nowMs
     if (this.#nowMs - this.#neededAtMs > LINGER_MS) return this.#stop()
     this.#dropChains()
     this.#confirm()
@@ -278,6 +279,7 @@ export class ChangeFollower {
     }
   }
 
+  /** Whether this server is a proxy whose change feed covers all slots. */
   get #followsAll(): boolean {
     return this.#services.proxies && rangesContainRanges(this.#followedSlots, ALL_SLOTS)
   }
@@ -291,6 +293,7 @@ export class ChangeFollower {
     const { chain } = config
     const probe: Progress['probe'] = { beganAtMs: this.#nowMs, at: null }
     progress.probe = probe
+    // A scan after the greatest key finds nothing, so its result is only the commit point.
     const command = {
       type: 'scan',
       prefix: EMPTY_PREFIX,
@@ -330,17 +333,18 @@ export class ChangeFollower {
    * @returns whether any of the slots is newly followed.
    */
   #followSlots(slots: readonly SlotRange[], version: number): boolean {
-    const added = subtractRanges(slots, this.#followedSlots)
-    for (const [first, last] of added)
+    const newSlots = subtractRanges(slots, this.#followedSlots)
+    for (const [first, last] of newSlots)
       for (let slot = first; slot <= last; slot++) this.#advanceSlotVersion(slot, version)
-    this.#followedSlots = mergeRanges([...this.#followedSlots, ...added])
-    return added.length > 0
+    this.#followedSlots = mergeRanges([...this.#followedSlots, ...newSlots])
+    return newSlots.length > 0
   }
 
   #advanceSlotVersion(slot: number, version: number): void {
     this.#versionBySlot[slot] = Math.max(version, this.#versionBySlot[slot] ?? 0)
   }
 
+  /** Confirms each chain whose changes have been delivered up to the commit point of its probe. */
   #confirm(): void {
     if (this.#hasUndeliveredChange) return
     for (const [chain, progress] of this.#progress) {

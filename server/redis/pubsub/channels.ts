@@ -28,6 +28,7 @@ import { type PublishedMessage, type PubSubDelivery, PubSubDeliveryQueue } from 
 const HEADER_BYTES = 5
 /** The kinds of channels that accept published messages. An encoded message stores the index in this list. */
 const PUBLISHABLE_KINDS = ['channels', 'shardChannels'] as const
+/** The common beginning of `__keyspace@` and `__keyevent@`. */
 const EVENT_CHANNEL_PREFIX = '__key'
 
 /** Longest name of a channel: the longest key, with room for `__keyspace@0__:` before it. */
@@ -74,7 +75,7 @@ export class PubSubChannels implements BroadcastSubscribers {
   readonly #counts: SubscriberCountSender
   readonly #scheduler: ClientWorkScheduler
   readonly #deliveries: PubSubDeliveryQueue
-  #patternSubscriptions = 0
+  #patternSubscriptionCount = 0
   /** The total length of all distinct patterns. */
   #patternBytes = 0
   readonly #subscribers: Readonly<Record<SubscriptionKind, Map<string, Set<RedisClientState>>>> = {
@@ -90,13 +91,13 @@ export class PubSubChannels implements BroadcastSubscribers {
   readonly #channelQuotas = new UserQuotas(CHANNELS_BYTES_MAX)
   readonly #patternQuotas = new UserQuotas(PATTERNS_BYTES_MAX)
   /** Number of channels and patterns that may receive keyspace events. */
-  #eventNames = 0
+  #eventNameCount = 0
   /** Number of channels and patterns that may receive published messages. */
-  #publishedNames = 0
+  #publishedNameCount = 0
   /** Called when the first subscription that may receive keyspace events is added. */
   onEventsWanted: () => void = () => {}
 
-  /** @param firstSweep - see `SubscriberCountSender`. */
+  /** @param firstSweep - a random start for the numbers of `SubscriberCountSender`'s rounds of reports. */
   constructor(
     { peers, scheduler }: Pick<RedisStore, 'peers' | 'scheduler'>,
     loop: EventLoop,
@@ -123,16 +124,16 @@ export class PubSubChannels implements BroadcastSubscribers {
     this.#owners.set(client, owner)
     names.add(name)
     this.#counts.onChanged(kind, name)
-    if (kind === 'patterns') this.#patternSubscriptions++
+    if (kind === 'patterns') this.#patternSubscriptionCount++
     const map = this.#subscribers[kind]
     const clients = map.get(name)
     if (clients !== undefined) return void clients.add(client)
     map.set(name, new Set([client]))
     if (kind === 'patterns') this.#patternBytes += name.length
-    if (canMatchPublishedChannel(kind, name)) this.#publishedNames++
+    if (canMatchPublishedChannel(kind, name)) this.#publishedNameCount++
     if (!canMatchKeyspaceEventChannel(kind, name)) return
-    this.#eventNames++
-    if (this.#eventNames === 1) this.onEventsWanted()
+    this.#eventNameCount++
+    if (this.#eventNameCount === 1) this.onEventsWanted()
   }
 
   unsubscribe(client: RedisClientState, kind: SubscriptionKind, name: string): void {
@@ -141,12 +142,12 @@ export class PubSubChannels implements BroadcastSubscribers {
     const clients = this.#subscribers[kind].get(name)
     clients?.delete(client)
     this.#counts.onChanged(kind, name)
-    if (kind === 'patterns') this.#patternSubscriptions--
+    if (kind === 'patterns') this.#patternSubscriptionCount--
     if (clients?.size !== 0) return
     this.#subscribers[kind].delete(name)
     if (kind === 'patterns') this.#patternBytes -= name.length
-    if (canMatchPublishedChannel(kind, name)) this.#publishedNames--
-    if (canMatchKeyspaceEventChannel(kind, name)) this.#eventNames--
+    if (canMatchPublishedChannel(kind, name)) this.#publishedNameCount--
+    if (canMatchKeyspaceEventChannel(kind, name)) this.#eventNameCount--
   }
 
   forget(client: RedisClientState): void {
@@ -166,7 +167,7 @@ export class PubSubChannels implements BroadcastSubscribers {
 
   /** Whether any client at this server may receive keyspace events. */
   get eventsWanted(): boolean {
-    return this.#eventNames > 0
+    return this.#eventNameCount > 0
   }
 
   get eventSubscribers(): ReadonlySet<RedisClientState> {
@@ -181,8 +182,9 @@ export class PubSubChannels implements BroadcastSubscribers {
     return found
   }
 
+  /** Whether any client at this server may receive published messages. */
   get isListening(): boolean {
-    return this.#publishedNames > 0
+    return this.#publishedNameCount > 0
   }
 
   /**
@@ -192,6 +194,7 @@ export class PubSubChannels implements BroadcastSubscribers {
    */
   untilCurrent(): Promise<void> | null {
     const { broadcast } = this.#peers
+    // An empty publication ends only after all earlier messages have arrived here.
     return broadcast.isCurrent ? null : new Promise((resolve) => broadcast.publish([], () => resolve()))
   }
 
@@ -213,25 +216,27 @@ export class PubSubChannels implements BroadcastSubscribers {
           if (left === 0) done(receivers)
         }
         if (message === null) onDelivered(0)
-        else this.tell(message, onDelivered)
+        else this.sendToSubscribers(message, onDelivered)
       }
     })
   }
 
+  /** Receives a message that was published at another server. */
   onMessage(encoded: Uint8Array): void {
     const message = this.isListening ? decodeMessage(encoded) : null
-    if (message !== null) this.tell(message)
+    if (message !== null) this.sendToSubscribers(message)
   }
 
+  /** Called when this server may have missed published messages. */
   onGap(reason: string): void {
     this.#disconnect(this.#subscribersWhere(canMatchPublishedChannel), reason)
   }
 
   /** Sends a message to the subscribers at this server, either now or after the queued messages. */
-  tell(message: PublishedMessage, onDelivered?: (receivers: number) => void): void {
+  sendToSubscribers(message: PublishedMessage, onDelivered?: (count: number) => void): void {
     if (this.#mustWait(message)) return this.#deliveries.add(message, onDelivered)
-    const receivers = runToEnd(this.#deliver(message))
-    onDelivered?.(receivers)
+    const count = runToEnd(this.#deliver(message))
+    onDelivered?.(count)
   }
 
   /** Returns the clients of this server that would get a message on one of these channels. */
@@ -243,7 +248,7 @@ export class PubSubChannels implements BroadcastSubscribers {
   }
 
   /** Sends a message to one client, if it has subscribed to the channel. */
-  tellOne(client: RedisClientState, channel: string, payload: Uint8Array): void {
+  sendToClient(client: RedisClientState, channel: string, payload: Uint8Array): void {
     const { channels, patterns } = client.subscriptions
     if (channels.has(channel))
       client.sendMessage((reply) => writeMessage(reply, ['message', channel], payload))
@@ -257,7 +262,7 @@ export class PubSubChannels implements BroadcastSubscribers {
    * either earlier messages are queued or the current time slice is too short for it.
    */
   #mustWait({ kind, channel, payload }: PublishedMessage): boolean {
-    const byPattern = kind === 'channels' ? this.#patternSubscriptions : 0
+    const byPattern = kind === 'channels' ? this.#patternSubscriptionCount : 0
     const receiversMax = (this.#subscribers[kind].get(channel)?.size ?? 0) + byPattern
     if (receiversMax === 0) return false
     if (!this.#deliveries.isEmpty || (this.#scheduler.current?.isOver ?? true)) return true

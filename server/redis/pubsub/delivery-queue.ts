@@ -49,6 +49,7 @@ export class PubSubDeliveryQueue {
     return this.#queued.size === 0
   }
 
+  /** @param onDelivered - gets the number of receivers, which is 0 if the message was dropped. */
   add(message: PublishedMessage, onDelivered?: (count: number) => void): void {
     this.#queued.add({ message, onDelivered, delivery: null })
     this.#bytes += bytesOf(message)
@@ -60,6 +61,7 @@ export class PubSubDeliveryQueue {
     this.#subscribers.onLost(lost.map(({ message }) => message))
   }
 
+  /** Delivers messages until the time slice is over, and then asks for another one. */
   #work(): void {
     for (const queued of this.#queued) {
       queued.delivery ??= this.#subscribers.deliver(queued.message)

@@ -11,7 +11,7 @@
 import type { ChangeFeedItem, DecodedChange } from '../../../client/chain-feed.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { type CollectionType, isCollectionRoot } from '../../../protocol/collections.ts'
-import type { ChainId, Key } from '../../../protocol/ids.ts'
+import { type ChainId, type Key, NEVER_EXPIRES } from '../../../protocol/ids.ts'
 import { decodeKeyEvents, KEY_EVENTS_CHANGE_KEY, type KeyEvent } from '../../../protocol/key-events.ts'
 import { rangesContainRanges } from '../../../protocol/slots.ts'
 import type { RedisListenerServices } from '../connection/session.ts'
@@ -44,9 +44,10 @@ function eventsInClass(letter: string, events: string): Record<string, string> {
   return Object.fromEntries(events.split(' ').map((event) => [event, letter]))
 }
 
-/** The events that a log entry holds, and the keys whose changes they describe. */
+/** The keys for which a log entry holds events. */
 interface RecordedEvents {
   readonly seq: number
+  /** The keys with any event other than `expired`. */
   readonly described: ReadonlySet<Key>
   readonly expired: ReadonlySet<Key>
 }
@@ -60,20 +61,21 @@ const MEMBER_EVENTS: Readonly<Record<CollectionType, { readonly added: string; r
     list: { added: 'rpush', removed: 'lpop' },
   }
 
+/** Returns the names of the events that follow from one change. */
 function eventsOf({ field, type, value, expiresAtWallMs }: DecodedChange): readonly string[] {
   if (field !== null && type !== null && type !== 'string')
     return [MEMBER_EVENTS[type][value === null ? 'removed' : 'added']]
-  if (value === null) return [expiresAtWallMs === 0 ? 'del' : 'expired']
-  if (isCollectionRoot(value)) return [expiresAtWallMs === 0 ? 'persist' : 'expire']
-  return expiresAtWallMs === 0 ? ['set'] : ['set', 'expire']
+  if (value === null) return [expiresAtWallMs === NEVER_EXPIRES ? 'del' : 'expired']
+  if (isCollectionRoot(value)) return [expiresAtWallMs === NEVER_EXPIRES ? 'persist' : 'expire']
+  return expiresAtWallMs === NEVER_EXPIRES ? ['set'] : ['set', 'expire']
 }
 
 /** Sorts event classes into Redis's order. Returns null if a character is not a valid class. */
 export function normalizeKeyspaceEventClasses(text: string): string | null {
   if (!/^[Ag$lshzxeKEtmdn]*$/.test(text)) return null
   const given = new Set(text.replace('A', ALL_CLASSES))
-  const isAll = [...ALL_CLASSES].every((name) => given.has(name))
-  const givenAmong = (names: string) => [...names].filter((name) => given.has(name)).join('')
+  const isAll = [...ALL_CLASSES].every((letter) => given.has(letter))
+  const givenAmong = (letters: string) => [...letters].filter((letter) => given.has(letter)).join('')
   return `${isAll ? 'A' : givenAmong(CLASSES)}${givenAmong('KEm')}`
 }
 
@@ -94,7 +96,7 @@ export class KeyspaceEventPublisher implements KeyChangeConsumer {
   /** When the first subscriber came, or all were last disconnected. `onTick` then waits before it checks. */
   #graceBeganAtMs = 0
   readonly wantsEvents = true
-  /** The events of each chain's last entry that had any. */
+  /** For each chain, the keys of its last entry that held events. */
   readonly #recorded = new Map<ChainId, RecordedEvents>()
   /** The last change of each chain. */
   readonly #lastChanges = new Map<ChainId, DecodedChange>()
@@ -109,7 +111,7 @@ export class KeyspaceEventPublisher implements KeyChangeConsumer {
     }
   }
 
-  get isListening(): boolean {
+  get needsChanges(): boolean {
     return this.#listener.channels.eventsWanted
   }
 
@@ -117,14 +119,14 @@ export class KeyspaceEventPublisher implements KeyChangeConsumer {
   get #reportedChains(): readonly ChainConfig[] {
     const { proxies, store, topology } = this.#listener
     if (proxies) return store.chains.filter(({ removed }) => !removed)
-    const { routes, leadsAny } = topology
+    const { routes, isHeadOfAny } = topology
     return routes
-      .filter(({ isHead, isReader }) => isReader && (isHead || !leadsAny))
+      .filter(({ isHead, isReader }) => isReader && (isHead || !isHeadOfAny))
       .map(({ config }) => config)
   }
 
   onChanges(items: readonly ChangeFeedItem[]): void {
-    if (!this.isListening) return
+    if (!this.needsChanges) return
     const reported = this.#listener.proxies ? null : this.#updateReportedChains()
     for (const { chain, change } of items) {
       const events =
@@ -136,6 +138,7 @@ export class KeyspaceEventPublisher implements KeyChangeConsumer {
     }
   }
 
+  /** Decodes the events that an entry holds, and remembers their keys for `#inferEvents`. */
   #readRecordedEvents(chain: ChainId, { value, seq }: DecodedChange): readonly KeyEvent[] {
     const events = value === null ? [] : decodeKeyEvents(value)
     const described = new Set<Key>()
@@ -179,7 +182,7 @@ export class KeyspaceEventPublisher implements KeyChangeConsumer {
    */
   onBegun(added: ChainId | null): void {
     if (this.#listener.proxies || this.#reportedChains.some(({ chain }) => chain === added))
-      this.#disconnect('it has subscribed before this server followed all its chains')
+      this.#disconnect('it subscribed before this server read the changes of all its chains')
   }
 
   onTick(): void {
@@ -188,7 +191,7 @@ export class KeyspaceEventPublisher implements KeyChangeConsumer {
     if (environment.timers.nowMs() - this.#graceBeganAtMs < UNCONFIRMED_MS_MAX) return
     if (reported.length === 0) this.#disconnect('this server is in no chain')
     else if (changes.unconfirmedMs(reported) >= UNCONFIRMED_MS_MAX)
-      this.#disconnect('some chain does not confirm them')
+      this.#disconnect('the change feed of a chain may be incomplete')
   }
 
   /**
@@ -206,6 +209,7 @@ export class KeyspaceEventPublisher implements KeyChangeConsumer {
     return reported
   }
 
+  /** Disconnects all subscribers of keyspace events. `reason` follows "it would miss keyspace events:". */
   #disconnect(reason: string): void {
     const { changes, channels, environment } = this.#listener
     this.#graceBeganAtMs = environment.timers.nowMs()
@@ -219,20 +223,20 @@ export class KeyspaceEventPublisher implements KeyChangeConsumer {
   #publishEvent({ key, name: event }: KeyEvent): void {
     const { channels, proxies, programServices } = this.#listener
     programServices.onWork(COST_OF_EVENT)
-    const { database, name } = proxies ? splitDatabaseKey(key) : { database: '0', name: key }
+    const { database, name: keyName } = proxies ? splitDatabaseKey(key) : { database: '0', name: key }
     if (!this.classes.includes('A') && !this.classes.includes(CLASS_BY_EVENT[event] ?? event.charAt(0)))
       return
     if (this.classes.includes('K'))
-      channels.tell({
+      channels.sendToSubscribers({
         kind: 'channels',
-        channel: `__keyspace@${database}__:${name}`,
+        channel: `__keyspace@${database}__:${keyName}`,
         payload: encodeLatin1(event),
       })
     if (this.classes.includes('E'))
-      channels.tell({
+      channels.sendToSubscribers({
         kind: 'channels',
         channel: `__keyevent@${database}__:${event}`,
-        payload: encodeLatin1(name),
+        payload: encodeLatin1(keyName),
       })
   }
 }

@@ -19,7 +19,7 @@ import { ReplyError } from '../resp/reply-error.ts'
 import type { ChangeFollower, KeyChangeConsumer } from './change-follower.ts'
 import { UnansweredWrites } from './unanswered-writes.ts'
 
-/** True if the client caches what its next command reads. */
+/** True if the client caches what its next command reads (OPTIN, OPTOUT and CLIENT CACHING). */
 export function isNextReadCachedByClient({ tracking, caching }: RedisClientState): boolean {
   if (tracking === null) return false
   return tracking.opt === 'in' ? caching === 'yes' : caching !== 'no'
@@ -30,6 +30,7 @@ const READER_OVERHEAD_BYTES = 250
 /** The limit for the prefixes of all clients together. Every change is compared with every prefix. */
 const PREFIX_BYTES_MAX = 4 * 1024 * 1024
 const PREFIX_OVERHEAD_BYTES = 100
+/** The number of changes at which `#writers` is full. */
 const REMEMBERED_WRITERS_MAX = 10_000
 /**
  * Clients are told to flush their caches if the change feed of some chain has not been confirmed as complete
@@ -105,7 +106,7 @@ export class ClientCacheTracking implements KeyChangeConsumer {
     this.#trackedBytesMax = bytesMax
   }
 
-  get isListening(): boolean {
+  get needsChanges(): boolean {
     return this.#clients.size > 0
   }
 
@@ -139,6 +140,7 @@ export class ClientCacheTracking implements KeyChangeConsumer {
     this.#listener.changes.begin()
   }
 
+  /** Turns tracking off for a client. */
   end(client: RedisClientState): void {
     const tracker = this.#clients.get(client)
     if (tracker === undefined) return
@@ -151,8 +153,8 @@ export class ClientCacheTracking implements KeyChangeConsumer {
   }
 
   /**
-   * Records the keys that were just returned to a client, so that it gets an invalidation when they
-   * change.
+   * Records the keys that were just returned to a client, so that it gets an invalidation when they change.
+   * Above the memory limit, the oldest keys of any client are invalidated and evicted.
    *
    * A key is invalidated immediately if the change feed has already moved past the read, or does not cover
    * the key. This also applies to a client in broadcast mode (BCAST), because the regular invalidation may
@@ -237,23 +239,25 @@ export class ClientCacheTracking implements KeyChangeConsumer {
   }
 
   /** Records that a client has sent a write that names these keys. */
-  beginWrite(client: RedisClientState, named: readonly Key[]): void {
+  beginWrite(client: RedisClientState, keys: readonly Key[]): void {
     const tracker = this.#clients.get(client)
     if (tracker === undefined) return
     tracker.writes ??= new UnansweredWrites()
-    for (const key of named) tracker.writes.begin(key)
+    for (const key of keys) tracker.writes.begin(key)
   }
 
   /**
    * Ends a client's oldest write, and invalidates those of its keys that others have changed meanwhile.
    *
-   * @param own - null if the write has failed, or if its outcome is unknown.
+   * @param keys - the keys that were passed to `beginWrite`.
+   * @param own - the write's change, whose writer is remembered. Null if the write has failed, or if its
+   * outcome is unknown.
    */
-  endWrite(client: RedisClientState, named: readonly Key[], own: OwnChange | null): void {
+  endWrite(client: RedisClientState, keys: readonly Key[], own: OwnChange | null): void {
     const tracker = this.#clients.get(client)
     if (tracker === undefined) return
     const changedByOthers: Key[] = []
-    for (const key of named) {
+    for (const key of keys) {
       const ownSeq = own?.keys.has(key) ? own.seq : null
       if (tracker.writes?.end(key, ownSeq)) changedByOthers.push(key)
     }
@@ -317,10 +321,12 @@ export class ClientCacheTracking implements KeyChangeConsumer {
     return matchesPrefix && mayListKey(principal, key)
   }
 
+  /** Returns a key as clients know it, without the prefix of its database. */
   #nameOf(key: Key): string {
     return this.#listener.proxies ? splitDatabaseKey(key).name : key
   }
 
+  /** Flushes all caches if the feed is unconfirmed for too long, and releases overdue held changes. */
   onTick(): void {
     const { changes, environment } = this.#listener
     const nowMs = environment.timers.nowMs()

@@ -29,7 +29,7 @@ export function* listpackEntries(bytes: Buffer): Generator<Buffer, void> {
     yield entry
     reader.take(backLengthBytes(length))
   }
-  if (!reader.done) throw new RdbError('a listpack ends too early')
+  if (!reader.done) throw new RdbError('bytes follow the end of a listpack')
 }
 
 /** Returns the size of the field after a listpack entry that repeats its length. The limits are Redis's. */
@@ -40,7 +40,7 @@ function backLengthBytes(length: number): number {
   return length < 268_435_455 ? 4 : 5
 }
 
-/** The size in bytes of a listpack integer, by its first byte. */
+/** The size in bytes of a listpack integer, by its first byte (0xf1 to 0xf4). */
 const LISTPACK_INTEGERS: Readonly<Record<number, number>> = { 241: 2, 242: 3, 243: 4, 244: 8 }
 
 /**
@@ -80,10 +80,10 @@ export function* ziplistEntries(bytes: Buffer): Generator<Buffer, void> {
     if (previousLength === LONG_LENGTH) reader.take(4)
     yield ziplistEntry(reader)
   }
-  if (!reader.done) throw new RdbError('a ziplist ends too early')
+  if (!reader.done) throw new RdbError('bytes follow the end of a ziplist')
 }
 
-/** The size in bytes of a ziplist integer, by its first byte. */
+/** The size in bytes of a ziplist integer, by its first byte (0xc0, 0xd0, 0xe0, 0xf0, 0xfe). */
 const ZIPLIST_INTEGERS: Readonly<Record<number, number>> = { 192: 2, 208: 4, 224: 8, 240: 3, 254: 1 }
 
 /**
@@ -109,7 +109,7 @@ export function* intsetEntries(bytes: Buffer): Generator<Buffer, void> {
   const byteCount = reader.take(4).readUInt32LE()
   if (![2, 4, 8].includes(byteCount)) throw new RdbError('a set has integers of an unknown size')
   for (let left = reader.take(4).readUInt32LE(); left > 0; left--) yield readSignedInteger(reader, byteCount)
-  if (!reader.done) throw new RdbError('a set of integers ends too early')
+  if (!reader.done) throw new RdbError('bytes follow the end of a set of integers')
 }
 
 /** Yields the fields and values of a zipmap, the form of small hashes before Redis 2.6. */

@@ -131,6 +131,8 @@ function skipRest(value: RdbValue): void {
  * @returns whether `opcode` was the opcode of such a record.
  */
 function skipAuxiliaryRecord(reader: RdbPrimitiveReader, opcode: number): boolean {
+  // `information` has a name and a value. `sizes` counts all keys and the expiring ones. `slot` has a slot's
+  // number and the same two counts.
   if (opcode === OPCODE.idleTime) reader.length()
   else if (opcode === OPCODE.frequency) reader.byte()
   else if (opcode === OPCODE.information) for (let i = 0; i < 2; i++) reader.string()

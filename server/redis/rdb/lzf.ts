@@ -2,6 +2,7 @@ import { RdbError } from './rdb-error.ts'
 
 /** The maximum expansion factor: three compressed bytes become at most 264. */
 const EXPANSION_MAX = 88
+/** The longest literal run. A control byte below this number holds the run's length minus 1. */
 const LITERALS_MAX = 32
 /** A back-reference of at least this length has a further byte for its length. */
 const EXTENDED_LENGTH_MIN = 9

@@ -33,8 +33,8 @@ export function skipRdbStreamValue(reader: RdbPrimitiveReader, version: 1 | 2 | 
     })
     skipEach(reader, () => {
       reader.string() // a consumer
-      reader.take(version >= 3 ? 2 * TIME_BYTES : TIME_BYTES)
-      skipEach(reader, () => reader.take(ID_BYTES))
+      reader.take(version >= 3 ? 2 * TIME_BYTES : TIME_BYTES) // when it was last seen, and last active
+      skipEach(reader, () => reader.take(ID_BYTES)) // its pending entries
     })
     if (version >= 5) skipEach(reader, () => reader.take(ID_BYTES)) // entries that XNACK has given back
   })
@@ -47,8 +47,8 @@ function skipProducers(reader: RdbPrimitiveReader): void {
   skipEach(reader, () => {
     reader.string() // a producer
     skipEach(reader, () => {
-      reader.string()
-      skipLengths(reader, 2)
+      reader.string() // the id that the producer gave to an entry
+      skipLengths(reader, 2) // the stream's id of that entry
     })
   })
   skipLengths(reader, 2) // counts of all ids, and of the repeated ones

@@ -77,6 +77,7 @@ const strings = (stringsPerMember = 1) =>
 const packedInString = (entries: (bytes: Buffer) => Iterable<Buffer>) => (reader: RdbPrimitiveReader) =>
   entries(reader.string())
 
+/** Reads a list from before Redis 7, each of whose nodes is a ziplist. */
 function* ziplists(reader: RdbPrimitiveReader): Generator<Buffer, void> {
   yield* entriesOfAllNodes(strings()(reader), ziplistEntries)
 }
@@ -102,14 +103,14 @@ function* entriesOfAllNodes<ListNode>(
       isEmpty = false
       yield entry
     }
-    if (isEmpty && ++emptyNodes > EMPTY_NODES_MAX) throw new RdbError('a list has too many empty parts')
+    if (isEmpty && ++emptyNodes > EMPTY_NODES_MAX) throw new RdbError('a list has too many empty nodes')
   }
 }
 
 const PLAIN_NODE = 1
 const PACKED_NODE = 2
 
-/** Reads a list of Redis 7: packed items, with large ones in between. */
+/** Reads a list of Redis 7. A packed node is a listpack of items, and a plain node is one large item. */
 function* itemsOfNodes(reader: RdbPrimitiveReader): Generator<Buffer, void> {
   yield* entriesOfAllNodes(nodesOf(reader), ([form, bytes]) =>
     form === PLAIN_NODE ? [bytes] : listpackEntries(bytes),
@@ -120,7 +121,7 @@ function* nodesOf(reader: RdbPrimitiveReader): Generator<readonly [form: number,
   for (let left = reader.length(); left > 0; left--) {
     const form = reader.length()
     if (form !== PLAIN_NODE && form !== PACKED_NODE)
-      throw new RdbError('a part of a list has an unknown form')
+      throw new RdbError('a node of a list has an unknown form')
     yield [form, reader.string()]
   }
 }
@@ -175,12 +176,12 @@ function* fieldsInListpack(reader: RdbPrimitiveReader): Generator<RdbMember, voi
     if (name === undefined || value === undefined) field.push(entry)
     else {
       const expiresAt = Number(entry.toString('latin1'))
-      if (!(expiresAt >= 0)) throw new RdbError('the time of a field is not a number')
+      if (!(expiresAt >= 0)) throw new RdbError('the expiry time of a field is not a number')
       yield fieldOf(name, value, expiresAt === 0 ? null : expiresAt)
       field = []
     }
   }
-  if (field.length > 0) throw new RdbError('a field has no time')
+  if (field.length > 0) throw new RdbError('a field has no expiry time')
 }
 
 /** Reads a hash of Valkey 9. Each field is followed by its expiry time, or by -1 if it has none. */

@@ -6,7 +6,7 @@ const isBlank = (c: string | undefined) =>
 
 /**
  * Splits an inline command into arguments. `"a b\x00\n"` and `'a b'` are one argument each. Returns null if
- * the quotes are unbalanced.
+ * a quote is not closed, or if anything but a blank follows a closing quote.
  */
 export function splitInlineCommand(line: string): string[] | null {
   const words: string[] = []

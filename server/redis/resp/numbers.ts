@@ -73,6 +73,7 @@ export function parseScoreOrNaN(text: string): number {
 
 /**
  * Adds to a stored integer. Null counts as 0.
+ * @param refusal - the error message for a stored value that is not an integer.
  * @throws {ReplyError} the value is not an integer, or the sum overflows.
  */
 export function addToStoredInteger(stored: Uint8Array | null, by: bigint, refusal = ERR_NOT_INTEGER): bigint {
@@ -84,6 +85,7 @@ export function addToStoredInteger(stored: Uint8Array | null, by: bigint, refusa
 
 /**
  * Adds to a stored number. Null counts as 0.
+ * @param refusal - the error message for an operand that is not a number.
  * @throws {ReplyError} an operand or the sum is not a valid number.
  */
 export function addToStoredDecimal(stored: Uint8Array | null, by: string, refusal = ERR_NOT_FLOAT): string {
@@ -106,10 +108,11 @@ export function addDecimals(a: string, b: string): string | null {
     const sum = parseFloatOrNaN(a) + parseFloatOrNaN(b)
     return Number.isFinite(sum) ? formatWithoutExponent(sum) : null
   }
-  const digits = Math.max(left.decimals, right.decimals)
+  const decimals = Math.max(left.decimals, right.decimals)
   const sum =
-    left.units * 10n ** BigInt(digits - left.decimals) + right.units * 10n ** BigInt(digits - right.decimals)
-  return formatWithoutTrailingZeros(sum, digits)
+    left.units * 10n ** BigInt(decimals - left.decimals) +
+    right.units * 10n ** BigInt(decimals - right.decimals)
+  return formatWithoutTrailingZeros(sum, decimals)
 }
 
 /** Redis prints at most this many digits after the decimal point. */
@@ -132,7 +135,7 @@ function formatWithoutTrailingZeros(units: bigint, decimals: number): string {
   return `${units < 0n ? '-' : ''}${whole}${rest === '' ? '' : `.${rest}`}`
 }
 
-/** Prints a number without an exponent. */
+/** Prints a number without the exponent that JavaScript uses from 1e21 on, and for tiny numbers. */
 function formatWithoutExponent(number: number): string {
   const text = String(number)
   if (!/e/.test(text)) return text
@@ -140,7 +143,7 @@ function formatWithoutExponent(number: number): string {
   return number.toFixed(DECIMALS_MAX).replace(/\.?0*$/, '')
 }
 
-/** Prints a number as `%.17g` does, for instance `3`, `0.10000000000000001` or `1e+20`. */
+/** Prints a number as C's `%.<precision>g` does, for instance `3`, `0.10000000000000001` or `1e+20`. */
 export function formatDouble(number: number, precision = 17): string {
   if (Object.is(number, -0)) return '-0'
   if (precision >= SAFE_INTEGER_DIGITS && isShort(number)) return String(number)

@@ -20,6 +20,7 @@ const SHORT_TEXT_BYTES = 32
 const HEADER_BYTES_MAX = 32
 const CR = 13
 const LF = 10
+const CRLF_BYTES = 2
 const DOLLAR = 36
 const COLON = 58
 const STAR = 42
@@ -40,8 +41,8 @@ export class ReplyWriter {
   readonly #bytesMax: number
 
   /** Writing more than `bytesMax` throws `ReplyTooLongError`. Default: no limit. */
-  constructor(bytes = INITIAL_BUFFER_BYTES, bytesMax = Number.POSITIVE_INFINITY) {
-    this.#buffer = Buffer.allocUnsafeSlow(bytes)
+  constructor(initialBytes = INITIAL_BUFFER_BYTES, bytesMax = Number.POSITIVE_INFINITY) {
+    this.#buffer = Buffer.allocUnsafeSlow(initialBytes)
     this.#bytesMax = bytesMax
   }
 
@@ -111,7 +112,7 @@ export class ReplyWriter {
    */
   relay(encoded: Uint8Array, start = 0, end = encoded.length): void {
     if (start < end && encoded[start] === MINUS)
-      throw new ReplyError(decodeLatin1(encoded.subarray(start + 1, end - 2)))
+      throw new ReplyError(decodeLatin1(encoded.subarray(start + 1, end - CRLF_BYTES)))
     this.rawOf(encoded, start, end)
   }
 
@@ -154,7 +155,7 @@ export class ReplyWriter {
   double(number: number): void {
     const text = formatDouble(number)
     if (this.protocol === 2) return this.text(text)
-    this.#reserve(text.length + 3)
+    this.#reserve(1 + text.length + CRLF_BYTES)
     this.#buffer[this.#length] = COMMA
     this.#length = endLine(this.#buffer, copyText(this.#buffer, this.#length + 1, text))
   }
@@ -281,7 +282,7 @@ function writeHeader(to: Buffer, at: number, typeByte: number, number: number): 
 function endLine(to: Buffer, at: number): number {
   to[at] = CR
   to[at + 1] = LF
-  return at + 2
+  return at + CRLF_BYTES
 }
 
 function copy(to: Buffer, at: number, from: Uint8Array, start: number, end: number): number {

@@ -143,6 +143,7 @@ export class RespRequestArguments {
     return shared
   }
 
+  /** The number of bytes from the first argument to the end of the last, with the framing between them. */
   get byteLength(): number {
     return this.count === 0 ? 0 : (this.ends[this.count - 1] ?? 0) - (this.starts[0] ?? 0)
   }
@@ -208,8 +209,8 @@ export class RespRequestReader {
 
   push(chunk: Buffer): void {
     this.receivedBytes += chunk.length
-    const rest = this.#end - this.#start
-    if (rest === 0) {
+    const keptBytes = this.#end - this.#start
+    if (keptBytes === 0) {
       this.#buffer = chunk
       this.#ownsBuffer = false
       this.#start = 0
@@ -217,7 +218,8 @@ export class RespRequestReader {
       this.#end = chunk.length
       return
     }
-    if (!this.#ownsBuffer || this.#end + chunk.length > this.#buffer.length) this.#move(rest, chunk.length)
+    if (!this.#ownsBuffer || this.#end + chunk.length > this.#buffer.length)
+      this.#move(keptBytes, chunk.length)
     chunk.copy(this.#buffer, this.#end)
     this.#end += chunk.length
   }
@@ -226,8 +228,8 @@ export class RespRequestReader {
    * Moves the data to a larger buffer. A long request gets twice the space that it needs, so that moves are
    * rare.
    */
-  #move(rest: number, more: number): void {
-    const room = rest > more ? 2 * (rest + more) : rest + more
+  #move(keptBytes: number, newBytes: number): void {
+    const room = keptBytes > newBytes ? 2 * (keptBytes + newBytes) : keptBytes + newBytes
     const buffer = Buffer.allocUnsafeSlow(room)
     this.#buffer.copy(buffer, 0, this.#start, this.#end)
     if (!this.#complete) {
@@ -237,7 +239,7 @@ export class RespRequestReader {
     this.#buffer = buffer
     this.#ownsBuffer = true
     this.#at -= this.#start
-    this.#end = rest
+    this.#end = keptBytes
     this.#start = 0
   }
 
@@ -257,11 +259,11 @@ export class RespRequestReader {
       }
       if (this.#buffer[this.#at] === STAR) {
         if (!this.#readArrayHeader()) return false
-        if (this.#argumentsLeft === 0) this.#skip() // `*0` and `*-1` are not requests
+        if (this.#argumentsLeft === 0) this.#skipEmptyRequest() // `*0` and `*-1` are not requests
       } else {
         if (!this.#readInlineCommand()) return false
         if (this.args.count > 0) return this.#finish()
-        this.#skip()
+        this.#skipEmptyRequest()
       }
     }
     if (this.#complete && this.#at === this.#end) this.#releaseBuffers()
@@ -311,9 +313,11 @@ export class RespRequestReader {
     return true
   }
 
-  #skip(): void {
+  #skipEmptyRequest(): void {
     this.#start = this.#at
   }
+
+  // Each `#read…` method returns false if it needs more bytes.
 
   #readArrayHeader(): boolean {
     const end = this.#lineEnd('too big mbulk count string')
@@ -402,6 +406,9 @@ const textOf = (buffer: Buffer, start: number, end: number): string =>
 
 const printable = (byte: number) => (byte >= 32 && byte < 127 ? String.fromCharCode(byte) : '?')
 
-/** Recognizes an HTTP request. A malicious web page can make a browser send one to this port. */
+/**
+ * Recognizes an HTTP request. A malicious web page can make a browser send one to this port. A few characters
+ * are enough to tell the two words from any longer one.
+ */
 export const isHttpRequest = (args: RespRequestArguments): boolean =>
   /^(post|host:)$/i.test(args.text(0).slice(0, 8))

@@ -10,7 +10,7 @@ import { mergeRanges, type SlotRange } from '../../../protocol/slots.ts'
 import type { RedisStore } from './redis-store.ts'
 
 /**
- * Calls the store once, and returns the result as a promise.
+ * Updates the store's time, calls the store once, and returns the result as a promise.
  * @throws {StoreError} the call failed.
  */
 export function callStoreAsPromise<Result extends { readonly type: string }>(
@@ -30,7 +30,10 @@ const isFailure = (result: { readonly type: string }): result is Failure => resu
 export const findChainConfig = (store: RedisStore, chain: ChainId): ChainConfig | undefined =>
   store.chains.find((config) => config.chain === chain)
 
-/** Creates a cluster map that always reflects the store's newest configurations. */
+/**
+ * Creates a cluster map that always reflects the store's newest configurations.
+ * @param chains - returns the chains that are to be read.
+ */
 export const createLiveClusterMapForScan = (
   store: RedisStore,
   chains: () => readonly ChainId[],

@@ -98,7 +98,7 @@ export class ProxyRedisStore implements RedisStore {
   /**
    * Returns the configurations of all chains, preferably as the native client knows them. If this server
    * is cut off from the coordinators, its own configurations are outdated, but that client still learns newer
-   * ones.
+   * ones. The client is first given this server's map, if that has changed.
    */
   get chains(): readonly ChainConfig[] {
     const { map } = this.view
@@ -191,7 +191,8 @@ export class ProxyRedisStore implements RedisStore {
       configOf: (chain) => this.view.config(chain),
       isHead: (config) => config !== null && acceptsChainWrites(this, config),
       forward: (chain, command, done) => this.#forwardWrite(chain, command, lanes, done),
-      // Without a leader, the native client does not keep writes in order. So they are sent one at a time.
+      // If any member accepts writes, the native client does not keep them in order, so they are sent one at
+      // a time. Pipelined writes may take half of the client's capacity, which leaves room for the rest.
       hasRoom: () =>
         this.view.protocol.writers === 'head' &&
         this.#forwarded.count < DEFAULT_CLIENT_LIMITS.outstandingMax / 2 &&
@@ -319,6 +320,8 @@ function destinationOf(
  * Converts the error of a forwarded request, which has already been retried, to a failure for the Redis
  * client. A temporary error tells the client to retry later, unless the request is a write that may have been
  * applied.
+ *
+ * @param cutOff - the reason why this server is cut off, or null.
  */
 function failureOf(error: StoreError, operation: SubmittedOperation, cutOff: string | null): Failure {
   const { code, outcome } = error
@@ -330,6 +333,7 @@ function failureOf(error: StoreError, operation: SubmittedOperation, cutOff: str
   if (code === 'WRONG_CHAIN' && operation.type === 'read' && operation.command.type === 'scan')
     return { type: 'failure', code, message: error.message }
   if (isDefinite && ERRORS[code].retry !== 'never') return tryAgainFailure(error.message)
+  // A `Failure` has no outcome of its own. If an earlier attempt may have been applied, its code must say so.
   const needsIndefiniteCode = !isDefinite && ERRORS[code].outcome === 'definite'
   return { type: 'failure', code: needsIndefiniteCode ? 'TIMEOUT' : code, message: error.message }
 }

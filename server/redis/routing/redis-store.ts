@@ -52,8 +52,8 @@ export interface RedisPeerLinks {
   /** Registers a function that is called when another server is in the middle of long work. */
   onBusy(callback: (server: ServerId) => void): void
   /**
-   * Registers the receiver of other listeners' messages, and of ticks. A pause of this process counts as one
-   * tick.
+   * Registers the receiver of other listeners' messages, and of ticks. `stepMs` is the length of a tick. A
+   * pause of this process counts as one tick.
    */
   listen(events: {
     onPeerPayload(payload: Uint8Array, from: ServerId): void

@@ -73,6 +73,7 @@ export class RedisClusterTopology {
     const self = this.#store.id
     this.#routes = map.chains
       .filter(({ removed }) => !removed)
+      // If two chains list the same slot, the one with the higher epoch comes later, and gets its route.
       .sort((a, b) => a.epoch - b.epoch)
       .map((config) => ({
         chain: config.chain,
@@ -110,7 +111,7 @@ export class RedisClusterTopology {
   }
 
   /** Whether this server is the head of any chain. */
-  get leadsAny(): boolean {
+  get isHeadOfAny(): boolean {
     this.#refresh()
     return this.#heads.has(this.#store.id)
   }
@@ -181,7 +182,10 @@ export class RedisClusterTopology {
     return this.#routes.find(({ chain, isHead }) => chain === move.to && isHead) ?? null
   }
 
-  /** Returns the error that sends a client to the head. As in Redis, an IPv6 address has no brackets. */
+  /**
+   * Returns the MOVED error that sends a client to the head, or TRYAGAIN or CLUSTERDOWN if there is no other
+   * server to send it to. As in Redis, an IPv6 address has no brackets.
+   */
   redirection(key: Key): string {
     const slot = slotOfKey(key)
     const config = this.routeOfSlot(slot)?.config
@@ -228,30 +232,39 @@ export class RedisClusterTopology {
     return address === null ? null : { server, id: this.idOf(server, isReplicaPort), address }
   }
 
+  /** The nodes for CLUSTER NODES: each server's main port, and its replica port if it has both roles. */
   get nodes(): RedisClusterNode[] {
     const { routes } = this
     const members = routes.flatMap(({ config }) => this.endpointsOf(config).map(({ server }) => server))
     const servers = [...new Set([...members, this.#store.id])].sort()
     return servers.flatMap((server, i) => {
-      const led = routes.filter(({ config }) => config.members[0]?.server === server)
-      const followed = routes.filter(({ config }) => config.members.slice(1).some((m) => m.server === server))
+      const asHead = routes.filter(({ config }) => config.members[0]?.server === server)
+      const asReplica = routes.filter(({ config }) =>
+        config.members.slice(1).some((m) => m.server === server),
+      )
       // In Redis Cluster a replica has exactly one master, but a server may be behind the heads of several
       // chains. Pick one of these heads, and vary the choice by server, so that the replicas are spread over
       // the masters.
-      const master = followed[i % Math.max(1, followed.length)]?.config.members[0]?.server ?? null
-      const slots = led.flatMap(({ config }) => config.slots)
+      const master = asReplica[i % Math.max(1, asReplica.length)]?.config.members[0]?.server ?? null
+      const slots = asHead.flatMap(({ config }) => config.slots)
       const mainEndpoint = this.#endpointOf(server, { isReplicaPort: false })
       const replicaEndpoint =
-        led.length > 0 && followed.length > 0 ? this.#endpointOf(server, { isReplicaPort: true }) : null
+        asHead.length > 0 && asReplica.length > 0 ? this.#endpointOf(server, { isReplicaPort: true }) : null
 
       const nodes: RedisClusterNode[] = []
       if (mainEndpoint !== null)
-        nodes.push({ ...mainEndpoint, isReplicaPort: false, slots, master: led.length > 0 ? null : master })
+        nodes.push({
+          ...mainEndpoint,
+          isReplicaPort: false,
+          slots,
+          master: asHead.length > 0 ? null : master,
+        })
       if (replicaEndpoint !== null) nodes.push({ ...replicaEndpoint, isReplicaPort: true, slots: [], master })
       return nodes
     })
   }
 
+  /** The highest epoch of any chain. */
   get epoch(): number {
     return Math.max(0, ...this.routes.map(({ config }) => config.epoch))
   }

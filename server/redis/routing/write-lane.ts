@@ -47,6 +47,7 @@ export class LocalWriteLane implements WriteLane {
 export interface ProxyWritePaths {
   readonly local: WriteLane
   configOf(chain: ChainId): ChainConfig | null
+  /** Whether this server accepts the writes of the chain. */
   isHead(config: ChainConfig | null): boolean
   /**
    * Forwards a write through Catenary's own client library, which keeps this connection's writes in order

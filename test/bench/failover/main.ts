@@ -33,7 +33,7 @@ const msText = (ms: number) => (Number.isFinite(ms) ? Math.round(ms).toLocaleStr
 async function storeOf(name: string): Promise<Store> {
   const found = PEERS.find(({ title }) => title.toLowerCase() === name)
   if (found === undefined) return buildIn(name)
-  const missing = await found.system.missing()
+  const missing = await found.system.findInstallProblem()
   if (missing !== null) throw new Error(missing)
   return peer(found)
 }

@@ -36,7 +36,9 @@ export class Monitor {
       const statuses = await this.#fleet.cluster.serverStatuses()
       if (statuses.includes(null)) this.chain = 'unknown'
       else
-        this.chain = areAllChainsFullyReplicated(statuses, { chainCount: 1, members: 3 }) ? 'whole' : 'broken'
+        this.chain = areAllChainsFullyReplicated(statuses, { chainCount: 1, memberCount: 3 })
+          ? 'whole'
+          : 'broken'
       await sleep(STATUS_MS)
     }
   }

@@ -24,6 +24,8 @@ test('the copier visits every child of a znode with 200,000 children', { timeout
   expect(copier.skippedEphemeralCount).toBe(CHILD_COUNT)
 })
 
+// At the source, each znode has had one child created and deleted (`cversion: 2`). To advance a sequence
+// counter at the destination, the copier creates and deletes a temporary child in one `multi`.
 test('the copier reports a sequence counter that it may not restore, and restores the others', async () => {
   const source = {
     sync: async () => {},

@@ -1,4 +1,4 @@
-/** Tests the gateway through a plain NATS client, with a real broker and fake servers. */
+/** Tests the gateway through a plain NATS client, with a real broker and one fake server. */
 import { connect, type Msg, type NatsConnection, RequestStrategy } from 'nats'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { type NatsGateway, openNatsGateway } from '../../../cli/nats-gateway/gateway.ts'
@@ -78,6 +78,7 @@ test('cas compares a value, a version or the absence of the key, and get shows t
   const { version } = await callGateway('put', { key: 'old', value: 'one' })
   const cas = (request: object) => callGateway('cas', request)
   expect(await cas({ key: 'old', expected: 'one', value: 'two' })).toMatchObject({ applied: true })
+  // The previous call has changed the version, so this one does not delete the key.
   expect(await cas({ key: 'old', expectedVersion: version, value: null })).toMatchObject({ applied: false })
   expect(await cas({ key: 'new', expected: null, valueBase64: '/w==' })).toMatchObject({ applied: true })
   expect(await callGateway('get', { keys: ['old', 'new', 'absent'] })).toMatchObject({
@@ -95,6 +96,7 @@ test('incr adds 1, or the given number', async () => {
 })
 
 test('a bad request gets an error in the form that NATS tools expect, and as JSON', async () => {
+  // Each case has an endpoint, a request, and the code and the message of the error.
   const cases = [
     ['get', '{', 'BAD_ARGUMENT', /JSON object/],
     ['get', '{}', 'BAD_ARGUMENT', /key is missing/],
@@ -199,6 +201,7 @@ test('changes fails with TIMEOUT, instead of returning an empty page, if no serv
 test('subscribers of the feed are told of a gap', async () => {
   const gaps = nats.subscribe('catenary.main.feed.gap', { max: 1 })
   await nats.flush()
+  // The server refuses to continue the gateway's feed from its position, until the gap is published.
   const failure = { type: 'failure', code: 'POSITION_LOST', message: 'the log is gone' } as const
   cluster.intercept = (_, message) =>
     message.type === 'changes' && message.command.after !== null && gaps.getReceived() === 0
@@ -207,14 +210,14 @@ test('subscribers of the feed are told of a gap', async () => {
   onTestFinished(() => {
     cluster.intercept = () => null
   })
-  const notices = []
-  for await (const message of gaps) notices.push(jsonOf(message))
-  expect(notices).toMatchObject([{ gap: true, positions: { c0: expect.any(Number) } }])
+  const gapMessages = []
+  for await (const message of gaps) gapMessages.push(jsonOf(message))
+  expect(gapMessages).toMatchObject([{ gap: true, positions: { c0: expect.any(Number) } }])
 })
 
 test('requests that wait for changes do not block other requests', async () => {
   const request = JSON.stringify({ prefix: 'nothing', waitMs: 30_000 })
-  // The gateway works on at most 1,024 requests at a time (`REQUESTS_IN_PROGRESS_MAX`), and refuses more.
+  // These requests would use up all 1,024 of `REQUESTS_IN_PROGRESS_MAX` if the gateway let them all wait.
   const waitingRequestCount = 1100
   for (let i = 0; i < waitingRequestCount; i++)
     nats.publish('catenary.main.kv.changes', request, { reply: 'nobody' })

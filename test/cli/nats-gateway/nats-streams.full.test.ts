@@ -68,12 +68,14 @@ async function startGateway(cluster: string): Promise<StartedGateway> {
   return started
 }
 
-test('clusters that share a stream lose nothing, and the stream answers no requests', async () => {
+test('a stream that two clusters share stores the change of each, and answers no requests', async () => {
   await streams.streams.add({ name: 'changes', subjects: ['catenary.*.feed.>'] })
   for (const cluster of ['main', 'other']) {
     const { client, logLines } = await startGateway(cluster)
-    await client.put('a', cluster) // the same chain, epoch and seq in both clusters
-    expect(logLines.join()).not.toContain('a stream')
+    // Both writes have the same chain, epoch and seq. A stream drops a message whose id it has already seen,
+    // so the id must also name the cluster.
+    await client.put('a', cluster)
+    expect(logLines.join()).not.toContain('a stream answers requests')
   }
   const messageCount = async () => (await streams.streams.info('changes')).state.messages
   await expect.poll(messageCount).toBe(2)

@@ -1,7 +1,7 @@
 /**
- * Tests the ZooKeeper client against fake members of an ensemble, whose replies each test writes by hand. In
- * `reply(xid, zxid, ...)` and `fail(xid, zxid, ...)`, the xid names the request. A member says that a
- * session has expired by accepting the connection with a timeout of 0 or less.
+ * Tests the coordinator client against fake members of an ensemble, whose replies each test writes by hand. A
+ * reply carries the xid, which names its request, and a zxid. `connection.next(type)` fails if the client's
+ * next request has another type. A name in parentheses in a title is that of an invariant.
  */
 
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
@@ -14,17 +14,29 @@ import { coordinator } from '../../../client/coordinator/client.ts'
 import { CoordinatorError } from '../../../client/coordinator/errors.ts'
 import { createNodePlatform } from '../../../client/coordinator/node-platform.ts'
 import { openCoordinatorClient } from '../../../client/coordinator/session-client.ts'
-import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
-import { ANY_VERSION, WATCH_EVENT_TYPES } from '../../../protocol/zookeeper/ops.ts'
+import { ZK_ERRORS, type ZkErrorName } from '../../../protocol/zookeeper/errors.ts'
+import {
+  ACL_PERMISSION_BITS,
+  ANY_VERSION,
+  CREATE_FLAGS,
+  type OpName,
+  WATCH_EVENT_TYPES,
+  type ZkResponse,
+} from '../../../protocol/zookeeper/ops.ts'
 import { encodeReply } from '../../../protocol/zookeeper/packets.ts'
 import { useCountedTime } from '../../support/counted-time.ts'
-import { bytes, FakeMember, PASSWORD, stat, text } from './fake-member.ts'
+import { bytes, type FakeConnection, FakeMember, PASSWORD, stat, text } from './fake-member.ts'
 
 useCountedTime()
 
 /** ZooKeeper reserves this xid for setting watches again. */
 const SET_WATCHES_XID = -8
-const SESSION_EXPIRED = { timeoutMs: 0, sessionId: 0n }
+/** A client sends this session id to ask for a new session. */
+const NO_SESSION = 0n
+/** A member says that a session has expired by answering the first packet with a timeout of 0 or less. */
+const SESSION_EXPIRED = { timeoutMs: 0, sessionId: NO_SESSION }
+/** The zxid of every reply for which a test names no other. */
+const ZXID = 9
 
 let members: FakeMember[]
 let clients: CoordinatorClient[]
@@ -58,6 +70,26 @@ const untilState = (client: CoordinatorClient, state: CoordinatorState) =>
   })
 const errorWithCode = (code: string, more: object = {}) => expect.objectContaining({ code, ...more })
 
+/** Answers the client's next request, which must have the type of the response. */
+async function replyToNext(connection: FakeConnection, response: ZkResponse, { zxid = ZXID } = {}) {
+  const { xid } = await connection.next<OpName>(response.type)
+  connection.reply(xid, zxid, response)
+}
+
+/** Answers the client's next request, which must have this type, with an error. */
+async function failNext(connection: FakeConnection, type: OpName, error: ZkErrorName, { zxid = ZXID } = {}) {
+  const { xid } = await connection.next(type)
+  connection.fail(xid, zxid, error)
+}
+
+const refuseLogin = (connection: FakeConnection) => failNext(connection, 'auth', 'AuthFailed', { zxid: 0 })
+
+test('a client with an invalid address or chroot cannot be opened', () => {
+  expect(() => open({ servers: '' })).toThrow(errorWithCode('BAD_ARGUMENTS'))
+  expect(() => open({ servers: 'a:b' })).toThrow(errorWithCode('BAD_ARGUMENTS'))
+  expect(() => open({ chroot: 'x' })).toThrow(errorWithCode('BAD_ARGUMENTS'))
+})
+
 describe('the first packet', () => {
   test.each([
     { answer: 'with', short: false },
@@ -66,7 +98,12 @@ describe('the first packet', () => {
     const client = open()
     const connection = await firstMember().accept({ timeoutMs: 5_000, sessionId: -5n, short })
     const request = await connection.connectRequest
-    expect(request).toMatchObject({ sessionId: 0n, lastZxidSeen: 0, timeoutMs: 4_000, protocolVersion: 0 })
+    expect(request).toMatchObject({
+      sessionId: NO_SESSION,
+      lastZxidSeen: 0,
+      timeoutMs: 4_000,
+      protocolVersion: 0,
+    })
     expect(request.password).toEqual(new Uint8Array(16))
     await untilState(client, 'connected')
     expect(client.session).toEqual({ sessionId: -5n, timeoutMs: 5_000, lastZxid: 0 })
@@ -77,12 +114,16 @@ describe('the first packet', () => {
     const client = open()
     const connection = await firstMember().connections.next()
     await connection.connectRequest
-    // This connect response has a length, a version, a timeout, a session id, a password and a read-only
-    // flag.
-    const whole = Buffer.from(
-      '00000025000000000000271001000041ff3d00000000001099d117fcb2e514709f845c434b9ac18700',
-      'hex',
-    )
+    const responseInHex = {
+      length: '00000025',
+      protocolVersion: '00000000',
+      timeoutMs: '00002710',
+      sessionId: '01000041ff3d0000',
+      passwordLength: '00000010',
+      password: '99d117fcb2e514709f845c434b9ac187',
+      readOnly: '00',
+    }
+    const whole = Buffer.from(Object.values(responseInHex).join(''), 'hex')
     for (const byte of whole) connection.write(Uint8Array.of(byte))
     await untilState(client, 'connected')
     expect(client.session.sessionId).toBe(0x01000041ff3d0000n)
@@ -94,18 +135,23 @@ describe('requests', () => {
     const client = open()
     const done: string[] = []
     const all = [
-      client.create('/a', 'one', { ephemeral: true, sequential: true }).then((path) => done.push(path)),
-      client.setData('/b', bytes('two'), 4).then((s) => done.push(`set ${s.version}`)),
+      client
+        .create('/a', 'one', { ephemeral: true, sequential: true })
+        .then((path) => done.push(`created ${path}`)),
+      client.setData('/b', bytes('two'), 4).then(({ version }) => done.push(`set version ${version}`)),
       client.getData('/b').then(({ data }) => done.push(`get ${text(data)}`)),
-      client.exists('/c').then((s) => done.push(`exists ${s}`)),
-      client.getChildren('/').then((names) => done.push(names.join())),
+      client.exists('/c').then((found) => done.push(`exists ${found}`)),
+      client.getChildren('/').then((names) => done.push(`children ${names.join()}`)),
       client.delete('/d').then(() => done.push('deleted')),
       client.sync().then(() => done.push('synced')),
     ]
     const connection = await firstMember().accept()
     const create = await connection.next('create')
-    // The flags 3 mean ephemeral and sequential, and 31 is all five permissions.
-    expect(create.request).toMatchObject({ path: '/a', flags: 3, acl: [{ perms: 31 }] })
+    expect(create.request).toMatchObject({
+      path: '/a',
+      flags: CREATE_FLAGS.ephemeralSequential,
+      acl: [{ perms: ACL_PERMISSION_BITS.all }],
+    })
     const set = await connection.next('setData')
     expect(set.request).toMatchObject({ path: '/b', version: 4 })
     const get = await connection.next('getData')
@@ -115,24 +161,34 @@ describe('requests', () => {
     const sync = await connection.next('sync')
     expect(remove.request.version).toBe(ANY_VERSION)
 
+    // Each write raises the zxid, and each read repeats it.
+    const zxidAfter = { create: 10, set: 11, remove: 12 }
     connection.inOnePiece(() => {
-      connection.reply(create.xid, 10, { type: 'create', path: '/a0000000007' })
-      connection.reply(set.xid, 11, { type: 'setData', stat: stat(5) })
-      connection.reply(get.xid, 11, { type: 'getData', data: bytes('two'), stat: stat(5) })
-      connection.fail(exists.xid, 11, 'NoNode')
-      connection.reply(children.xid, 11, { type: 'getChildren', children: ['a', 'b'] })
-      connection.reply(remove.xid, 12, { type: 'delete' })
-      connection.reply(sync.xid, 12, { type: 'sync', path: '/' })
+      connection.reply(create.xid, zxidAfter.create, { type: 'create', path: '/a0000000007' })
+      connection.reply(set.xid, zxidAfter.set, { type: 'setData', stat: stat(5) })
+      connection.reply(get.xid, zxidAfter.set, { type: 'getData', data: bytes('two'), stat: stat(5) })
+      connection.fail(exists.xid, zxidAfter.set, 'NoNode')
+      connection.reply(children.xid, zxidAfter.set, { type: 'getChildren', children: ['a', 'b'] })
+      connection.reply(remove.xid, zxidAfter.remove, { type: 'delete' })
+      connection.reply(sync.xid, zxidAfter.remove, { type: 'sync', path: '/' })
     })
     await Promise.all(all)
-    expect(done).toEqual(['/a0000000007', 'set 5', 'get two', 'exists null', 'a,b', 'deleted', 'synced'])
-    expect(client.session.lastZxid).toBe(12)
+    expect(done).toEqual([
+      'created /a0000000007',
+      'set version 5',
+      'get two',
+      'exists null',
+      'children a,b',
+      'deleted',
+      'synced',
+    ])
+    expect(client.session.lastZxid).toBe(zxidAfter.remove)
   })
 
   test('fail with named error codes', async () => {
     const client = open()
     const connection = await firstMember().accept()
-    for (const [zk, code] of [
+    for (const [zkError, code] of [
       ['NoNode', 'NO_NODE'],
       ['NodeExists', 'NODE_EXISTS'],
       ['BadVersion', 'BAD_VERSION'],
@@ -141,7 +197,7 @@ describe('requests', () => {
       ['ApiError', 'SERVER_ERROR'],
     ] as const) {
       const failing = client.setData('/x', null)
-      connection.fail((await connection.next('setData')).xid, 1, zk)
+      await failNext(connection, 'setData', zkError)
       await expect(failing).rejects.toEqual(errorWithCode(code))
       await expect(failing).rejects.toBeInstanceOf(CoordinatorError)
     }
@@ -158,7 +214,7 @@ describe('requests', () => {
     ])
     const asked = await connection.next('multi')
     expect(asked.request.ops.map((op) => op.type)).toEqual(['check', 'create', 'setData', 'delete'])
-    connection.reply(asked.xid, 5, {
+    connection.reply(asked.xid, ZXID, {
       type: 'multi',
       results: [
         { type: 'check' },
@@ -167,6 +223,7 @@ describe('requests', () => {
         { type: 'delete' },
       ],
     })
+    // A check and a delete have no result.
     expect(await good).toEqual([null, { path: '/b' }, { stat: stat(3) }, null])
 
     const bad = client.multi([
@@ -175,8 +232,9 @@ describe('requests', () => {
       { type: 'delete', path: '/e' },
     ])
     const badRequest = await connection.next('multi')
+    // The second step fails. ZooKeeper reports `RuntimeInconsistency` for each step after it.
     const errors = [ZK_ERRORS.Ok, ZK_ERRORS.BadVersion, ZK_ERRORS.RuntimeInconsistency]
-    connection.reply(badRequest.xid, 5, {
+    connection.reply(badRequest.xid, ZXID, {
       type: 'multi',
       results: errors.map((err) => ({ type: 'error', err })),
     })
@@ -192,20 +250,17 @@ describe('requests', () => {
     const connection = await firstMember().accept()
     const create = await connection.next('create')
     expect(create.request).toMatchObject({ path: '/app/x', data: null })
-    connection.reply(create.xid, 1, { type: 'create', path: '/app/x' })
+    connection.reply(create.xid, ZXID, { type: 'create', path: '/app/x' })
     const children = await connection.next('getChildren')
     expect(children.request).toMatchObject({ path: '/app', watch: true })
-    connection.reply(children.xid, 1, { type: 'getChildren', children: [] })
+    connection.reply(children.xid, ZXID, { type: 'getChildren', children: [] })
     expect(await created).toBe('/x')
     await read
     connection.notify(WATCH_EVENT_TYPES.childrenChanged, '/app')
     await expect.poll(() => events).toEqual(['children-changed /'])
   })
 
-  test('are refused without a connection if they or the options of the client are invalid', async () => {
-    expect(() => open({ servers: '' })).toThrow(errorWithCode('BAD_ARGUMENTS'))
-    expect(() => open({ servers: 'a:b' })).toThrow(errorWithCode('BAD_ARGUMENTS'))
-    expect(() => open({ chroot: 'x' })).toThrow(errorWithCode('BAD_ARGUMENTS'))
+  test('with a relative path or too large a version are refused before there is a session', async () => {
     await expect(open().getData('x')).rejects.toEqual(errorWithCode('BAD_ARGUMENTS'))
     // Truncated to the protocol's signed 32 bits, this number would be -1, which means "any version".
     await expect(open().setData('/x', null, 2 ** 32 - 1)).rejects.toEqual(errorWithCode('BAD_ARGUMENTS'))
@@ -214,6 +269,7 @@ describe('requests', () => {
   test('with invalid arguments return a rejected promise, and do not throw', async () => {
     const client = open()
     const unknownOption = { unknown: true } as never
+    // Each call has a relative path or an unknown option.
     const calls = [
       client.create('x', null),
       client.ensurePath('/x', unknownOption),
@@ -241,28 +297,32 @@ describe('requests', () => {
   })
 })
 
-describe('a broken connection', () => {
-  test('makes sent requests indefinite, keeps the session, and reconnects with the last zxid (ZxidMonotone)', async () => {
+describe('connections', () => {
+  test('after a break, a sent request is indefinite, and the session resumes at its last zxid (ZxidMonotone)', async () => {
     const client = open()
-    const one = await firstMember().accept({ sessionId: 77n })
+    const firstConnection = await firstMember().accept({ sessionId: 77n })
     const reading = client.getData('/a')
-    one.reply((await one.next('getData')).xid, 42, { type: 'getData', data: null, stat: stat() })
+    await replyToNext(firstConnection, { type: 'getData', data: null, stat: stat() }, { zxid: 42 })
     await reading
     const lost = client.setData('/a', 'x')
-    await one.next('setData')
-    one.destroy()
+    await firstConnection.next('setData')
+    firstConnection.destroy()
     await expect(lost).rejects.toEqual(errorWithCode('CONNECTION_LOSS', { outcome: 'indefinite' }))
 
     const later = client.setData('/a', 'y')
-    const two = await firstMember().accept({ sessionId: 77n })
-    expect(await two.connectRequest).toMatchObject({ sessionId: 77n, lastZxidSeen: 42, password: PASSWORD })
-    two.reply((await two.next('setData')).xid, 43, { type: 'setData', stat: stat(1) })
+    const secondConnection = await firstMember().accept({ sessionId: 77n })
+    expect(await secondConnection.connectRequest).toMatchObject({
+      sessionId: 77n,
+      lastZxidSeen: 42,
+      password: PASSWORD,
+    })
+    await replyToNext(secondConnection, { type: 'setData', stat: stat(1) }, { zxid: 43 })
     expect((await later).version).toBe(1)
   })
 
-  test('sets the watches again before anything else is asked, and they fire once', async () => {
+  test('after a break, the watches that have not fired are set again before any other request', async () => {
     const client = open()
-    const one = await firstMember().accept()
+    const firstConnection = await firstMember().accept()
     const events: string[] = []
     const watch = ({ type, path }: { type: string; path: string }) => events.push(`${type} ${path}`)
     const asked = [
@@ -271,31 +331,38 @@ describe('a broken connection', () => {
       client.exists('/missing', { watch }),
       client.getChildren('/dir', { watch }),
     ]
-    one.reply((await one.next('getData')).xid, 9, { type: 'getData', data: null, stat: stat() })
-    one.reply((await one.next('exists')).xid, 9, { type: 'exists', stat: stat() })
-    one.fail((await one.next('exists')).xid, 9, 'NoNode')
-    one.reply((await one.next('getChildren')).xid, 9, { type: 'getChildren', children: [] })
+    await replyToNext(firstConnection, { type: 'getData', data: null, stat: stat() })
+    await replyToNext(firstConnection, { type: 'exists', stat: stat() })
+    await failNext(firstConnection, 'exists', 'NoNode')
+    await replyToNext(firstConnection, { type: 'getChildren', children: [] })
     await Promise.all(asked)
-    one.notify(WATCH_EVENT_TYPES.dataChanged, '/there')
+    // This watch fires, so it is not set again.
+    firstConnection.notify(WATCH_EVENT_TYPES.dataChanged, '/there')
     await expect.poll(() => events).toEqual(['data-changed /there'])
 
-    one.destroy()
+    firstConnection.destroy()
     await untilState(client, 'disconnected')
     const next = client.exists('/later')
-    const two = await firstMember().accept()
-    const { xid, request } = await two.next('setWatches')
+    const secondConnection = await firstMember().accept()
+    const { xid, request } = await secondConnection.next('setWatches')
     expect(xid).toBe(SET_WATCHES_XID)
-    expect(request).toMatchObject({ relativeZxid: 9, data: ['/data'], exist: ['/missing'], child: ['/dir'] })
+    expect(request).toMatchObject({
+      relativeZxid: ZXID,
+      data: ['/data'],
+      exist: ['/missing'],
+      child: ['/dir'],
+    })
 
-    two.notify(WATCH_EVENT_TYPES.created, '/missing')
-    two.reply(SET_WATCHES_XID, 9, { type: 'setWatches' })
-    two.fail((await two.next('exists')).xid, 10, 'NoNode')
+    // A watch that was set again fires, too, and is then left out on the third connection.
+    secondConnection.notify(WATCH_EVENT_TYPES.created, '/missing')
+    secondConnection.reply(SET_WATCHES_XID, ZXID, { type: 'setWatches' })
+    await failNext(secondConnection, 'exists', 'NoNode')
     await next
     expect(events).toEqual(['data-changed /there', 'created /missing'])
 
-    two.destroy()
-    const three = await firstMember().accept()
-    expect((await three.next('setWatches')).request).toMatchObject({
+    secondConnection.destroy()
+    const thirdConnection = await firstMember().accept()
+    expect((await thirdConnection.next('setWatches')).request).toMatchObject({
       data: ['/data'],
       exist: [],
       child: ['/dir'],
@@ -307,12 +374,12 @@ describe('a broken connection', () => {
     const connection = await firstMember().accept()
     const order: string[] = []
     const reading = client.getData('/a', { watch: () => order.push('event') })
-    connection.reply((await connection.next('getData')).xid, 1, { type: 'getData', data: null, stat: stat() })
+    await replyToNext(connection, { type: 'getData', data: null, stat: stat() })
     await reading
     const writing = client.setData('/a', 'x').then(() => order.push('reply'))
     const { xid } = await connection.next('setData')
     connection.notify(WATCH_EVENT_TYPES.dataChanged, '/a')
-    connection.reply(xid, 2, { type: 'setData', stat: stat(1) })
+    connection.reply(xid, ZXID, { type: 'setData', stat: stat(1) })
     await writing
     expect(order).toEqual(['event', 'reply'])
   })
@@ -322,10 +389,13 @@ describe('a broken connection', () => {
       'a reply out of order',
       (xid: number) => encodeReply({ xid: xid + 1, zxid: 1, err: 0 }, { type: 'delete' }),
     ],
-    ['a reply without a request', () => encodeReply({ xid: 999, zxid: 1, err: 0 }, null)],
-    ['a payload that ends early', (xid: number) => encodeReply({ xid, zxid: 1, err: 0 }, { type: 'ping' })],
+    ['a reply with an unknown xid', () => encodeReply({ xid: 999, zxid: 1, err: 0 }, null)],
+    [
+      'a reply that lacks its fields',
+      (xid: number) => encodeReply({ xid, zxid: 1, err: 0 }, { type: 'ping' }),
+    ],
     ['an invalid length', () => Uint8Array.of(0xff, 0xff, 0xff, 0)],
-  ])('%s ends the connection, and the requests on it are lost', async (_, answer) => {
+  ])('%s ends the connection, and its requests fail with CONNECTION_LOSS', async (_, answer) => {
     const client = open()
     const connection = await firstMember().accept()
     const asked = [client.getData('/a'), client.getData('/b')]
@@ -339,14 +409,15 @@ describe('a broken connection', () => {
     await untilState(client, 'connected')
   })
 
-  test('is followed by a dial of the next member, and waiting requests fail as definite if all are down', async () => {
+  test('a request reaches the member that is up, and fails as definite if all members are down', async () => {
     members.push(await FakeMember.listen())
-    const dead = firstMember().address
-    await firstMember().close()
-    const client = open({ servers: [dead, (members[1] as FakeMember).address] })
+    const [deadMember, livingMember] = members as [FakeMember, FakeMember]
+    const servers = [deadMember.address, livingMember.address]
+    await deadMember.close()
+    const client = open({ servers })
     const waiting = client.delete('/a')
-    const connection = await (members[1] as FakeMember).accept()
-    connection.reply((await connection.next('delete')).xid, 1, { type: 'delete' })
+    const connection = await livingMember.accept()
+    await replyToNext(connection, { type: 'delete' })
     await waiting
     const gone = members.splice(0)
     for (const member of gone) await member.close()
@@ -365,17 +436,18 @@ describe('liveness', () => {
   })
 
   test('closes the connection to a silent member, and resumes its session on a new one', async () => {
-    const client = open({ sessionTimeoutMs: 300 })
+    const sessionTimeoutMs = 300
+    const client = open({ sessionTimeoutMs })
     firstMember().answersPings = false
-    const one = await firstMember().accept({ sessionId: 5n })
+    const firstConnection = await firstMember().accept({ sessionId: 5n })
     const startedAt = performance.now()
-    await one.closed
+    await firstConnection.closed
     // The client does not give up early: more than half of the session's timeout has passed.
-    expect(performance.now() - startedAt).toBeGreaterThan(300 / 2)
-    expect(one.pings).toBeGreaterThan(0)
+    expect(performance.now() - startedAt).toBeGreaterThan(sessionTimeoutMs / 2)
+    expect(firstConnection.pings).toBeGreaterThan(0)
     firstMember().answersPings = true
-    const two = await firstMember().accept({ sessionId: 5n })
-    expect((await two.connectRequest).sessionId).toBe(5n)
+    const secondConnection = await firstMember().accept({ sessionId: 5n })
+    expect((await secondConnection.connectRequest).sessionId).toBe(5n)
     await untilState(client, 'connected')
   })
 
@@ -392,11 +464,11 @@ describe('an expired session', () => {
   test('fails all requests, and a new session is opened on demand', async () => {
     const client = open()
     const events: string[] = []
-    const one = await firstMember().accept({ sessionId: 8n })
+    const firstConnection = await firstMember().accept({ sessionId: 8n })
     const watched = client.exists('/x', { watch: () => events.push('fired') })
-    one.fail((await one.next('exists')).xid, 30, 'NoNode')
+    await failNext(firstConnection, 'exists', 'NoNode')
     await watched
-    one.destroy()
+    firstConnection.destroy()
     await untilState(client, 'disconnected')
     const waiting = client.delete('/a')
     const refused = expect(waiting).rejects.toEqual(errorWithCode('SESSION_EXPIRED', { outcome: 'definite' }))
@@ -407,9 +479,9 @@ describe('an expired session', () => {
 
     client.renew()
     const later = client.delete('/b')
-    const two = await firstMember().accept({ sessionId: 9n })
-    expect(await two.connectRequest).toMatchObject({ sessionId: 0n, lastZxidSeen: 0 })
-    two.reply((await two.next('delete')).xid, 31, { type: 'delete' })
+    const secondConnection = await firstMember().accept({ sessionId: 9n })
+    expect(await secondConnection.connectRequest).toMatchObject({ sessionId: NO_SESSION, lastZxidSeen: 0 })
+    await replyToNext(secondConnection, { type: 'delete' })
     await later
     expect(events).toEqual([]) // the watch of the old session is not called
   })
@@ -418,11 +490,11 @@ describe('an expired session', () => {
     const client = open({ renewExpired: true })
     const states: CoordinatorState[] = []
     client.onState((state) => states.push(state))
-    const one = await firstMember().accept()
-    one.destroy()
-    await firstMember().accept({ timeoutMs: -1, sessionId: 0n })
-    const two = await firstMember().accept()
-    expect((await two.connectRequest).sessionId).toBe(0n)
+    const firstConnection = await firstMember().accept()
+    firstConnection.destroy()
+    await firstMember().accept({ ...SESSION_EXPIRED, timeoutMs: -1 })
+    const secondConnection = await firstMember().accept()
+    expect((await secondConnection.connectRequest).sessionId).toBe(NO_SESSION)
     await untilState(client, 'connected')
     expect(states).toEqual(['connected', 'disconnected', 'expired', 'connecting', 'connected'])
   })
@@ -433,53 +505,56 @@ describe('subscriptions', () => {
     const client = open({ renewExpired: true })
     const seen: (string | null)[] = []
     const stop = client.watchData('/a', (znode) => seen.push(znode && text(znode.data)))
-    const one = await firstMember().accept()
-    one.fail((await one.next('getData')).xid, 1, 'NoNode')
-    one.fail((await one.next('exists')).xid, 1, 'NoNode')
+    const firstConnection = await firstMember().accept()
+    // A failed `getData` sets no watch, so the client waits for the znode with `exists`.
+    await failNext(firstConnection, 'getData', 'NoNode')
+    await failNext(firstConnection, 'exists', 'NoNode')
     await expect.poll(() => seen).toEqual([null])
 
-    one.notify(WATCH_EVENT_TYPES.created, '/a')
-    one.reply((await one.next('getData')).xid, 2, { type: 'getData', data: bytes('v1'), stat: stat() })
+    firstConnection.notify(WATCH_EVENT_TYPES.created, '/a')
+    await replyToNext(firstConnection, { type: 'getData', data: bytes('v1'), stat: stat() })
     await expect.poll(() => seen).toEqual([null, 'v1'])
 
-    one.notify(WATCH_EVENT_TYPES.dataChanged, '/a')
-    await one.next('getData')
-    one.destroy()
-    const two = await firstMember().accept()
-    two.reply((await two.next('getData')).xid, 4, { type: 'getData', data: bytes('v2'), stat: stat() })
+    // The connection breaks before the read that follows a change is answered.
+    firstConnection.notify(WATCH_EVENT_TYPES.dataChanged, '/a')
+    await firstConnection.next('getData')
+    firstConnection.destroy()
+    const secondConnection = await firstMember().accept()
+    await replyToNext(secondConnection, { type: 'getData', data: bytes('v2'), stat: stat() })
     await expect.poll(() => seen).toEqual([null, 'v1', 'v2'])
 
-    two.destroy()
+    // The session expires, and the client reads again in its new one.
+    secondConnection.destroy()
     await firstMember().accept(SESSION_EXPIRED)
-    const three = await firstMember().accept()
-    three.reply((await three.next('getData')).xid, 5, { type: 'getData', data: bytes('v3'), stat: stat() })
+    const thirdConnection = await firstMember().accept()
+    await replyToNext(thirdConnection, { type: 'getData', data: bytes('v3'), stat: stat() })
     await expect.poll(() => seen).toEqual([null, 'v1', 'v2', 'v3'])
 
+    // After the stop, an event causes no read: the next request is the sync.
     stop()
-    three.notify(WATCH_EVENT_TYPES.dataChanged, '/a')
+    thirdConnection.notify(WATCH_EVENT_TYPES.dataChanged, '/a')
     const synced = client.sync()
-    three.reply((await three.next('sync')).xid, 6, { type: 'sync', path: '/' })
+    await replyToNext(thirdConnection, { type: 'sync', path: '/' })
     await synced
     expect(seen).toEqual([null, 'v1', 'v2', 'v3'])
   })
 
-  test('watchChildren reads again after each change, one read at a time', async () => {
+  test('watchChildren reads again after each change, and reports the names in sorted order', async () => {
     const client = open()
     const seen: (readonly string[] | null)[] = []
     client.watchChildren('/d', (names) => seen.push(names))
-    const one = await firstMember().accept()
-    one.reply((await one.next('getChildren')).xid, 1, { type: 'getChildren', children: ['b', 'a'] })
+    const connection = await firstMember().accept()
+    await replyToNext(connection, { type: 'getChildren', children: ['b', 'a'] })
     await expect.poll(() => seen).toEqual([['a', 'b']])
 
-    one.notify(WATCH_EVENT_TYPES.childrenChanged, '/d')
-    const second = await one.next('getChildren')
-    one.reply(second.xid, 2, { type: 'getChildren', children: ['c'] })
-    one.notify(WATCH_EVENT_TYPES.childrenChanged, '/d')
-    one.reply((await one.next('getChildren')).xid, 3, { type: 'getChildren', children: [] })
+    connection.notify(WATCH_EVENT_TYPES.childrenChanged, '/d')
+    await replyToNext(connection, { type: 'getChildren', children: ['c'] })
+    connection.notify(WATCH_EVENT_TYPES.childrenChanged, '/d')
+    await replyToNext(connection, { type: 'getChildren', children: [] })
     await expect.poll(() => seen).toEqual([['a', 'b'], ['c'], []])
   })
 
-  test('an exception in a callback is reported to the owner of the client', async () => {
+  test('an exception in a callback is passed to `onBug` of the platform', async () => {
     const bugs: unknown[] = []
     const client = openCoordinatorClient(
       { servers: firstMember().address },
@@ -491,7 +566,7 @@ describe('subscriptions', () => {
     client.watchChildren('/d', () => {
       throw error
     })
-    connection.reply((await connection.next('getChildren')).xid, 1, { type: 'getChildren', children: [] })
+    await replyToNext(connection, { type: 'getChildren', children: [] })
     await expect.poll(() => bugs).toEqual([error])
   })
 })
@@ -514,7 +589,7 @@ describe('close', () => {
     await untilState(client, 'connected')
     const closing = client.close()
     const { xid } = await connection.next('closeSession')
-    connection.reply(xid, 9, { type: 'closeSession' })
+    connection.reply(xid, ZXID, { type: 'closeSession' })
     await closing
     await connection.closed
     expect(client.state).toBe('closed')
@@ -530,6 +605,7 @@ describe('close', () => {
 })
 
 test('the first attempt at each address times out after a second, and the second round waits longer', async () => {
+  // No connection ever opens, and the test fires the timeouts of the attempts by hand.
   const deadlines: { ms: number; fire: () => void }[] = []
   const real = createNodePlatform(null)
   const client = openCoordinatorClient(
@@ -559,14 +635,14 @@ test('if a member of another ensemble refuses the login, the client logs in at t
   const [foreignMember, ownMember] = members as [FakeMember, FakeMember]
   const client = openCoordinatorClient(
     { servers: [foreignMember.address, ownMember.address], auth: [{ scheme: 'digest', auth: 'ann:secret' }] },
-    { ...createNodePlatform(null), random: () => 0 },
+    { ...createNodePlatform(null), random: () => 0 }, // the client dials the first address first
   )
   clients.push(client)
   const foreign = await foreignMember.accept({ sessionId: 0x666n })
-  foreign.fail((await foreign.next('auth')).xid, 0, 'AuthFailed')
+  await refuseLogin(foreign)
   foreign.destroy()
   const own = await ownMember.accept()
-  expect((await own.connectRequest).sessionId).toBe(0n)
+  expect((await own.connectRequest).sessionId).toBe(NO_SESSION)
   own.write(encodeReply({ xid: (await own.next('auth')).xid, zxid: 0, err: 0 }, null))
   await untilState(client, 'connected')
 })
@@ -574,12 +650,8 @@ test('if a member of another ensemble refuses the login, the client logs in at t
 test('a login fails if both members refuse it', async () => {
   members.push(await FakeMember.listen())
   const login = open().addAuth('digest', 'ann:wrong')
-  const refuseLogin = async (member: FakeMember) => {
-    const connection = await member.accept()
-    connection.fail((await connection.next('auth')).xid, 0, 'AuthFailed')
-  }
   await Promise.all([
     expect(login).rejects.toEqual(errorWithCode('AUTH_FAILED')),
-    ...members.map(refuseLogin),
+    ...members.map(async (member) => refuseLogin(await member.accept())),
   ])
 })

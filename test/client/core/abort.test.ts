@@ -1,26 +1,32 @@
 /**
  * `driver.ending(id)` is the type of an operation's result, its error code and outcome, or `open` while it is
- * pending. `Driver.inSession` opens session 100 and uses request number 1, so a test's first write has number
- * 2.
+ * pending.
  */
 import { expect, test } from 'vitest'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
 import { Driver } from './driver.ts'
 
 const map = fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2'] })])
+const SESSION_ID = 100
+/** `Driver.inSession` has used request number 1 for a write of its own. */
+const FIRST_REQUEST_NUMBER = 2
 
-test('an aborted write that was sent is indefinite, is not sent again, and gives up its number', () => {
-  const driver = Driver.inSession(map)
+test('an aborted write that was sent is indefinite, is not sent again, and is no longer awaited', () => {
+  const driver = Driver.inSession(map, SESSION_ID)
   const id = driver.put()
   const sent = driver.takeOne()
   driver.abort(id)
   expect(driver.ending(id)).toBe('ABORTED indefinite')
+
+  // Without the abort, a broken connection would cause a retry.
   driver.down(sent.to)
   driver.after(5_000)
   expect(driver.takeRequests()).toEqual([])
+
+  // With `answeredBelow`, the next write tells the head that the client waits for no earlier write.
   driver.put()
-  // `answeredBelow: 3` tells the head that the client no longer waits for the aborted write, number 2.
-  const identity = { session: 100, requestNumber: 3, answeredBelow: 3 }
+  const requestNumber = FIRST_REQUEST_NUMBER + 1
+  const identity = { session: SESSION_ID, requestNumber, answeredBelow: requestNumber }
   expect(driver.takeRequests()).toMatchObject([{ message: { identity } }])
 })
 
@@ -28,7 +34,7 @@ test('an aborted write that waits for its session is definite, and is never sent
   const driver = Driver.knowing(map)
   const id = driver.put()
   driver.abort(id)
-  driver.written(100) // the session opens
+  driver.written(SESSION_ID) // answers the write that opens the session
   expect(driver.ending(id)).toBe('ABORTED definite')
   expect(driver.takeRequests()).toEqual([])
 })
@@ -65,7 +71,7 @@ test('an aborted write is indefinite if its first attempt was sent, even if its 
   const id = driver.put()
   driver.down(driver.takeOne().to)
   driver.after(1_000)
-  expect(driver.takeRequests()).toHaveLength(1)
+  expect(driver.takeRequests()).toHaveLength(1) // the retry
   driver.abort(id)
   expect(driver.ending(id)).toBe('ABORTED indefinite')
 })

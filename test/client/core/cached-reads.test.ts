@@ -1,4 +1,8 @@
-/** Tests the client's cache. A delegation is the right to cache a key for a limited time. */
+/**
+ * Tests the client's cache. A delegation is the right to cache a key for a limited time, and only the head,
+ * n1, grants one. A read that names no key reads `k`. `driver.nowMs += ms` moves the clock without a tick, so
+ * no timeout fires. A `driver.take()` whose result is unused discards the messages that were sent so far.
+ */
 import { describe, expect, test } from 'vitest'
 import { CLIENT_TICK_MS } from '../../../client/core/limits.ts'
 import { asChainId, asKey } from '../../../protocol/ids.ts'
@@ -7,7 +11,9 @@ import { Driver, type Sent } from './driver.ts'
 
 const chain = fakeChain({ chain: 'c0', servers: ['n1', 'n2', 'n3'] })
 const map = { ...fakeMap([chain]), delegates: true }
+/** The cache has room for two keys. */
 const cache = { keysMax: 2, bytesMax: 1_000_000 }
+/** `recalls` counts the recalls (requests to return a delegation) that the replica has sent to the client. */
 const delegation = { ms: 1_000, recalls: 0 }
 /** The client trusts that delegation for this long. It subtracts a tenth and 3 ms as a margin. */
 const TRUSTED_MS = delegation.ms - delegation.ms / 10 - 3
@@ -67,9 +73,10 @@ describe('a client that caches', () => {
     const driver = cachingClient()
     driver.get()
     const sent = driver.takeOne()
-    driver.nowMs += 500
+    const latencyMs = 500
+    driver.nowMs += latencyMs
     driver.answerRead(sent, { delegation })
-    driver.nowMs += LAST_HIT_MS - 500
+    driver.nowMs += LAST_HIT_MS - latencyMs
     expect(isCached(driver)).toBe(true)
     driver.nowMs += 1
     expect(isCached(driver)).toBe(false)
@@ -78,10 +85,11 @@ describe('a client that caches', () => {
   test('keeps no key beyond its expiry, even if the delegation is renewed', () => {
     const driver = cachingClient()
     driver.get()
-    driver.answerRead(driver.takeOne(), { delegation: { keyMs: 200, ...delegation } })
-    // The key expires in 200 ms, which the client shortens by a tenth to 180 ms.
-    driver.nowMs += 179
-    readAndCache(driver, 'other')
+    // The key expires in `keyMs`, which the client shortens by a tenth.
+    const keyMs = 200
+    driver.answerRead(driver.takeOne(), { delegation: { keyMs, ...delegation } })
+    driver.nowMs += keyMs - keyMs / 10 - 1
+    readAndCache(driver, 'other') // this answer renews all delegations of the replica
     expect(isCached(driver)).toBe(true)
     driver.nowMs += 1
     expect(isCached(driver)).toBe(false)
@@ -92,7 +100,7 @@ describe('a client that caches', () => {
     const driver = cachingClient({ limits: { tryTimeoutMs: 100 } })
     driver.get()
     const first = driver.takeOne()
-    driver.after(100)
+    driver.after(100) // the first attempt times out
     const [second] = driver.takeRequests()
     expect(second?.message.type).toBe('read')
     expect(second?.to).not.toBe(first.to)
@@ -101,7 +109,7 @@ describe('a client that caches', () => {
     expect(isCached(driver)).toBe(false)
   })
 
-  test('forgets a key when it returns the delegation of a hedged read, which has replaced the earlier one', () => {
+  test('drops a cached key when it returns a second delegation of that key, which a hedged read has got', () => {
     const driver = cachingClient()
     driver.get({ policy: 'head' })
     driver.get({ policy: 'head' })
@@ -111,12 +119,14 @@ describe('a client that caches', () => {
     driver.after(CLIENT_TICK_MS)
     driver.after(CLIENT_TICK_MS)
     expect(driver.takeOne().to).not.toBe(second.to)
+    // The head's answer now belongs to an earlier attempt, so the client returns its delegation. At the
+    // head, that delegation has replaced the first one, so the key may no longer be cached.
     driver.answerRead(second, { delegation })
     expect(driver.take()).toContainEqual({ to: second.to, message: returnedMessage(second.message.call) })
     expect(isCached(driver)).toBe(false)
   })
 
-  test('answers a recall by returning the key, also if it no longer has the key', () => {
+  test('answers a recall by returning the delegation, also if it no longer caches the key', () => {
     const driver = cachingClient()
     const { to, message } = readAndCache(driver)
     const recall = { ...returnedMessage(message.call), type: 'recall' } as const
@@ -128,24 +138,22 @@ describe('a client that caches', () => {
     expect(driver.takeOne()).toEqual({ to, message: returnedMessage(message.call) })
   })
 
-  test('returns a key before it writes it', () => {
-    const driver = cachingClient({ exactlyOnce: false })
+  test('returns the delegation of a key before it writes that key', () => {
+    const driver = cachingClient({ exactlyOnce: false }) // so the write need not wait for a session
     const { to, message } = readAndCache(driver)
     driver.put('k')
-    const [first, second] = driver.take()
-    expect(first).toEqual({ to, message: returnedMessage(message.call) })
-    expect(second?.message.type).toBe('write')
+    const [returned, write] = driver.take()
+    expect(returned).toEqual({ to, message: returnedMessage(message.call) })
+    expect(write?.message.type).toBe('write')
   })
 
-  test('returns the least recently used key when it has too many', () => {
+  test('makes room for a third key by returning the delegation of the key that has had no hit', () => {
     const driver = cachingClient()
     readAndCache(driver, 'a')
-    const b = readAndCache(driver, 'b')
+    const readOfB = readAndCache(driver, 'b')
     expect(isCached(driver, 'a')).toBe(true)
-    driver.get({ key: 'c' })
-    const c = driver.takeOne()
-    driver.answerRead(c, { delegation })
-    expect(driver.takeOne()).toEqual({ to: b.to, message: returnedMessage(b.message.call, 'b') })
+    readAndCache(driver, 'c')
+    expect(driver.takeOne()).toEqual({ to: readOfB.to, message: returnedMessage(readOfB.message.call, 'b') })
     expect(isCached(driver, 'a')).toBe(true)
   })
 
@@ -161,7 +169,7 @@ describe('a client that caches', () => {
     driver.nowMs += renewalDueMs - 1
     expect(isCached(driver, 'a')).toBe(true)
     expect(driver.take()).toEqual([])
-    driver.nowMs += 2
+    driver.nowMs += 2 // to 1 ms after the renewal is due
     expect(isCached(driver, 'a')).toBe(true)
     const renewal = driver.takeOne()
     expect(renewal).toMatchObject({ to: 'n1', message: { type: 'read', delegate: true } })
@@ -171,9 +179,10 @@ describe('a client that caches', () => {
     expect(driver.take()).toEqual([])
 
     // The answer also renews the other key, counted from the sending of the renewal.
-    driver.nowMs += 100
+    const latencyMs = 100
+    driver.nowMs += latencyMs
     driver.answerRead(renewal, { delegation })
-    driver.nowMs += LAST_HIT_MS - 100
+    driver.nowMs += LAST_HIT_MS - latencyMs
     expect(isCached(driver, 'b')).toBe(true)
     driver.nowMs += 1
     expect(isCached(driver, 'b')).toBe(false)
@@ -182,16 +191,15 @@ describe('a client that caches', () => {
   test('reads a key again after five seconds: the user may have lost the right to read it', () => {
     const driver = cachingClient()
     readAndCache(driver)
-    readAndCache(driver, 'other') // only this key is read again to renew the delegations
-    const staysCachedFor = (ms: number) => {
-      for (const endMs = driver.nowMs + ms; driver.nowMs < endMs; driver.nowMs += 100) {
-        if (!isCached(driver, 'other') || !isCached(driver)) return false
-        for (const renewal of driver.take()) driver.answerRead(renewal, { delegation })
-      }
-      return true
+    readAndCache(driver, 'other')
+    // `other` is hit first, so each renewal reads that key. `k` stays cached without being read again.
+    for (let passedMs = 0; passedMs < 5_000; passedMs += 100) {
+      expect(isCached(driver, 'other')).toBe(true)
+      expect(isCached(driver, 'k')).toBe(true)
+      for (const renewal of driver.take()) driver.answerRead(renewal, { delegation })
+      driver.nowMs += 100
     }
-    expect(staysCachedFor(5_000)).toBe(true)
-    expect(isCached(driver)).toBe(false)
+    expect(isCached(driver, 'k')).toBe(false)
   })
 
   test('does not revive an expired delegation when a late renewal arrives', () => {
@@ -201,9 +209,9 @@ describe('a client that caches', () => {
     driver.nowMs += LAST_HIT_MS
     driver.get({ key: 'other' }) // this hit sends a renewal
     const renewal = driver.takeOne()
-    driver.nowMs += 1
+    driver.nowMs += 1 // the delegation of `k` expires
     driver.answerRead(renewal, { delegation })
-    expect(isCached(driver)).toBe(false)
+    expect(isCached(driver, 'k')).toBe(false)
   })
 
   // `recalls: 1` tells the client that the replica has sent a recall, which the client has not received.
@@ -211,14 +219,15 @@ describe('a client that caches', () => {
     const driver = cachingClient()
     readAndCache(driver)
     readAndCache(driver, 'other')
-    driver.nowMs += 500
+    const halfMs = delegation.ms / 2 // after this time, a renewal is due
+    driver.nowMs += halfMs
     driver.get({ key: 'other' }) // this hit sends a renewal
     const answerAfterRecall = () =>
       driver.answerRead(driver.takeOne(), { delegation: { ...delegation, recalls: 1 } })
     answerAfterRecall()
 
-    // The key leaves the cache when its first delegation ends.
-    driver.nowMs += LAST_HIT_MS - 500
+    // `k` is not renewed, and leaves the cache when its first delegation ends.
+    driver.nowMs += LAST_HIT_MS - halfMs
     expect(isCached(driver)).toBe(true)
     expect(driver.take()).toEqual([])
     driver.nowMs += 1
@@ -226,10 +235,10 @@ describe('a client that caches', () => {
 
     // The answer to that miss is cached, and a renewal keeps it beyond `TRUSTED_MS`.
     answerAfterRecall()
-    driver.nowMs += 500
-    expect(isCached(driver)).toBe(true)
+    driver.nowMs += halfMs
+    expect(isCached(driver)).toBe(true) // this hit sends a renewal
     answerAfterRecall()
-    driver.nowMs += 800
+    driver.nowMs += LAST_HIT_MS
     expect(isCached(driver)).toBe(true)
   })
 
@@ -247,7 +256,7 @@ describe('a client that caches', () => {
     expect(isCached(driver, 'asked')).toBe(false)
   })
 
-  test('does not give a new key the expiry time of a delegation from before the machine has slept', () => {
+  test('does not extend a short delegation to the end of a longer one from before the machine has slept', () => {
     const driver = Driver.knowing(
       { ...map, chains: [fakeChain({ chain: 'c0', servers: ['n1'] })] },
       { cache },
@@ -257,9 +266,10 @@ describe('a client that caches', () => {
     driver.after(10)
     driver.take()
     driver.get()
-    driver.answerRead(driver.takeOne(), { delegation: { ms: 100, recalls: 0 } })
+    const shortDelegation = { ms: 100, recalls: 0 }
+    driver.answerRead(driver.takeOne(), { delegation: shortDelegation })
     expect(isCached(driver)).toBe(true)
-    driver.after(200)
+    driver.after(2 * shortDelegation.ms) // the first delegation would still last
     expect(isCached(driver)).toBe(false)
   })
 
@@ -273,23 +283,27 @@ describe('a client that caches', () => {
     ['its policy prefers another replica', 'tail'],
     ['the head is distant', 'nearest'],
   ] as const)('does not wait for the head if %s, and fills its cache meanwhile', (_, policy) => {
+    // With this random number, the policy `nearest` does not try a slower replica to measure it again.
     const driver = cachingClient({ draw: () => 0.5 })
+    // The client has measured these latencies in ms, so the head n1 counts as distant.
     for (const [server, ms] of Object.entries({ n1: 80, n2: 2, n3: 1 }))
       driver.state.health.onReadReply(server, ms)
     const id = driver.get({ policy })
+    // The client sends two reads. The first only fills the cache, and the caller waits for the second.
     const [fill, read] = driver.take() as [Sent, Sent]
     expect(fill).toMatchObject({ to: 'n1', message: { delegate: true } })
     expect(read.message).not.toHaveProperty('delegate')
     driver.answerRead(read)
     expect(driver.ending(id)).toBe('values')
-    driver.answerRead(fill, { delegation, at: 7 })
+    const cachedSeq = 7
+    driver.answerRead(fill, { delegation, at: cachedSeq })
     expect(isCached(driver)).toBe(true)
     // A later weak read must not be older than the cached answer.
     driver.get({ consistency: { type: 'eventual' } })
-    expect(driver.takeOne().message).toMatchObject({ options: { atLeast: 7 } })
+    expect(driver.takeOne().message).toMatchObject({ options: { atLeast: cachedSeq } })
   })
 
-  test('spreads its misses over the replicas while the cache does not pay off, and returns to the head when it does', () => {
+  test('asks for few delegations while it has no hits, and for one at every miss after many hits', () => {
     const driver = cachingClient()
     /** Reads the keys, and returns how many of the reads have asked for a delegation. */
     function readAll(keys: readonly string[]): number {
@@ -304,11 +318,12 @@ describe('a client that caches', () => {
       }
       return delegationRequests
     }
-    const distinctKeys = (from: number) => Array.from({ length: 1700 }, (_, i) => `key${from + i}`)
+    const distinctKeys = (prefix: string) => Array.from({ length: 1700 }, (_, i) => `${prefix}${i}`)
 
-    // Without hits, one read asks for a delegation after every 16 that do not: 100 of 1,700.
-    readAll(distinctKeys(0))
-    expect(readAll(distinctKeys(2000))).toBe(100)
+    // A new client asks at every miss, until it has seen that its delegations bring no hits.
+    readAll(distinctKeys('early'))
+    // From then on, one read asks for a delegation after every 16 that do not: 100 of 1,700.
+    expect(readAll(distinctKeys('late'))).toBe(100)
 
     // After many hits, every miss asks again.
     readAll(new Array(100).fill('hot'))

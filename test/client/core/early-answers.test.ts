@@ -2,24 +2,33 @@
  * A client can listen at another member than the head. That member answers a committed write before the ack
  * has reached the head, which is an early answer. `driver.ending(id)` is the type of an operation's result,
  * its error code and outcome, or `open` while it is pending.
+ *
+ * The chain is n1 (head), n2, n3 (tail). `listeningClient()` listens at n3, and has one write in flight: `id`
+ * names that operation, and `write` and `listen` are the messages that the client has sent.
  */
 import { describe, expect, test } from 'vitest'
+import { NO_CALL } from '../../../client/core/events.ts'
 import type { ClusterMap } from '../../../protocol/cluster.ts'
 import { asServerId } from '../../../protocol/ids.ts'
 import { Driver, type Sent } from './driver.ts'
 import { answerEarly, listeningClient, mapWithEarlyAnswers, WRITTEN } from './early-answer-stories.ts'
+
+const SESSION_ID = 100
+/** The client begins to listen after this many slow writes. */
+const SLOW_WRITES_TO_LISTEN = 3
 
 /** A client that makes one write after the other, and the members that answer it. */
 class Writer {
   readonly driver: Driver
   /** The `listen` message that is in force. */
   listen: Sent | null = null
+  /** How often the client has begun to listen. */
   listenCount = 0
   readonly #map: ClusterMap
 
   constructor(map = mapWithEarlyAnswers(), options: Parameters<typeof Driver.knowing>[1] = {}) {
     this.#map = map
-    this.driver = Driver.inSession(map, 100, options)
+    this.driver = Driver.inSession(map, SESSION_ID, options)
   }
 
   /**
@@ -64,8 +73,8 @@ const DISTANT_LATENCIES = { earlyMs: 45, headMs: 65 }
 describe('a client that wants early answers', () => {
   test('listens at the tail after a few slow writes, and continues while early answers are faster', () => {
     const writer = new Writer()
-    // The client begins to listen after three slow writes.
-    expect(writer.write(100, DISTANT_LATENCIES)).toBe(100 - 3)
+    const earlyCount = writer.write(100, DISTANT_LATENCIES)
+    expect(earlyCount).toBe(100 - SLOW_WRITES_TO_LISTEN)
     expect(writer.listen?.to).toBe('n3')
     expect(writer.listenCount).toBe(1)
   })
@@ -76,7 +85,7 @@ describe('a client that wants early answers', () => {
     { host: 'a server outside the chain', own: 'n9', expected: 'n3' },
   ])('listens at $expected if it runs inside $host', ({ own, expected }) => {
     const writer = new Writer(mapWithEarlyAnswers(), { ownServer: asServerId(own) })
-    writer.write(5, DISTANT_LATENCIES)
+    writer.write(SLOW_WRITES_TO_LISTEN + 2, DISTANT_LATENCIES)
     expect(writer.listen?.to).toBe(expected)
   })
 
@@ -88,8 +97,9 @@ describe('a client that wants early answers', () => {
 
   test('listens only for a rare trial if a slow disk causes the delay', () => {
     const writer = new Writer()
-    // An early answer saves only 1 ms of 30. Fewer than 1 % of the writes are trials.
-    expect(writer.write(2000, { earlyMs: 29, headMs: 30 })).toBeLessThan(20)
+    // An early answer saves only 1 ms of 30, so the client ends each trial at once.
+    const earlyCount = writer.write(2000, { earlyMs: 29, headMs: 30 })
+    expect(earlyCount / 2000).toBeLessThan(0.01)
     expect(writer.listenCount).toBeGreaterThan(1)
   })
 
@@ -97,10 +107,12 @@ describe('a client that wants early answers', () => {
     const writer = new Writer()
     writer.write(50, DISTANT_LATENCIES)
     expect(writer.listen?.to).toBe('n3')
+    // The client gives up after three writes without an early answer.
     writer.write(3, { ...DISTANT_LATENCIES, earlyMs: null })
     expect(writer.listen).toBeNull()
     // The client pauses for a second, which is about 15 writes. So most of the next 50 end early.
-    expect(writer.write(50, DISTANT_LATENCIES)).toBeGreaterThan(50 / 2)
+    const earlyCount = writer.write(50, DISTANT_LATENCIES)
+    expect(earlyCount).toBeGreaterThan(50 / 2)
   })
 
   test.each([
@@ -113,12 +125,13 @@ describe('a client that wants early answers', () => {
   })
 
   test('listens at the new tail after a failover, and ignores the old one', () => {
-    const { driver, listen: old } = listeningClient()
-    driver.reply('n1', { type: 'map-reply', call: 0, map: mapWithEarlyAnswers(['n1', 'n2'], 2) })
+    const { driver, listen: oldListen } = listeningClient()
+    // The tail n3 leaves in epoch 2.
+    driver.reply('n1', { type: 'map-reply', call: NO_CALL, map: mapWithEarlyAnswers(['n1', 'n2'], 2) })
     const id = driver.put('other')
     const [write, listen] = driver.take() as [Sent, Sent]
-    expect(listen).toMatchObject({ to: 'n2', message: { type: 'listen', session: 100, isOn: true } })
-    answerEarly(driver, old, write)
+    expect(listen).toMatchObject({ to: 'n2', message: { type: 'listen', session: SESSION_ID, isOn: true } })
+    answerEarly(driver, oldListen, write)
     expect(driver.ending(id)).toBe('open')
     answerEarly(driver, listen, write)
     expect(driver.ending(id)).toBe('written')
@@ -133,10 +146,10 @@ test('a write is not repeated if the member at which its client listens dies', (
   expect(driver.ending(id)).toBe('written')
 })
 
-test('a write that was repeated waits for the head', () => {
+test('a write that was repeated ignores an early answer, and waits for the head', () => {
   const { driver, id, write, listen } = listeningClient()
   driver.down('n1')
-  driver.after(100)
+  driver.after(100) // longer than the pause before a retry
   expect(driver.takeRequests()).toMatchObject([{ to: 'n1', message: { type: 'write' } }])
   answerEarly(driver, listen, write)
   expect(driver.ending(id)).toBe('open')

@@ -1,20 +1,23 @@
 // After nodes have moved, their old data directories can form a cluster with the same id and a lower
 // generation. A client must prefer the higher generation. `@a` is one of the client's seed addresses.
 import { expect, test } from 'vitest'
+import { NO_CALL } from '../../../client/core/events.ts'
 import { mapsOfOneCluster } from '../../../client/survey.ts'
 import type { ClusterMap } from '../../../protocol/cluster.ts'
 import { asChainId } from '../../../protocol/ids.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
 import { Driver } from './driver.ts'
 
-/** The epoch of the newer generation is lower than that of the older one. */
+/** The epoch of the newer generation is lower than that of the older one, which is generation 0. */
 const NEWER_EPOCH = 5
 const olderMap = fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2'], epoch: 99 })])
 const newerMap: ClusterMap = {
   ...fakeMap([fakeChain({ chain: 'c0', servers: ['n3'], epoch: NEWER_EPOCH })]),
   generation: 1,
 }
-const announce = (driver: Driver, map: ClusterMap) => driver.reply('@a', { type: 'map-reply', call: 0, map })
+/** Gives the client a map that it has not asked for. */
+const announce = (driver: Driver, map: ClusterMap) =>
+  driver.reply('@a', { type: 'map-reply', call: NO_CALL, map })
 const epochOf = ({ state }: Driver) => state.routing.route(asChainId('c0'))?.config.epoch
 
 test('connect takes the newest generation that has answered, in either order', () => {
@@ -40,15 +43,16 @@ test('a client of the older generation switches to the newer one, and does not s
 
 test('a session of the older generation is not used in the newer one, where another client may have its id', () => {
   const driver = Driver.inSession(olderMap)
-  const inDoubt = driver.put()
-  driver.take()
+  const unanswered = driver.put()
+  driver.take() // the write is sent, and gets no answer
   announce(driver, newerMap)
-  expect(driver.errors.get(inDoubt)).toMatchObject({ code: 'SESSION_EXPIRED', outcome: 'indefinite' })
+  expect(driver.errors.get(unanswered)).toMatchObject({ code: 'SESSION_EXPIRED', outcome: 'indefinite' })
+  // The next write opens a new session.
   driver.put()
   expect(driver.takeRequests()).toMatchObject([{ message: { command: { type: 'open-session' } } }])
 })
 
-test('a write in flight is answered as usual when another node of its cluster has moved', () => {
+test('a write in flight is answered as usual if the newer generation has the same head', () => {
   const driver = Driver.inSession(olderMap)
   const write = driver.put()
   announce(driver, { ...olderMap, generation: 1 })

@@ -4,7 +4,8 @@
  * operation's result, its error code and outcome, or `open` while it is pending.
  */
 import { expect, test } from 'vitest'
-import { CLIENT_TICK_MS } from '../../../client/core/limits.ts'
+import { NO_CALL } from '../../../client/core/events.ts'
+import { CLIENT_TICK_MS, DEFAULT_CLIENT_LIMITS } from '../../../client/core/limits.ts'
 import { asSeq } from '../../../protocol/ids.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
 import { Driver, identityOf, type Sent } from './driver.ts'
@@ -13,6 +14,8 @@ const MEMBERS = ['n1', 'n2', 'n3']
 const map = { ...fakeMap([fakeChain({ chain: 'c0', servers: MEMBERS })]), writers: 'any' } as const
 /** The version with which every write is answered. */
 const TAG = asSeq(65_536)
+/** The client asks a member that has failed for the map at this interval, to see whether it is back. */
+const SUSPECT_MS = DEFAULT_CLIENT_LIMITS.suspectMs
 
 function passTime(driver: Driver, ms: number): void {
   for (let passedMs = 0; passedMs < ms; passedMs += CLIENT_TICK_MS) driver.after(CLIENT_TICK_MS)
@@ -33,9 +36,9 @@ function serve(driver: Driver, alive = MEMBERS): Sent[] {
   return writes
 }
 
-/** Makes a write every 100 ms, and returns the members that got one. */
-function writeRepeatedly(driver: Driver, count: number, alive = MEMBERS): string[] {
-  const sent = Array.from({ length: count }, () => {
+/** Makes a write every 100 ms for the time `forMs`, and returns the members that got one. */
+function writeRepeatedly(driver: Driver, { forMs, alive = MEMBERS }: { forMs: number; alive?: string[] }) {
+  const sent = Array.from({ length: forMs / 100 }, () => {
     driver.after(100)
     driver.put()
     return serve(driver, alive)
@@ -46,7 +49,7 @@ function writeRepeatedly(driver: Driver, count: number, alive = MEMBERS): string
 /** Returns a client that has made one write, which was answered with `TAG`. */
 function connected(): Driver {
   const driver = Driver.knowing(map)
-  writeRepeatedly(driver, 1)
+  writeRepeatedly(driver, { forMs: 100 })
   return driver
 }
 
@@ -55,12 +58,13 @@ test('writes are spread over all members, without a session, and do not wait for
   for (let i = 0; i < 3; i++) driver.put()
   const sent = driver.take()
   expect(sent.map(({ to }) => to).sort()).toEqual(MEMBERS)
-  expect(sent.map(identityOf)).toEqual([null, null, null])
+  for (const write of sent) expect(identityOf(write), 'the write has no session').toBeNull()
 })
 
 test('a weak read does not demand the tag of an earlier write as a position in a log', () => {
   const driver = connected()
   driver.get({ consistency: { type: 'eventual' } })
+  // `atLeast` is the lowest position that may answer the read, and 0 allows any.
   expect(driver.takeOne().message).toMatchObject({ options: { atLeast: 0 } })
 })
 
@@ -70,9 +74,10 @@ test.each([
   ['silence', () => {}, 'TIMEOUT'],
 ])('a put is never repeated after %s, because it would get a second tag', (_, lose, code) => {
   const driver = connected()
-  const id = driver.put('k', 3000)
+  const timeoutMs = 3000
+  const id = driver.put('k', timeoutMs)
   lose(driver, driver.takeOne())
-  passTime(driver, 3000)
+  passTime(driver, timeoutMs)
   expect(serve(driver)).toEqual([])
   expect(driver.ending(id)).toBe(`${code} indefinite`)
 })
@@ -91,24 +96,27 @@ test('a refused write goes to another member at once', () => {
 test('a dead member gets no write until it has answered again', () => {
   const driver = connected()
   driver.down('n2')
-  expect(writeRepeatedly(driver, 40, ['n1', 'n3'])).toEqual(['n1', 'n3'])
-  expect(writeRepeatedly(driver, 15)).toEqual(MEMBERS)
+  expect(writeRepeatedly(driver, { forMs: 4 * SUSPECT_MS, alive: ['n1', 'n3'] })).toEqual(['n1', 'n3'])
+  // n2 is back, and answers the next request for the map.
+  expect(writeRepeatedly(driver, { forMs: 1.5 * SUSPECT_MS })).toEqual(MEMBERS)
 })
 
 test('a silent member gets no further writes', () => {
   const driver = connected()
-  driver.put('k', 1000)
+  const timeoutMs = 1000
+  driver.put('k', timeoutMs)
   const { to: silent } = driver.takeOne()
   const others = MEMBERS.filter((name) => name !== silent)
   passTime(driver, 2 * CLIENT_TICK_MS) // after two ticks without an answer, a member counts as silent
-  expect(writeRepeatedly(driver, 40, others)).toEqual(others)
+  expect(writeRepeatedly(driver, { forMs: 4 * SUSPECT_MS, alive: others })).toEqual(others)
 })
 
-test('if no member answers, a write fails as definite', () => {
+test('if no member has ever answered, a write is not sent, and fails as definite', () => {
   const driver = Driver.knowing(map)
-  const id = driver.put('k', 1000)
-  passTime(driver, 1000)
-  expect(serve(driver, [])).toEqual([])
+  const timeoutMs = 1000
+  const id = driver.put('k', timeoutMs)
+  passTime(driver, timeoutMs)
+  expect(serve(driver, []), 'no write was sent').toEqual([])
   expect(driver.ending(id)).toBe('TIMEOUT definite')
 })
 
@@ -133,6 +141,7 @@ test('a write that waits for the send window is not queued again when a member r
   driver.put('waits')
   const [session] = driver.state.sessions.values()
   expect(session?.queue).toHaveLength(1)
-  driver.reply('n3', { type: 'map-reply', call: 0, map })
+  // n3 is back, and the client tries its waiting requests again.
+  driver.reply('n3', { type: 'map-reply', call: NO_CALL, map })
   expect(session?.queue).toHaveLength(1)
 })

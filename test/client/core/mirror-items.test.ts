@@ -1,7 +1,9 @@
+/** Tests the table in which a mirror (a client's copy of a prefix) keeps its keys, values and expiries. */
 import { expect, test } from 'vitest'
 import { MirrorItems, newMirrorItem } from '../../../client/core/mirrors/items.ts'
 import { asKey, asMillis, NO_SEQ } from '../../../protocol/ids.ts'
 
+/** The expiry time of a key that does not expire. */
 const NEVER = 0
 
 function put(items: MirrorItems, name: string, { expiresAtMs = NEVER } = {}): void {
@@ -11,6 +13,7 @@ function put(items: MirrorItems, name: string, { expiresAtMs = NEVER } = {}): vo
 
 const remove = (items: MirrorItems, name: string) => items.set(asKey(name), null)
 
+/** Returns a table for the empty prefix, in which the name of an item is its whole key. */
 function itemsNamed(...names: string[]): MirrorItems {
   const items = new MirrorItems(asKey(''))
   for (const name of names) put(items, name)

@@ -1,7 +1,7 @@
 /**
  * `driver.ending(id)` is the type of an operation's result, its error code and outcome, or `open` while it is
- * pending. `@a` and `@b` are the client's seed addresses, and `draw` replaces its random numbers. An attempt
- * times out after 1,000 ms.
+ * pending. `@a` and `@b` are the client's seed addresses, and `draw` replaces its random numbers. The chain
+ * is n1 (head), n2, n3 (tail).
  */
 import { describe, expect, test } from 'vitest'
 import { CLIENT_TICK_MS, DEFAULT_CLIENT_LIMITS } from '../../../client/core/limits.ts'
@@ -13,7 +13,10 @@ import { Driver, type Sent } from './driver.ts'
 
 const chain = fakeChain({ chain: 'c0', servers: ['n1', 'n2', 'n3'] })
 const map = fakeMap([chain])
+const { tryTimeoutMs } = DEFAULT_CLIENT_LIMITS
 const eventual = { type: 'eventual' } as const
+/** With this random number, the policy `nearest` never tries a slower replica to measure it again. */
+const neverExplore = () => 0.99
 
 /** Takes the sent requests, and returns the first. Requests for the cluster map do not count. */
 const takeRequest = (driver: Driver): Sent => driver.takeRequests()[0] ?? expect.fail('no request was sent')
@@ -51,15 +54,16 @@ describe('read policies', () => {
     expect(seen.slice(3)).toEqual(seen.slice(0, 3))
   })
 
-  test('spread: with many reads in flight, a batch goes to one replica, which changes every 20 ms', () => {
+  test('`spread`: with many reads in flight, a batch goes to one replica, which changes every 20 ms', () => {
     const driver = Driver.knowing(map)
+    /** Sends a batch of reads, and returns the replicas that got them. */
     const batch = () => {
       driver.nowMs += 20
       for (let i = 0; i < 32; i++) driver.get()
-      return [...new Set(driver.takeRequests().map(({ to }) => to))].join()
+      return [...new Set(driver.takeRequests().map(({ to }) => to))]
     }
-    batch()
-    expect([batch(), batch(), batch()].sort()).toEqual(['n1', 'n2', 'n3'])
+    batch() // only after this batch are many reads in flight
+    expect([batch(), batch(), batch()].sort()).toEqual([['n1'], ['n2'], ['n3']])
   })
 
   // A small batch stays at one replica only if reads take less than `STAY_LATENCY_MS_MAX` of routing.ts.
@@ -67,7 +71,7 @@ describe('read policies', () => {
     { speed: 'fast', latencyMs: 7, replicas: 1 },
     { speed: 'slow', latencyMs: 15, replicas: 3 },
   ])(
-    'spread: a batch of four reads goes to $replicas of the replicas if they are $speed',
+    '`spread`: a batch of four reads goes to $replicas of the replicas if they are $speed',
     ({ latencyMs, replicas }) => {
       const driver = Driver.knowing(map)
       let sent: Sent[] = []
@@ -83,9 +87,10 @@ describe('read policies', () => {
     },
   )
 
-  describe('spread: one read at a time', () => {
-    /** The latency of each replica in ms. A client stays at a replica for 20 ms, which is 160 such reads. */
+  describe('`spread`: one read at a time', () => {
+    /** The latency of each replica in ms. */
     const QUICK = { n1: 0.125, n2: 0.125, n3: 0.125 }
+    /** A client stays at a replica for 20 ms, which is this many quick reads. */
     const READS_PER_STAY = 160
     function countsOf(seen: string[]) {
       const count = (name: string) => seen.filter((to) => to === name).length
@@ -98,7 +103,8 @@ describe('read policies', () => {
     })
 
     test('clients that start together stay at different replicas', () => {
-      // Each client draws a different random number, which chooses its first replica.
+      // A client's random number chooses its first replica, among 1,000 positions of the rotation. Here
+      // client `i` begins at position `i`. So ten clients begin at each replica, and make ten reads each.
       const clients = Array.from({ length: 30 }, (_, i) =>
         Driver.knowing(map, { draw: () => (i + 0.5) / 1000 }),
       )
@@ -174,7 +180,7 @@ describe('read policies', () => {
   })
 
   test('`nearest` reads at the fastest replica, once each has been asked', () => {
-    const driver = Driver.knowing(map, { draw: () => 0.99 })
+    const driver = Driver.knowing(map, { draw: neverExplore })
     const seen = serversOfReads(driver, 'nearest', 10, { n1: 9, n2: 2, n3: 5 })
     expect(seen.slice(0, 3).sort()).toEqual(['n1', 'n2', 'n3'])
     expect(new Set(seen.slice(3))).toEqual(new Set(['n2']))
@@ -182,26 +188,38 @@ describe('read policies', () => {
 
   test('`nearest` prefers the client’s zone, although a replica elsewhere is faster', () => {
     const zoned = fakeMap([chain], { n1: 'east', n2: 'west', n3: 'west' })
-    const driver = Driver.knowing(zoned, { zone: 'east', draw: () => 0.99 })
+    const driver = Driver.knowing(zoned, { zone: 'east', draw: neverExplore })
     expect(new Set(serversOfReads(driver, 'nearest', 5, { n1: 50, n2: 1 }))).toEqual(new Set(['n1']))
   })
 
-  test('a client that knows its site reads there, and elsewhere only if those replicas fail', () => {
+  describe('a client that knows its site', () => {
+    const SITE_OF: Record<string, string> = { n1: 'europe', n2: 'europe', n3: 'asia' }
     const addresses = Object.entries(map.addresses).map(([server, address]) => [
       server,
-      { ...address, site: server === 'n3' ? 'b' : 'a' },
+      { ...address, site: SITE_OF[server] },
     ])
-    const inSite = (site: string) =>
-      Driver.knowing({ ...map, addresses: Object.fromEntries(addresses) }, { site, draw: () => 0.99 })
-    expect(new Set(serversOfReads(inSite('a'), 'spread', 6))).toEqual(new Set(['n1', 'n2']))
-    expect(new Set(serversOfReads(inSite('b'), 'nearest', 6, { n3: 50 }))).toEqual(new Set(['n3']))
-    expect(new Set(serversOfReads(inSite('c'), 'spread', 6))).toEqual(new Set(['n1', 'n2', 'n3']))
-    expect(serversOfReads(inSite('a'), 'tail', 1)).toEqual(['n3'])
+    const clientIn = (site: string) =>
+      Driver.knowing({ ...map, addresses: Object.fromEntries(addresses) }, { site, draw: neverExplore })
 
-    const driver = inSite('b')
-    driver.get()
-    for (const sent of driver.takeRequests()) driver.fails(sent, 'NOT_SERVING')
-    expect(driver.takeRequests().map(({ to }) => to)).toEqual([expect.stringMatching(/n1|n2/)])
+    test('reads there, even if a replica elsewhere is faster', () => {
+      expect(new Set(serversOfReads(clientIn('europe'), 'spread', 6))).toEqual(new Set(['n1', 'n2']))
+      expect(new Set(serversOfReads(clientIn('asia'), 'nearest', 6, { n3: 50 }))).toEqual(new Set(['n3']))
+    })
+
+    test('reads at all replicas if its site has none', () => {
+      expect(new Set(serversOfReads(clientIn('africa'), 'spread', 6))).toEqual(new Set(['n1', 'n2', 'n3']))
+    })
+
+    test('follows the policy `tail` to another site', () => {
+      expect(serversOfReads(clientIn('europe'), 'tail', 1)).toEqual(['n3'])
+    })
+
+    test('reads elsewhere if the replica of its site refuses', () => {
+      const driver = clientIn('asia')
+      driver.get()
+      for (const sent of driver.takeRequests()) driver.fails(sent, 'NOT_SERVING')
+      expect(driver.takeRequests().map(({ to }) => to)).toEqual([expect.stringMatching(/n1|n2/)])
+    })
   })
 })
 
@@ -240,24 +258,24 @@ describe('retries', () => {
     const driver = Driver.knowing(map)
     const id = driver.get()
     const first = takeRequest(driver)
-    driver.after(999)
+    driver.after(tryTimeoutMs - 1)
     expect(driver.takeRequests()).toEqual([])
     driver.after(1)
     const second = takeRequest(driver)
     expect(second.to).not.toBe(first.to)
     driver.answerRead(first)
     expect(driver.ending(id)).toBe('values')
-    driver.answerRead(second) // this late answer is ignored
+    driver.answerRead(second) // the driver would throw if this answer ended the read a second time
   })
 
   test('a read fails at its deadline, and names what was tried', () => {
     const driver = Driver.knowing(map)
     const id = driver.get({ timeoutMs: 500, key: 'user:42' })
-    const sent = takeRequest(driver)
+    expect(takeRequest(driver).to).toBe('n1')
     driver.after(500)
     expect(driver.ending(id)).toBe('TIMEOUT definite')
     expect(driver.errors.get(id)?.message).toBe(
-      `get "user:42": no reply from ${sent.to} (advertised at 127.0.0.1:7001) in 500 ms`,
+      'get "user:42": no reply from n1 (advertised at 127.0.0.1:7001) in 500 ms',
     )
   })
 
@@ -271,7 +289,12 @@ describe('retries', () => {
   })
 })
 
-describe('session token', () => {
+describe('`atLeast`, the lowest seq that a replica must have to answer a read', () => {
+  const SESSION_ID = 100
+  /** `Driver.inSession` opens the session at the seq that becomes its id, and then makes one write. */
+  const LAST_WRITE_SEQ = SESSION_ID + 1
+
+  /** Makes a read, and returns its `atLeast`. The answer has the seq 0, so the client learns no newer one. */
   const seqDemandedByRead = (driver: Driver, options: Parameters<Driver['get']>[0]) => {
     driver.get(options)
     const sent = takeRequest(driver)
@@ -281,27 +304,31 @@ describe('session token', () => {
   }
 
   test('a weak read demands the highest seq seen, and a strong read demands none', () => {
-    const driver = Driver.inSession(map, 100) // its last write was version 101
-    expect(seqDemandedByRead(driver, { consistency: eventual })).toBe(101)
-    expect(seqDemandedByRead(driver, {})).toBe(0)
+    const driver = Driver.inSession(map, SESSION_ID)
+    expect(seqDemandedByRead(driver, { consistency: eventual })).toBe(LAST_WRITE_SEQ)
+    expect(seqDemandedByRead(driver, { consistency: { type: 'strong' } })).toBe(0)
+
+    const readSeq = 500
     driver.get()
-    const sent = takeRequest(driver)
-    driver.answerRead(sent, { at: 500 })
-    expect(seqDemandedByRead(driver, { consistency: { type: 'bounded-versions', maxVersions: 2 } })).toBe(500)
+    driver.answerRead(takeRequest(driver), { at: readSeq })
+    const consistency = { type: 'bounded-versions', maxVersions: 2 } as const
+    expect(seqDemandedByRead(driver, { consistency })).toBe(readSeq)
   })
 
   test('weak reads demand an uncommitted seq, and fall back to the committed one after a timeout', () => {
-    const driver = Driver.inSession(map, 100) // its last write was version 101
+    const driver = Driver.inSession(map, SESSION_ID)
     driver.get({ consistency: eventual })
-    const first = takeRequest(driver)
-    driver.answerRead(first, { at: 900, committed: false })
+    const uncommittedSeq = 900
+    driver.answerRead(takeRequest(driver), { at: uncommittedSeq, committed: false })
     driver.get({ consistency: eventual })
-    expect(driver.takeRequests()[0]?.message).toMatchObject({ options: { atLeast: 900 } })
-    driver.after(1_000)
-    expect(driver.takeRequests()[0]?.message).toMatchObject({ options: { atLeast: 101 } })
+    expect(driver.takeRequests()[0]?.message).toMatchObject({ options: { atLeast: uncommittedSeq } })
+    driver.after(tryTimeoutMs)
+    expect(driver.takeRequests()[0]?.message).toMatchObject({ options: { atLeast: LAST_WRITE_SEQ } })
   })
 })
 
+// `driver.released` lists the connections that the client has closed. `driver.addresses` lists the servers
+// whose addresses it has newly learned.
 describe('the map', () => {
   test('is requested from each seed address until one answers, and that connection is then closed', () => {
     const driver = new Driver()
@@ -310,7 +337,7 @@ describe('the map', () => {
     expect(first).toMatchObject({ to: '@a', message: { type: 'map-request' } })
     driver.down('@a')
     expect(driver.sent).toEqual([])
-    driver.after(50)
+    driver.after(DEFAULT_CLIENT_LIMITS.mapPauseMs)
     const second = driver.takeOne()
     expect(second.to).toBe('@b')
     driver.reply('@b', { type: 'map-reply', call: second.message.call, map })
@@ -322,7 +349,7 @@ describe('the map', () => {
     const driver = new Driver()
     driver.step({ type: 'start' })
     const first = driver.takeOne()
-    driver.after(1100)
+    driver.after(tryTimeoutMs + 100) // the request to `@a` times out
     expect(driver.takeOne().to).toBe('@b')
     driver.reply('@a', { type: 'map-reply', call: first.message.call, map })
     expect(driver.released).toEqual(['@a'])
@@ -360,9 +387,9 @@ describe('the map', () => {
     driver.get()
     driver.fails(takeRequest(driver), 'NOT_SERVING', twoChainsAt('n2', { c0: 4, c1: 6 }))
     const { routing } = driver.state
-    expect(routing.chains.map((id) => [id, routing.route(id)?.head])).toEqual([
-      ['c0', 'n1'],
-      ['c1', 'n2'],
+    expect(routing.chains.map((id) => ({ chain: id, head: routing.route(id)?.head }))).toEqual([
+      { chain: 'c0', head: 'n1' }, // epoch 5 stays
+      { chain: 'c1', head: 'n2' }, // epoch 6 replaces epoch 5
     ])
     expect(driver.addresses).toEqual(['n2'])
   })
@@ -387,32 +414,42 @@ describe('the map', () => {
     ).toEqual(['map-request', 'read'])
   })
 
-  /** Lets a second pass without any operation. Returns the servers that the client asks for the map. */
-  function idle(driver: Driver, answering: readonly string[]): string[] {
-    driver.nowMs += 1_000
-    driver.step({ type: 'slow-tick' })
-    return driver.take().map(({ to, message }) => {
-      if (answering.includes(to)) driver.reply(to, { type: 'map-reply', call: message.call, map })
-      return to
-    })
+  /** Lets time pass without operations. Returns whom the client asks for the map, and in which second. */
+  function idle(driver: Driver, { seconds, isAnswered }: { seconds: number; isAnswered: boolean }) {
+    const requests: { second: number; to: string }[] = []
+    for (let second = 1; second <= seconds; second++) {
+      driver.nowMs += 1_000
+      driver.step({ type: 'slow-tick' })
+      for (const { to, message } of driver.take()) {
+        requests.push({ second, to })
+        if (isAnswered) driver.reply(to, { type: 'map-reply', call: message.call, map })
+      }
+    }
+    return requests
   }
 
-  test('is refreshed by an idle client every ten seconds, and when the server that sent it is lost', () => {
+  // The client chooses whom it asks in rotation. The next two tests follow that rotation, which begins at n2.
+  test('is refreshed by an idle client after ten seconds, and when the server that sent it is lost', () => {
     const driver = Driver.knowing(map)
-    const all = ['n1', 'n2', 'n3']
-    // In twelve seconds it asks twice: at the start, to connect to a server, and when that map is old.
-    expect(Array.from({ length: 12 }, () => idle(driver, all)).flat()).toEqual(['n2', 'n3'])
-    driver.down('n2')
-    expect(idle(driver, all)).toEqual([])
+    expect(idle(driver, { seconds: 12, isAnswered: true })).toEqual([
+      { second: 1, to: 'n2' }, // the first map came from a seed address, and not from a server
+      { second: 12, to: 'n3' }, // the map of n2 is more than ten seconds old
+    ])
+    driver.down('n2') // the newest map is not from n2
+    expect(idle(driver, { seconds: 1, isAnswered: true })).toEqual([])
     driver.down('n3')
-    expect(idle(driver, all)).toEqual(['n1'])
+    expect(idle(driver, { seconds: 1, isAnswered: true })).toEqual([{ second: 1, to: 'n1' }])
   })
 
-  test('if all servers are silent, an idle client asks one at a time, and then also its seed addresses', () => {
-    const driver = Driver.knowing(map)
-    const asked = Array.from({ length: 18 }, () => idle(driver, [])).flat()
-    // It waits three seconds for each. The fourth request is the first after all three servers have failed.
-    expect(asked).toEqual(['n2', 'n1', 'n3', '@b', 'n1', 'n2'])
+  test('if all servers are silent, an idle client asks them in turn, and then also a seed address', () => {
+    expect(idle(Driver.knowing(map), { seconds: 18, isAnswered: false })).toEqual([
+      { second: 1, to: 'n2' },
+      { second: 4, to: 'n1' },
+      { second: 7, to: 'n3' },
+      { second: 10, to: '@b' }, // all three servers have failed, so the seed addresses join the rotation
+      { second: 13, to: 'n1' },
+      { second: 16, to: 'n2' },
+    ])
   })
 })
 

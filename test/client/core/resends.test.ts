@@ -1,18 +1,24 @@
-/**
- * `Driver.inSession` opens session 100 and uses request number 1, so a test's first write has number 2. An
- * attempt times out after 1,000 ms, so the tests look shortly before and after that time.
- */
+/** Tests when the client resends a request that has had no answer. The head is n1. */
 import { describe, expect, test } from 'vitest'
-import { CLIENT_TICK_MS } from '../../../client/core/limits.ts'
+import { CLIENT_TICK_MS, DEFAULT_CLIENT_LIMITS } from '../../../client/core/limits.ts'
 import { asSeq } from '../../../protocol/ids.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
 import { Driver, type Sent } from './driver.ts'
 
 const map = fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2', 'n3'] })])
 
+/** An attempt times out after `tryTimeoutMs`. The tests look one margin before or after that time. */
+const { tryTimeoutMs } = DEFAULT_CLIENT_LIMITS
+const MARGIN_MS = 100
+const ALMOST_TIMEOUT_MS = tryTimeoutMs - MARGIN_MS
+
+/** The request numbers of three writes. `Driver.inSession` has used number 1 for a write of its own. */
+const [WRITE_A, WRITE_B, WRITE_C] = [2, 3, 4]
+
 const requestNumberOf = ({ message }: Sent) =>
   message.type === 'write' ? message.identity?.requestNumber : undefined
 
+/** Lets the head answer a write. */
 function answer(driver: Driver, sent: Sent | undefined): void {
   const result = { type: 'written', version: asSeq(200), number: null } as const
   driver.reply('n1', { type: 'write-reply', call: sent?.message.call ?? 0, result })
@@ -28,61 +34,63 @@ function sentWithin(driver: Driver, ms: number) {
   return driver.takeRequests().map(requestNumberOf)
 }
 
-/** Returns a client whose writes 2, 3 and 4 are in flight. */
+/** Returns a client whose writes of the keys a, b and c are in flight. */
 function clientWithThreeWrites({ mayLoseMessages }: { mayLoseMessages: boolean }) {
-  const driver = Driver.inSession(map, 100, { mayLoseMessages })
+  const sessionId = 100
+  const driver = Driver.inSession(map, sessionId, { mayLoseMessages })
   for (const key of ['a', 'b', 'c']) driver.put(key)
   const sent = driver.take()
-  expect(sent.map(requestNumberOf)).toEqual([2, 3, 4])
+  expect(sent.map(requestNumberOf)).toEqual([WRITE_A, WRITE_B, WRITE_C])
   return { driver, sent }
 }
 
-test('over TCP, a silent head is only asked for the map, and writes are repeated only when the connection breaks', () => {
+test('over TCP, a silent head is asked for the map, and only a broken connection causes resends', () => {
   const { driver } = clientWithThreeWrites({ mayLoseMessages: false })
-  for (let seconds = 0; seconds < 5; seconds++) {
-    driver.after(1000)
+  for (let timeouts = 0; timeouts < 5; timeouts++) {
+    driver.after(tryTimeoutMs)
     const toHead = driver.take().filter(({ to }) => to === 'n1')
     expect(new Set(toHead.map(({ message }) => message.type))).toEqual(new Set(['map-request']))
   }
   driver.down('n1')
-  expect(sentWithin(driver, 100)).toEqual([2, 3, 4])
+  expect(sentWithin(driver, MARGIN_MS)).toEqual([WRITE_A, WRITE_B, WRITE_C])
 })
 
 describe('where messages may be lost', () => {
-  test('a write is not repeated while earlier ones are being answered', () => {
+  test('a write is not resent while earlier ones are being answered', () => {
     const { driver, sent } = clientWithThreeWrites({ mayLoseMessages: true })
     for (const write of sent) {
-      expect(sentWithin(driver, 900)).toEqual([])
+      expect(sentWithin(driver, ALMOST_TIMEOUT_MS)).toEqual([])
       answer(driver, write)
     }
   })
 
-  test('an unanswered write is repeated if a later write has been answered', () => {
+  test('an unanswered write is resent if a later write has been answered', () => {
     const { driver, sent } = clientWithThreeWrites({ mayLoseMessages: true })
-    passTime(driver, 900)
-    answer(driver, sent[1])
-    expect(sentWithin(driver, 200)).toEqual([2])
+    passTime(driver, ALMOST_TIMEOUT_MS)
+    const writeB = sent.find((write) => requestNumberOf(write) === WRITE_B)
+    answer(driver, writeB)
+    expect(sentWithin(driver, 2 * MARGIN_MS)).toEqual([WRITE_A])
   })
 
-  test('without any answer one write is repeated, and the others when that repeat is answered', () => {
+  test('without any answer one write is resent, and the others when that resend is answered', () => {
     const { driver } = clientWithThreeWrites({ mayLoseMessages: true })
-    passTime(driver, 1200)
-    const repeats = driver.takeRequests()
-    expect(repeats.map(requestNumberOf)).toEqual([2])
-    answer(driver, repeats[0])
-    expect(sentWithin(driver, 100)).toEqual([3, 4])
+    passTime(driver, tryTimeoutMs + 2 * MARGIN_MS)
+    const resends = driver.takeRequests()
+    expect(resends.map(requestNumberOf)).toEqual([WRITE_A])
+    answer(driver, resends[0])
+    expect(sentWithin(driver, MARGIN_MS)).toEqual([WRITE_B, WRITE_C])
   })
 })
 
-test('a read is repeated only when its server has stopped answering earlier ones', () => {
+test('a read is resent only when its server has stopped answering earlier ones', () => {
   const driver = Driver.knowing(map)
   for (let i = 0; i < 3; i++) driver.get({ policy: 'tail' })
   const [first, second] = driver.take() as [Sent, Sent]
   for (const sent of [first, second]) {
-    expect(sentWithin(driver, 900)).toEqual([])
+    expect(sentWithin(driver, ALMOST_TIMEOUT_MS)).toEqual([])
     driver.answerRead(sent)
   }
-  expect(sentWithin(driver, 1100)).toHaveLength(1)
+  expect(sentWithin(driver, tryTimeoutMs + MARGIN_MS), 'the third read is resent').toHaveLength(1)
 })
 
 test.each([true, false])(
@@ -91,18 +99,21 @@ test.each([true, false])(
     const driver = exactlyOnce
       ? Driver.inSession(map)
       : Driver.knowing(map, { exactlyOnce, mayLoseMessages: false })
-    // Only two writes of this size may be in flight, so the third one waits in the client.
+    // Two writes of this size fill the send window of 1 MiB, so further writes wait in the client.
     driver.writeBytes = 600_000
-    driver.put('a', 60_000)
-    driver.put('b', 60_000)
-    const late = driver.put('c')
-    const sent = driver.take()
-    expect(sent).toHaveLength(2)
-    driver.nowMs += 8000 // the third write has used up most of its timeout of 10 s
-    driver.put('d', 60_000)
+    const timeoutMs = { short: 10_000, long: 60_000 }
+    driver.put('a', timeoutMs.long)
+    driver.put('b', timeoutMs.long)
+    const late = driver.put('late', timeoutMs.short)
+    const inFlight = driver.take()
+    expect(inFlight).toHaveLength(2)
+    driver.nowMs += 0.8 * timeoutMs.short
+    driver.put('newer', timeoutMs.long)
     expect(driver.take()).toEqual([])
-    answer(driver, sent[0])
-    expect(driver.ending(late)).toBe('OVERLOADED definite')
-    expect(driver.takeOne().message).toMatchObject({ command: { key: 'd' } })
+
+    // An answer makes room for one write. It has taken longer than the time that `late` has left.
+    answer(driver, inFlight[0])
+    expect(driver.errors.get(late)).toMatchObject({ code: 'OVERLOADED', outcome: 'definite' })
+    expect(driver.takeOne().message).toMatchObject({ command: { key: 'newer' } })
   },
 )

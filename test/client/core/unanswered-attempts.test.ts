@@ -1,17 +1,24 @@
 /**
  * Tests what a client does while a server is silent. A hedge is a second attempt of a read at another
- * replica, sent while the first is still unanswered. `@a` and `@b` are the client's seed addresses.
+ * replica, sent while the first is still unanswered.
+ *
+ * `driver.ending(id)` is the type of an operation's result, which is `values` for a successful read.
  */
 import { describe, expect, test } from 'vitest'
-import { CLIENT_TICK_MS } from '../../../client/core/limits.ts'
+import { CLIENT_TICK_MS, DEFAULT_CLIENT_LIMITS } from '../../../client/core/limits.ts'
 import { DEFAULT_CACHE_LIMITS } from '../../../client/core/read-cache.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
 import { Driver, identityOf, type Sent } from './driver.ts'
 
 const mapOf = (epoch: number, ...servers: string[]) => fakeMap([fakeChain({ chain: 'c0', servers, epoch })])
+/** The head is n1, and the tail is n3. */
 const map = mapOf(1, 'n1', 'n2', 'n3')
 /** A read is hedged after two ticks of silence. */
 const HEDGE_AFTER_MS = 2 * CLIENT_TICK_MS
+/** For how long reads avoid a replica that was slow for the first time. */
+const FIRST_AVOIDED_MS = DEFAULT_CLIENT_LIMITS.suspectMs / 8
+/** Long enough for the client to notice the silence, but too short for an attempt to time out. */
+const LONG_SILENCE_MS = DEFAULT_CLIENT_LIMITS.tryTimeoutMs * 0.8
 const targetsOf = (sent: readonly Sent[]) => sent.map(({ to }) => to)
 
 /** Lets time pass, tick by tick, and returns what the client has sent. */
@@ -20,68 +27,68 @@ function passTime(driver: Driver, ms: number): Sent[] {
   return driver.take()
 }
 
-/** Runs reads one after another, each of which takes `ms`. Returns the server of each. */
-function serversOfReads(driver: Driver, count: number, ms = 1): string[] {
+/** Runs reads one after another, each of which takes `latencyMs`. Returns the server of each. */
+function runReads(driver: Driver, { count, latencyMs = 1 }: { count: number; latencyMs?: number }): string[] {
   return Array.from({ length: count }, () => {
     driver.get()
     const sent = driver.takeOne()
-    driver.nowMs += ms
+    driver.nowMs += latencyMs
     driver.answerRead(sent)
     return sent.to
   })
 }
 
-/** Sends a read to n1, which stays silent, and returns the attempt and its hedge. */
-function startHedgedRead(driver: Driver): { id: number; first: Sent; second: Sent } {
+/** Sends a read to n1, which stays silent, and returns the read's id, its first attempt and its hedge. */
+function startHedgedRead(driver: Driver): { id: number; first: Sent; hedge: Sent } {
   const id = driver.get({ policy: 'head' })
   const first = driver.takeOne()
-  const [second = expect.fail('no hedge was sent'), ...more] = passTime(driver, HEDGE_AFTER_MS)
+  const [hedge = expect.fail('no hedge was sent'), ...more] = passTime(driver, HEDGE_AFTER_MS)
   expect(first.to).toBe('n1')
-  expect(second.message.type).toBe('read')
+  expect(hedge.message.type).toBe('read')
   expect(more).toEqual([])
-  return { id, first, second }
+  return { id, first, hedge }
 }
 
 describe('hedged reads', () => {
   test('a read is hedged after two ticks of silence, and the silent replica is avoided for a while', () => {
     const driver = Driver.knowing(map)
-    const { id, first, second } = startHedgedRead(driver)
-    driver.answerRead(second)
+    const { id, first, hedge } = startHedgedRead(driver)
+    driver.answerRead(hedge)
     expect(driver.ending(id)).toBe('values')
     driver.answerRead(first)
-    expect(serversOfReads(driver, 6)).not.toContain('n1')
-    // A slow replica is avoided for 125 ms at first.
-    driver.nowMs += 125
-    expect(serversOfReads(driver, 6)).toContain('n1')
+    expect(runReads(driver, { count: 6 })).not.toContain('n1')
+    driver.nowMs += FIRST_AVOIDED_MS
+    expect(runReads(driver, { count: 6 })).toContain('n1')
   })
 
   test('a replica that is slow again is avoided twice as long', () => {
     const driver = Driver.knowing(map)
-    for (const pauseMs of [125, 250, 500]) {
-      const { first, second } = startHedgedRead(driver)
-      driver.answerRead(second)
+    for (const avoidedMs of [FIRST_AVOIDED_MS, 2 * FIRST_AVOIDED_MS, 4 * FIRST_AVOIDED_MS]) {
+      const { first, hedge } = startHedgedRead(driver)
+      driver.answerRead(hedge)
       driver.answerRead(first)
-      driver.nowMs += pauseMs - 10
-      expect(serversOfReads(driver, 3)).not.toContain('n1')
+      driver.nowMs += avoidedMs - 10 // the three reads run just before the end of that time
+      expect(runReads(driver, { count: 3 })).not.toContain('n1')
       driver.nowMs += 10
     }
   })
 
   test('if a slow first attempt is answered before its hedge, an equally slow read is not hedged', () => {
     const driver = Driver.knowing(map)
-    serversOfReads(driver, 6) // the client learns that all replicas are usually fast
+    runReads(driver, { count: 6 }) // the client learns that all replicas are usually fast
     const { id, first } = startHedgedRead(driver)
-    driver.nowMs += 40
+    const latencyMs = 2 * HEDGE_AFTER_MS
+    driver.nowMs += latencyMs - HEDGE_AFTER_MS
     driver.answerRead(first)
     expect(driver.ending(id)).toBe('values')
     driver.get({ policy: 'head' })
-    expect(targetsOf(passTime(driver, 80))).toEqual(['n1'])
+    expect(targetsOf(passTime(driver, latencyMs))).toEqual(['n1']) // only the first attempt
   })
 
   test('a read at a distant replica is hedged only after three times its usual latency', () => {
     const driver = Driver.knowing(map)
     const latencyMs = 80
-    serversOfReads(driver, 6, latencyMs)
+    runReads(driver, { count: 6, latencyMs })
     driver.get()
     driver.take()
     expect(passTime(driver, 3 * latencyMs)).toHaveLength(0)
@@ -99,11 +106,11 @@ describe('hedged reads', () => {
     }
   })
 
-  test('a pause of the client itself does not count as silence of a replica', () => {
+  test('a stall of the client itself does not count as silence of a replica', () => {
     const driver = Driver.knowing(map)
     driver.get()
     driver.take()
-    driver.after(500)
+    driver.after(LONG_SILENCE_MS) // the client gets only one tick, at the end of this time
     expect(driver.take()).toEqual([])
   })
 
@@ -115,31 +122,35 @@ describe('hedged reads', () => {
   })
 
   test('if all replicas are stalled, each gets at most one hedge per tick', () => {
-    const stalled = Driver.knowing(map)
-    for (const server of ['n2', 'n3']) stalled.state.health.suspect(server)
-    for (let i = 0; i < 100; i++) stalled.get({ policy: 'head' })
-    stalled.take()
-    // In each of ten ticks, each of the two suspect replicas gets at most one hedge.
-    expect(passTime(stalled, 10 * CLIENT_TICK_MS).length).toBeLessThanOrEqual(10 * 2)
+    const driver = Driver.knowing(map)
+    const otherReplicas = ['n2', 'n3']
+    for (const server of otherReplicas) driver.state.health.suspect(server)
+    for (let i = 0; i < 100; i++) driver.get({ policy: 'head' })
+    driver.take()
+    const tickCount = 10
+    const targets = targetsOf(passTime(driver, tickCount * CLIENT_TICK_MS))
+    expect(targets.length).toBeGreaterThan(0)
+    expect(targets.length).toBeLessThanOrEqual(tickCount * otherReplicas.length)
   })
 
   test('the policy `tail` asks no other replica', () => {
     const driver = Driver.knowing(map)
     driver.get({ policy: 'tail' })
     driver.take()
-    expect(passTime(driver, 500).map(({ message }) => message.type)).not.toContain('read')
+    expect(passTime(driver, LONG_SILENCE_MS).map(({ message }) => message.type)).not.toContain('read')
   })
 
-  test('a hedge carries the highest seq seen, and only the delegation of the winner is kept', () => {
+  test('only the first answer to a hedged read is cached, and later hedges carry its seq', () => {
     const driver = Driver.knowing({ ...map, delegates: true }, { cache: DEFAULT_CACHE_LIMITS })
-    const { first, second } = startHedgedRead(driver)
+    const { first, hedge } = startHedgedRead(driver)
+    // Both answers may be cached. `at` is the seq at which a replica has read the key.
     const delegation = { ms: 1_000, recalls: 0 }
-    driver.answerRead(second, { at: 7, delegation })
+    driver.answerRead(hedge, { at: 7, delegation })
     driver.answerRead(first, { at: 6, delegation })
     const cachedRead = driver.get()
     expect(driver.results.get(cachedRead)).toMatchObject({ at: 7 })
 
-    // A weak read and its hedge both demand that seq.
+    // An eventual read and its hedge both demand seq 7 or later.
     driver.get({ consistency: { type: 'eventual' } })
     expect(passTime(driver, HEDGE_AFTER_MS).map(({ message }) => message)).toMatchObject([
       { options: { atLeast: 7 } },
@@ -149,20 +160,21 @@ describe('hedged reads', () => {
 })
 
 describe('writes during a failover', () => {
+  /** In epoch 2, n2 is the head. A map with `call: 0` answers no request. */
   const newMapReply = { type: 'map-reply', call: 0, map: mapOf(2, 'n2', 'n3') } as const
 
-  test('if the head freezes, the client asks the others for the map, and resends in order to the new head', () => {
+  test('if the head freezes, the client gets a map elsewhere, and resends in order to the new head', () => {
     const driver = Driver.inSession(map)
     for (let i = 0; i < 3; i++) driver.put()
-    const first = driver.take()
-    expect(passTime(driver, 800).map(({ to, message }) => `${to} ${message.type}`)).toEqual([
+    const firstAttempts = driver.take()
+    expect(passTime(driver, LONG_SILENCE_MS).map(({ to, message }) => `${to} ${message.type}`)).toEqual([
       'n2 map-request',
       'n3 map-request',
     ])
     driver.reply('n3', newMapReply)
-    const again = driver.take()
-    expect(targetsOf(again)).toEqual(['n2', 'n2', 'n2'])
-    expect(again.map(identityOf)).toEqual(first.map(identityOf))
+    const retries = driver.take()
+    expect(targetsOf(retries)).toEqual(['n2', 'n2', 'n2'])
+    expect(retries.map(identityOf)).toEqual(firstAttempts.map(identityOf))
   })
 
   test('if the head dies, a new head that is not ready yet costs only the shortest pause', () => {
@@ -177,6 +189,7 @@ describe('writes during a failover', () => {
     const [sent = expect.fail('the write was not sent again')] = driver.takeRequests()
     expect(sent.to).toBe('n2')
     driver.fails(sent, 'NOT_HEAD')
+    // The shortest pause, `backoffFirstMs`, is one tick.
     const retries = passTime(driver, CLIENT_TICK_MS).filter(({ message }) => message.type === 'write')
     expect(retries).toHaveLength(1)
   })
@@ -198,7 +211,7 @@ describe('writes during a failover', () => {
   })
 })
 
-test('a client whose map lacks addresses also asks its seed addresses for the map', () => {
+test('a client whose map lacks addresses also asks its bootstrap addresses for the map', () => {
   // n1 has restarted and reaches no coordinator. It knows its chain's members, but only its own address.
   const { n1 } = map.addresses as Record<string, unknown>
   const incompleteMap = { ...map, addresses: { n1 } } as typeof map
@@ -219,5 +232,6 @@ test('a client whose map lacks addresses also asks its seed addresses for the ma
     return [...targets].sort()
   }
   expect(peersAsked(map)).toEqual(['n1', 'n2', 'n3'])
+  // The driver's bootstrap addresses, which an application would give to `connect`, are `@a` and `@b`.
   expect(peersAsked(incompleteMap)).toEqual(['@a', '@b', 'n1'])
 })

@@ -1,8 +1,7 @@
 /**
  * `n1 put 100/4 after 2` is a put sent to n1, as request 4 of session 100, which must be applied after
  * request 2. `Driver.inSession` opens session 100 and uses request number 1, so a test's first write has
- * number 2. `driver.written(n)` answers the only sent write with version n. If that write opens a session, n
- * is the session's id.
+ * number 2. `put2` is the attempt of a put with request number 2. `driver.put()` writes the key `k`.
  *
  * A lane is a sequence of writes that keep their order. By default, each slot is a lane. A `settle` asks a
  * chain for the outcome of an earlier attempt.
@@ -26,14 +25,17 @@ const mapWith = (owner: 'c0' | 'c1', epoch: number) =>
   )
 const TIMEOUT_MS = 10_000
 const { backoffFirstMs, tryTimeoutMs } = DEFAULT_CLIENT_LIMITS
+const SESSION_ID = 100
+/** The answer to a `settle` if the earlier attempt was not applied, and never will be. */
 const NEVER_APPLIED = { type: 'refused', code: 'WRONG_CHAIN', message: 'never' } as const
 
 /** Describes a sent write: its server, command, session and number, and the write that must precede it. */
 function textOf({ to, message }: Sent): string {
   if (message.type !== 'write') return message.type
   const { command, identity } = message
-  const number = identity === null ? '' : ` ${identity.session}/${identity.requestNumber}`
-  return `${to} ${command.type}${number}${identity?.after === undefined ? '' : ` after ${identity.after}`}`
+  const sessionAndNumber = identity === null ? '' : ` ${identity.session}/${identity.requestNumber}`
+  const after = identity?.after === undefined ? '' : ` after ${identity.after}`
+  return `${to} ${command.type}${sessionAndNumber}${after}`
 }
 
 /** Takes the sent requests, compares them with the expected texts, and returns them. */
@@ -47,9 +49,18 @@ function answer(driver: Driver, { to, message }: Sent, result: WriteResult): voi
   driver.reply(to, { type: 'write-reply', call: message.call, result })
 }
 
+/** Answers the only sent message, a write whose version does not matter, and returns that message. */
+const acknowledge = (driver: Driver): Sent => driver.written(200)
+
+/** Answers the only sent message, which must ask `server` to open a session. */
+function openSession(driver: Driver, server: string, { id }: { id: number }): void {
+  expect(textOf(driver.written(id))).toBe(`${server} open-session`)
+}
+
 describe('WriteOrder: the client names the writes that a write follows', () => {
   test('writes to one slot are sent at once, and each names the unfinished one before it', () => {
     const driver = Driver.inSession(map)
+    // All keys with the tag `{a}` share a slot. The key `b` has another one. The transaction writes to both.
     for (const key of ['{a}1', 'b', '{a}2']) driver.put(key)
     const writes = ['{a}3', '{a}4', 'b'].map((key) => ({ type: 'delete', key: asKey(key) }) as const)
     driver.write({ type: 'transaction', compares: [], reads: [], writes })
@@ -79,9 +90,9 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
     const driver = Driver.inSession(map)
     driver.put()
     driver.put()
-    const [first, second] = expectSent(driver, 'n1 put 100/2', 'n1 put 100/3 after 2')
-    driver.fails(first, 'OVERLOADED')
-    driver.fails(second, 'OUT_OF_ORDER')
+    const [put2, put3] = expectSent(driver, 'n1 put 100/2', 'n1 put 100/3 after 2')
+    driver.fails(put2, 'OVERLOADED')
+    driver.fails(put3, 'OUT_OF_ORDER')
     driver.put()
     driver.put('other')
     expectSent(driver, 'n1 put 100/5')
@@ -93,20 +104,20 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
     const driver = Driver.inSession(map)
     driver.put()
     driver.put()
-    const [first, second] = driver.take() as [Sent, Sent]
-    driver.fails(first, 'OVERLOADED')
+    const [put2, put3] = driver.take() as [Sent, Sent]
+    driver.fails(put2, 'OVERLOADED')
     driver.after(backoffFirstMs)
-    driver.fails(second, 'OUT_OF_ORDER')
+    driver.fails(put3, 'OUT_OF_ORDER')
     expectSent(driver, 'n1 put 100/2', 'n1 put 100/3 after 2')
   })
 
   test('if a write in the middle fails for good, the next one follows the one before it', () => {
     const driver = Driver.inSession(map)
     for (let i = 0; i < 3; i++) driver.put()
-    const [first, second, third] = driver.take() as [Sent, Sent, Sent]
-    driver.fails(first, 'OVERLOADED')
-    driver.fails(second, 'TOO_LARGE')
-    driver.fails(third, 'OUT_OF_ORDER')
+    const [put2, put3, put4] = driver.take() as [Sent, Sent, Sent]
+    driver.fails(put2, 'OVERLOADED')
+    driver.fails(put3, 'TOO_LARGE')
+    driver.fails(put4, 'OUT_OF_ORDER')
     driver.after(backoffFirstMs)
     expectSent(driver, 'n1 put 100/2', 'n1 put 100/4 after 2')
   })
@@ -114,9 +125,11 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
   test('a write that has only waited for an earlier one ends as definite', () => {
     const driver = Driver.inSession(map)
     driver.put()
-    const id = driver.put('k', 500)
-    driver.fails(driver.take()[1] as Sent, 'OUT_OF_ORDER')
-    driver.after(500)
+    const timeoutMs = 500
+    const id = driver.put('k', timeoutMs)
+    const [, put3] = driver.take() as [Sent, Sent] // the put with number 2 is never answered
+    driver.fails(put3, 'OUT_OF_ORDER')
+    driver.after(timeoutMs)
     expect(driver.ending(id)).toBe('TIMEOUT definite')
     expect(driver.errors.get(id)?.message).toContain('an earlier write has not ended in 500 ms')
   })
@@ -125,44 +138,47 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
     const driver = Driver.inSession(map)
     driver.put()
     driver.write({ type: 'delete', key: asKey('k'), condition: null })
-    const [first, second] = driver.take() as [Sent, Sent]
-    driver.fails(second, 'SESSION_EXPIRED')
-    driver.fails(first, 'SESSION_EXPIRED')
-    driver.written(200)
+    const [put2, delete3] = driver.take() as [Sent, Sent]
+    driver.fails(delete3, 'SESSION_EXPIRED')
+    driver.fails(put2, 'SESSION_EXPIRED')
+    openSession(driver, 'n1', { id: 200 })
     expectSent(driver, 'n1 put 200/1', 'n1 delete 200/2 after 1')
   })
 
   test('an unanswered write that blocks the session window is settled, and takes a new number', () => {
-    const driver = Driver.inSession(map, 100, { limits: { sessionWindowMax: 4 } })
+    const driver = Driver.inSession(map, SESSION_ID, { limits: { sessionWindowMax: 4 } })
     // Write 2 gets no answer. Writes 3 to 5 fill the window of four numbers, so the delete must wait.
     driver.put()
     driver.take()
     for (let i = 0; i < 3; i++) {
       driver.put('other')
-      driver.written(200 + i)
+      acknowledge(driver)
     }
     driver.write({ type: 'delete', key: asKey('other'), condition: null })
     driver.after(tryTimeoutMs)
     driver.after(backoffFirstMs)
-    answer(driver, expectSent(driver, 'n1 settle 100/2')[0], NEVER_APPLIED)
+    const [settle] = expectSent(driver, 'n1 settle 100/2')
+    answer(driver, settle, NEVER_APPLIED)
     expectSent(driver, 'n1 delete 100/6', 'n1 put 100/7')
   })
 
   test('if a write gives up its request number, the refused write after it takes a new number, too', () => {
-    const driver = Driver.inSession(map, 100, { limits: { sessionWindowMax: 4 } })
+    const driver = Driver.inSession(map, SESSION_ID, { limits: { sessionWindowMax: 4 } })
     driver.put()
     driver.put()
-    const [first, second] = expectSent(driver, 'n1 put 100/2', 'n1 put 100/3 after 2')
+    const [put2, put3] = expectSent(driver, 'n1 put 100/2', 'n1 put 100/3 after 2')
+    // Two writes to another key take the numbers 4 and 5. The window is now full, so a third one must wait.
     for (let i = 0; i < 2; i++) {
       driver.put('other')
-      driver.written(200 + i)
+      acknowledge(driver)
     }
     driver.put('other')
-    // The first write gives up its number, and the third write of the other key takes the last free one.
-    driver.fails(first, 'OVERLOADED')
+    // Write 2 blocks the window, so it gives up its number. That makes room for the waiting write.
+    driver.fails(put2, 'OVERLOADED')
     driver.after(backoffFirstMs)
     expectSent(driver, 'n1 put 100/6')
-    driver.fails(second, 'OUT_OF_ORDER')
+    // Write 3 gives up its number, too. The two writes to `k` are then sent as 7 and 8.
+    driver.fails(put3, 'OUT_OF_ORDER')
     expectSent(driver, 'n1 put 100/7', 'n1 put 100/8 after 7')
   })
 
@@ -177,47 +193,49 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
 })
 
 describe('WriteOrder: slots that move', () => {
-  /** Sends two writes to c0, whose slots move to c1. The first gets no answer; c0 refuses the second. */
+  /** Sends a put and a delete to c0, whose slots move to c1. The put is unanswered, the delete refused. */
   function startSettling(): { driver: Driver; settle: Sent } {
     const driver = Driver.inSession(mapWith('c0', 1))
     driver.put()
     driver.write({ type: 'delete', key: asKey('k'), condition: null })
-    const [first, second] = driver.take() as [Sent, Sent]
-    driver.fails(second, 'WRONG_CHAIN', mapWith('c1', 2))
-    driver.fails(first, 'CONNECTION_LOST')
+    const [put2, delete3] = driver.take() as [Sent, Sent]
+    driver.fails(delete3, 'WRONG_CHAIN', mapWith('c1', 2))
+    driver.fails(put2, 'CONNECTION_LOST')
     return { driver, settle: expectSent(driver, 'n1 settle 100/2')[0] }
   }
 
   test('nothing goes to the new chain while an earlier write is settled at the old one', () => {
     const { driver, settle } = startSettling()
     answer(driver, settle, NEVER_APPLIED)
-    driver.written(50)
+    openSession(driver, 'n2', { id: 50 })
     expectSent(driver, 'n2 put 50/1', 'n2 delete 50/2 after 1')
   })
 
-  test('if a slot moves back, an unanswered later write is settled, and renumbered after the earlier', () => {
+  test('if a slot moves back, an unanswered write is settled, and renumbered after the earlier one', () => {
     const driver = Driver.inSession(mapWith('c0', 1))
     driver.put()
     driver.write({ type: 'delete', key: asKey('k'), condition: null })
-    const [first, second] = driver.take() as [Sent, Sent]
+    const [put2, delete3] = driver.take() as [Sent, Sent]
     // The slot moves to c1, where the put opens session 50. Then it moves back before the put is applied.
-    driver.fails(first, 'WRONG_CHAIN', mapWith('c1', 2))
-    driver.written(50)
+    driver.fails(put2, 'WRONG_CHAIN', mapWith('c1', 2))
+    openSession(driver, 'n2', { id: 50 })
     driver.fails(driver.takeOne(), 'WRONG_CHAIN', mapWith('c0', 3))
     expectSent(driver, 'n1 put 100/4')
-    driver.fails(second, 'CONNECTION_LOST')
-    answer(driver, expectSent(driver, 'n1 settle 100/3')[0], NEVER_APPLIED)
+    // The delete must follow the put, so its number 3 is now too low.
+    driver.fails(delete3, 'CONNECTION_LOST')
+    const [settle] = expectSent(driver, 'n1 settle 100/3')
+    answer(driver, settle, NEVER_APPLIED)
     expectSent(driver, 'n1 delete 100/5 after 4')
   })
 
   test('writes that wait for room in the window go on when the slots move to another chain', () => {
-    const driver = Driver.inSession(mapWith('c0', 1), 100, { limits: { sessionWindowMax: 1 } })
+    const driver = Driver.inSession(mapWith('c0', 1), SESSION_ID, { limits: { sessionWindowMax: 1 } })
     driver.put('a')
     const id = driver.put('b')
     driver.fails(driver.takeOne(), 'WRONG_CHAIN', mapWith('c1', 2))
-    expect(textOf(driver.written(50))).toBe('n2 open-session')
-    expect(textOf(driver.written(51))).toBe('n2 put 50/1')
-    expect(textOf(driver.written(52))).toBe('n2 put 50/2')
+    openSession(driver, 'n2', { id: 50 })
+    expect(textOf(acknowledge(driver))).toBe('n2 put 50/1')
+    expect(textOf(acknowledge(driver))).toBe('n2 put 50/2')
     expect(driver.ending(id)).toBe('written')
   })
 })

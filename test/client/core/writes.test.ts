@@ -1,10 +1,9 @@
 /**
- * `driver.ending(id)` is the type of an operation's result, its error code and outcome, or `open` while it is
- * pending. A write is "in doubt" if one of its attempts may have been applied.
+ * `driver.ending(id)` is the type of an operation's result, or its error code and outcome, or `PENDING`.
+ * A write is "in doubt" if one of its attempts may have been applied.
  *
  * `Driver.inSession` opens session 100 and uses request number 1, so a test's first write has number 2.
- * `driver.written(n)` answers the only sent write with version n. If that write opens a session, n is the
- * session's id.
+ * The second argument of `driver.put` is the write's timeout in ms.
  */
 import { describe, expect, test } from 'vitest'
 import { DEFAULT_CLIENT_LIMITS } from '../../../client/core/limits.ts'
@@ -13,9 +12,14 @@ import { fakeChain, fakeMap } from '../../support/fake-server.ts'
 import { Driver, type Sent } from './driver.ts'
 
 const map = fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2', 'n3'] })])
+/** The head n1 has left, so n2 is the head. */
 const newerMap = fakeMap([fakeChain({ chain: 'c0', servers: ['n2', 'n3'], epoch: 2 })])
 
 const { backoffFirstMs, tryTimeoutMs } = DEFAULT_CLIENT_LIMITS
+/** What `driver.ending` returns for an operation that has not ended. */
+const PENDING = 'open'
+const SESSION_ID = 100
+/** The answer to a `settle` if the earlier attempt was not applied, and never will be. */
 const NEVER_APPLIED = { type: 'refused', code: 'WRONG_CHAIN', message: 'never' } as const
 
 /** Takes the sent requests, and returns the first. Requests for the cluster map do not count. */
@@ -28,11 +32,20 @@ function identityOf({ message }: Sent) {
   return { session, requestNumber, answeredBelow }
 }
 
-function answerWrite(driver: Driver, { to, message }: Sent, { version }: { version: number }): void {
-  const result = { type: 'written', version: asSeq(version), number: null } as const
-  driver.reply(to, { type: 'write-reply', call: message.call, result })
+/** Tells the client that a write was applied, with a version that does not matter. */
+function acknowledge(driver: Driver, write: Sent): void {
+  const result = { type: 'written', version: asSeq(200), number: null } as const
+  driver.reply(write.to, { type: 'write-reply', call: write.message.call, result })
 }
 
+/** Answers the only sent message, which must ask to open a session, and returns that message. */
+function openSession(driver: Driver, { id }: { id: number }): Sent {
+  const opening = driver.written(id) // the version of this write becomes the session's id
+  expect(opening.message).toMatchObject({ type: 'write', identity: null, command: { type: 'open-session' } })
+  return opening
+}
+
+/** Lets the attempt in flight time out, and waits for the pause before the next one. */
 function waitForRetry(driver: Driver): void {
   driver.after(tryTimeoutMs)
   driver.after(backoffFirstMs)
@@ -42,32 +55,26 @@ describe('exactly-once sessions', () => {
   test('the first writes wait until a session is open, and are then sent together, numbered from 1', () => {
     const driver = Driver.knowing(map)
     const ids = [driver.put('a'), driver.put('b')]
-    const opening = driver.takeOne()
-    expect(opening).toMatchObject({
-      to: 'n1',
-      message: { type: 'write', identity: null, command: { type: 'open-session' } },
-    })
-    answerWrite(driver, opening, { version: 77 })
+    expect(openSession(driver, { id: 77 }).to).toBe('n1')
     const sent = driver.take()
     expect(sent.map(identityOf)).toEqual([
       { session: 77, requestNumber: 1, answeredBelow: 1 },
       { session: 77, requestNumber: 2, answeredBelow: 1 },
     ])
-    expect(ids.map((id) => driver.ending(id))).toEqual(['open', 'open'])
+    expect(ids.map((id) => driver.ending(id))).toEqual([PENDING, PENDING])
   })
 
   test('answeredBelow is the lowest unanswered number', () => {
-    // The setup has already used request number 1, so the next writes get 2, 3 and 4.
     const driver = Driver.inSession(map)
     for (let i = 0; i < 3; i++) driver.put()
-    const [second, third, fourth] = driver.take() as [Sent, Sent, Sent]
-    answerWrite(driver, third, { version: 200 })
+    const [put2, put3, put4] = driver.take() as [Sent, Sent, Sent]
+    acknowledge(driver, put3)
     driver.put()
     expect(identityOf(driver.takeOne())).toEqual({ session: 100, requestNumber: 5, answeredBelow: 2 })
-    answerWrite(driver, second, { version: 200 })
+    acknowledge(driver, put2)
     driver.put()
     expect(identityOf(driver.takeOne())).toEqual({ session: 100, requestNumber: 6, answeredBelow: 4 })
-    answerWrite(driver, fourth, { version: 200 })
+    acknowledge(driver, put4)
     driver.put()
     expect(identityOf(driver.takeOne())).toEqual({ session: 100, requestNumber: 7, answeredBelow: 5 })
   })
@@ -76,45 +83,45 @@ describe('exactly-once sessions', () => {
     const driver = Driver.inSession(map)
     driver.nowMs += 1_000 // the client may now ask for the map again
     const id = driver.put()
-    const first = driver.takeOne()
+    const firstAttempt = driver.takeOne()
     driver.down('n1')
-    const request = driver.takeOne()
-    expect(request.message.type).toBe('map-request')
-    expect(request.to).not.toBe('n1')
-    driver.reply(request.to, { type: 'map-reply', call: request.message.call, map: newerMap })
+    const mapRequest = driver.takeOne()
+    expect(mapRequest.message.type).toBe('map-request')
+    expect(mapRequest.to).not.toBe('n1')
+    driver.reply(mapRequest.to, { type: 'map-reply', call: mapRequest.message.call, map: newerMap })
     const retry = driver.takeOne()
     expect(retry.to).toBe('n2')
-    expect(identityOf(retry)).toEqual(identityOf(first))
-    expect(retry.message.call).not.toBe(first.message.call)
-    answerWrite(driver, retry, { version: 9 })
+    expect(identityOf(retry)).toEqual(identityOf(firstAttempt))
+    expect(retry.message.call).not.toBe(firstAttempt.message.call)
+    acknowledge(driver, retry)
     expect(driver.ending(id)).toBe('written')
   })
 
-  test('without a reply in time, the client asks for the map, and retries at the head if that is unchanged', () => {
+  test('without a reply in time, the client asks for the map, and retries at the unchanged head', () => {
     const driver = Driver.inSession(map)
     const id = driver.put()
-    const first = driver.takeOne()
+    const firstAttempt = driver.takeOne()
     driver.after(tryTimeoutMs)
-    const [request] = driver.take() as [Sent]
-    expect(request.message.type).toBe('map-request')
-    driver.reply(request.to, { type: 'map-reply', call: request.message.call, map })
+    const [mapRequest] = driver.take() as [Sent]
+    expect(mapRequest.message.type).toBe('map-request')
+    driver.reply(mapRequest.to, { type: 'map-reply', call: mapRequest.message.call, map })
     driver.after(backoffFirstMs)
     const retry = driver.takeOne()
-    expect(identityOf(retry)).toEqual(identityOf(first))
+    expect(identityOf(retry)).toEqual(identityOf(firstAttempt))
     expect(retry.to).toBe('n1')
     // The client accepts the answer to the first attempt, although it has already retried.
-    answerWrite(driver, first, { version: 9 })
+    acknowledge(driver, firstAttempt)
     expect(driver.ending(id)).toBe('written')
-    expect(driver.state.calls.size).toBe(0)
+    expect(driver.state.calls.size, 'attempts that still wait for an answer').toBe(0)
   })
 
   test('if its session has expired, a write that was surely not applied continues in a new one', () => {
     const driver = Driver.inSession(map)
     const id = driver.put()
     driver.fails(driver.takeOne(), 'SESSION_EXPIRED')
-    const opening = driver.written(300)
-    expect(opening.message).toMatchObject({ command: { type: 'open-session' } })
-    const retry = driver.written(301)
+    openSession(driver, { id: 300 })
+    const retry = driver.takeOne()
+    acknowledge(driver, retry)
     expect(identityOf(retry)).toEqual({ session: 300, requestNumber: 1, answeredBelow: 1 })
     expect(driver.ending(id)).toBe('written')
   })
@@ -132,20 +139,20 @@ describe('exactly-once sessions', () => {
     const driver = Driver.inSession(map)
     const ids = [driver.put(), driver.put()]
     for (const sent of driver.take()) driver.fails(sent, 'SESSION_EXPIRED')
-    driver.written(300)
+    openSession(driver, { id: 300 })
     expect(driver.take().map(identityOf)).toEqual([
       { session: 300, requestNumber: 1, answeredBelow: 1 },
       { session: 300, requestNumber: 2, answeredBelow: 1 },
     ])
-    expect(ids.map((id) => driver.ending(id))).toEqual(['open', 'open'])
+    expect(ids.map((id) => driver.ending(id))).toEqual([PENDING, PENDING])
   })
 
   test('the window bounds what the head must remember; writes beyond it wait', () => {
-    const driver = Driver.inSession(map, 100, { limits: { sessionWindowMax: 2 } })
+    const driver = Driver.inSession(map, SESSION_ID, { limits: { sessionWindowMax: 2 } })
     for (let i = 0; i < 3; i++) driver.put()
-    const [first, second] = driver.take() as [Sent, Sent]
-    expect([first, second].map((sent) => identityOf(sent)?.requestNumber)).toEqual([2, 3])
-    answerWrite(driver, first, { version: 9 })
+    const [put2, put3] = driver.take() as [Sent, Sent]
+    expect([put2, put3].map((sent) => identityOf(sent)?.requestNumber)).toEqual([2, 3])
+    acknowledge(driver, put2)
     expect(identityOf(driver.takeOne())).toEqual({ session: 100, requestNumber: 4, answeredBelow: 3 })
   })
 
@@ -153,7 +160,7 @@ describe('exactly-once sessions', () => {
     const driver = Driver.knowing(map)
     const id = driver.put('k', 2_000)
     driver.fails(driver.takeOne(), 'OVERLOADED')
-    driver.after(100)
+    driver.after(100) // the client tries again to open the session
     driver.fails(takeRequest(driver), 'OVERLOADED')
     driver.after(2_000)
     expect(driver.ending(id)).toBe('OVERLOADED definite')
@@ -175,7 +182,7 @@ describe('without sessions', () => {
     const id = driver.put()
     driver.fails(driver.takeOne(), 'NOT_HEAD', newerMap)
     expect(driver.takeOne().to).toBe('n2')
-    expect(driver.ending(id)).toBe('open')
+    expect(driver.ending(id)).toBe(PENDING)
   })
 
   test('a write without a reply waits until its deadline, because it may not be retried', () => {
@@ -197,7 +204,7 @@ describe('redirects and errors', () => {
     const retry = driver.takeOne()
     expect(retry.to).toBe('n2')
     expect(identityOf(retry)).toEqual({ session: 100, requestNumber: 2, answeredBelow: 2 })
-    expect(driver.ending(id)).toBe('open')
+    expect(driver.ending(id)).toBe(PENDING)
   })
 
   test('after NOT_HEAD without a newer map, the client asks for a map and waits', () => {
@@ -219,22 +226,22 @@ describe('redirects and errors', () => {
   })
 
   test('after OVERLOADED, a write backs off with jitter, and ends as definite', () => {
-    const driver = Driver.inSession(map, 100, { draw: () => 0.5 })
+    const driver = Driver.inSession(map, SESSION_ID, { draw: () => 0.5 })
     const id = driver.put('k', 300)
     const hasSentWrite = () => driver.sent.some(({ message }) => message.type === 'write')
-    const waits: number[] = []
-    while (driver.ending(id) === 'open') {
+    const pausesMs: number[] = []
+    while (driver.ending(id) === PENDING) {
       for (const sent of driver.takeRequests()) driver.fails(sent, 'OVERLOADED')
       const before = driver.nowMs
-      while (driver.ending(id) === 'open' && !hasSentWrite()) driver.after(1)
-      waits.push(driver.nowMs - before)
+      while (driver.ending(id) === PENDING && !hasSentWrite()) driver.after(1)
+      pausesMs.push(driver.nowMs - before)
     }
     // The pause begins at 20 ms and doubles. With a random number of 0.5, the jitter takes off a quarter.
-    expect(waits.slice(0, 4)).toEqual([15, 30, 60, 120])
+    expect(pausesMs.slice(0, 4)).toEqual([15, 30, 60, 120])
     expect(driver.ending(id)).toBe('OVERLOADED definite')
   })
 
-  test('an error that forbids retries ends the write, as definite unless an earlier attempt is in doubt', () => {
+  test('an error that forbids retries is definite, unless an earlier attempt is in doubt', () => {
     const driver = Driver.inSession(map)
     const triedOnce = driver.put()
     driver.fails(driver.takeOne(), 'TOO_LARGE')
@@ -249,11 +256,11 @@ describe('redirects and errors', () => {
   test('an earlier attempt that turns out to have failed is in doubt no longer', () => {
     const driver = Driver.inSession(map)
     const id = driver.put()
-    const first = driver.takeOne()
+    const firstAttempt = driver.takeOne()
     waitForRetry(driver)
-    const second = takeRequest(driver)
-    driver.fails(first, 'NOT_SERVING')
-    driver.fails(second, 'TOO_LARGE')
+    const retry = takeRequest(driver)
+    driver.fails(firstAttempt, 'NOT_SERVING')
+    driver.fails(retry, 'TOO_LARGE')
     expect(driver.ending(id)).toBe('TOO_LARGE definite')
   })
 
@@ -267,10 +274,10 @@ describe('redirects and errors', () => {
 
   test('nothing is tried after the deadline', () => {
     const driver = Driver.inSession(map)
-    const id = driver.put('k', 1_500)
+    const id = driver.put('k', tryTimeoutMs + 500)
     driver.take()
-    driver.after(1_000)
-    driver.after(500)
+    driver.after(tryTimeoutMs) // the first attempt times out
+    driver.after(500) // the deadline is reached
     driver.take()
     expect(driver.ending(id)).toBe('TIMEOUT indefinite')
     for (let i = 0; i < 20; i++) driver.after(100)
@@ -292,24 +299,24 @@ describe('redirects and errors', () => {
 
 describe('bounds and closing', () => {
   test('a request beyond `outstandingMax` is refused at once, as definite', () => {
-    const driver = Driver.inSession(map, 100, { limits: { outstandingMax: 2 } })
+    const driver = Driver.inSession(map, SESSION_ID, { limits: { outstandingMax: 2 } })
     const ids = [driver.put(), driver.put(), driver.put()]
-    expect(ids.map((id) => driver.ending(id))).toEqual(['open', 'open', 'OVERLOADED definite'])
+    expect(ids.map((id) => driver.ending(id))).toEqual([PENDING, PENDING, 'OVERLOADED definite'])
   })
 
   test('a request beyond `outstandingBytesMax` is refused at once, as definite', () => {
-    const driver = Driver.inSession(map, 100, { limits: { outstandingBytesMax: 15 } })
+    const driver = Driver.inSession(map, SESSION_ID, { limits: { outstandingBytesMax: 15 } })
     driver.writeBytes = 10
     const ids = [driver.put(), driver.put()]
-    expect(ids.map((id) => driver.ending(id))).toEqual(['open', 'OVERLOADED definite'])
+    expect(ids.map((id) => driver.ending(id))).toEqual([PENDING, 'OVERLOADED definite'])
   })
 
-  test('close ends sent writes as indefinite, and waiting writes as definite', () => {
-    const driver = Driver.inSession(map, 100, { limits: { sessionWindowMax: 1 } })
-    const [sent, queued, read] = [driver.put(), driver.put(), driver.get()]
+  test('close ends a sent write as indefinite, and all other operations as definite', () => {
+    const driver = Driver.inSession(map, SESSION_ID, { limits: { sessionWindowMax: 1 } })
+    const [sentWrite, queuedWrite, read] = [driver.put(), driver.put(), driver.get()]
     driver.step({ type: 'close' })
-    expect(driver.ending(sent)).toBe('CLOSED indefinite')
-    expect(driver.ending(queued)).toBe('CLOSED definite')
+    expect(driver.ending(sentWrite)).toBe('CLOSED indefinite')
+    expect(driver.ending(queuedWrite)).toBe('CLOSED definite')
     expect(driver.ending(read)).toBe('CLOSED definite')
     expect(driver.ending(driver.put())).toBe('CLOSED definite')
     expect(driver.state.outstandingCount).toBe(0)
@@ -327,11 +334,10 @@ describe('slots that move', () => {
     const driver = Driver.inSession(mapBeforeMove)
     const id = driver.put()
     driver.fails(driver.takeOne(), 'WRONG_CHAIN', mapAfterMove)
-    expect(driver.written(50)).toMatchObject({
-      to: 'n2',
-      message: { chain: 'c1', command: { type: 'open-session' } },
-    })
-    expect(identityOf(driver.written(51))).toEqual({ session: 50, requestNumber: 1, answeredBelow: 1 })
+    expect(openSession(driver, { id: 50 })).toMatchObject({ to: 'n2', message: { chain: 'c1' } })
+    const retry = driver.takeOne()
+    expect(identityOf(retry)).toEqual({ session: 50, requestNumber: 1, answeredBelow: 1 })
+    acknowledge(driver, retry)
     expect(driver.ending(id)).toBe('written')
   })
 
@@ -345,25 +351,26 @@ describe('slots that move', () => {
     return { driver, id }
   }
 
-  test('after WRONG_CHAIN, the client asks the first chain for the outcome of an earlier attempt', () => {
+  test('after WRONG_CHAIN, the client asks the old chain for the outcome of an earlier attempt', () => {
     const { driver, id } = startWriteInDoubt()
-    expect(driver.written(60)).toMatchObject({
-      to: 'n1',
-      message: { chain: 'c0', command: { type: 'settle' } },
-    })
+    const settle = driver.takeOne()
+    expect(settle).toMatchObject({ to: 'n1', message: { chain: 'c0', command: { type: 'settle' } } })
+    acknowledge(driver, settle) // the earlier attempt was applied
     expect(driver.ending(id)).toBe('written')
   })
 
-  test('a write in doubt goes to the new owner only after the first chain has refused it for good', () => {
+  test('a write in doubt goes to the new chain only after the old chain has refused it for good', () => {
     const { driver, id } = startWriteInDoubt()
-    const { to, message } = driver.takeOne()
-    driver.reply(to, { type: 'write-reply', call: message.call, result: NEVER_APPLIED })
-    expect(driver.written(50)).toMatchObject({ to: 'n2', message: { command: { type: 'open-session' } } })
-    expect(driver.written(51)).toMatchObject({ to: 'n2', message: { command: { type: 'put' } } })
+    const settle = driver.takeOne()
+    driver.reply(settle.to, { type: 'write-reply', call: settle.message.call, result: NEVER_APPLIED })
+    expect(openSession(driver, { id: 50 }).to).toBe('n2')
+    const retry = driver.takeOne()
+    expect(retry).toMatchObject({ to: 'n2', message: { command: { type: 'put' } } })
+    acknowledge(driver, retry)
     expect(driver.ending(id)).toBe('written')
   })
 
-  test('a write in doubt whose keys were moved apart ends only when its first chain reports the outcome', () => {
+  test('a write in doubt whose keys were moved apart ends only when its old chain has settled it', () => {
     const driver = Driver.inSession(mapBeforeMove)
     // The keys `k` and `a` belong to the slots 7629 and 15495, which the new map gives to different chains.
     const writes = ['k', 'a'].map((key) => ({ type: 'delete', key: asKey(key) }) as const)
@@ -375,9 +382,9 @@ describe('slots that move', () => {
       fakeChain({ chain: 'c1', servers: ['n2'], epoch: 2, share: [1, 2] }),
     ])
     driver.fails(takeRequest(driver), 'WRONG_CHAIN', apart)
-    const { to, message } = driver.takeOne()
-    expect({ to, message }).toMatchObject({ to: 'n1', message: { chain: 'c0', command: { type: 'settle' } } })
-    driver.reply(to, { type: 'write-reply', call: message.call, result: NEVER_APPLIED })
+    const settle = driver.takeOne()
+    expect(settle).toMatchObject({ to: 'n1', message: { chain: 'c0', command: { type: 'settle' } } })
+    driver.reply(settle.to, { type: 'write-reply', call: settle.message.call, result: NEVER_APPLIED })
     expect(driver.ending(id)).toBe('CROSS_CHAIN definite')
   })
 })

@@ -1,6 +1,6 @@
 /**
- * Tests the cancellation of ZooKeeper recipes, such as locks. A cancelled recipe must leave no znode behind,
- * and must return to its caller at once.
+ * Tests the abort of ZooKeeper recipes, such as locks. An aborted recipe must leave no ephemeral znode
+ * behind, and must reject without waiting for a coordinator.
  */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
@@ -33,7 +33,10 @@ afterAll(() => world.stop())
 
 type Recipe = (client: CoordinatorClient, signal: AbortSignal) => Promise<unknown>
 
-/** Recipes that create a znode. If a recipe succeeds before it is cancelled, the znode is released. */
+/**
+ * Recipes that create an ephemeral znode. If one succeeds before it is aborted, it releases the znode, and
+ * resolves with undefined. The barrier never succeeds, because it waits for a second participant.
+ */
 const CREATING_RECIPES: Readonly<Record<string, Recipe>> = {
   acquireSimpleLock: (client, signal) =>
     acquireSimpleLock(client, '/abort/simple', { signal }).then((lock) => lock.release()),
@@ -64,17 +67,17 @@ const REPLIES_MAX = 14
 type FaultyClient = ReturnType<World['faultyClient']>
 
 /**
- * Runs a recipe, and aborts it when reply number `reply` arrives. The recipe must succeed, or fail with the
- * reason of the abort. Returns whether it has failed.
+ * Runs a recipe, and aborts it when reply `replyNumber` (from 1) arrives. The recipe must succeed, or fail
+ * with the reason of the abort. Returns whether it has failed.
  */
 async function abortAtReply(
   faulty: FaultyClient,
   recipe: Recipe,
-  { reply, isReplyLost }: { reply: number; isReplyLost: boolean },
+  { replyNumber, isReplyLost }: { replyNumber: number; isReplyLost: boolean },
 ): Promise<boolean> {
   const controller = new AbortController()
   const abort = () => controller.abort(new Error(ABORT_MESSAGE))
-  faulty.atReply(reply, () => {
+  faulty.atReply(replyNumber, () => {
     if (isReplyLost) faulty.loseNextReply()
     abort()
   })
@@ -88,17 +91,17 @@ async function abortAtReply(
 }
 
 test.each(Object.entries(CREATING_RECIPES))(
-  '%s leaves no znode whenever it is aborted, even if a reply is lost',
+  '%s leaves no ephemeral znode whenever it is aborted, even if a reply is lost',
   async (_, recipe) => {
     const faulty = world.faultyClient()
     const { client } = faulty
     await client.ensurePath('/abort')
-    await enqueue(client, '/abort/queue', 'item')
+    await enqueue(client, '/abort/queue', 'item') // so that `dequeue` has an item to claim
 
     let abortedCount = 0
-    for (let reply = 1; reply <= REPLIES_MAX; reply++)
+    for (let replyNumber = 1; replyNumber <= REPLIES_MAX; replyNumber++)
       for (const isReplyLost of [false, true]) {
-        if (await abortAtReply(faulty, recipe, { reply, isReplyLost })) abortedCount++
+        if (await abortAtReply(faulty, recipe, { replyNumber, isReplyLost })) abortedCount++
       }
     expect(abortedCount).toBeGreaterThan(0)
 
@@ -111,8 +114,9 @@ test.each(Object.entries(CREATING_RECIPES))(
 )
 
 test.each(Object.entries(ALL_RECIPES))(
-  '%s returns at an abort, although no coordinator answers',
+  '%s rejects at an abort, although no coordinator answers',
   async (_, recipe) => {
+    // The client's socket never connects, and never closes.
     const client = openCoordinatorClient(
       { servers: '127.0.0.1:1', sessionTimeoutMs: 3_600_000 },
       { ...createNodePlatform(null), dial: () => ({ write: () => {}, destroy: () => {} }) },

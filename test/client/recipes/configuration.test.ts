@@ -1,3 +1,4 @@
+/** A configuration here is an application's settings, with one znode for each part. It is not a chain's. */
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
 import { CoordinatorError } from '../../../client/coordinator/errors.ts'
@@ -30,17 +31,18 @@ afterAll(() => world.stop())
 const decoder = new TextDecoder()
 const configurationText = (configuration: Configuration) =>
   [...configuration].map(([name, data]) => `${name}=${decoder.decode(data)}`).join(' ')
+/** Returns a configuration whose parts `a` and `b` both hold this word, so that a mix of two is visible. */
 const parts = (word: string) => ({ a: word, b: word })
 const expectedText = (word: string) => `a=${word} b=${word}`
 
 /**
- * Wraps the reader's client. Before its request number `position`, the wrapper runs `interruption`, and waits
- * until the reader's coordinator has those changes.
+ * Wraps the reader's client. Just before the request `requestIndex`, the wrapper runs `interruption`,
+ * and waits until the reader's coordinator has those changes.
  */
-function interruptedReader(position: number, interruption: () => Promise<void>): CoordinatorClient {
+function interruptedReader(requestIndex: number, interruption: () => Promise<void>): CoordinatorClient {
   let count = 0
   const counted = async <Result>(request: () => Promise<Result>): Promise<Result> => {
-    const isDue = count === position
+    const isDue = count === requestIndex
     count++
     if (isDue) {
       await interruption()
@@ -58,52 +60,55 @@ function interruptedReader(position: number, interruption: () => Promise<void>):
 
 describe('ready file (ZooKeeper §2.3)', () => {
   /** The writer's steps as separate functions, so that a read can be placed between any two of them. */
-  const steps = (path: string, word: string): (() => Promise<unknown>)[] => [
-    () => writer.delete(`${path}/ready`),
-    () => writer.setData(`${path}/a`, word),
-    () => writer.setData(`${path}/b`, word),
-    () => writer.create(`${path}/ready`, null),
+  const WRITER_STEPS: ((path: string) => Promise<unknown>)[] = [
+    (path) => writer.delete(`${path}/ready`),
+    (path) => writer.setData(`${path}/a`, 'new'),
+    (path) => writer.setData(`${path}/b`, 'new'),
+    (path) => writer.create(`${path}/ready`, null),
   ]
 
-  test('the reader sees the old configuration, the new one or none, in every interleaving with the writer', async () => {
+  test('in every interleaving, the reader sees the old configuration, the new one or none', async () => {
     const seen = { old: 0, new: 0, nothing: 0 }
-    // The reader makes four requests: it checks `ready`, lists the children, reads `a`, and reads `b`. The
-    // writer runs `first` of its steps before the reader starts. It continues up to step `last` just before
-    // the reader's request number `position`.
-    const interleaving = async (position: number, first: number, last: number) => {
-      const path = `/ready/${position}-${first}-${last}`
+    const readerRequests = ['check `ready`', 'list the parts', 'read `a`', 'read `b`']
+    // The writer has done `stepsAtStart` steps when the reader starts, and `stepsAtRequest` steps when the
+    // reader makes its request `requestIndex`.
+    const runInterleaving = async (requestIndex: number, stepsAtStart: number, stepsAtRequest: number) => {
+      const path = `/ready/${requestIndex}-${stepsAtStart}-${stepsAtRequest}`
       await publishWithReady(writer, path, parts('old'))
-      const writerSteps = steps(path, 'new')
-      for (const step of writerSteps.slice(0, first)) await step()
+      for (const step of WRITER_STEPS.slice(0, stepsAtStart)) await step(path)
       await reader.sync()
-      const client = interruptedReader(position, async () => {
-        for (const step of writerSteps.slice(first, last)) await step()
+      const client = interruptedReader(requestIndex, async () => {
+        for (const step of WRITER_STEPS.slice(stepsAtStart, stepsAtRequest)) await step(path)
       })
       const found = await tryReadWithReady(client, path)
       const text = found === null ? null : configurationText(found)
-      expect([null, expectedText('old'), expectedText('new')], `${path}: torn`).toContain(text)
+      expect(
+        [null, expectedText('old'), expectedText('new')],
+        `${path}: old and new parts are mixed`,
+      ).toContain(text)
       if (text === null) seen.nothing++
       else if (text === expectedText('old')) seen.old++
       else seen.new++
     }
 
     const all: Promise<void>[] = []
-    for (let position = 0; position < 4; position++)
-      for (let first = 0; first <= 4; first++)
-        for (let last = first; last <= 4; last++) all.push(interleaving(position, first, last))
+    for (const requestIndex of readerRequests.keys())
+      for (let stepsAtStart = 0; stepsAtStart <= WRITER_STEPS.length; stepsAtStart++)
+        for (let stepsAtRequest = stepsAtStart; stepsAtRequest <= WRITER_STEPS.length; stepsAtRequest++)
+          all.push(runInterleaving(requestIndex, stepsAtStart, stepsAtRequest))
     await Promise.all(all)
     for (const [outcome, count] of Object.entries(seen)) expect(count, outcome).toBeGreaterThan(0)
   })
 })
 
 describe('a configuration that is published in one transaction', () => {
-  test('the reader sees the old configuration or the new one, in every interleaving with the writer', async () => {
-    // The reader makes five requests: for the parent, its children, `a`, `b`, and the parent again.
-    for (let position = 0; position < 5; position++) {
-      const path = `/once/${position}`
+  test('in every interleaving, the reader sees the old configuration or the new one', async () => {
+    const readerRequests = ['read the parent', 'list the parts', 'read `a`', 'read `b`', 'reread the parent']
+    for (const requestIndex of readerRequests.keys()) {
+      const path = `/once/${requestIndex}`
       await publishAtOnce(writer, path, parts('old'))
       await reader.sync()
-      const client = interruptedReader(position, () => publishAtOnce(writer, path, parts('new')))
+      const client = interruptedReader(requestIndex, () => publishAtOnce(writer, path, parts('new')))
       expect([expectedText('old'), expectedText('new')]).toContain(
         configurationText(await readAtOnce(client, path)),
       )
@@ -111,7 +116,7 @@ describe('a configuration that is published in one transaction', () => {
     }
   })
 
-  test('two writers take effect one after the other, and parts that are no longer named are deleted', async () => {
+  test('two writers take effect one after the other, and parts that they omit are deleted', async () => {
     await publishAtOnce(writer, '/two', { a: '0', b: '0', c: '0' })
     const other = world.client()
     await Promise.all([publishAtOnce(writer, '/two', parts('1')), publishAtOnce(other, '/two', parts('2'))])
@@ -150,9 +155,9 @@ test('an error of a watcher’s callback becomes an unhandled rejection', async 
   expect(onRejection.mock.calls[0]?.[0]).toBe(error)
 })
 
-// This test kills the leader, so it must run last. The clients of the tests above know only one coordinator
-// each, and could not move to another.
-test('a waiting reader gets the next whole configuration, although the leader dies', async () => {
+// This test kills the leader, so it must run last. The clients `reader` and `writer` know only one
+// coordinator each, and could not move to another.
+test('a waiting reader gets the next whole configuration, although the ensemble’s leader dies', async () => {
   await publishWithReady(writer, '/service', parts('one'))
   const watcher = world.client()
   const seen: string[] = []
@@ -161,7 +166,7 @@ test('a waiting reader gets the next whole configuration, although the leader di
   )
   await eventually('the watcher has the first configuration', () => seen.includes(expectedText('one')))
 
-  // A writer has changed only one of the two parts when a reader begins to wait, and the leader dies.
+  // `other` has changed only one of the two parts when `lateReader` begins to wait, and the leader dies.
   const other = world.client()
   await other.sync()
   await other.delete('/service/ready')

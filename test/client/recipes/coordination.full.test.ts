@@ -1,5 +1,6 @@
 /**
- * Tests the recipes against a real ensemble. `world.faultyClient()` returns a client with faults that the test
+ * Tests compare-and-set, rendezvous, groups, barriers and queues against a real ensemble of coordinators. The
+ * "leader" is that of the ensemble. `world.faultyClient()` returns a client with faults that the test
  * controls: it can lose its next reply, die, and come back.
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
@@ -75,14 +76,15 @@ describe('compare-and-set', () => {
   })
 })
 
-test('rendezvous (ZooKeeper §2.4): workers that start before the master find it', async () => {
+test('rendezvous (ZooKeeper §2.4): an early worker finds the master, though the leader dies', async () => {
   const [starter, master, worker] = [world.client(), world.client(), world.client()]
   await openRendezvous(starter, '/rendezvous')
   await worker.sync()
-  const early = meet(worker, '/rendezvous')
+  const earlyMeeting = meet(worker, '/rendezvous')
   await world.killLeader()
   await announce(master, '/rendezvous', 'host7:4000')
-  expect(text(await early)).toBe('host7:4000')
+  expect(text(await earlyMeeting)).toBe('host7:4000')
+  // A client that comes after the announcement gets it, too.
   await starter.sync()
   expect(text(await meet(starter, '/rendezvous'))).toBe('host7:4000')
 })
@@ -100,19 +102,19 @@ test('group membership (ZooKeeper §2.4): a dead member is removed when its sess
   })
   await faulty.client.ensurePath('/group')
   faulty.loseNextReply() // the member must not join twice because of that
-  const doomed = await joinGroup(faulty.client, '/group', { name: 'doomed' })
-  const member = await joinGroup(steady, '/group', { name: 'steady', data: 'host1' })
+  const doomedMember = await joinGroup(faulty.client, '/group', { name: 'doomed' })
+  const steadyMember = await joinGroup(steady, '/group', { name: 'steady', data: 'host1' })
   await eventually('both have joined', () => members.length === 2)
   faulty.die()
   await eventually('one is left', () => members.length === 1)
-  expect(members).toEqual([member.path.slice('/group/'.length)])
-  await member.release()
+  expect(members).toEqual([steadyMember.path.slice('/group/'.length)])
+  await steadyMember.release()
   await eventually('nobody is left', () => members.length === 0)
   stop()
-  await doomed.release() // must return although the client is disconnected
+  await doomedMember.release() // must return although the client is disconnected
 })
 
-test('double barrier (ZooKeeper §2.4): all begin together and end together, round after round, though the leader dies', async () => {
+test('double barrier (ZooKeeper §2.4): all enter and leave together, though the leader dies', async () => {
   const clients = world.clients(4)
   // Each round counts the clients that have called `enterBarrier`, have got inside, and have called `leave`.
   const newRound = () => ({ arrived: 0, entered: 0, leaving: 0 })
@@ -140,19 +142,22 @@ test('double barrier (ZooKeeper §2.4): all begin together and end together, rou
 
 test('double barrier: the others can leave if a participant dies inside', async () => {
   const faulty = world.faultyClient({ sessionTimeoutMs: 500 })
-  const [a, b] = [world.client(), world.client()]
+  const observer = world.client()
+  const survivors = [observer, world.client()]
+  const enterWithSurvivors = ({ participantCount }: { participantCount: number }) =>
+    Promise.all(survivors.map((client) => enterBarrier(client, '/deadly', participantCount)))
   // The client that will die enters first, because clients that leave wait for the one that entered first.
-  const doomed = enterBarrier(faulty.client, '/deadly', 3)
+  const doomedEntry = enterBarrier(faulty.client, '/deadly', 1 + survivors.length)
   await eventually('the first client has arrived', async () => {
-    await a.sync()
-    return (await a.exists('/deadly'))?.numChildren === 1
+    await observer.sync()
+    return (await observer.exists('/deadly'))?.numChildren === 1
   })
-  const both = await Promise.all([enterBarrier(a, '/deadly', 3), enterBarrier(b, '/deadly', 3)])
-  await doomed
+  const firstRound = await enterWithSurvivors({ participantCount: 1 + survivors.length })
+  await doomedEntry
   faulty.die()
-  await Promise.all(both.map((inside) => inside.leave()))
-  const nextRound = await Promise.all([enterBarrier(a, '/deadly', 2), enterBarrier(b, '/deadly', 2)])
-  expect(nextRound.map(({ round }) => round)).toEqual([1, 1])
+  await Promise.all(firstRound.map((inside) => inside.leave()))
+  const nextRound = await enterWithSurvivors({ participantCount: survivors.length })
+  for (const { round } of nextRound) expect(round, 'rounds count from 0').toBe(1)
   await Promise.all(nextRound.map((inside) => inside.leave()))
 })
 
@@ -182,10 +187,11 @@ test('queue: items come in order, and the unfinished item of a dead consumer is 
   })
   faulty.revive()
   expect(await unfinished.done(), 'the claim is lost').toBe(false)
+  // Only the item that was given back is left.
   expect(text((await dequeue(consumer, '/queue')).data)).toBe('three')
 })
 
-test('queue: live consumers lose and repeat no item, while the leader dies and replies are lost', async () => {
+test('queue: no item is lost or repeated, although the leader dies and replies are lost', async () => {
   const producer = world.faultyClient()
   const consumers = world.clients(3)
   const done: string[] = []
@@ -197,13 +203,14 @@ test('queue: live consumers lose and repeat no item, while the leader dies and r
     }
   })
   const ended = Promise.allSettled(working)
-  for (let n = 0; n < 30; n++) {
-    if (n % 10 === 5) producer.loseNextReply()
-    await enqueue(producer.client, '/work', `item ${n}`)
-    if (n === 12) await world.killLeader()
+  const items = Array.from({ length: 30 }, (_, n) => `item ${n}`)
+  for (const item of items) {
+    if (['item 5', 'item 15', 'item 25'].includes(item)) producer.loseNextReply()
+    await enqueue(producer.client, '/work', item)
+    if (item === 'item 12') await world.killLeader()
   }
-  await eventually('all items are done', () => done.length >= 30)
+  await eventually('all items are done', () => done.length >= items.length)
   stop.abort(new Error('the test is over'))
   await ended
-  expect(done.sort()).toEqual(Array.from({ length: 30 }, (_, n) => `item ${n}`).sort())
+  expect(done.sort()).toEqual(items.sort())
 })

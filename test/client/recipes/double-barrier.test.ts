@@ -10,15 +10,16 @@ test('a participant that leaves does not wait for a participant of the next roun
   onTestFinished(() => world.stop())
   const slow = world.client()
   const other = world.client()
-  const inside = await enterBarrier(slow, '/barrier', 1)
+  const participantCount = 1
+  const inside = await enterBarrier(slow, '/barrier', participantCount)
 
   // Just before `slow` lists the participants, its round ends, and `other` enters the next round.
   let nextRound: number | null = null
   vi.spyOn(slow, 'getChildren').mockImplementationOnce(async (path) => {
     await other.sync()
     for (const name of await other.getChildren(path)) await other.delete(`${path}/${name}`)
-    await other.setData(path, null) // the version of the barrier's znode is the number of the round
-    nextRound = (await enterBarrier(other, path, 1)).round
+    await other.setData(path, null) // this raises the dataVersion, which is the number of the round
+    nextRound = (await enterBarrier(other, path, participantCount)).round
     await slow.sync()
     return slow.getChildren(path)
   })

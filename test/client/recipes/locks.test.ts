@@ -1,3 +1,4 @@
+/** Tests the recipes for locks, read/write locks and elections against a real ensemble of coordinators. */
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
 import { becomeLeader, leaderOf } from '../../../client/recipes/election.ts'
@@ -10,7 +11,7 @@ import { aborted, World } from './world.ts'
 
 useCountedTime()
 
-/** An ensemble of coordinators. `world.faultyClient()` opens a client whose connection a test can break. */
+/** `world.faultyClient()` opens a client whose connection a test can break. */
 let world: World
 beforeAll(async () => {
   world = await World.start()
@@ -24,6 +25,13 @@ type Acquire = (
 ) => Promise<HeldZnode>
 
 const WAITER_COUNT = 11
+
+/** Spies on a client. The returned function resolves once that client watches a znode, as a waiter does. */
+function spyOnWaiting(client: CoordinatorClient) {
+  const exists = vi.spyOn(client, 'exists')
+  return () =>
+    eventually('it waits', () => exists.mock.settledResults.some(({ type }) => type === 'fulfilled'))
+}
 
 /**
  * Lets one client hold the lock while the waiters, numbered from 1, ask for it. Then each takes it once.
@@ -39,7 +47,7 @@ async function contend(acquire: Acquire, path: string) {
   const contenders: Promise<void>[] = []
   for (let n = 1; n <= WAITER_COUNT; n++) {
     const client = world.client()
-    const exists = vi.spyOn(client, 'exists')
+    const untilWaiting = spyOnWaiting(client)
     const holdLockOnce = async () => {
       const lock = await acquire(client, path, { onWakeUp: () => wakeUps++ })
       holderCount++
@@ -51,24 +59,23 @@ async function contend(acquire: Acquire, path: string) {
       await lock.release()
     }
     contenders.push(holdLockOnce())
-    // A waiter watches a znode with `exists`. The next waiter starts after that, so their order is known.
-    await eventually('it waits', () => exists.mock.settledResults.some(({ type }) => type === 'fulfilled'))
+    await untilWaiting() // only then does the next waiter start, so their order is known
   }
 
   await held.release()
   await Promise.all(contenders)
-  expect(tokens, 'each token is greater than the last').toEqual([...new Set(tokens)].sort((a, b) => a - b))
+  expect(tokens, 'the fencing tokens grow').toEqual([...new Set(tokens)].sort((a, b) => a - b))
   return { wakeUps, order }
 }
 
 describe('locks (ZooKeeper §2.4)', () => {
-  test('the queued lock wakes only one waiter at each release, in order of arrival', async () => {
+  test('`acquireLock` wakes only one waiter at each release, in order of arrival', async () => {
     const { wakeUps, order } = await contend(acquireLock, '/locks/fair')
     expect(wakeUps).toBe(WAITER_COUNT)
     expect(order).toEqual(Array.from({ length: WAITER_COUNT }, (_, i) => i + 1))
   })
 
-  test('the simple lock wakes all waiters at each release', async () => {
+  test('the simple lock wakes several waiters at a release (the herd effect)', async () => {
     await world.client().ensurePath('/locks')
     const { wakeUps, order } = await contend(acquireSimpleLock, '/locks/simple')
     expect(order).toHaveLength(WAITER_COUNT)
@@ -77,7 +84,7 @@ describe('locks (ZooKeeper §2.4)', () => {
     expect(wakeUps).toBeGreaterThan(2 * WAITER_COUNT)
   })
 
-  test('if the reply to its create is lost, a client finds its znode in the queue, and does not wait for itself', async () => {
+  test('if the reply to its create is lost, a client finds its own znode in the queue', async () => {
     const faulty = world.faultyClient()
     await faulty.client.ensurePath('/locks/lost-reply')
     faulty.loseNextReply()
@@ -94,7 +101,7 @@ describe('locks (ZooKeeper §2.4)', () => {
     expect(simple.path).toBe('/locks/lost-simple')
   })
 
-  test('if the reply to a release is lost, the retry does not delete the znode of the next holder', async () => {
+  test('if the reply to a release is lost, the retry spares the znode of the next holder', async () => {
     const faulty = world.faultyClient()
     const other = world.client()
     await faulty.client.ensurePath('/locks')
@@ -105,30 +112,37 @@ describe('locks (ZooKeeper §2.4)', () => {
     await first.release()
     const second = await waiting
     await other.sync()
+    // A lock's token is the zxid that created its znode, so this is still the znode of the second holder.
     expect((await other.exists('/locks/lost-release'))?.czxid).toBe(second.token)
-
-    // A second acquire on the same session must wait, too.
-    const controller = new AbortController()
-    const third = acquireSimpleLock(other, '/locks/lost-release', { signal: controller.signal })
-    await other.sync()
-    controller.abort(new Error('enough'))
-    await expect(third).rejects.toThrow('enough')
     await second.release()
   })
 
-  test('if a holder dies, the next one gets a greater token, and the old one learns of its loss', async () => {
+  test('a client that holds the simple lock does not get it a second time', async () => {
+    const client = world.client()
+    await client.ensurePath('/locks')
+    const held = await acquireSimpleLock(client, '/locks/twice')
+    const controller = new AbortController()
+    const untilWaiting = spyOnWaiting(client)
+    const again = acquireSimpleLock(client, '/locks/twice', { signal: controller.signal })
+    await untilWaiting()
+    controller.abort(new Error('enough'))
+    await expect(again).rejects.toThrow('enough')
+    await held.release()
+  })
+
+  test('if a holder dies, the next gets a greater token, and the old one learns of its loss', async () => {
     const faulty = world.faultyClient({ sessionTimeoutMs: 500 })
-    const first = await acquireLock(faulty.client, '/locks/dead')
-    const next = acquireLock(world.client(), '/locks/dead')
+    const oldLock = await acquireLock(faulty.client, '/locks/dead')
+    const waiting = acquireLock(world.client(), '/locks/dead')
     faulty.die()
-    const lock = await next
+    const newLock = await waiting
     // The disconnected holder cannot be told that it lost the lock, so its own timer must abort the signal.
-    await aborted(first.signal)
-    expect(lock.token).toBeGreaterThan(first.token)
+    await aborted(oldLock.signal)
+    expect(newLock.token).toBeGreaterThan(oldLock.token)
     faulty.revive()
     await eventually('the session is known to be over', () => faulty.client.state === 'expired')
-    await first.release()
-    await lock.release()
+    await oldLock.release()
+    await newLock.release()
   })
 
   test('a holder is told when an operator deletes its znode', async () => {
@@ -156,36 +170,37 @@ describe('locks (ZooKeeper §2.4)', () => {
     await lock.release()
   })
 
-  test('every waiter gets the lock in sequence, although the leader of the ensemble dies', async () => {
+  test('the waiters get the lock one at a time, although the leader of the ensemble dies', async () => {
     const clients = world.clients(5)
     const roundCount = 4
     let holderCount = 0
-    let done = 0
+    let acquiredCount = 0
     const contenders = clients.map(async (client) => {
       for (let round = 0; round < roundCount; round++) {
         const lock = await acquireLock(client, '/locks/killed')
         holderCount++
         expect(holderCount).toBe(1)
-        await client.sync().catch(() => {})
+        await client.sync().catch(() => {}) // a second holder would be noticed meanwhile
         holderCount--
-        done++
+        acquiredCount++
         await lock.release()
       }
     })
-    await eventually('some clients have held the lock', () => done > 2)
+    await eventually('some clients have held the lock', () => acquiredCount > 2)
     await world.killLeader()
     await Promise.all(contenders)
-    expect(done).toBe(clients.length * roundCount)
+    expect(acquiredCount).toBe(clients.length * roundCount)
   })
 })
 
-test('read/write lock (ZooKeeper §2.4): readers share it, writers hold it alone, and none overtakes', async () => {
+test('read/write lock (ZooKeeper §2.4): readers share it, writers do not, and none overtakes', async () => {
   const path = '/locks/shared'
   const firstReader = world.client()
   const secondReader = world.client()
   const firstWriter = world.client()
   const secondWriter = world.client()
   const lateReaders = world.clients(2)
+  // The count includes the clients that hold the lock.
   const untilQueued = (count: number) =>
     eventually(`${count} in line`, async () => {
       await firstReader.sync(path)
@@ -228,30 +243,30 @@ test('read/write lock (ZooKeeper §2.4): readers share it, writers hold it alone
 test('read/write lock: a writer dies, and the readers behind it go on together', async () => {
   const faulty = world.faultyClient({ sessionTimeoutMs: 500 })
   const [a, b] = [world.client(), world.client()]
-  const writer = await acquireWriteLock(faulty.client, '/locks/dead-writer')
-  const readers = [a, b].map((client) => acquireReadLock(client, '/locks/dead-writer'))
+  const writeLock = await acquireWriteLock(faulty.client, '/locks/dead-writer')
+  const waiting = [a, b].map((client) => acquireReadLock(client, '/locks/dead-writer'))
   faulty.die()
-  for (const reader of await Promise.all(readers)) {
-    expect(reader.token).toBeGreaterThan(writer.token)
-    await reader.release()
+  for (const readLock of await Promise.all(waiting)) {
+    expect(readLock.token).toBeGreaterThan(writeLock.token)
+    await readLock.release()
   }
 })
 
-test('election: the next in line leads when the leader dies, with a greater token', async () => {
+test('election: the next in line leads when the elected client dies, with a greater token', async () => {
   const path = '/election'
   const faulty = world.faultyClient({ sessionTimeoutMs: 500 })
   const [next, watcher] = [world.client(), world.client()]
-  const first = await becomeLeader(faulty.client, path, { data: 'one' })
-  const second = becomeLeader(next, path, { data: 'two' })
+  const firstLeadership = await becomeLeader(faulty.client, path, { data: 'one' })
+  const waiting = becomeLeader(next, path, { data: 'two' })
   await watcher.sync(path)
   expect(new TextDecoder().decode((await leaderOf(watcher, path))?.data)).toBe('one')
   faulty.die()
-  const leadership = await second
-  expect(leadership.token).toBeGreaterThan(first.token)
+  const secondLeadership = await waiting
+  expect(secondLeadership.token).toBeGreaterThan(firstLeadership.token)
   await watcher.sync(path)
   const leader = await leaderOf(watcher, path)
-  expect(leader?.token).toBe(leadership.token)
-  await leadership.release()
+  expect(leader?.token).toBe(secondLeadership.token)
+  await secondLeadership.release()
   await watcher.sync(path)
   expect(await leaderOf(watcher, path)).toBeNull()
 })

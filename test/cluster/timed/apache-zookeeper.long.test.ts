@@ -1,3 +1,4 @@
+/** Runs our servers and recipes with three members of Apache ZooKeeper in place of our coordinators. */
 import { expect, test } from 'vitest'
 import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
 import { tryLinearizableSync } from '../../../client/coordinator/session-client.ts'
@@ -26,12 +27,13 @@ import { ClusterLoad } from '../../support/cluster-load.ts'
 import { expectGuarded } from '../../support/quota-guard.ts'
 
 const TICK_MS = 200
+const CHAIN_LENGTH = 3
 const SESSION_TIMEOUT_MS = 3000
 /** The cluster has a secret, so Apache ZooKeeper must also enforce the ACLs of the tree. */
 const SECRET = 'the secret of the test cluster'
 
 test(
-  'a cluster on Apache ZooKeeper survives the deaths of a follower, the leader and a data server',
+  'a cluster survives the deaths of a ZooKeeper follower, the leader and a server; fencing tokens work',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withApacheZooKeeper({ tickMs: TICK_MS }, (zookeeper) =>
@@ -44,11 +46,12 @@ test(
             return statuses.filter((status) => status?.replicas[0]?.isLeaseValid === true).length
           }
           const load = await ClusterLoad.start(testing)
-          await until('every lease is valid', async () => (await countLeases()) === 3)
+          await until('every lease is valid', async () => (await countLeases()) === CHAIN_LENGTH)
           await load.progress()
+          // `cut` only prints the longest stalls since its previous call. `verify` checks the results.
           load.cut('undisturbed')
 
-          const follower = ((await zookeeper.leader()) + 1) % 3
+          const follower = ((await zookeeper.leader()) + 1) % zookeeper.addresses.length
           await zookeeper.kill(follower)
           await load.progress()
           load.cut('a follower of ZooKeeper is dead')
@@ -63,7 +66,7 @@ test(
           await zookeeper.kill(await zookeeper.leader())
           cluster.process(tail).start()
           await cluster.untilWhole()
-          await until('every lease is valid', async () => (await countLeases()) === 3)
+          await until('every lease is valid', async () => (await countLeases()) === CHAIN_LENGTH)
           await load.progress()
           load.cut('the leader of ZooKeeper is dead, the data server is back')
           await checkFencedWrites(testing)
@@ -74,7 +77,7 @@ test(
     ),
 )
 
-/** The function from docs/using/RECIPES.md. */
+/** Writes a key unless it was written with a newer fencing token. Copied from docs/using/RECIPES.md. */
 async function putFenced(store: Client, key: string, value: string, token: number): Promise<void> {
   for (;;) {
     const found = await store.get(key)
@@ -86,7 +89,7 @@ async function putFenced(store: Client, key: string, value: string, token: numbe
   }
 }
 
-/** A client is paused until it has lost its lock. Its late write must be refused by the fencing token. */
+/** Imitates a paused client that has lost its lock. The fencing token must stop its late write. */
 async function checkFencedWrites({ connect, coordinator: openSession }: TestCluster): Promise<void> {
   const [store, pausedClient, nextClient] = [await connect(), openSession(), openSession()]
   const staleLock = await acquireLock(pausedClient, '/locks/report')
@@ -113,7 +116,7 @@ async function checkRecipes(clients: readonly [CoordinatorClient, CoordinatorCli
   await Promise.all(clients.flatMap((client) => [addTo(client, '/counter'), addTo(client, '/counter')]))
   expect(await addTo(one, '/counter')).toBe(5)
 
-  // The queue passes an item from one client to the other.
+  // One client takes the item that the other has queued, and marks it as done.
   await enqueue(one, '/queue', 'item')
   const item = await dequeue(other, '/queue')
   expect(await item.done()).toBe(true)
@@ -160,14 +163,16 @@ test(
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withApacheZooKeeper({ tickMs: 2000 }, async ({ addresses }) => {
+      // ZooKeeper grants at most 20 ticks. Here that is 40 s, the default limit of our coordinators.
       for (const askedMs of [30_000, 40_000, 600_000]) {
         const client = coordinator({ servers: addresses, sessionTimeoutMs: askedMs })
         await client.sync()
-        expect(client.session.timeoutMs).toBe(negotiateSessionTimeout(askedMs, sessionTimeoutBounds({})))
+        const grantedByOursMs = negotiateSessionTimeout(askedMs, sessionTimeoutBounds({}))
+        expect(client.session.timeoutMs).toBe(grantedByOursMs)
         await client.close()
       }
 
-      // Only a client with the cluster's secret may change the quota.
+      // `guardQuotaZnode` sets an ACL, so that a client without the secret cannot put a quota on our tree.
       const access = deriveZnodeAuthAndAcl({ coordinatorPassword: SECRET })
       const [unauthenticated, operator] = [
         coordinator({ servers: addresses }),

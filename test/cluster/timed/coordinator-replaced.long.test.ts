@@ -1,3 +1,4 @@
+/** Replaces two voters of an ensemble of coordinator-1 to coordinator-3, while a client keeps writing. */
 import { expect, test } from 'vitest'
 import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
@@ -56,6 +57,7 @@ async function replaceVoters(coordinators: Coordinators): Promise<void> {
     expect(status, stderr).toBe(0)
     return stdout
   }
+  /** Describes a member as the commands expect it: `NAME=HOST:PEER_PORT:CLIENT_PORT`. */
   const memberSpec = (name: string) =>
     `${name}=${cluster.process(name).addressOf('peer-port')}:${cluster.port(name)}`
 
@@ -65,7 +67,8 @@ async function replaceVoters(coordinators: Coordinators): Promise<void> {
 
   // Replace one voter with a single command.
   cluster.process('coordinator-4').start()
-  expect(await command('replace', 'coordinator-3', memberSpec('coordinator-4'))).toMatch(/4 +│ votes/)
+  const memberTable = await command('replace', 'coordinator-3', memberSpec('coordinator-4'))
+  expect(memberTable, 'coordinator-4 votes').toMatch(/4 +│ votes/)
   await cluster.process('coordinator-3').kill()
 
   // Replace the leader in two steps.
@@ -85,10 +88,12 @@ async function replaceVoters(coordinators: Coordinators): Promise<void> {
   }
   const stayed = names.filter((name) => name !== leader)
   expect(members.map(({ number }) => `coordinator-${number}`)).toEqual(stayed)
+  // `participant` is ZooKeeper's name for a voter.
   expect(members.map(({ role }) => role)).toEqual(['participant', 'participant', 'participant'])
 
-  // Kill the remaining old member. The new members alone are a majority, and must have all data.
-  await cluster.process(stayed[0] ?? '').kill()
+  // Kill an original voter. The majority that is left needs a new voter, and must have the last write.
+  const [originalVoter = ''] = stayed
+  await cluster.process(originalVoter).kill()
   let data = ''
   await retryOnConnectionLoss(async () => {
     await client.sync('/written')

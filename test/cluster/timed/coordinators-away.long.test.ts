@@ -1,3 +1,4 @@
+/** Tests strong reads when leases end: because all coordinators are away, or because a server is paused. */
 import { expect, test } from 'vitest'
 import type { DataServerStatus } from '../../../protocol/status.ts'
 import {
@@ -13,6 +14,8 @@ import {
 import { ClusterLoad } from '../../support/cluster-load.ts'
 import { DirectServer } from '../../support/direct-server.ts'
 
+const CHAIN_LENGTH = 3
+/** The longest time in which no request of a kind may complete. It is generous, for a busy machine. */
 const STALL_MAX_MS = 4000
 const REJOIN_TIMEOUT_MS = 40_000
 const WAITING_READS = 20
@@ -45,6 +48,7 @@ test(
       const epoch = (await cluster.chain())?.epoch
       await until('no lease is valid', async () => (await countLeases(testing)) === 0)
       const before = await countBarrierReads(testing)
+      // Wait for 300 more requests of each kind.
       await load.progress(300)
       expect(await countBarrierReads(testing)).toBeGreaterThan(before)
       // `cut` returns the longest stall of each kind of request since the previous call, in ms.
@@ -55,7 +59,7 @@ test(
       expect((await cluster.chain())?.epoch).toBe(epoch)
 
       for (const process of cluster.coordinators) process.start()
-      await until('every lease is valid', async () => (await countLeases(testing)) === 3)
+      await until('every lease is valid', async () => (await countLeases(testing)) === CHAIN_LENGTH)
       await cluster.untilWhole()
       await load.progress()
       load.cut('coordinators are back')
@@ -72,14 +76,15 @@ test(
  *    joined again. It must refuse them or return the new value, although its own state still says that it is
  *    a member and that the key is clean.
  */
-async function pauseMember(testing: TestCluster, position: Position): Promise<void> {
+async function checkPausedMember(testing: TestCluster, position: Position): Promise<void> {
   const { cluster } = testing
   const victim = await memberAt(cluster, position)
   const client = await testing.connect()
+  // This connection sends requests only to the victim, and never retries elsewhere.
   const direct = await DirectServer.open(cluster, victim)
   const key = `paused/${victim}`
   await client.put(key, 'old')
-  await until(`${victim} reads locally`, async () => (await direct.get([key])).ok)
+  await until(`${victim} answers a strong read`, async () => (await direct.get([key])).ok)
 
   cluster.process(victim).signal('SIGSTOP')
   const beganMs = performance.now()
@@ -109,22 +114,22 @@ async function pauseMember(testing: TestCluster, position: Position): Promise<vo
     if (performance.now() - beganMs > REJOIN_TIMEOUT_MS) throw new Error(`${victim} did not serve again`)
   }
 
-  // The result is a version if the write was acknowledged. Then the chain must have that version.
-  const written = await lateWrite
-  if (typeof written === 'number') {
+  // The result is an error code, or a version if the write was acknowledged. Then the chain must have it.
+  const lateResult = await lateWrite
+  if (typeof lateResult === 'number') {
     const found = await client.get(`late/${victim}`)
-    expect(found?.version, 'a write that a former member acknowledged').toBe(written)
+    expect(found?.version, 'a write that a former member acknowledged').toBe(lateResult)
   }
   console.log(
-    `${position} ${victim} paused: of ${WAITING_READS} waiting reads ${countsAtWakeUp.refused} were refused; a write: ${written}; ` +
-      `served again after ${ms(performance.now() - beganMs)}`,
+    `${position} ${victim} paused: of ${WAITING_READS} waiting reads ${countsAtWakeUp.refused} were ` +
+      `refused; a write: ${lateResult}; served again after ${ms(performance.now() - beganMs)}`,
   )
   await direct.close()
   await cluster.untilWhole()
 }
 
 test(
-  'a server that wakes after its session has expired serves no stale value (docs/internals/PROTOCOL.md, trap 2)',
+  'a server that wakes after its removal serves no stale value (docs/internals/PROTOCOL.md, trap 2)',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withCluster({ sessionTimeoutMs: SESSION_TIMEOUT_MS }, async (testing) => {
@@ -132,7 +137,7 @@ test(
       for (const position of ['tail', 'head'] as const) {
         await load.progress()
         load.cut('undisturbed')
-        await pauseMember(testing, position)
+        await checkPausedMember(testing, position)
         await load.progress()
         load.cut(`${position} paused`)
       }

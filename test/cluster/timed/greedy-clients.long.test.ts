@@ -22,7 +22,8 @@ async function checkServedBesidePipelines(
   let begun = 0
   let answered = 0
   const pipelines = wires.map(async (wire) => {
-    // Each request has a different limit, which is also its reply. That shows the order of the replies.
+    // ZINTERCARD counts the elements of `z` one by one up to a limit, which makes it slow. Each request has
+    // a different limit, which is also its reply. That shows the order of the replies.
     const limits = numbers(requestsEach).map((i) => ZSET_SIZE / 2 + i)
     const requests = limits.map((limit) => ['ZINTERCARD', '1', 'z', 'LIMIT', `${limit}`])
     wire.send(Buffer.concat([['PING'], ...requests].map(encodeRequest)))
@@ -48,6 +49,7 @@ test(
     withCluster(CLUSTER, async ({ cluster }) => {
       const port = cluster.redisPort(await memberAt(cluster, 'head'))
       const other = await open(port)
+      // Fill the sorted set `z`, with 1,000 pairs of a score and an element in each request.
       for (let from = 0; from < ZSET_SIZE; from += 1000)
         await other.ask('ZADD', 'z', ...numbers(1000).flatMap((i) => [`${from + i}`, `m${from + i}`]))
       const before = await cluster.chain()

@@ -9,17 +9,9 @@ import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { DEFAULT_SERVER_SILENCE_TIMEOUT_MS } from '../../../protocol/cluster.ts'
 import type { LocalCluster } from '../../../server/node/local/local-cluster.ts'
 import { formatMarkdownTable } from '../../../workbench/compare/report/markdown-table.ts'
-import {
-  memberAt,
-  membersOf,
-  ms,
-  type Position,
-  type TestCluster,
-  until,
-  withCluster,
-} from '../../support/cluster.ts'
+import { memberAt, membersOf, ms, type Position, type TestCluster, until } from '../../support/cluster.ts'
 import { ClusterLoad } from '../../support/cluster-load.ts'
-import { FOR_EVER_MS, MemberFaults } from '../../support/member-faults.ts'
+import { FOR_EVER_MS, type MemberFaults, withMemberFaults } from '../../support/member-faults.ts'
 import { followChain, SESSION_TIMEOUT_MS } from './follow-chain.ts'
 
 interface FaultContext {
@@ -37,7 +29,7 @@ interface FaultCase {
   readonly name: string
   /** The length of the chain. There is always one spare. Default: 3. */
   readonly length?: number
-  /** Default: all three. */
+  /** The positions of the victim. Each gets its own test. Default: head, middle and tail. */
   readonly positions?: readonly Position[]
   inject(context: FaultContext): unknown
   /** A further check, after the victim has left and while the fault lasts. */
@@ -47,11 +39,14 @@ interface FaultCase {
 const othersOf = ({ cluster, victim }: FaultContext) =>
   cluster.servers.map(({ name }) => name).filter((name) => name !== victim)
 
+const SYNC_DELAY_MS = 200
+const LINK_DELAY_MS = 100
+
 const FAULT_CASES: readonly FaultCase[] = [
   { name: 'killed', inject: ({ cluster, victim }) => cluster.process(victim).kill() },
   { name: 'frozen', inject: ({ cluster, faults, victim }) => faults.freeze(cluster.process(victim)) },
   {
-    name: 'killed with the leader',
+    name: 'killed with the leader of the coordinators',
     inject: ({ cluster, victim, leader }) =>
       Promise.all([cluster.process(victim).kill(), cluster.process(leader).kill()]),
   },
@@ -60,16 +55,17 @@ const FAULT_CASES: readonly FaultCase[] = [
     inject: ({ cluster, faults, victim }) =>
       faults.throttle(cluster.process(victim), { runMs: 10, everyMs: 200 }),
   },
-  { name: 'slow syncs', inject: ({ faults, victim }) => faults.slowSyncs(victim, 200) },
+  { name: 'slow syncs', inject: ({ faults, victim }) => faults.slowSyncs(victim, SYNC_DELAY_MS) },
   {
     name: 'slow links',
-    inject: (context) => context.faults.slowLinks(context.cluster, context.victim, othersOf(context), 100),
+    inject: (context) =>
+      context.faults.slowLinks(context.cluster, context.victim, othersOf(context), LINK_DELAY_MS),
   },
   {
     name: 'hung disk',
     inject: ({ faults, victim }) => faults.slowSyncs(victim, FOR_EVER_MS),
     check: ({ cluster, victim }) =>
-      until(`${victim} answers 503`, async () => (await readyzStatus(cluster, victim)) === 503, 10_000),
+      until(`${victim} is not ready`, async () => (await readyzStatus(cluster, victim)) === 503, 10_000),
   },
   {
     name: 'cut off',
@@ -77,12 +73,13 @@ const FAULT_CASES: readonly FaultCase[] = [
       context.faults.slowLinks(context.cluster, context.victim, othersOf(context), FOR_EVER_MS),
   },
   {
-    // The spare reaches both members, so its report blames neither. In that case the tail leaves.
+    // Only the link between the two members is cut. The spare reaches both, so its report blames neither.
+    // In that case the tail leaves.
     name: 'chain of two is cut',
     length: 2,
     positions: ['tail'],
-    inject: ({ cluster, faults, victim, members }) =>
-      faults.slowLinks(cluster, victim, members.slice(0, 1), FOR_EVER_MS),
+    inject: ({ cluster, faults, victim, members: [head = ''] }) =>
+      faults.slowLinks(cluster, victim, [head], FOR_EVER_MS),
   },
 ]
 
@@ -112,8 +109,8 @@ interface Moments {
   readonly endMs: number
 }
 
-/** Returns the printed figures of a case, from the times at which writes were acknowledged. */
-function figuresOf(writtenAtMs: readonly number[], moments: Moments): string[] {
+/** Returns the printed figures of a case, each under the heading of its column. */
+function figuresOf(writtenAtMs: readonly number[], moments: Moments): Record<string, string> {
   const { faultMs, droppedMs, endMs } = moments
   const rate = (fromMs: number, toMs: number) =>
     writtenAtMs.filter((atMs) => atMs > fromMs && atMs <= toMs).length / (toMs - fromMs)
@@ -126,15 +123,16 @@ function figuresOf(writtenAtMs: readonly number[], moments: Moments): string[] {
   let recoveredMs = Math.max(faultMs + WINDOW_MS, droppedMs)
   while (recoveredMs < endMs && rate(recoveredMs - WINDOW_MS, recoveredMs) < RECOVERED_SHARE * usualRate)
     recoveredMs += SEARCH_STEP_MS
-  return [
-    ms(droppedMs - faultMs),
-    ms(withoutWriteMs),
-    recoveredMs < endMs ? ms(recoveredMs - faultMs) : 'not seen',
-    `${Math.round((100 * rate(faultMs + FINAL_RATE_DELAY_MS, endMs)) / usualRate)} %`,
-  ]
+  const finalRate = rate(faultMs + FINAL_RATE_DELAY_MS, endMs)
+  return {
+    'dropped after': ms(droppedMs - faultMs),
+    'no write for': ms(withoutWriteMs),
+    'recovered after': recoveredMs < endMs ? ms(recoveredMs - faultMs) : 'not seen',
+    'final share of the usual writes': `${Math.round((100 * finalRate) / usualRate)} %`,
+  }
 }
 
-/** Injects a fault under load, checks that only its victim leaves, and returns the case's row of the table. */
+/** Injects a fault under load, checks that only its victim leaves, and returns the figures of the case. */
 async function runCase(faultCase: FaultCase, position: Position, testing: TestCluster, faults: MemberFaults) {
   const { cluster } = testing
   const configurations = followChain(testing)
@@ -168,7 +166,7 @@ async function runCase(faultCase: FaultCase, position: Position, testing: TestCl
     const figures = figuresOf(load.writtenAtMs, { faultMs, droppedMs, endMs: performance.now() })
     await faultCase.check?.(context)
 
-    // The victim comes back while the load runs. It must not answer reads from its old data.
+    // The fault ends while the load runs. A victim that is alive must not answer reads from its old data.
     faults.heal()
     await sleep(WINDOW_MS / 2)
     const left = members.filter((name) =>
@@ -177,37 +175,32 @@ async function runCase(faultCase: FaultCase, position: Position, testing: TestCl
     expect(left, 'the members that left').toEqual([victim])
     await cluster.untilWhole()
     await load.verify()
-    return [...figures, `${load.errors.length}`]
+    return { ...figures, 'failed requests': `${load.errors.length}` }
   } finally {
     await load.stop()
   }
 }
 
 describe('only the faulty member leaves, and a spare replaces it', () => {
-  const table: string[][] = []
+  const rows: Record<string, string>[] = []
   afterAll(() => {
-    const columns = ['dropped after', 'no write for', 'a second with 60 % of the writes by']
-    console.log(
-      formatMarkdownTable(['', ...columns, 'writes from the fifth second on', 'failed requests'], table),
-    )
+    const cells = rows.map((row) => Object.values(row))
+    console.log(formatMarkdownTable(Object.keys(rows[0] ?? {}), cells))
   })
 
   for (const faultCase of FAULT_CASES) {
     const { length = 3, positions = ['head', 'middle', 'tail'] } = faultCase
     test.each(positions)(`${faultCase.name}: %s`, async (position) => {
-      const faults = new MemberFaults()
       const shape = {
         servers: length + 1,
         replication: length,
         sessionTimeoutMs: SESSION_TIMEOUT_MS,
         silenceMs: DEFAULT_SERVER_SILENCE_TIMEOUT_MS,
       }
-      await withCluster({ ...shape, env: faults.env }, async (testing) => {
-        table.push([
-          `${faultCase.name}: ${position}`,
-          ...(await runCase(faultCase, position, testing, faults)),
-        ])
-      }).finally(() => faults.close())
+      await withMemberFaults(shape, async (testing, faults) => {
+        const figures = await runCase(faultCase, position, testing, faults)
+        rows.push({ fault: `${faultCase.name}: ${position}`, ...figures })
+      })
     })
   }
 })

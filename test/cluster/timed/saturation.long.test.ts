@@ -1,3 +1,4 @@
+/** Keeps every core busy for ten minutes. The manager must not replace a member, although it has a spare. */
 import { spawn } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { expect, test } from 'vitest'
@@ -6,6 +7,7 @@ import { until, withCluster } from '../../support/cluster.ts'
 import { ClusterLoad } from '../../support/cluster-load.ts'
 import { followChain, SESSION_TIMEOUT_MS } from './follow-chain.ts'
 
+/** Extra time for the spinning processes to start and to exit. */
 const EXIT_MARGIN_MS = 30_000
 const SATURATED_MS = 600_000
 

@@ -12,6 +12,7 @@ import { NamespaceNetwork } from '../../torture/network.ts'
 
 useNodes()
 
+/** The nodes join in this order, so `a` is the head, `b` the middle and `c` the tail. */
 const NODES = ['a', 'b', 'c']
 const RECOVERY_TIMEOUT = { timeout: 60_000 }
 
@@ -21,12 +22,13 @@ async function openNetwork(): Promise<NamespaceNetwork> {
   return network
 }
 
-/** Starts the nodes, each with the command prefix that `launcher` returns. `a` becomes the head. */
+/** Starts the nodes, each with the command prefix that `launcher` returns. */
 async function startNodes(hostOf: (name: string) => string, launcher: (name: string) => string) {
   const runs = new Map<string, Run>()
   let token = ''
   for (const name of NODES) {
     const options = { host: hostOf(name) }
+    // A shell runs this before it runs its arguments, so the prefix comes before the node's command.
     const setup = `set -- ${launcher(name)} "$@"`
     if (name === 'a') {
       const founding = init(name, options, setup)
@@ -58,6 +60,7 @@ function redisAt(network: NamespaceNetwork, name: string): Redis {
   return redis
 }
 
+/** Fetches a health probe of a node, and returns its status and text, such as `200 ok`. */
 async function fetchProbe(network: NamespaceNetwork, name: string, path: string): Promise<string> {
   const reply = await fetch(
     `http://${network.site(name).host}:${directory(name).state.ports['http-port']}${path}`,
@@ -69,7 +72,7 @@ test.for([
   { position: 'head', isolated: 'a' },
   { position: 'tail', isolated: 'c' },
 ] as const)(
-  'a $position that is cut off fails its pending requests, and disconnects its Redis clients',
+  'a $position that is cut off fails its pending requests, disconnects a Redis writer, and recovers',
   async ({ isolated }) => {
     const network = await openNetwork()
     await startIn(network)
@@ -79,7 +82,8 @@ test.for([
     await native.put('kept', 'v')
     await Promise.all([writer.incr('n'), reader.ping()])
 
-    // Cut the node off, with the clients on its side. Each cut returns the function that heals it.
+    // Cut the node off, with the clients on its side. The network calls this test's process `clients`.
+    // Each cut drops packets in one direction, and returns the function that heals it.
     const nodeHeals = []
     const clientHeals = []
     for (const other of others)
@@ -89,9 +93,10 @@ test.for([
 
     const closed = once(writer, 'close')
     const readUntilError = async () => {
-      for (let n = 0; n < 100_000; n++) await reader.get('kept') // reads succeed until the lease ends
+      for (let i = 0; i < 100_000; i++) await reader.get('kept') // reads succeed until the lease ends
     }
     await Promise.all([
+      // The errors name the server by its id, such as n1.
       expect(writer.incr('n')).rejects.toThrow(/^UNCERTAIN n\d is cut off: it reaches neither/),
       expect(readUntilError()).rejects.toThrow(/^TRYAGAIN n\d is cut off/),
     ])
@@ -116,7 +121,7 @@ test.for([
     // The node reaches the others again.
     for (const heal of nodeHeals) await heal()
     await expect.poll(() => fetchProbe(network, isolated, '/syncedz'), RECOVERY_TIMEOUT).toBe('200 ok')
-    // The client has reconnected by itself. The uncertain increment was applied once or not at all.
+    // The writer has reconnected by itself. The counter was 1, and the uncertain increment may count.
     expect(['1', '2']).toContain(await writer.get('n'))
   },
 )
@@ -139,6 +144,7 @@ test('writes go on although a node has died and DNS lookups of its name hang', a
   const nameServerHost = network.site('clients').host
   const nameServer = await startNameServer(nameServerHost, namesIn(addresses))
   onTestFinished(() => void nameServer.close())
+  // Each node gets this resolv.conf, in its own mount namespace. An unanswered lookup takes 5 times 30 s.
   const file = join(root, 'resolv.conf')
   writeFileSync(file, `nameserver ${nameServerHost}\noptions timeout:30 attempts:5\n`)
   const withResolvConf = `unshare -m sh -c 'mount --bind ${file} /etc/resolv.conf && exec "$@"' sh`
@@ -147,6 +153,7 @@ test('writes go on although a node has died and DNS lookups of its name hang', a
     (name) => `${network.site(name).launcher.join(' ')} ${withResolvConf}`,
   )
 
+  // From now on, the name server does not answer lookups of `a.test`.
   addresses.delete('a')
   await runs.get('a')?.end('SIGKILL')
   // The survivors must also find each other anew, while they keep looking up the dead name.

@@ -1,7 +1,7 @@
 /**
  * Twenty instances of an application with OpenFeature and casbin (service.mjs) serve on three nodes with TLS
  * and logins, through one fault after another. All the while, traffic.ts changes their flags and permissions,
- * and checks every answer.
+ * and checks every answer. The flags are stored below `flags/`, and the permissions below `rules/`.
  */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -28,8 +28,8 @@ const BYTES_MAX = 100_000
 const SHORT_AGE_MS = 2000
 const LONG_AGE_MS = 3_600_000
 /**
- * The greatest age of a flag that each instance accepts. Half of them accept no stale flag. The outage
- * outlasts the short age, but not the long one.
+ * The greatest age of a flag that an instance accepts. The instances take these in turn, and `undefined`
+ * accepts no stale flag. The outage in `killAllNodes` outlasts the short age, but not the long one.
  */
 const AGES_MS = [undefined, SHORT_AGE_MS, undefined, LONG_AGE_MS]
 const WAIT_OPTIONS = { timeout: 120_000, interval: 200 }
@@ -55,7 +55,7 @@ test('twenty instances survive five faults, and no answer is staler than configu
   await expectStaleAnswersToBeNoticed()
 })
 
-/** Replaces each instance. The old one is drained and killed, so it may still have its leases. */
+/** Replaces each instance. The old one is drained and killed, so it may still hold delegations. */
 async function deployWithoutClose(): Promise<void> {
   for (let first = 0; first < INSTANCES; first += SURGE) {
     const started = await startInstances('new', first)
@@ -77,6 +77,7 @@ async function keepOneBusy(): Promise<void> {
   // `health` exits with a non-zero status when it has a warning.
   const health = () => cluster.command('health').catch((error: CommandError) => error.output)
   await expect.poll(health, WAIT_OPTIONS).toContain(`the client ${busy.name} `)
+  // `top` lists the holders of delegations. The one that has delayed writes most comes first.
   const worstHolder = async () => JSON.parse(await cluster.command('top', '--json')).holders[0]
   await expect.poll(worstHolder, WAIT_OPTIONS).toMatchObject({
     client: { name: busy.name, user: LOGIN.user },
@@ -99,10 +100,12 @@ async function outgrowTheLimit(): Promise<void> {
   const ballast = 'x'.repeat(BYTES_MAX)
   traffic.mayBeUnavailable = ['permissions']
   await writer.view('flags/').put('ballast', flagWith(ballast))
+  // A casbin rule of the kind `g` gives a user a role.
   await writer.view('rules/').put('ballast', ['g', ballast, 'nobody'])
   await untilAllHaveStatus({ rules: 'no-copy' })
   // Users are revoked during this wait. Without a copy of the rules, the instances get no event for that.
   await untilAllServe(['flags'])
+  // The stored rules allow the role `editor`, but an instance without a copy of them must deny it.
   for (const instance of instances) expect(await instance.ask('mayEdit', ['editor'])).toEqual([false])
   await writer.delete('flags/ballast')
   await writer.delete('rules/ballast')
@@ -140,8 +143,10 @@ async function expectRecovery(): Promise<void> {
 
 /** Tests the checker, with two instances that stay at the first round's flag and never revoke a user. */
 async function expectStaleAnswersToBeNoticed(): Promise<void> {
+  const firstFlag = { value: 0, reason: 'TARGETING_MATCH' }
+  const bothUsersMayEdit = [true, true]
   const ask = (async (request: string) =>
-    request === 'flag' ? { value: 0, reason: 'TARGETING_MATCH' } : [true, true]) as Target['ask']
+    request === 'flag' ? firstFlag : bothUsersMayEdit) as Target['ask']
   traffic.add({ name: 'strict', ageMsMax: undefined, ask })
   traffic.add({ name: 'bounded', ageMsMax: SHORT_AGE_MS, ask })
   for (const problem of ['strict: flag 0 is stale', 'bounded: flag 0 is stale', 'strict: the revoked user'])
@@ -151,6 +156,7 @@ async function expectStaleAnswersToBeNoticed(): Promise<void> {
 /** Waits for three further rounds of writes, and then for a current answer of every instance. */
 async function untilAllServe(subjects: readonly Subject[] = ['flags', 'permissions']): Promise<void> {
   const round = traffic.counts.rounds + 3
+  // A problem ends the wait at once, so that the last assertion reports it.
   const laggingNames = () => (traffic.problems.length > 0 ? [] : traffic.namesBehind(round, subjects))
   await expect.poll(laggingNames, WAIT_OPTIONS).toEqual([])
   expect(traffic.problems).toEqual([])

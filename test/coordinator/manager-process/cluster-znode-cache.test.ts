@@ -64,7 +64,7 @@ test('wherever the connection breaks while the tree is read, the next refresh sh
   expect(failedRefreshes, 'one at the list of servers, one at the new registration').toBe(2)
 })
 
-test('an invalid order that is corrected in place appears at the next refresh', async () => {
+test('an invalid order to move slots that is corrected in place appears at the next refresh', async () => {
   const path = '/catenary/slots/order-1'
   await client.ensurePath('/catenary/slots')
   await client.create(path, 'not an order')

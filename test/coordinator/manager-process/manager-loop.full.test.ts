@@ -12,6 +12,7 @@ import { TinyCoordinator } from './tiny-coordinator.ts'
 
 useCountedTime()
 
+/** A coordinator in this process. The tests read its znodes directly. */
 let zk: TinyCoordinator
 let managers: Manager[]
 let servers: FakeDataServer[]
@@ -52,6 +53,7 @@ function addManager(name: string, { chainCount = 1 } = {}): Manager {
   return manager
 }
 
+/** Registers a data server. `holds` is the data that it has kept from an earlier run, for each chain. */
 async function addServer(id: string, holds: FakeDataServer['holds'] = {}): Promise<FakeDataServer> {
   const server = new FakeDataServer(id, zk.address, holds)
   servers.push(server)
@@ -74,7 +76,7 @@ function describeChain(id = 'c0'): string {
 }
 
 const chainLength = () => describeChain().split(' ').length
-const isChainSettled = () => !/[*+-]/.test(describeChain())
+const isChainStable = () => !/[*+-]/.test(describeChain())
 
 const untilEqual = (read: () => unknown, value: unknown) => expect.poll(read, { interval: 10 }).toEqual(value)
 
@@ -88,6 +90,7 @@ describe('one manager', () => {
     const path = '/catenary/chains/c0'
     const foreign = JSON.stringify({ ...JSON.parse(zk.text(path) ?? ''), clusterId: 'another' })
     await n1.client.setData(path, foreign)
+    // n3 is a member of both chains. When it stops, the manager repairs only c1.
     await n3.client.close()
     await untilEqual(() => describeChain('c1'), 'n2 n1')
     expect(zk.text(path)).toBe(foreign)
@@ -131,13 +134,15 @@ describe('one manager', () => {
     const operator = coordinator({ servers: zk.address })
     await changeClusterOptions(operator, () => ({ replicationFactor: 5 }))
     await untilEqual(chainLength, 5)
-    await untilEqual(isChainSettled, true)
+    await untilEqual(isChainStable, true)
 
+    // The number for one chain overrides the cluster's replication factor.
     await changeClusterOptions(operator, () => ({
       replicationFactor: 4,
       chainReplicas: { [asChainId('c0')]: 2 },
     }))
-    await untilEqual(() => isChainSettled() && chainLength() === 2, true)
+    await untilEqual(() => isChainStable() && chainLength() === 2, true)
+    // The revision counts the two changes.
     expect(JSON.parse(zk.text('/catenary/cluster') ?? '')).toMatchObject({
       revision: 2,
       chainReplicas: { c0: 2 },
@@ -145,7 +150,7 @@ describe('one manager', () => {
     await operator.close()
   })
 
-  test('ServingNeverEmpty: waits for the last members to return, and restarts from those that have the data', async () => {
+  test('ServingNeverEmpty: waits for the last members, and restores the chain from them', async () => {
     const manager = addManager('m1')
     for (const id of ['n1', 'n2', 'n3']) await addServer(id)
     await untilEqual(() => describeChain(), 'n1 n2 n3')
@@ -163,6 +168,7 @@ describe('one manager', () => {
     await addServer(second, servers.find(({ id }) => id === second)?.holds)
     await expect.poll(() => manager.status().waiting[0]?.reason).toContain(`it waits for ${third}`)
     await addServer(third, servers.find(({ id }) => id === third)?.holds)
+    // The wiped server must copy the data, so it joins last.
     await untilEqual(() => describeChain(), `${second} ${third} ${wiped}`)
   })
 
@@ -190,6 +196,7 @@ describe('one manager', () => {
     for (const id of ['n1', 'n2', 'n3']) await addServer(id)
     await untilEqual(() => describeChain(), 'n1 n2 n3')
     const operator = coordinator({ servers: zk.address })
+    // This znode orders a reset to n1. The manager deletes it, whether it obeys or refuses.
     await operator.create('/catenary/chains/c0/reset', JSON.stringify({ server: 'n1' }))
     await untilEqual(() => zk.tree.nodes.has('/catenary/chains/c0/reset'), false)
     await untilLogged('refused: reset of c0: member n1 is alive; stop or drain it instead')
@@ -220,10 +227,10 @@ describe('several managers', () => {
     expireSessionOf('n1')
     await untilEqual(() => describeChain(), 'n2 n3 n4')
 
-    const epochs = parseChainConfigJson(zk.text('/catenary/chains/c0') ?? '')?.epoch
+    const epochCount = parseChainConfigJson(zk.text('/catenary/chains/c0') ?? '')?.epoch
     // Exactly one manager wrote each epoch, so their counts of changes add up to the number of epochs. Poll,
     // because a manager updates its count shortly after its write is applied.
-    await untilEqual(() => [first, second, third].reduce((sum, m) => sum + m.status().changes, 0), epochs)
+    await untilEqual(() => [first, second, third].reduce((sum, m) => sum + m.status().changes, 0), epochCount)
     const { clusterId } = JSON.parse(zk.text('/catenary/cluster') ?? '')
     expect(clusterId).toEqual(expect.any(String))
     for (const manager of [second, third]) expect(manager.status().cluster?.clusterId).toBe(clusterId)

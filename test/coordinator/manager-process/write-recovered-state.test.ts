@@ -1,3 +1,7 @@
+/**
+ * Tests which cluster options a recovery writes. Their `revision` counts the operator's changes. Their
+ * `generation` is a separate counter: servers ignore coordinators whose generation is lower than their own.
+ */
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
 import {

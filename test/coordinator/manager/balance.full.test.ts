@@ -1,10 +1,16 @@
+/**
+ * Tests balancing in a simulated cluster (`World`). Its servers n1, n2 and so on are spread over three zones,
+ * and `world.wanted` is its replication factor. A *move* replaces a member of a chain, or changes its head.
+ * The manager balances by itself while `world.autoBalance` is set, and on an operator's order (`balance`).
+ */
 import { expect, test } from 'vitest'
 import { type ChainConfig, servingMembers } from '../../../protocol/chain-config.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { World } from './world.ts'
 
 const SEED_COUNT = 60
-const SETTLE_ROUNDS = 60
+// In one round, 250 ms pass, every server follows its configurations, and the manager plans once.
+const STABILIZE_ROUNDS = 60
 const REJOIN_ROUNDS = 40
 const ROUNDS_MAX = 600
 /** After this many rounds without a move, the manager is considered finished. */
@@ -55,14 +61,14 @@ function unbalancedWorld(seed: number): World {
 
   const earlyServers = world.servers.slice(0, world.wanted + rng.below(serverCount - world.wanted + 1))
   for (const server of earlyServers) world.register(server)
-  runRounds(world, SETTLE_ROUNDS)
+  runRounds(world, STABILIZE_ROUNDS)
   if (rng.below(2) === 0)
     for (const server of earlyServers) {
       restart(world, server)
       runRounds(world, REJOIN_ROUNDS)
     }
   for (const server of world.servers) if (!earlyServers.includes(server)) world.register(server)
-  runRounds(world, SETTLE_ROUNDS)
+  runRounds(world, STABILIZE_ROUNDS)
   return world
 }
 
@@ -112,7 +118,7 @@ const memberImbalance = (world: World) =>
   imbalance(world, ({ members }) => members.map(({ server }) => server))
 
 test('balancing ends, repeats no layout, and reduces neither the spread over zones nor the serving members', () => {
-  let moved = 0
+  let moveCount = 0
   for (let seed = 1; seed <= SEED_COUNT; seed++) {
     try {
       const world = unbalancedWorld(seed)
@@ -129,13 +135,13 @@ test('balancing ends, repeats no layout, and reduces neither the spread over zon
       for (const layouts of [automaticLayouts, orderedLayouts])
         expect(new Set(layouts).size).toBe(layouts.length)
       // Both lists begin with the layout from before their first move.
-      moved += automaticLayouts.length + orderedLayouts.length - 2
+      moveCount += automaticLayouts.length + orderedLayouts.length - 2
     } catch (error) {
       throw new Error(`seed ${seed}: ${error instanceof Error ? error.message : error}`, { cause: error })
     }
   }
   // The seeds must have given the manager work: more than one move each, on average.
-  expect(moved).toBeGreaterThan(SEED_COUNT)
+  expect(moveCount).toBeGreaterThan(SEED_COUNT)
 })
 
 test.each([
@@ -143,8 +149,9 @@ test.each([
   { name: 'automatic balancing', flag: 'autoBalance' },
 ] as const)('$name spreads heads again after a rolling upgrade', ({ flag }) => {
   const world = new World({ seed: 7, serverCount: 6, chainCount: 4, replicationFactor: 3 })
+  // Three servers get all 12 members. Three more arrive, and balancing leaves two members on each.
   for (const server of world.servers.slice(0, 3)) world.register(server)
-  runRounds(world, SETTLE_ROUNDS)
+  runRounds(world, STABILIZE_ROUNDS)
   for (const server of world.servers.slice(3)) world.register(server)
   world.autoBalance = true
   runUntilBalanced(world, { servingMin: 3 })
@@ -154,37 +161,42 @@ test.each([
   // A restarted server joins at the tail, so the heads gather on the servers that have restarted first.
   for (const server of world.servers) {
     restart(world, server)
-    runRounds(world, SETTLE_ROUNDS)
+    runRounds(world, STABILIZE_ROUNDS)
   }
   expect(headImbalance(world)).toBeGreaterThan(1)
   world[flag] = true
   runUntilBalanced(world, { servingMin: 3 })
+  // Four heads cannot be spread more evenly over six servers.
   expect(headImbalance(world)).toBeLessThanOrEqual(1)
 })
 
 test('automatic balancing spreads the heads without a spare, and all members go on serving', () => {
   const world = new World({ seed: 7, serverCount: 3, chainCount: 3, replicationFactor: 3 })
   for (const server of world.servers) world.register(server)
-  runRounds(world, SETTLE_ROUNDS)
+  runRounds(world, STABILIZE_ROUNDS)
   for (const server of world.servers) {
     restart(world, server)
-    runRounds(world, SETTLE_ROUNDS)
+    runRounds(world, STABILIZE_ROUNDS)
   }
+  // After the restarts, n1 is the head of all three chains.
   world.autoBalance = true
   const [layoutBefore] = runUntilBalanced(world, { servingMin: 3 })
   expect(layoutBefore).toBe('n1>n2>n3 n1>n2>n3 n1>n2>n3')
   expect(headImbalance(world)).toBe(0)
 })
 
-// The layouts name the only members of c0, c1 and c2. The first one is the layout before any move.
+// Each chain has one member. At first, c0 and c2 are on n1, and c1 is on n2.
+const FIRST_LAYOUT = 'n1 n2 n1'
+const WITH_C0_ON_N2 = 'n2 n2 n1'
+
 test.each([
-  ['two large chains on one server are separated', { c0: 9e9, c1: 1e9, c2: 9e9 }, ['n1 n2 n1', 'n2 n2 n1']],
-  ['chains of about one size stay', { c0: 9e9, c1: 8e9, c2: 9e9 }, ['n1 n2 n1']],
-  ['small chains stay', { c0: 9e6, c1: 1e6, c2: 9e6 }, ['n1 n2 n1']],
-])('if the numbers of members are even, balancing goes by bytes: %s', (_, bytes, layouts) => {
+  ['large chains on one server are separated', { c0: 9e9, c1: 1e9, c2: 9e9 }, [FIRST_LAYOUT, WITH_C0_ON_N2]],
+  ['chains of about one size stay', { c0: 9e9, c1: 8e9, c2: 9e9 }, [FIRST_LAYOUT]],
+  ['small chains stay', { c0: 9e6, c1: 1e6, c2: 9e6 }, [FIRST_LAYOUT]],
+])('if no move can balance the numbers of members, balancing goes by bytes: %s', (_, bytes, layouts) => {
   const world = new World({ seed: 7, serverCount: 2, chainCount: 3, replicationFactor: 1 })
   for (const server of world.servers) world.register(server)
-  runRounds(world, SETTLE_ROUNDS)
+  runRounds(world, STABILIZE_ROUNDS)
   world.bytes = bytes
   world.autoBalance = true
   expect(runUntilBalanced(world, { servingMin: 1 })).toEqual(layouts)

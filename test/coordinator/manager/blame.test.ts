@@ -7,8 +7,9 @@
  * - Among the members, `n1-` is leaving, `n1*` does not serve yet, and `+n1` is joining.
  * - `health('n1', { n2: 'silent' })` is n1's report that n2 does not answer. A dead server `refuses`.
  * - `report('n1', 5, 'member', 'n2')` is the report of n1's replica in epoch 5, which suspects n2.
- * - The option `silent` lists the members that have not reported in the chain's epoch.
+ * - The option `unreported` lists the members that have not reported in the chain's epoch.
  * - The time is 100,000 ms unless `nowMs` is given.
+ * - A chain wants three members, unless the replication `factor` is given.
  */
 import { describe, expect, test } from 'vitest'
 import { newPlannerState } from '../../../coordinator/manager/planner-state.ts'
@@ -17,8 +18,9 @@ import { config, FOUR_SERVERS, health, planOnce, planUntilStep, report, THREE_SE
 
 const IDS = ['n1', 'n2', 'n3']
 const chain = config(5, 'n1 n2 n3')
-const pair = config(5, 'n1 n2')
+const chainOfTwo = config(5, 'n1 n2')
 const leaveDecision = (id: string) => `leave: ${IDS.map((one) => (one === id ? `${id}-` : one)).join(' ')}`
+/** A server's report that its own disk hangs. */
 const hungDisk = (id: string) => health(id, {}, { isDiskHung: true, syncMs: 2_000 })
 
 // The planner waits 500 ms if further reports could change its choice, and 3000 ms if the evidence is weak.
@@ -59,7 +61,8 @@ describe.each(IDS)('the member %s in a chain of three', (id) => {
     ]
     for (const [index, order] of orders.entries()) {
       const state = newPlannerState()
-      // The reports arrive 150 ms apart, and the planner runs after each.
+      // The reports arrive 150 ms apart, and the planner runs after each. A server's later report replaces
+      // its earlier one.
       const decisions = order.map((_, i) => {
         const arrived = order.slice(0, i + 1)
         return planOnce({ servers: THREE_SERVERS, chain, health: arrived, nowMs: 100_000 + 150 * i }, state)
@@ -102,20 +105,22 @@ describe('a cut between two members', () => {
 
   test('without a spare, a chain of two keeps its head, unless only the tail reports', () => {
     const servers = THREE_SERVERS.slice(0, 2)
-    expect(planUntilStep({ servers, chain: pair, health: cut('n1', 'n2') })).toBe('0 ms, leave: n1 n2-')
-    expect(planUntilStep({ servers, chain: pair, health: cut('n1', 'n2').slice(1) })).toBe(
-      '500 ms, leave: n1- n2',
-    )
+    // No third server could report, so there is nothing to wait for.
+    expect(planUntilStep({ servers, chain: chainOfTwo, health: cut('n1', 'n2') })).toBe('0 ms, leave: n1 n2-')
+    const onlyFromTail = [health('n2', { n1: 'silent' })]
+    expect(planUntilStep({ servers, chain: chainOfTwo, health: onlyFromTail })).toBe('500 ms, leave: n1- n2')
   })
 
   test('in a chain of two, the report of a spare decides which member leaves', () => {
-    const sketch = { servers: THREE_SERVERS, chain: pair, factor: 2 }
+    const sketch = { servers: THREE_SERVERS, chain: chainOfTwo, factor: 2 }
+    // The planner waits for a report of the spare n3. If none comes, the tail leaves.
     expect(planUntilStep({ ...sketch, health: cut('n1', 'n2') })).toBe('3000 ms, leave: n1 n2-')
-    const witness = health('n3', { n1: 'silent' })
-    expect(planUntilStep({ ...sketch, health: [...cut('n1', 'n2'), witness] })).toBe('0 ms, leave: n1- n2')
+    const fromSpare = health('n3', { n1: 'silent' })
+    expect(planUntilStep({ ...sketch, health: [...cut('n1', 'n2'), fromSpare] })).toBe('0 ms, leave: n1- n2')
   })
 
   test('a firewall that refuses connections counts as a cut link, not as a dead server', () => {
+    // n1 is behind the firewall. If each refusal meant a dead server, all three would count as dead.
     const reports = [
       health('n1', { n2: 'refuses', n3: 'refuses' }),
       health('n2', { n1: 'refuses' }),
@@ -128,6 +133,7 @@ describe('a cut between two members', () => {
     const state = newPlannerState()
     const sketch = { servers: THREE_SERVERS, chain, health: cut('n1', 'n2') }
     planOnce(sketch, state)
+    // 400 ms into the wait of 500 ms, the accusations are withdrawn. They return 50 ms later.
     planOnce({ servers: THREE_SERVERS, chain, nowMs: 100_400 }, state)
     expect(planUntilStep({ ...sketch, nowMs: 100_450 }, state)).toMatch(/^500 ms/)
   })
@@ -138,20 +144,22 @@ describe('a cut between two members', () => {
   })
 })
 
-describe('ServingNeverEmpty', () => {
+describe('ServingNeverEmpty: several faults at once leave at least one serving member', () => {
   test('two dead members leave together, without a wait', () => {
     const reports = [health('n2', { n1: 'refuses', n3: 'refuses' })]
     expect(planOnce({ servers: THREE_SERVERS, chain, health: reports })).toBe('leave: n1- n2 n3-')
+    // If n1 is already leaving, n3 does not wait until n1 is dropped.
     const withN1Leaving = {
       servers: THREE_SERVERS,
       chain: config(6, 'n1- n2 n3'),
       health: reports,
-      silent: ['n2', 'n3'],
+      unreported: ['n2', 'n3'],
     }
     expect(planOnce(withN1Leaving)).toBe('leave: n1- n2 n3-')
   })
 
   test('a member that accuses all others is believed only after a long wait', () => {
+    // n1 may itself be cut off. After the wait, the accused member nearest to the tail leaves first.
     const reports = [health('n1', { n2: 'silent', n3: 'silent' })]
     expect(planUntilStep({ servers: THREE_SERVERS, chain, health: reports })).toBe(
       '3000 ms, leave: n1 n2 n3-',
@@ -173,6 +181,7 @@ describe('ServingNeverEmpty', () => {
 
 describe('evidence that does not count', () => {
   test('a report against an earlier incarnation is ignored', () => {
+    // n3 is registered in incarnation 1.
     const oldLinks = { n3: { state: 'refuses', incarnation: asIncarnation(0) } } as const
     expect(planUntilStep({ servers: THREE_SERVERS, chain, health: [health('n1', oldLinks)] })).toMatch(
       /^nothing/,
@@ -185,7 +194,7 @@ describe('evidence that does not count', () => {
   })
 })
 
-describe('joiners, newcomers and spares', () => {
+describe('servers that do not serve the chain yet', () => {
   test('a joiner that is cut off from a member is dropped, whichever of them reports it', () => {
     const sketch = { servers: THREE_SERVERS, chain: config(5, 'n1 n2', 'n3') }
     expect(planUntilStep({ ...sketch, health: [health('n3', { n2: 'silent' })] })).toBe(
@@ -196,7 +205,7 @@ describe('joiners, newcomers and spares', () => {
     )
   })
 
-  test('a newcomer that stalls the chain is dropped, even if only one member is left', () => {
+  test('a new member that stalls the chain is asked to leave, even if only one member is left', () => {
     const reports = [health('n1', { n2: 'silent' }), health('n2', { n1: 'silent' })]
     const sketch = { servers: THREE_SERVERS.slice(0, 2), chain: config(5, 'n1 n2*'), health: reports }
     expect(planOnce(sketch)).toBe('leave: n1 n2*-')
@@ -207,10 +216,11 @@ describe('joiners, newcomers and spares', () => {
     ['has a hung disk', hungDisk('n3')],
     ['is slow', health('n3', {}, { syncMs: 200 })],
   ])('a spare that %s is not chosen', (why, unhealthyReport) => {
-    expect(planOnce({ servers: FOUR_SERVERS, chain: pair, health: [unhealthyReport] })).toBe(
+    expect(planOnce({ servers: FOUR_SERVERS, chain: chainOfTwo, health: [unhealthyReport] })).toBe(
       'join: n1 n2 +n4',
     )
-    expect(planOnce({ servers: THREE_SERVERS, chain: pair, health: [unhealthyReport] })).toContain(
+    // Without n4, nobody joins, and the planner says why.
+    expect(planOnce({ servers: THREE_SERVERS, chain: chainOfTwo, health: [unhealthyReport] })).toContain(
       `n3 ${why}`,
     )
   })

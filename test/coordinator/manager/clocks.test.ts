@@ -6,6 +6,8 @@
  * - `planUntilStep` plans for up to 12 s, and also returns the delay: `500 ms, <step>: ...`.
  * - Among the members, `+n1` is joining, and `yielding` means that the head is about to become the tail.
  * - The time is 100,000 ms unless `nowMs` is given.
+ * - A chain wants three members, unless the replication `factor` is given.
+ * - `report(server, epoch, state)` is what a replica has told the manager.
  */
 import { expect, test } from 'vitest'
 import { predictBalancingMoves } from '../../../coordinator/manager/choose/balance.ts'
@@ -23,6 +25,7 @@ import {
   view,
 } from './sketch.ts'
 
+/** Builds the health reports in which these servers say that their clocks are wrong. */
 const wrongClocks = (...ids: string[]) => ids.map((id) => health(id, {}, { isClockWrong: true }))
 
 test('a new chain does not begin with a head whose clock is wrong', () => {
@@ -46,16 +49,18 @@ test('the head stays if no other clock is better, or while a server joins', () =
 })
 
 test('a join waits while the head yields, and begins when the rotation has timed out', () => {
+  // The chain lacks a member, and n3 is a spare.
   const sketch = { servers: FOUR_SERVERS, health: wrongClocks('n1') }
   const state = newPlannerState()
   expect(planOnce({ ...sketch, chain: config(5, 'n1 n2') }, state)).toBe('yield: n1 n2 yielding')
   const chain = { ...config(6, 'n1 n2'), yielding: true as const }
-  // A rotation is aborted after 5 s.
+  // n1 never reports that it has yielded, so the step `stay` aborts the rotation after 5 s.
   expect(planUntilStep({ ...sketch, chain }, state)).toBe('5000 ms, stay: n1 n2')
   expect(planOnce({ ...sketch, chain: config(7, 'n1 n2'), nowMs: 105_100 }, state)).toBe('join: n1 n2 +n3')
 })
 
 test('each of two rotations in a row has its own timeout', () => {
+  // Only n3 has a good clock, and it takes two rotations to make it the head.
   const sketch = { servers: THREE_SERVERS, health: wrongClocks('n1', 'n2') }
   const state = newPlannerState()
   const chain = { ...config(6, 'n1 n2 n3'), yielding: true as const }

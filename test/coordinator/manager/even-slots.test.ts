@@ -9,24 +9,40 @@ import {
   subtractRanges,
 } from '../../../protocol/slots.ts'
 
-/** Gives one list of ranges to each of the chains c0, c1 and so on. The slots are numbered 0 to 16,383. */
-const slotsByChain = (...slots: (readonly SlotRange[])[]) =>
-  new Map(slots.map((ranges, i): [ChainId, readonly SlotRange[]] => [asChainId(`c${i}`), ranges]))
+/** The slots are numbered 0 to 16,383. A range includes both its ends. */
+const ALL_SLOTS: SlotRange = [0, 16_383]
+const LOWER_HALF: SlotRange = [0, 8191]
+const UPPER_HALF: SlotRange = [8192, 16_383]
 
-test('new chains get as many slots as the others keep', () => {
-  expect(planEvenSlotMoves(slotsByChain([[0, 16_383]], []))).toEqual([{ to: 'c1', slots: [[8192, 16_383]] }])
-  expect(planEvenSlotMoves(slotsByChain([[0, 8191]], [[8192, 16_383]], [], []))).toEqual([
+/** Builds the planner's input: the slots that each chain owns. A new chain owns none. */
+const slotsByChain = (owned: Record<string, readonly SlotRange[]>): Map<ChainId, readonly SlotRange[]> =>
+  new Map(Object.entries(owned).map(([chain, ranges]) => [asChainId(chain), ranges]))
+
+test('a second chain gets the upper half of the slots', () => {
+  expect(planEvenSlotMoves(slotsByChain({ c0: [ALL_SLOTS], c1: [] }))).toEqual([
+    { to: 'c1', slots: [UPPER_HALF] },
+  ])
+})
+
+test('each of two new chains gets the upper half of the slots of one old chain', () => {
+  expect(planEvenSlotMoves(slotsByChain({ c0: [LOWER_HALF], c1: [UPPER_HALF], c2: [], c3: [] }))).toEqual([
     { to: 'c2', slots: [[12_288, 16_383]] },
     { to: 'c3', slots: [[4096, 8191]] },
   ])
-  expect(planEvenSlotMoves(slotsByChain([[0, 8191]], [[8192, 16_383]]))).toEqual([])
 })
 
-test('when a cluster grows to up to 9 chains, the moves spread the slots evenly, and a second plan is empty', () => {
-  for (let before = 1; before <= 7; before++)
-    for (let after = before; after <= 9; after++) {
-      const ranges = splitSlotsEvenly(before).map((range) => [range])
-      let chains = slotsByChain(...Array.from({ length: after }, (_, i) => ranges[i] ?? []))
+test('nothing moves if the chains have equally many slots', () => {
+  expect(planEvenSlotMoves(slotsByChain({ c0: [LOWER_HALF], c1: [UPPER_HALF] }))).toEqual([])
+})
+
+test('when 1 to 7 chains become up to 9, all slots are spread evenly, and a second plan is empty', () => {
+  for (let oldCount = 1; oldCount <= 7; oldCount++)
+    for (let newCount = oldCount; newCount <= 9; newCount++) {
+      const oldRanges = splitSlotsEvenly(oldCount).map((range) => [range])
+      let chains = slotsByChain(
+        Object.fromEntries(Array.from({ length: newCount }, (_, i) => [`c${i}`, oldRanges[i] ?? []])),
+      )
+      // Carry out each move: its target gains the slots, and all other chains lose them.
       for (const { to, slots } of planEvenSlotMoves(chains))
         chains = new Map(
           [...chains].map(([chain, owned]) => [
@@ -36,7 +52,7 @@ test('when a cluster grows to up to 9 chains, the moves spread the slots evenly,
         )
       const counts = [...chains.values()].map(countSlots)
       expect(Math.max(...counts) - Math.min(...counts)).toBeLessThanOrEqual(1)
-      expect(mergeRanges([...chains.values()].flat())).toEqual([[0, 16_383]])
+      expect(mergeRanges([...chains.values()].flat())).toEqual([ALL_SLOTS])
       expect(planEvenSlotMoves(chains)).toEqual([])
     }
 })

@@ -1,26 +1,42 @@
+/**
+ * Tests when a chain begins a new *history*: its epochs from one outage to the next. A configuration lists
+ * its histories, each with an `id`, and the epoch `since` which it runs.
+ */
 import { expect, test } from 'vitest'
 import { withNewHistoryIfDue } from '../../../coordinator/manager/restore/histories.ts'
 import type { ChainConfigChangeKind } from '../../../coordinator/manager/view.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { HISTORIES_MAX } from '../../../protocol/history.ts'
+import { RELEASE_0_4_PROTOCOL_VERSION } from '../../../protocol/release-0-4.ts'
 import { fakeChain } from '../../support/fake-server.ts'
 
 /** A configuration with the first protocol version that has histories. */
-const CONFIG: ChainConfig = { ...fakeChain({ chain: 'c0', servers: ['n1'] }), protocolVersion: 11 }
+const CONFIG: ChainConfig = {
+  ...fakeChain({ chain: 'c0', servers: ['n1'] }),
+  protocolVersion: RELEASE_0_4_PROTOCOL_VERSION + 1,
+}
 const NEW_ID = 7
 
 /** Returns the configuration that a step writes. If the step begins a history, that history gets `id`. */
 const configAfter = (step: ChainConfigChangeKind, config = CONFIG, id = NEW_ID) =>
   withNewHistoryIfDue({ chain: config.chain, config, step, expectedVersion: 0, reason: '' }, () => id).config
 
-test('NewHistoryAfterOutage: a return or a reset begins a history, and a failover does not', () => {
-  for (const step of ['create', 'raise-version', 'return', 'reset'] as const)
-    expect(configAfter(step).histories).toEqual([{ since: CONFIG.epoch, id: NEW_ID }])
+test.each<[string, ChainConfigChangeKind]>([
+  ['the creation of a chain', 'create'],
+  ['the upgrade of its protocol version', 'raise-version'],
+  ['the return of a member after an outage', 'return'],
+  ['an operator’s reset', 'reset'],
+])('NewHistoryAfterOutage: %s begins a history', (_, step) => {
+  expect(configAfter(step).histories).toEqual([{ since: CONFIG.epoch, id: NEW_ID }])
+})
+
+test('the drop of a dead member begins no history', () => {
   expect(configAfter('drop-gone')).toBe(CONFIG)
 })
 
 test('a chain has no history while its protocol version allows a downgrade to release 0.4.0', () => {
-  expect(configAfter('return', { ...CONFIG, protocolVersion: 10 }).histories).toBeUndefined()
+  const oldConfig = { ...CONFIG, protocolVersion: RELEASE_0_4_PROTOCOL_VERSION }
+  expect(configAfter('return', oldConfig).histories).toBeUndefined()
 })
 
 test('a configuration keeps only the latest histories', () => {

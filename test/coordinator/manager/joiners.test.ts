@@ -1,10 +1,12 @@
 /**
- * Tests which server the planner lets join a chain, and when it replaces the current joiner.
+ * Tests which server the planner lets join a chain, and when that server *displaces* the current joiner.
  *
  * - `config(epoch, members, joiner)` lists the members from head to tail.
  * - `planOnce` returns `<step>: <new members>` or `nothing: <reason>`.
  * - Among the members, `n1*` does not serve yet, and `+n1` is joining.
  * - The time is 100,000 ms unless `nowMs` is given.
+ * - A chain wants three members, unless the replication `factor` is given.
+ * - `report(server, epoch, state)` is what a replica has told the manager.
  */
 import { describe, expect, test } from 'vitest'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
@@ -15,21 +17,26 @@ import { C0, config, health, planOnce, report, server, type ViewSketch, view } f
 const GB = 2 ** 30
 const LAST_SEQ = 1e9
 
-/** A former member with a store of `gb` gigabytes, which lacks the last `missed` entries of the log. */
+/**
+ * A present or former member with a store of `gb` gigabytes, which lacks the last `missed` entries of the
+ * log. By default, each server has its own zone, with the server's name.
+ */
 const withFullCopy = (id: string, { missed = 0, gb = 100, zone = id } = {}) => ({
   ...server(id, { zone, holds: { c0: { epoch: 1, last: LAST_SEQ - missed } } }),
   bytes: { [C0]: gb * GB },
 })
+/** A server with `gb` gigabytes of an unfinished copy. */
 const withPartialCopy = (id: string, gb: number) => ({ ...server(id), bytes: { [C0]: gb * GB } })
 
 const n1 = withFullCopy('n1')
 const returned = withFullCopy('n2', { missed: 5_000 })
 /** n1 serves alone. n3 is joining and has copied 40 of 100 GB, when n2 returns with nearly everything. */
 const copying = { servers: [n1, returned, withPartialCopy('n3', 40)], chain: config(5, 'n1', 'n3') }
+/** Returns what the planner tells operators about the running joins. */
 const joinNotes = (sketch: ViewSketch, state = newPlannerState()) =>
   planClusterChanges(view(sketch), state).joins.map(({ reason }) => reason)
 
-describe('a returning member', () => {
+describe('a returning member, n2,', () => {
   test.each([
     ['is empty', server('n3')],
     ['is comparing an old store of the full size', withPartialCopy('n3', 100)],
@@ -47,7 +54,7 @@ describe('a returning member', () => {
   })
 
   test('is preferred to an empty spare in a better zone', () => {
-    const servers = [n1, withFullCopy('n2', { zone: 'n1' }), server('n3')]
+    const servers = [n1, withFullCopy('n2', { zone: n1.zone }), server('n3')]
     expect(planOnce({ servers, chain: config(5, 'n1') })).toBe('join: n1 +n2')
   })
 
@@ -68,6 +75,7 @@ describe('a returning member', () => {
   })
 
   test('with a very old copy displaces the joiner only if the members have lost a row', () => {
+    // n3 has less to copy. But without that row it could never finish, while n2 may still have the row.
     const servers = [n1, withFullCopy('n2', { missed: LAST_SEQ - 1 }), withPartialCopy('n3', 90)]
     expect(planOnce({ ...copying, servers })).toMatch(/^nothing/)
     const reports = [{ ...report('n1', 5, 'member'), hasLostRow: true } as const]
@@ -77,24 +85,26 @@ describe('a returning member', () => {
 
 describe('a server that has displaced a joiner twice', () => {
   /** Returns the planner's state after it has proposed, in each of these epochs, that n2 displaces n3. */
-  function stateAfter(...epochs: number[]) {
+  function afterProposals({ epochs }: { epochs: number[] }) {
     const state = newPlannerState()
     for (const epoch of epochs)
       expect(planOnce({ ...copying, chain: config(epoch, 'n1', 'n3') }, state)).toBe('join: n1 +n2')
     return state
   }
+  const afterTwoDisplacements = () => afterProposals({ epochs: [1, 3] })
 
   test('must run for 5 s before it does so again, and a proposal that was not written does not count', () => {
     // An epoch repeats when the proposal could not be written, so these are two displacements.
-    const state = stateAfter(1, 1, 1, 3)
+    const state = afterProposals({ epochs: [1, 1, 1, 3] })
     expect(joinNotes(copying, state)[0]).toMatch(/n2 has less to copy, but .* must first run for 5 s$/)
     expect(planOnce({ ...copying, nowMs: 105_000 }, state)).toBe('join: n1 +n2')
   })
 
   test('must run twice as long after the third time', () => {
-    const state = stateAfter(1, 3)
+    const state = afterTwoDisplacements()
     expect(planOnce(copying, state)).toMatch(/^nothing/)
     expect(planOnce({ ...copying, nowMs: 105_000 }, state)).toBe('join: n1 +n2')
+    // That was the third time. The planner now sees n2 as the joiner, and so resets the timer of its wait.
     planOnce({ ...copying, chain: config(6, 'n1', 'n2'), nowMs: 105_000 }, state)
 
     // At 106,000 ms, n3 is the joiner again, and the wait of 10 s begins.
@@ -106,15 +116,17 @@ describe('a server that has displaced a joiner twice', () => {
 
   test('lets the other server join first, but does not wait if there is none', () => {
     const chain = config(5, 'n1')
-    expect(planOnce({ ...copying, chain }, stateAfter(1, 3))).toBe('join: n1 +n3')
-    expect(planOnce({ servers: [n1, returned], chain }, stateAfter(1, 3))).toBe('join: n1 +n2')
+    expect(planOnce({ ...copying, chain }, afterTwoDisplacements())).toBe('join: n1 +n3')
+    expect(planOnce({ servers: [n1, returned], chain }, afterTwoDisplacements())).toBe('join: n1 +n2')
   })
 
-  test('is not held back half an hour later', () => {
-    expect(planOnce({ ...copying, nowMs: 1_900_000 }, stateAfter(1, 3))).toBe('join: n1 +n2')
+  test('does not wait half an hour later', () => {
+    const nowMs = 100_000 + 30 * 60_000
+    expect(planOnce({ ...copying, nowMs }, afterTwoDisplacements())).toBe('join: n1 +n2')
   })
 })
 
+// The planner ranks possible chains by a list of named aims (coordinator/manager/choose/cost.ts).
 test('the notes for operators name the aim that has decided for or against a join', () => {
   const servers = [n1, withFullCopy('n2'), server('n3')]
   const chain = config(5, 'n1 n2', 'n3')
@@ -125,7 +137,8 @@ test('the notes for operators name the aim that has decided for or against a joi
   expect(joinNotes({ servers, chain, factor: 2, drains: ['n2'] })).toEqual([
     'n3 joins c0 for the aim "no retiring member", to replace n2, which is being drained',
   ])
-  expect(planOnce({ servers, chain: config(5, 'n1 n2'), health: [health('n3', {}, { syncMs: 300 })] })).toBe(
+  const slowDiskAtN3 = health('n3', {}, { syncMs: 300 })
+  expect(planOnce({ servers, chain: config(5, 'n1 n2'), health: [slowDiskAtN3] })).toBe(
     'nothing: c0 is 1 short of 3 members; n3 is slow (the aim "speed" decides)',
   )
 })

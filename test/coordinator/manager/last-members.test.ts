@@ -1,5 +1,7 @@
 /**
- * Tests which members may restore a chain that was down.
+ * Tests which of its *last members*, those that served when a chain went down, may restore it. A member
+ * *goes on alone* if it takes writes without waiting any longer for a second one. The new configuration then
+ * lists only that member in `lastMembers`. Otherwise it keeps the whole list, and takes no writes yet.
  * test/workbench/sim/failures/restore-stories.ts has the same rules with replicas.
  *
  * - `config(epoch, members, joiner)` lists the members from head to tail.
@@ -8,6 +10,7 @@
  * - Among the members, `n1*` does not serve yet, `+n1` is joining, and `n1@2` is in its second incarnation.
  * - `fenced` gives the remaining lease, in ms, of each server that may not renew it.
  * - The time is 100,000 ms unless `nowMs` is given.
+ * - The step `return` restores the chain from one member. The option `reset` is an operator's order to do so.
  */
 import { describe, expect, test } from 'vitest'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
@@ -21,9 +24,13 @@ type StoredData = NonNullable<NonNullable<Parameters<typeof server>[1]>['holds']
 
 const LAST_MEMBERS = ['n1', 'n2', 'n3'].map(asServerId)
 const chain = config(6, 'n1 n2 n3')
-/** Builds the configuration in which n1 has restarted the chain, and waits for a second member. */
+/** Builds the configuration in which n1 has restored the chain, and waits for a second member. */
 const restored = (members = 'n1@2') => ({ ...config(7, members), lastMembers: LAST_MEMBERS })
-/** Builds a server in its second incarnation. Its log ends at seq 20 of epoch 6; `null` means no data. */
+/**
+ * Builds a server in its second incarnation, or with `null` one that has lost its data. By default, it was a
+ * member in `epoch` 6, and its `last` entry has seq 20. Unless `lastEpoch` and `commit` are given, that entry
+ * is of the same epoch, and is committed.
+ */
 const restarted = (id: string, held: Partial<StoredData> | null = {}) =>
   server(id, { incarnation: 2, holds: held === null ? {} : { c0: { epoch: 6, last: 20, ...held } } })
 const proposedConfig = (sketch: ViewSketch, state = newPlannerState()) =>
@@ -36,7 +43,7 @@ describe('SecondCopyFirst: a chain that is down', () => {
     )
   })
 
-  test('restarts from the last member with the longest log', () => {
+  test('is restored from the last member with the longest log', () => {
     const servers = [restarted('n1', { last: 10 }), restarted('n2', { last: 10 }), restarted('n3')]
     expect(proposedConfig({ servers, chain })).toMatchObject({
       members: [{ server: 'n3' }],
@@ -55,26 +62,26 @@ describe('SecondCopyFirst: a chain that is down', () => {
     const servers = [restarted('n1', held), restarted('n2')]
     expect(planOnce({ servers, chain })).toMatch(/^nothing: c0 is down: it waits for n3, because n1 has/)
     expect(planOnce({ servers: [...servers, restarted('n3')], chain })).toBe('return: n2@2')
+    // n1 is not chosen even if it is the only one that has returned, and need not wait.
     expect(planUntilStep({ servers: [restarted('n1', held)], chain, aloneAfterMs: 0 })).toMatch(
       /n1 is back, but/,
     )
   })
 
-  test('chooses by the epoch of the last entry, not by the log’s length or the epoch of membership', () => {
+  test.each([
+    ['a longer log that ends in an older epoch', { epoch: 3, last: 99 }],
+    ['a newer epoch of membership, but an older last entry', { epoch: 6, lastEpoch: 4, last: 19 }],
+  ])('prefers the member with the newest last entry to one with %s', (_, heldByN1) => {
     const newest = restarted('n2', { epoch: 4, last: 20 })
-    expect(
-      planOnce({ servers: [restarted('n1', { epoch: 3, last: 99 }), newest, restarted('n3', null)], chain }),
-    ).toBe('return: n2@2')
-    expect(
-      planOnce({
-        servers: [restarted('n1', { lastEpoch: 4, last: 19 }), newest, restarted('n3', null)],
-        chain,
-      }),
-    ).toBe('return: n2@2')
+    // n3 is back without data, so the planner has no further member to wait for.
+    const servers = [restarted('n1', heldByN1), newest, restarted('n3', null)]
+    expect(planOnce({ servers, chain })).toBe('return: n2@2')
   })
 
   test('waits for all last members if one lacks a commit of another, and then skips the lost epochs', () => {
     const state = newPlannerState()
+    // n2 may have come back from an old disk snapshot, together with its coordinator. Then n1 may have served
+    // in epochs of which the coordinators know nothing.
     const servers = [restarted('n2', { last: 10 }), restarted('n3')]
     expect(planOnce({ servers, chain }, state)).toMatch(
       /waits for n1, because n2 lacks writes of c0 that n3 has/,
@@ -101,11 +108,12 @@ describe('SecondCopyFirst: a chain that is down', () => {
     expect(withTwoServing).not.toHaveProperty('lastMembers')
   })
 
-  test('restarts from another last member if the chosen one is lost before a second one serves', () => {
+  test('is restored from another last member if the chosen one is lost before a second one serves', () => {
     expect(planOnce({ servers: [restarted('n2'), restarted('n3')], chain: restored() })).toBe('return: n2@2')
   })
 
   test('lets a last member that still has its data join first', () => {
+    // n2 has lost its data. n0 has data and would be first by name, but is not a last member.
     const servers = [restarted('n1'), restarted('n2', null), restarted('n3'), restarted('n0')]
     expect(planOnce({ servers, chain: restored() })).toBe('join: n1@2 +n3')
   })
@@ -114,12 +122,14 @@ describe('SecondCopyFirst: a chain that is down', () => {
     expect(parseChainConfigJson(chainConfigToJson(restored()))).toEqual(restored())
   })
 
-  test('makes a recovery of the tree report the last members that did not answer', () => {
+  test('makes `coordinator recover` warn about the last members that it could not ask', () => {
+    // The recovery rebuilds lost configurations from the answers of the servers. Only n1 has answered.
     const answers = [{ server: asServerId('n1'), configurations: [restored()], held: new Map() }]
     expect(recoverChainConfigs([C0], answers).doubts.join()).toMatch(/n2.*did not answer.*n3/)
   })
 
-  test('restarts from the first member that returns, if it uses the Hermes protocol', () => {
+  test('is restored from the first member that returns, if it uses the Hermes protocol', () => {
+    // Hermes does not compare logs, so the new configuration has no list of last members.
     expect(proposedConfig({ servers: [restarted('n2')], chain, replication: 'hermes' })).toEqual(
       config(7, 'n2@2'),
     )
@@ -127,7 +137,7 @@ describe('SecondCopyFirst: a chain that is down', () => {
 })
 
 describe('a damaged member is replaced by one that returns', () => {
-  test('if it was chosen to restart the chain, and is still its only member', () => {
+  test('if it was chosen to restore the chain, and is still its only member', () => {
     const reports = [{ ...report('n1', 7, 'member'), incarnation: asIncarnation(2), damage: 'a bad row' }]
     const sketch = {
       servers: [restarted('n1'), restarted('n2'), restarted('n3')],
@@ -142,15 +152,17 @@ describe('a damaged member is replaced by one that returns', () => {
     const survivor = server('n1', { holds: { c0: { epoch: 6, last: 20, damage: 'a bad row' } } })
     const sketch = { chain, reports: [{ ...report('n1', 6, 'member'), damage: 'a bad row' }] }
     const fenced = { n1: 0, n2: 0, n3: 0 }
+    // n1 is alive, but the chain counts as down, because n2 or n3 may come back with an intact copy.
     expect(planOnce({ ...sketch, servers: [survivor] })).toMatch(
       /^nothing: c0 is down: it waits for n2 or n3/,
     )
     expect(planOnce({ ...sketch, servers: [survivor, restarted('n3')], fenced })).toBe('return: n3@2')
+    // If neither comes back, an operator can accept the damage.
     const reset = { server: survivor.server, incarnation: null }
     expect(planOnce({ ...sketch, servers: [survivor], reset })).toBe('reset: n1')
   })
 
-  test('unless it is the only last member and has lost only rows', () => {
+  test('unless it is the only last member: it then returns itself, if it cannot lack any writes', () => {
     const alone = config(6, 'n1')
     const damage = 'a bad row'
     expect(planOnce({ servers: [restarted('n1', { damage })], chain: alone })).toBe('return: n1@2')
@@ -162,6 +174,8 @@ describe('a damaged member is replaced by one that returns', () => {
 
 describe('a member goes on alone', () => {
   const servers = [restarted('n2')]
+  /** Like `restarted`, but `servedAs` says that the process has run ever since it served as incarnation 1. */
+  const withNewSession = (id: string) => restarted(id, { servedAs: 1 })
 
   test('when it has waited, and the configuration notes where its log ended', () => {
     const state = newPlannerState()
@@ -175,17 +189,20 @@ describe('a member goes on alone', () => {
     })
   })
 
-  test('also if it was chosen, and no second member begins to serve', () => {
+  test('if it has restored the chain, and no second member begins to serve in time', () => {
     expect(planUntilStep({ servers: [restarted('n1')], chain: restored(), aloneAfterMs: 2_000 })).toBe(
       '2000 ms, go-alone: n1@2',
     )
   })
 
-  test('only by an operator’s reset, if `aloneAfterMs` is "never"', () => {
+  test('never by waiting, if `aloneAfterMs` is "never"', () => {
     const state = newPlannerState()
     const sketch = { servers, chain, aloneAfterMs: 'never' as const }
     for (const nowMs of [100_000, 1e12])
       expect(planOnce({ ...sketch, nowMs }, state)).toMatch(/goes on alone only by/)
+  })
+
+  test('if an operator resets the chain to it while it waits for a second member', () => {
     const reset = { server: asServerId('n1'), incarnation: null }
     expect(proposedConfig({ servers: [restarted('n1')], chain: restored(), reset })?.lastMembers).toEqual([
       'n1',
@@ -193,19 +210,19 @@ describe('a member goes on alone', () => {
   })
 
   test('at once if it has only lost its session, unless another member has committed more', () => {
-    // `servedAs` says that the process has not restarted since it served in incarnation 1.
-    const survivor = restarted('n2', { servedAs: 1 })
+    const survivor = withNewSession('n2')
     expect(proposedConfig({ servers: [survivor], chain })?.lastMembers).toEqual(['n2'])
     expect(planOnce({ servers: [restarted('n1'), survivor, restarted('n3', { last: 21 })], chain })).toBe(
       'return: n3@2',
     )
   })
 
-  test('not at once if another member has more entries, whose acks it never got', () => {
-    const [head, survivor] = [restarted('n1', { last: 21, commit: 20 }), restarted('n2', { servedAs: 1 })]
+  test('after a lost session only if the returned head has no further entry, even an uncommitted one', () => {
+    const head = restarted('n1', { last: 21, commit: 20 })
+    const survivor = withNewSession('n2')
     const servers = [head, survivor, restarted('n3')]
     expect(planOnce({ servers, chain })).toBe('return: n1@2')
-    expect(proposedConfig({ servers, chain })?.lastMembers).toEqual(['n1', 'n2', 'n3'])
+    expect(proposedConfig({ servers, chain })?.lastMembers).toEqual(LAST_MEMBERS)
   })
 
   test('at once if the replication factor is 1', () => {

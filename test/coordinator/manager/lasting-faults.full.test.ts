@@ -1,6 +1,10 @@
 /**
- * Gives small clusters every combination of lasting faults, in every order. After each fault, the manager's
- * chains must be as good as the best that an independent search reaches from the chains before the repair.
+ * Gives small clusters two or three lasting faults, in every combination and order. A fault is a *cut* link
+ * between two servers, or a *condition* of one server, such as `dead`, `slow` or `full`. Each server gets one
+ * condition at most, and the cluster one cut. After each fault, the manager's chains must be as good as the
+ * best that an independent search reaches from the chains before the repair.
+ *
+ * In a layout, `servers` counts the servers, and `sites` has one letter for the site of each: n1, n2, ...
  */
 import { expect, test } from 'vitest'
 import { toServerIds } from '../../../protocol/chain-config.ts'
@@ -18,13 +22,14 @@ function problemsAfter(cluster: LastingFaultCluster): string[] {
   const searches = cluster.configs.map((config) => {
     // A damaged member must leave first. It may then join again, like any other server.
     const start = toServerIds(config.members).filter((name) => !cluster.isDamaged(config, name))
+    // `truth` describes the real faults, which the manager can only infer from reports.
     return { start, truth: cluster.truthOf(config) }
   })
   cluster.settle()
 
   const problems = cluster.configs.flatMap((config, i) => {
     const { start, truth } = searches[i] ?? expect.fail(`${config.chain} is a new chain`)
-    // `truth` describes the real faults. Skip a chain that had no working member left.
+    // Skip a chain that had no working member left.
     if (!truth.working.some(({ name }) => start.some((one) => one === name))) return []
 
     const end = toServerIds(config.members)
@@ -77,6 +82,7 @@ test.each<[string, Layout, { faultsMax: number; hasCuts: boolean }]>([
   const explored = new Set<string>()
 
   const exploreFrom = (cluster: LastingFaultCluster, earlier: readonly LastingFault[]) => {
+    // Clusters with the same signature react alike, so only the first of them is explored.
     if (earlier.length === faultsMax || explored.has(cluster.signature)) return
     explored.add(cluster.signature)
     for (const fault of faults.filter((one) => !earlier.map(targetOf).includes(targetOf(one)))) {
@@ -111,7 +117,10 @@ function quickerJoiners(cluster: LastingFaultCluster): string[] {
   })
 }
 
-/** The copies that returning servers have. `lacks` is the missing fraction of the chain's data. */
+/**
+ * The copies that returning servers have. `lacks` is the missing fraction of the chain's data. A copy that is
+ * not whole is an interrupted snapshot.
+ */
 const OLD_COPIES: readonly OldCopy[] = [
   { lacks: 0.001, isWhole: true },
   { lacks: 0.2, isWhole: false },
@@ -126,7 +135,9 @@ test.each<[string, Layout, lost: string[]]>([
   ['two chains', { chains: ['n1 n2 n3', 'n2 n3 n1'], servers: 6 }, ['n3']],
 ])('the joiner is the one that lacks the least data: %s', { timeout: 600_000 }, (_, layout, lost) => {
   const candidates = ['n4', 'n5', 'n6']
+  // The members in `lost` stay dead. The candidates are dead at first, and return one by one.
   const deaths = [...lost, ...candidates].map((server) => ({ server, condition: 'dead' }) as const)
+  // A further run for each of these conditions gives n5 a flaw, which may count for more than its copy.
   const faultsOfN5 = (['slow', 'clock', 'drain'] as const).map((condition) => [{ server: 'n5', condition }])
   const copiesExcept = (...taken: OldCopy[]) => OLD_COPIES.filter((copy) => !taken.includes(copy))
   // Every way to give the three candidates three different copies.
@@ -152,8 +163,8 @@ test.each<[string, Layout, lost: string[]]>([
 
 test('the search notices a chain that is worse than it needs to be', () => {
   const cluster = new LastingFaultCluster(CHAIN_OF_TWO).with({ server: 'n2', condition: 'full' })
-  const [found] = cluster.configs.map((config) =>
-    findBetterChain(cluster.truthOf(config), ['n1', 'n2'], ['n1', 'n2']),
-  )
+  // The manager does not run, so the chain ends as it has started.
+  const members = ['n1', 'n2']
+  const [found] = cluster.configs.map((config) => findBetterChain(cluster.truthOf(config), members, members))
   expect(found).toBe('n1 n2 refuses writes, although n1 n3 could be the chain')
 })

@@ -7,6 +7,9 @@
  *   that the head is about to become the tail.
  * - `fenced` gives the remaining lease, in ms, of each server that may not renew it.
  * - The time is 100,000 ms unless `nowMs` is given.
+ * - A chain wants three members, unless the replication `factor` is given.
+ * - `report(server, epoch, state)` is what a replica has told the manager.
+ * - The option `head` is an operator's order to make that member the head.
  */
 import { describe, expect, test } from 'vitest'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
@@ -21,6 +24,7 @@ describe('more or fewer members', () => {
     expect(planOnce({ servers: fiveServers, factor: 5, chain: config(9, 'n1 n2 n3') })).toBe(
       'join: n1 n2 n3 +n4',
     )
+    // n5 waits until n4 serves.
     expect(planOnce({ servers: fiveServers, factor: 5, chain: config(9, 'n1 n2 n3 n4*') })).toBe('nothing: ')
     expect(planOnce({ servers: fiveServers, factor: 5, chain: config(9, 'n1 n2 n3 n4') })).toBe(
       'join: n1 n2 n3 n4 +n5',
@@ -36,7 +40,7 @@ describe('more or fewer members', () => {
   test('surplus members leave one at a time, and only while enough others serve', () => {
     const chain = config(9, 'n1 n2 n3 n4 n5')
     expect(planOnce({ servers: fiveServers, chain })).toBe('leave: n1 n2 n3 n4 n5-')
-    // n5 is still leaving, so n4 waits.
+    // n5 is not fenced yet, so it cannot be dropped. Meanwhile n4 waits.
     expect(planOnce({ servers: fiveServers, fenced: {}, chain: config(9, 'n1 n2 n3 n4 n5-') })).toBe(
       'nothing: ',
     )
@@ -55,6 +59,7 @@ describe('more or fewer members', () => {
   })
 
   test('the members that cover the most zones stay', () => {
+    // n2 and n3 share a zone, so one of them leaves, and not the tail.
     const servers = ['a', 'b', 'b', 'c'].map((zone, i) => server(`n${i + 1}`, { zone }))
     expect(planOnce({ servers, chain: config(9, 'n1 n2 n3 n4') })).toBe('leave: n1 n2 n3- n4')
   })
@@ -70,6 +75,7 @@ describe('more or fewer members', () => {
       reports: [report('n4', 10, 'left')],
     }
     expect(planOnce(left, state)).toBe('drop-left: n1 n2 n3')
+    // The operator now wants four members again.
     const fourServers = [...THREE_SERVERS, server('n4')]
     expect(planOnce({ servers: fourServers, factor: 4, chain: config(11, 'n1 n2 n3') }, state)).toBe(
       'join: n1 n2 n3 +n4',
@@ -85,24 +91,29 @@ describe('more or fewer members', () => {
 
 describe('moving a head', () => {
   const order = { servers: THREE_SERVERS, head: 'n3' }
+  /** The head n1 has been asked to yield. */
   const chain = { ...config(10, 'n1 n2 n3'), yielding: true } as const
+  /** n1 has stopped taking writes, and the others have seen the epoch, so the chain may rotate. */
   const reports = [report('n1', 10, 'yielded'), report('n2', 10, 'member'), report('n3', 10, 'member')]
 
   test('the head yields and becomes the tail, until the right member is the head', () => {
     expect(planOnce({ ...order, chain: config(9, 'n1 n2 n3') })).toBe('yield: n1 n2 n3 yielding')
     expect(planOnce({ ...order, chain, reports })).toBe('rotate: n2 n3 n1')
     expect(planOnce({ ...order, chain: config(11, 'n2 n3 n1') })).toBe('yield: n2 n3 n1 yielding')
+    // After the second rotation, the order is complete.
     expect(planOnce({ ...order, chain: config(13, 'n3 n1 n2') })).toBe('nothing: n3 is the head of c0')
   })
 
   test('the chain rotates only when the head has yielded and all members have reported, and gives up after 5 s', () => {
     const state = newPlannerState()
-    const busy = [report('n1', 10, 'member'), ...reports.slice(1)]
-    for (const replicaReports of [busy, reports.slice(0, 2)])
+    const beforeN1Yields = [report('n1', 10, 'member'), ...reports.slice(1)]
+    const withoutN3 = reports.filter(({ server: id }) => id !== 'n3')
+    for (const replicaReports of [beforeN1Yields, withoutN3])
       expect(planOnce({ ...order, chain, reports: replicaReports }, state)).toMatch(
         /^nothing: c0 rotates when n1/,
       )
-    expect(planOnce({ ...order, chain, reports: busy, nowMs: 105_000 }, state)).toBe('stay: n1 n2 n3')
+    const overdue = { ...order, chain, reports: beforeN1Yields, nowMs: 105_000 }
+    expect(planOnce(overdue, state)).toBe('stay: n1 n2 n3')
   })
 
   test('a chain that has failed to rotate waits before it tries again, for an order and for balance', () => {
@@ -132,6 +143,7 @@ describe('moving a head', () => {
   })
 
   test('the loss of a member ends the yielding', () => {
+    // n3 is no longer registered. The new configuration is not `yielding`.
     expect(planOnce({ ...order, servers: THREE_SERVERS.slice(0, 2), chain, reports })).toBe(
       'leave: n1 n2 n3-',
     )
@@ -139,6 +151,7 @@ describe('moving a head', () => {
 
   test('a former head that fails as the tail leaves, and joins again at once, although there is a spare', () => {
     const state = newPlannerState()
+    // The spare n0 is empty, while n1 still holds its copy of the chain.
     const holds = { c0: { epoch: 10, last: 8 } }
     const servers = [server('n0'), server('n1', { holds }), ...THREE_SERVERS.slice(1)]
     const step = (members: string, ...replicaReports: typeof reports) =>

@@ -5,15 +5,18 @@
  * - `planOnce` returns `<step>: <new members>` or `nothing: <reason>`.
  * - `planUntilStep` plans for up to 12 s, and also returns the delay: `500 ms, <step>: ...`.
  * - Among the members, `n1-` is leaving, `n1*` does not serve yet, `+n1` is joining, and `n1@2` is in its
- *   second incarnation.
- * - The option `silent` lists the members that have not reported in the chain's epoch.
+ *   second incarnation. A *newcomer* is a member that does not serve yet.
+ * - The option `unreported` lists the members that have not reported in the chain's epoch.
  * - `fenced` gives the remaining lease, in ms, of each server that may not renew it.
  * - The time is 100,000 ms unless `nowMs` is given.
+ * - A chain wants three members, unless the replication `factor` is given.
+ * - `report(server, epoch, state)` is what a replica has told the manager.
+ * - A server `holds` data of the chain c0: the `epoch` in which it was a member, and its `last` seq.
  */
 import { describe, expect, test } from 'vitest'
 import { checkConfigProposalSafety } from '../../../coordinator/manager/assertions.ts'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
-import { newPlannerState } from '../../../coordinator/manager/planner-state.ts'
+import { newPlannerState, type PlannerState } from '../../../coordinator/manager/planner-state.ts'
 import { canManagerSleep } from '../../../coordinator/manager/planner-timers.ts'
 import type { ChainConfigProposal } from '../../../coordinator/manager/view.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
@@ -33,8 +36,8 @@ import {
 } from './sketch.ts'
 
 /**
- * Returns the plan that creates the chains. The planner first waits two seconds for more servers to register,
- * so it is called twice: before and after that wait.
+ * Returns the plan that creates the chains. The planner first waits until no server has registered for two
+ * seconds, the *quiet time*. So it is called twice: before and after that wait.
  */
 function planCreation(sketch: ViewSketch) {
   const state = newPlannerState()
@@ -45,6 +48,15 @@ function planCreation(sketch: ViewSketch) {
 describe('creation', () => {
   const inA = ['n1', 'n2', 'n3'].map((id) => server(id, { zone: 'a' }))
   const withB = [...inA, server('n4', { zone: 'b' })]
+
+  /** Returns the proposals for a cluster that wants six chains, and whose servers have no zones. */
+  function planSixChains(
+    { serverCount, nowMs }: { serverCount: number; nowMs: number },
+    state: PlannerState,
+  ) {
+    const servers = Array.from({ length: serverCount }, (_, i) => server(`n${i + 1}`, { zone: '' }))
+    return planClusterChanges(view({ servers, chainCount: 6, nowMs }), state).proposals
+  }
 
   test('waits for further servers if they could matter, and starts the wait again with each new one', () => {
     const state = newPlannerState()
@@ -58,40 +70,28 @@ describe('creation', () => {
   })
 
   test('uses two zones after the quiet time, if no server of a third zone has registered', () => {
-    expect(
-      planCreation({ servers: withB }).proposals[0]?.config.members.map((member) => member.server),
-    ).toContain('n4')
+    const [creation] = planCreation({ servers: withB }).proposals
+    // n4 is the only server of zone b.
+    expect(creation?.config.members.map((member) => member.server)).toContain('n4')
   })
 
   test('several chains wait for a quiet time, so that every server gets its share', () => {
     const state = newPlannerState()
-    const servers = Array.from({ length: 9 }, (_, i) => server(`n${i + 1}`, { zone: '' }))
-    const proposalsWith = (count: number, nowMs: number) =>
-      planClusterChanges(view({ servers: servers.slice(0, count), chainCount: 6, nowMs }), state).proposals
-    expect(proposalsWith(3, 100_000)).toEqual([])
-    expect(proposalsWith(5, 101_500)).toEqual([])
+    expect(planSixChains({ serverCount: 3, nowMs: 100_000 }, state)).toEqual([])
+    expect(planSixChains({ serverCount: 5, nowMs: 101_500 }, state)).toEqual([])
     // The last server has registered at 101,500 ms, and the quiet time is 2 s.
-    expect(proposalsWith(5, 103_499)).toEqual([])
-    const members = proposalsWith(5, 103_500).flatMap(({ config: chain }) =>
-      chain.members.map((member) => member.server),
-    )
+    expect(planSixChains({ serverCount: 5, nowMs: 103_499 }, state)).toEqual([])
+    const creations = planSixChains({ serverCount: 5, nowMs: 103_500 }, state)
+    const members = creations.flatMap(({ config: chain }) => chain.members.map((member) => member.server))
     expect(new Set(members).size).toBe(5)
   })
 
   test('several chains wait ten seconds at most, even if servers keep arriving', () => {
-    const servers = Array.from({ length: 9 }, (_, i) => server(`n${i + 1}`, { zone: '' }))
-    // A new server registers every 1900 ms, just before the quiet time of 2 s would end.
     const state = newPlannerState()
-    for (let i = 3; i <= 8; i++)
-      expect(
-        planClusterChanges(
-          view({ servers: servers.slice(0, i), chainCount: 6, nowMs: 100_000 + (i - 3) * 1900 }),
-          state,
-        ).proposals,
-      ).toEqual([])
-    expect(
-      planClusterChanges(view({ servers, chainCount: 6, nowMs: 110_000 }), state).proposals,
-    ).toHaveLength(6)
+    // A new server registers every 1900 ms, just before the quiet time of 2 s would end.
+    for (let added = 0; added <= 5; added++)
+      expect(planSixChains({ serverCount: 3 + added, nowMs: 100_000 + added * 1900 }, state)).toEqual([])
+    expect(planSixChains({ serverCount: 9, nowMs: 110_000 }, state)).toHaveLength(6)
   })
 
   test('waits for as many servers as a chain needs, but for ten seconds at most', () => {
@@ -99,12 +99,15 @@ describe('creation', () => {
     expect(planOnce({ servers: [server('n1')] }, state)).toBe('nothing: c0 waits for 3 servers to register')
     expect(planOnce({ servers: [server('n1')], nowMs: 109_999 }, state)).toMatch(/^nothing/)
     expect(planOnce({ servers: [server('n1')], nowMs: 110_000 }, state)).toBe('create: n1')
+    expect(planOnce({ servers: [] }, state), 'without any server').toMatch(/^nothing/)
+  })
+
+  test('does not wait if there are enough servers, each in its own zone', () => {
     expect(planOnce({ servers: THREE_SERVERS })).toBe('create: n1 n2 n3')
-    expect(planOnce({ servers: [] }, state)).toMatch(/^nothing/)
   })
 
   test('spreads zones first, then heads, tails and members', () => {
-    const servers = ['a', 'b', 'c', 'd', 'e', 'f'].map((id, i) => server(id, { zone: `z${i % 3}` }))
+    const servers = Array.from({ length: 6 }, (_, i) => server(`n${i + 1}`, { zone: `z${i % 3}` }))
     const { proposals } = planCreation({ servers, chainCount: 12 })
     const countPerServer = (pick: (chain: ChainConfig) => (string | undefined)[]) => {
       const counts = new Map<string, number>()
@@ -134,7 +137,7 @@ describe('creation', () => {
     expect(nextSlot).toBe(SLOT_COUNT)
   })
 
-  test('creates no chain whose data a server holds, as after the coordinators have lost their tree', () => {
+  test('creates no chain whose data a server holds, as after the coordinators have lost their znodes', () => {
     const servers = [...THREE_SERVERS, server('n4', { holds: { c0: { epoch: 3, last: 9 } } })]
     expect(planOnce({ servers })).toMatch(
       /^nothing: c0 has no configuration, but n4 holds data.*coordinator recover/,
@@ -143,9 +146,10 @@ describe('creation', () => {
 })
 
 describe('OneCluster: servers with data of another cluster', () => {
+  // The cluster of these tests has the id "x".
   const foreignServer = server('n4', { clusterId: 'y' })
 
-  test('are not put into a new chain, even if it then lacks a member', () => {
+  test('do not count towards the servers that a new chain waits for', () => {
     expect(planOnce({ servers: [server('n1'), server('n2'), foreignServer] })).toMatch(
       /^nothing: n4 holds data of cluster "y"/,
     )
@@ -168,11 +172,12 @@ describe('OneCluster: servers with data of another cluster', () => {
   })
 })
 
-describe('a tree that is older than what servers have seen: its coordinators were restored from an old copy', () => {
+describe('a configuration that is older than one that servers have seen, as from an old backup', () => {
   const ahead = server('n3', { incarnation: 2, holds: { c0: { epoch: 7, last: 9 } } })
 
   test('lets no server join, return or be dropped, because that might overwrite the newest copy', () => {
     const behind = server('n1', { incarnation: 2, holds: { c0: { epoch: 3, last: 5 } } })
+    // Each of these configurations has a dead member or too few members, and would otherwise change.
     for (const chain of [config(4, 'n1 n2'), config(4, 'n1@2 n2'), config(4, 'n2 n3')])
       expect(planOnce({ servers: [behind, server('n2'), ahead], chain })).toMatch(
         /^nothing: c0: n3 has seen a newer epoch.*coordinator recover/,
@@ -200,21 +205,22 @@ describe('chains that use fewer zones than they could', () => {
     expect(zoneWarnings('n1 n2 n3')).toEqual([
       'c0 has its members in 1 of 3 zones that it could use; catenary rebalance moves some of them',
     ])
+    // If a member is drained, its replacement comes from an unused zone.
     expect(planOnce({ servers, drains: ['n2'], chain: config(5, 'n1 n2 n3') })).toBe('join: n1 n2 n3 +n4')
     expect(zoneWarnings('n1 n3 n4')).toEqual([expect.stringMatching(/2 of 3 zones/)])
     expect(zoneWarnings('n1 n4 n5')).toEqual([])
   })
 
   test('are not reported if there is no other zone, or the chain is short of members anyway', () => {
-    expect(zoneWarnings('n1 n2 n3', servers.slice(0, 3))).toEqual([])
-    expect(zoneWarnings('n1 n2 n3', servers, ['n4', 'n5'])).toEqual([])
-    expect(zoneWarnings('n1 n2')).toEqual([])
+    expect(zoneWarnings('n1 n2 n3', servers.slice(0, 3)), 'only zone a has servers').toEqual([])
+    expect(zoneWarnings('n1 n2 n3', servers, ['n4', 'n5']), 'the other zones are drained').toEqual([])
+    expect(zoneWarnings('n1 n2'), 'a member is missing').toEqual([])
   })
 })
 
 describe('members that are gone', () => {
   const chain = config(4, 'n1 n2 n3')
-  const marked = config(5, 'n1- n2 n3')
+  const withN1Leaving = config(5, 'n1- n2 n3')
   const servers = [server('n2'), server('n3')]
 
   test('are marked as leaving together and then dropped together, also by a manager that was just elected', () => {
@@ -227,14 +233,14 @@ describe('members that are gone', () => {
     const state = newPlannerState()
     const all = [server('n1', { incarnation: 2 }), ...servers]
     expect(planOnce({ servers: all, chain }, state)).toBe('leave: n1- n2 n3')
-    expect(planOnce({ servers: all, chain: marked }, state)).toBe('drop-gone: n2 n3')
+    expect(planOnce({ servers: all, chain: withN1Leaving }, state)).toBe('drop-gone: n2 n3')
     expect(planOnce({ servers: all, chain: config(6, 'n2 n3') }, state)).toBe('join: n2 n3 +n1')
   })
 
   test('ReadUnderLease: are fenced, and dropped when the stated lease has run out; then the fence is lifted', () => {
     const state = newPlannerState()
     const planAt = (nowMs: number, more: Partial<ViewSketch>) =>
-      planClusterChanges(view({ servers, nowMs, chain: marked, fenced: { n1: 250 }, ...more }), state)
+      planClusterChanges(view({ servers, nowMs, chain: withN1Leaving, fenced: { n1: 250 }, ...more }), state)
     // The fence's znode does not exist yet, so the write expects no version (-1).
     expect(planAt(100_000, { chain, fenced: {} }).fences).toEqual([
       { server: 'n1', isRaised: true, version: -1 },
@@ -242,6 +248,7 @@ describe('members that are gone', () => {
     // The lease of 250 ms counts from the moment at which the planner first sees the fence.
     expect(planAt(100_010, {})).toMatchObject({ proposals: [], fences: [], wakeAtMs: 100_260 })
     expect(planAt(100_259, {}).proposals).toEqual([])
+    // The drop is written only if the fence's znode still has the version that `view` gives it, which is 1.
     expect(planAt(100_260, {}).proposals).toMatchObject([
       { step: 'drop-gone', fenced: [{ server: 'n1', version: 1 }] },
     ])
@@ -251,7 +258,7 @@ describe('members that are gone', () => {
 
   test('ReadUnderLease: the wait begins anew if a deleted fence comes back with its old version', () => {
     const state = newPlannerState()
-    const fenced = { servers, chain: marked, fenced: { n1: 250 } }
+    const fenced = { servers, chain: withN1Leaving, fenced: { n1: 250 } }
     expect(planOnce({ ...fenced, nowMs: 100_000 }, state)).toMatch(/^nothing/)
     expect(planOnce({ ...fenced, nowMs: 100_100, fenced: {} }, state)).toMatch(/^nothing/)
     // The fence is back. The first wait of 250 ms would be over, but a new one begins here.
@@ -278,23 +285,24 @@ describe('members that are gone', () => {
 
   test('are not dropped before the other members have reported, which may have died at the same moment', () => {
     const state = newPlannerState()
-    const unheard = { servers, chain: marked, silent: ['n2', 'n3'] }
+    const unheard = { servers, chain: withN1Leaving, unreported: ['n2', 'n3'] }
     expect(planOnce(unheard, state)).toMatch(/^nothing/)
     expect(planOnce({ ...unheard, nowMs: 100_500 }, state)).toMatch(
       /^nothing: c0 goes on without n1 once the manager has heard from n2, n3/,
     )
-    // The sessions of n2 and n3 expire, too. Now any of the three servers may restart the chain, even n1,
+    // The sessions of n2 and n3 expire, too. Now any of the three servers may restore the chain, even n1,
     // which died first.
     const alone = [server('n1', { incarnation: 2, holds: { c0: { epoch: 4, last: 9 } } })]
-    expect(planOnce({ servers: alone, chain: marked, nowMs: 101_000, aloneAfterMs: 0 }, state)).toBe(
+    expect(planOnce({ servers: alone, chain: withN1Leaving, nowMs: 101_000, aloneAfterMs: 0 }, state)).toBe(
       'return: n1@2',
     )
-    expect(planOnce({ servers, chain: marked, nowMs: 101_000 }, state)).toBe('drop-gone: n2 n3')
+    // If n2 and n3 report instead, n1 is dropped.
+    expect(planOnce({ servers, chain: withN1Leaving, nowMs: 101_000 }, state)).toBe('drop-gone: n2 n3')
   })
 
   test('are dropped after twelve seconds, even if another member has not reported', () => {
     const state = newPlannerState()
-    const stuck = { servers, chain: marked, silent: ['n2'] }
+    const stuck = { servers, chain: withN1Leaving, unreported: ['n2'] }
     expect(planOnce(stuck, state)).toMatch(/^nothing/)
     expect(planOnce({ ...stuck, nowMs: 111_999 }, state)).toMatch(/^nothing/)
     expect(planOnce({ ...stuck, nowMs: 112_000 }, state)).toBe('drop-gone: n2 n3')
@@ -321,7 +329,7 @@ describe('ServingNeverEmpty: all serving members are gone', () => {
     expect(planOnce({ servers: [back], chain, aloneAfterMs: 0 })).toBe('return: n2@2')
   })
 
-  test('the most advanced of several returning members is chosen', () => {
+  test('of several returning members, the one whose log ends in the newest epoch is chosen', () => {
     const returned = [
       server('n1', { incarnation: 2, holds: { c0: { epoch: 3, last: 99 } } }),
       server('n2', { incarnation: 2, holds: { c0: { epoch: 4, last: 8 } } }),
@@ -330,8 +338,8 @@ describe('ServingNeverEmpty: all serving members are gone', () => {
   })
 
   test.each([
-    ['is wiped', {}, 'is back, but'],
-    ['has no epoch of membership', { c0: { epoch: 0, last: 5 } }, 'is back, but'],
+    ['is wiped', {}, 'is back, but without the data'],
+    ['has no epoch of membership', { c0: { epoch: 0, last: 5 } }, 'is back, but without the data'],
     ['has a future epoch', { c0: { epoch: 9, last: 5 } }, 'has seen a newer epoch'],
   ])('a server is not chosen if its directory %s', (_, holds, reason) => {
     expect(planOnce({ servers: [server('n1', { incarnation: 2, holds })], chain })).toMatch(
@@ -345,6 +353,7 @@ describe('ServingNeverEmpty: all serving members are gone', () => {
   })
 
   test('a new manager waits before it chooses among several members, but not if there is only one', () => {
+    // The manager was elected 1 s ago. It gives the other members one session timeout of 6 s to register.
     const back = server('n1', { incarnation: 2, holds: { c0: { epoch: 4, last: 8 } } })
     expect(planOnce({ servers: [back], chain, electedAtMs: 99_000, aloneAfterMs: 0 })).toMatch(
       /^nothing: c0 is down: n1 may return/,
@@ -458,6 +467,7 @@ describe('leaving', () => {
     )
     expect(planOnce({ servers, drains, chain: config(8, 'n1 n2 n3 n4') })).toBe('leave: n1 n2- n3 n4')
     const leaving = config(9, 'n1 n2- n3 n4')
+    // n2 is not dropped at once, unless it reports in the current epoch that it has left.
     expect(planOnce({ servers, drains, chain: leaving })).toMatch(/^nothing/)
     expect(planOnce({ servers, drains, chain: leaving, reports: [report('n2', 8, 'left')] })).toMatch(
       /^nothing/,
@@ -523,6 +533,7 @@ describe('leaving', () => {
 
 describe('the operator’s reset', () => {
   const chain = config(4, 'n1 n2')
+  // The operator orders a reset to n3, in whichever incarnation it runs.
   const reset = { server: asServerId('n3'), incarnation: null }
 
   test('restarts a chain whose members are all lost', () => {
@@ -550,6 +561,7 @@ describe('production assertions', () => {
     checkConfigProposalSafety(view({ servers: THREE_SERVERS, chain: before }), {
       chain: C0,
       config: after,
+      // This is the dataVersion that `view` gives to the znode of the configuration.
       expectedVersion: 7,
       step,
       reason: 'wrong',
@@ -557,19 +569,19 @@ describe('production assertions', () => {
   const violation = (name: string) => expect.objectContaining({ name: 'InvariantViolation', invariant: name })
 
   test.each([
-    ['HandoffBeforeServing', config(4, 'n1 n2*'), config(5, 'n1 n2')],
-    ['ServingNeverEmpty', config(4, 'n1 n2*'), config(5, 'n2*')],
-    ['ServingNeverEmpty', config(4, 'n1'), config(5, 'n1-')],
-    ['ReadUnderLease', config(4, 'n1 n2'), config(5, 'n1')],
-    ['UpdatePropagation', config(4, 'n1 n2'), config(5, 'n2 n1')],
-    ['EpochFence', config(4, 'n1 n2'), config(6, 'n1 n2')],
-  ] as const)('a proposal that violates %s is refused', (name, before, after) => {
+    ['HandoffBeforeServing', 'a newcomer serves without a handoff', config(4, 'n1 n2*'), config(5, 'n1 n2')],
+    ['ServingNeverEmpty', 'no member serves', config(4, 'n1 n2*'), config(5, 'n2*')],
+    ['ServingNeverEmpty', 'the only member leaves', config(4, 'n1'), config(5, 'n1-')],
+    ['ReadUnderLease', 'a live member is dropped at once', config(4, 'n1 n2'), config(5, 'n1')],
+    ['UpdatePropagation', 'the order changes without yielding', config(4, 'n1 n2'), config(5, 'n2 n1')],
+    ['EpochFence', 'an epoch is skipped', config(4, 'n1 n2'), config(6, 'n1 n2')],
+  ] as const)('a proposal violates %s if %s', (name, _, before, after) => {
     expect(() => check(before, after)).toThrow(InvariantViolation)
     expect(() => check(before, after)).toThrow(violation(name))
   })
 })
 
-describe('the manager sleeps if only a change of the tree can change the next plan', () => {
+describe('the manager sleeps if only a change of a znode can change the next plan', () => {
   const canSleep = (sketch: ViewSketch, state = newPlannerState()) => {
     const seen = view(sketch)
     return canManagerSleep(seen, state, planClusterChanges(seen, state))
@@ -581,6 +593,7 @@ describe('the manager sleeps if only a change of the tree can change the next pl
   })
 
   test('it stays awake in the grace period after an election', () => {
+    // The grace period is one session timeout of 6 s.
     expect(canSleep({ ...whole, nowMs: 7_000, electedAtMs: 2_000 })).toBe(false)
   })
 
@@ -591,6 +604,7 @@ describe('the manager sleeps if only a change of the tree can change the next pl
 
   test('it stays awake while a server waits to join again', () => {
     const state = newPlannerState()
+    // n4 may not try to join c0 before 100,001 ms.
     state.joinBackoffs.set('c0/n4', 100_001)
     expect(canSleep(whole, state)).toBe(false)
   })

@@ -7,6 +7,7 @@
  * - Among the members, `n1-` is leaving, and `+n1` is joining.
  * - `health('n1', { n2: 'silent' })` is n1's report that n2 does not answer. A dead server `refuses`.
  * - The time is 100,000 ms unless `nowMs` is given.
+ * - A chain wants three members. Unless a test passes a state, the planner is that of a new manager.
  */
 import { describe, expect, test } from 'vitest'
 import { beginProbation, updateProbations } from '../../../coordinator/manager/assess/probation.ts'
@@ -24,6 +25,7 @@ import { config, FOUR_SERVERS, health, planOnce, planUntilStep, THREE_SERVERS, v
 const fullChain = { servers: THREE_SERVERS, chain: config(5, 'n1 n2 n3') }
 const withoutN3 = { servers: THREE_SERVERS, chain: config(7, 'n1 n2') }
 const N3_SILENT = [health('n1', { n3: 'silent' }), health('n2', { n3: 'silent' })]
+/** n3 reports that a sync of its disk takes 300 ms. */
 const N3_SLOW = [health('n3', {}, { syncMs: 300 })]
 
 /** Returns the state of a manager that has demoted n3 for its slow disk, at 100,000 ms. */
@@ -46,6 +48,7 @@ describe('probation', () => {
 
   test('doubles with each demotion, and is forgotten after half an hour without one', () => {
     const state = newPlannerState()
+    /** Demotes n3 at this time, and returns how long it must wait until it joins again. */
     const demoteAndWait = (nowMs: number) => {
       planOnce({ ...fullChain, health: N3_SILENT, nowMs }, state)
       // The planner repeats a proposal that was not written. That must not count as a second demotion.
@@ -60,6 +63,7 @@ describe('probation', () => {
 
   test('ends only after good probes', () => {
     const state = afterSlowness()
+    // The probation is 10 s long, but n3 is still slow after 12 s.
     expect(planUntilStep({ ...withoutN3, health: N3_SLOW }, state)).toMatch(/n3 is on probation/)
     // The probes must be good for a quarter of the probation of 10 s.
     expect(planUntilStep({ ...withoutN3, nowMs: 200_000 }, state)).toBe('2500 ms, join: n1 n2 +n3')
@@ -74,6 +78,7 @@ describe('probation', () => {
     const { probations } = planClusterChanges(view(withoutN3), afterSlowness())
     const stored = serverProbationsFromJson(serverProbationsToJson(probations))
     expect(serverProbationsToJson(stored)).toBe(serverProbationsToJson(probations))
+    // A new manager reads the stored record, and lets the probation of 10 s run from its start.
     expect(planUntilStep({ ...withoutN3, probations: stored })).toBe('10000 ms, join: n1 n2 +n3')
   })
 
@@ -88,6 +93,7 @@ describe('probation', () => {
     expect(probations).toMatchObject([{ why: 'x'.repeat(400), lengthMs: 1_800_000 }])
   })
 
+  /** The stored record of a probation of half an hour for n3. */
   const LONGEST_PROBATION = serverProbationsFromJson(
     JSON.stringify([
       { chain: 'c0', server: 'n3', cause: 'unreachable', why: 'x', lengthMs: 1_800_000, isOver: false },
@@ -109,14 +115,18 @@ describe('probation', () => {
   })
 
   test('is lifted by an order, which stays until the stored record is gone', () => {
+    // An operator orders this by creating a znode with the name `lift-<server>`.
     const orders = parseOperatorOrders(new Map([['lift-n3', '']]))
     const plan = planClusterChanges({ ...view({ ...withoutN3, probations: LONGEST_PROBATION }), orders })
+    // `lifted` names the servers whose orders are complete, and can be deleted.
     expect(plan).toMatchObject({ proposals: [{ step: 'join' }], probations: [], lifted: [] })
-    expect(planClusterChanges({ ...view(withoutN3), orders }).lifted).toEqual(['n3'])
+    const withoutRecord = view(withoutN3)
+    expect(planClusterChanges({ ...withoutRecord, orders }).lifted).toEqual(['n3'])
   })
 
   test('does not apply while the disks of all members hang', () => {
     const hung = ['n1', 'n2'].map((id) => health(id, {}, { isDiskHung: true, syncMs: 2_000 }))
+    // The planner waits 500 ms for further reports before it acts on a hung disk.
     expect(planUntilStep({ ...withoutN3, health: hung }, afterSlowness())).toBe('500 ms, join: n1 n2 +n3')
   })
 
@@ -131,32 +141,33 @@ describe('probation', () => {
   })
 })
 
-describe('two slow members', () => {
-  const healthWith = (n1SyncMs: number) => [
+describe('the demotion of two slow members', () => {
+  /** The members n2 and n3 have slow disks, and the spare n4 has a quick one. */
+  const healthWith = ({ n1SyncMs }: { n1SyncMs: number }) => [
     health('n1', { n2: 'answers', n3: 'answers', n4: 'answers' }, { syncMs: n1SyncMs }),
     health('n2', {}, { syncMs: 400 }),
     health('n3', {}, { syncMs: 150 }),
     health('n4'),
   ]
 
-  test('do not prevent each other from being replaced by a quick spare', () => {
-    expect(planUntilStep({ ...fullChain, servers: FOUR_SERVERS, health: healthWith(1) })).toBe(
+  test('begins with the slower one, if a quick spare can replace it', () => {
+    expect(planUntilStep({ ...fullChain, servers: FOUR_SERVERS, health: healthWith({ n1SyncMs: 1 }) })).toBe(
       '2000 ms, demote: n1 n2- n3',
     )
   })
 
   test.each([
-    ['there is no spare', THREE_SERVERS, 1],
-    ['only the idle spare is quick', FOUR_SERVERS, 150],
-  ])('stay if %s', (_, servers, n1SyncMs) => {
-    expect(planUntilStep({ ...fullChain, servers, health: healthWith(n1SyncMs) })).toMatch(/^nothing/)
+    ['there is no spare', { servers: THREE_SERVERS, n1SyncMs: 1 }],
+    ['only the idle spare is quick', { servers: FOUR_SERVERS, n1SyncMs: 150 }],
+  ])('does not happen if %s', (_, { servers, n1SyncMs }) => {
+    expect(planUntilStep({ ...fullChain, servers, health: healthWith({ n1SyncMs }) })).toMatch(/^nothing/)
   })
 })
 
 test('a probation for a full disk doubles only after another one for a full disk', () => {
   const FIRST_LENGTH_MS = 1000
   const EARLIER_LENGTH_MS = 256_000
-  /** Demotes n3 for a full disk, after an earlier probation with this cause. */
+  /** Demotes n3 for a full disk after a probation with this cause, and returns the length of each record. */
   const lengthsAfter = (cause: DemotionCause) => {
     const state = newPlannerState()
     const demotion = { chain: asChainId('c0'), server: asServerId('n3'), why: '' }

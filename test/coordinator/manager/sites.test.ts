@@ -1,3 +1,11 @@
+/**
+ * Tests how the planner spreads a chain over sites. The *placement* lists the sites in their order, with the
+ * number of members for each. Most tests run a simulated cluster (`World`), whose `counts` say how often the
+ * manager took each step. Members are written from head to tail.
+ *
+ * `checkSites` asserts that each site has its members, that they are neighbours in the chain, that the head
+ * is in the first site of the placement, and that the chains no longer change.
+ */
 import { describe, expect, test } from 'vitest'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import { newPlannerState } from '../../../coordinator/manager/planner-state.ts'
@@ -16,7 +24,8 @@ interface Layout {
   /** One letter for the site of each server: with `aab`, n1 and n2 are in site a, and n3 is in site b. */
   readonly sites: string
   readonly replicationFactor: number
-  readonly placement: string
+  /** The wanted members for each site, as `parsePlacement` reads them. Default: no placement. */
+  readonly placement?: string
   readonly chainCount?: number
 }
 
@@ -24,27 +33,27 @@ interface Layout {
 const parsePlacement = (text: string) => placementFromText(text) ?? expect.fail(`malformed placement ${text}`)
 
 /** Runs healthy rounds until no configuration has changed for a while. */
-function settle(world: World): void {
-  const versions = () => [...world.chains.values()].map(({ version }) => version).join()
+function runUntilStable(world: World): void {
+  const dataVersions = () => [...world.chains.values()].map(({ version }) => version).join()
   let quietRounds = 0
   for (let round = 0; quietRounds < QUIET_ROUNDS_MIN || world.chains.size === 0; round++) {
-    if (round > ROUNDS_MAX) throw new Error(`the chains never settle: ${JSON.stringify(world.counts)}`)
-    const before = versions()
+    if (round > ROUNDS_MAX) throw new Error(`the chains never stop changing: ${JSON.stringify(world.counts)}`)
+    const before = dataVersions()
     world.healthyRound()
-    quietRounds = versions() === before ? quietRounds + 1 : 0
+    quietRounds = dataVersions() === before ? quietRounds + 1 : 0
   }
 }
 
 /** Starts a cluster with one server for each letter of `sites`. A dash is a server without a site. */
 function startWorld({ sites, replicationFactor, placement, chainCount = 1 }: Layout): World {
   const world = new World({ seed: 1, serverCount: sites.length, chainCount, replicationFactor })
-  world.placement = placement === 'none' ? [] : parsePlacement(placement)
+  world.placement = placement === undefined ? [] : parsePlacement(placement)
   for (const [i, simulated] of world.servers.entries()) {
     simulated.zone = ''
     if (sites[i] !== '-') simulated.site = sites.charAt(i)
     world.register(simulated)
   }
-  settle(world)
+  runUntilStable(world)
   world.nowMs += PAUSE_MS
   return world
 }
@@ -60,13 +69,13 @@ function stop(world: World, ...names: string[]): void {
     world.crash(simulated)
     world.expire(simulated)
   }
-  settle(world)
+  runUntilStable(world)
 }
 
 function start(world: World, ...names: string[]): void {
   for (const simulated of world.servers.filter(({ id }) => names.includes(id))) world.register(simulated)
   world.nowMs += PAUSE_MS
-  settle(world)
+  runUntilStable(world)
 }
 
 /** Fails the test as soon as fewer than `count` members serve, or a site loses its last serving member. */
@@ -92,18 +101,21 @@ function arrangements(length: number): string[] {
 describe('a new chain', () => {
   test('follows the placement, and chains take turns at the head (CRAQ §3.1)', () => {
     const world = startWorld({ sites: 'baab', replicationFactor: 3, placement: 'a:2,b:1', chainCount: 2 })
+    // n2 and n3 are in site a, so each is the head of one chain. n1 and n4 in site b are the tails.
     expect([...world.chains.keys()].map((chain) => membersOf(world, chain))).toEqual(['n2 n3 n4', 'n3 n2 n1'])
-    // The chains were created in this order, so the planner did not have to rotate them.
+    // The members had this order from the start, so the planner did not have to rotate them.
     expect(world.counts['rotate']).toBeUndefined()
   })
 
   test('keeps the members of a site together if there is no placement', () => {
-    expect(membersOf(startWorld({ sites: 'aba', replicationFactor: 3, placement: 'none' }))).toBe('n1 n3 n2')
+    // n1 and n3 are in site a.
+    expect(membersOf(startWorld({ sites: 'aba', replicationFactor: 3 }))).toBe('n1 n3 n2')
   })
 
   test('keeps the members of a zone together if there are no sites', () => {
     const servers = [...'aab'].map((zone, i) => server(`n${i + 1}`, { zone }))
     const state = newPlannerState({ quietMs: 0 })
+    // `planOnce` returns the planned step and members. n3 of zone b does not come between n1 and n2.
     expect(planOnce({ servers }, state)).toBe('create: n1 n2 n3')
   })
 
@@ -118,20 +130,21 @@ describe('a new chain', () => {
 })
 
 describe('the order of sites', () => {
-  test('is restored from every order of up to five members, with at most one member out at a time', () => {
+  test('is restored from every arrangement of three to five members, with at most one member out at a time', () => {
     for (const sites of [3, 4, 5].flatMap(arrangements)) {
+      // Create the chain without sites, so that its order is n1, n2 and so on. Then give them their sites.
       const world = startWorld({
         sites: '-'.repeat(sites.length),
         replicationFactor: sites.length,
-        placement: 'none',
       })
       for (const [i, simulated] of world.servers.entries()) simulated.site = sites.charAt(i)
       // Ask for the same number of members in each site, but with the sites in reverse order.
       world.placement = [...new Set(sites)]
         .reverse()
         .map((site) => ({ site, members: [...sites].filter((letter) => letter === site).length }))
+      // A chain of three needs only rotations, so all its members go on serving.
       requireServing(world, Math.max(3, sites.length - 1))
-      settle(world)
+      runUntilStable(world)
       checkSites(world)
     }
   })
@@ -151,31 +164,33 @@ describe('the order of sites', () => {
     const world = startWorld({ sites: 'aabba', replicationFactor: 3, placement: 'a:2,b:1' })
     requireServing(world, 3)
     world.drains.set(asServerId('n1'), 'once-replaced')
-    settle(world)
+    runUntilStable(world)
+    // n5 of site a has joined at the tail, and then became the head. The spare n4 of site b was not used.
     expect(membersOf(world)).toBe('n5 n2 n3')
   })
 
-  test('survives move-head: the old head joins again, and the only copy in the other site stays', () => {
+  test('survives an order to move the head: the old head rejoins, and site b keeps its only copy', () => {
     const world = startWorld({ sites: 'aaba', replicationFactor: 3, placement: 'a:2,b:1' })
     requireServing(world, 2)
     world.heads.set(C0, asServerId('n2'))
-    settle(world)
+    runUntilStable(world)
     expect(membersOf(world)).toBe('n2 n1 n3')
 
-    // The placement puts site a first, so an order that names n3 of site b is dropped.
+    // The placement puts site a first, so the manager discards an order to make n3 of site b the head.
     world.heads.set(C0, asServerId('n3'))
-    settle(world)
+    runUntilStable(world)
     expect(membersOf(world)).toBe('n2 n1 n3')
     expect(world.heads.size).toBe(0)
   })
 
   test('survives balancing', () => {
     const world = startWorld({ sites: 'aabb', replicationFactor: 3, placement: 'a:2,b:1', chainCount: 4 })
+    // While n4 is down, n3 becomes the tail of all chains.
     stop(world, 'n4')
     start(world, 'n4')
     world.balance = true
-    settle(world)
-    expect(world.balance, 'the order to balance has ended').toBe(false)
+    runUntilStable(world)
+    expect(world.balance, 'balancing has ended').toBe(false)
     // Site b has the tails of the four chains, and its servers n3 and n4 share them equally.
     const chainsWithTailN4 = [...world.chains.keys()].filter((chain) =>
       membersOf(world, chain)?.endsWith('n4'),

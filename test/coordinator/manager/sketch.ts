@@ -162,7 +162,7 @@ export interface ViewSketch {
   /** The servers to drain. `n1!` means: drain n1 at once. */
   readonly drains?: readonly string[]
   /** While a member leaves, the others have reported in the chain's epoch, except for these. */
-  readonly silent?: readonly string[]
+  readonly unreported?: readonly string[]
   /**
    * The stated lease of each server whose fence is raised. Default: every member that leaves or is gone is
    * fenced, and has returned its lease.
@@ -223,10 +223,10 @@ export const view = (sketch: ViewSketch): ManagerClusterView => ({
   ),
 })
 
-function signsOfLife({ chain, silent = [] }: ViewSketch): ReplicaReport[] {
+function signsOfLife({ chain, unreported = [] }: ViewSketch): ReplicaReport[] {
   if (!chain?.members.some(({ leaving }) => leaving)) return []
   return chain.members
-    .filter(({ server: id, leaving }) => !leaving && !silent.includes(id))
+    .filter(({ server: id, leaving }) => !leaving && !unreported.includes(id))
     .map(({ server: id, incarnation }) => ({ ...report(id, chain.epoch, 'member'), incarnation }))
 }
 

@@ -1,6 +1,8 @@
 /**
- * Tests how the planner moves hash slots from the chain c0 to c1. Both begin in epoch 5, with the members n1
- * and n2. `c0@6 0-8191 moving` is c0 in epoch 6, with these slots, during a move.
+ * Tests how the planner moves hash slots from c0, the *old chain*, to c1, the *new chain*. Both begin in
+ * epoch 5, with the members n1 and n2. `c0@6 0-8191 moving` is c0 in epoch 6, with these slots, during a
+ * move. A move has these steps: `begin-move` starts the copy, `hand-over` tells the old chain to give the
+ * slots up, and `end-move` or `cancel-move` finishes it. Unless a test says otherwise, `ORDER` is pending.
  */
 import { describe, expect, test } from 'vitest'
 import { checkConfigProposalSafety } from '../../../coordinator/manager/assertions.ts'
@@ -29,7 +31,11 @@ import { formatSlotRanges, type SlotRange } from '../../../protocol/slots.ts'
 const [C0, C1] = [asChainId('c0'), asChainId('c1')]
 const LOW: SlotRange = [0, 8191]
 const HIGH: SlotRange = [8192, 16383]
+/** The dataVersion of each configuration's znode. */
+const DATA_VERSION = 7
+/** The move that carries out `ORDER`. Moves are numbered from 1. */
 const MOVE: SlotMove = { number: 1, from: C0, to: C1, slots: [[0, 99]] }
+/** An operator's order to move the slots 0 to 99 to c1. */
 const ORDER: SlotMoveOrder = { name: 'order-1', to: C1, slots: [[0, 99]] }
 
 const chain = (id: ChainId, slots: readonly SlotRange[], more: Partial<ChainConfig> = {}): ChainConfig => ({
@@ -46,27 +52,33 @@ const chain = (id: ChainId, slots: readonly SlotRange[], more: Partial<ChainConf
   ...more,
 })
 
-/** A replica's report that its disk has the handover of move 1, made in this epoch of the old chain. */
-const storedHandover = (server: string, { epoch }: { epoch: number }): ReplicaReport => ({
+/** A report that says only that a member has seen the current configuration, that of epoch 5. */
+const memberReport = (server: string): ReplicaReport => ({
   server: asServerId(server),
   incarnation: asIncarnation(1),
   epoch: asEpoch(5),
   state: 'member',
   suspects: null,
-  took: { move: 1, epoch: asEpoch(epoch) },
 })
 
-/** Builds the planner's input. `reports` come from both chains, unless `sourceReports` gives those of c0. */
+/** A member's report that its disk has the handover of move 1, made in this epoch of the old chain. */
+const storedHandover = (server: string, { epoch }: { epoch: number }): ReplicaReport => ({
+  ...memberReport(server),
+  took: { move: 1, epoch: asEpoch(epoch) },
+})
+const STORED_BY_ALL = [storedHandover('n1', { epoch: 5 }), storedHandover('n2', { epoch: 5 })]
+
+/** Builds the planner's input. `reports` come from both chains, unless `oldChainReports` is given for c0. */
 function viewOf(
   configs: readonly ChainConfig[],
   {
     orders = [ORDER],
     reports = [],
-    sourceReports = reports,
+    oldChainReports = reports,
   }: {
     orders?: readonly SlotMoveOrder[]
     reports?: readonly ReplicaReport[]
-    sourceReports?: readonly ReplicaReport[]
+    oldChainReports?: readonly ReplicaReport[]
   } = {},
 ): ManagerClusterView {
   const server = (id: string) => ({
@@ -103,14 +115,19 @@ function viewOf(
     chains: new Map(
       configs.map((config): [ChainId, ChainView] => [
         config.chain,
-        { config, dataVersion: 7, reports: config.chain === C1 ? reports : sourceReports, reset: null },
+        {
+          config,
+          dataVersion: DATA_VERSION,
+          reports: config.chain === C1 ? reports : oldChainReports,
+          reset: null,
+        },
       ]),
     ),
     slotOrders: orders,
   }
 }
 
-/** Prints a chain's id, epoch and slots, whether a move is under way, and its last ended move. */
+/** Prints a chain's id, epoch and slots, whether a move is under way, and its last finished move. */
 function showChain({ chain: id, epoch, slots, moving, moved }: ChainConfig): string {
   const words = [`${id}@${epoch}`, formatSlotRanges(slots)]
   if (moving) words.push('moving')
@@ -136,31 +153,25 @@ describe('moves of slots', () => {
   test('a move ends once every member has stored the handover of the old chain’s current epoch', () => {
     const configs = [chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)]
     const withReports = (...reports: ReplicaReport[]) => planned(viewOf(configs, { reports }))
-    expect(withReports(storedHandover('n1', { epoch: 5 }))).toEqual([])
-    expect(withReports(storedHandover('n1', { epoch: 5 }), storedHandover('n2', { epoch: 4 }))).toEqual([])
-    expect(withReports(storedHandover('n1', { epoch: 5 }), storedHandover('n2', { epoch: 5 }))).toEqual([
+    const fromN1 = storedHandover('n1', { epoch: 5 })
+    expect(withReports(fromN1), 'n2 has not reported').toEqual([])
+    expect(withReports(fromN1, storedHandover('n2', { epoch: 4 })), 'n2 has an old handover').toEqual([])
+    expect(withReports(...STORED_BY_ALL)).toEqual([
       'end-move: c0@6 100-8191 after move 1, c1@6 0-99 8192-16383 after move 1',
     ])
   })
 
-  test('a move waits for the disks of the old chain, which hold the results of the writes', () => {
+  test('a move does not end before the members of the old chain have stored the handover, too', () => {
     const configs = [chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)]
-    const reports = [storedHandover('n1', { epoch: 5 }), storedHandover('n2', { epoch: 5 })]
-    expect(
-      planned(viewOf(configs, { reports, sourceReports: [storedHandover('n1', { epoch: 5 })] })),
-    ).toEqual([])
+    const onlyFromN1 = [storedHandover('n1', { epoch: 5 })]
+    expect(planned(viewOf(configs, { reports: STORED_BY_ALL, oldChainReports: onlyFromN1 }))).toEqual([])
   })
 
   test('without its order, a move is cancelled, and the old chain keeps the slots', () => {
     const configs = [chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)]
-    expect(
-      planned(
-        viewOf(configs, {
-          orders: [],
-          reports: [storedHandover('n1', { epoch: 5 }), storedHandover('n2', { epoch: 5 })],
-        }),
-      ),
-    ).toEqual(['cancel-move: c0@6 0-8191 after move 1, c1@6 8192-16383 after move 1'])
+    expect(planned(viewOf(configs, { orders: [], reports: STORED_BY_ALL }))).toEqual([
+      'cancel-move: c0@6 0-8191 after move 1, c1@6 8192-16383 after move 1',
+    ])
   })
 
   test('the next order begins when the previous one is complete', () => {
@@ -174,24 +185,20 @@ describe('moves of slots', () => {
           reports,
         }),
       )
-    const { proposals, doneSlotOrders } = planWith(
-      storedHandover('n1', { epoch: 5 }),
-      storedHandover('n2', { epoch: 5 }),
-    )
+    // Any report in the current epoch shows that its member has seen the end of move 4.
+    const { proposals, doneSlotOrders } = planWith(memberReport('n1'), memberReport('n2'))
     expect(doneSlotOrders).toEqual([ORDER])
     expect(proposals[0]?.config.moving).toEqual({ number: 5, from: C1, to: C0, slots: [HIGH] })
-    const withoutN2 = planWith(storedHandover('n1', { epoch: 5 }))
+    const withoutN2 = planWith(memberReport('n1'))
     expect(withoutN2.proposals).toEqual([])
     expect(withoutN2.waiting[0]?.reason).toBe('n2 has not seen the end of move 4 yet')
   })
 
   test('the next move begins 200 ms after the last one has ended', () => {
     const state = newPlannerState()
-    const reports = [storedHandover('n1', { epoch: 5 }), storedHandover('n2', { epoch: 5 })]
-    planClusterChanges(
-      viewOf([chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)], { reports }),
-      state,
-    )
+    const moving = [chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)]
+    // This plan ends a move. The next view has an order that is still to be carried out.
+    planClusterChanges(viewOf(moving, { reports: STORED_BY_ALL }), state)
     const view = viewOf([chain(C0, [LOW]), chain(C1, [HIGH])])
     const stepsAfter = (ms: number) =>
       planClusterChanges({ ...view, nowMs: asMillis(view.nowMs + ms) }, state).proposals.map(
@@ -201,29 +208,31 @@ describe('moves of slots', () => {
     expect(stepsAfter(200)).toEqual(['begin-move'])
   })
 
-  test('if a recovery finds a move ended in only one chain, the move ends in the same way in both', () => {
-    const ended = { moved: { number: 1, with: C1 } }
-    const endedAtSource = [chain(C0, [[100, 8191]], ended), chain(C1, [HIGH], WITH_MOVE)]
-    expect(planned(viewOf(endedAtSource))).toEqual([
+  test('if a recovery finds a move finished in only one chain, it finishes in the same way in both', () => {
+    // A recovery from the servers may find a newer configuration for one chain than for the other.
+    const finished = { moved: { number: 1, with: C1 } }
+    const endedInOldChain = [chain(C0, [[100, 8191]], finished), chain(C1, [HIGH], WITH_MOVE)]
+    expect(planned(viewOf(endedInOldChain))).toEqual([
       'end-move: c0@6 100-8191 after move 1, c1@6 0-99 8192-16383 after move 1',
     ])
-    const endedAtTarget = [
+    const endedInNewChain = [
       chain(C0, [LOW], WITH_MOVE),
       chain(C1, [[0, 99], HIGH], { moved: { number: 1, with: C0 } }),
     ]
-    expect(planned(viewOf(endedAtTarget))).toEqual([
+    expect(planned(viewOf(endedInNewChain))).toEqual([
       'end-move: c0@6 100-8191 after move 1, c1@6 0-99 8192-16383 after move 1',
     ])
-    const cancelledAtSource = [chain(C0, [LOW], ended), chain(C1, [HIGH], WITH_MOVE)]
-    expect(planned(viewOf(cancelledAtSource))).toEqual([
+    const cancelledInOldChain = [chain(C0, [LOW], finished), chain(C1, [HIGH], WITH_MOVE)]
+    expect(planned(viewOf(cancelledInOldChain))).toEqual([
       'cancel-move: c0@6 0-8191 after move 1, c1@6 8192-16383 after move 1',
     ])
   })
 
   test('a chain that is added later begins without slots', () => {
+    // The cluster wants two chains, and only c0 exists. The planner is told not to wait for more servers.
     const view = viewOf([chain(C0, [[0, 16383]])], { orders: [] })
     const { proposals } = planClusterChanges(view, newPlannerState({ gatherMs: 0, quietMs: 0 }))
-    expect(proposals.map(({ chain: id, config }) => [id, config.slots])).toEqual([[C1, []]])
+    expect(proposals).toMatchObject([{ chain: C1, config: { slots: [] } }])
   })
 
   test('OneOwner: the assertions refuse slots that are lost, doubled, or change alone', () => {
@@ -231,42 +240,41 @@ describe('moves of slots', () => {
     const view = viewOf(configs)
     const write = (config: ChainConfig, slots: readonly SlotRange[]) => ({
       chain: config.chain,
-      expectedVersion: 7,
+      expectedVersion: DATA_VERSION,
       config: { ...config, epoch: asEpoch(6), slots },
     })
-    const checkProposal = (slots: readonly SlotRange[], others: readonly SlotRange[] | null) => () =>
+    /** Checks a proposal that gives the chains these slots. Without `c1`, it writes only c0. */
+    const checkProposal = (slots: { c0: readonly SlotRange[]; c1?: readonly SlotRange[] }) => () =>
       checkConfigProposalSafety(view, {
-        ...write(configs[0], slots),
-        ...(others !== null && { pair: write(configs[1], others) }),
+        ...write(configs[0], slots.c0),
+        ...(slots.c1 !== undefined && { pair: write(configs[1], slots.c1) }),
         step: 'end-move',
         reason: 'a test',
       })
-    expect(checkProposal([[100, 8191]], [HIGH])).toThrow('OneOwner')
-    expect(checkProposal([LOW], [[0, 99], HIGH])).toThrow('OneOwner')
-    expect(checkProposal([[100, 8191]], null)).toThrow('OneOwner')
-    expect(checkProposal([[100, 8191]], [[0, 99], HIGH])).not.toThrow()
+    expect(checkProposal({ c0: [[100, 8191]], c1: [HIGH] }), '0-99 are lost').toThrow('OneOwner')
+    expect(checkProposal({ c0: [LOW], c1: [[0, 99], HIGH] }), 'both have 0-99').toThrow('OneOwner')
+    expect(checkProposal({ c0: [[100, 8191]] }), 'only c0 changes').toThrow('OneOwner')
+    expect(checkProposal({ c0: [[100, 8191]], c1: [[0, 99], HIGH] })).not.toThrow()
   })
 })
 
 describe('the handover', () => {
   /** The report of c0's head that the copy of move 1 has caught up. It has stored no handover yet. */
-  const caughtUp = {
-    ...storedHandover('n1', { epoch: 5 }),
-    took: { move: 0, epoch: asEpoch(0) },
-    caughtUp: 1,
-  }
-  const [from, to] = [chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)]
+  const caughtUp = { ...memberReport('n1'), caughtUp: MOVE.number }
+  const [oldChain, newChain] = [chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)]
 
   test('HandoverOnOrder: it is ordered when the old chain’s head says that the copy has caught up', () => {
-    expect(planned(viewOf([from, to]))).toEqual([])
-    expect(planClusterChanges(viewOf([from, to], { sourceReports: [caughtUp] })).proposals).toMatchObject([
-      { step: 'hand-over', expectedVersion: 7, config: { chain: C0, moving: { handover: true } } },
+    expect(planned(viewOf([oldChain, newChain]))).toEqual([])
+    expect(
+      planClusterChanges(viewOf([oldChain, newChain], { oldChainReports: [caughtUp] })).proposals,
+    ).toMatchObject([
+      { step: 'hand-over', expectedVersion: DATA_VERSION, config: { chain: C0, moving: { handover: true } } },
     ])
   })
 
   test('it is not ordered while a member of the new chain does not serve yet', () => {
-    const members = to.members.map((member, i) => ({ ...member, serving: i === 0 }))
-    expect(planned(viewOf([from, { ...to, members }], { sourceReports: [caughtUp] }))).toEqual([])
+    const members = newChain.members.map((member, i) => ({ ...member, serving: i === 0 }))
+    expect(planned(viewOf([oldChain, { ...newChain, members }], { oldChainReports: [caughtUp] }))).toEqual([])
   })
 })
 
@@ -276,15 +284,16 @@ describe('a move that makes no progress', () => {
   const handoverDeadlineSeconds = DEFAULT_PLANNER_LIMITS.handoverDeadlineMs / 1000
   const backoffSeconds = DEFAULT_PLANNER_LIMITS.moveBackoffMs / 1000
   const moving = [chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)]
+  /** A view in which no move is under way, and the order is pending. */
   const idle = viewOf([chain(C0, [LOW]), chain(C1, [HIGH])])
+  /** A view in which c1's head reports how far its copy has come. Any change of `steps` is progress. */
   const copied = (steps: number) =>
-    viewOf(moving, {
-      reports: [{ ...storedHandover('n1', { epoch: 0 }), copied: { move: 1, steps, bytes: 4096 } }],
-    })
+    viewOf(moving, { reports: [{ ...memberReport('n1'), copied: { move: 1, steps, bytes: 4096 } }] })
 
   function newPlanner() {
     const state = newPlannerState()
     let nowMs = 100_000
+    /** Lets time pass, and plans once. */
     const next = (view: ManagerClusterView, afterMs = 1000) => {
       nowMs += afterMs
       return planClusterChanges({ ...view, nowMs: asMillis(nowMs) }, state)
@@ -302,12 +311,17 @@ describe('a move that makes no progress', () => {
 
   test('is distinguished from a move that only takes long', () => {
     const { next } = newPlanner()
+    // The copy advances every second, for much longer than its deadline of 60 s.
     for (let steps = 1; steps < 200; steps++)
-      expect(next(copied(steps))).toMatchObject({ proposals: [], waiting: [], move: { copiedBytes: 4096 } })
+      expect(next(copied(steps))).toMatchObject({
+        proposals: [],
+        waiting: [],
+        move: { copiedBytes: 4096 },
+      })
 
-    // From now on, the number of steps stays the same.
+    // From now on, the copy makes no progress. After `stalledSeconds`, a note in `waiting` tells operators.
     for (let second = 1; second < stalledSeconds; second++) expect(next(copied(199)).waiting).toEqual([])
-    expect(next(copied(199)).waiting).toHaveLength(1)
+    expect(next(copied(199)).waiting).toMatchObject([{ reason: expect.stringContaining('it has stalled') }])
   })
 
   test('is cancelled, and each further attempt gets twice the deadline and backoff', () => {
@@ -321,8 +335,8 @@ describe('a move that makes no progress', () => {
   })
 
   test('is cancelled sooner during the handover, because writes wait for it', () => {
-    const from = chain(C0, [LOW], { moving: { ...MOVE, handover: true } })
-    expect(newPlanner().untilProposal(viewOf([chain(C1, [HIGH], WITH_MOVE), from]))).toEqual({
+    const oldChain = chain(C0, [LOW], { moving: { ...MOVE, handover: true } })
+    expect(newPlanner().untilProposal(viewOf([chain(C1, [HIGH], WITH_MOVE), oldChain]))).toEqual({
       seconds: handoverDeadlineSeconds,
       step: 'cancel-move',
     })
@@ -330,6 +344,7 @@ describe('a move that makes no progress', () => {
 
   test('does not delay an order that is given after a cancel', () => {
     const { next, untilProposal } = newPlanner()
+    // The planner cancels the stalled move. The operator withdraws the order, and then gives it again.
     untilProposal(viewOf(moving))
     expect(next({ ...idle, slotOrders: [] })).toMatchObject({ waiting: [], move: null })
     expect(untilProposal(idle)).toEqual({ seconds: 0, step: 'begin-move' })
@@ -348,12 +363,13 @@ describe('a chain that is not wanted', () => {
     ...view,
     options: { ...view.options, unwantedChains: [unwanted] },
   })
+  /** c0 has given all its slots to c1. */
   const emptied = [
     chain(C0, [], { moved: { number: 1, with: C1 } }),
     chain(C1, [ALL], { moved: { number: 1, with: C0 } }),
   ]
-  const storedByAll = [storedHandover('n1', { epoch: 5 }), storedHandover('n2', { epoch: 5 })]
-  /** Returns the steps that are planned now, and those that are planned after `lingerMs`. */
+  const seenByAll = [memberReport('n1'), memberReport('n2')]
+  /** Returns the steps that are planned now, and those after the wait before a removal (`lingerMs`). */
   function stepsFor(view: ManagerClusterView) {
     const state = newPlannerState()
     const stepsAfter = (ms: number) =>
@@ -368,28 +384,26 @@ describe('a chain that is not wanted', () => {
     expect(planClusterChanges(view).proposals[0]?.config.moving).toEqual({ ...MOVE, slots: [LOW] })
   })
 
-  test('gets no slots', () => {
-    expect(
-      planClusterChanges(withUnwanted(C1, viewOf([chain(C0, [ALL]), chain(C1, [])]))).doneSlotOrders,
-    ).toEqual([ORDER])
-    const moving = viewOf([chain(C0, [ALL], WITH_MOVE), chain(C1, [], WITH_MOVE)], { reports: storedByAll })
+  test('gets no slots: an order for it counts as done', () => {
+    const view = withUnwanted(C1, viewOf([chain(C0, [ALL]), chain(C1, [])]))
+    expect(planClusterChanges(view).doneSlotOrders).toEqual([ORDER])
+  })
+
+  test('gets no slots: a move to it is cancelled, even if it could end', () => {
+    const moving = viewOf([chain(C0, [ALL], WITH_MOVE), chain(C1, [], WITH_MOVE)], { reports: STORED_BY_ALL })
     expect(stepsFor(withUnwanted(C1, moving))).toEqual({ now: ['cancel-move'], later: ['cancel-move'] })
   })
 
-  test('is removed after a while, if all members of the new owner know of its slots', () => {
-    expect(stepsFor(withUnwanted(C0, viewOf(emptied, { reports: storedByAll })))).toEqual({
-      now: [],
-      later: ['remove'],
-    })
-    expect(stepsFor(withUnwanted(C0, viewOf(emptied, { reports: storedByAll.slice(1) })))).toEqual({
-      now: [],
-      later: [],
-    })
-    expect(stepsFor(viewOf(emptied, { reports: storedByAll }))).toEqual({ now: [], later: [] })
+  test('is removed after a while, if all members of the new chain have seen the end of the move', () => {
+    const view = viewOf(emptied, { reports: seenByAll })
+    expect(stepsFor(withUnwanted(C0, view))).toEqual({ now: [], later: ['remove'] })
+    const withoutN1 = viewOf(emptied, { reports: [memberReport('n2')] })
+    expect(stepsFor(withUnwanted(C0, withoutN1))).toEqual({ now: [], later: [] })
+    expect(stepsFor(view), 'an empty chain that is wanted').toEqual({ now: [], later: [] })
   })
 
   test('stays if a server has seen a newer configuration than the coordinators', () => {
-    const view = withUnwanted(C0, viewOf(emptied, { reports: storedByAll }))
+    const view = withUnwanted(C0, viewOf(emptied, { reports: seenByAll }))
     const servers = new Map(
       [...view.servers].map(([id, one]) => [id, { ...one, seen: { [C1]: asEpoch(9) } }]),
     )

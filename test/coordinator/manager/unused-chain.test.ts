@@ -1,31 +1,34 @@
 /**
  * Tests a newly added chain whose first members die before they have stored the chain on their disks
- * (docs/internals/failover.md).
+ * (docs/internals/failover.md). A chain is *unused* as long as it has never owned a slot.
  */
 import { expect, test } from 'vitest'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { C0, config, formatMembers, server, view } from './sketch.ts'
 
+/** The first configuration of the chain: the members n1 and n2 in epoch 1, without slots. */
 const ADDED: ChainConfig = { ...config(1, 'n1 n2'), slots: [] }
+/** The members after a restart, with empty disks. */
 const [N1, N2] = [server('n1', { incarnation: 2 }), server('n2', { incarnation: 2 })]
 /** Returns the members of each proposed configuration. `n1@2` is n1 in its second incarnation. */
 const proposedMembers = (chain: ChainConfig, servers = [N1, N2]) =>
   planClusterChanges(view({ chain, servers })).proposals.map((proposal) => formatMembers(proposal.config))
 
-test('an unused chain is created again once all its members are back without its data', () => {
-  expect(proposedMembers(ADDED, [N1])).toEqual([])
+test('an unused chain starts again from one member, once all its members are back without its data', () => {
+  expect(proposedMembers(ADDED, [N1]), 'n2 is still away').toEqual([])
   expect(proposedMembers(ADDED)).toEqual(['n1@2'])
 })
 
 test('a member that has the data of an unused chain is preferred', () => {
-  expect(
-    proposedMembers(ADDED, [N1, server('n2', { incarnation: 2, holds: { c0: { epoch: 1, last: 3 } } })]),
-  ).toEqual(['n2@2'])
+  const n2WithData = server('n2', { incarnation: 2, holds: { c0: { epoch: 1, last: 3 } } })
+  expect(proposedMembers(ADDED, [N1, n2WithData])).toEqual(['n2@2'])
 })
 
-test('a chain that has or had slots waits for the operator', () => {
+test('a chain that has or had slots does not start again without its data', () => {
   expect(proposedMembers({ ...ADDED, slots: [[0, 0]] })).toEqual([])
+  // `moved` records any finished move, even a cancelled one. Only `givenUpTo`, the version of the entry that
+  // gave slots away, shows that the chain had some.
   expect(proposedMembers({ ...ADDED, moved: { number: 1, with: C0 }, givenUpTo: 7 })).toEqual([])
 })
 

@@ -9,11 +9,13 @@ import { utf8 } from './raw-client.ts'
 
 let ensemble: Ensemble
 const clients: CoordinatorClient[] = []
+/** How often the leader looks for containers and TTL znodes to delete. */
 const CONTAINER_CHECK_MS = 50
+const ADMINISTRATOR_LOGIN = 'super:test'
 
 beforeAll(async () => {
   ensemble = await Ensemble.start(3, {
-    superDigest: aclDigestId('super:test'),
+    superDigest: aclDigestId(ADMINISTRATOR_LOGIN),
     containerCheckMs: CONTAINER_CHECK_MS,
   })
 })
@@ -54,7 +56,7 @@ test('an ACL for one user keeps others out until the administrator changes it', 
   const [ann, bob, admin] = [open(), open(), open()]
   await ann.addAuth('digest', 'ann:secret')
   await bob.addAuth('digest', 'bob:secret')
-  await admin.addAuth('digest', 'super:test')
+  await admin.addAuth('digest', ADMINISTRATOR_LOGIN)
 
   await ann.create('/ann', 'x', { acl: CREATOR_ONLY_ACL })
   await Promise.all([bob.sync(), admin.sync()])
@@ -62,11 +64,13 @@ test('an ACL for one user keeps others out until the administrator changes it', 
   await expect(bob.setData('/ann', 'y')).rejects.toEqual(errorWithCode('NO_AUTH'))
   await expect(bob.create('/ann/b', null)).rejects.toEqual(errorWithCode('NO_AUTH'))
   await expect(bob.getAcl('/ann')).rejects.toEqual(errorWithCode('NO_AUTH'))
+  // `exists` needs no permission. It shows that the refused write has changed nothing.
   expect((await bob.exists('/ann'))?.version).toBe(0)
   expect((await admin.getAcl('/ann')).acl).toEqual([
     { perms: ACL_PERMISSION_BITS.all, id: { scheme: 'digest', id: aclDigestId('ann:secret') } },
   ])
 
+  // `aversion` counts the changes of a znode's ACL.
   expect((await admin.setAcl('/ann', OPEN_ACL)).aversion).toBe(1)
   await eventually('bob reads', () => succeeds(bob.getData('/ann')))
 })
@@ -91,6 +95,7 @@ test('a watch does not report a znode that its client may not read', async () =>
   await bob.addWatch('/', ({ type, path }) => events.push(`${type} ${path}`), { recursive: true })
   await ann.setData('/hidden', 'y')
   await ann.setData('/seen', 'y')
+  // Events arrive in the order of the writes, so one for /hidden would be the first.
   await eventually('bob gets an event', () => events.length > 0)
   expect(events).toEqual(['data-changed /seen'])
 })
@@ -99,13 +104,15 @@ test('a login with an unknown scheme is refused, and the session survives', asyn
   const client = open()
   await client.create('/before', 'x', { ephemeral: true })
   await expect(client.addAuth('kerberos', 'x')).rejects.toEqual(errorWithCode('AUTH_FAILED'))
+  // The coordinator closes the connection. The ephemeral znode shows that the session is still there.
   await eventually('the client has reconnected', () => succeeds(client.getData('/before')))
 })
 
 test('SASL and an unauthorized reconfig are refused on a connection that stays open', async () => {
   const raw = await ensemble.connect(1)
   expect((await raw.request<'sasl'>({ type: 'sasl', token: utf8('t') })).err).toBe(ZK_ERRORS.AuthFailed)
-  expect((await raw.ping()).err).toBe(0)
+  expect((await raw.ping()).err).toBe(ZK_ERRORS.Ok)
+  // Only the administrator may remove a member. The id -1 matches any configuration.
   const reconfig = {
     type: 'reconfig',
     joining: '',
@@ -114,7 +121,7 @@ test('SASL and an unauthorized reconfig are refused on a connection that stays o
     currentConfigId: -1,
   } as const
   expect((await raw.request<'reconfig'>(reconfig)).err).toBe(ZK_ERRORS.NoAuth)
-  expect((await raw.ping()).err).toBe(0)
+  expect((await raw.ping()).err).toBe(ZK_ERRORS.Ok)
   await raw.close()
 })
 

@@ -5,7 +5,7 @@ import type { ClientConnectionInfo } from '../../../coordinator/zookeeper/server
 const connection = ({ session, received }: { session: bigint; received: number }) =>
   ({ remote: '10.0.0.9:4000', session, traffic: { received, errors: 0 } }) as ClientConnectionInfo
 
-test('a report ranks connections by their requests in the window, also those that open or close in it', async () => {
+test('a report ranks connections by their requests in the window, even if they open or close', async () => {
   const idle = connection({ session: 1n, received: 1000 })
   const closing = connection({ session: 2n, received: 1000 })
   let open = [idle, closing]
@@ -17,7 +17,7 @@ test('a report ranks connections by their requests in the window, also those tha
   open = [idle, connection({ session: -1n, received: 5 })]
 
   // The rates depend on the window's real length, but their ratio does not. A name is the session's id as an
-  // unsigned number.
+  // unsigned number. The idle connection is left out.
   const rows = (await report).clients.map(({ client, errorsPerSecond, requestsPerSecond }) => ({
     name: client.name,
     errorsPerRequest: errorsPerSecond / requestsPerSecond,

@@ -7,26 +7,28 @@ import { type CoordinatorClient, coordinator } from '../../../client/coordinator
 import type { CoordinatorOptions } from '../../../coordinator/process/options.ts'
 import { OPEN_ACL } from '../../../coordinator/znodes/acl.ts'
 import { aclDigestId } from '../../../protocol/zookeeper/digest.ts'
+import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
 import { ACL_PERMISSION_BITS } from '../../../protocol/zookeeper/ops.ts'
 import { Ensemble } from './ensemble.ts'
 import { Disconnected, RawClient } from './raw-client.ts'
 
 const CLUSTER_LOGIN = { scheme: 'digest', auth: 'catenary:secret' }
-const open: { close(): Promise<void> }[] = []
+const toClose: { close(): Promise<void> }[] = []
 afterEach(async () => {
-  for (const each of open.splice(0).reverse()) await each.close()
+  for (const each of toClose.splice(0).reverse()) await each.close()
 })
 
+/** Starts one coordinator. `clientOf` opens a client of it, with the given logins. */
 async function start(options: Partial<CoordinatorOptions>) {
   const ensemble = await Ensemble.start(1, {
     trusted: [{ scheme: 'digest', id: aclDigestId(CLUSTER_LOGIN.auth) }],
     ...options,
   })
-  open.push({ close: () => ensemble.stop() })
+  toClose.push({ close: () => ensemble.stop() })
   const { host, port } = ensemble.addressOf(1)
   const clientOf = (...auth: (typeof CLUSTER_LOGIN)[]): CoordinatorClient => {
     const client = coordinator({ servers: `${host}:${port}`, auth })
-    open.push(client)
+    toClose.push(client)
     return client
   }
   return { ensemble, clientOf }
@@ -36,9 +38,11 @@ test('a full tree accepts only the cluster’s own znodes, until something is de
   const { ensemble, clientOf } = await start({ treeBytesMax: 100_000 })
   const [unauthenticated, clusterClient] = [clientOf(), clientOf(CLUSTER_LOGIN)]
   const refused = { code: 'QUOTA_EXCEEDED' }
+  // The limit is checked before a write, so this one succeeds, and fills the tree.
   await unauthenticated.create('/large', 'x'.repeat(100_000))
   await expect(unauthenticated.create('/one-more', null)).rejects.toMatchObject(refused)
   await expect(unauthenticated.setData('/large', 'x'.repeat(200_000))).rejects.toMatchObject(refused)
+  // A multi that creates a znode is refused too, even if it deletes more.
   const ops = [
     { type: 'delete', path: '/large' } as const,
     { type: 'create', path: '/b', data: null } as const,
@@ -63,14 +67,15 @@ test('ACLs count towards the memory of the tree, and cannot grow in a full tree'
   const [unauthenticated, clusterClient] = [clientOf(), clientOf(CLUSTER_LOGIN)]
   const refused = { code: 'QUOTA_EXCEEDED' }
   const longId = { scheme: 'digest', id: `${'x'.repeat(10_000)}:hash` }
-  const large = [...OPEN_ACL, { perms: ACL_PERMISSION_BITS.read, id: longId }]
+  // One such ACL fills the tree.
+  const largeAcl = [...OPEN_ACL, { perms: ACL_PERMISSION_BITS.read, id: longId }]
   for (const path of ['/a', '/b']) await unauthenticated.create(path, null)
-  await unauthenticated.setAcl('/a', large)
-  await expect(unauthenticated.setAcl('/b', large)).rejects.toMatchObject(refused)
+  await unauthenticated.setAcl('/a', largeAcl)
+  await expect(unauthenticated.setAcl('/b', largeAcl)).rejects.toMatchObject(refused)
 
   // A shorter ACL frees the memory, and so does a deletion.
   await clusterClient.setAcl('/a', OPEN_ACL)
-  await unauthenticated.create('/c', null, { acl: large })
+  await unauthenticated.create('/c', null, { acl: largeAcl })
   await expect(unauthenticated.create('/d', null)).rejects.toMatchObject(refused)
   await unauthenticated.delete('/c')
   expect(await unauthenticated.create('/d', null)).toBe('/d')
@@ -79,6 +84,7 @@ test('ACLs count towards the memory of the tree, and cannot grow in a full tree'
 test('at the limit of sessions, a process of the cluster still gets one', async () => {
   const sessionsMax = 5
   const { ensemble, clientOf } = await start({ sessionsMax })
+  // These sessions outlive their connections, and so use up the limit.
   const abandoned: RawClient[] = []
   for (let n = 0; n < sessionsMax; n++) abandoned.push(await ensemble.connect(1, { timeoutMs: 40_000 }))
   for (const client of abandoned) await client.hangUp()
@@ -90,6 +96,6 @@ test('at the limit of sessions, a process of the cluster still gets one', async 
     const resumed = await ensemble.connect(1, { session })
     await resumed.close()
   }
-  const newcomer = await ensemble.connect(1)
-  expect((await newcomer.ping()).err).toBe(0)
+  const lateClient = await ensemble.connect(1)
+  expect((await lateClient.ping()).err).toBe(ZK_ERRORS.Ok)
 })

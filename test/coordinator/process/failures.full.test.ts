@@ -1,3 +1,7 @@
+/**
+ * Tests an ensemble whose members stop, restart, or have the wrong data. `ensemble.down` stops a member
+ * abruptly, and `ensemble.up` starts it from its data directory. Both take the member's number, from 1.
+ */
 import fs from 'node:fs'
 import { afterEach, expect, test } from 'vitest'
 import type { CoordinatorOptions } from '../../../coordinator/process/options.ts'
@@ -7,6 +11,7 @@ import {
   RAFT_RECORD_TYPES,
 } from '../../../coordinator/process/raft-records.ts'
 import { asLogIndex, asTerm } from '../../../coordinator/raft/ids.ts'
+import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
 import { CREATE_FLAGS } from '../../../protocol/zookeeper/ops.ts'
 import { openDataDirectory } from '../../../storage/directory/data-directory.ts'
 import { openWal } from '../../../storage/wal/wal.ts'
@@ -46,7 +51,7 @@ test.each(['leader', 'follower'] as const)(
     await ensemble.down(number)
     const elsewhere = await resume(client, nextMember(number))
     expect(await elsewhere.get('/mine')).toBe('kept')
-    expect((await elsewhere.set('/mine', 'changed')).err).toBe(0)
+    expect((await elsewhere.set('/mine', 'changed')).err).toBe(ZK_ERRORS.Ok)
     expect((await elsewhere.stat('/mine'))?.ephemeralOwner).toBe(client.session.id)
   },
 )
@@ -87,6 +92,7 @@ test('when the leader stops, no acknowledged write is lost, and no write waits f
 
   const acknowledged = await countWhileStopping(client, leader)
 
+  // Only the writes that were in flight at the stop may lack an acknowledgement.
   expect(acknowledged).toBeGreaterThanOrEqual(WRITES_BEFORE_STOP - WRITES_IN_FLIGHT_MAX)
   const resumed = await ensemble.connect(await ensemble.leader(), {
     session: client.session,
@@ -96,25 +102,30 @@ test('when the leader stops, no acknowledged write is lost, and no write waits f
   expect(Number(await resumed.get('/counter'))).toBeGreaterThanOrEqual(acknowledged)
 })
 
-test('a client that connects just after the death of the leader is not refused', async () => {
-  // The election must end within 40 ticks, and its votes wait for the disk, which may be busy.
+test('a client that connects just after the leader has stopped is not refused', async () => {
+  // A follower lets a client wait for a leader for 40 ticks. Use long ticks, because the votes of the
+  // election wait for the disk, which may be busy.
   await start({ tickMs: 100 })
   const leader = await ensemble.leader()
   const follower = nextMember(leader)
   await ensemble.down(leader)
+  // `tryConnect` makes only one attempt.
   const client = await ensemble.tryConnect(follower)
-  expect((await client?.create('/n'))?.err).toBe(0)
+  expect((await client?.create('/n'))?.err).toBe(ZK_ERRORS.Ok)
 })
 
 test('a connection without unanswered writes outlives a change of leader', async () => {
   await start()
   const leader = await ensemble.leader()
-  const number = await ensemble.follower()
-  const client = await ensemble.connect(number)
+  const follower = await ensemble.follower()
+  const client = await ensemble.connect(follower)
   await client.create('/before')
   await ensemble.at(leader).stop() // A graceful stop hands the leadership to another member.
-  await eventually('another leader', () => ensemble.at(number).status().leader !== `coordinator-${leader}`)
-  expect((await client.create('/after')).err).toBe(0)
+  await eventually(
+    'the follower no longer follows the stopped leader',
+    () => ensemble.at(follower).status().leader !== `coordinator-${leader}`,
+  )
+  expect((await client.create('/after')).err).toBe(ZK_ERRORS.Ok)
 })
 
 test('a restart of all members keeps the tree, the sessions and their passwords', async () => {
@@ -132,15 +143,18 @@ test('a restart of all members keeps the tree, the sessions and their passwords'
 
 test('a member that was down for long gets a snapshot, and then the later entries', async () => {
   const raftLimits = { retainedEntriesMax: 10, snapshotChunkBytesMax: 16 * 1024 }
-  await start({ snapshotEntries: 200, raftLimits })
+  const snapshotEntries = 200
+  const writeCount = 1_000
+  await start({ snapshotEntries, raftLimits })
   const absent = await ensemble.follower()
   await ensemble.down(absent)
   const client = await ensemble.connect(await ensemble.leader())
   await client.create('/data')
-  await Promise.all(Array.from({ length: 1_000 }, (_, n) => client.create(`/data/${n}`, 'x'.repeat(100))))
+  const data = 'x'.repeat(100)
+  await Promise.all(Array.from({ length: writeCount }, (_, n) => client.create(`/data/${n}`, data)))
   const leader = await ensemble.leader()
   // A snapshot is taken every 200 entries, so one of them covers all but the last 200 of these writes.
-  const snapshotIndexMin = 1_000 - 200
+  const snapshotIndexMin = writeCount - snapshotEntries
   await eventually('a snapshot', () => ensemble.at(leader).status().snapshotIndex > snapshotIndexMin)
 
   await ensemble.up(absent)
@@ -150,17 +164,18 @@ test('a member that was down for long gets a snapshot, and then the later entrie
   })
   expect(ensemble.at(absent).status().snapshotIndex).toBeGreaterThan(snapshotIndexMin)
   const resumed = await ensemble.connect(absent, { session: client.session, lastZxid: client.lastZxid })
-  expect((await resumed.children('/data'))?.length).toBe(1_000)
+  expect((await resumed.children('/data'))?.length).toBe(writeCount)
 
   // The member has stored the snapshot that it received, and must be able to restart from it.
   await ensemble.down(absent)
   await ensemble.up(absent)
-  await eventually('it has caught up again', () => ensemble.at(absent).status().znodes >= 1_000)
+  await eventually('it has caught up again', () => ensemble.at(absent).status().znodes >= writeCount)
 })
 
 test('writes go on while snapshots are taken, and a restart begins at the newest snapshot', async () => {
   ensemble = await Ensemble.start(1, { snapshotEntries: 100 })
   const client = await ensemble.connect(1)
+  // Write 1000 znodes, in ten batches.
   for (let n = 0; n < 10; n += 1)
     await Promise.all(Array.from({ length: 100 }, (_, i) => client.create(`/n-${n}-${i}`)))
   await eventually(
@@ -168,6 +183,7 @@ test('writes go on while snapshots are taken, and a restart begins at the newest
     () => ensemble.at(1).status().snapshotIndex >= 900,
   )
   const { znodes } = ensemble.at(1).status()
+  expect(znodes).toBeGreaterThan(1_000)
   await ensemble.down(1)
   await ensemble.up(1)
   await ensemble.leader()
@@ -205,7 +221,7 @@ test('a member with the data of another ensemble is ignored', async () => {
   await eventually('the stray member is refused', () =>
     ensemble.log.some(({ reason }) => reason?.includes('it belongs to ensemble')),
   )
-  expect((await client.set('/ours', 'still')).err).toBe(0)
+  expect((await client.set('/ours', 'still')).err).toBe(ZK_ERRORS.Ok)
   expect(await ensemble.tryConnect(stray)).toBeNull()
 })
 
@@ -213,6 +229,7 @@ test('a member with the data of another ensemble is ignored', async () => {
 async function appendUnreadableEntry(index: number): Promise<void> {
   const data = openDataDirectory({ path: ensemble.dataPath(1), kind: 'coordinator', id: 'coordinator-1' })
   const { wal, replay } = openWal(data.wal)
+  // The new entry gets the term of the last one.
   let term = 0
   for (const { type, payload } of replay()) {
     const record = decodeRaftRecord(type, payload)

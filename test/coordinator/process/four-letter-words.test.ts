@@ -50,14 +50,19 @@ async function sendWord(word: string | Uint8Array): Promise<string> {
 }
 
 const sessionHex = () => `0x${BigInt.asUintN(64, client.session.id).toString(16)}`
+/** Matches a client's address, such as `/127.0.0.1:4000`. */
 const ADDRESS = String.raw`/(?:\d{1,3}\.){3}\d{1,3}:\d+`
 
-describe('four-letter words', () => {
-  // The regular expressions come from go-zk's flw.go.
+describe('the words that client libraries send', () => {
+  // The regular expressions for srvr and cons come from flw.go of the Go client, go-zk.
   test('srvr has the format that clients parse', async () => {
-    const version = String.raw`^Zookeeper version: ([A-Za-z0-9.\-]+), built on (\d\d/\d\d/\d\d\d\d \d\d:\d\d [A-Za-z0-9:+\-]+)`
+    const version =
+      String.raw`^Zookeeper version: ([A-Za-z0-9.\-]+), built on ` +
+      String.raw`(\d\d/\d\d/\d\d\d\d \d\d:\d\d [A-Za-z0-9:+\-]+)`
     const latency = String.raw`^Latency min/avg/max: (\d+)/([0-9.]+)/(\d+)`
-    const net = String.raw`^Received: (\d+).*\n^Sent: (\d+).*\n^Connections: (?<connections>\d+).*\n^Outstanding: (?<outstanding>\d+)`
+    const net =
+      String.raw`^Received: (\d+).*\n^Sent: (\d+).*\n` +
+      String.raw`^Connections: (?<connections>\d+).*\n^Outstanding: (?<outstanding>\d+)`
     const state = String.raw`^Zxid: (0x[A-Za-z0-9]+).*\n^Mode: (?<mode>\w+).*\n^Node count: (?<znodes>\d+)`
     const output = await sendWord('srvr')
     const parsed = new RegExp(`${version}.*\n${latency}.*\n${net}.*\n${state}`, 'm').exec(output)
@@ -72,8 +77,13 @@ describe('four-letter words', () => {
   })
 
   test('cons has the format that clients parse', async () => {
-    const packets = String.raw`\(queued=(?<queued>\d+),recved=(?<received>\d+),sent=(?<sent>\d+),sid=(?<session>0x[A-Za-z0-9]+),lop=(?<lastOp>\w+),est=(?<establishedMs>\d+),to=(?<timeoutMs>\d+),`
-    const rest = String.raw`lcxid=(0x[A-Za-z0-9]+),lzxid=(0x[A-Za-z0-9]+),lresp=(\d+),llat=(\d+),minlat=(\d+),avglat=(\d+),maxlat=(\d+)\)`
+    const packets =
+      String.raw`\(queued=(?<queued>\d+),recved=(?<received>\d+),sent=(?<sent>\d+),` +
+      String.raw`sid=(?<session>0x[A-Za-z0-9]+),lop=(?<lastOp>\w+),` +
+      String.raw`est=(?<establishedMs>\d+),to=(?<timeoutMs>\d+),`
+    const rest =
+      String.raw`lcxid=(0x[A-Za-z0-9]+),lzxid=(0x[A-Za-z0-9]+),lresp=(\d+),` +
+      String.raw`llat=(\d+),minlat=(\d+),avglat=(\d+),maxlat=(\d+)\)`
     const output = await sendWord('cons')
     const parsed = new RegExp(`^ ${ADDRESS}\\[\\d+\\]${packets}${rest}$`, 'm').exec(output)
     // Nothing is queued. The connect and five requests were received and answered, and addWatch came last.
@@ -92,6 +102,7 @@ describe('four-letter words', () => {
   })
 
   test('stat has the format that clients parse', async () => {
+    // Two clients are listed: the session's connection, and the one that sent `stat`.
     const output = await sendWord('stat\n')
     expect(output).toMatch(
       new RegExp(`^Zookeeper version: [^\n]+\nClients:\n(?: ${ADDRESS}\\[[01]\\]\\([^)]+\\)\n){2}\nLatency `),
@@ -121,6 +132,7 @@ test('mntr prints names and values, separated by tabs', async () => {
   expect(values.get('zk_watch_count')).toBe('2')
   expect(values.get('zk_ephemerals_count')).toBe('1')
   expect(values.get('zk_global_sessions')).toBe('1')
+  // The client has created two znodes.
   expect(values.get('zk_cnt_create_latency')).toBe('2')
   // The monitoring tool collectd reads these two metrics.
   const [open, max] = ['open', 'max'].map((which) => Number(values.get(`zk_${which}_file_descriptor_count`)))
@@ -129,6 +141,7 @@ test('mntr prints names and values, separated by tabs', async () => {
 })
 
 test('wchs, wchc, wchp and dump list watches, sessions and ephemerals', async () => {
+  // As in mntr, the three watches on /a count as two.
   expect(await sendWord('wchs')).toBe('1 connections watching 1 paths\nTotal watches:2\n')
   expect(await sendWord('wchc')).toBe(`${sessionHex()}\n\t/a\n`)
   expect(await sendWord('wchp')).toBe(`/a\n\t${sessionHex()}\n`)
@@ -141,6 +154,7 @@ test('conf shows the settings, and dirs the sizes of the directories', async () 
   const { port } = ensemble.addressOf(1)
   const conf = await sendWord('conf')
   expect(conf).toMatch(new RegExp(`^clientPort=${port}\ndataDir=`))
+  // Only maxClientCnxns and serverId come from this test's setup. The others are defaults.
   for (const line of [
     'tickTime=500',
     'maxClientCnxns=20',
@@ -171,7 +185,7 @@ test('the counters can be reset', async () => {
   await client.ping()
   const cons = await sendWord('cons')
   expect(cons).toMatch(new RegExp(`queued=0,recved=1,sent=1,sid=${sessionHex()},lop=PING`))
-  // Since the reset, the coordinator has received at most the ping and the four words of this test.
+  // Since the reset, the coordinator has received at most the ping and this test's four commands.
   expect(await sendWord('srvr')).toMatch(/\nReceived: [1-5]\n/)
 })
 

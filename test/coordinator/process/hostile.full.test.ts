@@ -16,10 +16,13 @@ const LONG_SESSION = { timeoutMs: 40_000 }
 const WITH_WATCH = true
 const CONNECTIONS_MAX = 40
 const PACKET_BYTES_MAX = 2_000_000
+const ALMOST_PACKET_BYTES_MAX = 1_900_000
+/** The memory limit for the buffers of all connections together. */
 const HELD_BYTES_MAX = 20_000_000
 const BIG_ZNODE_BYTES = 500_000
 
 let ensemble: Ensemble
+/** A well-behaved client of member 1. The tests check that it is still served after each attack. */
 let client: RawClient
 
 beforeAll(async () => {
@@ -45,22 +48,24 @@ function sendUntilClosed({ host, port }: Address, bytes: Uint8Array | string): P
   })
 }
 
-/** Returns repeatable garbage, made with Knuth's multiplicative hash. */
-const pseudoRandomBytes = (bytes: number, seed: number) =>
-  Uint8Array.from({ length: bytes }, (_, n) => (Math.imul(n + seed, 2654435761) >>> 13) & 0xff)
+/** Returns repeatable bytes from Knuth's multiplicative hash, after a byte that makes a length invalid. */
+function noise({ bytes, seed }: { bytes: number; seed: number }): Uint8Array {
+  const hashes = Array.from({ length: bytes }, (_, n) => (Math.imul(n + seed, 2654435761) >>> 13) & 0xff)
+  return Uint8Array.of(0xff, ...hashes)
+}
 
 test('garbage at the client port closes only that connection', async () => {
   const before = ensemble.log.length
   // A packet begins with its length, in four bytes.
-  const negative = Uint8Array.of(0x80, 0, 0, 0, 1, 2, 3)
-  const tooLong = Uint8Array.of(0x7f, 0xff, 0xff, 0xff)
-  const cutShort = Uint8Array.of(0, 0, 0, 6, 0, 0, 0, 0, 1, 2)
+  const negativeLength = Uint8Array.of(0x80, 0, 0, 0, 1, 2, 3)
+  const hugeLength = Uint8Array.of(0x7f, 0xff, 0xff, 0xff)
+  const shorterThanConnectRequest = Uint8Array.of(0, 0, 0, 6, 0, 0, 0, 0, 1, 2)
   const garbage = [
-    negative,
-    tooLong,
-    cutShort,
+    negativeLength,
+    hugeLength,
+    shorterThanConnectRequest,
     'GET / HTTP/1.1\r\n\r\n',
-    Uint8Array.of(0xff, ...pseudoRandomBytes(5_000, 7)),
+    noise({ bytes: 5_000, seed: 7 }),
   ]
   for (const bytes of garbage) expect(await sendUntilClosed(ensemble.addressOf(1), bytes)).toBe('')
   expect(ensemble.log.slice(before).map(({ msg }) => msg)).toEqual(
@@ -71,26 +76,26 @@ test('garbage at the client port closes only that connection', async () => {
 
 test('garbage at the peer port closes only that connection', async () => {
   const peer = ensemble.at(1).peerAddress ?? expect.fail('the member has no peer port')
-  for (let seed = 0; seed < 3; seed += 1)
-    await sendUntilClosed(peer, Uint8Array.of(0xff, ...pseudoRandomBytes(3_000, seed)))
-  expect((await client.set('/small', 'fine')).err).toBe(0)
+  for (let seed = 0; seed < 3; seed += 1) await sendUntilClosed(peer, noise({ bytes: 3_000, seed }))
+  expect((await client.set('/small', 'fine')).err).toBe(ZK_ERRORS.Ok)
 })
 
 test('a client that never reads is closed; others do not wait for it', async () => {
   // Use a separate ensemble for the short timeout. On a busy machine, this timeout would also disconnect the
   // clients of other tests while they read long answers.
   const strictEnsemble = await Ensemble.start(1, { slowClientMs: 3_000 })
-  const [client, nonReader] = [
+  const [reader, nonReader] = [
     await strictEnsemble.connect(1, LONG_SESSION),
     await strictEnsemble.connect(1, LONG_SESSION),
   ]
-  await client.create('/big', 'x'.repeat(BIG_ZNODE_BYTES))
-  await client.create('/small', 'fine')
+  await reader.create('/big', 'x'.repeat(BIG_ZNODE_BYTES))
+  await reader.create('/small', 'fine')
 
+  // The client asks for 100 MB, which is more than the buffers of the socket hold.
   nonReader.pause()
   for (let n = 0; n < 200; n += 1) nonReader.getReply('/big').catch(() => {})
   const isClosed = () => strictEnsemble.log.some(({ reason }) => reason === 'it does not read its replies')
-  expect(await client.get('/small')).toBe('fine')
+  expect(await reader.get('/small')).toBe('fine')
   expect(isClosed()).toBe(false)
   await eventually('the client that does not read is closed', isClosed)
   await strictEnsemble.stop()
@@ -98,11 +103,11 @@ test('a client that never reads is closed; others do not wait for it', async () 
 
 test('a client that exceeds the limit of watches is closed, and others keep their watches', async () => {
   const flooder = await ensemble.connect(1, LONG_SESSION)
-  // The client sets as many watches as one connection may have, and then asks for one more.
+  // The flooder sets as many watches as one connection may have, and then asks for one more.
   const { watchesPerConnectionMax } = TREE_AND_CONNECTION_LIMITS
   const exist = Array.from({ length: watchesPerConnectionMax }, (_, n) => `/${n}`)
   const setWatches = { type: 'setWatches', relativeZxid: 0, data: [], exist, child: [] } as const
-  expect((await flooder.request<'setWatches'>(setWatches)).err).toBe(0)
+  expect((await flooder.request<'setWatches'>(setWatches)).err).toBe(ZK_ERRORS.Ok)
   expect(ensemble.at(1).status().watches).toBe(watchesPerConnectionMax)
   await client.stat('/watched-by-another', WITH_WATCH)
   const refused = await flooder.request<'addWatch'>({
@@ -116,26 +121,27 @@ test('a client that exceeds the limit of watches is closed, and others keep thei
   expect(await client.get('/small')).toBe('fine')
 })
 
-test('a packet above jute.maxbuffer ends its connection', async () => {
-  expect((await client.create('/large', 'x'.repeat(1_900_000))).err).toBe(0)
+test('a packet below the size limit is accepted, and one above it ends its connection', async () => {
+  expect((await client.create('/large', 'x'.repeat(ALMOST_PACKET_BYTES_MAX))).err).toBe(ZK_ERRORS.Ok)
   const other = await ensemble.connect(1, LONG_SESSION)
   await expect(other.create('/larger', 'x'.repeat(PACKET_BYTES_MAX))).rejects.toThrow(Disconnected)
   expect(await client.get('/small')).toBe('fine')
 })
 
 test('a short request for a very long answer gets only a bounded part of it', async () => {
-  const ops = Array.from({ length: 20_000 }, () => ({ type: 'getData', path: '/big', watch: false }) as const)
+  const read = { type: 'getData', path: '/big', watch: false } as const
+  const ops = Array.from({ length: 20_000 }, () => read)
   const { err, response } = await client.request<'multiRead'>({ type: 'multiRead', ops })
-  expect(err).toBe(0)
+  expect(err).toBe(ZK_ERRORS.Ok)
   const results = response?.results ?? []
   const data = results.filter(({ type }) => type === 'getData')
-  expect(results.length).toBe(20_000)
+  expect(results.length).toBe(ops.length)
   // Reads are answered until their total exceeds the limit.
   expect(data.length).toBe(Math.ceil(TREE_AND_CONNECTION_LIMITS.multiReadBytesMax / BIG_ZNODE_BYTES))
   expect(results.at(-1)).toEqual({ type: 'error', err: ZK_ERRORS.ThrottledOp })
 })
 
-test('a client that reads its replies gets them all, even if together they exceed the memory limit', async () => {
+test('a client that reads its replies gets them all, even beyond the memory limit', async () => {
   const reader = await ensemble.connect(1, LONG_SESSION)
   const readCount = 100
   expect(readCount * BIG_ZNODE_BYTES).toBeGreaterThan(HELD_BYTES_MAX)
@@ -147,6 +153,7 @@ test('a client that reads its replies gets them all, even if together they excee
 })
 
 test('connections of one address are limited', async () => {
+  // Member 2 has no other clients. Try one connection more than the limit allows.
   const others: RawClient[] = []
   for (let n = 0; n <= CONNECTIONS_MAX; n += 1) {
     const other = await ensemble.tryConnect(2)
@@ -174,11 +181,11 @@ test('a packet may arrive byte by byte', async () => {
     await new Promise((resolve) => setImmediate(resolve))
   }
   // A ConnectResponse has 37 bytes after its length prefix of 4.
-  expect((await answer).length).toBe(41)
+  expect((await answer).length).toBe(4 + 37)
   socket.destroy()
 })
 
-test('unfinished packets share one memory limit, and a connection is closed when they exceed it', async () => {
+test('unfinished packets share one memory limit, and exceeding it closes a connection', async () => {
   // Sixteen unfinished packets of 1.9 MB exceed `HELD_BYTES_MAX`.
   const { host, port } = ensemble.addressOf(1)
   const sockets = Array.from({ length: 16 }, () => connect(port, host))
@@ -188,7 +195,7 @@ test('unfinished packets share one memory limit, and a connection is closed when
   for (const socket of sockets) {
     socket.on('error', () => {})
     // The prefix announces 1,966,080 bytes, which is more than is sent.
-    socket.write(Buffer.concat([Uint8Array.of(0, 0x1e, 0, 0), new Uint8Array(1_900_000)]))
+    socket.write(Buffer.concat([Uint8Array.of(0, 0x1e, 0, 0), new Uint8Array(ALMOST_PACKET_BYTES_MAX)]))
   }
   await Promise.race(closed)
   expect(

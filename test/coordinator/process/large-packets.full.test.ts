@@ -4,10 +4,11 @@ import { retryOnConnectionLoss } from '../../../client/recipes/retry-and-wait.ts
 import { CONFIGURABLE_PACKET_BYTES_MAX } from '../../../protocol/zookeeper/packet-splitter.ts'
 import { Ensemble } from './ensemble.ts'
 
-test('the largest packet that --jute-max-buffer allows is written by way of a follower, and read at every member', async () => {
+test('the largest packet that --jute-max-buffer allows goes from a follower to all members', async () => {
   const ensemble = await Ensemble.start(3, { packetBytesMax: CONFIGURABLE_PACKET_BYTES_MAX, tickMs: 100 })
   try {
     const follower = await ensemble.follower()
+    // Each member gets one client.
     const clients = ensemble.numbers.map((number) => {
       const { host, port } = ensemble.addressOf(number)
       return coordinator({ servers: `${host}:${port}`, sessionTimeoutMs: 20_000 })

@@ -11,16 +11,20 @@ function handOverTimesMs(gapsMs: readonly number[], { isLeader = true } = {}): n
   })
 }
 
-const repeated = (count: number, ...gapsMs: number[]) => Array.from({ length: count }, () => gapsMs).flat()
+const repeated = (gapsMs: readonly number[], { times }: { times: number }) =>
+  Array.from({ length: times }, () => gapsMs).flat()
 
-test('a leader whose ticks are all late hands over its leadership, at most once a minute', () => {
-  // A gap of 250 ms or more is late. A hand-over needs five late ticks in a row, over at least 3 s.
-  expect(handOverTimesMs(repeated(70, 1000))).toEqual([5000, 65_000])
-  expect(handOverTimesMs(repeated(20, 300))).toEqual([3000])
+// A gap of 250 ms or more makes a tick late. A hand-over needs five late ticks in a row, over at least 3 s.
+test('a leader hands over at its fifth late tick, and again only a minute later', () => {
+  expect(handOverTimesMs(repeated([1000], { times: 70 }))).toEqual([5000, 65_000])
+})
+
+test('a leader whose ticks are only a little late hands over after 3 s', () => {
+  expect(handOverTimesMs(repeated([300], { times: 20 }))).toEqual([3000])
 })
 
 test('single pauses, gaps below 250 ms, and late ticks of a follower cause no hand-over', () => {
-  expect(handOverTimesMs(repeated(20, 10_000, 50))).toEqual([])
-  expect(handOverTimesMs(repeated(100, 200))).toEqual([])
-  expect(handOverTimesMs(repeated(70, 1000), { isLeader: false })).toEqual([])
+  expect(handOverTimesMs(repeated([10_000, 50], { times: 20 }))).toEqual([])
+  expect(handOverTimesMs(repeated([200], { times: 100 }))).toEqual([])
+  expect(handOverTimesMs(repeated([1000], { times: 70 }), { isLeader: false })).toEqual([])
 })

@@ -10,6 +10,7 @@ import { SILENT_LOGGER } from '../../../runtime/logger.ts'
 const CONNECTION_ID = 7
 const SESSION_ID = 1n
 const TIMEOUT_MS = 4_000
+const NO_ERROR = 0
 
 /** Creates a listener whose timers and end-of-iteration callbacks never run, so its replies pile up. */
 function newListener(): ZookeeperListener {
@@ -35,7 +36,7 @@ function newListener(): ZookeeperListener {
       superDigest: null,
       trusted: [],
       sessionsMax: 10,
-      isClosed: false,
+      restrictsApplications: false,
       extendedTypesEnabled: true,
     },
     environment: {
@@ -47,7 +48,7 @@ function newListener(): ZookeeperListener {
   })
 }
 
-test('a connection with more than 32 MiB of pending replies is closed, and no further reply is encoded', () => {
+test('a connection with more than 32 MiB of pending replies is closed, and gets no further reply', () => {
   let destroyed = false
   const socket: ClientSocket = {
     remoteAddress: '127.0.0.1',
@@ -89,7 +90,7 @@ test('a connection with more than 32 MiB of pending replies is closed, and no fu
     pzxid: 1,
   }
   for (let xid = 1; xid <= 100; xid += 1)
-    listener.reply(CONNECTION_ID, xid, stat.mzxid, 0, { type: 'getData', data, stat })
+    listener.reply(CONNECTION_ID, xid, stat.mzxid, NO_ERROR, { type: 'getData', data, stat })
 
   expect(destroyed).toBe(true)
   // 33 packets were sent before the connection was closed: the answer to the ConnectRequest, and 32 replies

@@ -11,8 +11,14 @@ import { aclDigestId } from '../../../protocol/zookeeper/digest.ts'
 import type { ZkRequest } from '../../../protocol/zookeeper/ops.ts'
 import { encodeConnectRequest, encodeRequest } from '../../../protocol/zookeeper/packets.ts'
 
+/** How many different passwords (digests) one address may try in a second. */
 const LOGINS_PER_SECOND = 16
 const CLUSTER_LOGIN = 'catenary:n4bQgYhMfWWaL-qgxVrQFaO_TxsrC4Is0V1sFbDwCgg'
+const SUPERUSER_LOGIN = 'super:summer'
+/** Every connection comes from this port, and by default from this host. */
+const CLIENT = { host: '10.0.0.1', port: 5 }
+const CLIENT_ADDRESS = `${CLIENT.host}:${CLIENT.port}`
+/** The stored znodes. An audit line says how a write differs from them. */
 const ZNODE_DATA: Record<string, string> = {
   '/catenary/cluster': '{"plainRedis":false,"protocolVersion":9}',
   '/catenary/nodes': '[{"number":1,"isRemoved":true},{"number":2}]',
@@ -20,6 +26,8 @@ const ZNODE_DATA: Record<string, string> = {
 const bytes = (text: string) => new TextEncoder().encode(text)
 const auth = (scheme: string, text: string) =>
   ({ type: 'auth', authType: 0, scheme, auth: bytes(text) }) as const
+/** A ticket is a login of a user of the cluster. The listener below takes every such user for an admin. */
+const ADMIN_ANN = auth('ticket', 'ann:ticket')
 const create = (path: string, data = '') =>
   ({ type: 'create', path, data: bytes(data), acl: [], flags: 0 }) as const
 const set = (path: string, data: string) =>
@@ -27,14 +35,15 @@ const set = (path: string, data: string) =>
 
 /**
  * Creates a listener on a clock that stands still until `advance` is called. A closed listener gives sessions
- * only to clients that have logged in. Each `send` uses a new connection.
+ * only to clients that have logged in. Each `send` uses a new connection. `seen` counts the logins that the
+ * listener has let through and the sessions that it has granted. Audit lines are among its `warnings`.
  */
-function newListener({ isClosed }: { isClosed: boolean }) {
+function newListener({ restrictsApplications }: { restrictsApplications: boolean }) {
   const noop = () => {}
   const timer = { cancel: noop }
   const seen = { logins: 0, sessions: 0, warnings: [] as string[] }
   let nowMs = 0
-  let sweep = noop
+  let onInterval = noop
 
   const services: Partial<ZookeeperListenerServices> = {
     step: ({ type }) => {
@@ -49,14 +58,14 @@ function newListener({ isClosed }: { isClosed: boolean }) {
     scheduleIterationEnd: noop,
   }
   const settings: Partial<CoordinatorMemberSettings> = {
-    isClosed,
+    restrictsApplications,
     trusted: [{ scheme: 'digest', id: aclDigestId(CLUSTER_LOGIN) }],
-    superDigest: aclDigestId('super:summer'),
+    superDigest: aclDigestId(SUPERUSER_LOGIN),
     checkTicket: () => 'admin',
     describeChanges,
   }
   const every = (_: number, run: () => void) => {
-    sweep = run
+    onInterval = run
     return timer
   }
   const warn = (...words: unknown[]) => void seen.warnings.push(String(words.at(-1)))
@@ -67,11 +76,11 @@ function newListener({ isClosed }: { isClosed: boolean }) {
     services: services as ZookeeperListenerServices,
   })
 
-  const send = (requests: readonly ZkRequest[], remoteAddress = '10.0.0.1') => {
+  const send = (requests: readonly ZkRequest[], remoteAddress = CLIENT.host) => {
     const actions = { write: noop, pause: noop, resume: noop, end: noop, destroy: noop }
     const session = { lastZxidSeen: 0, timeoutMs: 4000, sessionId: 0n, password: new Uint8Array(16) }
     listener
-      .accept({ remoteAddress, remotePort: 5, isPaused: () => false, ...actions })
+      .accept({ remoteAddress, remotePort: CLIENT.port, isPaused: () => false, ...actions })
       ?.onData(
         Buffer.concat([
           encodeConnectRequest({ protocolVersion: 0, readOnly: false, ...session }),
@@ -81,13 +90,13 @@ function newListener({ isClosed }: { isClosed: boolean }) {
   }
   const advance = (ms: number) => {
     nowMs += ms
-    sweep()
+    onInterval()
   }
   return { seen, send, advance }
 }
 
 test('an open listener accepts 16 distinct digests a second from an address, and delays the others', () => {
-  const { seen, send, advance } = newListener({ isClosed: false })
+  const { seen, send, advance } = newListener({ restrictsApplications: false })
   send(Array.from({ length: LOGINS_PER_SECOND + 4 }, (_, i) => auth('digest', `ann:summer${i}`)))
   expect(seen.logins).toBe(LOGINS_PER_SECOND)
 
@@ -102,22 +111,23 @@ test('an open listener accepts 16 distinct digests a second from an address, and
   expect(seen.warnings).toEqual([expect.stringContaining('login was delayed')])
 })
 
-test('a closed listener delays even the administrator’s right password once the limit is reached', () => {
-  const { seen, send, advance } = newListener({ isClosed: true })
+test('a closed listener delays even the superuser’s right password once the limit is reached', () => {
+  const { seen, send, advance } = newListener({ restrictsApplications: true })
   // Wrong guesses use up the logins of this second, so even the right password gets no session.
   for (let i = 0; i < LOGINS_PER_SECOND; i++) send([auth('digest', `super:winter${i}`)])
-  send([auth('digest', 'super:summer')])
+  send([auth('digest', SUPERUSER_LOGIN)])
   expect(seen.sessions).toBe(0)
 
   // The cluster's own login is not delayed.
   send([auth('digest', CLUSTER_LOGIN)])
   expect(seen.sessions).toBe(1)
 
-  // The administrator gets a session in the next second.
+  // The superuser gets a session in the next second.
   advance(1000)
   expect(seen.sessions).toBe(2)
 })
 
+// Each row has a write, and the phrase with which its audit line ends.
 test.each<[ZkRequest, string]>([
   [
     set('/catenary/cluster', '{"protocolVersion":10}'),
@@ -141,27 +151,29 @@ test.each<[ZkRequest, string]>([
     'change the coordinators: remove "2"',
   ],
 ])(
-  'writes of administrators and commands are audited, but not those of the cluster’s processes: $1',
+  'writes of admins and of the command line are audited, but not those of the cluster’s processes: $1',
   (request, phrase) => {
-    const { seen, send } = newListener({ isClosed: true })
+    const { seen, send } = newListener({ restrictsApplications: true })
     const announcement = auth(OPERATOR_ANNOUNCEMENT.scheme, OPERATOR_ANNOUNCEMENT.auth)
     // A process of the cluster writes without an audit line.
     send([auth('digest', CLUSTER_LOGIN), request])
-    // An administrator gets a line for the request, but none for creating an empty parent znode.
-    send([auth('ticket', 'ann:ticket'), create('/catenary/drain'), request])
-    // A command uses the cluster's login too, but announces that an operator runs it.
+    // An admin gets a line for the request, but none for creating an empty parent znode.
+    send([ADMIN_ANN, create('/catenary/drain'), request])
+    // The command line uses the cluster's login too, but announces that an operator runs it.
     send([auth('digest', CLUSTER_LOGIN), announcement, request])
     expect(seen.warnings).toEqual([
-      `the user ann at 10.0.0.1:5 asks to ${phrase}`,
-      `the cluster’s own login at 10.0.0.1:5 asks to ${phrase}`,
+      `the user ann at ${CLIENT_ADDRESS} asks to ${phrase}`,
+      `the cluster’s own login at ${CLIENT_ADDRESS} asks to ${phrase}`,
     ])
   },
 )
 
 test('the announcement of an action is audited only if the client has logged in', () => {
-  const { seen, send } = newListener({ isClosed: false })
+  const { seen, send } = newListener({ restrictsApplications: false })
+  // The command line announces an action that changes no znode by appending its name, here `restore`.
   const announcement = auth(OPERATOR_ANNOUNCEMENT.scheme, `${OPERATOR_ANNOUNCEMENT.auth}restore`)
+  // Without a login, neither the announcement nor the write gets an audit line.
   send([announcement, create('/catenary/drain/n1')])
-  send([auth('ticket', 'ann:ticket'), announcement])
-  expect(seen.warnings).toEqual(['the user ann at 10.0.0.1:5 runs "restore"'])
+  send([ADMIN_ANN, announcement])
+  expect(seen.warnings).toEqual([`the user ann at ${CLIENT_ADDRESS} runs "restore"`])
 })

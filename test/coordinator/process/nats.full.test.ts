@@ -2,6 +2,8 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type NatsServer, startNatsServer } from '../../support/nats-server.ts'
 import { Ensemble } from './ensemble.ts'
 
+const WRITE_COUNT = 200
+
 let nats: NatsServer
 let ensemble: Ensemble
 beforeAll(async () => {
@@ -18,11 +20,11 @@ test('three members over NATS elect a leader, replicate, and survive a stop of t
   const client = await ensemble.connect(await ensemble.follower())
   await client.create('/over-nats', 'a')
   const replies = await Promise.all(
-    Array.from({ length: 200 }, (_, n) => client.set('/over-nats', String(n))),
+    Array.from({ length: WRITE_COUNT }, (_, n) => client.set('/over-nats', String(n))),
   )
   expect(replies.filter(({ err }) => err !== 0)).toEqual([])
   await ensemble.down(leader)
   const other = await ensemble.connect(await ensemble.leader())
   await other.sync()
-  expect(await other.get('/over-nats')).toBe('199')
+  expect(await other.get('/over-nats')).toBe(String(WRITE_COUNT - 1))
 })

@@ -12,11 +12,12 @@ import { openTcpClientTransport } from '../../../transport/tcp-outbound.ts'
 import { EventRecorder } from '../../transport/fabrics.ts'
 import { Ensemble, eventually } from './ensemble.ts'
 
-const secretOf = (fill: number) => new ClusterSecret(new Uint8Array(32).fill(fill))
+const SECRET = new ClusterSecret(new Uint8Array(32).fill(1))
+const WRONG_SECRET = new ClusterSecret(new Uint8Array(32).fill(2))
 
 let ensemble: Ensemble
 beforeAll(async () => {
-  ensemble = await Ensemble.start(3, { proof: createLinkAuthentication(secretOf(1), null) })
+  ensemble = await Ensemble.start(3, { proof: createLinkAuthentication(SECRET, null) })
 })
 afterAll(() => ensemble.stop())
 
@@ -26,13 +27,14 @@ test('members that share a secret form an ensemble that takes writes', async () 
   expect(await client.get('/a')).toBe('x')
 })
 
+/** Returns the `reason` of each line that the members have logged. */
 const reasons = () => ensemble.log.map(({ reason }) => reason ?? '')
 
-test('a peer that uses a member’s name without the secret is ignored, and does not displace that member', async () => {
+test('a peer with a member’s name but not the secret is refused, and the leader stays the same', async () => {
   const leader = await ensemble.leader()
-  const before = ensemble.log.length
+  const linesBefore = ensemble.log.length
   const noCredentials = {}
-  const wrongSecret = { credentials: clusterMemberCredentials(secretOf(2)) }
+  const wrongSecret = { credentials: clusterMemberCredentials(WRONG_SECRET) }
   for (const login of [noCredentials, wrongSecret]) {
     const recorder = new EventRecorder()
     const peer = openTcpClientTransport({
@@ -47,9 +49,9 @@ test('a peer that uses a member’s name without the secret is ignored, and does
     await recorder.until('the peer is refused', () => recorder.refusals.length === 1)
     await peer.close()
   }
-  await eventually('both refusals are logged', () => reasons().length >= before + 2)
-  const loggedReasons = reasons().slice(before)
-  expect(loggedReasons[0]).toMatch(/did not log in: it needs a user/)
-  expect(loggedReasons[1]).toMatch(/^user "member" failed to log in/)
+  await eventually('both refusals are logged', () => reasons().length >= linesBefore + 2)
+  const [forNoCredentials, forWrongSecret] = reasons().slice(linesBefore)
+  expect(forNoCredentials).toMatch(/did not log in: it needs a user/)
+  expect(forWrongSecret).toMatch(/^user "member" failed to log in/)
   expect(await ensemble.leader()).toBe(leader)
 })

@@ -40,7 +40,7 @@ async function readNumbers(client: CoordinatorClient): Promise<number[]> {
 
 const ascending = (numbers: readonly number[]) => [...numbers].sort((a, b) => a - b)
 
-test('thousands of pipelined writes take effect in the order of the calls, also across a move to another member', async () => {
+test('pipelined writes take effect in the order of the calls, even if the member changes', async () => {
   const ensemble = await Ensemble.start(3)
   open.push({ close: () => ensemble.stop() })
   const servers = ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`).join(',')
@@ -50,7 +50,7 @@ test('thousands of pipelined writes take effect in the order of the calls, also 
   const writer = new NumberWriter(client)
   const { calls, acknowledged } = writer
 
-  // Stop the client's coordinator during the first burst, and send a second burst.
+  // Stop the client's member during the first burst, and send a second burst.
   writer.send(BURST_WRITES)
   await eventually('a tenth of the burst is acknowledged', () => acknowledged.length > BURST_WRITES / 10)
   const connectedMember =
@@ -60,10 +60,11 @@ test('thousands of pipelined writes take effect in the order of the calls, also 
   await Promise.all(calls)
 
   // Write again until a write succeeds. The writes above may all have failed, because the client was not
-  // connected to any coordinator.
+  // connected to any member.
   await eventually('the session goes on elsewhere', async () => {
     writer.send(1)
     await calls.at(-1)
+    // The two bursts have used up the numbers below this one.
     return (acknowledged.at(-1) ?? 0) >= 2 * BURST_WRITES
   })
 

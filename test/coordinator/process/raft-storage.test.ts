@@ -18,19 +18,32 @@ beforeEach(() => {
 })
 afterEach(() => fs.rmSync(directory, { recursive: true, force: true }))
 
-const metaOf = (lastIndex: number, lastTerm = 1): SnapshotMeta => ({
+/** Describes a snapshot by the last entry that it covers. */
+const snapshotUpTo = (lastIndex: number, { term = 1 } = {}): SnapshotMeta => ({
   lastIndex: asLogIndex(lastIndex),
-  lastTerm: asTerm(lastTerm),
+  lastTerm: asTerm(term),
 })
-const entry = (index: number, term = 1, text: string | null = `e${index}`): LogEntry => ({
+interface EntryAsText {
+  readonly index: number
+  readonly term: number
+  readonly command: string | null
+}
+const entry = ({ index, term, command }: EntryAsText): LogEntry => ({
   index: asLogIndex(index),
   term: asTerm(term),
-  command: text === null ? null : utf8(text),
+  command: command === null ? null : utf8(command),
 })
-const entryRange = (from: number, to: number, term = 1): LogEntry[] =>
-  Array.from({ length: to - from + 1 }, (_, n) => entry(from + n, term))
+const entryAsText = ({ index, term, command }: LogEntry): EntryAsText => ({
+  index,
+  term,
+  command: command === null ? null : textOf(command),
+})
+/** Builds the entries with the indexes `from` to `to`. Entry 1 has the command `e1`, and so on. */
+const entryRange = (from: number, to: number, { term = 1 } = {}): LogEntry[] =>
+  Array.from({ length: to - from + 1 }, (_, n) => entry({ index: from + n, term, command: `e${from + n}` }))
 
 describe('the log', () => {
+  /** Opens the log. `durable()` returns the id of the last write that has reached the disk. */
   function open(options: { snapshot?: SnapshotMeta; owner?: string } = {}) {
     let durable = 0
     const opened = openRaftWal(
@@ -51,8 +64,6 @@ describe('the log', () => {
     )
     return { ...opened, durable: () => durable }
   }
-  /** Prints each entry's index and term: `4t2` is index 4 of term 2. */
-  const positions = (entries: readonly LogEntry[]) => entries.map(({ index, term }) => `${index}t${term}`)
   const segmentCount = () => fs.readdirSync(join(directory, 'wal')).length
 
   test('a restart finds hard state, entries and truncations', async () => {
@@ -63,20 +74,19 @@ describe('the log', () => {
     first.storage.persist({
       write: asDiskWriteId(2),
       truncateFrom: asLogIndex(4),
-      entries: [entry(4, 2, null), entry(5, 2, '')],
+      entries: [entry({ index: 4, term: 2, command: null }), entry({ index: 5, term: 2, command: '' })],
     })
     await first.wal.close()
     expect(first.durable()).toBe(2)
 
     const { stored, wal } = open()
     expect(stored.hardState).toEqual(hardState)
-    expect(positions(stored.entries)).toEqual(['1t1', '2t1', '3t1', '4t2', '5t2'])
-    expect(stored.entries.map(({ command }) => (command === null ? null : textOf(command)))).toEqual([
-      'e1',
-      'e2',
-      'e3',
-      null,
-      '',
+    expect(stored.entries.map(entryAsText)).toEqual([
+      { index: 1, term: 1, command: 'e1' },
+      { index: 2, term: 1, command: 'e2' },
+      { index: 3, term: 1, command: 'e3' },
+      { index: 4, term: 2, command: null },
+      { index: 5, term: 2, command: '' },
     ])
     await wal.close()
   })
@@ -92,32 +102,34 @@ describe('the log', () => {
     }
 
     const before = segmentCount()
-    storage.persistLogCompacted(metaOf(455))
+    storage.persistLogCompacted(snapshotUpTo(455))
     await eventually('segments are gone', () => segmentCount() < before / 2)
     await wal.close()
 
-    const reopened = open({ snapshot: metaOf(455) })
+    const reopened = open({ snapshot: snapshotUpTo(455) })
     expect(reopened.stored.hardState).toEqual(hardState)
     expect(reopened.stored.entries.at(-1)?.index).toBe(500)
+    // Only whole segments are deleted, so some covered entries may remain.
     expect(reopened.stored.entries[0]?.index).toBeLessThanOrEqual(456)
     await reopened.wal.close()
 
     // An older snapshot would need entries that were dropped.
-    expect(() => open({ snapshot: metaOf(300) })).toThrow(WalCorruptError)
+    expect(() => open({ snapshot: snapshotUpTo(300) })).toThrow(WalCorruptError)
   })
 
   test('an installed snapshot replaces the log', async () => {
     const { storage, wal } = open()
     storage.persist({ write: asDiskWriteId(1), entries: entryRange(1, 20) })
-    storage.persistSnapshotInstalled(asDiskWriteId(2), metaOf(100, 3))
-    storage.persist({ write: asDiskWriteId(3), entries: entryRange(101, 103, 3) })
+    storage.persistSnapshotInstalled(asDiskWriteId(2), snapshotUpTo(100, { term: 3 }))
+    const laterEntries = entryRange(101, 103, { term: 3 })
+    storage.persist({ write: asDiskWriteId(3), entries: laterEntries })
     await wal.close()
-    const reopened = open({ snapshot: metaOf(100, 3) })
-    expect(positions(reopened.stored.entries)).toEqual(['101t3', '102t3', '103t3'])
+    const reopened = open({ snapshot: snapshotUpTo(100, { term: 3 }) })
+    expect(reopened.stored.entries.map(entryAsText)).toEqual(laterEntries.map(entryAsText))
     await reopened.wal.close()
 
     // Without that snapshot, the entries before 101 are missing.
-    expect(() => open()).toThrow(WalCorruptError)
+    expect(() => open()).toThrow(/is corrupt: the snapshot of entry 100 is missing/)
   })
 
   test('another member’s log is refused', async () => {
@@ -132,7 +144,8 @@ describe('snapshot files', () => {
   test('the newest is loaded, two are kept, and an unfinished file is removed', async () => {
     const files = new SnapshotFiles(directory)
     expect(files.load()).toBeNull()
-    for (const index of [10, 20, 30]) await files.write(metaOf(index), [utf8('state '), utf8(`at ${index}`)])
+    for (const index of [10, 20, 30])
+      await files.write(snapshotUpTo(index), [utf8('state '), utf8(`at ${index}`)])
     const keptFiles = fs.readdirSync(directory)
     expect(keptFiles).toHaveLength(2)
 
@@ -140,37 +153,37 @@ describe('snapshot files', () => {
     fs.writeFileSync(join(directory, 'half.tmp'), 'half')
     const reopened = new SnapshotFiles(directory)
     const loaded = reopened.load()
-    expect(loaded?.meta).toEqual(metaOf(30))
+    expect(loaded?.meta).toEqual(snapshotUpTo(30))
     expect(textOf(loaded?.payload)).toBe('state at 30')
     expect(fs.readdirSync(directory)).toEqual(keptFiles)
   })
 
-  test('a snapshot is read in chunks, and a request for a deleted one gets the start of the newest', async () => {
+  test('a snapshot is read in chunks, and a request for a deleted one starts the newest', async () => {
     const from = new SnapshotFiles(join(directory, 'from'))
     const to = new SnapshotFiles(join(directory, 'to'))
-    await from.write(metaOf(7, 2), [utf8('x'.repeat(1_000))])
+    const meta = snapshotUpTo(7, { term: 2 })
+    await from.write(meta, [utf8('x'.repeat(1_000))])
 
     let offset = 0
     let done = false
     while (!done) {
-      const chunk = from.read({ meta: offset === 0 ? null : metaOf(7, 2), offset, bytesMax: 100 })
+      // The first request names no snapshot, and so gets the newest.
+      const chunk = from.read({ meta: offset === 0 ? null : meta, offset, bytesMax: 100 })
       if (chunk === null) throw new Error('no chunk')
       to.stage(chunk)
       offset += chunk.bytes.length
       done = chunk.done
     }
-    expect(textOf(to.finishStaged(metaOf(7, 2)))).toBe('x'.repeat(1_000))
-    expect(to.newest).toEqual(metaOf(7, 2))
+    expect(textOf(to.finishStaged(meta))).toBe('x'.repeat(1_000))
+    expect(to.newest).toEqual(meta)
 
-    expect(from.read({ meta: metaOf(5), offset: 300, bytesMax: 100 })).toMatchObject({
-      meta: metaOf(7, 2),
-      offset: 0,
-    })
+    const deleted = snapshotUpTo(5)
+    expect(from.read({ meta: deleted, offset: 300, bytesMax: 100 })).toMatchObject({ meta, offset: 0 })
   })
 
   test('a flipped bit in any byte is detected, and so is a missing last byte', async () => {
     const files = new SnapshotFiles(directory)
-    await files.write(metaOf(3), [utf8('precious')])
+    await files.write(snapshotUpTo(3), [utf8('precious')])
     const file = join(directory, fs.readdirSync(directory)[0] ?? '')
     const whole = fs.readFileSync(file)
     for (let at = 0; at < whole.length; at += 1) {

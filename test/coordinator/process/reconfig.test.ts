@@ -21,9 +21,12 @@ afterEach(async () => {
   for (const each of open.splice(0).reverse()) await each.close()
 })
 
-/** Starts coordinators 1 to 3, and prepares further coordinators without starting them. */
-async function startThree(prepared: number, options: Partial<CoordinatorOptions> = {}): Promise<Ensemble> {
-  const ensemble = await Ensemble.prepare(prepared, options)
+/** Prepares `preparedCount` coordinators, and starts only 1 to 3. */
+async function startThree(
+  preparedCount: number,
+  options: Partial<CoordinatorOptions> = {},
+): Promise<Ensemble> {
+  const ensemble = await Ensemble.prepare(preparedCount, options)
   open.push({ close: () => ensemble.stop() })
   for (const n of [1, 2, 3]) await ensemble.up(n, { members: ensemble.members.slice(0, 3) })
   await ensemble.leader()
@@ -37,6 +40,7 @@ function clientOf(ensemble: Ensemble, auth: readonly Identification[] = []): Coo
   return client
 }
 
+/** Returns a member's row of the ensemble's configuration, as `reconfig` takes it. */
 function rowOf(ensemble: Ensemble, number: number, role: 'participant' | 'observer' = 'participant'): string {
   const member = ensemble.members[number - 1]
   if (member === undefined) throw new RangeError(`there is no member ${number}`)
@@ -56,7 +60,7 @@ function rowOf(ensemble: Ensemble, number: number, role: 'participant' | 'observ
  * Reads the ensemble's configuration. A client may have to reconnect first, because a coordinator that was
  * removed, or that is installing a snapshot, disconnects its clients.
  */
-const configAt = (client: CoordinatorClient) =>
+const readConfigWithRetry = (client: CoordinatorClient) =>
   eventually('a member says who belongs to the ensemble', () =>
     readConfig(client).catch((error: { code: string }) => {
       if (error.code === 'CONNECTION_LOSS') return null
@@ -64,6 +68,7 @@ const configAt = (client: CoordinatorClient) =>
     }),
   )
 
+/** Returns the number and the role of each member, such as `1 participant`. A participant votes. */
 async function readConfig(client: CoordinatorClient) {
   await client.sync(CONFIG_PATH)
   const config = parseEnsembleConfig(textOf((await client.getData(CONFIG_PATH)).data))
@@ -85,7 +90,7 @@ const outcomeOf = (work: Promise<unknown>) =>
   )
 
 describe('reconfig', () => {
-  test('adds a member that needs a snapshot, removes another, updates /zookeeper/config, and fires its watches', async () => {
+  test('replaces a member by one that needs a snapshot, and fires a watch on the config', async () => {
     const ensemble = await startThree(4, {
       snapshotEntries: 50,
       raftLimits: { retainedEntriesMax: 5, snapshotChunkBytesMax: 2000 },
@@ -95,20 +100,22 @@ describe('reconfig', () => {
     await Promise.all(Array.from({ length: 200 }, (_, n) => client.create(`/n${n}`, 'x'.repeat(50))))
 
     // Member 4 replaces member 3. The leader no longer has the first entries, so 4 needs a snapshot.
-    let fired = 0
-    await client.getData(CONFIG_PATH, { watch: () => (fired += 1) })
+    let watchEvents = 0
+    await client.getData(CONFIG_PATH, { watch: () => (watchEvents += 1) })
     await ensemble.up(4, { joins: true })
     const reply = await client.reconfig({ joining: rowOf(ensemble, 4), leaving: '3' })
     expect(textOf(reply.data)).toContain(rowOf(ensemble, 4))
     expect(reply.stat.version).toBeGreaterThan(1)
-    expect(fired).toBe(1)
-    expect(await configAt(client)).toEqual(['1 participant', '2 participant', '4 participant'])
+    expect(watchEvents).toBe(1)
+    expect(await readConfigWithRetry(client)).toEqual(['1 participant', '2 participant', '4 participant'])
     expect(ensemble.at(4).status().znodes).toBeGreaterThan(200)
 
-    // The new configuration survives a restart, and overrides the member list in the start options.
+    // The new configuration survives a restart, and overrides the member list in the start options. Once
+    // members 3 and 1 are down, a majority needs the restarted member 4.
     await ensemble.down(4)
     await ensemble.down(3)
-    await ensemble.up(4, { joins: true, members: ensemble.members.slice(3) })
+    const onlyMember4 = ensemble.members.slice(3)
+    await ensemble.up(4, { joins: true, members: onlyMember4 })
     await ensemble.down(1)
     await eventually('members 2 and 4 accept a write', async () => {
       const outcome = await outcomeOf(client.create('/after', null))
@@ -129,7 +136,7 @@ describe('reconfig', () => {
       // Either change may be interrupted by an election, so only the resulting configuration is checked.
       await outcomeOf(client.reconfig({ joining: rowOf(ensemble, 4) }))
       await outcomeOf(client.reconfig({ leaving: '2' }))
-      return `${await configAt(client)}` === '1 participant,3 participant,4 participant'
+      return `${await readConfigWithRetry(client)}` === '1 participant,3 participant,4 participant'
     })
 
     // Restart member 1 until member 4 wins the election.
@@ -141,22 +148,25 @@ describe('reconfig', () => {
       return false
     })
 
+    // Member 3 returns with its old list of members. It must learn the address of its leader to answer it.
     await ensemble.up(3, { members: ensemble.members.slice(0, 3) })
     await eventually('3 catches up', () => whyCoordinatorNotSynced(ensemble.at(3).status()) === null)
     expect(ensemble.at(3).memberAddresses).toContainEqual(ensemble.addressOf(4))
   })
 
   test('needs the cluster’s login if there is one, even from the same machine', async () => {
-    const operator = { scheme: 'digest', auth: 'catenary:secret' }
-    const ensemble = await startThree(3, { trusted: [{ scheme: 'digest', id: aclDigestId(operator.auth) }] })
+    const clusterLogin = { scheme: 'digest', auth: 'catenary:secret' }
+    const ensemble = await startThree(3, {
+      trusted: [{ scheme: 'digest', id: aclDigestId(clusterLogin.auth) }],
+    })
     const unauthenticated = clientOf(ensemble)
     await untilFirstConfig(unauthenticated)
     expect(await outcomeOf(unauthenticated.reconfig({ leaving: '2,3' }))).toBe('NO_AUTH')
     await unauthenticated.addAuth('digest', 'catenary:guess')
     expect(await outcomeOf(unauthenticated.reconfig({ leaving: '2,3' }))).toBe('NO_AUTH')
-    expect(await configAt(unauthenticated)).toHaveLength(3)
-    expect(await outcomeOf(clientOf(ensemble, [operator]).reconfig({ leaving: '3' }))).toBe('done')
-    expect(await configAt(unauthenticated)).toHaveLength(2)
+    expect(await readConfigWithRetry(unauthenticated)).toHaveLength(3)
+    expect(await outcomeOf(clientOf(ensemble, [clusterLogin]).reconfig({ leaving: '3' }))).toBe('done')
+    expect(await readConfigWithRetry(unauthenticated)).toHaveLength(2)
   })
 
   // Apache ZooKeeper's parser refuses a configuration row that has only one port. So does the client library
@@ -165,8 +175,9 @@ describe('reconfig', () => {
     const ensemble = await startThree(3)
     const client = clientOf(ensemble)
     await untilFirstConfig(client)
-    const [own] = ensemble.members
-    const port = own?.peerPort ?? 0
+    // Write the row of member 1 with its peer port in place of its election port.
+    const [first] = ensemble.members
+    const port = first?.peerPort ?? 0
     const onePortRow = rowOf(ensemble, 1).replace(
       `${port}:${placeholderElectionPort(port)}`,
       `${port}:${port}`,
@@ -183,7 +194,7 @@ describe('reconfig', () => {
     const client = clientOf(ensemble)
     await ensemble.up(4, { joins: true })
     await client.reconfig({ joining: rowOf(ensemble, 4, 'observer') })
-    expect(await configAt(client)).toContain('4 observer')
+    expect(await readConfigWithRetry(client)).toContain('4 observer')
     await eventually('the observer accepts a client', async () => {
       const observerClient = await ensemble.tryConnect(4)
       await observerClient?.close()
@@ -193,7 +204,7 @@ describe('reconfig', () => {
     expect(ensemble.at(4).status().role).toBe('follower')
   })
 
-  test('is refused for a wrong version, bad syntax, another change under way, or too few members', async () => {
+  test('is refused for a wrong version, bad syntax, another change under way, or no majority', async () => {
     const ensemble = await startThree(4, { reconfigTimeoutMs: 300 })
     const client = clientOf(ensemble)
     await untilFirstConfig(client)
@@ -208,19 +219,20 @@ describe('reconfig', () => {
     const otherClient = clientOf(ensemble)
     expect(await outcomeOf(otherClient.reconfig({ leaving: '3' }))).toBe('RECONFIG_IN_PROGRESS')
     expect(await addition).toBe('NEW_CONFIG_NO_QUORUM')
+    // A failed reconfig is not undone, so member 4 may still be listed without a vote.
     await client.reconfig({ leaving: '4' })
 
     const leader = await ensemble.leader()
-    const [dead = 0, alive = 0] = [1, 2, 3].filter((n) => n !== leader)
-    await ensemble.down(dead)
-    // Removing the live follower would leave two members, of which only the leader runs. That is not a
-    // majority.
+    const [stopped = 0, running = 0] = [1, 2, 3].filter((n) => n !== leader)
+    await ensemble.down(stopped)
+    // Removing the running follower would leave two members, of which only the leader runs. That is not a
+    // majority. Removing the stopped follower is allowed.
     await eventually('the removal is refused', async () => {
-      const outcome = await outcomeOf(client.reconfig({ leaving: String(alive) }))
+      const outcome = await outcomeOf(client.reconfig({ leaving: String(running) }))
       if (outcome !== 'CONNECTION_LOSS') expect(outcome).toBe('NEW_CONFIG_NO_QUORUM')
       return outcome !== 'CONNECTION_LOSS'
     })
-    expect(await outcomeOf(client.reconfig({ leaving: String(dead) }))).toBe('done')
+    expect(await outcomeOf(client.reconfig({ leaving: String(stopped) }))).toBe('done')
   })
 
   test('is allowed only to the administrator, if one is named', async () => {

@@ -9,6 +9,7 @@ import { RawClient, textOf, utf8 } from './raw-client.ts'
 useCountedTime()
 
 const WITH_WATCH = true
+const WRONG_VERSION = 7
 const UNKNOWN_OPCODE = 4711
 
 describe.each([1, 3])('an ensemble of %i', (size) => {
@@ -17,6 +18,7 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
 
   beforeAll(async () => {
     ensemble = await Ensemble.start(size)
+    // Use a follower if there is one, so that the writes are forwarded to the leader.
     client = await ensemble.connect(size === 1 ? 1 : await ensemble.follower())
   })
   afterAll(() => ensemble.stop())
@@ -24,14 +26,15 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
   test('serves create, get, set, exists, children and delete', async () => {
     expect((await client.create('/a', 'one')).response).toEqual({ type: 'create', path: '/a' })
     expect(await client.get('/a')).toBe('one')
-    expect((await client.set('/a', 'two', 0)).err).toBe(0)
+    // Both writes expect the data version 0, so only the first succeeds.
+    expect((await client.set('/a', 'two', 0)).err).toBe(ZK_ERRORS.Ok)
     expect((await client.set('/a', 'three', 0)).err).toBe(ZK_ERRORS.BadVersion)
-    expect(await client.stat('/a')).toMatchObject({ version: 1, dataLength: 3, numChildren: 0 })
+    expect(await client.stat('/a')).toMatchObject({ version: 1, dataLength: 'two'.length, numChildren: 0 })
     await client.create('/a/b')
     expect(await client.children('/a')).toEqual(['b'])
     expect((await client.remove('/a')).err).toBe(ZK_ERRORS.NotEmpty)
-    expect((await client.remove('/a/b')).err).toBe(0)
-    expect((await client.remove('/a')).err).toBe(0)
+    expect((await client.remove('/a/b')).err).toBe(ZK_ERRORS.Ok)
+    expect((await client.remove('/a')).err).toBe(ZK_ERRORS.Ok)
     expect(await client.stat('/a')).toBeNull()
   })
 
@@ -58,13 +61,13 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
     } as const
     const failed = await client.request<'multi'>({
       type: 'multi',
-      ops: [create, { type: 'check', path: '/m', version: 7 }],
+      ops: [create, { type: 'check', path: '/m', version: WRONG_VERSION }],
     })
     // ZooKeeper reports the failure in the results, and not in the header. An operation that was undone has
-    // the error code 0.
-    expect(failed.err).toBe(0)
+    // the error code Ok.
+    expect(failed.err).toBe(ZK_ERRORS.Ok)
     expect(failed.response?.results).toEqual([
-      { type: 'error', err: 0 },
+      { type: 'error', err: ZK_ERRORS.Ok },
       { type: 'error', err: ZK_ERRORS.BadVersion },
     ])
     expect(await client.stat('/m/n')).toBeNull()
@@ -83,8 +86,8 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
     await Promise.all([client.set('/watched', 'new'), client.set('/watched', 'newer')])
     expect(client.arrivals).toMatchObject([
       { type: WATCH_EVENT_TYPES.dataChanged, path: '/watched' },
-      { err: 0, response: { type: 'setData' } },
-      { err: 0, response: { type: 'setData' } },
+      { err: ZK_ERRORS.Ok, response: { type: 'setData' } },
+      { err: ZK_ERRORS.Ok, response: { type: 'setData' } },
     ])
   })
 
@@ -102,7 +105,7 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
     await other.close()
   })
 
-  test('in a thousand pipelined pairs of a write and a read, each read sees the write of its pair', async () => {
+  test('in a thousand pipelined pairs of a write and a read, each read sees its pair’s write', async () => {
     await client.create('/pipe', '-')
     const replies: Promise<string>[] = []
     for (let n = 0; n < 1000; n += 1) {
@@ -112,18 +115,18 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
     expect(await Promise.all(replies)).toEqual(Array.from({ length: 1000 }, (_, n) => String(n)))
   })
 
-  test('a read after sync sees what was acknowledged at another member', async () => {
+  test('a read after sync sees what the leader has acknowledged to another client', async () => {
     const other = await ensemble.connect(await ensemble.leader())
     for (let n = 0; n < 20; n += 1) {
       await other.create(`/synced-${n}`)
       const [synced, stat] = await Promise.all([client.sync('/'), client.stat(`/synced-${n}`)])
-      expect(synced.err).toBe(0)
+      expect(synced.err).toBe(ZK_ERRORS.Ok)
       expect(stat).not.toBeNull()
     }
     await other.close()
   })
 
-  test('a ConnectRequest with or without the readOnly field gets a session timeout of 1 to 40 s', async () => {
+  test('a ConnectRequest with or without `readOnly` gets a session timeout of 1 to 40 s', async () => {
     const address = ensemble.addressOf(1)
     // Old clients do not send that field, which `null` stands for.
     const short = await RawClient.connect(address, { timeoutMs: 1, readOnly: null })
@@ -138,13 +141,13 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
   test('a malformed request is refused in order, and an unknown one ends the connection', async () => {
     const other = await ensemble.connect(1)
     const withoutPath = Uint8Array.of(0xff)
-    // `sendRaw` takes a request id, an opcode and a payload.
+    // `sendRaw` takes a request id, an opcode and the encoded fields of the request.
     const replies = await Promise.all([
       other.create('/before'),
       other.sendRaw(77, ZK_OPERATIONS.getData.code, withoutPath),
       other.ping(),
     ])
-    expect(replies.map(({ err }) => err)).toEqual([0, ZK_ERRORS.MarshallingError, 0])
+    expect(replies.map(({ err }) => err)).toEqual([ZK_ERRORS.Ok, ZK_ERRORS.MarshallingError, ZK_ERRORS.Ok])
     expect((await other.sendRaw(78, UNKNOWN_OPCODE, withoutPath)).err).toBe(ZK_ERRORS.Unimplemented)
     await other.closed
   })

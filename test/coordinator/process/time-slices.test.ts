@@ -42,6 +42,7 @@ test('a client with slow requests yields to others, and then continues in order'
     memoryLimit: new BufferMemoryLimit(1000),
   })
 
+  // Each packet is one byte: its number, which `handled` records.
   const fivePacketsFrom = (from: number) =>
     Buffer.concat([0, 1, 2, 3, 4].map((n) => encodeFrame(Uint8Array.of(from + n))))
   connection.onData(fivePacketsFrom(0))

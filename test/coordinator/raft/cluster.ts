@@ -112,8 +112,8 @@ export class Cluster {
 
   readonly #founders: readonly string[]
 
-  /** `spare` additional members join and leave at random. With none, the membership never changes. */
-  constructor(seed: number, size: number, spare = 0) {
+  /** `extraMembers` further members join and leave at random. With none, the membership never changes. */
+  constructor(seed: number, size: number, extraMembers = 0) {
     this.#rng = new Rng(seed)
     const rng = this.#rng
     const sometimes = (p: number) => (rng.chance(0.6) ? p * rng.next() : 0)
@@ -126,10 +126,10 @@ export class Cluster {
       cut: sometimes(0.008),
       compact: sometimes(0.1),
       transfer: sometimes(0.02),
-      change: spare > 0 ? 0.02 + 0.05 * rng.next() : 0,
+      change: extraMembers > 0 ? 0.02 + 0.05 * rng.next() : 0,
     }
     this.#haste = 0.1 + 0.15 * rng.next()
-    const ids = Array.from({ length: size + spare }, (_, n) => `m${n + 1}`)
+    const ids = Array.from({ length: size + extraMembers }, (_, n) => `m${n + 1}`)
     this.#founders = ids.slice(0, size)
     this.nodes = ids.map((id) => this.#newNode(asRaftMemberId(id)))
     const view = { coordinators: this.nodes, servers: [] }

@@ -1,3 +1,4 @@
+/** Tests the Raft core's persistence, determinism, log and construction. */
 import { describe, expect, test } from 'vitest'
 import type { RaftDiskWrite, RaftOutbox } from '../../../coordinator/raft/events.ts'
 import { asDiskWriteId, asLogIndex, asRaftMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
@@ -7,11 +8,19 @@ import { PendingDiskWrites } from '../../../coordinator/raft/pending-disk-writes
 import { EMPTY_SNAPSHOT_META } from '../../../coordinator/raft/state.ts'
 import { step } from '../../../coordinator/raft/step.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
-import { A, B, diskOf, elect, logOf, Member } from './member.ts'
+import { A, B, C, diskOf, elect, logOf, Member } from './member.ts'
 
-// By default, a `Member` is `a`, one of the voters a, b and c. `diskOf(3, [1, 2])` is a disk with the current
-// term 3, and two entries of the terms 1 and 2. `logOf(1, 2)` builds these entries. A sent message's `after`
-// is the disk write that it waits for.
+// By default, a `Member` is A, one of the voters A, B and C, and its election timeout is `electionTicksMin`.
+// `elect` makes it the leader, which appends a no-op to its log. `durable()` finishes its disk writes.
+// `diskOf(3, [1, 2])` is a disk with the current term 3, and two entries of the terms 1 and 2. `logOf(1, 2)`
+// builds these entries. A sent message's `after` is the disk write that it waits for.
+
+/** Builds an entry with a command of ten bytes. */
+const entryAt = ({ index, term }: { index: number; term: number }) => ({
+  index: asLogIndex(index),
+  term: asTerm(term),
+  command: new Uint8Array(10),
+})
 
 const DISCARDING_OUTBOX: RaftOutbox = {
   persist: () => {},
@@ -26,11 +35,12 @@ const DISCARDING_OUTBOX: RaftOutbox = {
   roleChanged: () => {},
 }
 
-describe('term, vote and log never change unless something is persisted (Raft, Figure 2; AckAfterDurable)', () => {
+describe('every change of term, vote or log is persisted (Raft, Figure 2; AckAfterDurable)', () => {
   // The test helper `Member` compares the persistent state before and after each step. The cases below show
   // that this comparison detects a change that was not written to disk.
   const newMember = () => new Member({ disk: diskOf(2, [1, 2]) })
-  const voteWithoutWriting = ({ raft }: Member, term: number) => {
+  /** Makes the member vote for B, and discards the disk write. */
+  const voteWithoutWriting = ({ raft }: Member, { term }: { term: number }) => {
     const message = {
       type: 'vote-request',
       term: asTerm(term),
@@ -41,16 +51,32 @@ describe('term, vote and log never change unless something is persisted (Raft, F
     step(raft, { type: 'message', from: B, message }, DISCARDING_OUTBOX)
   }
 
-  test.each<[string, (member: Member) => void]>([
-    ['a new term', (member) => voteWithoutWriting(member, 3)],
-    ['a vote in the current term', (member) => voteWithoutWriting(member, 2)],
-    ['a truncation', ({ raft }) => raft.log.truncateFrom(asLogIndex(2))],
-    ['a new entry', ({ raft }) => raft.log.append(logOf(1, 2, 2).slice(2))],
-  ])('the comparison detects %s that was not written', (_, change) => {
+  test.each<{ what: string; change: (member: Member) => void; error: RegExp }>([
+    {
+      what: 'a new term',
+      change: (member) => voteWithoutWriting(member, { term: 3 }),
+      error: /term 3, vote b not persisted/,
+    },
+    {
+      what: 'a vote in the current term',
+      change: (member) => voteWithoutWriting(member, { term: 2 }),
+      error: /term 2, vote b not persisted/,
+    },
+    {
+      what: 'a truncation',
+      change: ({ raft }) => raft.log.truncateFrom(asLogIndex(2)),
+      error: /log .* not persisted/s,
+    },
+    {
+      what: 'a new entry',
+      change: ({ raft }) => raft.log.append([entryAt({ index: 3, term: 2 })]),
+      error: /log .* not persisted/s,
+    },
+  ])('the comparison detects $what that was not written', ({ change, error }) => {
     const member = newMember()
     expect(() => member.checkPersisted()).not.toThrow()
     change(member)
-    expect(() => member.checkPersisted()).toThrow('not persisted')
+    expect(() => member.checkPersisted()).toThrow(error)
   })
 
   test('a step that changes the term and the log persists both, and its reply waits for both writes', () => {
@@ -62,7 +88,7 @@ describe('term, vote and log never change unless something is persisted (Raft, F
       prevIndex: asLogIndex(1),
       prevTerm: asTerm(1),
       commit: asLogIndex(0),
-      entries: logOf(1, 4).slice(1),
+      entries: [entryAt({ index: 2, term: 4 })],
     })
     const records: readonly RaftDiskWrite[] = effects.of('persist').map(({ record }) => record)
     expect(records).toMatchObject([
@@ -86,12 +112,14 @@ describe('determinism', () => {
 })
 
 describe('pending disk writes', () => {
+  // Each index is the last index of the log: at the start, after a write, or after a truncation.
   test('a finished write does not count for entries that were truncated after it was issued', () => {
     const pendingWrites = new PendingDiskWrites(asLogIndex(2))
     const olderWrite = pendingWrites.issueLog(asLogIndex(5))
     pendingWrites.truncated(asLogIndex(3))
     const newerWrite = pendingWrites.issueLog(asLogIndex(4))
     pendingWrites.onDurable(olderWrite)
+    // The older write stored the entries up to 5, but only those up to 3 are still in the log.
     expect(pendingWrites.durableLast).toBe(3)
     pendingWrites.onDurable(newerWrite)
     pendingWrites.onDurable(olderWrite) // a repeated report
@@ -127,9 +155,10 @@ describe('the log', () => {
     const log = new RaftLog(EMPTY_SNAPSHOT_META, logOf(1, 1, 1, 1, 1, 1))
     log.truncateFrom(asLogIndex(6))
     log.compact(asLogIndex(2), { lastIndex: asLogIndex(2), lastTerm: asTerm(1) })
-    log.append([{ term: asTerm(2), index: asLogIndex(6), command: new Uint8Array(10) }])
+    log.append([entryAt({ index: 6, term: 2 })])
     // The entries 3 to 5 remain, with four bytes each, and the new one has ten.
-    expect(log.bytesBetween(asLogIndex(0), log.last)).toBe(22)
+    expect(log.bytesBetween(asLogIndex(0), log.last)).toBe(3 * 4 + 10)
+    // The range excludes its first index, so this is only entry 5.
     expect(log.bytesBetween(asLogIndex(4), asLogIndex(5))).toBe(4)
     // A batch stops at its limit of bytes, but has at least one entry.
     expect(log.batch(asLogIndex(3), { entriesMax: 9, bytesMax: 8 }).map(({ index }) => index)).toEqual([3, 4])
@@ -139,24 +168,30 @@ describe('the log', () => {
 
 describe('construction', () => {
   test('limits are checked against each other', () => {
+    // By default, `heartbeatTicks` is 2, `electionTicksMin` is 10, and a batch may have 1 MiB.
     const limits = DEFAULT_RAFT_LIMITS
     expect(() => checkRaftLimits(limits)).not.toThrow()
     expect(() => checkRaftLimits({ ...limits, electionTicksMin: 4 })).toThrow(
       'electionTicksMin > 2 * heartbeatTicks',
     )
-    expect(() => checkRaftLimits({ ...limits, electionTicksMax: 10 })).toThrow('electionTicksMax')
-    expect(() => checkRaftLimits({ ...limits, inflightBytesMax: 10 })).toThrow('inflightBytesMax')
-    expect(() => checkRaftLimits({ ...limits, batchEntriesMax: 0 })).toThrow('batchEntriesMax')
+    expect(() => checkRaftLimits({ ...limits, electionTicksMax: 10 })).toThrow(
+      'electionTicksMax > electionTicksMin',
+    )
+    expect(() => checkRaftLimits({ ...limits, inflightBytesMax: 10 })).toThrow(
+      'inflightBytesMax >= batchBytesMax',
+    )
+    expect(() => checkRaftLimits({ ...limits, batchEntriesMax: 0 })).toThrow('batchEntriesMax: 0 is not')
+    // A new member makes these checks.
     expect(() => new Member({ limits: { heartbeatTicks: 9 } })).toThrow(RangeError)
   })
 
   test('voters are sorted, and none is named twice', () => {
-    expect(new Member({ voters: ['c', 'a', 'b'] }).raft.voters).toEqual(['a', 'b', 'c'])
-    expect(() => new Member({ voters: ['a', 'b', 'a'] })).toThrow(RangeError)
+    expect(new Member({ voters: [C, A, B] }).raft.voters).toEqual([A, B, C])
+    expect(() => new Member({ voters: [A, B, A] })).toThrow(RangeError)
   })
 
   test('a member that is not a voter starts no election', () => {
-    const nonVoter = new Member({ self: 'z', voters: [A, B, asRaftMemberId('c')] })
+    const nonVoter = new Member({ self: asRaftMemberId('z'), voters: [A, B, C] })
     expect(nonVoter.tick(100).all).toEqual([])
   })
 })

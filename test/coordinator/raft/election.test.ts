@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { isCandidateLogUpToDate } from '../../../coordinator/raft/election.ts'
+import type { RaftMemberId } from '../../../coordinator/raft/ids.ts'
 import { asDiskWriteId, asLogIndex, asRaftMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
 import { DEFAULT_RAFT_LIMITS } from '../../../coordinator/raft/limits.ts'
 import { RaftLog } from '../../../coordinator/raft/log.ts'
@@ -7,11 +8,14 @@ import type { PreVoteRequest, RaftMessage, VoteRequest } from '../../../coordina
 import { EMPTY_SNAPSHOT_META } from '../../../coordinator/raft/state.ts'
 import { A, B, C, diskOf, type Effects, elect, logOf, Member } from './member.ts'
 
-// By default, a `Member` is `a`, one of the voters a, b and c. `diskOf(3, [1, 2])` is a disk with the current
-// term 3, and two entries of the terms 1 and 2. `logOf(1, 2)` builds these entries. A sent message's `after`
-// is the disk write that it waits for.
+// By default, a `Member` is A, one of the voters A, B and C, and its election timeout is `electionTicksMin`.
+// `elect` makes it the leader, which appends a no-op to its log. `durable()` finishes its disk writes.
+// `diskOf(3, [1, 2])` is a disk with the current term 3, and two entries of the terms 1 and 2. `logOf(1, 2)`
+// builds these entries. A sent message's `after` is the disk write that it waits for.
 
 const { electionTicksMin, electionTicksMax } = DEFAULT_RAFT_LIMITS
+const D = asRaftMemberId('d')
+const E = asRaftMemberId('e')
 
 /** A candidate's term, and its last entry. By default, its log is empty. */
 interface Candidate {
@@ -34,7 +38,14 @@ const preVoteRequest = ({ term, lastIndex = 0, lastTerm = 0 }: Candidate): PreVo
   lastIndex: asLogIndex(lastIndex),
   lastTerm: asTerm(lastTerm),
 })
-const heartbeat = (term: number): RaftMessage => ({
+/** Grants the pre-vote that a member has asked for while it was in `term`. */
+const preVoteGrant = ({ term }: { term: number }): RaftMessage => ({
+  type: 'pre-vote-reply',
+  term: asTerm(term),
+  forTerm: asTerm(term),
+  granted: true,
+})
+const heartbeat = ({ term }: { term: number }): RaftMessage => ({
   type: 'append-entries',
   term: asTerm(term),
   round: 1,
@@ -65,20 +76,18 @@ describe('the election restriction (Raft §5.4.1)', () => {
     expect(upToDate({ candidate: [], voter: [] })).toBe(true)
   })
 
-  test('a voter with 5 8 refuses the candidate with 5 6 7, and stays free to vote for another with 5 8', () => {
+  test('a voter refuses a longer log with an older last term, and stays free to vote for another', () => {
     const voter = new Member({ disk: diskOf(8, [5, 8]) })
     const refused = voter.receive(B, voteRequest({ term: 9, lastIndex: 3, lastTerm: 7 }))
     expect(refused.sent('vote-reply', B)[0]?.message.granted).toBe(false)
     expect(voter.raft.votedFor).toBe(null)
-    expect(
-      voter.receive(C, voteRequest({ term: 9, lastIndex: 2, lastTerm: 8 })).sent('vote-reply', C)[0]?.message
-        .granted,
-    ).toBe(true)
+    const granted = voter.receive(C, voteRequest({ term: 9, lastIndex: 2, lastTerm: 8 }))
+    expect(granted.sent('vote-reply', C)[0]?.message.granted).toBe(true)
   })
 })
 
 describe('votes (Raft §5.2)', () => {
-  test('a member votes for the first candidate of a term, and a repeated request gets the same answer', () => {
+  test('a member votes for the first candidate of a term, and repeats that vote if asked again', () => {
     const voter = new Member()
     expect(isVoteGranted(voter.receive(B, voteRequest({ term: 1 })))).toBe(true)
     expect(isVoteGranted(voter.receive(C, voteRequest({ term: 1, lastIndex: 5, lastTerm: 0 })))).toBe(false)
@@ -103,11 +112,12 @@ describe('votes (Raft §5.2)', () => {
   })
 
   test('a candidate counts its own vote only once it is durable, even as the only voter', () => {
-    const alone = new Member({ voters: ['a'] })
+    const alone = new Member({ voters: [A] })
     alone.tick(electionTicksMin)
     expect(alone.raft.role.type).toBe('candidate')
     alone.durable()
     expect(alone.raft.role.type).toBe('leader')
+    // The next disk write is its no-op, which is entry 1.
     expect(alone.durable().committed).toEqual([1])
   })
 
@@ -121,34 +131,29 @@ describe('votes (Raft §5.2)', () => {
     ])
   })
 
-  test('vote requests wait until the candidate’s own vote is durable, and go to peers in sorted order', () => {
-    const member = new Member({ self: 'b' })
+  test('vote requests wait until the candidate’s own vote is durable, and go out in sorted order', () => {
+    const member = new Member({ self: B })
     member.tick(electionTicksMin)
-    const effects = member.receive(C, {
-      type: 'pre-vote-reply',
-      term: asTerm(0),
-      forTerm: asTerm(0),
-      granted: true,
-    })
+    const effects = member.receive(C, preVoteGrant({ term: 0 }))
     const write = effects.of('persist')[0]?.record.write
-    expect(effects.sent('vote-request').map(({ to, after }) => [to, after])).toEqual([
-      [A, write],
-      [C, write],
+    expect(effects.sent('vote-request')).toMatchObject([
+      { to: A, after: write },
+      { to: C, after: write },
     ])
   })
 
   test('late, refused and repeated replies, and those of unknown members, do not count as votes', () => {
-    const member = new Member({ voters: ['a', 'b', 'c', 'd', 'e'] })
+    const member = new Member({ voters: [A, B, C, D, E] })
     member.tick(electionTicksMin)
-    for (const from of [B, C])
-      member.receive(from, { type: 'pre-vote-reply', term: asTerm(0), forTerm: asTerm(0), granted: true })
+    for (const from of [B, C]) member.receive(from, preVoteGrant({ term: 0 }))
     member.durable()
+    // With its own vote and that of B, the candidate needs exactly one more.
     const reply = { type: 'vote-reply', term: asTerm(1), granted: true } as const
     member.receive(B, reply)
-    member.receive(B, reply)
-    member.receive(C, { ...reply, granted: false })
-    member.receive(C, { ...reply, term: asTerm(0) })
-    member.receive(asRaftMemberId('z'), reply)
+    member.receive(B, reply) // repeated
+    member.receive(C, { ...reply, granted: false }) // refused
+    member.receive(C, { ...reply, term: asTerm(0) }) // late
+    member.receive(asRaftMemberId('z'), reply) // unknown
     expect(member.raft.role.type).toBe('candidate')
     member.receive(C, reply)
     expect(member.raft.role.type).toBe('leader')
@@ -157,16 +162,16 @@ describe('votes (Raft §5.2)', () => {
   test('election timeouts are drawn between the limits (Raft §5.2)', () => {
     for (const draw of [0, 0.5, 0.999]) {
       const member = new Member({ rng: { next: () => draw } })
-      const due = electionTicksMin + Math.floor(draw * (electionTicksMax - electionTicksMin + 1))
-      expect(member.tick(due - 1).sent('pre-vote-request')).toEqual([])
-      expect(member.tick().sent('pre-vote-request')).toHaveLength(2)
+      const timeoutTicks = electionTicksMin + Math.floor(draw * (electionTicksMax - electionTicksMin + 1))
+      expect(member.tick(timeoutTicks - 1).sent('pre-vote-request')).toEqual([])
+      expect(member.tick().sent('pre-vote-request')).toMatchObject([{ to: B }, { to: C }])
     }
   })
 
   test('a second leader in one term violates ElectionSafety', () => {
     const member = new Member()
-    member.receive(B, heartbeat(1))
-    expect(() => member.receive(C, heartbeat(1))).toThrow('ElectionSafety')
+    member.receive(B, heartbeat({ term: 1 }))
+    expect(() => member.receive(C, heartbeat({ term: 1 }))).toThrow('ElectionSafety')
   })
 })
 
@@ -177,29 +182,29 @@ describe('pre-vote (Raft thesis §9.6)', () => {
     expect(effects.of('persist')).toEqual([])
     expect(member.raft.term).toBe(0)
     expect(member.raft.role.type).toBe('pre-candidate')
-    member.receive(B, { type: 'pre-vote-reply', term: asTerm(0), forTerm: asTerm(0), granted: true })
+    member.receive(B, preVoteGrant({ term: 0 }))
     expect(member.raft.role.type).toBe('candidate')
     expect(member.raft.term).toBe(1)
     expect(member.raft.votedFor).toEqual(A)
   })
 
-  test('is granted only to an up-to-date log in a current term, and changes no state of the voter', () => {
+  test('is granted only to an up-to-date log in no earlier term, and changes no state of the voter', () => {
     const voter = new Member({ disk: diskOf(8, [5, 8]) })
-    const granted = (request: PreVoteRequest) => {
-      const effects = voter.receive(B, request)
+    const granted = (candidate: Candidate) => {
+      const effects = voter.receive(B, preVoteRequest(candidate))
       expect(effects.of('persist')).toEqual([])
       return effects.sent('pre-vote-reply')[0]?.message.granted
     }
-    expect(granted(preVoteRequest({ term: 8, lastIndex: 2, lastTerm: 8 }))).toBe(true)
-    expect(granted(preVoteRequest({ term: 8, lastIndex: 3, lastTerm: 7 }))).toBe(false)
-    expect(granted(preVoteRequest({ term: 7, lastIndex: 2, lastTerm: 8 }))).toBe(false)
-    expect(granted(preVoteRequest({ term: 12, lastIndex: 2, lastTerm: 8 }))).toBe(true)
+    expect(granted({ term: 8, lastIndex: 2, lastTerm: 8 }), 'the same log and term').toBe(true)
+    expect(granted({ term: 8, lastIndex: 3, lastTerm: 7 }), 'an outdated log').toBe(false)
+    expect(granted({ term: 7, lastIndex: 2, lastTerm: 8 }), 'an earlier term').toBe(false)
+    expect(granted({ term: 12, lastIndex: 2, lastTerm: 8 }), 'a later term').toBe(true)
     expect(voter.raft.term).toBe(8)
   })
 
   test('is refused while a leader is alive', () => {
     const voter = new Member()
-    voter.receive(C, heartbeat(1))
+    voter.receive(C, heartbeat({ term: 1 }))
     const granted = () =>
       voter.receive(B, preVoteRequest({ term: 1 })).sent('pre-vote-reply')[0]?.message.granted
     expect(granted()).toBe(false)
@@ -212,6 +217,7 @@ describe('pre-vote (Raft thesis §9.6)', () => {
   test('a grant for an earlier term is ignored', () => {
     const member = new Member({ disk: diskOf(4, []) })
     member.tick(electionTicksMin)
+    // `forTerm` is the term of the request that the reply answers.
     member.receive(B, { type: 'pre-vote-reply', term: asTerm(4), forTerm: asTerm(3), granted: true })
     expect(member.raft.role.type).toBe('pre-candidate')
   })
@@ -239,7 +245,7 @@ describe('check-quorum (Raft thesis §6.2, §4.2.3)', () => {
 
   test('followers with a live leader do not answer a vote request, nor take its term', () => {
     const voter = new Member()
-    voter.receive(C, heartbeat(1))
+    voter.receive(C, heartbeat({ term: 1 }))
     const effects = voter.receive(B, voteRequest({ term: 7, lastIndex: 9, lastTerm: 6 }))
     expect(effects.all).toEqual([])
     expect(voter.raft.term).toBe(1)
@@ -252,9 +258,9 @@ describe('check-quorum (Raft thesis §6.2, §4.2.3)', () => {
     expect(leader.raft.role.type).toBe('leader')
   })
 
-  test('a vote request of a leadership transfer is answered in spite of a live leader (Raft thesis §3.10)', () => {
+  test('a vote for a leadership transfer is granted in spite of a live leader (Raft thesis §3.10)', () => {
     const voter = new Member()
-    voter.receive(C, heartbeat(1))
+    voter.receive(C, heartbeat({ term: 1 }))
     expect(
       isVoteGranted(
         voter.receive(B, { ...voteRequest({ term: 2, lastIndex: 9, lastTerm: 1 }), transfer: true }),
@@ -280,7 +286,8 @@ describe('terms (Raft §5.1)', () => {
 
   test('a stale leader is told the new term, in a reply that confirms none of its rounds', () => {
     const member = new Member({ disk: diskOf(5, []) })
-    const [reply] = member.receive(B, heartbeat(3)).sent('append-reply', B)
+    const [reply] = member.receive(B, heartbeat({ term: 3 })).sent('append-reply', B)
+    // A leader numbers its rounds of heartbeats from 1.
     expect(reply?.message).toMatchObject({ term: 5, round: 0 })
     expect(member.raft.leader).toBe(null)
   })
@@ -294,31 +301,34 @@ describe('terms (Raft §5.1)', () => {
   })
 })
 
-describe('a leader whose process has ended', () => {
-  function followerOfA(self: string): Member {
+describe('a leader that is gone, because its process has ended', () => {
+  function followerOfA(self: RaftMemberId): Member {
     const member = new Member({ self })
-    member.receive(A, heartbeat(1))
+    member.receive(A, heartbeat({ term: 1 }))
     return member
   }
   const leaderGone = { type: 'member-gone', member: A } as const
-  /** Tells the member that its leader has ended. Returns the ticks at which it then asks for pre-votes. */
+  /**
+   * Tells the member that its leader is gone. Returns the ticks at which it then asks for pre-votes.
+   * It runs beyond one election timeout, for long enough that each follower would ask once more.
+   */
   function preVoteTicks(member: Member): number[] {
     const tick = () => member.tick()
     const steps = [member.step(leaderGone), ...Array.from({ length: electionTicksMin + 4 }, tick)]
     return steps.flatMap((effects, ticks) => (effects.sent('pre-vote-request').length > 0 ? [ticks] : []))
   }
 
-  test('the others ask for pre-votes in turns, for one election timeout', () => {
-    // The two followers ask alternately, two ticks apart, so that they do not split the vote.
-    expect(preVoteTicks(followerOfA('b'))).toEqual([0, 4, 8])
-    expect(preVoteTicks(followerOfA('c'))).toEqual([2, 6, 10])
+  test('the others ask for pre-votes alternately, for one election timeout', () => {
+    // The two followers ask two ticks apart, so that they do not split the vote. The timeout is 10 ticks.
+    expect(preVoteTicks(followerOfA(B))).toEqual([0, 4, 8])
+    expect(preVoteTicks(followerOfA(C))).toEqual([2, 6, 10])
   })
 
-  test('a member grants a pre-vote only once it has learned that the leader has ended', () => {
-    const member = followerOfA('c')
+  test('a member grants a pre-vote only once it has learned that the leader is gone', () => {
+    const member = followerOfA(C)
     const grants = () =>
       member.receive(B, preVoteRequest({ term: 1 })).sent('pre-vote-reply')[0]?.message.granted
-    // The news that another follower has ended changes nothing.
+    // The news that another follower is gone changes nothing.
     member.step({ type: 'member-gone', member: B })
     expect(grants()).toBe(false)
     member.step(leaderGone)
@@ -326,10 +336,10 @@ describe('a leader whose process has ended', () => {
   })
 
   test.each([
-    ['the leader is heard again', A, heartbeat(1)],
+    ['the leader is heard again', A, heartbeat({ term: 1 })],
     ['an election begins', B, voteRequest({ term: 2 })],
-  ])('a follower stops asking early when %s', (_, from, message) => {
-    const member = followerOfA('c')
+  ])('a follower waits for its full election timeout again when %s', (_, from, message) => {
+    const member = followerOfA(C)
     member.step(leaderGone)
     member.receive(from, message)
     expect(member.tick(electionTicksMin - 1).sent('pre-vote-request')).toEqual([])

@@ -5,7 +5,7 @@ import { ENTRIES_PER_RUN, PackedLogEntryList } from '../../../coordinator/raft/e
 import { asLogIndex, asTerm } from '../../../coordinator/raft/ids.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 
-const ITERATIONS = 60
+const OPERATION_COUNT = 60
 const TOO_LARGE_TO_SHARE_A_BUFFER = 2_000_000
 
 /** Draws the size of a command. Most are small, and `null` stands for a no-op. */
@@ -24,8 +24,12 @@ function entryAt(index: number, rng: Rng): LogEntry {
 }
 
 /** Shortens an entry for comparisons, because its command may have megabytes. */
-const summarize = ({ term, index, command }: LogEntry) =>
-  command === null ? [term, index] : [term, index, command.length, command[0], command.at(-1)]
+const summarize = ({ term, index, command }: LogEntry) => ({
+  term,
+  index,
+  command:
+    command === null ? null : { bytes: command.length, firstByte: command[0], lastByte: command.at(-1) },
+})
 
 function expectSameEntries(
   list: PackedLogEntryList,
@@ -70,7 +74,7 @@ test.each([1, 2, 3, 4])('an entry list behaves like an array: seed %i', (seed) =
   const operations = [append, append, truncate, dropFirst]
 
   const returnedSlices: { readonly entries: LogEntry[]; readonly summaries: unknown[] }[] = []
-  for (let iteration = 0; iteration < ITERATIONS; iteration++) {
+  for (let n = 0; n < OPERATION_COUNT; n++) {
     operations[rng.below(operations.length)]?.()
 
     expect(list.length).toBe(model.length)

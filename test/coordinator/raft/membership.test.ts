@@ -12,14 +12,18 @@ import { DEFAULT_RAFT_LIMITS } from '../../../coordinator/raft/limits.ts'
 import { decodeMembership, encodeMembership, type RaftMember } from '../../../coordinator/raft/membership.ts'
 import { A, B, bytesOf, C, diskOf, type Effects, elect, Member } from './member.ts'
 
-// By default, a `Member` is `a`, one of the voters a, b and c. `diskOf(3, [1, 2])` is a disk with the current
-// term 3, and two entries of the terms 1 and 2.
+// By default, a `Member` is A, one of the voters A, B and C, and its election timeout is `electionTicksMin`.
+// `elect` makes it the leader, which appends a no-op to its log. `durable()` finishes its disk writes.
+// `diskOf(3, [1, 2], e)` is a disk with the current term 3, two entries of the terms 1 and 2, and then `e`.
 
 const { electionTicksMin } = DEFAULT_RAFT_LIMITS
+/** Enough ticks for several election timeouts. */
+const MANY_TICKS = 100
 const D = asRaftMemberId('d')
 const voter = (id: RaftMemberId): RaftMember => ({ id, voter: true, address: `at ${id}` })
 const learner = (id: RaftMemberId): RaftMember => ({ ...voter(id), voter: false })
 
+/** Proposes `members` as the new membership. */
 const change = (member: Member, ...members: RaftMember[]): Effects =>
   member.step({ type: 'change-membership', id: asProposalId(9), members })
 const rejectReasons = (effects: Effects): (ProposalRejectReason | undefined)[] =>
@@ -32,11 +36,8 @@ function ackWholeLog(leader: Member, from: RaftMemberId): Effects {
   return leader.receive(from, { type: 'append-reply', term, round: 1, outcome })
 }
 
-/**
- * Returns the member `a` as the leader of `b` and `c`, with the first entry of its term committed. So a
- * change becomes entry 2.
- */
-function settledLeader(): Member {
+/** Returns A as the leader of B and C, with its no-op committed. So a change becomes entry 2. */
+function establishedLeader(): Member {
   const leader = new Member()
   elect(leader)
   ackWholeLog(leader, B)
@@ -45,7 +46,7 @@ function settledLeader(): Member {
 
 describe('a change of membership (Raft thesis §4.1)', () => {
   test('counts as soon as it is in the leader’s log: a majority of the new voters must store it', () => {
-    const leader = settledLeader()
+    const leader = establishedLeader()
     const effects = change(leader, voter(A), voter(B), voter(C), voter(D))
     expect(leader.raft.voters).toEqual([A, B, C, D])
     expect(effects.sent('append-entries', D)).toHaveLength(1)
@@ -65,17 +66,17 @@ describe('a change of membership (Raft thesis §4.1)', () => {
       reasons: [],
     },
   ])('may affect only one voter: a change that $what', ({ members, reasons }) => {
-    expect(rejectReasons(change(settledLeader(), ...members))).toEqual(reasons)
+    expect(rejectReasons(change(establishedLeader(), ...members))).toEqual(reasons)
   })
 
   test('never removes the last voter', () => {
-    const alone = new Member({ voters: ['a'] })
+    const alone = new Member({ voters: [A] })
     elect(alone)
     expect(rejectReasons(change(alone, learner(A)))).toEqual(['not-one-change'])
   })
 
   test('waits until the previous change is committed', () => {
-    const leader = settledLeader()
+    const leader = establishedLeader()
     change(leader, voter(A), voter(B), voter(C), voter(D))
     expect(rejectReasons(change(leader, voter(A), voter(B), voter(C)))).toEqual(['change-pending'])
     leader.durable()
@@ -85,34 +86,33 @@ describe('a change of membership (Raft thesis §4.1)', () => {
   })
 
   test('waits until the leader has committed an entry of its own term', () => {
-    // Suppose that the former leader appended an entry that adds `d`, and no other member received it. Then
-    // `a` is elected, and does not know of that change.
+    // A new leader cannot know whether a former leader has appended a change that reached no other member.
     const leader = new Member()
     elect(leader)
     expect(rejectReasons(change(leader, voter(A), voter(B)))).toEqual(['change-pending'])
-    // The new leader's first entry is now on the disks of a and b. So the former leader can no longer be
+    // The new leader's first entry is now on the disks of A and B. So the former leader can no longer be
     // elected, and its uncommitted entries can never commit.
     ackWholeLog(leader, B)
     expect(rejectReasons(change(leader, voter(A), voter(B)))).toEqual([])
   })
 
   test('avoids the bug of single-server changes across terms (Ongaro, raft-dev, July 2015)', () => {
-    const four = ['a', 'b', 'c', 'd']
+    const four = [A, B, C, D]
     const E = asRaftMemberId('e')
-    // 1. `a` leads term 1 and appends an entry that adds `e`. The entry reaches no other member.
+    // 1. A leads term 1 and appends an entry that adds E. The entry reaches no other member.
     const command = encodeMembership([A, B, C, D, E].map(voter))
     const addition = { term: asTerm(1), index: asLogIndex(2), command }
-    const a = new Member({ voters: four, disk: diskOf(1, [1], addition) })
-    // 2. c and d elect `b` in term 2, and b is asked to remove `a`. It must refuse until it has committed an
-    //    entry of its own term. Otherwise b and c, two of the three remaining members, could commit the
+    const memberA = new Member({ voters: four, disk: diskOf(1, [1], addition) })
+    // 2. C and D elect B in term 2, and B is asked to remove A. It must refuse until it has committed an
+    //    entry of its own term. Otherwise B and C, two of the three remaining members, could commit the
     //    removal.
-    const b = new Member({ self: 'b', voters: four, disk: diskOf(1, [1]) })
-    elect(b)
-    expect(rejectReasons(change(b, voter(B), voter(C), voter(D)))).toEqual(['change-pending'])
-    // 3. So three of the four members must first store the first entry of b's term, and d is one of them.
-    const d = new Member({ self: 'd', voters: four, disk: diskOf(1, [1]) })
-    const { term, log } = b.raft
-    d.receive(B, {
+    const memberB = new Member({ self: B, voters: four, disk: diskOf(1, [1]) })
+    elect(memberB)
+    expect(rejectReasons(change(memberB, voter(B), voter(C), voter(D)))).toEqual(['change-pending'])
+    // 3. So three of the four members must first store the first entry of B's term, and D is one of them.
+    const memberD = new Member({ self: D, voters: four, disk: diskOf(1, [1]) })
+    const { term, log } = memberB.raft
+    memberD.receive(B, {
       type: 'append-entries',
       term,
       round: 1,
@@ -121,15 +121,15 @@ describe('a change of membership (Raft thesis §4.1)', () => {
       commit: asLogIndex(0),
       entries: log.slice(asLogIndex(2), log.last),
     })
-    expect(ackWholeLog(b, C).committed).toEqual([])
-    expect(ackWholeLog(b, D).committed).toEqual([1, 2])
-    expect(rejectReasons(change(b, voter(B), voter(C), voter(D)))).toEqual([])
-    // 4. `a` returns and needs the votes of a, d and e, three of its five members. d refuses, so b's
+    expect(ackWholeLog(memberB, C).committed).toEqual([])
+    expect(ackWholeLog(memberB, D).committed).toEqual([1, 2])
+    expect(rejectReasons(change(memberB, voter(B), voter(C), voter(D)))).toEqual([])
+    // 4. A returns and needs the votes of A, D and E, three of its five members. D refuses, so B's
     //    committed entry is safe.
-    d.tick(100)
-    const { lastTerm, last: lastIndex } = a.raft.log
+    memberD.tick(MANY_TICKS) // D no longer hears a leader, so only the logs decide its vote
+    const { lastTerm, last: lastIndex } = memberA.raft.log
     const request = { type: 'vote-request', term: asTerm(9), lastIndex, lastTerm, transfer: false } as const
-    expect(d.receive(A, request).sent('vote-reply')[0]?.message.granted).toBe(false)
+    expect(memberD.receive(A, request).sent('vote-reply')[0]?.message.granted).toBe(false)
   })
 
   test('is undone if its entry is overwritten', () => {
@@ -156,7 +156,7 @@ describe('a change of membership (Raft thesis §4.1)', () => {
 
 describe('learners (thesis §4.2.1)', () => {
   test('get the log, and count neither for commits nor for the quorum that a leader must hear', () => {
-    const leader = settledLeader()
+    const leader = establishedLeader()
     change(leader, voter(A), voter(B), voter(C), learner(D))
     leader.durable()
     expect(ackWholeLog(leader, D).committed).toEqual([])
@@ -169,15 +169,15 @@ describe('learners (thesis §4.2.1)', () => {
     expect(leader.raft.role.type).toBe('follower')
   })
 
-  test('never stand for election, and cannot be the target of a leadership transfer', () => {
-    const founding = {
+  test('never start an election, and cannot be the target of a leadership transfer', () => {
+    const firstMembership = {
       term: asTerm(1),
       index: asLogIndex(1),
       command: encodeMembership([learner(A), voter(B), voter(C)]),
     }
-    const learnerMember = new Member({ disk: diskOf(1, [], founding), voters: [] })
-    expect(learnerMember.tick(100).of('send')).toEqual([])
-    const leader = settledLeader()
+    const learnerMember = new Member({ disk: diskOf(1, [], firstMembership), voters: [] })
+    expect(learnerMember.tick(MANY_TICKS).of('send')).toEqual([])
+    const leader = establishedLeader()
     change(leader, voter(A), voter(B), voter(C), learner(D))
     leader.step({ type: 'transfer-leadership', to: D })
     expect(leader.leader.transfer).toBeNull()
@@ -185,31 +185,33 @@ describe('learners (thesis §4.2.1)', () => {
 })
 
 describe('removal', () => {
-  test('a leader that removes itself leads until the others have committed that, and then hands over (thesis §4.2.2)', () => {
-    const leader = settledLeader()
+  test('a leader that removes itself leads until that is committed, then hands over (thesis §4.2.2)', () => {
+    const leader = establishedLeader()
     change(leader, voter(B), voter(C))
     leader.durable()
+    // The leader's own copy no longer counts, so the majority needs both B and C.
     expect(ackWholeLog(leader, B).committed).toEqual([])
     expect(leader.raft.role.type).toBe('leader')
     const effects = ackWholeLog(leader, C)
     expect(effects.committed).toEqual([2])
+    // `timeout-now` asks B to start an election at once.
     expect(effects.sent('timeout-now', B)).toHaveLength(1)
     expect(leader.raft.role.type).toBe('follower')
-    expect(leader.tick(100).of('send')).toEqual([]) // it never starts an election again
+    expect(leader.tick(MANY_TICKS).of('send')).toEqual([]) // it never starts an election again
   })
 
-  test('a removed member gets the entry that removes it, and no later ones', () => {
-    const leader = settledLeader()
+  test('a removed member gets its removal and the news of its commit, and then no heartbeats', () => {
+    const leader = establishedLeader()
     ackWholeLog(leader, C)
     const effects = change(leader, voter(A), voter(B))
     expect(effects.sent('append-entries', C)[0]?.message.entries).toHaveLength(1)
     leader.durable()
     expect(ackWholeLog(leader, B).sent('append-entries', C).at(-1)?.message.commit).toBe(2)
-    expect(leader.tick(10).sent('append-entries', C)).toEqual([])
+    expect(leader.tick(electionTicksMin).sent('append-entries', C)).toEqual([])
   })
 
-  test('a follower with a live leader grants no vote or pre-vote, so a removed member cannot disturb it (thesis §4.2.3)', () => {
-    const follower = new Member({ self: 'b' })
+  test('a removed member gets no vote or pre-vote from a follower with a live leader (thesis §4.2.3)', () => {
+    const follower = new Member({ self: B })
     follower.receive(A, {
       type: 'append-entries',
       term: asTerm(1),
@@ -219,6 +221,7 @@ describe('removal', () => {
       commit: asLogIndex(0),
       entries: [],
     })
+    // C was removed, but has not learned of that. Its log is longer, so only the live leader is against it.
     const last = { lastIndex: asLogIndex(9), lastTerm: asTerm(1) }
     const asked = follower.receive(C, { type: 'pre-vote-request', term: asTerm(1), ...last })
     expect(asked.sent('pre-vote-reply')[0]?.message.granted).toBe(false)
@@ -240,12 +243,12 @@ describe('removal', () => {
 })
 
 test('a snapshot brings the membership that it was taken under', () => {
-  const leader = settledLeader()
+  const leader = establishedLeader()
   change(leader, voter(A), voter(B), voter(C), learner(D))
   const { memberships } = leader.raft
-  const joiner = new Member({ self: 'd', voters: [] })
+  const newMember = new Member({ self: D, voters: [] })
   const meta = { lastIndex: asLogIndex(2), lastTerm: asTerm(1) }
-  joiner.receive(A, {
+  newMember.receive(A, {
     type: 'snapshot-chunk',
     term: asTerm(1),
     round: 1,
@@ -256,13 +259,14 @@ test('a snapshot brings the membership that it was taken under', () => {
     bytes: bytesOf('state'),
     done: true,
   })
-  expect(joiner.raft.voters).toEqual([A, B, C])
-  expect(joiner.raft.memberships.at(-1)?.members.map(({ address }) => address)).toContain('at d')
+  expect(newMember.raft.voters).toEqual([A, B, C])
+  const addresses = newMember.raft.memberships.at(-1)?.members.map(({ address }) => address)
+  expect(addresses).toContain(learner(D).address)
 })
 
 test('other commands are not taken for memberships', () => {
   expect(decodeMembership(null)).toBeNull()
-  // A membership begins with `CTNM`.
+  // A membership begins with `CTNM`, and this command has only half of that prefix.
   expect(decodeMembership(bytesOf('CT'))).toBeNull()
 })
 

@@ -5,6 +5,7 @@ import { asLogIndex, asRaftMemberId, asTerm } from '../../../coordinator/raft/id
 import type { RaftMessage, RaftMessageType } from '../../../coordinator/raft/messages.ts'
 import { raftMessageFromArray, raftMessageToArray } from '../../../coordinator/raft/messages.ts'
 
+// The constants below are generators of random fields, each named after its field.
 // The margin leaves room for the indexes of the entries that follow a generated one.
 const count = fc.nat({ max: Number.MAX_SAFE_INTEGER - 100 })
 const term = count.map(asTerm)
@@ -15,6 +16,7 @@ const serial = count
 const incarnation = count
 const batch = count
 
+/** Generates a valid message: its entries follow `prevIndex` without a gap, and their terms never fall. */
 const appendEntries = fc
   .record({ prevTerm: fc.nat(5), round, prevIndex: index, commit: index })
   .chain((fixed) =>
@@ -33,6 +35,7 @@ const appendEntries = fc
       return { ...fixed, ...derived }
     }),
   )
+/** Generates null, or a membership whose members have distinct ids and are sorted. */
 const membership = fc
   .option(
     fc.record({
@@ -50,7 +53,8 @@ const membership = fc
   .map((value) =>
     value === null ? null : { ...value, members: [...value.members].sort((a, b) => (a.id < b.id ? -1 : 1)) },
   )
-const conflict = fc.record({
+/** The conflict that a follower reports if its log is too short. It names no term (`xTerm`). */
+const tooShortConflict = fc.record({
   type: fc.constant('conflict' as const),
   prevIndex: index,
   xTerm: fc.constant(null),
@@ -59,9 +63,12 @@ const conflict = fc.record({
 })
 const outcome = fc.oneof(
   fc.record({ type: fc.constant('matched' as const), index }),
-  conflict,
-  fc.tuple(conflict, term, index).map(([tooShort, xTerm, xIndex]) => ({ ...tooShort, xTerm, xIndex })),
+  tooShortConflict,
+  fc
+    .tuple(tooShortConflict, term, index)
+    .map(([conflict, xTerm, xIndex]) => ({ ...conflict, xTerm, xIndex })),
 )
+/** A snapshot is valid only if it covers an entry, and if its term is not beyond that of its message. */
 const meta = fc.record({ lastIndex: index.map((n) => asLogIndex(n + 1)), lastTerm: fc.constant(asTerm(0)) })
 
 /** One generator per type: a new message does not compile until it has one. */
@@ -120,6 +127,8 @@ const GENERATORS: { readonly [Type in RaftMessageType]: fc.Arbitrary<Extract<Raf
     'timeout-now': fc.record({ type: fc.constant('timeout-now'), term }),
   }
 const anyMessage: fc.Arbitrary<RaftMessage> = fc.oneof(...Object.values(GENERATORS))
+/** A message's array begins with the code of its type. That of timeout-now is the highest. */
+const TYPE_CODES = { appendEntries: 5, timeoutNow: 11 }
 const packr = new Packr({ useRecords: false, int64AsType: 'number', copyBuffers: true })
 
 describe('the wire form of messages', () => {
@@ -135,6 +144,7 @@ describe('the wire form of messages', () => {
     fc.assert(
       fc.property(anyMessage, (message) => {
         const decoded = raftMessageFromArray(packr.unpack(packr.pack(raftMessageToArray(message))))
+        // Compare flat lists of values, so that `asBuffer` reaches the bytes in nested arrays.
         expect(decoded === null ? null : raftMessageToArray(decoded).flat(3)).toEqual(
           raftMessageToArray(message).flat(3).map(asBuffer),
         )
@@ -163,8 +173,8 @@ describe('the wire form of messages', () => {
   })
 
   test('a type code with random fields decodes to null or to a well-formed message', () => {
-    // The highest type code is 11, so this also draws unknown codes.
-    const almostMessage = fc.tuple(fc.nat(12), fc.array(fc.anything(), { maxLength: 8 }))
+    const knownOrUnknownCode = fc.nat(TYPE_CODES.timeoutNow + 1)
+    const almostMessage = fc.tuple(knownOrUnknownCode, fc.array(fc.anything(), { maxLength: 8 }))
     fc.assert(
       fc.property(almostMessage, ([code, fields]) => {
         const message = raftMessageFromArray([code, ...fields])
@@ -173,10 +183,10 @@ describe('the wire form of messages', () => {
     )
   })
 
-  test('a message without its last field is refused, and a corrupt field gives null or a well-formed message', () => {
-    const damage = fc.tuple(anyMessage, fc.nat(8), fc.anything())
+  test('a missing last field gives null, and a corrupt field gives null or a well-formed message', () => {
+    const corruption = fc.tuple(anyMessage, fc.nat(8), fc.anything())
     fc.assert(
-      fc.property(damage, ([message, at, garbage]) => {
+      fc.property(corruption, ([message, at, garbage]) => {
         const array = raftMessageToArray(message)
         expect(raftMessageFromArray(array.slice(0, -1))).toBe(null)
         array[at % array.length] = garbage
@@ -186,15 +196,17 @@ describe('the wire form of messages', () => {
     )
   })
 
-  test('negative, fractional and inexact numbers are refused', () => {
-    // A message begins with the code of its type. 11 is timeout-now, whose only field is the term.
-    expect(raftMessageFromArray([11, 1])).toEqual({ type: 'timeout-now', term: 1 })
-    for (const n of [-1, 0.5, 2 ** 53, Number.NaN, '1', 1n]) expect(raftMessageFromArray([11, n])).toBe(null)
+  test('a number must be a safe integer that is not negative', () => {
+    // The only field of timeout-now is the term.
+    expect(raftMessageFromArray([TYPE_CODES.timeoutNow, 1])).toEqual({ type: 'timeout-now', term: 1 })
+    for (const n of [-1, 0.5, 2 ** 53, Number.NaN, '1', 1n])
+      expect(raftMessageFromArray([TYPE_CODES.timeoutNow, n])).toBe(null)
   })
 
   test('entries must follow each other without a gap, in terms that do not fall', () => {
-    // Decodes an append-entries (code 5) with one entry, which follows the entry 3 of term 2.
-    const header = { code: 5, term: 4, round: 1, prevIndex: 3, prevTerm: 2, commit: 0 }
+    // Decodes an append-entries with one entry, which follows the entry 3 of term 2. The keys only label the
+    // values, and are in the order of the wire.
+    const header = { code: TYPE_CODES.appendEntries, term: 4, round: 1, prevIndex: 3, prevTerm: 2, commit: 0 }
     const decodeWith = (entry: { term: number; index: number; command?: null }) =>
       raftMessageFromArray([...Object.values(header), Object.values(entry)])
     expect(decodeWith({ term: 2, index: 4, command: null })).toMatchObject({ type: 'append-entries' })
@@ -205,5 +217,5 @@ describe('the wire form of messages', () => {
   })
 })
 
-/** The decoder returns bytes as a Buffer, so convert them before comparing. */
+/** The msgpack decoder returns bytes as a Buffer, so convert them before comparing. */
 const asBuffer = (value: unknown) => (value instanceof Uint8Array ? Buffer.from(value) : value)

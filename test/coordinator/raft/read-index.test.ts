@@ -1,10 +1,20 @@
 import { describe, expect, test } from 'vitest'
 import type { RaftMemberId } from '../../../coordinator/raft/ids.ts'
 import { asLogIndex, asReadIndexRequestId, asTerm } from '../../../coordinator/raft/ids.ts'
+import { DEFAULT_RAFT_LIMITS } from '../../../coordinator/raft/limits.ts'
 import { A, B, C, type Effects, elect, Member } from './member.ts'
 import { READ_ROUND_STORIES } from './read-round-stories.ts'
 
-const read = (member: Member, id: number) => member.step({ type: 'read-index', id: asReadIndexRequestId(id) })
+// By default, a `Member` is A, one of the voters A, B and C. `elect` makes it the leader, whose no-op is
+// entry 1. A read ends with the effect `read-refused`, or with `read-ready` and the index that it must see.
+
+const { heartbeatTicks } = DEFAULT_RAFT_LIMITS
+
+const read = (member: Member, { id }: { id: number }) =>
+  member.step({ type: 'read-index', id: asReadIndexRequestId(id) })
+const readyIds = (effects: Effects) => effects.of('read-ready').map(({ id }) => id)
+const refusedIds = (effects: Effects) => effects.of('read-refused').map(({ id }) => id)
+/** Tells the leader that `from` has answered this round of heartbeats, and has the leader's first entry. */
 const answerRound = (leader: Member, from: RaftMemberId, { round }: { round: number }) =>
   leader.receive(from, {
     type: 'append-reply',
@@ -12,14 +22,14 @@ const answerRound = (leader: Member, from: RaftMemberId, { round }: { round: num
     round,
     outcome: { type: 'matched', index: asLogIndex(1) },
   })
-/** Returns `a` as the leader of `b` and `c`. Round 1 of its heartbeats has committed its first entry. */
+/** Returns A as the leader of B and C. Round 1 of its heartbeats has committed its first entry. */
 const establishedLeader = (): Member => {
   const leader = new Member()
   elect(leader)
   answerRound(leader, B, { round: 1 })
   return leader
 }
-/** Delivers the entries 1 to 3 from the leader `b`, with this commit index. */
+/** Delivers the entries 1 to 3 from the leader B, with this commit index. */
 const appendFromLeader = (member: Member, { term, commit = 0 }: { term: number; commit?: number }) =>
   member.receive(B, {
     type: 'append-entries',
@@ -34,8 +44,11 @@ const appendFromLeader = (member: Member, { term, commit = 0 }: { term: number; 
 describe('ReadIndex at the leader (Raft §8, thesis §6.4)', () => {
   test('a read is served once a round of heartbeats that began after it is confirmed', () => {
     const leader = establishedLeader()
-    const asked = read(leader, 7)
-    expect(asked.sent('append-entries').map(({ message }) => message.round)).toEqual([2, 2])
+    const asked = read(leader, { id: 7 })
+    expect(asked.sent('append-entries')).toMatchObject([
+      { to: B, message: { round: 2 } },
+      { to: C, message: { round: 2 } },
+    ])
     expect(asked.of('read-ready')).toEqual([])
     // A reply to an earlier round of heartbeats does not confirm this read.
     expect(answerRound(leader, B, { round: 1 }).of('read-ready')).toEqual([])
@@ -46,29 +59,25 @@ describe('ReadIndex at the leader (Raft §8, thesis §6.4)', () => {
 
   test('reads that arrive while a round is in flight share the next round', () => {
     const leader = establishedLeader()
-    read(leader, 1)
-    for (const id of [2, 3]) expect(read(leader, id).sent('append-entries')).toEqual([])
+    read(leader, { id: 1 })
+    for (const id of [2, 3]) expect(read(leader, { id }).sent('append-entries')).toEqual([])
     const first = answerRound(leader, C, { round: 2 })
-    expect(first.of('read-ready').map(({ id }) => id)).toEqual([1])
+    expect(readyIds(first)).toEqual([1])
     expect(first.sent('append-entries', B)[0]?.message.round).toBe(3)
-    expect(
-      answerRound(leader, C, { round: 3 })
-        .of('read-ready')
-        .map(({ id }) => id),
-    ).toEqual([2, 3])
+    expect(readyIds(answerRound(leader, C, { round: 3 }))).toEqual([2, 3])
   })
 
   test('a read whose round is lost is confirmed by the next heartbeat', () => {
     const leader = establishedLeader()
-    read(leader, 1)
-    const [heartbeat] = leader.tick(2).sent('append-entries', B)
+    read(leader, { id: 1 })
+    const [heartbeat] = leader.tick(heartbeatTicks).sent('append-entries', B)
     expect(answerRound(leader, B, { round: heartbeat?.message.round ?? 0 }).of('read-ready')).toHaveLength(1)
   })
 
   test('no read is served before an entry of the leader’s term is committed (Raft §8)', () => {
     const leader = new Member()
     elect(leader)
-    expect(read(leader, 1).all).toEqual([])
+    expect(read(leader, { id: 1 }).all).toEqual([])
     const committed = answerRound(leader, B, { round: 1 })
     expect(committed.committed).toEqual([1])
     expect(committed.of('read-ready')).toEqual([])
@@ -76,21 +85,22 @@ describe('ReadIndex at the leader (Raft §8, thesis §6.4)', () => {
   })
 
   test('a single voter confirms its reads by itself', () => {
-    const alone = new Member({ voters: ['a'] })
+    const alone = new Member({ voters: [A] })
     elect(alone)
-    expect(read(alone, 1).of('read-ready')).toEqual([{ type: 'read-ready', id: 1, index: 1 }])
+    expect(read(alone, { id: 1 }).of('read-ready')).toEqual([{ type: 'read-ready', id: 1, index: 1 }])
   })
 
   test('reads of a leader that resigns are refused', () => {
     const leader = establishedLeader()
-    read(leader, 1)
-    read(leader, 2)
+    read(leader, { id: 1 })
+    read(leader, { id: 2 })
+    // A reply with a higher term makes the leader resign.
     const effects = leader.receive(B, { type: 'vote-reply', term: asTerm(9), granted: false })
-    expect(effects.of('read-refused').map(({ id }) => id)).toEqual([1, 2])
+    expect(refusedIds(effects)).toEqual([1, 2])
   })
 
   test('a heartbeat of an earlier term is answered with round 0, which confirms no read', () => {
-    const follower = new Member({ self: 'b' })
+    const follower = new Member()
     appendFromLeader(follower, { term: 5 })
     const stale = {
       type: 'append-entries',
@@ -101,24 +111,26 @@ describe('ReadIndex at the leader (Raft §8, thesis §6.4)', () => {
       commit: asLogIndex(0),
       entries: [],
     } as const
-    expect(follower.receive(A, stale).sent('append-reply')[0]?.message.round).toBe(0)
+    expect(follower.receive(C, stale).sent('append-reply')[0]?.message.round).toBe(0)
   })
 })
 
-describe('ReadIndex at a follower', () => {
-  const followerOptions = { limits: { pendingReadsMax: 2, readTicksMax: 8 }, rng: { next: () => 0.25 } }
+describe('ReadIndex through a follower', () => {
+  const limits = { pendingReadsMax: 2, readTicksMax: 8 }
+  // A member draws its incarnation from `rng`. This one gives an incarnation other than 0.
+  const followerOptions = { limits, rng: { next: () => 0.25 } }
   const requestOf = (effects: Effects) =>
     effects.sent('read-index-request', B)[0]?.message ?? expect.fail('the leader was not asked')
-  const refusedIds = (effects: Effects) => effects.of('read-refused').map(({ id }) => id)
 
   test('reads go to the leader in batches, and are served once their read index is committed', () => {
     const member = new Member(followerOptions)
     appendFromLeader(member, { term: 1, commit: 1 })
-    const { incarnation, batch, term } = requestOf(read(member, 1))
+    const { incarnation, batch, term } = requestOf(read(member, { id: 1 }))
     // A read-index request to the leader is already in flight, so this read waits for the next request.
-    expect(read(member, 2).sent('read-index-request')).toEqual([])
+    expect(read(member, { id: 2 }).sent('read-index-request')).toEqual([])
     const reply = { type: 'read-index-reply', term, incarnation, batch, index: asLogIndex(3) } as const
     const answered = member.receive(B, reply)
+    // The leader names the index 3, but the follower has committed only entry 1.
     expect(answered.of('read-ready')).toEqual([])
     expect(answered.sent('read-index-request', B)[0]?.message).toMatchObject({
       incarnation,
@@ -131,10 +143,10 @@ describe('ReadIndex at a follower', () => {
     expect(member.receive(B, reply).of('read-ready')).toEqual([]) // a duplicate reply
   })
 
-  test('a reply to an earlier incarnation of this process is ignored', () => {
+  test('a reply to another incarnation of this process is ignored', () => {
     const member = new Member(followerOptions)
     appendFromLeader(member, { term: 1, commit: 1 })
-    const { incarnation, batch, term } = requestOf(read(member, 1))
+    const { incarnation, batch, term } = requestOf(read(member, { id: 1 }))
     const reply = { type: 'read-index-reply', term, incarnation, batch, index: asLogIndex(1) } as const
     expect(member.receive(B, { ...reply, incarnation: incarnation + 1 }).all).toEqual([])
     expect(member.receive(B, reply).of('read-ready')).toEqual([{ type: 'read-ready', id: 1, index: 1 }])
@@ -143,41 +155,42 @@ describe('ReadIndex at a follower', () => {
   test('a lost request is repeated, and its read is refused after a timeout', () => {
     const member = new Member(followerOptions)
     appendFromLeader(member, { term: 1, commit: 1 })
-    read(member, 1)
-    // The request is repeated after a heartbeat interval of 2 ticks. The read ends after `readTicksMax`, 8.
-    expect(member.tick(2).sent('read-index-request')).toHaveLength(1)
-    expect(member.tick(6).of('read-refused')).toEqual([{ type: 'read-refused', id: 1 }])
+    read(member, { id: 1 })
+    expect(member.tick(heartbeatTicks).sent('read-index-request')).toHaveLength(1)
+    expect(refusedIds(member.tick(limits.readTicksMax - heartbeatTicks))).toEqual([1])
   })
 
   test('a read is refused without a leader', () => {
-    expect(refusedIds(read(new Member(followerOptions), 1))).toEqual([1])
+    expect(refusedIds(read(new Member(followerOptions), { id: 1 }))).toEqual([1])
   })
 
   test('a read is refused if the limit of two pending reads is reached', () => {
     const member = new Member(followerOptions)
     appendFromLeader(member, { term: 1, commit: 1 })
-    for (const id of [1, 2]) expect(refusedIds(read(member, id))).toEqual([])
-    expect(refusedIds(read(member, 3))).toEqual([3])
+    for (const id of [1, 2]) expect(refusedIds(read(member, { id }))).toEqual([])
+    expect(refusedIds(read(member, { id: 3 }))).toEqual([3])
   })
 
   test('a refusal by the leader ends the reads of its batch, and a new term ends the others', () => {
     const member = new Member(followerOptions)
     appendFromLeader(member, { term: 1, commit: 1 })
-    const { incarnation, batch, term } = requestOf(read(member, 1))
-    read(member, 2)
+    const { incarnation, batch, term } = requestOf(read(member, { id: 1 }))
+    read(member, { id: 2 })
+    // A reply without an index is a refusal. Read 2 is not in that batch, but waits for the next.
     const refusal = { type: 'read-index-reply', term, incarnation, batch, index: null } as const
     expect(refusedIds(member.receive(B, refusal))).toEqual([1])
-    expect(refusedIds(member.receive(C, { type: 'vote-reply', term: asTerm(2), granted: false }))).toEqual([
-      2,
-    ])
+    const ofNewTerm = { type: 'vote-reply', term: asTerm(2), granted: false } as const
+    expect(refusedIds(member.receive(C, ofNewTerm))).toEqual([2])
   })
 
-  test('the leader answers a forwarded batch once, after a round', () => {
+  test('the leader answers a batch once, even if it arrives twice while it waits for its round', () => {
     const leader = establishedLeader()
     const request = { type: 'read-index-request', term: asTerm(1), incarnation: 5, batch: 9 } as const
+    read(leader, { id: 1 }) // starts round 2, so the batch waits for round 3
     leader.receive(C, request)
     leader.receive(C, request)
-    const replies = answerRound(leader, B, { round: 2 }).sent('read-index-reply', C)
+    expect(answerRound(leader, B, { round: 2 }).sent('read-index-reply')).toEqual([])
+    const replies = answerRound(leader, B, { round: 3 }).sent('read-index-reply', C)
     expect(replies.map(({ message }) => message)).toEqual([
       { type: 'read-index-reply', term: 1, incarnation: 5, batch: 9, index: 1 },
     ])

@@ -3,6 +3,9 @@ import { asLogIndex, asRaftMemberId, asTerm } from '../../../coordinator/raft/id
 import { DEFAULT_RAFT_LIMITS } from '../../../coordinator/raft/limits.ts'
 import { A, B, C, elect, Member } from './member.ts'
 
+// A `Member` is `a`, one of the voters a, b and c. After `elect`, its log has one entry.
+
+/** Makes its sender the receiver's leader in term 1. */
 const HEARTBEAT = {
   type: 'append-entries',
   term: asTerm(1),
@@ -13,7 +16,8 @@ const HEARTBEAT = {
   entries: [],
 } as const
 
-const receiveAckFromB = (leader: Member, index: number) =>
+/** Tells the leader that the log of `b` matches its own up to `index`. */
+const reportMatchOfB = (leader: Member, index: number) =>
   leader.receive(B, {
     type: 'append-reply',
     term: leader.raft.term,
@@ -26,11 +30,7 @@ describe('leadership transfer (Raft thesis §3.10)', () => {
     const leader = new Member()
     elect(leader)
     expect(leader.step({ type: 'transfer-leadership', to: B }).sent('timeout-now')).toEqual([])
-    expect(
-      receiveAckFromB(leader, 1)
-        .sent('timeout-now')
-        .map(({ to }) => to),
-    ).toEqual([B])
+    expect(reportMatchOfB(leader, 1).sent('timeout-now')).toMatchObject([{ to: B }])
   })
 
   test('proposals are rejected during a transfer, and the rejection names the target', () => {
@@ -50,16 +50,20 @@ describe('leadership transfer (Raft thesis §3.10)', () => {
     // The target keeps answering, so the leader stays. But the target never gets the whole log.
     for (let n = 0; n < DEFAULT_RAFT_LIMITS.electionTicksMax; n += 1) {
       leader.tick()
-      receiveAckFromB(leader, 0)
+      reportMatchOfB(leader, 0)
     }
     expect(leader.propose('x').of('proposed')).toHaveLength(1)
   })
 
-  test('is ignored by a follower, and if the target is the leader itself or unknown', () => {
+  test('a follower ignores a request to transfer', () => {
+    expect(new Member().step({ type: 'transfer-leadership', to: B }).all).toEqual([])
+  })
+
+  test('no transfer begins if the target is the leader itself or unknown', () => {
     const leader = new Member()
-    expect(leader.step({ type: 'transfer-leadership', to: B }).all).toEqual([])
     elect(leader)
     for (const to of [A, asRaftMemberId('z')]) leader.step({ type: 'transfer-leadership', to })
+    // During a transfer, the proposal would be rejected.
     expect(leader.propose('x').of('proposed')).toHaveLength(1)
   })
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { applyCommandToTree, buildSessionId } from '../../../coordinator/znodes/apply.ts'
-import type { ZnodeCommand } from '../../../coordinator/znodes/command.ts'
+import { NO_SESSION } from '../../../coordinator/znodes/command.ts'
 import { NO_IDENTITIES } from '../../../coordinator/znodes/identities.ts'
 import { isValidPath, sequenceSuffix } from '../../../coordinator/znodes/paths.ts'
 import { answerZnodeRead } from '../../../coordinator/znodes/reads.ts'
@@ -12,13 +12,17 @@ import { ACL_PERMISSION_BITS, CREATE_FLAGS } from '../../../protocol/zookeeper/o
 import { SESSION_STORIES } from './session-stories.ts'
 import { check, create, create2, multi, openTree, remove, setData, TreeDriver } from './tree-driver.ts'
 
-// The helper `create` writes the data `x`.
+// `openTree` opens one session, whose opening has the zxid 1. Its `write` applies a write of that session,
+// and `driver.entry` applies any command. A command's `owner` is the connection that sent it, and its `order`
+// numbers the writes of that connection from 1. The helper `create` writes the data `x`.
 
 const UNKNOWN_FLAGS = 7
 const WRONG_VERSION = 77
+/** An ACL must have at least one entry. */
+const BAD_ACL = [] as const
 
 describe('a new tree', () => {
-  test('has four built-in znodes, and its root has the cversion -1', () => {
+  test('has four built-in znodes, and its root has the cversion -1, as in ZooKeeper', () => {
     const { tree } = new TreeDriver()
     expect([...tree.nodes.keys()]).toEqual(['/', '/zookeeper', '/zookeeper/quota', '/zookeeper/config'])
     const root = answerZnodeRead(tree, { type: 'exists', path: '/', watch: false }, NO_IDENTITIES).response
@@ -29,13 +33,13 @@ describe('a new tree', () => {
 // An operation that fails several checks must get the error of the check that ZooKeeper runs first. In a
 // name, "A before B" means that both checks would fail, and that A decides.
 const FIRST_FAILURES: [string, MultiOp, ZkErrorName][] = [
-  ['create: TTL flags before the path', create('nothing', CREATE_FLAGS.ttl), 'BadArguments'],
+  ['create: TTL flags without a TTL', create('/new', CREATE_FLAGS.ttl), 'BadArguments'],
   ['create: unknown flags', create('/new', UNKNOWN_FLAGS), 'BadArguments'],
-  ['create: no slash before the ACL', create('nothing', CREATE_FLAGS.persistent, []), 'BadArguments'],
-  ['create: NUL before the ACL', create('/a\0', CREATE_FLAGS.persistent, []), 'BadArguments'],
-  ['create: ACL before the parent', create('/none/b', CREATE_FLAGS.persistent, []), 'InvalidAcl'],
+  ['create: no slash, before the ACL', create('no-slash', CREATE_FLAGS.persistent, BAD_ACL), 'BadArguments'],
+  ['create: a NUL, before the ACL', create('/a\0', CREATE_FLAGS.persistent, BAD_ACL), 'BadArguments'],
+  ['create: ACL before the parent', create('/none/b', CREATE_FLAGS.persistent, BAD_ACL), 'InvalidAcl'],
   ['create: parent before the full path', create('/none/../b'), 'NoNode'],
-  ['create: /a//b looks up /a/ first', create('/plain//b'), 'NoNode'],
+  ['create: the parent of /plain//b is /plain/, which is missing', create('/plain//b'), 'NoNode'],
   ['create: trailing slash, parent missing', create('/none/'), 'NoNode'],
   ['create: trailing slash, parent there', create('/plain/'), 'BadArguments'],
   ['create: dot', create('/plain/.'), 'BadArguments'],
@@ -53,20 +57,20 @@ const FIRST_FAILURES: [string, MultiOp, ZkErrorName][] = [
   ['delete: the root', remove('/'), 'BadArguments'],
   ['delete: a built-in znode before the version', remove('/zookeeper/quota', WRONG_VERSION), 'BadArguments'],
   ['delete: parent missing', remove('/none/b'), 'NoNode'],
-  ['delete: node missing', remove('/none', WRONG_VERSION), 'NoNode'],
+  ['delete: znode missing', remove('/none', WRONG_VERSION), 'NoNode'],
   ['delete: version before children', remove('/full', WRONG_VERSION), 'BadVersion'],
   ['delete: children', remove('/full'), 'NotEmpty'],
-  ['setData: path before node', setData('/none/', 'y', WRONG_VERSION), 'BadArguments'],
+  ['setData: path before znode', setData('/none/', 'y', WRONG_VERSION), 'BadArguments'],
   ['setData: the empty path', setData(''), 'BadArguments'],
-  ['setData: node before version', setData('/none', 'y', WRONG_VERSION), 'NoNode'],
+  ['setData: znode before version', setData('/none', 'y', WRONG_VERSION), 'NoNode'],
   ['setData: version', setData('/plain', 'y', WRONG_VERSION), 'BadVersion'],
-  ['check: path before node', check('none'), 'BadArguments'],
-  ['check: node before version', check('/none', WRONG_VERSION), 'NoNode'],
+  ['check: path before znode', check('no-slash'), 'BadArguments'],
+  ['check: znode before version', check('/none', WRONG_VERSION), 'NoNode'],
   ['check: version', check('/plain', WRONG_VERSION), 'BadVersion'],
 ]
 
 describe('the first check that fails decides', () => {
-  const prepared = () => {
+  const populatedTree = () => {
     const opened = openTree()
     for (const op of [
       create('/plain'),
@@ -74,13 +78,13 @@ describe('the first check that fails decides', () => {
       create('/full/child'),
       create('/ephemeral', CREATE_FLAGS.ephemeral),
     ]) {
-      expect(opened.write(op).err).toBe(0)
+      expect(opened.write(op).err).toBe(ZK_ERRORS.Ok)
     }
     return opened
   }
 
   test.each(FIRST_FAILURES)('%s', (_name, op, expected) => {
-    const { driver, write } = prepared()
+    const { driver, write } = populatedTree()
     const before = [...driver.tree.nodes.keys()]
     const result = write(op)
     expect(zkErrorName(result.err)).toBe(expected)
@@ -116,14 +120,14 @@ describe('the validation of ACLs and paths', () => {
 
   test('a read of an invalid path finds no znode, and the empty path means the root', () => {
     const { driver } = openTree()
-    for (const path of ['none', '/a//b', '/a/', '/..']) {
+    for (const path of ['no-slash', '/a//b', '/a/', '/..']) {
       expect(answerZnodeRead(driver.tree, { type: 'getData', path, watch: false }, NO_IDENTITIES).err).toBe(
         ZK_ERRORS.NoNode,
       )
     }
     expect(
       answerZnodeRead(driver.tree, { type: 'getChildren', path: '', watch: false }, NO_IDENTITIES).err,
-    ).toBe(0)
+    ).toBe(ZK_ERRORS.Ok)
   })
 
   test('a valid path is absolute, and has no empty or relative part and no forbidden character', () => {
@@ -134,9 +138,11 @@ describe('the validation of ACLs and paths', () => {
   })
 })
 
+// The fields have ZooKeeper's names. `czxid`, `mzxid` and `pzxid` are the zxids of the creation, of the last
+// change of the data, and of the last change of the children. `cversion` counts changes of the children.
 describe('Stat', () => {
   test('create, setData and delete update the stat of the znode and of its parent', () => {
-    const { driver, write } = openTree() // opening the session has zxid 1
+    const { driver, write } = openTree()
     expect(write(create('/p')).zxid).toBe(2)
     const created = driver.timeWallMs
     expect(driver.stat('/p')).toEqual({
@@ -148,7 +154,7 @@ describe('Stat', () => {
       version: 0,
       cversion: 0,
       aversion: 0,
-      ephemeralOwner: 0n,
+      ephemeralOwner: NO_SESSION,
       dataLength: 1,
       numChildren: 0,
     })
@@ -158,15 +164,22 @@ describe('Stat', () => {
     write(remove('/p/a')) // zxid 5
     expect(driver.stat('/p')).toMatchObject({ mzxid: 2, pzxid: 5, cversion: 3, numChildren: 1 })
     write(setData('/p', 'four')) // zxid 6
-    const set = { mzxid: 6, mtime: driver.timeWallMs, pzxid: 5, ctime: created, version: 1, dataLength: 4 }
-    expect(driver.stat('/p')).toMatchObject(set)
+    const statAfterSet = {
+      mzxid: 6,
+      mtime: driver.timeWallMs,
+      pzxid: 5,
+      ctime: created,
+      version: 1,
+      dataLength: 4,
+    }
+    expect(driver.stat('/p')).toMatchObject(statAfterSet)
     write(remove('/p/none')) // zxid 7: a failed write changes nothing
-    expect(driver.stat('/p')).toMatchObject(set)
+    expect(driver.stat('/p')).toMatchObject(statAfterSet)
   })
 
   test('null data stays null, with length 0', () => {
     const { driver, write } = openTree()
-    write(create2('/null'))
+    write(create2('/null')) // the helper `create2` sends null as the data
     const answer = answerZnodeRead(
       driver.tree,
       { type: 'getData', path: '/null', watch: false },
@@ -209,7 +222,7 @@ describe('sequential names', () => {
     sequential('/q/s-')
     write(remove('/q/s-0000000000'))
     sequential('/q/s-')
-    write(create('/q/plain'))
+    write(create('/q/plain')) // uses up the number 3
     sequential('/q/s-', CREATE_FLAGS.ephemeralSequential)
     sequential('/q/')
     expect(names).toEqual([
@@ -231,14 +244,17 @@ describe('sequential names', () => {
     ])
     const { driver, write } = openTree()
     write(create('/q'))
-    const node = znodeAt(driver.tree, '/q') ?? expect.fail('/q is missing')
-    node.createCount = 2 ** 31 - 1
+    const znode = znodeAt(driver.tree, '/q') ?? expect.fail('/q is missing')
+    znode.createCount = 2 ** 31 - 1
     expect(pathOf(write(create('/q/s', CREATE_FLAGS.sequential)))).toBe('/q/s2147483647')
     expect(pathOf(write(create('/q/s', CREATE_FLAGS.sequential)))).toBe('/q/s-2147483648')
   })
 })
 
 describe('multi', () => {
+  /** The result of an op that succeeded, and was undone because a later op failed. */
+  const undone = { type: 'error', err: ZK_ERRORS.Ok }
+
   test('sees its own earlier ops, under one zxid', () => {
     const { driver, write } = openTree()
     const result = write(
@@ -247,11 +263,11 @@ describe('multi', () => {
         create('/m/s', CREATE_FLAGS.sequential),
         create2('/m/s', CREATE_FLAGS.sequential),
         setData('/m'),
-        check('/m', 1),
+        check('/m', 1), // the version that setData has just made
       ),
     )
     expect(result).toMatchObject({
-      err: 0,
+      err: ZK_ERRORS.Ok,
       response: {
         results: [
           { type: 'create', path: '/m' },
@@ -271,7 +287,7 @@ describe('multi', () => {
     ])
   })
 
-  test('fails as a whole, with code 0 before the failing op, RuntimeInconsistency after it, and 0 in the header', () => {
+  test('fails as a whole, and reports the error in the result of the op that has failed', () => {
     const { driver, write } = openTree()
     write(create('/p'))
     write(create('/p/old'))
@@ -288,13 +304,11 @@ describe('multi', () => {
         remove('/p'),
       ),
     )
-    expect(result).toMatchObject({ err: 0, changes: [] })
-    expect(result.response).toMatchObject({
-      results: [0, 0, 0, 0, ZK_ERRORS.BadVersion, ZK_ERRORS.RuntimeInconsistency].map((err) => ({
-        type: 'error',
-        err,
-      })),
-    })
+    // As in ZooKeeper, the code of the multi itself is Ok.
+    expect(result).toMatchObject({ err: ZK_ERRORS.Ok, changes: [] })
+    const failed = { type: 'error', err: ZK_ERRORS.BadVersion }
+    const notTried = { type: 'error', err: ZK_ERRORS.RuntimeInconsistency }
+    expect(result.response).toMatchObject({ results: [undone, undone, undone, undone, failed, notTried] })
     expect(stats()).toEqual(before)
     // The undone create has not used up a sequence number: /p has had two children.
     expect(write(create('/p/s', CREATE_FLAGS.sequential)).response).toMatchObject({ path: '/p/s0000000002' })
@@ -311,7 +325,7 @@ describe('multi', () => {
     const before = ['/', '/a', '/a/b', '/a/b/c'].map((path) => driver.stat(path))
     const failing = multi(remove('/a/b/c'), remove('/a/b'), remove('/a'), check('/a'))
     expect(write(failing).response).toMatchObject({
-      results: [{ err: 0 }, { err: 0 }, { err: 0 }, { err: ZK_ERRORS.NoNode }],
+      results: [undone, undone, undone, { err: ZK_ERRORS.NoNode }],
     })
     expect(['/', '/a', '/a/b', '/a/b/c'].map((path) => driver.stat(path))).toEqual(before)
     write(multi(remove('/a/b/c'), remove('/a/b'), remove('/a')))
@@ -319,14 +333,15 @@ describe('multi', () => {
   })
 
   test('succeeds if it is empty', () => {
-    expect(openTree().write(multi())).toMatchObject({ err: 0, response: { type: 'multi', results: [] } })
+    const { write } = openTree()
+    expect(write(multi())).toMatchObject({ err: ZK_ERRORS.Ok, response: { type: 'multi', results: [] } })
   })
 })
 
 describe('sessions', () => {
   const otherOwner = { member: 2, connection: 1 }
 
-  test('an id consists of the member in the upper byte, then the time, then the zxid', () => {
+  test('an id has a byte for the member, the low 40 bits of the time and the low 16 of the zxid', () => {
     const timeWallMs = 0xab_1234_5678_9a
     expect(buildSessionId({ member: 127, zxid: 0x2_0003, timeWallMs })).toBe(0x7f12_3456_789a_0003n)
     expect(buildSessionId({ member: 1, zxid: 1, timeWallMs: 0 })).toBe(0x0100_0000_0000_0001n)
@@ -349,19 +364,19 @@ describe('sessions', () => {
       write(create('/p/two', CREATE_FLAGS.ephemeralSequential))
       expect(driver.stat('/p/one')).toMatchObject({ ephemeralOwner: session })
       const result = type === 'closeSession' ? write({ type }) : driver.expire(session)
-      expect(result).toMatchObject({ err: 0, closed: [session] })
+      expect(result).toMatchObject({ err: ZK_ERRORS.Ok, closed: [session] })
       expect(result.changes).toMatchObject([
         { type: 'deleted', path: '/p/one' },
-        { type: 'deleted', path: '/p/two0000000002' },
+        { type: 'deleted', path: '/p/two0000000002' }, // the third child of /p
       ])
       expect([...(znodeAt(driver.tree, '/p')?.children ?? [])]).toEqual(['other'])
       expect(driver.stat('/p')).toMatchObject({ pzxid: result.zxid })
 
-      // A later request of the closed session is refused, and closing it again has no effect.
+      // The ended session can neither write, nor move to another connection, nor expire again.
       expect(driver.write(session, owner, create('/late')).err).toBe(ZK_ERRORS.SessionExpired)
       expect(driver.move(session, { member: 1, connection: 9 })).toMatchObject({
         err: ZK_ERRORS.SessionExpired,
-        opened: 0n,
+        opened: NO_SESSION,
       })
       expect(driver.expire(session)).toMatchObject({ err: ZK_ERRORS.SessionExpired, closed: [] })
       expect(driver.stat('/late')).toBeUndefined()
@@ -371,8 +386,8 @@ describe('sessions', () => {
   test('an ephemeral that its session does not own violates EphemeralOwner', () => {
     const { driver, session, write } = openTree()
     write(create('/e', CREATE_FLAGS.ephemeral))
-    const node = znodeAt(driver.tree, '/e') ?? expect.fail('/e is missing')
-    node.ephemeralOwner = 0n
+    const znode = znodeAt(driver.tree, '/e') ?? expect.fail('/e is missing')
+    znode.ephemeralOwner = NO_SESSION
     expect(() => driver.expire(session)).toThrow('EphemeralOwner')
   })
 
@@ -380,25 +395,27 @@ describe('sessions', () => {
     const { driver, session, write } = openTree()
     write(create('/e', CREATE_FLAGS.ephemeral))
     write(remove('/e'))
-    write(create('/e'))
+    write(create('/e')) // a persistent znode at the same path
     expect(driver.expire(session).changes).toEqual([])
     expect(driver.stat('/e')).toBeDefined()
   })
 
-  test('a moved session refuses its former connection', () => {
+  test('a session that has moved to another connection refuses its former one', () => {
     const { driver, session, write } = openTree()
     write(create('/a', CREATE_FLAGS.ephemeral))
-    expect(driver.move(session, otherOwner, 4_000)).toMatchObject({ err: 0, opened: session })
-    expect(driver.tree.sessions.get(session)?.timeoutMs).toBe(4_000)
+    const newTimeoutMs = 4_000
+    const moved = driver.move(session, otherOwner, newTimeoutMs)
+    expect(moved).toMatchObject({ err: ZK_ERRORS.Ok, opened: session })
+    expect(driver.tree.sessions.get(session)?.timeoutMs).toBe(newTimeoutMs)
     expect(write(create('/b')).err).toBe(ZK_ERRORS.SessionMoved)
     expect(write({ type: 'closeSession' }).err).toBe(ZK_ERRORS.SessionMoved)
-    expect(driver.write(session, otherOwner, create('/b')).err).toBe(0)
+    expect(driver.write(session, otherOwner, create('/b')).err).toBe(ZK_ERRORS.Ok)
     expect(driver.stat('/a')).toMatchObject({ ephemeralOwner: session })
   })
 
   test.each(Object.entries(SESSION_STORIES))('%s', (_, story) => story())
 
-  test('a resume that arrives twice does not start the order numbers again', () => {
+  test('a move that is applied twice does not start the order numbers again', () => {
     const { driver, session } = openTree()
     driver.move(session, otherOwner)
     driver.write(session, otherOwner, create('/a'))
@@ -425,10 +442,9 @@ describe('sessions', () => {
 
   test('a failed write also uses up its order number', () => {
     const { driver, session, owner } = openTree()
-    expect(driver.entry({ session, owner, order: 1, identities: null, op: remove('/none') }).err).toBe(
-      ZK_ERRORS.NoNode,
-    )
-    expect(driver.entry({ session, owner, order: 2, identities: null, op: create('/a') }).err).toBe(0)
+    const sender = { session, owner, identities: null }
+    expect(driver.entry({ ...sender, order: 1, op: remove('/none') }).err).toBe(ZK_ERRORS.NoNode)
+    expect(driver.entry({ ...sender, order: 2, op: create('/a') }).err).toBe(ZK_ERRORS.Ok)
   })
 
   test('a client’s write that names no connection is refused', () => {
@@ -438,23 +454,16 @@ describe('sessions', () => {
     )
   })
 
-  test('a noop changes nothing but the zxid', () => {
+  const noop = { session: NO_SESSION, owner: null, order: 0, identities: null, op: { type: 'noop' } } as const
+
+  test('a noop advances the zxid, and reports no change', () => {
     const driver = new TreeDriver()
-    const noop = { session: 0n, owner: null, order: 0, identities: null, op: { type: 'noop' } } as const
     expect(driver.entry(noop)).toMatchObject({ zxid: 1, status: 'applied', changes: [], closed: [] })
     expect(driver.tree.zxid).toBe(1)
   })
 
   test('an entry whose zxid is not above the last one violates ZxidMonotone', () => {
     const { tree } = openTree().driver
-    const noop: ZnodeCommand = {
-      timeWallMs: 0,
-      session: 0n,
-      owner: null,
-      order: 0,
-      identities: null,
-      op: { type: 'noop' },
-    }
-    expect(() => applyCommandToTree(tree, tree.zxid, noop)).toThrow('ZxidMonotone')
+    expect(() => applyCommandToTree(tree, tree.zxid, { ...noop, timeWallMs: 0 })).toThrow('ZxidMonotone')
   })
 })

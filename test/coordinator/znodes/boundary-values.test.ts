@@ -1,4 +1,7 @@
-/** Checks that a member can read, apply and store a command, even if its fields have extreme values. */
+/**
+ * No client may crash a coordinator with extreme values in a write. Each such command must be encoded,
+ * decoded and applied without an exception, and the tree must still survive a snapshot afterwards.
+ */
 import { expect, test } from 'vitest'
 import { applyCommandToTree, buildSessionId } from '../../../coordinator/znodes/apply.ts'
 import {
@@ -18,7 +21,10 @@ const ANYONE = { scheme: 'world', id: 'anyone' }
 const ALL_PERMISSIONS = { perms: ACL_PERMISSION_BITS.all, id: ANYONE }
 const ACL = [ALL_PERMISSIONS]
 
-/** Boundary values for each field type: the minimum, the maximum, empty values and large values. */
+/**
+ * Boundary values for each field type of Jute, ZooKeeper's encoding: the minimum, the maximum, empty values
+ * and large values. `id` is a full 64-bit integer, and `ustring` is text, which is mostly a path.
+ */
 const BOUNDARY_VALUES: { readonly [Type in JuteScalarType]: readonly unknown[] } = {
   bool: [false, true],
   'bool?': [null, true],
@@ -46,12 +52,13 @@ const ORDINARY: Readonly<Record<string, unknown>> = {
 const boundaryValuesOf = (type: FieldType): readonly unknown[] => {
   if (typeof type === 'string') return BOUNDARY_VALUES[type]
   if ('vectorOf' in type) return [[], ...boundaryValuesOf(type.vectorOf).map((item) => [item])]
-  if ('fields' in type) return requestsOf(type, type.name === 'Id' ? ANYONE : ALL_PERMISSIONS)
-  return []
+  // A nested record is an entry of an ACL, or the identity (`Id`) in such an entry.
+  if ('fields' in type) return recordsOf(type, type.name === 'Id' ? ANYONE : ALL_PERMISSIONS)
+  return [] // only the op list of a multi has another type, and `opsOf` builds that
 }
 
-/** Builds one request for each boundary value of each field. The other fields have ordinary values. */
-const requestsOf = ({ fields }: RecordLayout, ordinary: object): Record<string, unknown>[] =>
+/** Builds one record for each boundary value of each field. The other fields have ordinary values. */
+const recordsOf = ({ fields }: RecordLayout, ordinary: object): Record<string, unknown>[] =>
   fields.flatMap(([name, type]) => boundaryValuesOf(type).map((value) => ({ ...ordinary, [name]: value })))
 
 const WRITES = (Object.keys(ZK_OPERATIONS) as (keyof typeof ZK_OPERATIONS)[]).filter(
@@ -74,7 +81,11 @@ function opsOf(name: WriteOpName): ZnodeCommandOp[] {
   const ops = parts.flatMap((part) => {
     const { request } = ZK_OPERATIONS[part]
     const ordinaryFields = Object.fromEntries(request.fields.map(([field]) => [field, ORDINARY[field]]))
-    return requestsOf(request, ordinaryFields).map((fields) => ({ type: part, ...fields }))
+    return recordsOf(request, ordinaryFields).map((fields, i) => {
+      // A create needs a free path. Otherwise it would fail, and its values would reach no snapshot.
+      const needsFreePath = part.startsWith('create') && fields['path'] === ORDINARY['path']
+      return { type: part, ...fields, ...(needsFreePath && { path: `/${part}-${i}` }) }
+    })
   })
   return (
     name === 'multi' ? ops.map((op) => ({ type: name, ops: [op as MultiOp] })) : ops
@@ -83,16 +94,16 @@ function opsOf(name: WriteOpName): ZnodeCommandOp[] {
 
 const sameBytes = (a: Uint8Array, b: Uint8Array) => Buffer.compare(a, b) === 0
 
-test.each(WRITES)('%s with boundary values survives encoding, applying and a snapshot', (name) => {
+test.each(WRITES)('%s with boundary values is encoded and applied, and breaks no snapshot', (name) => {
   const ops = opsOf(name)
   expect(ops.length).toBeGreaterThan(0)
   const tree = newTreeWithBuiltInZnodes()
   const owner = { member: 1, connection: 1 }
   let zxid = 1
   const session = buildSessionId({ member: owner.member, zxid, timeWallMs: LONG_MAX })
-  const command = { timeWallMs: LONG_MAX, owner, identities: NO_IDENTITIES }
+  const sharedFields = { timeWallMs: LONG_MAX, owner, identities: NO_IDENTITIES }
   applyCommandToTree(tree, zxid, {
-    ...command,
+    ...sharedFields,
     session: 0n,
     order: 0,
     op: { type: 'create-session', timeoutMs: 2 ** 31 - 1 },
@@ -101,13 +112,13 @@ test.each(WRITES)('%s with boundary values survives encoding, applying and a sna
   // The first request creates /a, which is the ordinary path of the others.
   const first: ZnodeCommandOp = { type: 'create', path: '/a', data: null, acl: ACL, flags: 0 }
   for (const [i, op] of [first, ...ops].entries()) {
-    const written = { ...command, session, order: i + 1, op }
-    const bytes = encodeZnodeCommand(written)
-    const read = decodeZnodeCommand(bytes)
-    expect(sameBytes(encodeZnodeCommand(read), bytes)).toBe(true)
-    // The request may fail with an error code, but it must be executed.
+    const original = { ...sharedFields, session, order: i + 1, op }
+    const bytes = encodeZnodeCommand(original)
+    const decoded = decodeZnodeCommand(bytes)
+    expect(sameBytes(encodeZnodeCommand(decoded), bytes)).toBe(true)
+    // The request may fail with an error code, as a create with an invalid path does. But it must be executed.
     zxid += 1
-    expect(applyCommandToTree(tree, zxid, read).status).toBe('applied')
+    expect(applyCommandToTree(tree, zxid, decoded).status).toBe('applied')
     // To save time, check a snapshot only after every eighth command, and after the last.
     if (i % 8 !== 0 && i < ops.length) continue
     const snapshot = encodeTreeSnapshot(tree)

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { OPEN_ACL } from '../../../coordinator/znodes/acl.ts'
 import { applyCommandToTree } from '../../../coordinator/znodes/apply.ts'
-import type { ZnodeCommand, ZnodeCommandOp } from '../../../coordinator/znodes/command.ts'
+import { NO_SESSION, type ZnodeCommand, type ZnodeCommandOp } from '../../../coordinator/znodes/command.ts'
 import { IncrementalSnapshot } from '../../../coordinator/znodes/incremental-snapshot.ts'
 import { encodeTreeSnapshot } from '../../../coordinator/znodes/snapshot.ts'
 import { newTreeWithBuiltInZnodes } from '../../../coordinator/znodes/tree.ts'
@@ -10,15 +10,15 @@ import { CREATE_FLAGS } from '../../../protocol/zookeeper/ops.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { create, utf8 } from './tree-driver.ts'
 
+/** Repeats a constant of `IncrementalSnapshot`: a slice ends after this many znodes. */
 const SLICE_ZNODES_MAX = 1_000
 
-/**
- * Applies random writes of one session to a tree. Now and then the session is closed and a new one is opened.
- */
+/** Applies random writes of one session to a tree. Now and then the session expires, and a new one opens. */
 class Writer {
   readonly tree = newTreeWithBuiltInZnodes()
   readonly #rng
-  #session = 0n
+  #session: bigint = NO_SESSION
+  /** The number of the connection's latest write. */
   #order = 0
   #connection = 0
   /** The snapshot in progress. It must see each command before the command is applied. */
@@ -29,46 +29,47 @@ class Writer {
     this.#openSession()
   }
 
-  #apply(command: ZnodeCommand): bigint {
+  /** Returns the id of the session that the command has opened, or `NO_SESSION`. */
+  #apply(fields: Pick<ZnodeCommand, 'session' | 'order' | 'op'>): bigint {
+    const owner = { member: 1, connection: this.#connection }
+    const command = { ...fields, timeWallMs: 7, owner, identities: null }
     this.snapshot?.saveBeforeApplying(command)
     return applyCommandToTree(this.tree, this.tree.zxid + 1, command).opened
   }
 
-  #applyOp(op: ZnodeCommandOp, session = this.#session, order = 0): bigint {
-    const owner = { member: 1, connection: this.#connection }
-    return this.#apply({ timeWallMs: 7, session, owner, order, identities: null, op })
+  #write(op: ZnodeCommandOp): void {
+    this.#order += 1
+    this.#apply({ session: this.#session, order: this.#order, op })
   }
 
   #openSession(): void {
     this.#connection += 1
     this.#order = 0
-    this.#session = this.#applyOp({ type: 'create-session', timeoutMs: 1000 }, 0n)
+    const op = { type: 'create-session', timeoutMs: 1000 } as const
+    this.#session = this.#apply({ session: NO_SESSION, order: 0, op })
   }
 
   /** Creates znodes that the random writes never change. */
   createFillers(count: number): void {
-    for (let n = 0; n < count; n += 1) {
-      this.#order += 1
-      this.#applyOp(create(`/filler-${n}`), this.#session, this.#order)
-    }
+    for (let n = 0; n < count; n += 1) this.#write(create(`/filler-${n}`))
   }
 
-  write(): void {
-    const rng = this.#rng
-    if (rng.chance(0.02)) {
-      this.#applyOp({ type: 'expire-session' })
-      this.#openSession()
-      return
+  writeAtRandom(count: number): void {
+    for (let n = 0; n < count; n += 1) {
+      if (this.#rng.chance(0.02)) {
+        this.#apply({ session: this.#session, order: 0, op: { type: 'expire-session' } })
+        this.#openSession()
+      } else if (this.#rng.chance(0.2)) {
+        this.#write({ type: 'multi', ops: [this.#randomOp(), this.#randomOp()] })
+      } else {
+        this.#write(this.#randomOp())
+      }
     }
-    this.#order += 1
-    const op = rng.chance(0.2)
-      ? ({ type: 'multi', ops: [this.#randomOp(), this.#randomOp()] } as const)
-      : this.#randomOp()
-    this.#applyOp(op, this.#session, this.#order)
   }
 
   #randomOp() {
     const rng = this.#rng
+    // Some operations set quotas. A write under a quota also changes a second znode, which holds its stats.
     const isQuota = rng.chance(0.1)
     const names = isQuota ? ['a', 'b', 'c', 'zookeeper_limits', 'zookeeper_stats'] : ['a', 'b', 'c']
     const depth = 1 + rng.below(3)
@@ -80,6 +81,7 @@ class Writer {
     // Of ten operations, five create a znode, three change one, and two delete one.
     const draw = rng.below(10)
     if (draw < 5) {
+      // The znode is persistent or ephemeral, and may be sequential.
       const flags = rng.below(CREATE_FLAGS.ephemeralSequential + 1)
       return { type: 'create2', path, data, acl: OPEN_ACL, flags } as const
     }
@@ -92,22 +94,22 @@ describe('a snapshot taken in slices', () => {
   test('holds exactly the state at its start, whatever is written between the slices', () => {
     for (let seed = 1; seed <= 60; seed += 1) {
       const writer = new Writer(seed)
-      for (let n = 0; n < 50; n += 1) writer.write()
+      writer.writeAtRandom(50)
       // The fillers push the znodes of the later writes into a second slice.
       writer.createFillers(SLICE_ZNODES_MAX)
-      for (let n = 0; n < 100; n += 1) writer.write()
-      const whole = encodeTreeSnapshot(writer.tree)
+      writer.writeAtRandom(100)
+      const atStart = encodeTreeSnapshot(writer.tree)
 
       writer.snapshot = new IncrementalSnapshot(writer.tree)
-      for (let n = 0; n < 100; n += 1) writer.write()
+      writer.writeAtRandom(100)
       const slices: Uint8Array[] = []
       for (let slice = writer.snapshot.next(); slice !== null; slice = writer.snapshot.next()) {
         slices.push(slice)
-        for (let n = 0; n < 100; n += 1) writer.write()
+        writer.writeAtRandom(100)
       }
       expect(slices).toHaveLength(2)
-      expect(encodeTreeSnapshot(writer.tree), 'the writes have changed the tree').not.toEqual(whole)
-      expect(concatBytes(slices), `seed ${seed}`).toEqual(whole)
+      expect(encodeTreeSnapshot(writer.tree), 'the writes have changed the tree').not.toEqual(atStart)
+      expect(concatBytes(slices), `seed ${seed}`).toEqual(atStart)
     }
   })
 

@@ -1,3 +1,4 @@
+/** Tests container znodes, TTL znodes and quotas. */
 import { describe, expect, test } from 'vitest'
 import { expiredZnodePaths, UNUSED_CONTAINER_TTL_MS } from '../../../coordinator/znodes/reaper.ts'
 import { decodeTreeSnapshot, encodeTreeSnapshot } from '../../../coordinator/znodes/snapshot.ts'
@@ -6,7 +7,7 @@ import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
 import { ACL_PERMISSION_BITS, CREATE_FLAGS } from '../../../protocol/zookeeper/ops.ts'
 import { create, multi, OPEN, openTree, remove, setData, type TreeDriver, utf8 } from './tree-driver.ts'
 
-// The helper `create` writes the data `x`.
+// The helper `create` writes the data `x`. Each command advances the tree's clock, `timeWallMs`, by 1 ms.
 
 const WRONG_VERSION = 77
 /** The most paths that one search for expired znodes returns. */
@@ -23,7 +24,7 @@ const createText = (path: string, text: string) =>
   ({ type: 'create', path, data: utf8(text), acl: OPEN, flags: CREATE_FLAGS.persistent }) as const
 
 describe('containers', () => {
-  test('are deleted after their last child, and are checked again at commit', () => {
+  test('expire with their last child, but are not deleted if a new child comes first', () => {
     const { driver, write } = openTree()
     expect(write(container('/c'))).toMatchObject({ response: { type: 'createContainer', path: '/c' } })
     const expired = (nowMs = driver.timeWallMs) => expiredZnodePaths(driver.tree, nowMs, PATHS_MAX)
@@ -37,7 +38,7 @@ describe('containers', () => {
     write(remove('/c/b'))
     expect(reap(driver, '/c').changes).toMatchObject([{ type: 'deleted', path: '/c' }])
     expect(znodeAt(driver.tree, '/c')).toBeUndefined()
-    expect(reap(driver, '/c').changes).toEqual([])
+    expect(reap(driver, '/c').changes, 'a repeated deletion').toEqual([])
     expect(driver.tree.expiringPaths.size).toBe(0)
   })
 
@@ -60,14 +61,14 @@ describe('containers', () => {
 })
 
 describe('TTL znodes', () => {
-  test('are deleted when they have no children and were not written within their TTL', () => {
+  test('expire when they have no children and were not written within their TTL', () => {
     const { driver, write } = openTree()
     write(ttl('/t', 1000))
+    const createdAtMs = driver.timeWallMs
+    expect(driver.stat('/t')?.ephemeralOwner, 'no session owns a TTL znode').toBe(0n)
     write(ttl('/t-', 5000, CREATE_FLAGS.sequentialTtl))
-    // Each write advances the clock by 1 ms, and /t was created one write ago.
-    const createdAtMs = driver.timeWallMs - 1
-    expect(driver.stat('/t')?.ephemeralOwner).toBe(0n)
-    expect(znodeAt(driver.tree, '/t-0000000001')?.ttlMs).toBe(5000)
+    const sequentialPath = '/t-0000000001' // /t has used up the number 0
+    expect(znodeAt(driver.tree, sequentialPath)?.ttlMs).toBe(5000)
     const expiredAfter = (ms: number) => expiredZnodePaths(driver.tree, createdAtMs + ms, PATHS_MAX)
     expect(expiredAfter(1000)).toEqual([])
     expect(expiredAfter(1001)).toEqual(['/t'])
@@ -78,7 +79,7 @@ describe('TTL znodes', () => {
 
     // After both TTLs, only the znode without a child has expired.
     write(create('/t/child'))
-    expect(expiredAfter(9999)).toEqual(['/t-0000000001'])
+    expect(expiredAfter(9999)).toEqual([sequentialPath])
   })
 
   test('the search for expired znodes returns no more paths than its limit', () => {
@@ -101,7 +102,10 @@ describe('TTL znodes', () => {
 })
 
 describe('quotas', () => {
-  /** Creates /app with one byte of data, and sets a quota on it. */
+  /**
+   * Creates /app with one byte of data, and sets a quota on it. As in ZooKeeper, a quota consists of two
+   * znodes: one holds the limits, and the coordinator writes the current usage into the other.
+   */
   const setQuota = ({ write }: ReturnType<typeof openTree>, limits: string) => {
     write(create('/app'))
     write(create('/zookeeper/quota/app'))
@@ -117,7 +121,7 @@ describe('quotas', () => {
     expect(stats(opened)).toBe('count=1,bytes=1')
     opened.write(createText('/app/a', 'four'))
     opened.write(setData('/app/a', 'sixsix'))
-    expect(stats(opened)).toBe('count=2,bytes=7')
+    expect(stats(opened)).toBe('count=2,bytes=7') // 1 byte in /app, and 6 in /app/a
     opened.write(createText('/apple', 'outside /app'))
     opened.write(remove('/app/a'))
     expect(stats(opened)).toBe('count=1,bytes=1')
@@ -129,27 +133,27 @@ describe('quotas', () => {
     // In ZooKeeper's quota format, the soft limits come first, and the hard limits follow after `=;`.
     setQuota(opened, 'count=1,bytes=1=;countHardLimit=3;byteHardLimit=8')
 
-    // /app has one byte, so seven more bytes fit.
-    expect(write(createText('/app/a', 'abc')).err).toBe(0)
+    // /app has one of the eight bytes. So 3 + 5 more bytes do not fit, 7 do, and 8 do not.
+    expect(write(createText('/app/a', 'abc')).err).toBe(ZK_ERRORS.Ok)
     expect(write(createText('/app/b', 'abcde')).err).toBe(ZK_ERRORS.QuotaExceeded)
-    expect(write(setData('/app/a', 'abcdefg')).err).toBe(0)
+    expect(write(setData('/app/a', 'abcdefg')).err).toBe(ZK_ERRORS.Ok)
     // The quota is checked before the version.
     expect(write(setData('/app/a', 'abcdefgh', WRONG_VERSION)).err).toBe(ZK_ERRORS.QuotaExceeded)
 
     // A third znode fits, and a fourth does not. A write that shrinks the data is accepted.
-    expect(write(createText('/app/b', '')).err).toBe(0)
+    expect(write(createText('/app/b', '')).err).toBe(ZK_ERRORS.Ok)
     expect(write(createText('/app/c', '')).err).toBe(ZK_ERRORS.QuotaExceeded)
-    expect(write(setData('/app/a', '')).err).toBe(0)
+    expect(write(setData('/app/a', '')).err).toBe(ZK_ERRORS.Ok)
     expect(stats(opened)).toBe('count=3,bytes=1')
 
     // The quota ends with the znode that holds its limits.
     write(remove('/zookeeper/quota/app/zookeeper_limits'))
-    expect(write(createText('/app/c', 'much more')).err).toBe(0)
+    expect(write(createText('/app/c', 'much more')).err).toBe(ZK_ERRORS.Ok)
   })
 
   test('stats leave out a multi that fails, and the ephemerals of a session that has ended', () => {
     const opened = openTree()
-    setQuota(opened, 'count=9,bytes=-1')
+    setQuota(opened, 'count=9,bytes=-1') // -1 means no limit
     opened.write(multi(createText('/app/a', 'x'), remove('/none')))
     expect(stats(opened)).toBe('count=1,bytes=1')
     opened.write(create('/app/e', CREATE_FLAGS.ephemeral))
@@ -162,7 +166,7 @@ describe('quotas', () => {
 describe('snapshots', () => {
   test('carry lifetimes, quotas and ACLs', () => {
     const { driver, write } = openTree()
-    for (const op of [container('/c'), ttl('/t', 77), create('/zookeeper/quota/app')]) write(op)
+    for (const op of [container('/c'), ttl('/t', 1000), create('/zookeeper/quota/app')]) write(op)
     write(createText('/zookeeper/quota/app/zookeeper_limits', 'count=5,bytes=10'))
     write(
       create('/a', CREATE_FLAGS.persistent, [

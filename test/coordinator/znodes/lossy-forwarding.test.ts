@@ -1,10 +1,17 @@
+/**
+ * A member of the ensemble forwards its clients' writes to the leader, which appends them to the log. This
+ * test loses, repeats and reorders the forwarded commands at random. The clients must not notice.
+ */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
 import { CREATE_FLAGS } from '../../../protocol/zookeeper/ops.ts'
 import { type Log, QueueDriver } from './queue-driver.ts'
 import { create } from './tree-driver.ts'
 
+const MEMBER_IDS = [1, 2]
 const CONNECTIONS = [1, 2]
+/** An xid is the id of a request. The request with this one creates a client's directory. */
 const SETUP_XID = 0
 
 interface Client {
@@ -12,7 +19,10 @@ interface Client {
   readonly connection: number
 }
 
-const directoryOf = ({ member, connection }: Client) => `/${member}${connection}`
+const CLIENTS: readonly Client[] = MEMBER_IDS.flatMap((member) =>
+  CONNECTIONS.map((connection) => ({ member, connection })),
+)
+const directoryOf = ({ member, connection }: Client) => `/member${member}-connection${connection}`
 
 type Step =
   | { readonly type: 'write' | 'read'; readonly member: number; readonly connection: number }
@@ -20,18 +30,23 @@ type Step =
    * Decides the fate of a command that a member has forwarded to the leader: it is committed, lost, or
    * committed twice. `isNewest` picks the newest command in flight instead of the oldest.
    */
-  | { readonly type: 'commit' | 'lose' | 'twice'; readonly member: number; readonly isNewest: boolean }
+  | { readonly type: 'commit' | 'lose' | 'commit-twice'; readonly member: number; readonly isNewest: boolean }
+  /** The member applies the next entry of the log. */
   | { readonly type: 'apply'; readonly member: number }
 
-const member = fc.nat(1)
+const anyMember = fc.constantFrom(...MEMBER_IDS)
 const stepArbitrary: fc.Arbitrary<Step> = fc.oneof(
   fc.record({
     type: fc.constantFrom('write', 'read'),
-    member,
+    member: anyMember,
     connection: fc.constantFrom(...CONNECTIONS),
   }),
-  fc.record({ type: fc.constantFrom('commit', 'commit', 'lose', 'twice'), member, isNewest: fc.boolean() }),
-  fc.record({ type: fc.constant('apply'), member }),
+  fc.record({
+    type: fc.constantFrom('commit', 'commit', 'lose', 'commit-twice'),
+    member: anyMember,
+    isNewest: fc.boolean(),
+  }),
+  fc.record({ type: fc.constant('apply'), member: anyMember }),
 ) as fc.Arbitrary<Step>
 
 /**
@@ -40,12 +55,14 @@ const stepArbitrary: fc.Arbitrary<Step> = fc.oneof(
  */
 class World {
   readonly log: Log = []
-  readonly members = [new QueueDriver(this.log, 1), new QueueDriver(this.log, 2)]
+  /** The request queue of each member. */
+  readonly drivers = MEMBER_IDS.map((member) => new QueueDriver(this.log, member))
   /** The requests of each client, by its directory. Their xids count from 1. */
   readonly sent = new Map<string, ('write' | 'read')[]>()
 
   constructor() {
-    for (const [member, driver] of this.members.entries()) {
+    for (const member of MEMBER_IDS) {
+      const driver = this.driverOf(member)
       for (const connection of CONNECTIONS) {
         this.sent.set(directoryOf({ member, connection }), [])
         driver.connect(connection)
@@ -55,14 +72,18 @@ class World {
     }
     // A create is forwarded only after its session has opened, so the setup takes several rounds.
     for (let round = 0; round < 2; round += 1) {
-      for (const driver of this.members) driver.applyAll()
-      for (const driver of this.members) driver.commit()
+      for (const driver of this.drivers) driver.applyAll()
+      for (const driver of this.drivers) driver.commit()
     }
-    for (const driver of this.members) driver.applyAll()
+    for (const driver of this.drivers) driver.applyAll()
+  }
+
+  driverOf(member: number): QueueDriver {
+    return this.drivers[MEMBER_IDS.indexOf(member)] ?? expect.fail('unknown member')
   }
 
   run(step: Step): void {
-    const driver = this.members[step.member] ?? expect.fail('unknown member')
+    const driver = this.driverOf(step.member)
     switch (step.type) {
       case 'write':
       case 'read': {
@@ -74,7 +95,8 @@ class World {
           step.type === 'write'
             ? create(`${path}/`, CREATE_FLAGS.sequential)
             : ({ type: 'getChildren', path, watch: false } as const)
-        driver.request(step.connection, requests.length, request)
+        const xid = requests.length
+        driver.request(step.connection, xid, request)
         break
       }
       case 'apply':
@@ -84,7 +106,7 @@ class World {
         const command = step.isNewest ? driver.forwarded.pop() : driver.forwarded.shift()
         if (command === undefined) break
         if (step.type !== 'lose') this.log.push(command)
-        if (step.type === 'twice') this.log.push(command)
+        if (step.type === 'commit-twice') this.log.push(command)
       }
     }
   }
@@ -93,12 +115,12 @@ class World {
    * Stops losing commands. Each client sends one more write, which reveals whether its earlier writes were
    * lost. Then every request must be answered.
    */
-  settle(): void {
-    for (const member of this.members.keys())
-      for (const connection of CONNECTIONS) this.run({ type: 'write', member, connection })
+  heal(): void {
+    for (const client of CLIENTS) this.run({ type: 'write', ...client })
+    // One round reveals the gaps, and the members forward the lost commands again. Later rounds apply them.
     for (let round = 0; round < 3; round += 1) {
-      for (const driver of this.members) driver.commit()
-      for (const driver of this.members) driver.applyAll()
+      for (const driver of this.drivers) driver.commit()
+      for (const driver of this.drivers) driver.applyAll()
     }
   }
 }
@@ -107,7 +129,7 @@ class World {
 function expectRepliesInOrder(world: World, client: Client): void {
   const directory = directoryOf(client)
   const requests = world.sent.get(directory) ?? expect.fail('unknown client')
-  const driver = world.members[client.member] ?? expect.fail('unknown member')
+  const driver = world.driverOf(client.member)
   const replies = driver.replies.filter(
     ({ connection, xid }) => connection === client.connection && xid > SETUP_XID,
   )
@@ -115,7 +137,7 @@ function expectRepliesInOrder(world: World, client: Client): void {
 
   let written = 0
   for (const [i, { err, response }] of replies.entries()) {
-    expect(err).toBe(0)
+    expect(err).toBe(ZK_ERRORS.Ok)
     if (requests[i] === 'write') {
       expect(response).toEqual({ type: 'create', path: `${directory}/${String(written).padStart(10, '0')}` })
       written += 1
@@ -125,16 +147,15 @@ function expectRepliesInOrder(world: World, client: Client): void {
   }
 }
 
-test('if forwards are lost, repeated or reordered, writes apply once, replies keep their order, and reads see earlier writes', () => {
+test('writes apply once, replies keep their order, and reads see the client’s earlier writes', () => {
   fc.assert(
     fc.property(fc.array(stepArbitrary, { maxLength: 80 }), (steps) => {
       const world = new World()
       for (const step of steps) world.run(step)
-      world.settle()
+      world.heal()
 
-      for (const member of world.members.keys())
-        for (const connection of CONNECTIONS) expectRepliesInOrder(world, { member, connection })
-      expect(world.members[0]?.tree).toEqual(world.members[1]?.tree)
+      for (const client of CLIENTS) expectRepliesInOrder(world, client)
+      expect(world.driverOf(1).tree).toEqual(world.driverOf(2).tree)
     }),
     { numRuns: 300 },
   )

@@ -40,12 +40,14 @@ const path = fc.constantFrom(
   `${QUOTA}/zookeeper_stats`,
   '/zookeeper/config/a',
 )
-const version = fc.constantFrom(-1, -1, -1, 0, 1)
+const ANY_VERSION = -1
+const version = fc.constantFrom(ANY_VERSION, ANY_VERSION, ANY_VERSION, 0, 1)
 const data = fc.constantFrom('', 'x', 'four', 'eightxxx')
 const kind = fc.constantFrom<Kind>('plain', 'plain', 'plain', 'ephemeral', 'ephemeral', 'container', {
   ttlMs: 5,
 })
-const digest = (text: string) => ({ scheme: 'digest', id: modelDigest(text) })
+/** Returns the identity of a login, which is given as `user:password`. */
+const digest = (login: string) => ({ scheme: 'digest', id: modelDigest(login) })
 const WORLD = { scheme: 'world', id: 'anyone' }
 const aclEntry = fc.record({
   // The permission bits are read 1, write 2, create 4, delete 8 and admin 16.
@@ -72,11 +74,12 @@ const clientOp: fc.Arbitrary<ModelOp> = fc.oneof(
   {
     weight: 5,
     arbitrary: fc
-      .record({ path, data, acl, kind, sequential: fc.boolean(), text: limits })
-      .map(({ text, ...op }) => ({
+      .record({ path, data, acl, kind, sequential: fc.boolean(), limitsText: limits })
+      .map(({ limitsText, ...op }) => ({
         type: 'create' as const,
         ...op,
-        data: op.path === LIMITS_PATH ? text : op.data,
+        data: op.path === LIMITS_PATH ? limitsText : op.data,
+        // ZooKeeper has no sequential containers, and the znodes of a quota need their exact names.
         sequential: op.sequential && op.kind !== 'container' && !op.path.startsWith('/zookeeper'),
       })),
   },
@@ -93,6 +96,7 @@ const clientOp: fc.Arbitrary<ModelOp> = fc.oneof(
   { weight: 1, arbitrary: fc.record({ type: fc.constant('check' as const), path, version }) },
 )
 const setAcl: fc.Arbitrary<ModelOp> = fc.record({ type: fc.constant('setACL' as const), path, acl, version })
+/** The leader's command that deletes a container or a TTL znode, if that has expired. */
 const reap: fc.Arbitrary<ModelOp> = fc.record({ type: fc.constant('reap' as const), path })
 
 const CALLERS: readonly AuthIdentities[] = [
@@ -101,6 +105,7 @@ const CALLERS: readonly AuthIdentities[] = [
   withIdentity(withIdentity(LOCALHOST, digest('ann:1')), digest('bob:2')),
   withIdentity(LOCALHOST, SUPERUSER),
 ]
+/** One request of one caller. Several operations form a multi, which cannot contain a setACL or a reap. */
 const step = fc.record({
   ops: fc.oneof(
     { weight: 6, arbitrary: clientOp.map((op) => [op]) },
@@ -129,7 +134,8 @@ const quotaSetup = fc.option(
   ]),
 )
 
-function multiOp(op: Exclude<ModelOp, { type: 'setACL' | 'reap' }>): MultiOp {
+/** Converts an operation of the model into the request that a ZooKeeper client would send. */
+function toRequest(op: Exclude<ModelOp, { type: 'setACL' | 'reap' }>): MultiOp {
   if (op.type === 'setData') return { ...op, data: utf8(op.data) }
   if (op.type !== 'create') return op
   const fields = { path: op.path, data: utf8(op.data), acl: op.acl }
@@ -142,15 +148,17 @@ function multiOp(op: Exclude<ModelOp, { type: 'setACL' | 'reap' }>): MultiOp {
   return { type: 'create2', ...fields, flags: op.sequential ? lifetime | CREATE_FLAGS.sequential : lifetime }
 }
 
-function commandOp(ops: readonly ModelOp[]): ZnodeCommandOp {
+/** Converts the operations of one step into one operation of the tree. Several of them become a multi. */
+function toCommandOp(ops: readonly ModelOp[]): ZnodeCommandOp {
   const [only] = ops
   if (only?.type === 'setACL' || only?.type === 'reap') return only
-  const list = ops.flatMap((op) => (op.type === 'setACL' || op.type === 'reap' ? [] : [multiOp(op)]))
+  const list = ops.flatMap((op) => (op.type === 'setACL' || op.type === 'reap' ? [] : [toRequest(op)]))
   const [first] = list
   return list.length === 1 && first !== undefined ? first : { type: 'multi', ops: list }
 }
 
-const describeNodes = (tree: ZnodeTree) =>
+/** Lists the znodes in the form that the model uses. `births` counts the children that were ever created. */
+const describeZnodes = (tree: ZnodeTree) =>
   [...tree.nodes].map(([at, node]) => ({
     path: at,
     data: new TextDecoder().decode(node.data ?? undefined),
@@ -179,10 +187,11 @@ function applyToTree(
       ? driver.entry({ session: 0n, owner: null, order: 0, identities: null, op })
       : driver.write(session, owner, op, caller)
   if (response?.type !== 'multi') return err
-  const failed = response.results.find((result) => result.type === 'error' && result.err !== 0)
+  const failed = response.results.find((result) => result.type === 'error' && result.err !== ZK_ERRORS.Ok)
   return failed?.type === 'error' ? failed.err : err
 }
 
+/** Each znode stores the number of its descendants. The model does not, so this counts the paths. */
 function expectDescendantCounts({ nodes }: ZnodeTree): void {
   for (const [path, { descendants }] of nodes) {
     const below = [...nodes.keys()].filter((other) => other !== path && other.startsWith(`${path}/`))
@@ -199,22 +208,23 @@ test('the tree and the model agree on every error code, and on the final state',
       const model = new ZnodeModel()
       const steps = [...(setupOps ?? []).map((op) => ({ ops: [op], caller: LOCALHOST })), ...randomSteps]
       for (const { ops, caller } of steps) {
-        const code = applyToTree(opened, commandOp(ops), caller)
+        const code = applyToTree(opened, toCommandOp(ops), caller)
+        // The model applies the same operations, and returns its own code.
         expect(code).toBe(model.do(ops, parseIdentities(caller), driver.timeWallMs))
         seenCodes.add(code)
       }
 
-      expect(sortedByPath(describeNodes(driver.tree))).toEqual(sortedByPath(model.shown()))
+      expect(sortedByPath(describeZnodes(driver.tree))).toEqual(sortedByPath(model.shown()))
       expectDescendantCounts(driver.tree)
       expect(decodeTreeSnapshot(encodeTreeSnapshot(driver.tree))).toEqual(driver.tree)
     }),
     { numRuns: 250 },
   )
 
-  // The random steps are useful only if they trigger success (0) and every error.
+  // The random steps are useful only if they lead to each of these outcomes.
   expect(seenCodes).toEqual(
     new Set([
-      0,
+      ZK_ERRORS.Ok,
       ZK_ERRORS.BadArguments,
       ZK_ERRORS.NoNode,
       ZK_ERRORS.NoAuth,

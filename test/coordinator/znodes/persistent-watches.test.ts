@@ -12,12 +12,15 @@ import { WatchList } from '../../models/watch-list.ts'
 import { QueueDriver } from './queue-driver.ts'
 import { create, OPEN, openTree, remove, setData } from './tree-driver.ts'
 
+// The number after a watch's path is the connection that sets the watch. `add` sets a one-shot watch, and
+// `addPersistent` one that stays after it fires. Both return false if they refuse the watch.
+
 const EVENT_NAMES = new Map<number, string>(
   Object.entries(WATCH_EVENT_TYPES).map(([name, code]) => [code, name]),
 )
 
-/** Returns the events that one change triggers, each as `<connection> <event type> <path>`. */
-function fired(
+/** Announces one change, and returns the events that it triggers, as `<connection> <event> <path>`. */
+function fire(
   watches: ConnectionWatchRegistry,
   { type, path }: Pick<ZnodeChange, 'type' | 'path'>,
   formatType = (code: number) => EVENT_NAMES.get(code),
@@ -35,7 +38,7 @@ function expectEvents(
   rows: readonly (Pick<ZnodeChange, 'type' | 'path'> & { events: string[] })[],
 ): void {
   for (const { events, ...change } of rows)
-    expect(fired(watches, change), `${change.type} ${change.path}`).toEqual(events)
+    expect(fire(watches, change), `${change.type} ${change.path}`).toEqual(events)
 }
 
 describe('persistent watches', () => {
@@ -86,12 +89,12 @@ describe('persistent watches', () => {
     watches.add('child', '/p', 1)
     watches.addPersistent('persistent', '/p/n', 1)
     for (const path of ['/p/n', '/p', '/']) watches.addPersistent('recursive', path, 1)
-    expect(fired(watches, { type: 'deleted', path: '/p/n' })).toEqual([
+    expect(fire(watches, { type: 'deleted', path: '/p/n' })).toEqual([
       '1 deleted /p/n',
       '1 childrenChanged /p',
     ])
-    // The one-shot watches have been consumed, but the persistent watches remain.
-    expect(fired(watches, { type: 'created', path: '/p/n' })).toEqual(['1 created /p/n'])
+    // The one-shot watch on the children of /p is used up, but the watches that are persistent remain.
+    expect(fire(watches, { type: 'created', path: '/p/n' })).toEqual(['1 created /p/n'])
   })
 
   test('a persistent watch counts towards the limit on the number of watches', () => {
@@ -107,6 +110,7 @@ describe('persistent watches', () => {
 
   test('a recursive watch counts towards the limit on the bytes of a connection’s watched paths', () => {
     const watches = new ConnectionWatchRegistry({ watchBytesPerConnectionMax: 10 })
+    // The two paths have 6 and 5 bytes, so one connection cannot watch both.
     expect(watches.addPersistent('recursive', '/12345', 1)).toBe(true)
     expect(watches.add('data', '/1234', 1)).toBe(false)
     expect(watches.add('data', '/1234', 2)).toBe(true)
@@ -123,12 +127,13 @@ test('setWatches2 restores persistent watches, and reports missed changes only f
   write(remove('/p/n'))
   const watches = new ConnectionWatchRegistry()
   const events: string[] = []
+  const connectionId = 1
   const restored = watches.restore(
     driver.tree,
-    1,
+    connectionId,
     {
       type: 'setWatches2',
-      relativeZxid: 1,
+      relativeZxid: 1, // the client has seen only the opening of its session
       data: ['/p'],
       exist: ['/p'],
       child: ['/p'],
@@ -138,28 +143,38 @@ test('setWatches2 restores persistent watches, and reports missed changes only f
     (notification) => events.push(`${EVENT_NAMES.get(notification.type)} ${notification.path}`),
   )
   expect(restored).toBe(true)
-  expect(events).toEqual(['dataChanged /p', 'created /p', 'childrenChanged /p'])
+  expect(events).toEqual([
+    'dataChanged /p', // for `data`
+    'created /p', // for `exist`
+    'childrenChanged /p', // for `child`
+  ])
   // The two persistent watches count twice each, and the recursive one once.
-  expect(watches.countOf(1)).toBe(5)
-  expect(fired(watches, { type: 'created', path: '/gone' })).toEqual(['1 created /gone'])
+  expect(watches.countOf(connectionId)).toBe(5)
+  expect(fire(watches, { type: 'created', path: '/gone' })).toEqual(['1 created /gone'])
 })
 
 test('addWatch, removeWatches and checkWatches answer according to the type of watch', () => {
   const member = new QueueDriver([])
-  member.open(1)
-  member.take()
-  /** Returns the end of the reply: the request's name if it succeeds, and otherwise the error's name. */
-  const outcomeOf = ([reply]: readonly string[]) => reply?.split('zxid=1 ')[1]
-  const addWatch = (mode: number) => outcomeOf(member.request(1, 1, { type: 'addWatch', path: '/p', mode }))
+  // All requests use one connection and the same request id.
+  const [connectionId, xid] = [1, 1]
+  member.open(connectionId)
+  /**
+   * Returns the last word of a reply such as `reply 1 xid=1 zxid=1 addWatch`: the request's type if it has
+   * succeeded, or else the error.
+   */
+  const outcomeOf = ([reply]: readonly string[]) => reply?.split(' ').at(-1)
+  const addWatch = (mode: number) =>
+    outcomeOf(member.request(connectionId, xid, { type: 'addWatch', path: '/p', mode }))
   const checkWatches = (watcherType: number) =>
-    outcomeOf(member.request(1, 1, { type: 'checkWatches', path: '/p', watcherType }))
+    outcomeOf(member.request(connectionId, xid, { type: 'checkWatches', path: '/p', watcherType }))
   const removeWatches = (watcherType: number) =>
-    outcomeOf(member.request(1, 1, { type: 'removeWatches', path: '/p', watcherType }))
+    outcomeOf(member.request(connectionId, xid, { type: 'removeWatches', path: '/p', watcherType }))
 
   const unknownMode = 2
   expect(addWatch(unknownMode)).toBe('MarshallingError')
   expect(checkWatches(WATCHER_TYPES.any)).toBe('NoWatcher')
 
+  // Set a persistent and a recursive watch. The types `children` and `data` match only one-shot watches.
   for (const mode of Object.values(ADD_WATCH_MODES)) expect(addWatch(mode)).toBe('addWatch')
   expect(checkWatches(WATCHER_TYPES.children)).toBe('NoWatcher')
   expect(checkWatches(WATCHER_TYPES.data)).toBe('NoWatcher')
@@ -176,7 +191,8 @@ test('addWatch, removeWatches and checkWatches answer according to the type of w
 
 const PATHS = ['/', '/a', '/a/b', '/a/b/c', '/ab', '/c']
 const path = fc.constantFrom(...PATHS)
-const connection = fc.integer({ min: 1, max: 3 })
+const CONNECTIONS = [1, 2, 3]
+const connection = fc.constantFrom(...CONNECTIONS)
 const watcherType = fc.constantFrom<WatcherTypeCode>(...Object.values(WATCHER_TYPES))
 const anyStep = fc.oneof(
   fc.record({
@@ -188,7 +204,7 @@ const anyStep = fc.oneof(
   fc.record({
     action: fc.constant('fire' as const),
     type: fc.constantFrom<ZnodeChange['type']>('created', 'deleted', 'data-changed'),
-    path: fc.constantFrom(...PATHS.slice(1)),
+    path: fc.constantFrom(...PATHS.filter((at) => at !== '/')),
   }),
 )
 
@@ -199,29 +215,33 @@ function sortedByConnection(events: readonly string[]): string[] {
   return groups.flatMap((group) => events.filter((event) => typeAndPath(event) === group).sort())
 }
 
-test('the registry fires the same events as a plain list in random walks', () => {
+test('the registry agrees with a model, a plain list of watches, in random steps', () => {
   fc.assert(
-    fc.property(fc.array(anyStep, { maxLength: 60 }), (walk) => {
+    fc.property(fc.array(anyStep, { maxLength: 60 }), (steps) => {
       const watches = new ConnectionWatchRegistry()
       const model = new WatchList()
-      for (const step of walk) {
+      for (const step of steps) {
         // The model prints event types as numbers.
         if (step.action === 'fire')
-          expect(sortedByConnection(fired(watches, step, String))).toEqual(model.fire(step))
+          expect(sortedByConnection(fire(watches, step, String))).toEqual(model.fire(step))
         else if ('watcherType' in step) {
           const watch = [step.watcherType, step.path, step.connection] as const
           if (step.action === 'remove') expect(watches.remove(...watch)).toBe(model.remove(...watch))
           else expect(watches.has(...watch)).toBe(model.has(...watch))
         } else addOrDrop(step, watches, model)
       }
-      for (const id of [1, 2, 3]) expect(watches.countOf(id)).toBe(model.countOf(id))
-      for (const id of [1, 2, 3]) watches.drop(id)
+      for (const id of CONNECTIONS) expect(watches.countOf(id)).toBe(model.countOf(id))
+      for (const id of CONNECTIONS) watches.drop(id)
       expect(watches.count).toBe(0)
     }),
     { numRuns: 500 },
   )
 })
 
+/**
+ * Adds a watch to both the registry and the model, or drops all watches of a connection. The model also needs
+ * the tables that the watch enters: that of data watches, that of child watches, or both.
+ */
 function addOrDrop(
   { action, path: at, connection: connectionId }: { action: string; path: string; connection: number },
   watches: ConnectionWatchRegistry,

@@ -1,12 +1,20 @@
 /**
- * Tests a coordinator's queue of client requests. `member.request(connection, xid, request)` sends a request,
- * whose id is `xid`. `commit` appends the forwarded commands to the log, and `applyAll` applies them.
+ * Tests the queue of client requests at one member of the ensemble. `new QueueDriver(log, 2)` is member 2.
+ * - `request(connection, xid, request)` sends a request, whose id is `xid`.
+ * - `commit` appends the commands in `forwarded` to the log, and `applyOne` and `applyAll` apply the log.
+ * - `connect(connection)` asks for a session, and `open(connection)` also commits and applies that.
+ * - `do` feeds any other event to the queue.
  *
- * The effects are returned as text:
+ * Each entry of the log takes the next zxid, from 1, even if it opens a session or fails. A reply carries the
+ * zxid of the last entry that its member has applied.
+ *
+ * Each call returns its effects as text:
  * - `forward 1#2 create`: the second write of connection 1 is sent to the leader. #0 is its connect.
  * - `connected 1 <id>`: connection 1 gets the session with this id.
  * - `reply 1 xid=2 zxid=3 ...` and `notify 1 ...`: connection 1 gets a reply, or a watch event.
  * - `read-index 1`: the queue asks Raft for a read index, with the token 1.
+ * - `refused 1`, `close 1`, `pause 1` and `resume 1`: connection 1 gets no session, is closed, is no longer
+ *   read from, or is read from again.
  *
  * The helper `create` writes the data `x`.
  */
@@ -33,16 +41,16 @@ const sync = { type: 'sync', path: '/' } as const
 const ping = { type: 'ping' } as const
 const closeSession = { type: 'closeSession' } as const
 
+/** Returns a member whose connection 1 has a session. Opening it has taken the zxid 1. */
 function openMember() {
   const log: Log = []
   const member = new QueueDriver(log)
   const session = member.open(1)
-  member.take()
   return { log, member, session }
 }
 
 describe('connecting', () => {
-  test('a connect is answered once its session is committed, and the requests after it wait until then', () => {
+  test('a connect is answered once its session is committed, and later requests wait until then', () => {
     const member = new QueueDriver([])
     expect(member.connect(1)).toEqual(['forward 1#0 create-session'])
     expect(member.request(1, 1, create('/a'))).toEqual([])
@@ -57,7 +65,7 @@ describe('connecting', () => {
     ])
   })
 
-  test('a client that has seen a later state is answered once the member has caught up (ZxidMonotone)', () => {
+  test('a client that has seen a later state waits until the member has caught up (ZxidMonotone)', () => {
     const log: Log = []
     const [ahead, behind] = [new QueueDriver(log, 1), new QueueDriver(log, 2)]
     const session = ahead.open(1)
@@ -66,12 +74,14 @@ describe('connecting', () => {
     ahead.applyAll()
     expect(behind.connect(1, { session, zxid: 2 })).toEqual(['forward 1#0 resume-session'])
     behind.commit()
+    // The log has three entries: the opening of the session, the create, and the resume.
     expect(behind.applyOne()).toEqual([])
     expect(behind.applyOne()).toEqual([])
     expect(behind.applyOne()).toEqual([`connected 1 ${FIRST_SESSION}`])
   })
 
-  test('a client that has seen a zxid beyond the log is refused: the ensemble was restored from an old copy', () => {
+  test('a client that has seen a zxid beyond the log is refused', () => {
+    // The log ends at zxid 1, as if the ensemble was restored from an old backup.
     const { member, session } = openMember()
     member.do({ type: 'connection-lost', connection: 1 })
     expect(member.connect(2, { session, zxid: 2 })).toEqual(['forward 2#0 resume-session'])
@@ -153,7 +163,7 @@ describe('order within a session (SessionFifo)', () => {
     member.request(1, 1, create('/a'))
     expect(member.do({ ...refuse, xid: 2, err: ZK_ERRORS.MarshallingError, thenClose: false })).toEqual([])
     expect(member.do({ ...refuse, xid: 3, err: ZK_ERRORS.Unimplemented, thenClose: true })).toEqual([])
-    member.request(1, 4, ping)
+    member.request(1, 4, ping) // gets no reply, because the connection is closed first
     member.commit()
     expect(member.applyAll()).toEqual([
       'reply 1 xid=1 zxid=2 create /a',
@@ -193,10 +203,11 @@ describe('order within a session (SessionFifo)', () => {
       'reply 1 xid=2 zxid=2 create /a',
       'reply 1 xid=3 zxid=2 exists version=0',
     ])
+    // A repeated report of the read index has no effect.
     expect(member.do({ type: 'read-index-reached', token: 1 })).toEqual([])
   })
 
-  test('a read between a sync and a write does not see the write (SessionFifo)', () => {
+  test('a read between a sync and a write does not see the write', () => {
     const { member } = openMember()
     member.request(1, 1, sync)
     member.request(1, 2, exists('/a'))
@@ -210,6 +221,7 @@ describe('order within a session (SessionFifo)', () => {
       'reply 1 xid=2 zxid=1 NoNode',
       'forward 1#1 create',
     ])
+    // The second sync releases the create of /b. Its own reply still waits for the create of /a.
     expect(member.do({ type: 'read-index-reached', token: 2 })).toEqual(['forward 1#2 create'])
     member.commit()
     expect(member.applyAll()).toEqual([
@@ -226,7 +238,6 @@ describe('watches', () => {
     member.request(1, 1, exists('/a', { watch: true }))
     member.request(1, 2, getChildren('/', { watch: true }))
     member.request(1, 3, create('/a'))
-    member.take()
     member.commit()
     expect(member.applyAll()).toEqual([
       'notify 1 created /a',
@@ -251,47 +262,42 @@ describe('watches', () => {
     const writer = new QueueDriver(log, 1)
     const reader = new QueueDriver(log, 2)
     writer.open(1)
-    for (const [xid, op] of [create('/ready'), create('/config')].entries()) writer.request(1, xid, op)
+    writer.request(1, 1, create('/ready')) // zxid 2
+    writer.request(1, 2, create('/config')) // zxid 3
     writer.commit()
     reader.applyAll()
-    reader.connect(7)
-    reader.commit()
-    reader.applyAll()
-    reader.take()
-    expect(reader.request(7, 1, exists('/ready', { watch: true }))).toEqual([
-      'reply 7 xid=1 zxid=4 exists version=0',
+    reader.open(2) // zxid 4
+    expect(reader.request(2, 1, exists('/ready', { watch: true }))).toEqual([
+      'reply 2 xid=1 zxid=4 exists version=0',
     ])
 
     writer.applyAll()
-    for (const [xid, op] of [remove('/ready'), setData('/config', 'new'), create('/ready')].entries()) {
-      writer.request(1, 10 + xid, op)
-    }
+    writer.request(1, 3, remove('/ready')) // zxid 5
+    writer.request(1, 4, setData('/config', 'new')) // zxid 6
+    writer.request(1, 5, create('/ready')) // zxid 7
     writer.commit()
     // The reader's member falls behind, so it returns the old state and sends no event. Then it catches up
     // entry by entry.
-    expect(reader.request(7, 2, getData('/config'))).toEqual(['reply 7 xid=2 zxid=4 getData x'])
-    expect(reader.applyOne()).toEqual(['notify 7 deleted /ready'])
-    expect(reader.request(7, 3, getData('/config'))).toEqual(['reply 7 xid=3 zxid=5 getData x'])
+    expect(reader.request(2, 2, getData('/config'))).toEqual(['reply 2 xid=2 zxid=4 getData x'])
+    expect(reader.applyOne()).toEqual(['notify 2 deleted /ready'])
+    expect(reader.request(2, 3, getData('/config'))).toEqual(['reply 2 xid=3 zxid=5 getData x'])
     expect(reader.applyAll()).toEqual([])
-    expect(reader.request(7, 4, getData('/config'))).toEqual(['reply 7 xid=4 zxid=7 getData new'])
+    expect(reader.request(2, 4, getData('/config'))).toEqual(['reply 2 xid=4 zxid=7 getData new'])
   })
 
-  test('a read that waits for a pending write is answered after the events of the changes that it sees', () => {
-    const log: Log = []
-    const member = new QueueDriver(log)
-    member.open(1)
+  test('a read that waits for a write is answered after the events of the changes that it sees', () => {
+    const { member } = openMember()
     member.open(2)
     member.request(1, 1, create('/a'))
     member.commit()
     member.applyAll()
     member.request(2, 1, getData('/a', { watch: true }))
-    member.take()
+    // Connection 1 changes the watched znode. Then connection 2 reads it, behind a write of its own.
     member.request(1, 2, setData('/a', 'new'))
     member.commit()
     member.request(2, 2, create('/b'))
     member.request(2, 3, getData('/a'))
     member.commit()
-    member.take()
     expect(member.applyAll()).toEqual([
       'notify 2 data-changed /a',
       'reply 1 xid=2 zxid=4 setData version=1',
@@ -305,6 +311,7 @@ describe('watches', () => {
     member.request(1, 1, create('/a'))
     member.commit()
     member.applyAll()
+    // The client has seen only zxid 1, so it has missed the write of /a. /b is still absent.
     const request = { type: 'setWatches', relativeZxid: 1, data: ['/a'], exist: ['/b'], child: [] } as const
     expect(member.request(1, SET_WATCHES_XID, request)).toEqual([
       'notify 1 data-changed /a',
@@ -321,16 +328,16 @@ describe('watches', () => {
       'reply 1 xid=2 zxid=1 ThrottledOp',
       'close 1',
     ])
-    expect(member.request(1, 3, exists('/c'))).toEqual([])
+    expect(member.request(1, 3, exists('/c')), 'the connection is closed').toEqual([])
+
     member.open(2)
     expect(member.request(2, 1, exists('/a', { watch: true }))).toEqual(['reply 2 xid=1 zxid=2 NoNode'])
-    member.take()
     const request = { type: 'setWatches', relativeZxid: 1, data: [], exist: ['/c'], child: [] } as const
     expect(member.request(2, 3, request)).toEqual(['reply 2 xid=3 zxid=2 ThrottledOp', 'close 2'])
   })
 
   test('if all watches together take too much memory, the connection that uses the most is closed', () => {
-    // 1,000 bytes of memory are enough for three watches.
+    // A watch counts as 300 bytes plus its path, so the limit allows three watches.
     const member = new QueueDriver([], 1, new ConnectionWatchRegistry({ watchMemoryMax: 1_000 }))
     member.open(1)
     member.open(2)
@@ -348,7 +355,7 @@ describe('watches', () => {
   test('watches are removed with their connection', () => {
     const { member, session } = openMember()
     member.request(1, 1, exists('/a', { watch: true }))
-    member.connect(2, { session })
+    member.connect(2, { session }) // moves the session, which closes connection 1
     member.commit()
     member.applyAll()
     member.request(2, 1, create('/a'))
@@ -358,7 +365,7 @@ describe('watches', () => {
 
   test('an entry whose events were not sent violates WatchBeforeRead', () => {
     const { member } = openMember()
-    member.tree.zxid += 1
+    member.tree.zxid += 1 // as if an entry was applied, and the queue was not told
     expect(() => member.request(1, 1, exists('/'))).toThrow('WatchBeforeRead')
   })
 })
@@ -389,7 +396,7 @@ describe('the end of a session', () => {
     expect(member.tree.nodes.has('/late')).toBe(false)
   })
 
-  test('closeSession after a sync is still forwarded in order', () => {
+  test('closeSession waits for an earlier sync, and the writes after it get no answer', () => {
     const { member } = openMember()
     member.request(1, 1, sync)
     member.request(1, 2, closeSession)
@@ -408,19 +415,18 @@ describe('the end of a session', () => {
     expect(member.applyAll()).toEqual(['reply 1 xid=2 zxid=2 closeSession', 'close 1'])
   })
 
-  test('expiry deletes ephemerals, fires watches, fails the pending requests and closes the connection', () => {
+  test('expiry deletes ephemerals, fires watches, fails pending requests and closes the connection', () => {
     const { log, member, session } = openMember()
     member.open(2)
     member.request(1, 1, create('/e', CREATE_FLAGS.ephemeral))
     member.commit()
     member.applyAll()
     member.request(2, 1, exists('/e', { watch: true }))
-    member.take()
+    // The expiry commits at zxid 4, ahead of the session's next requests.
     log.push(expireCommand(session))
     member.request(1, 2, create('/late'))
     member.request(1, 3, exists('/'))
     member.commit()
-    member.take()
     expect(member.applyAll()).toEqual([
       'notify 2 deleted /e',
       'reply 1 xid=2 zxid=4 SessionExpired',
@@ -429,12 +435,13 @@ describe('the end of a session', () => {
     ])
     expect(member.request(1, 4, exists('/'))).toEqual([])
     expect(member.tree.nodes.has('/late')).toBe(false)
+    // The expired session cannot be resumed.
     member.connect(3, { session })
     member.commit()
     expect(member.applyAll()).toEqual(['refused 3', 'close 3'])
   })
 
-  test('if a session moves to another member, its pending requests fail and its old connection is closed', () => {
+  test('if a session moves to another member, pending requests fail and the old connection closes', () => {
     const log: Log = []
     const here = new QueueDriver(log, 1)
     const there = new QueueDriver(log, 2)
@@ -442,19 +449,17 @@ describe('the end of a session', () => {
     there.applyAll()
     here.request(1, 1, create('/before'))
     here.commit()
-    there.connect(1, { session })
+    there.connect(1, { session }) // moves the session, at zxid 3
     there.commit()
     here.request(1, 2, create('/after'))
     here.request(1, 3, exists('/'))
     here.commit()
-    here.take()
     expect(here.applyAll()).toEqual([
       'reply 1 xid=1 zxid=2 create /before',
       'reply 1 xid=2 zxid=3 SessionMoved',
       'reply 1 xid=3 zxid=3 SessionMoved',
       'close 1',
     ])
-    there.take()
     expect(there.applyAll()).toEqual([`connected 1 ${FIRST_SESSION}`])
     expect([...there.tree.nodes.keys()]).toContain('/before')
     expect([...there.tree.nodes.keys()]).not.toContain('/after')
@@ -465,7 +470,7 @@ describe('the end of a session', () => {
     member.do({ type: 'connection-lost', connection: 1 })
     member.connect(2, { session })
     member.connect(3, { session })
-    member.forwarded.reverse()
+    member.forwarded.reverse() // the command of connection 3 commits first
     member.commit()
     expect(member.applyAll()).toEqual([`connected 3 ${FIRST_SESSION}`, 'close 2'])
   })
@@ -475,9 +480,9 @@ describe('commands that are lost or arrive twice', () => {
   test('a lost command makes a gap: later commands have no effect until it is repeated', () => {
     const { member } = openMember()
     for (const xid of [1, 2, 3]) member.request(1, xid, create('/s', CREATE_FLAGS.sequential))
-    member.forwarded.shift()
+    member.forwarded.shift() // the first command is lost
     member.commit()
-    member.take()
+    // The other two take the zxids 2 and 3, but are ignored. So the member forwards all three again.
     expect(member.applyAll()).toEqual(['forward 1#1 create', 'forward 1#2 create', 'forward 1#3 create'])
     member.commit()
     expect(member.applyAll()).toEqual([
@@ -487,50 +492,48 @@ describe('commands that are lost or arrive twice', () => {
     ])
   })
 
-  test('a connect that arrives twice opens one session', () => {
+  test('a connect that is committed twice is answered once, with the first session', () => {
     const member = new QueueDriver([])
     member.connect(1)
     member.forwarded.push(...member.forwarded)
-    member.take()
     member.commit()
     expect(member.applyAll()).toEqual([`connected 1 ${FIRST_SESSION}`])
   })
 })
 
 describe('events that close every connection', () => {
-  test('the member stops serving', () => {
+  test('a member that stops serving closes its connections', () => {
     const { member } = openMember()
     member.open(2)
-    member.take()
     expect(member.do({ type: 'stop-serving' })).toEqual(['close 1', 'close 2'])
   })
 
-  test('the member restores a snapshot, and then accepts new connections', () => {
+  test('a member that restores a snapshot closes its connections, and then accepts new ones', () => {
     const { log, member } = openMember()
     const other = new QueueDriver(log, 2)
     other.connect(1)
     const tree = decodeTreeSnapshot(encodeTreeSnapshot(member.tree))
-    other.take()
     expect(other.do({ type: 'restored', tree })).toEqual(['close 1'])
     expect(other.connect(2, { zxid: tree.zxid })).toEqual(['forward 2#0 create-session'])
   })
 })
 
 describe('bounds', () => {
-  test('reading pauses while too many requests wait, and resumes when fewer than half as many wait', () => {
+  test('a connection is paused while too many requests wait, until fewer than half as many do', () => {
     const { member } = openMember()
-    for (let xid = 1; xid < TREE_AND_CONNECTION_LIMITS.pendingRequestsPause; xid += 1)
+    const { pendingRequestsPause } = TREE_AND_CONNECTION_LIMITS
+    for (let xid = 1; xid < pendingRequestsPause; xid += 1)
       member.request(1, xid, create('/s', CREATE_FLAGS.sequential))
-    member.take()
-    expect(member.request(1, 0, ping)).toEqual(['pause 1'])
+    // The ping waits behind the writes, and is the request that reaches the limit.
+    expect(member.request(1, PING_XID, ping)).toEqual(['pause 1'])
     member.commit()
     const effects = member.applyAll()
     const repliesBeforeResume = effects.indexOf('resume 1')
-    expect(repliesBeforeResume).toBe(TREE_AND_CONNECTION_LIMITS.pendingRequestsPause / 2 + 1)
+    expect(repliesBeforeResume).toBe(pendingRequestsPause / 2 + 1)
     expect(effects.filter((effect) => !effect.startsWith('reply'))).toEqual(['resume 1'])
   })
 
-  test('reading pauses while too many bytes wait', () => {
+  test('a connection is paused while too many bytes wait', () => {
     const { member } = openMember()
     const requestBytes = TREE_AND_CONNECTION_LIMITS.pendingBytesPause
     expect(member.request(1, 1, create('/a'), requestBytes)).toEqual(['forward 1#1 create', 'pause 1'])
@@ -540,17 +543,17 @@ describe('bounds', () => {
 
   test('a connection that keeps sending in spite of the pause is closed', () => {
     const { member } = openMember()
+    // No read index arrives, so all these syncs keep waiting.
     for (let xid = 0; xid < TREE_AND_CONNECTION_LIMITS.pendingRequestsMax; xid += 1)
       member.request(1, xid, sync)
-    member.take()
-    expect(member.request(1, 0, ping)).toEqual(['close 1'])
+    expect(member.request(1, PING_XID, ping)).toEqual(['close 1'])
   })
 })
 
 describe('the activity of sessions', () => {
   test('a session that has sent several requests is reported once', () => {
     const { member, session } = openMember()
-    member.queue.takeActiveSessions()
+    member.queue.takeActiveSessions() // opening the session has counted as activity
     expect(member.queue.takeActiveSessions()).toEqual([])
     member.request(1, PING_XID, ping)
     member.request(1, PING_XID, ping)

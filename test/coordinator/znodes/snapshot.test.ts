@@ -1,3 +1,4 @@
+/** Tests the encodings of the tree's snapshots, and of the commands in the log. */
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { applyCommandToTree } from '../../../coordinator/znodes/apply.ts'
@@ -17,7 +18,9 @@ import { check, create, create2, multi, openTree, remove, setData } from './tree
 
 // The names are few, so that operations often hit the same znodes. Some paths are invalid.
 const path = fc.constantFrom('/a', '/b', '/a/x', '/a/y', '/b/x', '/a/x/z', '/zookeeper', '/', '/a//b', 'a')
-const version = fc.constantFrom(-1, -1, 0, 1)
+const ANY_VERSION = -1
+// A value that is listed several times is drawn more often.
+const version = fc.constantFrom(ANY_VERSION, ANY_VERSION, 0, 1)
 // The flags of a create are 0 persistent, 1 ephemeral, 2 sequential, and 3 both. 9 is invalid.
 const flags = fc.constantFrom(0, 0, 1, 2, 3, 9)
 const data = fc.option(fc.uint8Array({ maxLength: 3 }), { nil: null })
@@ -42,12 +45,9 @@ const step = fc.record({
     { weight: 2, arbitrary: sessionOp },
   ),
   /** Picks one of the existing sessions. */
-  session: fc.nat(5),
-  /**
-   * 0 sends the command from the connection that owns the session. Other values send it from a wrong
-   * connection.
-   */
-  wrongOwner: fc.constantFrom(0, 0, 0, 0, 0, 1, 2),
+  sessionIndex: fc.nat(5),
+  /** If not null, the command comes from a new connection at this member, not from the session's owner. */
+  otherMember: fc.constantFrom(null, null, null, null, null, 1, 2),
   /**
    * The writes of a connection are numbered 1, 2, 3 and so on. This offset is added to the correct number, so
    * 0 means no mistake.
@@ -57,15 +57,14 @@ const step = fc.record({
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never
 
 /** Converts a random step into a command for the current state of the tree. */
-function commandOf(
-  tree: ZnodeTree,
-  { op, session: sessionIndex, wrongOwner, orderOffset }: Step,
-): ZnodeCommand {
+function commandOf(tree: ZnodeTree, { op, sessionIndex, otherMember, orderOffset }: Step): ZnodeCommand {
   const timeWallMs = 1_000 + tree.zxid
+  const newConnectionAt = (member: number) => ({ member, connection: tree.zxid + 1 })
   const sessions = [...tree.sessions.values()]
   const session = sessions[sessionIndex % Math.max(1, sessions.length)]
   if (session === undefined || op.type === 'create-session') {
-    const owner = { member: 1 + (sessionIndex % 3), connection: tree.zxid + 1 }
+    // The new session opens at one of three members.
+    const owner = newConnectionAt(1 + (sessionIndex % 3))
     return {
       timeWallMs,
       session: 0n,
@@ -78,7 +77,7 @@ function commandOf(
   if (op.type === 'expire-session' || op.type === 'noop') {
     return { timeWallMs, session: session.id, owner: null, order: 0, identities: null, op }
   }
-  const owner = wrongOwner === 0 ? session.owner : { member: wrongOwner, connection: tree.zxid + 1 }
+  const owner = otherMember === null ? session.owner : newConnectionAt(otherMember)
   return {
     timeWallMs,
     session: session.id,
@@ -126,11 +125,13 @@ function expectTreeInvariants(tree: ZnodeTree): void {
       expect(node.children.size).toBe(0)
     }
   }
+  // Every znode except the root is the child of one other.
   const children = [...tree.nodes.values()].reduce((sum, node) => sum + node.children.size, 0)
   expect(children).toBe(tree.nodes.size - 1)
 }
 
 describe('commands as bytes', () => {
+  // A connection's number may need more than 32 bits, and a session id is signed.
   const owner = { member: 3, connection: 1_700_000_000_000_001 }
   const command: ZnodeCommand = {
     timeWallMs: 0,
@@ -209,7 +210,8 @@ describe('snapshots are checked', () => {
   })
 
   test('a flipped byte causes no other error than JuteError', () => {
-    // A flip inside a value, such as a time, gives another valid snapshot.
+    // A flip inside a value, such as a time, gives another valid snapshot. `isRefused` throws any
+    // error that is not a JuteError.
     let refusalCount = 0
     for (let at = 0; at < bytes.length; at += 1) {
       const changed = bytes.slice()

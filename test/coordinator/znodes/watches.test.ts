@@ -4,11 +4,14 @@ import { ConnectionWatchRegistry } from '../../../coordinator/znodes/watches.ts'
 import { WATCH_EVENT_TYPES } from '../../../protocol/zookeeper/ops.ts'
 import { create, OPEN, openTree, remove, setData } from './tree-driver.ts'
 
+// The number after a watch's path is the connection that sets the watch. `countOf(1)` counts the watches of
+// connection 1, and `add` returns false if it refuses a watch.
+
 const EVENT_NAMES: Record<number, string> = {
   [WATCH_EVENT_TYPES.created]: 'created',
   [WATCH_EVENT_TYPES.deleted]: 'deleted',
-  [WATCH_EVENT_TYPES.dataChanged]: 'data',
-  [WATCH_EVENT_TYPES.childrenChanged]: 'children',
+  [WATCH_EVENT_TYPES.dataChanged]: 'dataChanged',
+  [WATCH_EVENT_TYPES.childrenChanged]: 'childrenChanged',
 }
 
 /** Announces one change, and returns the events that it triggers, as `connection:event path`. */
@@ -20,37 +23,39 @@ function fire(watches: ConnectionWatchRegistry, type: ZnodeChange['type'], path:
   return events
 }
 
-// Which watch each change triggers, according to ZooKeeper's table. The changed znode is /p/n.
-const TRIGGERS: Record<
-  ZnodeChange['type'],
-  { nodeData: string[]; nodeChild: string[]; parentChild: string[] }
-> = {
-  created: { nodeData: ['1:created /p/n'], nodeChild: [], parentChild: ['1:children /p'] },
+/** The watches that the first tests set, one at a time. The changed znode is always /p/n. */
+const WATCHES = {
+  znodeData: { kind: 'data', path: '/p/n' },
+  znodeChildren: { kind: 'child', path: '/p/n' },
+  parentData: { kind: 'data', path: '/p' },
+  parentChildren: { kind: 'child', path: '/p' },
+  grandparentChildren: { kind: 'child', path: '/' },
+  childData: { kind: 'data', path: '/p/n/below' },
+} as const
+type WatchName = keyof typeof WATCHES
+
+/** The event that each watch gets for a change, according to ZooKeeper's table. The others get none. */
+const EXPECTED_EVENTS: Record<ZnodeChange['type'], Partial<Record<WatchName, string>>> = {
+  created: { znodeData: '1:created /p/n', parentChildren: '1:childrenChanged /p' },
   deleted: {
-    nodeData: ['1:deleted /p/n'],
-    nodeChild: ['1:deleted /p/n'],
-    parentChild: ['1:children /p'],
+    znodeData: '1:deleted /p/n',
+    znodeChildren: '1:deleted /p/n',
+    parentChildren: '1:childrenChanged /p',
   },
-  'data-changed': { nodeData: ['1:data /p/n'], nodeChild: [], parentChild: [] },
+  'data-changed': { znodeData: '1:dataChanged /p/n' },
 }
 
 describe('one-shot watches', () => {
   for (const type of ['created', 'deleted', 'data-changed'] as const) {
     test(`a change of type ${type} fires each matching watch once, and no other`, () => {
-      const rows = [
-        ['data', '/p/n', TRIGGERS[type].nodeData],
-        ['child', '/p/n', TRIGGERS[type].nodeChild],
-        ['child', '/p', TRIGGERS[type].parentChild],
-        ['data', '/p', []],
-        ['child', '/', []],
-        ['data', '/p/n/below', []],
-      ] as const
-      for (const [kind, path, expected] of rows) {
+      for (const name of Object.keys(WATCHES) as WatchName[]) {
         const watches = new ConnectionWatchRegistry()
-        watches.add(kind, path, 1)
-        expect(fire(watches, type, '/p/n')).toEqual(expected)
-        expect(fire(watches, type, '/p/n')).toEqual([]) // a watch fires only once
-        expect(watches.countOf(1)).toBe(expected.length === 0 ? 1 : 0)
+        watches.add(WATCHES[name].kind, WATCHES[name].path, 1)
+        const event = EXPECTED_EVENTS[type][name]
+        expect(fire(watches, type, '/p/n'), name).toEqual(event === undefined ? [] : [event])
+        // A watch that has fired is removed, and any other stays.
+        expect(fire(watches, type, '/p/n'), name).toEqual([])
+        expect(watches.countOf(1), name).toBe(event === undefined ? 1 : 0)
       }
     })
   }
@@ -60,10 +65,14 @@ describe('one-shot watches', () => {
     watches.add('child', '/p', 1)
     watches.add('child', '/p/n', 2)
     watches.add('data', '/p/n', 3)
-    expect(fire(watches, 'deleted', '/p/n')).toEqual(['3:deleted /p/n', '2:deleted /p/n', '1:children /p'])
+    expect(fire(watches, 'deleted', '/p/n')).toEqual([
+      '3:deleted /p/n',
+      '2:deleted /p/n',
+      '1:childrenChanged /p',
+    ])
   })
 
-  test('a connection with both kinds of watch gets one event for a deletion, and both watches are removed', () => {
+  test('a deletion removes a connection’s data watch and child watch, and sends it only one event', () => {
     const watches = new ConnectionWatchRegistry()
     watches.add('data', '/n', 1)
     watches.add('child', '/n', 1)
@@ -74,13 +83,13 @@ describe('one-shot watches', () => {
   test('a child watch on the root fires for a new top-level znode', () => {
     const watches = new ConnectionWatchRegistry()
     watches.add('child', '/', 1)
-    expect(fire(watches, 'created', '/n')).toEqual(['1:children /'])
+    expect(fire(watches, 'created', '/n')).toEqual(['1:childrenChanged /'])
   })
 
-  test('a watch that is set twice counts once for each connection', () => {
+  test('a connection that sets the same watch twice gets one event', () => {
     const watches = new ConnectionWatchRegistry()
     for (const connection of [1, 1, 2]) watches.add('data', '/n', connection)
-    expect(fire(watches, 'data-changed', '/n')).toEqual(['1:data /n', '2:data /n'])
+    expect(fire(watches, 'data-changed', '/n')).toEqual(['1:dataChanged /n', '2:dataChanged /n'])
   })
 
   test('watches are removed with their connection', () => {
@@ -127,22 +136,22 @@ describe('setWatches after a reconnect', () => {
     expect(restored).toBe(true)
     expect(events).toEqual([
       // These events are for the data watches.
-      'data /changed',
+      'dataChanged /changed',
       'deleted /gone',
       // A client sets an existence watch on an absent znode, so each znode that exists counts as created.
       'created /same',
       'created /changed',
       'created /grown',
       // These events are for the child watches.
-      'children /grown',
+      'childrenChanged /grown',
       'deleted /gone',
     ])
     // Registered: data of /same and /grown, existence of /gone, children of /same and /changed.
     expect(watches.countOf(1)).toBe(5)
     expect(fire(watches, 'created', '/gone')).toEqual(['1:created /gone'])
-    expect(fire(watches, 'created', '/changed/child')).toEqual(['1:children /changed'])
+    expect(fire(watches, 'created', '/changed/child')).toEqual(['1:childrenChanged /changed'])
     expect(fire(watches, 'deleted', '/same')).toEqual(['1:deleted /same'])
-    expect(fire(watches, 'data-changed', '/grown')).toEqual(['1:data /grown'])
+    expect(fire(watches, 'data-changed', '/grown')).toEqual(['1:dataChanged /grown'])
     expect(watches.countOf(1)).toBe(0)
   })
 

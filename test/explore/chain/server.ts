@@ -1,6 +1,6 @@
 /** One data server in the exhaustive search: a real replica and its disk, and how both react to an event. */
 
-import type { ReplicaEvent, WriteAheadLogRecord } from '../../../chain/events.ts'
+import type { ReplicaEvent, ReplicaRecord } from '../../../chain/events.ts'
 import { DelegationTable } from '../../../chain/extensions/client-caches/delegation-table.ts'
 import { createReplica } from '../../../chain/extensions/create-replica.ts'
 import { CHAIN_LIMITS } from '../../../chain/extensions/limits.ts'
@@ -367,7 +367,7 @@ export class ExploredServer extends StandaloneReplica<CrashableStore> {
     return { nowMs: this.nowMs, wallMs: this.nowMs }
   }
 
-  protected override append(record: WriteAheadLogRecord): void {
+  protected override append(record: ReplicaRecord): void {
     super.append(deepFreeze(record))
   }
 

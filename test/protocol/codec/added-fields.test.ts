@@ -29,6 +29,7 @@ import {
   asSeq,
   asServerId,
 } from '../../../protocol/ids.ts'
+import { NO_CHAIN_ID } from '../../../protocol/peer-messages.ts'
 
 const optionalField = (tag: number): AddedMessageField<string> => ({
   tag,
@@ -42,8 +43,8 @@ const requiredField = (tag: number): AddedMessageField<string> => ({
 })
 
 /**
- * Encodes these fields. Each value is so long that its length needs more than one byte, and it consists of
- * bytes above 127.
+ * Encodes these fields. Each value is so long that its length needs more than one byte, and nearly all of its
+ * bytes are above 127.
  */
 function encodeFields(...fields: AddedMessageField<string>[]): Uint8Array {
   const to = beginPayload()
@@ -55,6 +56,8 @@ const valueFor = ({ tag }: AddedMessageField<string>) => `${tag} ${'ÿ'.repeat(1
 
 const chain = asChainId('c0')
 
+// Every added field begins with the byte 0xff. The number 255 puts that byte into the fixed fields of each
+// message, where a reader must not take it for an added field.
 describe.each([
   ['a client', encodeClientBatch([{ type: 'map-request', call: 255 }])],
   ['a server', encodeServerToClientBatch([{ type: 'status-reply', call: 255, json: '{}' }])],
@@ -86,24 +89,24 @@ describe.each([
 })
 
 test('a reader finds its known fields among unknown ones, and reads an absent field as undefined', () => {
-  const reader = new FieldReader(
-    encodeFields(optionalField(1), requiredField(3), optionalField(6), optionalField(9)),
-  )
-  const known = [requiredField(3), requiredField(4), optionalField(6)]
-  expect(known.map((field) => readAddedField(reader, field))).toEqual([
-    valueFor(optionalField(3)),
-    undefined,
-    valueFor(optionalField(6)),
-  ])
+  // The reader knows the tags 3, 4 and 6. The writer sends 1, 3, 6 and 9.
+  const [required, absent, optional] = [requiredField(3), requiredField(4), optionalField(6)]
+  const reader = new FieldReader(encodeFields(optionalField(1), required, optional, optionalField(9)))
+  expect(readAddedField(reader, required)).toBe(valueFor(required))
+  expect(readAddedField(reader, absent)).toBeUndefined()
+  expect(readAddedField(reader, optional)).toBe(valueFor(optional))
   skipUnknownFields(reader)
   expect(reader.done).toBe(true)
 })
 
 test('a known field with a wrong length is refused', () => {
   const reader = new FieldReader(encodeFields(optionalField(1)))
+  // This field reads only the first byte of its value.
   const shorter = { ...optionalField(1), read: () => String(reader.byte()) }
   expect(() => readAddedField(reader, shorter)).toThrow(/wrong length/)
 })
+
+// The remaining tests make round trips with real added fields. The values in them are arbitrary.
 
 test('the reply to a probe may carry a clock', () => {
   const plain = {
@@ -113,35 +116,35 @@ test('the reply to a probe may carry a clock', () => {
     incarnation: asIncarnation(1),
   } as const
   const clock = { wallMs: asMillis(1_700_000_000_000), trustedMs: asMillis(0.5) }
-  const items = [{ ...plain, clock }, plain].map((message) => ({ chain: asChainId(''), message }))
+  const items = [{ ...plain, clock }, plain].map((message) => ({ chain: NO_CHAIN_ID, message }))
   expect(decodePeerBatch(encodePeerBatch(items))).toEqual(items)
 })
 
 test('a work-sign message may say that its sender is responsive', () => {
   const plain = { type: 'work-sign', server: asServerId('n1'), incarnation: asIncarnation(1) } as const
   const items = [{ ...plain, isResponsive: true } as const, plain].map((message) => ({
-    chain: asChainId(''),
+    chain: NO_CHAIN_ID,
     message,
   }))
   expect(decodePeerBatch(encodePeerBatch(items))).toEqual(items)
 })
 
 test('the reply to a read may name a replica at which its key is clean', () => {
-  const clean = { type: 'values', values: [null], committed: true, at: asSeq(7) } as const
-  const messages = [{ ...clean, cleanAt: asServerId('n3') }, clean].map(
+  const plain = { type: 'values', values: [null], committed: true, at: asSeq(7) } as const
+  const messages = [{ ...plain, cleanAt: asServerId('n3') }, plain].map(
     (result, call) => ({ type: 'read-reply', call, result }) as const,
   )
   expect(decodeMessageBatch(encodeServerToClientBatch(messages))).toEqual({ type: 'server', messages })
 })
 
 const key = asKey('f:k')
-const next = { epoch: asEpoch(1), seq: asSeq(7) }
+const position = { epoch: asEpoch(1), seq: asSeq(7) }
 
-test('the added fields of caches and mirrors survive a round trip in requests', () => {
+test('a request may have the added fields `mirror`, `delegate` and `seen`', () => {
   const changes = {
     type: 'changes',
     prefix: key,
-    after: next,
+    after: position,
     limit: 1,
     waitMs: asMillis(0),
     lastMove: 0,
@@ -156,16 +159,16 @@ test('the added fields of caches and mirrors survive a round trip in requests', 
     },
     { type: 'read', call: 2, chain, command: program, options: STRONG_READ_OPTIONS, delegate: true },
     { type: 'changes', call: 3, chain, command: changes },
-    { type: 'changes', call: 4, chain, command: { ...changes, seen: [next, next] } },
+    { type: 'changes', call: 4, chain, command: { ...changes, seen: [position, position] } },
   ]
   expect(decodeClientBatch(encodeClientBatch(requests))).toEqual(requests)
 })
 
-test('the added fields of caches and mirrors survive a round trip in replies', () => {
-  const page = { type: 'changes', changes: [], next } as const
+test('a reply may have the added fields `mirror`, `cacheRefusal` and `stamp`', () => {
+  const page = { type: 'changes', changes: [], next: position } as const
   const wallMs = asMillis(5)
   const move = { chain, upTo: null }
-  const value = { type: 'values', values: [null], committed: true, at: next.seq } as const
+  const value = { type: 'values', values: [null], committed: true, at: position.seq } as const
   const messages: ServerToClientMessage[] = [
     {
       type: 'changes-reply',

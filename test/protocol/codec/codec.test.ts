@@ -12,6 +12,7 @@ import {
 import { decodeEntries, EntryBatch } from '../../../protocol/codec/entry-batch.ts'
 import { CodecError, FieldReader } from '../../../protocol/codec/field-reader.ts'
 import { beginPayload } from '../../../protocol/codec/field-writer.ts'
+import { PAYLOAD_KIND } from '../../../protocol/codec/payloads.ts'
 import type { PeerMessageWithChainId } from '../../../protocol/codec/peer-codec.ts'
 import { decodePeerBatch, encodePeerBatch } from '../../../protocol/codec/peer-codec.ts'
 import { asChainId, asKey, asMillis, asSessionId, asSessionRequestNumber } from '../../../protocol/ids.ts'
@@ -91,6 +92,7 @@ describe('a decoded reply shares no memory with its payload', () => {
     return Object.fromEntries(Object.entries(part).map(([name, field]) => [name, resized(field, bytes)]))
   }
 
+  // The reader treats values up to 512 bytes, larger ones, and those from 64 KiB in three different ways.
   test.each([1, 513, 70_000])('for every kind of reply, with values of %i bytes', (bytes) => {
     fc.assert(
       fc.property(serverMessage, (message) =>
@@ -160,7 +162,7 @@ describe('fields', () => {
 })
 
 describe('ownership', () => {
-  test('decoded values do not alias the payload, and are plain Uint8Arrays even if the payload is a Buffer', () => {
+  test('a decoded value is a copy, and a plain Uint8Array even if the payload is a Buffer', () => {
     const payload = Buffer.from(encodeClientBatch([putOf(Uint8Array.of(1, 2, 3))]))
     const [message] = decodeClientBatch(payload)
     payload.fill(0)
@@ -179,8 +181,8 @@ describe('ownership', () => {
   })
 })
 
-describe('families', () => {
-  test('decodeMessageBatch reports which family of messages a payload holds', () => {
+describe('payload kinds', () => {
+  test('decodeMessageBatch reports whether a payload is from a client, a server or a chain', () => {
     const ack = {
       type: 'ack',
       epoch: 1,
@@ -200,7 +202,7 @@ describe('families', () => {
       messages: [reply],
     })
     expect(decodeMessageBatch(encodePeerBatch(items))).toEqual({ type: 'chain', items })
-    // The decoder of one family refuses the payload of another.
+    // The decoder of one payload kind refuses the payload of another.
     expect(() => decodeServerToClientBatch(encodeClientBatch([request]))).toThrow(CodecError)
     expect(() => decodeClientBatch(encodeServerToClientBatch([reply]))).toThrow(CodecError)
   })
@@ -208,21 +210,31 @@ describe('families', () => {
 
 describe('malformed payloads', () => {
   // In `rawPayload`, a number is one byte, and a string is its length and its characters.
-  const family = { client: 1, server: 2, chain: 3 }
   const call = 1
   const epoch = 1
 
-  // These are the first bytes of valid messages. The bare number in each is the kind of the message.
-  const getStart = [family.client, 0, call, 'c0']
-  const strongRead = [0, 0]
-  const getManyStart = [family.client, 2, call, 'c0', ...strongRead]
-  const scanStart = [family.client, 3, call, 'c0', ...strongRead]
-  const mapRequestStart = [family.client, 5]
-  const failureStart = [family.server, 5, call]
-  const mapReplyStart = [family.server, 6, call]
-  const statusReplyStart = [family.server, 7, call]
-  const configStart = [family.chain, 'c0', 10, epoch]
-  const ackStart = [family.chain, 'c0', 1, epoch]
+  // The first byte of some messages, as client-codec.ts and peer-codec.ts number them.
+  const CLIENT_KIND = { strongGet: 0, get: 2, scan: 3, map: 5, unknown: 99 }
+  const SERVER_KIND = { failed: 5, map: 6, status: 7 }
+  const CHAIN_KIND = { ack: 1, config: 10 }
+
+  // These are the first bytes of valid payloads with one message.
+  const getStart = [PAYLOAD_KIND.client, CLIENT_KIND.strongGet, call, 'c0']
+  const strongRead = [0, 0] // the consistency, and no minimum seq
+  const getManyStart = [PAYLOAD_KIND.client, CLIENT_KIND.get, call, 'c0', ...strongRead]
+  const scanStart = [PAYLOAD_KIND.client, CLIENT_KIND.scan, call, 'c0', ...strongRead]
+  const mapRequestStart = [PAYLOAD_KIND.client, CLIENT_KIND.map]
+  const failureStart = [PAYLOAD_KIND.server, SERVER_KIND.failed, call]
+  const mapReplyStart = [PAYLOAD_KIND.server, SERVER_KIND.map, call]
+  const statusReplyStart = [PAYLOAD_KIND.server, SERVER_KIND.status, call]
+  const configStart = [PAYLOAD_KIND.chain, 'c0', CHAIN_KIND.config, epoch]
+  const ackStart = [PAYLOAD_KIND.chain, 'c0', CHAIN_KIND.ack, epoch]
+
+  // A length has seven bits in each byte, lowest first. The highest bit says that another byte follows.
+  const lengthOf200 = [0xc8, 0x01]
+  const lengthOfTwoMillion = [0xff, 0xff, 0x7f]
+  const scanWithBadFlag = Object.values({ prefix: '', hasAfter: 2, after: '', limit: 1 })
+  const invalidUtf8 = '\xc3\x28'
 
   const ackWithEcho = (ms: number) => {
     const fields = { attempt: 1, commit: 1, received: 1, belowMs: 1, readsPerSecond: 1, hasEcho: 1 }
@@ -230,36 +242,52 @@ describe('malformed payloads', () => {
     return rawPayload(...ackStart, ...Object.values(fields), rawTime(ms), spaceLimitCount)
   }
 
-  const refused = {
-    'no bytes': new Uint8Array(0),
-    'an unknown family': rawPayload(9),
-    'a payload of protocol version 1': rawPayload(0x94, 1, 4, 1, 0),
-    'an unknown kind': rawPayload(family.client, 99, call, 'c0'),
-    'a message cut short': rawPayload(...getStart),
-    // A length has seven bits in each byte. The highest bit says that another byte follows.
-    'a key longer than the payload': rawPayload(...getStart, 0xc8, 0x01, 'k'.charCodeAt(0)),
-    'a call number without a last byte': rawPayload(...mapRequestStart, ENDLESS_COUNT),
-    'a call number that is too large': rawPayload(...mapRequestStart, HUGE_COUNT),
-    'a list longer than the payload': rawPayload(...getManyStart, 0xff, 0xff, 0x7f, 'k'),
-    'a flag that is neither 0 nor 1': rawPayload(...scanStart, '', 2, '', 1),
-    'a text that is not UTF-8': rawPayload(...statusReplyStart, 2, 0xc3, 0x28),
-    'a map that is not JSON': rawPayload(...mapReplyStart, '{'),
-    'a map without chains': rawPayload(...mapReplyStart, '{"clusterId":"x","addresses":{}}'),
-    'an unknown error code': rawPayload(...failureStart, 'WHATEVER', 'text', 0),
-    'a configuration without its fields': rawPayload(...configStart, '{}'),
-    'a time that is not a number': ackWithEcho(Number.NaN),
-    'a time below the valid range': ackWithEcho(-1),
-    'an infinite time': ackWithEcho(Number.POSITIVE_INFINITY),
-  }
+  const refused: [what: string, payload: Uint8Array, reason: string][] = [
+    ['no bytes', new Uint8Array(0), 'expected a byte'],
+    ['an unknown payload kind', rawPayload(9), 'unknown batch kind'],
+    ['a payload of protocol version 1', rawPayload(0x94, 1, 4, 1, 0), 'unknown batch kind'],
+    [
+      'an unknown message kind',
+      rawPayload(PAYLOAD_KIND.client, CLIENT_KIND.unknown, call, 'c0'),
+      'unknown client message kind',
+    ],
+    ['a message cut short', rawPayload(...getStart), 'expected a byte'],
+    [
+      'a key longer than the payload',
+      rawPayload(...getStart, ...lengthOf200, 'k'.charCodeAt(0)),
+      'expected 200 bytes',
+    ],
+    ['a call number without a last byte', rawPayload(...mapRequestStart, ENDLESS_COUNT), 'expected a count'],
+    ['a call number that is too large', rawPayload(...mapRequestStart, HUGE_COUNT), 'expected a count'],
+    [
+      'a list longer than the payload',
+      rawPayload(...getManyStart, ...lengthOfTwoMillion, 'k'),
+      'expected a shorter list',
+    ],
+    ['a flag that is neither 0 nor 1', rawPayload(...scanStart, ...scanWithBadFlag), 'expected a flag'],
+    ['a text that is not UTF-8', rawPayload(...statusReplyStart, invalidUtf8), 'expected a text'],
+    ['a map that is not JSON', rawPayload(...mapReplyStart, '{'), 'it is not JSON'],
+    [
+      'a map without chains',
+      rawPayload(...mapReplyStart, '{"clusterId":"x","addresses":{}}'),
+      'not a cluster map',
+    ],
+    ['an unknown error code', rawPayload(...failureStart, 'WHATEVER', 'text', 0), 'unknown error code'],
+    ['a configuration without its fields', rawPayload(...configStart, '{}'), 'not a chain configuration'],
+    ['a time that is not a number', ackWithEcho(Number.NaN), 'expected a time'],
+    ['a time below the valid range', ackWithEcho(-1), 'expected a time'],
+    ['an infinite time', ackWithEcho(Number.POSITIVE_INFINITY), 'expected a time'],
+  ]
 
-  test('the ack of the cases below is accepted if its time is valid', () => {
+  test('the ack of the refused cases is accepted if its time is valid', () => {
     expect(decodeMessageBatch(ackWithEcho(5))).toMatchObject({
       items: [{ message: { type: 'ack', echo: 5 } }],
     })
   })
 
-  test.each(Object.entries(refused))('%s is refused', (_, payload) => {
+  test.each(refused)('%s is refused', (_, payload, reason) => {
     expect(() => decodeMessageBatch(payload)).toThrow(CodecError)
+    expect(() => decodeMessageBatch(payload)).toThrow(reason)
   })
 
   test('an entry with trailing bytes is refused', () => {
@@ -270,7 +298,10 @@ describe('malformed payloads', () => {
   })
 
   test('a message that is cut short is refused, unless it lacks only added fields', () => {
-    /** Returns the lengths of the message as earlier releases encode it, with fewer added fields. */
+    /**
+     * Returns the lengths of the message as earlier releases encode it: without the newer added fields
+     * (`scrub`, `withdraws`), and also without the older ones (`keptRows`, `compared`).
+     */
     const lengthsWithoutAddedFields = ({ chain, message }: PeerMessageWithChainId) => {
       const previous = { ...message, scrub: undefined, withdraws: undefined }
       return [previous, { ...previous, keptRows: undefined, compared: undefined }].map(
@@ -305,9 +336,9 @@ describe('malformed payloads', () => {
 
   test('random bytes throw nothing but CodecError', () => {
     // `isRefused` throws every error that is not a CodecError.
-    const anyFamily = fc.constantFrom(...Object.values(family))
+    const anyKind = fc.constantFrom<number>(PAYLOAD_KIND.client, PAYLOAD_KIND.server, PAYLOAD_KIND.chain)
     fc.assert(
-      fc.property(anyFamily, fc.uint8Array({ maxLength: 120 }), (first, rest) => {
+      fc.property(anyKind, fc.uint8Array({ maxLength: 120 }), (first, rest) => {
         isRefused(() => decodeMessageBatch(rawPayload(first, rest)), CodecError)
       }),
       { numRuns: 10_000 },
@@ -326,7 +357,7 @@ describe('malformed payloads', () => {
       const payload = mutate(pool[i % pool.length] ?? new Uint8Array(0), rng)
       if (isRefused(() => decodeMessageBatch(payload), CodecError)) refusals++
     }
-    expect(refusals).toBeGreaterThan(50_000)
+    expect(refusals, 'most mutations make a payload invalid').toBeGreaterThan(50_000)
   })
 })
 

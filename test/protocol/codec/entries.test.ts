@@ -16,6 +16,7 @@ import {
   asSessionRequestNumber,
 } from '../../../protocol/ids.ts'
 
+/** Builds an entry that writes the key `k<seq>`, without an expiry. */
 const entry = (seq: number, value = new Uint8Array(1)): Entry => ({
   ...emptyEntry(asEpoch(1), asSeq(seq)),
   writes: [{ key: asKey(`k${seq}`), value, expiresAtWallMs: asMillis(0) }],
@@ -28,6 +29,7 @@ function encode(write: (to: FieldWriter) => void) {
   return { items: to.items, payload: to.end().slice() }
 }
 
+// The packer copies small batches into a shared buffer, and those above 16 KiB into a buffer of their own.
 test.each([1, 40_000])(
   'received entries with values of %d bytes are forwarded unchanged, even after the socket buffer is reused',
   (bytes) => {
@@ -47,15 +49,19 @@ test.each([1, 40_000])(
 
 test('the packer encodes entries without loss, and joins small ones to the batch before them', () => {
   const packer = new EntryPacker()
-  const sizes = [0, 1, 600, 15_000, 15_000, 15_000, 15_000, 15_000, 5, 70_000, 2_000_000, 7, 8]
-  const entries = sizes.map((bytes, i) => entry(i + 1, new Uint8Array(bytes).fill(i)))
+  const valueSizesByBatch = [
+    [0, 1, 600, 15_000, 15_000, 15_000, 15_000], // these nearly fill a shared buffer of 64 KiB
+    [15_000, 5], // these begin the next shared buffer
+    [70_000], // an entry above 16 KiB gets a buffer of its own
+    [2_000_000],
+    [7, 8], // these cannot be joined to the large entry before them
+  ]
+  const entries = valueSizesByBatch.flat().map((bytes, i) => entry(i + 1, new Uint8Array(bytes).fill(i)))
   const encoded = entries.map((one) => packer.encode(one))
   expect(encoded.flatMap((one) => [...one])).toEqual(entries)
   expect(encoded.map(({ size }) => size)).toEqual(entries.map(entryBytes))
-  // Entry 8 does not fit into the first buffer of 64 KiB. Entries 10 and 11 exceed 16 KiB, so each gets a
-  // buffer of its own, and entry 12 begins a new batch after them.
-  const batchStarts = encoded.filter((one, i) => (encoded[i - 1]?.joinedWith(one) ?? null) === null)
-  expect(batchStarts.map(({ firstSeq }) => firstSeq)).toEqual([1, 8, 10, 11, 12])
+  const beginsBatch = encoded.map((one, i) => (encoded[i - 1]?.joinedWith(one) ?? null) === null)
+  expect(beginsBatch).toEqual(valueSizesByBatch.flatMap((sizes) => sizes.map((_, i) => i === 0)))
 })
 
 test('nonPlainEntries returns the entries that delete a key, set an expiry or write a reserved key', () => {
@@ -75,53 +81,61 @@ test('nonPlainEntries returns the entries that delete a key, set an expiry or wr
 
 const DEVIATION_MAX = 2
 
-// A run is a series of similar entries that a session table can apply in one step. `deviations` says how
-// each field of an entry deviates from such a series. It is nearly always 0, so that long runs form.
+// A run is a series of entries that a session table can apply in one step. They are of one session, and their
+// seqs, request numbers and versions grow by one. `deviations` says how each field of an entry deviates from
+// such a series. It is nearly always 0, so that long runs form.
 const mostlyZero = fc.oneof(
   { weight: 25, arbitrary: fc.constant(0) },
   fc.integer({ min: 1, max: DEVIATION_MAX }),
 )
 const deviations = fc.record({
   session: mostlyZero,
-  request: mostlyZero,
-  below: mostlyZero,
-  version: mostlyZero,
-  number: mostlyZero,
+  requestNumber: mostlyZero,
+  answeredBelow: mostlyZero,
+  resultVersion: mostlyZero,
+  resultNumber: mostlyZero,
   shift: mostlyZero,
-  copied: mostlyZero,
-  expired: mostlyZero,
+  copiedVersion: mostlyZero,
+  expiredSession: mostlyZero,
 })
 
 type Deviation = typeof deviations extends fc.Arbitrary<infer Value> ? Value : never
 
 /** Builds the entry at an index of the series. */
 function deviatingEntry(deviation: Deviation, index: number): Entry {
-  // The client confirms its answers after every seventh request.
+  // This stays the same for 7 entries, so that runs can form, and then grows by 8. So it sometimes overtakes
+  // the request number, which must also end a run.
   const answeredBelow = 8 * Math.floor(index / 7)
   const origin = {
     session: asSessionId(1 + deviation.session),
-    requestNumber: asSessionRequestNumber(Math.max(0, index - deviation.request)),
-    answeredBelow: asSessionRequestNumber(answeredBelow + deviation.below),
-    result: { type: 'written', version: asSeq(index + deviation.version), number: deviation.number || null },
+    requestNumber: asSessionRequestNumber(Math.max(0, index - deviation.requestNumber)),
+    answeredBelow: asSessionRequestNumber(answeredBelow + deviation.answeredBelow),
+    result: {
+      type: 'written',
+      version: asSeq(index + deviation.resultVersion),
+      number: deviation.resultNumber || null,
+    },
   } as const
+  // The entry is usually of session 1, sometimes of session 2, and at the greatest deviation of none.
   const hasSession = deviation.session < DEVIATION_MAX
   return {
     ...entry(index + 1),
     origin: hasSession ? origin : null,
-    sessions: deviation.expired === 0 ? null : { expired: [asSessionId(deviation.expired)] },
+    sessions: deviation.expiredSession === 0 ? null : { expired: [asSessionId(deviation.expiredSession)] },
     shift: deviation.shift || undefined,
-    copied: deviation.copied === 0 ? undefined : [asSeq(deviation.copied)],
+    copied: deviation.copiedVersion === 0 ? undefined : [asSeq(deviation.copiedVersion)],
   }
 }
 
 function tableFromSingleEntries(entries: readonly Entry[]): SessionTable {
   const table = new SessionTable()
-  for (const one of entries) table.apply(one, 1)
+  const runLength = 1
+  for (const one of entries) table.apply(one, runLength)
   return table
 }
 
 function contentOf(table: SessionTable) {
-  const sessionsMax = 9
+  const sessionsMax = 9 // more than the entries use
   return { sessions: table.after(asSessionId(0), sessionsMax), use: table.use() }
 }
 
@@ -131,6 +145,7 @@ test('runs give the same versions and sessions as single entries, also on top of
   fc.assert(
     fc.property(anySeries, fc.nat(30), fc.nat(30), (series, replayAfterSeq, snapshotSeq) => {
       const entries = series.map(deviatingEntry)
+      // The snapshot may already include some of the entries that are replayed on top of it.
       const inSnapshot = entries.slice(0, snapshotSeq)
       const replayed = entries.slice(replayAfterSeq)
 

@@ -18,7 +18,7 @@ import { TRANSPORT_LIMITS } from '../../../protocol/transport.ts'
 
 const chain = asChainId('c0')
 const keys = Array.from({ length: 1024 }, (_, i) => asKey(`k${i}`))
-/** This many transactions together have more keys than one payload may list. */
+/** This many transactions together have more keys than the 1024 × 1024 that any payload may list. */
 const TRANSACTION_COUNT = 1030
 
 /** Builds transactions that read many keys. */
@@ -46,15 +46,15 @@ test('the replies to many large transactions are split into payloads, too', () =
   expect(payloads.flatMap(decodeServerToClientBatch)).toEqual(replies)
 })
 
-test('large replies are encoded into one buffer of the expected size, and a wrong estimate does no harm', () => {
+test('large replies get one buffer of the estimated size, and a wrong estimate changes no byte', () => {
   const values = [{ value: new Uint8Array(16_000).fill(7), version: asSeq(1), expiresAtWallMs: asMillis(0) }]
   const result = { type: 'values', values, committed: true, at: asSeq(1) } as const
   const reply = { type: 'read-reply', call: 1, result } as const
   const replies = Array.from({ length: 64 }, () => reply)
-  const expectedBytes = replies.length * serverToClientMessageBytes(reply)
-  const payloads = encodeServerToClientPayloads(replies, expectedBytes)
-  expect(payloads.map(({ buffer }) => buffer.byteLength)).toEqual([expectedBytes])
-  for (const wrongBytes of [0, 70_000, 2 * expectedBytes])
+  const estimatedBytes = replies.length * serverToClientMessageBytes(reply)
+  const payloads = encodeServerToClientPayloads(replies, estimatedBytes)
+  expect(payloads.map(({ buffer }) => buffer.byteLength)).toEqual([estimatedBytes])
+  for (const wrongBytes of [0, 70_000, 2 * estimatedBytes])
     expect(
       Buffer.concat(encodeServerToClientPayloads(replies, wrongBytes)).equals(Buffer.concat(payloads)),
     ).toBe(true)

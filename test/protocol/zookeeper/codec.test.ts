@@ -4,6 +4,7 @@
  */
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
+import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
 import { JuteError, JuteReader, JuteWriter } from '../../../protocol/zookeeper/jute.ts'
 import type { OpName, ZkRequest, ZkResponse } from '../../../protocol/zookeeper/ops.ts'
 import { ACL_PERMISSION_BITS, ZK_OPERATIONS } from '../../../protocol/zookeeper/ops.ts'
@@ -37,6 +38,8 @@ const stat = {
   pzxid: -1,
 }
 
+// One request and one response of each operation. The codec does not interpret their values, so those are
+// arbitrary. Some are edge cases, such as null, empty or negative values.
 const REQUESTS: { [N in OpName]: Extract<ZkRequest, { type: N }> } = {
   create: { type: 'create', path: '/é', data: null, acl, flags: 3 },
   create2: { type: 'create2', path: '/a', data: new Uint8Array(0), acl: [], flags: 0 },
@@ -117,7 +120,7 @@ const RESPONSES: { [N in OpName]: Extract<ZkResponse, { type: N }> } = {
       { type: 'setData', stat },
       { type: 'delete' },
       { type: 'check' },
-      { type: 'error', err: -103 },
+      { type: 'error', err: ZK_ERRORS.BadVersion },
     ],
   },
   checkWatches: { type: 'checkWatches' },
@@ -134,7 +137,7 @@ const RESPONSES: { [N in OpName]: Extract<ZkResponse, { type: N }> } = {
     type: 'multiRead',
     results: [
       { type: 'getData', data: utf8('x'), stat },
-      { type: 'error', err: -101 },
+      { type: 'error', err: ZK_ERRORS.NoNode },
       { type: 'getChildren', children: ['a'] },
     ],
   },
@@ -158,15 +161,16 @@ describe('every operation survives a round trip', () => {
     expect(decodeResponseBody(name, body)).toEqual(RESPONSES[name])
     expect(body.remaining).toBe(0)
   })
+})
 
-  test('op codes are distinct', () => {
-    expect(new Set(names.map((name) => ZK_OPERATIONS[name].code)).size).toBe(names.length)
-  })
+test('op codes are distinct', () => {
+  expect(new Set(names.map((name) => ZK_OPERATIONS[name].code)).size).toBe(names.length)
 })
 
 describe('scalars', () => {
   const readerOf = (write: (writer: JuteWriter) => void) => {
-    const writer = new JuteWriter(1)
+    const capacity = 1 // so that the writer has to grow
+    const writer = new JuteWriter(capacity)
     write(writer)
     return new JuteReader(writer.take())
   }
@@ -176,6 +180,7 @@ describe('scalars', () => {
     fc.assert(fc.property(safe, (n) => readerOf((w) => w.long(n)).long() === n))
   })
 
+  // Both are 64 bits on the wire. `long` reads them as a number, and `id` as a bigint.
   test('a number beyond 53 bits is malformed as a long, but valid as an id', () => {
     const largest = 2n ** 63n - 1n
     expect(() => readerOf((w) => w.id(largest)).long()).toThrow(JuteError)
@@ -183,10 +188,13 @@ describe('scalars', () => {
     expect(readerOf((w) => w.id(-1n)).long()).toBe(-1)
   })
 
-  test('strings survive a round trip, even with a byte order mark, and a null string is read as empty', () => {
+  test('strings survive a round trip, even with a byte order mark', () => {
     const text = fc.string({ unit: 'grapheme' })
     fc.assert(fc.property(text, (s) => readerOf((w) => w.ustring(s)).ustring() === s))
     expect(readerOf((w) => w.ustring('\ufeffa')).ustring()).toBe('\ufeffa')
+  })
+
+  test('a null string, which has the length -1, is read as empty', () => {
     expect(readerOf((w) => w.int(-1)).ustring()).toBe('')
   })
 
@@ -211,15 +219,16 @@ describe('malformed packets', () => {
   test('a request with an unknown op code, such as 0, is reported with its xid', () => {
     for (const code of [0, 999]) {
       const packet = new JuteWriter()
-      packet.int(5)
+      const xid = 5
+      packet.int(xid)
       packet.int(code)
-      expect(decodeRequest(packet.take())).toEqual({ type: 'unknown-op', xid: 5, code })
+      expect(decodeRequest(packet.take())).toEqual({ type: 'unknown-op', xid, code })
     }
   })
 
   test('a truncated body is reported with its xid, and a truncated header throws', () => {
     const packet = withoutLength(encodeRequest(5, REQUESTS.create))
-    expect(decodeRequest(packet.subarray(0, 20))).toMatchObject({ type: 'malformed', xid: 5 })
+    expect(decodeRequest(packet.subarray(0, HEADER_BYTES + 12))).toMatchObject({ type: 'malformed', xid: 5 })
     expect(() => decodeRequest(packet.subarray(0, HEADER_BYTES - 1))).toThrow(JuteError)
   })
 
@@ -246,6 +255,7 @@ describe('malformed packets', () => {
     let refusedCount = 0
     for (let round = 0; round < 100_000; round += 1) {
       const valid = validPackets[round % validPackets.length] ?? new Uint8Array(0)
+      // Cut one packet in eight short. Then overwrite up to four bytes, often with 0xff for negative lengths.
       const packet = valid.slice(0, rng.below(8) === 0 ? rng.below(valid.length + 1) : valid.length)
       for (let flips = 1 + rng.below(4); flips > 0 && packet.length > 0; flips -= 1) {
         packet[rng.below(packet.length)] = rng.below(3) === 0 ? 0xff : rng.below(256)

@@ -1,7 +1,15 @@
+/**
+ * Compares the codec with bytes that were recorded from ZooKeeper 3.8.0. Each group of hex digits is a field.
+ * - A request is its length, its xid (the number of the request), its op code, and its body.
+ * - A reply is its length, the xid, the zxid, an error code, and its body.
+ * - A string or a buffer is its length and its bytes.
+ * - In a multi, bars separate the parts. Each begins with an op code, a "done" flag and an error code.
+ */
 import { describe, expect, test } from 'vitest'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
 import {
   ACL_PERMISSION_BITS,
+  RESERVED_XIDS,
   SYNC_CONNECTED_STATE,
   WATCH_EVENT_TYPES,
   type ZkRequest,
@@ -22,13 +30,17 @@ import {
 } from '../../../protocol/zookeeper/packets.ts'
 import type { Acl, Stat } from '../../../protocol/zookeeper/records.ts'
 
+const LENGTH_BYTES = 4
+const REPLY_HEADER_BYTES = 16
+const STAT_BYTES = 68
+
 /** Parses hexadecimal text. Spaces and bars are ignored: they only separate the fields for the reader. */
 const fromHex = (hex: string) => Uint8Array.from(Buffer.from(hex.replace(/[\s|]/g, ''), 'hex'))
 const hexOf = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex')
 const utf8 = (text: string) => new TextEncoder().encode(text)
-const withoutLength = (packet: Uint8Array) => packet.subarray(4)
+const withoutLength = (packet: Uint8Array) => packet.subarray(LENGTH_BYTES)
 
-const OPEN: Acl[] = [{ perms: ACL_PERMISSION_BITS.all, id: { scheme: 'world', id: 'anyone' } }]
+const OPEN_ACL: Acl[] = [{ perms: ACL_PERMISSION_BITS.all, id: { scheme: 'world', id: 'anyone' } }]
 const ZERO_LONG = '0000000000000000'
 const ROOT_STAT: Stat = {
   czxid: 0,
@@ -44,7 +56,6 @@ const ROOT_STAT: Stat = {
   pzxid: 0,
 }
 
-// The bytes of these requests and of the replies below were recorded from ZooKeeper 3.8.0.
 const REQUESTS: Record<string, { xid: number; request: ZkRequest; hex: string }> = {
   'exists /': {
     xid: 1,
@@ -53,7 +64,7 @@ const REQUESTS: Record<string, { xid: number; request: ZkRequest; hex: string }>
   },
   'create /a': {
     xid: 2,
-    request: { type: 'create', path: '/a', data: utf8('hi'), acl: OPEN, flags: 0 },
+    request: { type: 'create', path: '/a', data: utf8('hi'), acl: OPEN_ACL, flags: 0 },
     hex:
       '00000033 00000002 00000001 00000002 2f61 00000002 6869 00000001 0000001f 00000005 776f726c64 ' +
       '00000006 616e796f6e65 00000000',
@@ -86,7 +97,7 @@ const REQUESTS: Record<string, { xid: number; request: ZkRequest; hex: string }>
       '0000003a 00000006 0000000e | 0000000d 00 ffffffff 00000002 2f61 00000001 | ' +
       '00000002 00 ffffffff 00000005 2f6e6f7065 ffffffff | ffffffff 01 ffffffff',
   },
-  ping: { xid: -2, request: { type: 'ping' }, hex: '00000008 fffffffe 0000000b' },
+  ping: { xid: RESERVED_XIDS.ping, request: { type: 'ping' }, hex: '00000008 fffffffe 0000000b' },
   closeSession: { xid: 7, request: { type: 'closeSession' }, hex: '00000008 00000007 fffffff5' },
 }
 
@@ -119,7 +130,8 @@ const REPLIES: Record<string, ReplyVector> = {
     response: {
       type: 'multi',
       results: [
-        { type: 'error', err: 0 },
+        // The check has succeeded. In a failed multi, such an operation has an error result with the code Ok.
+        { type: 'error', err: ZK_ERRORS.Ok },
         { type: 'error', err: ZK_ERRORS.NoNode },
       ],
     },
@@ -128,7 +140,7 @@ const REPLIES: Record<string, ReplyVector> = {
       'ffffffff 00 ffffff9b ffffff9b | ffffffff 01 ffffffff',
   },
   ping: {
-    header: { xid: -2, zxid: 5, err: 0 },
+    header: { xid: RESERVED_XIDS.ping, zxid: 5, err: 0 },
     response: { type: 'ping' },
     hex: '00000010 fffffffe 0000000000000005 00000000',
   },
@@ -155,31 +167,30 @@ describe('replies have the bytes that ZooKeeper 3.8.0 sent', () => {
     expect(body.remaining).toBe(0)
   })
 
-  test('the notification that precedes the reply of setData has the recorded bytes', () => {
+  test('the notification that the data of /a has changed', () => {
     const hex = '0000001e ffffffff ffffffffffffffff 00000000 00000003 00000003 00000002 2f61'
     const event = { type: WATCH_EVENT_TYPES.dataChanged, state: SYNC_CONNECTED_STATE, path: '/a' }
     expect(hexOf(encodeWatchNotification(event))).toBe(hexOf(fromHex(hex)))
     const { header, body } = splitReplyHeaderAndBody(withoutLength(fromHex(hex)))
-    expect(header).toEqual({ xid: -1, zxid: -1, err: 0 })
+    expect(header).toEqual({ xid: RESERVED_XIDS.notification, zxid: -1, err: 0 })
     expect(decodeWatchNotification(body)).toEqual(event)
   })
 
-  test('the reply of getData with 2 bytes of data has the length 0x5a', () => {
-    const reply = encodeReply(
-      { xid: 3, zxid: 2, err: 0 },
-      { type: 'getData', data: utf8('hi'), stat: ROOT_STAT },
-    )
-    // The header has 16 bytes, the data 4 + 2, and the stat 68.
-    expect(hexOf(reply).slice(0, 8)).toBe('0000005a')
+  test('the reply of getData is as long as its header, its data and its stat', () => {
+    const data = utf8('hi')
+    const reply = encodeReply({ xid: 3, zxid: 2, err: 0 }, { type: 'getData', data, stat: ROOT_STAT })
+    const lengthField = Buffer.from(reply).readInt32BE(0)
+    expect(lengthField).toBe(REPLY_HEADER_BYTES + LENGTH_BYTES + data.length + STAT_BYTES)
   })
 
   test('a reply with an error has no body', () => {
     const header = { xid: 1, zxid: 2, err: ZK_ERRORS.NoNode }
-    const headerBytes = 16
-    expect(withoutLength(encodeReply(header, { type: 'create', path: '/a' }))).toHaveLength(headerBytes)
+    const reply = encodeReply(header, { type: 'create', path: '/a' })
+    expect(withoutLength(reply)).toHaveLength(REPLY_HEADER_BYTES)
   })
 })
 
+// The sizes in these titles do not count the four bytes of a packet's length.
 describe('connecting', () => {
   const zeros = new Uint8Array(16)
   const request = {
@@ -192,10 +203,12 @@ describe('connecting', () => {
   }
 
   test('a connect request has 45 bytes, and its response 37', () => {
+    // After the length, the fields are in the order of `request`.
     const requestHex = `0000002d 00000000 ${ZERO_LONG} 00002710 ${ZERO_LONG} 00000010 ${hexOf(zeros)} 00`
     expect(hexOf(encodeConnectRequest(request))).toBe(hexOf(fromHex(requestHex)))
     expect(decodeConnectRequest(withoutLength(fromHex(requestHex)))).toEqual(request)
 
+    // The response has the same fields, except `lastZxidSeen`.
     const responseHex =
       '00000025 00000000 00002710 01000041ff3d0000 00000010 99d117fcb2e514709f845c434b9ac187 00'
     const response = decodeConnectResponse(withoutLength(fromHex(responseHex)))

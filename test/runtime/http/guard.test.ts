@@ -1,3 +1,4 @@
+/** Tests the checks of runtime/http/guard.ts through a real listener: host names and connection limits. */
 import { once } from 'node:events'
 import { get } from 'node:http'
 import { connect, type Socket } from 'node:net'
@@ -20,19 +21,21 @@ async function startListener(more: Partial<Parameters<typeof openHttpListener>[0
   return http.port
 }
 
+/** Sends a request to 127.0.0.1 with `host` as its Host header, and returns the status code. */
 const statusOf = (port: number, path: string, host: string, method = 'GET') =>
   new Promise((resolve, reject) => {
     const options = { host: '127.0.0.1', port, path, method, headers: { host }, agent: false }
     get(options, (response) => resolve(response.resume().statusCode)).on('error', reject)
   })
 
-test('a listener on loopback without logins refuses a Host header that names another site', async () => {
+// Otherwise a web page could read the data, by letting its own host name resolve to 127.0.0.1.
+test('a listener on loopback without logins refuses a Host header that names another host', async () => {
   const port = await startListener()
   for (const host of ['example.org', `example.org:${port}`, 'localhost.example.org', '127.0.0.1.example.org'])
     for (const path of ['/backup', '/status', '/metrics']) expect(await statusOf(port, path, host)).toBe(403)
 })
 
-test('a listener on loopback without logins accepts a Host header that names a loopback address', async () => {
+test('a listener on loopback without logins accepts a Host header that names the loopback', async () => {
   const port = await startListener()
   for (const host of ['localhost', `LOCALHOST:${port}`, '127.0.0.1', '127.0.0.2:80', `[::1]:${port}`])
     expect(await statusOf(port, '/backup', host)).toBe(200)
@@ -81,7 +84,8 @@ function askForKey(socket: Socket): Promise<string> {
   return readAnswer(socket)
 }
 
-test('at a listener that serves keys, one address may use nine of ten connection slots, and a tenth connection closes its oldest', async () => {
+// At a listener that serves keys, one address may use 90% of the connection slots.
+test('with ten connection slots, the tenth connection of one address closes its oldest', async () => {
   const port = await startListener({ keys: KEYS, connectionsMax: 10 })
   const oldestIsClosed = once(await openConnection(port), 'close')
   const sockets: Socket[] = []
@@ -92,6 +96,8 @@ test('at a listener that serves keys, one address may use nine of ten connection
 
 test('a listener that is more than half full tells its clients to close', async () => {
   const port = await startListener({ keys: KEYS, connectionsMax: 2 })
-  expect(await askForKey(await openConnection(port))).toMatch(/connection: keep-alive/i)
-  expect(await askForKey(await openConnection(port))).toMatch(/connection: close/i)
+  const answerWhenHalfFull = await askForKey(await openConnection(port))
+  expect(answerWhenHalfFull).toMatch(/connection: keep-alive/i)
+  const answerWhenFull = await askForKey(await openConnection(port))
+  expect(answerWhenFull).toMatch(/connection: close/i)
 })

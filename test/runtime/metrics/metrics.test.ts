@@ -58,6 +58,7 @@ const health = {
   links: { n2: link },
 }
 
+/** Builds the status of the server n1. `fields` change its only replica, and `more` the server itself. */
 const status = (fields: ReplicaFields = {}, more: Partial<DataServerStatus> = {}) =>
   statusOfServer('n1', {
     disk: { freeBytes: 1e9, reserveBytes: 1 },
@@ -68,20 +69,29 @@ const status = (fields: ReplicaFields = {}, more: Partial<DataServerStatus> = {}
     ...more,
   })
 
-/** Records 5,001 reads of 0.2 ms, one write of 4.2 ms that spans two event loop iterations, and a failure. */
+/** More answers than `ListenerTimes` buffers, so that it has to empty its buffer within an iteration. */
+const MANY_READS = 5000
+
+/**
+ * Records two iterations of the event loop, which begin 4 ms apart and take 0.2 ms each. A read and a write
+ * arrive in the first, which answers only the read. The second answers the write and `MANY_READS` new reads,
+ * and has one failure. So the write takes about 4 ms, and no read more than 0.2 ms.
+ */
 function timesOfTwoIterations(): ListenerTimes {
   const listener = new ListenerTimes()
   const read = latencyCategoryOfRead({ type: 'get', keys: [asKey('k')] }, { type: 'strong' })
   const write = latencyCategoryOfWrite({ type: 'append', key: asKey('k'), value: new Uint8Array() })
-  listener.arrived(1_000_000)
-  const timestamp = listener.timestamp
-  listener.answered(read, timestamp)
-  listener.endIteration(1_000_000.2)
-  listener.arrived(1_000_004)
-  listener.answered(write, timestamp)
-  for (let i = 0; i < 5000; i++) listener.answered(read, listener.timestamp)
+  const startMs = 1_000_000
+  listener.arrived(startMs)
+  const firstArrival = listener.timestamp
+  listener.answered(read, firstArrival)
+  listener.endIteration(startMs + 0.2)
+
+  listener.arrived(startMs + 4)
+  listener.answered(write, firstArrival)
+  for (let i = 0; i < MANY_READS; i++) listener.answered(read, listener.timestamp)
   listener.failed('OVERLOADED')
-  listener.endIteration(1_000_004.2)
+  listener.endIteration(startMs + 4.2)
   return listener
 }
 
@@ -96,6 +106,7 @@ const pageOfServer = () =>
     certificateSeconds: 86_400,
   }))
 
+/** Returns the text of /metrics of a data server, a coordinator, a manager and a NATS gateway. */
 async function allPages(): Promise<string> {
   const peers = [{ member: 'coordinator-2', match: 1, lag: 6 }]
   const coordinator = createCoordinatorMetricsPage(() => ({
@@ -115,7 +126,7 @@ async function allPages(): Promise<string> {
   return (await Promise.all(pages.map((page) => page.text()))).join('\n')
 }
 
-/** Returns the names of the metrics that a page declares. A histogram has three names. */
+/** Returns the names of the metrics that a page declares. A histogram adds three more names. */
 function namesIn(text: string): Set<string> {
   const names = new Set<string>()
   for (const [, name = '', type] of text.matchAll(/^# TYPE (\S+) (\S+)$/gm)) {
@@ -130,14 +141,14 @@ describe('/metrics', () => {
     const names = namesIn(await allPages())
     const dashboard = readFileSync(join(DOCS, 'operating', 'grafana.json'), 'utf8')
     const used = new Set(dashboard.match(/\b(?:catenary|nodejs|process)_[a-z0-9_]+/g))
-    expect(used.size).toBeGreaterThan(30)
+    expect(used.size, 'the names were found').toBeGreaterThan(30)
     expect([...used].filter((name) => !names.has(name))).toEqual([])
   })
 
   test('has every metric that the alerts use', async () => {
     const names = namesIn(await allPages())
     const used = ALERT_RULES.match(/\bcatenary_[a-z0-9_]+/g) ?? []
-    expect(used.length).toBeGreaterThan(12)
+    expect(used.length, 'the names were found').toBeGreaterThan(12)
     expect(used.filter((name) => !names.has(name))).toEqual([])
   })
 
@@ -156,11 +167,12 @@ describe('/metrics', () => {
     expect(documented.map((name) => name.slice(1, -1)).filter((name) => !names.has(name))).toEqual([])
   })
 
-  test('counts requests by operation and consistency, from their arrival to the end of the iteration that answered them', async () => {
+  test('has the latencies of requests by operation and consistency, and counts failures', async () => {
     const text = await pageOfServer().text()
     const get = 'listener="native",operation="get",consistency="strong"'
-    expect(text).toContain(`catenary_request_seconds_count{${get}} 5001`)
-    expect(text).toContain(`catenary_request_seconds_bucket{${get},le="0.005"} 5001`)
+    expect(text).toContain(`catenary_request_seconds_count{${get}} ${1 + MANY_READS}`)
+    expect(text).toContain(`catenary_request_seconds_bucket{${get},le="0.005"} ${1 + MANY_READS}`)
+    // The write took more than 2.5 ms, and at most 5 ms.
     const append = 'listener="native",operation="append",consistency=""'
     expect(text).toContain(`catenary_request_seconds_bucket{${append},le="0.0025"} 0`)
     expect(text).toContain(`catenary_request_seconds_bucket{${append},le="0.005"} 1`)
@@ -188,6 +200,7 @@ test('each alert has an expression, a severity, a summary and an action', () => 
       expect(alert.split(field).length - 1, `${field} in ${alert}`).toBe(1)
 })
 
+// The chain should have three members. The server is n1, so it was dropped if `members` does not list it.
 describe('/syncedz of a data server', () => {
   test.each([
     ['a member that serves', status()],

@@ -22,8 +22,9 @@ import type { TlsOptions } from '../../../transport/tls-options.ts'
 import { type Certificate, CertificateAuthority, pemOf } from '../../support/certificates.ts'
 
 const authority = new CertificateAuthority()
+/** The organizational unit (OU) `member` marks the certificate of a process of the cluster. */
 const MEMBER = authority.sign('/O=shop/OU=member/CN=n1')
-/** Ann is a user. Her organizational unit (OU) only begins like that of a member. */
+/** Ann is a user. Her OU only begins like that of a member. */
 const ANN = authority.sign('/OU=members of staff/CN=ann')
 /** Bob is a user until the test of the Redis listener removes him. */
 const BOB = authority.sign('/CN=bob')
@@ -57,6 +58,7 @@ afterAll(async () => {
   authority.remove()
 })
 
+/** Adds a user who may read and write only the keys under `users/`. */
 async function addUser(name: string): Promise<void> {
   const grants = [{ role: 'write', prefix: asKey('users/') } as const]
   const record = await newPasswordRecord('unused', PBKDF2_ITERATIONS_MIN)
@@ -90,13 +92,18 @@ function httpStatus(certificate: Certificate, path: string): Promise<number | un
   })
 }
 
-test('a member’s certificate allows everything, a user’s allows its grants, and any other is refused', async () => {
+test('a member’s certificate needs no grant, and a user’s allows only that user’s grants', async () => {
   const [member, ann] = [await connectAs(MEMBER), await connectAs(ANN)]
   await member.put('stock/1', '7')
   await ann.put('users/1', 'ann')
   expect((await member.get('users/1'))?.text()).toBe('ann')
   await expect(ann.get('stock/1')).rejects.toThrow(/user ann may not read/)
-  await expect(connectAs(EVE, 500)).rejects.toMatchObject({ code: 'TIMEOUT' })
+})
+
+test('a valid certificate of somebody who is not a user cannot connect', async () => {
+  // Eve gets no connection, so `connect` tries until its timeout.
+  const connectTimeoutMs = 500
+  await expect(connectAs(EVE, connectTimeoutMs)).rejects.toMatchObject({ code: 'TIMEOUT' })
 })
 
 test('only members may read the cluster’s znodes', async () => {
@@ -138,6 +145,7 @@ test('the Redis listener accepts a user’s certificate, and disconnects a user 
   // The server answers the client's HELLO with the error NOAUTH, and the client then closes the connection.
   await expect(connectRedisAs(EVE)).rejects.toThrow(/NOAUTH|Connection is closed/)
   expect(bob.status).toBe('ready')
+  // The test times out unless the server closes Bob's connection.
   const ended = new Promise((resolve) => bob.once('end', resolve))
   await operator.delete('/catenary/users/bob')
   await ended

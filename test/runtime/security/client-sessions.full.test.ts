@@ -32,6 +32,8 @@ import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 
 const cluster = 'sessions'
 const CHAIN = asChainId('c0')
+/** The name under which a `RawClient` knows the server's address. */
+const SERVER_PEER = '@n1'
 const secret = new ClusterSecret(new Uint8Array(32).fill(1))
 const password = 'the password of every user'
 const principals = new Map<string, Principal>()
@@ -77,14 +79,14 @@ const lastSeq = () => replicaIn(solo.server, CHAIN)?.log.last ?? 0
 
 type Reply = Extract<ServerToClientMessage, { type: 'failed' | 'write-reply' }>
 
-/** Sends requests that no client library would send. */
-class Intruder {
+/** Sends writes with any session id and request number, which the client library would not allow. */
+class RawClient {
   #transport: Transport | null = null
   readonly #waiting = new Map<number, (reply: ServerToClientMessage) => void>()
   #calls = 0
 
-  static async open(user: string): Promise<Intruder> {
-    const intruder = new Intruder()
+  static async open(user: string): Promise<RawClient> {
+    const rawClient = new RawClient()
     const transport = await openClientTransport({
       transport: 'tcp',
       self: `client-${user}-${cleanups.length}`,
@@ -92,17 +94,18 @@ class Intruder {
       credentials: { user, password },
       events: {
         onPayload: (_, payload) => {
-          for (const reply of decodeServerToClientBatch(payload)) intruder.#waiting.get(reply.call)?.(reply)
+          for (const reply of decodeServerToClientBatch(payload)) rawClient.#waiting.get(reply.call)?.(reply)
         },
         onDown: () => {},
       },
     })
-    transport.setAddress('@n1', solo.server.address)
-    intruder.#transport = transport
+    transport.setAddress(SERVER_PEER, solo.server.address)
+    rawClient.#transport = transport
     cleanups.push(() => transport.close())
-    return intruder
+    return rawClient
   }
 
+  /** Sends a write, and returns its reply. Without `session`, the write belongs to no session. */
   write(command: WriteCommand, session?: number, requestNumber = 1): Promise<Reply> {
     const identity =
       session === undefined
@@ -116,13 +119,14 @@ class Intruder {
     const message = { type: 'write', call, chain: CHAIN, identity, command }
     return new Promise((resolve) => {
       this.#waiting.set(call, (reply) => resolve(reply as Reply))
-      this.#transport?.send('@n1', encodeClientBatch([message as ClientToServerMessage]))
+      this.#transport?.send(SERVER_PEER, encodeClientBatch([message as ClientToServerMessage]))
     })
   }
 
   /**
-   * Sends writes under every possible session id, each with the request numbers 1 to 4. Some of these numbers
-   * were already answered, and some are new. Returns the distinct answers.
+   * Sends writes under every possible session id, each with the request numbers 1 to 4. An answered number
+   * could reveal the owner's stored result, and a new one could displace the owner's next write. Returns the
+   * distinct answers. A session that does not exist gives SESSION_EXPIRED, and so must a foreign one.
    */
   async tryAllSessions(): Promise<string[]> {
     const answers = new Set<string>()
@@ -139,6 +143,7 @@ class Intruder {
 
 const DELETE_MALLORYS_KEY = { type: 'delete', key: asKey('mallory/x'), condition: null } as const
 const OPEN_SESSION = { type: 'open-session' } as const
+/** Returns the id of the opened session, which the reply has in its field `version`. */
 const sessionOf = (reply: Reply) =>
   reply.type === 'write-reply' && reply.result.type === 'written'
     ? reply.result.version
@@ -149,14 +154,15 @@ test('at the native port, a user cannot read or disturb the session of another u
   const ann = await connectAs('ann')
   await ann.put('ann/a', 'first')
   await ann.getAndSet('ann/a', 'second')
-  const mallory = await Intruder.open('mallory')
+  const mallory = await RawClient.open('mallory')
   expect(await mallory.tryAllSessions()).toEqual(['SESSION_EXPIRED'])
   await ann.put('ann/a', 'third')
   expect((await ann.get('ann/a'))?.text()).toBe('third')
 })
 
-test('a foreign session and an unknown session get the same answer, and each adds one log entry', async () => {
-  const [ann, mallory] = [await Intruder.open('ann'), await Intruder.open('mallory')]
+// Any difference would tell an attacker which sessions exist.
+test('a foreign and an unknown session get the same answer, and each adds one log entry', async () => {
+  const [ann, mallory] = [await RawClient.open('ann'), await RawClient.open('mallory')]
   const foreign = sessionOf(await ann.write(OPEN_SESSION))
   expect(foreign).toBeGreaterThan(0)
   const refusalFor = async (session: number) => {
@@ -178,6 +184,7 @@ test('a foreign session and an unknown session get the same answer, and each add
 
 /** Starts the Redis listener of a spare server, which forwards every command, and connects to it. */
 async function connectThroughRedisProxy(): Promise<Redis> {
+  // The only real server is n1. Under the id n2, the proxy believes that it is not a member of the chain.
   class Spare extends LocalRedisStore {
     override get id() {
       return asServerId('n2')
@@ -219,7 +226,8 @@ test('a user of the native port cannot use the sessions of the Redis proxy', asy
   const redis = await connectThroughRedisProxy()
   await redis.set('greeting', 'hello')
   expect(await redis.getset('greeting', 'servus')).toBe('hello')
-  expect(await (await Intruder.open('mallory')).tryAllSessions()).toEqual(['SESSION_EXPIRED'])
+  const mallory = await RawClient.open('mallory')
+  expect(await mallory.tryAllSessions()).toEqual(['SESSION_EXPIRED'])
   await redis.set('greeting', 'moin')
   expect(await redis.get('greeting')).toBe('moin')
 })
@@ -253,7 +261,8 @@ test('a user of the native port cannot use the sessions of the NATS gateway', as
   expect(await callGateway('cas', { key: 'account', expected: 'x', value: 'y' })).toMatchObject({
     applied: false,
   })
-  expect(await (await Intruder.open('mallory')).tryAllSessions()).toEqual(['SESSION_EXPIRED'])
+  const mallory = await RawClient.open('mallory')
+  expect(await mallory.tryAllSessions()).toEqual(['SESSION_EXPIRED'])
   expect(await callGateway('put', { key: 'account', value: 'changed' })).toMatchObject({ applied: true })
   expect(await callGateway('get', { key: 'account' })).toMatchObject({ value: 'changed' })
 })
@@ -266,8 +275,8 @@ test('a NATS gateway that acts as a user has that user’s grants', async () => 
 })
 
 test('a read-only user opens no session, but can read in transactions', async () => {
-  const intruder = await Intruder.open('reader')
-  expect(outcomeOf(await intruder.write(OPEN_SESSION))).toBe('FORBIDDEN')
+  const rawClient = await RawClient.open('reader')
+  expect(outcomeOf(await rawClient.write(OPEN_SESSION))).toBe('FORBIDDEN')
   const operator = await connectAs(CLUSTER_MEMBER)
   await operator.put('public', 'for all')
   const reader = await connectAs('reader')
@@ -279,12 +288,12 @@ test('a read-only user opens no session, but can read in transactions', async ()
 test('a new user does not get the sessions of a removed user of the same name', async () => {
   const deleteBobsKey = { type: 'delete', key: asKey('bob/x'), condition: null } as const
   addUser('bob', { grant: 'write:bob/', generation: '1' })
-  const first = await Intruder.open('bob')
+  const first = await RawClient.open('bob')
   const session = sessionOf(await first.write(OPEN_SESSION))
   expect(outcomeOf(await first.write(deleteBobsKey, session))).toBe('written')
 
   addUser('bob', { grant: 'write:', generation: '2' })
-  const second = await Intruder.open('bob')
+  const second = await RawClient.open('bob')
   expect(outcomeOf(await second.write(deleteBobsKey, session))).toBe('SESSION_EXPIRED')
   expect(sessionOf(await second.write(OPEN_SESSION))).toBeGreaterThan(session)
 })

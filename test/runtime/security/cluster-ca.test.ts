@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import { ClusterCa } from '../../../runtime/security/cluster-ca.ts'
 import { ClusterSecret } from '../../../runtime/security/secret.ts'
 
+/** Creates the CA of a secret. `ca` is the CA certificate that comes with the secret, in PEM. */
 const caOf = (secret: string, ca: string | null = null) =>
   new ClusterCa(new ClusterSecret(Buffer.from(secret), { ca }))
 const isSignedBy = (cert: unknown, { pem }: ClusterCa) =>
@@ -15,7 +16,7 @@ test('the key of the CA depends only on the secret', () => {
   expect(isSignedBy(caOf('other').issue('n1').cert, ca)).toBe(false)
 })
 
-test('a CA certificate that comes with the secret is kept only if it is whole and belongs to that secret', () => {
+test('a given CA certificate is kept, but replaced if it is truncated or of another secret', () => {
   const ca = caOf('one')
   expect(caOf('one', ca.pem).pem).toBe(ca.pem)
   for (const unusablePem of [caOf('other').pem, ca.pem.slice(0, 200)]) {

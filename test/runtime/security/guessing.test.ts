@@ -8,10 +8,13 @@ import { type LoginAttempt, LoginChecker } from '../../../runtime/security/login
 import { newPasswordRecord } from '../../../runtime/security/passwords.ts'
 
 /** The limit on the pending logins of one address. Ordinary and generated passwords count separately. */
-const SLOTS_PER_ADDRESS = 16
+const PENDING_LOGINS_MAX = 16
+/** The password with which the processes of the cluster log in as `member`. */
+const MEMBER_PASSWORD = 'derived'
 
 const pseudorandomBytes = (seed: number) => createHash('sha256').update(`${seed}`).digest()
 const generatedPassword = (seed: number) => pseudorandomBytes(seed).toString('hex', 0, 16)
+/** Ann has an ordinary password. The other two are generated, so they cannot be guessed. */
 const PASSWORDS = {
   ann: 'summer1519',
   app: generatedPassword(0),
@@ -31,7 +34,7 @@ async function createLoginCheck() {
   )
   const logins = new LoginChecker({
     users: { find: (name) => users.get(name) ?? null },
-    memberPassword: 'derived',
+    memberPassword: MEMBER_PASSWORD,
     logger: SILENT_LOGGER,
     refusalMs: 1,
   })
@@ -42,21 +45,23 @@ async function createLoginCheck() {
   ) => logins.check({ name, password, remote, listener })
 }
 
-// Each test makes its calls in one iteration of the event loop, so that no guess is answered in between.
+// A login is pending until it is answered. The tests do not await their guesses at first, so that all of them
+// are pending together. A wrong password is 'refused', and a login over the limit is 'busy'.
 
-test('over the limit, a remembered password gets the same answer as a wrong one, at both listeners', async () => {
+test('over the limit, a remembered password is answered like a wrong one, at both listeners', async () => {
   const check = await createLoginCheck()
   // The checker remembers a password that it has accepted.
   await check('ann', PASSWORDS.ann)
-  const guesses = Array.from({ length: SLOTS_PER_ADDRESS }, (_, i) => check('ann', `summer${i}`))
+  const guesses = Array.from({ length: PENDING_LOGINS_MAX }, (_, i) => check('ann', `summer${i}`))
   const overLimit = (['redis', 'http'] as const).flatMap((listener) => [
-    check('ann', 'summer17', { listener }),
+    check('ann', 'wrong', { listener }),
     check('ann', PASSWORDS.ann, { listener }),
   ])
-  const elsewhere = check('ann', PASSWORDS.ann, { remote: '10.0.0.2' })
+  const fromOtherAddress = check('ann', PASSWORDS.ann, { remote: '10.0.0.2' })
   expect(await Promise.all(overLimit)).toEqual(['busy', 'busy', 'busy', 'busy'])
-  expect(await elsewhere).toMatchObject({ name: 'ann' })
+  expect(await fromOtherAddress).toMatchObject({ name: 'ann' })
   expect(new Set(await Promise.all(guesses))).toEqual(new Set(['refused']))
+  // The guesses are answered, so the address is below the limit again.
   expect(await check('ann', PASSWORDS.ann)).toMatchObject({ name: 'ann' })
 })
 
@@ -67,20 +72,30 @@ test('many logins with the same wrong password do not use up the limit of their 
   expect(new Set(await Promise.all(repeated))).toEqual(new Set(['refused']))
 })
 
-test('members and generated passwords can log in from an address that is limited for guessing', async () => {
+test('an address over the limit can still log in as `member` or with a generated password', async () => {
   const check = await createLoginCheck()
+  // The checker remembers the password of `app`, but has not seen that of `job`.
   await check('app', PASSWORDS.app)
-  const guessCount = SLOTS_PER_ADDRESS + 4
-  const guesses = Array.from({ length: guessCount }, (_, i) => check('ann', `summer${i}`))
-  const firstLoginOfJob = check('job', PASSWORDS.job)
-  guesses.push(...Array.from({ length: guessCount }, (_, i) => check('app', generatedPassword(i + 1))))
-  expect(
-    await Promise.all([firstLoginOfJob, check('app', PASSWORDS.app), check('member', 'derived')]),
-  ).toMatchObject([{ name: 'job' }, { name: 'app' }, CLUSTER_MEMBER_PRINCIPAL])
-  const ordinaryOverLimit = guessCount - SLOTS_PER_ADDRESS
-  const generatedOverLimit = ordinaryOverLimit + 1 // the login of `job` has taken a slot
-  const busy = (await Promise.all(guesses)).filter((result) => result === 'busy')
-  expect(busy).toHaveLength(ordinaryOverLimit + generatedOverLimit)
+  const excess = 4
+  const guessCount = PENDING_LOGINS_MAX + excess
+
+  // Ordinary guesses use up their own limit. The first login of `job` counts towards the other one.
+  const ordinaryGuesses = Array.from({ length: guessCount }, (_, i) => check('ann', `summer${i}`))
+  const job = check('job', PASSWORDS.job)
+  const generatedGuesses = Array.from({ length: guessCount }, (_, i) =>
+    check('app', generatedPassword(i + 1)),
+  )
+  // Now both limits are used up. A remembered generated password and that of `member` still get through.
+  const app = check('app', PASSWORDS.app)
+  const member = check('member', MEMBER_PASSWORD)
+
+  expect(await job).toMatchObject({ name: 'job' })
+  expect(await app).toMatchObject({ name: 'app' })
+  expect(await member).toMatchObject(CLUSTER_MEMBER_PRINCIPAL)
+  const busyCount = async (guesses: typeof ordinaryGuesses) =>
+    (await Promise.all(guesses)).filter((result) => result === 'busy').length
+  expect(await busyCount(ordinaryGuesses)).toBe(excess)
+  expect(await busyCount(generatedGuesses), 'one more, because of `job`').toBe(excess + 1)
 })
 
 test('a padded word does not have the generated form', () => {

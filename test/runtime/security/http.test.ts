@@ -4,7 +4,9 @@ import { type HttpListener, openHttpListener } from '../../../runtime/http/liste
 import type { LoginAttempt } from '../../../runtime/security/logins.ts'
 import { buildBasicAuthHeader, buildClusterMemberAuthHeader } from '../../../transport/basic-authorization.ts'
 
+/** The fake login check below treats a login with this password as over the rate limit. */
 const RATE_LIMITED_PASSWORD = 'many'
+const MEMBER_PASSWORD = 'derived'
 /** The colon also separates name and password in the header, and the last letter is not ASCII. */
 const ANNS_PASSWORD = 'sec:ret ü'
 const ANN: Principal = { name: 'ann', member: false, grants: [] }
@@ -27,7 +29,7 @@ beforeAll(async () => {
         loginAttempts.push(attempt)
         if (!areUsersLoaded || attempt.password === RATE_LIMITED_PASSWORD) return 'busy'
         if (attempt.name === CLUSTER_MEMBER_PRINCIPAL.name)
-          return attempt.password === 'derived' ? CLUSTER_MEMBER_PRINCIPAL : 'refused'
+          return attempt.password === MEMBER_PASSWORD ? CLUSTER_MEMBER_PRINCIPAL : 'refused'
         return attempt.password === ANNS_PASSWORD ? ANN : 'refused'
       },
     },
@@ -71,7 +73,7 @@ test('metrics and status need a login', async () => {
 test('a backup is refused to a user without grants, and served to a member of the cluster', async () => {
   expect((await get('/backup')).status).toBe(401)
   expect((await get('/backup', asAnn)).status).toBe(403)
-  const backup = await get('/backup', buildClusterMemberAuthHeader({ httpPassword: 'derived' }))
+  const backup = await get('/backup', buildClusterMemberAuthHeader({ httpPassword: MEMBER_PASSWORD }))
   expect(await backup.text()).toBe('the backup')
 })
 

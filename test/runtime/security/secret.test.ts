@@ -10,6 +10,7 @@ const path = join(directory, 'cluster.secret')
 
 afterAll(() => rmSync(directory, { recursive: true }))
 
+/** This has 16 bytes, the least that a secret may have. */
 const SECRET = '0123456789abcdef'
 
 /** Writes a secret file with this text and mode, and reads it. */
@@ -20,17 +21,24 @@ function writeAndRead(text: string, mode = 0o600) {
   return readSecretFile(path)
 }
 
-const derivedKeysOf = ({ linkKey, coordinatorPassword, httpPassword }: ClusterSecret) => [
-  Buffer.from(linkKey).toString('base64url'),
-  coordinatorPassword,
-  httpPassword,
+const derivedKeysOf = (secret: ClusterSecret) => [
+  secret.coordinatorPassword,
+  secret.httpPassword,
+  ...[secret.linkKey, secret.joinKey, secret.ticketKey, secret.unknownUsersKey, secret.caSeed].map((key) =>
+    Buffer.from(key).toString('base64url'),
+  ),
 ]
 
 test('the derived keys depend on the secret, but not on the white space around it', () => {
   const keys = derivedKeysOf(writeAndRead(`${SECRET}\n`))
   expect(writeAndRead(`  ${SECRET}`)).toEqual(writeAndRead(`${SECRET}\n`))
-  expect(derivedKeysOf(writeAndRead(`  ${SECRET}`, 0o400))).toEqual(keys)
-  for (const key of derivedKeysOf(writeAndRead(`${SECRET}0`))) expect(keys).not.toContain(key)
+  expect(derivedKeysOf(writeAndRead(`  ${SECRET}`))).toEqual(keys)
+  const otherSecret = `${SECRET}0`
+  for (const key of derivedKeysOf(writeAndRead(otherSecret))) expect(keys).not.toContain(key)
+})
+
+test('a read-only file is accepted', () => {
+  expect(derivedKeysOf(writeAndRead(SECRET, 0o400))).toEqual(derivedKeysOf(writeAndRead(SECRET)))
 })
 
 test('the derived keys differ by purpose', () => {

@@ -31,9 +31,11 @@ import { CertificateAuthority, pemOf } from '../../support/certificates.ts'
 const SECRET = 'a secret that nobody should ever print'
 const PASSWORD = 'the-password-of-ann'
 const authority = new CertificateAuthority()
-const member = authority.sign('/OU=member/CN=all')
-const tls = { ca: authority.pem, ...pemOf(member) } satisfies TlsOptions
+/** The files of the one certificate that all processes and clients of this test use. */
+const certificate = authority.sign('/OU=member/CN=all')
+const tls = { ca: authority.pem, ...pemOf(certificate) } satisfies TlsOptions
 
+/** Everything that the cluster has logged. */
 let printed = ''
 const logger = pino(
   { level: 'trace', base: null },
@@ -57,7 +59,7 @@ beforeAll(async () => {
   cluster = await startDevStore({
     directory: join(directory, 'store'),
     secret,
-    tls: { ...member, ca: authority.cert, mutual: true },
+    tls: { ...certificate, ca: authority.cert, mutual: true },
     logger,
   })
   ports = cluster.ports
@@ -80,6 +82,7 @@ afterAll(async () => {
   authority.remove()
 })
 
+/** Fetches a page over TLS, with the login of the cluster's processes, unless `overrides` says otherwise. */
 function getText(port: number, path: string, overrides: object = {}): Promise<string> {
   const requestOptions = {
     host: LOOPBACK_ADDRESS,
@@ -108,6 +111,7 @@ test('the native listener accepts a password over TLS, and refuses a client with
   await client.put('greeting', 'hello')
   expect((await client.get('greeting'))?.text()).toBe('hello')
   await client.close()
+  // These options differ from the accepted ones only in the missing client certificate.
   const withoutCertificate = { ...options, tls: { ca: authority.pem } }
   await expect(connect({ ...withoutCertificate, connectTimeoutMs: 1000 })).rejects.toThrow(/^connect: /)
   const { tls: _, ...plain } = options
@@ -115,11 +119,12 @@ test('the native listener accepts a password over TLS, and refuses a client with
 })
 
 test('a client connects by a URL that has a password and names the TLS files', async () => {
-  const files = `ca=${authority.cert}&cert=${member.cert}&key=${member.key}`
+  const files = `ca=${authority.cert}&cert=${certificate.cert}&key=${certificate.key}`
   const url = `catenarys://ann:${PASSWORD}@${LOOPBACK_ADDRESS}:${ports.native}?${files}`
   await using client = await vi.waitFor(() => connect(url), { timeout: 60_000 })
   expect(await client.get('absent')).toBeNull()
   expect(inspect(client, { depth: null, showHidden: true })).not.toContain(PASSWORD)
+  // The option replaces the user of the URL, and there is no user bob.
   const refusal = await connect(url, { user: 'bob' }).catch((error: unknown) => error)
   expect(refusal).toMatchObject({ code: 'UNAUTHENTICATED' })
   expect(inspect(refusal)).not.toContain(PASSWORD)
@@ -134,16 +139,17 @@ test('the Redis listener serves ioredis and redis-cli over TLS', async () => {
     lazyConnect: true,
   })
   await client.connect()
-  await client.set('greeting', 'x'.repeat(300_000))
-  expect((await client.get('greeting'))?.length).toBe(300_000)
+  const valueBytes = 300_000 // many TLS records
+  await client.set('greeting', 'x'.repeat(valueBytes))
+  expect((await client.get('greeting'))?.length).toBe(valueBytes)
   client.disconnect()
-  const files = ['--tls', '--cacert', authority.cert, '--cert', member.cert, '--key', member.key]
+  const files = ['--tls', '--cacert', authority.cert, '--cert', certificate.cert, '--key', certificate.key]
   const { stdout } = await promisify(execFile)(
     'redis-cli',
     ['-h', LOOPBACK_ADDRESS, '-p', String(ports.redis), ...files, '--user', 'ann', 'strlen', 'greeting'],
     { env: { ...process.env, REDISCLI_AUTH: PASSWORD } },
   )
-  expect(stdout.trim()).toBe('300000')
+  expect(stdout.trim()).toBe(String(valueBytes))
 })
 
 test('the ZooKeeper listener serves an operator over TLS', async () => {
@@ -153,9 +159,12 @@ test('the ZooKeeper listener serves an operator over TLS', async () => {
 
 test('a client without the secret may not change the ensemble, even from the same machine', async () => {
   const unauthenticated = coordinator({ servers: `${LOOPBACK_ADDRESS}:${ports.coordinator}`, tls })
-  const memberLine = `server.2=${LOOPBACK_ADDRESS}:1:1:observer;${LOOPBACK_ADDRESS}:1`
-  await expect(unauthenticated.reconfig({ joining: memberLine })).rejects.toMatchObject({ code: 'NO_AUTH' })
-  // Member 2 does not exist, so this request changes nothing and succeeds at once.
+  // This line of a ZooKeeper configuration would add coordinator 2 as an observer.
+  const newCoordinator = `server.2=${LOOPBACK_ADDRESS}:1:1:observer;${LOOPBACK_ADDRESS}:1`
+  await expect(unauthenticated.reconfig({ joining: newCoordinator })).rejects.toMatchObject({
+    code: 'NO_AUTH',
+  })
+  // The operator may change the ensemble. Coordinator 2 does not exist, so this succeeds at once.
   await expect(operator.reconfig({ leaving: '2' })).resolves.toBeDefined()
   await unauthenticated.close()
 })
@@ -166,8 +175,8 @@ test('catenary health sees every process, and how long its certificate lasts', a
     timeout: '20s',
     'secret-file': join(authority.directory, 'secret'),
     'tls-ca': authority.cert,
-    'tls-cert': member.cert,
-    'tls-key': member.key,
+    'tls-cert': certificate.cert,
+    'tls-key': certificate.key,
   }
   const { certificates, coordinators } = await collectClusterState(resolveClusterTarget(args))
   expect(coordinators).toMatchObject([{ serves: true, version: packageVersion() }])
@@ -186,12 +195,13 @@ test('certificates are loaded again at SIGHUP, once by each process', () => {
   expect(printed.match(/certificates reloaded/g)).toHaveLength(processCount)
 })
 
-test('the http listeners need TLS except for health checks', async () => {
+test('the http listeners need TLS except for health checks, and TLS needs a client certificate', async () => {
   expect(cluster.httpPorts.size).toBeGreaterThan(0)
   for (const port of cluster.httpPorts.values()) {
     expect(await getText(port, '/healthz', { authorization: null })).toBe('ok\n')
     expect(await getText(port, '/healthz', { tls: null, authorization: null })).toBe('ok\n')
     expect(await getText(port, '/status', { tls: null })).toContain('this port speaks TLS')
+    // The client sees either the TLS alert or only the closed socket, whichever comes first.
     await expect(getText(port, '/healthz', { tls: { ca: authority.pem } })).rejects.toThrow(
       /certificate required|socket hang up|ECONNRESET/,
     )
@@ -204,8 +214,9 @@ test('no log line, status or metric contains a secret', async () => {
     printed += await getText(port, '/status')
     printed += await getText(port, '/metrics')
   }
-  expect(printed).toContain('catenary_')
-  const lineOfPrivateKey = readFileSync(member.key, 'utf8').split('\n')[1] ?? expect.fail('the key is empty')
+  expect(printed).toContain('catenary_') // the prefix of the metrics, so they were really served
+  const lineOfPrivateKey =
+    readFileSync(certificate.key, 'utf8').split('\n')[1] ?? expect.fail('the key is empty')
   const { coordinatorPassword, httpPassword, linkKey } = secret
   const derived = [coordinatorPassword, httpPassword, Buffer.from(linkKey).toString('base64')]
   for (const text of [SECRET, PASSWORD, lineOfPrivateKey, ...derived])

@@ -1,4 +1,4 @@
-/** During a rotation a user has two valid passwords, until the old one is dropped. */
+/** While a user's password is being rotated, both passwords are valid, until the old one is dropped. */
 import { beforeEach, expect, onTestFinished, test } from 'vitest'
 import { parseGrants, withSecondPassword } from '../../../cli/cluster/users.ts'
 import { PBKDF2_ITERATIONS_MIN, ScramClient, ScramServer } from '../../../protocol/scram.ts'
@@ -12,7 +12,9 @@ import { createRedisAuthenticator } from '../../../server/redis/access/user-auth
 import { NODE_SCRAM_CRYPTO, ScramCredentials } from '../../../transport/node-scram.ts'
 import { startSoloServer } from '../../support/solo-server.ts'
 
+/** Ann's password at the start of each test. It could be guessed. */
 const WEAK = 'summer'
+/** This has the form of a random password, which cannot be guessed. */
 const GENERATED = '9f86d081884c7d659a2feaa0c55ad015'
 const secret = new ClusterSecret(Buffer.from('a secret of sixteen bytes'))
 
@@ -23,11 +25,16 @@ function saveAnn(znode: UserZnode): void {
   ann = znode
   users.learn('ann', userToJson(znode))
 }
+/** Gives Ann a new password, and keeps her present one as the old password. */
 const rotateTo = async (password: string) => saveAnn(await withSecondPassword(ann, password))
 const dropOldPassword = () => saveAnn({ ...ann, oldRecord: undefined })
+/** Returns the principal that a login with Ann's newest password gets. */
 const newestPrincipal = () => users.find('ann')?.principal ?? expect.unreachable('ann is unknown')
 
-/** Runs a native login up to its last step. The returned function ends it with the principal, or with null. */
+/**
+ * Runs a native login up to its last step. The returned function ends it with the principal, or with null.
+ * A server sets `onlyGenerated` for an address that is over the limit on guessing.
+ */
 async function beginLogin(password: string) {
   const options = { primitives: NODE_SCRAM_CRYPTO, binding: null }
   const client = new ScramClient({ ...options, user: 'ann' })
@@ -47,7 +54,7 @@ beforeEach(async () => {
   saveAnn({ grants: parseGrants(['admin:']), record: await newPasswordRecord(WEAK, PBKDF2_ITERATIONS_MIN) })
 })
 
-test('a login from before a rotation is marked as using the old password, and loses its grants when that is dropped', async () => {
+test('an earlier login counts as using the old password, and loses its grants along with it', async () => {
   const earlier = newestPrincipal()
   await rotateTo(GENERATED)
   const later = newestPrincipal()
@@ -88,13 +95,14 @@ test('a ticket lasts as long as the password with which it was fetched', async (
   expect(tickets.checkAdmin(newTicket)).toBe('admin')
 })
 
-test('a rotation can be repeated and reversed, but adds no third password', async () => {
+test('rotating a password can be repeated and reversed, but adds no third password', async () => {
   const first = newestPrincipal()
   await rotateTo(GENERATED)
   await rotateTo(GENERATED)
   expect(users.find('ann')?.old?.principal).toBe(first)
   await expect(rotateTo('winter')).rejects.toThrow(/cannot have three/)
 
+  // A rotation to the old password swaps the two.
   await rotateTo(WEAK)
   expect(newestPrincipal()).toBe(first)
   expect(first.usesOldPassword).toBe(false)
@@ -109,6 +117,7 @@ test('the cursors of SCAN outlast a dropped password, but not a plain change of 
   dropOldPassword()
   expect(solo.listener.cursorsOf(newestPrincipal())).toBe(cursors)
 
+  // A plain change replaces the password at once, without a rotation.
   saveAnn({ grants: ann.grants, record: await newPasswordRecord(WEAK, PBKDF2_ITERATIONS_MIN) })
   expect(solo.listener.cursorsOf(newestPrincipal())).not.toBe(cursors)
 })

@@ -5,9 +5,15 @@ import { asKey } from '../../../protocol/ids.ts'
 import { PBKDF2_ITERATIONS_MIN } from '../../../protocol/scram.ts'
 import { SILENT_LOGGER } from '../../../runtime/logger.ts'
 import { hashPassword, isSamePassword, newPasswordRecord } from '../../../runtime/security/passwords.ts'
-import { userFromJson, userToJson, whyInvalidUserName } from '../../../runtime/security/user-znode.ts'
+import {
+  GRANTS_PER_USER_MAX,
+  userFromJson,
+  userToJson,
+  whyInvalidUserName,
+} from '../../../runtime/security/user-znode.ts'
 import { ClusterUserCache } from '../../../runtime/security/users.ts'
 
+/** Returns the text of a user's znode. Each call draws a new salt. */
 const userJson = async (password: string, ...grants: string[]) => {
   const { salt, iterations, storedKey, serverKey } = await newPasswordRecord(password, PBKDF2_ITERATIONS_MIN)
   const base64 = (bytes: Uint8Array) => Buffer.from(bytes).toString('base64')
@@ -46,15 +52,15 @@ describe('a stored user', () => {
       { grants: 'read:' },
       { grants: ['read'] },
       { grants: [7] },
-      { grants: Array(65).fill('read:') },
-      { grants: [`read:${'x'.repeat(200_000)}`] },
+      { grants: Array(GRANTS_PER_USER_MAX + 1).fill('read:') },
+      { grants: [`read:${'x'.repeat(200_000)}`] }, // longer than any key
       { iterations: 1 },
       { iterations: 1e9 },
       { iterations: '4096' },
       { salt: '' },
-      { salt: 'AA==' },
+      { salt: 'AA==' }, // too short
       { salt: '%%%%%%%%%%%%' },
-      { storedKey: 'AAAA' },
+      { storedKey: 'AAAA' }, // too short
       { serverKey: null },
     ])
       expect(
@@ -74,11 +80,14 @@ describe('a stored user', () => {
 })
 
 describe('changes of a user who is logged in', () => {
-  /** Returns a cache that knows Ann, the principal of her login, and a list of the later changes. */
+  /**
+   * Returns a cache that knows Ann, the text of her znode, the principal of her login, and a list of the
+   * later changes. `may` says whether that login has a role on the key `a/1`.
+   */
   async function logInAnn() {
     const users = new ClusterUserCache(SILENT_LOGGER)
-    const changes: string[] = []
-    users.onChange((principal, change) => changes.push(`${principal.name} ${change}`))
+    const changes: { name: string; change: string }[] = []
+    users.onChange((principal, change) => changes.push({ name: principal.name, change }))
     const json = await userJson('one', 'read:a/')
     users.learn('ann', json)
     const ann = users.find('ann')?.principal ?? expect.fail('ann is unknown')
@@ -93,7 +102,7 @@ describe('changes of a user who is logged in', () => {
     users.learn('ann', JSON.stringify({ ...JSON.parse(json), grants: ['write:a/'] }))
     expect(users.find('ann')?.principal).toBe(ann)
     expect(may('write')).toBe(true)
-    expect(changes).toEqual(['ann grants'])
+    expect(changes).toEqual([{ name: 'ann', change: 'grants' }])
   })
 
   test('a new password ends all rights of earlier logins', async () => {
@@ -102,7 +111,7 @@ describe('changes of a user who is logged in', () => {
     expect(users.find('ann')?.principal).toMatchObject({ name: 'ann' })
     expect(users.find('ann')?.principal).not.toBe(ann)
     expect(may('read')).toBe(false)
-    expect(changes).toEqual(['ann gone'])
+    expect(changes).toEqual([{ name: 'ann', change: 'gone' }])
   })
 
   test('a malformed znode removes the user, and ends all rights', async () => {
@@ -110,11 +119,12 @@ describe('changes of a user who is logged in', () => {
     users.learn('ann', 'garbage')
     expect(users.find('ann')).toBe(null)
     expect(may('read')).toBe(false)
-    expect(changes).toEqual(['ann gone'])
+    expect(changes).toEqual([{ name: 'ann', change: 'gone' }])
   })
 
   test('a user owns the same client sessions at every server, and a later user of that name does not', async () => {
     const first = await userJson('one', 'read:a/')
+    /** Returns the owner of Ann's client sessions at a new server that has read these znodes in turn. */
     const ownerAfter = (...znodeTexts: string[]) => {
       const users = new ClusterUserCache(SILENT_LOGGER)
       for (const text of znodeTexts) users.learn('ann', text)
@@ -136,6 +146,7 @@ test('a znode with the reserved name `member` gives no user', async () => {
 })
 
 test('the users count as loaded once each was read, and stay loaded in a new coordinator session', () => {
+  // A fake session: each watch adds its reply to this list, and the test delivers the replies one by one.
   const replies: (() => void)[] = []
   const watchThatFinds = (found: unknown) => (_: string, listener: (found: unknown) => void) => {
     replies.push(() => listener(found))
@@ -149,9 +160,10 @@ test('the users count as loaded once each was read, and stay loaded in a new coo
     expect(users.hasLoaded()).toBe(false)
     reply()
   }
-  expect(replies).toHaveLength(['the names', 'ann', 'bob'].length)
+  expect(replies).toHaveLength(3) // the list of names, the znode of ann, and that of bob
   expect(users.hasLoaded()).toBe(true)
 
+  // The new session has not read the users yet, so the cache is not complete. It still counts as loaded.
   users.follow(session as never)
   expect(users.isComplete()).toBe(false)
   expect(users.hasLoaded()).toBe(true)

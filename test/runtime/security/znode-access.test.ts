@@ -15,6 +15,10 @@ import { Ensemble, eventually } from '../../coordinator/process/ensemble.ts'
 import { expectGuarded } from '../../support/quota-guard.ts'
 
 const SECRET = { coordinatorPassword: 'from-the-secret' }
+/** The name and password of the coordinator's superuser, to whom no ACL applies. */
+const SUPERUSER_LOGIN = 'super:test'
+/** A manager logs this once it has given the cluster's znodes the ACL of its secret. */
+const ACLS_CHANGED = /were open to others/
 const OPTIONS = {
   chainCount: 1,
   replicationFactor: 1,
@@ -37,7 +41,7 @@ function openSession(options: object = {}): CoordinatorClient {
 }
 
 beforeAll(async () => {
-  ensemble = await Ensemble.start(1, { superDigest: aclDigestId('super:test') })
+  ensemble = await Ensemble.start(1, { superDigest: aclDigestId(SUPERUSER_LOGIN) })
   servers = ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`)
 })
 
@@ -73,7 +77,7 @@ describe('the tree of a cluster with a secret', () => {
 
     const access = deriveZnodeAuthAndAcl(SECRET)
     const manager = startManager({ coordinator: servers, name: 'closed', options: OPTIONS, logger, access })
-    await untilLogged(/were open to others/)
+    await untilLogged(ACLS_CHANGED)
     await openSession(access).create('/catenary/users', null)
     await manager.stop()
   })
@@ -87,6 +91,7 @@ describe('the tree of a cluster with a secret', () => {
       expect(await codeOf(unauthenticated.getChildren(path)), path).toBe('NO_AUTH')
       expect(await codeOf(unauthenticated.getAcl(path)), path).toBe('NO_AUTH')
     }
+    expect(await codeOf(unauthenticated.getChildren('/catenary/users'))).toBe('NO_AUTH')
     expect(await codeOf(unauthenticated.delete('/catenary/chains/c0/synced'))).toBe('NO_AUTH')
     expect(
       await codeOf(unauthenticated.create('/zookeeper/quota/catenary/zookeeper_limits', 'count=1')),
@@ -95,7 +100,6 @@ describe('the tree of a cluster with a secret', () => {
 
     const guesser = openSession({ auth: [{ scheme: 'digest', auth: 'catenary:guess' }] })
     expect(await codeOf(guesser.getData('/catenary/cluster'))).toBe('NO_AUTH')
-    expect(await codeOf(unauthenticated.getChildren('/catenary/users'))).toBe('NO_AUTH')
   })
 
   test('a client without the secret can neither delete the quota znode nor set limits', async () => {
@@ -106,13 +110,19 @@ describe('the tree of a cluster with a secret', () => {
     const [unauthenticated, operator] = [openSession(), openSession(deriveZnodeAuthAndAcl(SECRET))]
     const quota = '/zookeeper/quota/catenary'
     const open = { acl: OPEN_ACL_UNSAFE }
+    // Open the quota znode, so that a client without the secret can set a quota.
     await operator.setAcl(quota, OPEN_ACL_UNSAFE)
-    const acls = await Promise.all(['/', '/zookeeper/quota'].map((path) => unauthenticated.getAcl(path)))
+    const parents = await Promise.all(
+      ['/', '/zookeeper/quota'].map(async (path) => {
+        const { acl } = await unauthenticated.getAcl(path)
+        return { path, originalAcl: acl }
+      }),
+    )
     // In ZooKeeper's quota format, -1 means no limit. This sets only a hard limit of one znode.
     await unauthenticated.create(`${quota}/zookeeper_limits`, 'count=-1,bytes=-1=;countHardLimit=1', open)
     await unauthenticated.create(`${quota}/zookeeper_stats`, null, open)
     // Make the parents read-only. The manager must recover without write access to them.
-    for (const path of ['/', '/zookeeper/quota']) await unauthenticated.setAcl(path, READ_ONLY_ACL)
+    for (const { path } of parents) await unauthenticated.setAcl(path, READ_ONLY_ACL)
     expect(await codeOf(operator.create('/catenary/more', null))).toBe('QUOTA_EXCEEDED')
 
     logLines.length = 0
@@ -123,9 +133,9 @@ describe('the tree of a cluster with a secret', () => {
     await manager.stop()
 
     // Restore the ACLs of the parents.
-    const administrator = openSession({ auth: [{ scheme: 'digest', auth: 'super:test' }] })
-    for (const [i, path] of ['/', '/zookeeper/quota'].entries())
-      await administrator.setAcl(path, acls[i]?.acl ?? [])
+    const superuser = openSession({ auth: [{ scheme: 'digest', auth: SUPERUSER_LOGIN }] })
+    for (const { path, originalAcl } of parents) await superuser.setAcl(path, originalAcl)
+    // The manager has removed the quota, and closed the quota znode again.
     await expectGuarded(unauthenticated, operator)
   })
 
@@ -139,7 +149,7 @@ describe('the tree of a cluster with a secret', () => {
       logger,
       access: deriveZnodeAuthAndAcl(newSecret, SECRET),
     })
-    await untilLogged(/were open to others/)
+    await untilLogged(ACLS_CHANGED)
     await manager.stop()
     const [withOldSecret, withBothSecrets] = [
       openSession(deriveZnodeAuthAndAcl(SECRET)),
@@ -149,7 +159,7 @@ describe('the tree of a cluster with a secret', () => {
     const withNewSecretOnly = openSession(deriveZnodeAuthAndAcl(newSecret))
     expect(await codeOf(withNewSecretOnly.getData('/catenary/cluster'))).toBe('OK')
 
-    // Change back to the first secret, which the other tests use.
+    // Change back to the old secret, which the other tests use.
     const revertingManager = startManager({
       coordinator: servers,
       name: 'back',
@@ -158,9 +168,10 @@ describe('the tree of a cluster with a secret', () => {
       access: deriveZnodeAuthAndAcl(SECRET, newSecret),
     })
     await eventually(
-      'the first secret opens the tree again',
+      'the old secret opens the tree again',
       async () => (await codeOf(withOldSecret.getData('/catenary/users'))) === 'OK',
     )
+    // The ACL names only one secret, although the manager has both.
     expect((await withBothSecrets.getAcl('/catenary')).acl).toHaveLength(1)
     await revertingManager.stop()
   })
@@ -176,9 +187,9 @@ describe('the tree of a cluster with a secret', () => {
     const znode = { grants: [], record: await newPasswordRecord('x', PBKDF2_ITERATIONS_MIN) }
     const operator = openSession(deriveZnodeAuthAndAcl(SECRET))
     const users = new ClusterUserCache(logger)
-    const first = openSession(deriveZnodeAuthAndAcl(SECRET))
+    const firstSession = openSession(deriveZnodeAuthAndAcl(SECRET))
     expect(users.isComplete()).toBe(false)
-    users.follow(first)
+    users.follow(firstSession)
     await eventually('the empty list of users is loaded', () => users.isComplete())
     expect(users.hasLoaded()).toBe(true)
 
@@ -188,7 +199,7 @@ describe('the tree of a cluster with a secret', () => {
     await operator.create('/catenary/users/bob', 'garbage')
     await untilLogged(/users\/bob is not a valid user record/)
 
-    await first.close()
+    await firstSession.close()
     expect(users.find('ann')).not.toBe(null) // without a session, the last known users remain
 
     const ann = users.find('ann')?.principal

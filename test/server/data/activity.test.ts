@@ -1,3 +1,4 @@
+/** Tests the record of what clients do, which `catenary top`, `SLOWLOG` and the metrics show. */
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../../client/connect.ts'
 import { type Principal, UNRESTRICTED_PRINCIPAL } from '../../../protocol/access.ts'
@@ -20,6 +21,7 @@ const ANN: Principal = { name: 'ann', member: false, grants: [{ role: 'write', p
 
 const CHAIN = asChainId('c0')
 
+/** Returns a native request. Its keys must share a slot, which the hash tag `{k}` does with the key `k`. */
 const strongRead = (...keys: string[]) =>
   ({
     type: 'read',
@@ -69,15 +71,16 @@ async function startCountingServer() {
 describe('the listeners', () => {
   test('count each Redis request once, on both fast paths and in the pipeline', async () => {
     const { redis, counts } = await startCountingServer()
-    // GET has a fast path of its own, and STRLEN takes that of short reads.
+    // GET has a fast path of its own, STRLEN takes that of short reads, and the others take the pipeline.
     for (const read of ['GET', 'STRLEN', 'DUMP']) await redis.ask(read, 'k')
-    expect(await redis.ask('INCR', 'k')).toMatch(/^-ERR/)
+    expect(await redis.ask('INCR', 'k')).toMatch(/^-ERR/) // the value is not a number
     expect(counts().clients).toMatchObject([{ requestsPerSecond: 4, writesPerSecond: 1, errorsPerSecond: 1 }])
     expect(counts().keys).toMatchObject([{ key: 'k', readsPerSecond: 3, writesPerSecond: 1 }])
   })
 
   test('count a native client under its name, and leave out a forwarder', async () => {
     const { connectAs, counts } = await startCountingServer()
+    // A forwarder is a client through which a server passes on the requests of its Redis and HTTP callers.
     for (const name of ['checkout-7', FORWARDER_NAME]) await (await connectAs(name)).get('k')
     const client = {
       listener: 'native',
@@ -127,6 +130,7 @@ describe('the listeners', () => {
       metrics: { contentType: 'text/plain', text: async () => '' },
       keys: new HttpActivity(server.activity).recording({
         serves: () => true,
+        // This handler fails the EventSource at `/changes` with NOT_SERVING, and finds no key at `/kv/`.
         answer: async (_request, response, _target, logIn) => {
           await logIn()
           if (!askEventSourceToRetry(response, new StoreError('NOT_SERVING', 'it is cut off')))
@@ -142,12 +146,14 @@ describe('the listeners', () => {
       .poll(() => counts().clients)
       .toMatchObject([{ client: { listener: 'http', name: 'web' }, requestsPerSecond: 2 }])
     expect(counts().keys).toMatchObject([{ key: 'a b', readsPerSecond: 1 }])
+    // `/changes` was answered with status 200, but counts under the status of NOT_SERVING.
     expect([...server.activity.http.errorsByCode]).toEqual([['503', 1]])
   })
 
   test('count the error of a script as ERR, not under the code that the script has chosen', async () => {
     const { server, redis } = await startCountingServer()
     server.activity.redis.errorsByCode.clear()
+    // The first word of a Redis error is its code, here SECRET.
     await redis.ask('EVAL', "return redis.error_reply('SECRET value')", '0')
     expect([...server.activity.redis.errorsByCode]).toEqual([['ERR', 1]])
   })
@@ -158,6 +164,17 @@ test('connect refuses a client name that contains a space', async () => {
 })
 
 describe('SLOWLOG', () => {
+  /** Parses the reply to SLOWLOG GET, in which each entry is an array of six fields (`*6`). */
+  function parseEntries(reply: string) {
+    const [, ...entries] = reply.split('*6\r\n')
+    return entries.map((entry) => {
+      // A line that begins with `$` or `*` only gives a length. One that begins with `:` is a number.
+      const fields = entry.split('\r\n').filter((line) => !/^[$*]/.test(line))
+      const [_id, _time, microseconds, command, key, address, clientName] = fields
+      return { durationMs: Number(microseconds?.slice(1)) / 1000, command, key, address, clientName }
+    })
+  }
+
   test('has slow writes without their values, even while no window counts requests', async () => {
     const { server, clock, redis, connectAs } = await startCountingServer()
     const native = await connectAs('checkout')
@@ -165,13 +182,13 @@ describe('SLOWLOG', () => {
     server.activity.nowMs = () => clock.ms + ACTIVITY_LIMITS.slowMs // every request ends this late
     await native.put('a', 'secret')
     await redis.ask('SET', 'b', 'secret')
-    const reply = (await redis.ask('SLOWLOG', 'GET', '2')).replaceAll('\r\n', ' ')
-    // The newest entry comes first. Each has an id, a time, a duration, the command, an address and a name.
-    const [, redisEntry, nativeEntry, ...others] = reply.split('*6 ')
-    expect(others).toEqual([])
-    expect(redisEntry).toContain(` :${ACTIVITY_LIMITS.slowMs * 1000} *2 $3 set $1 b `)
-    expect(redisEntry).toMatch(/^:\d+ :\d+ :\d+ .* \$\d+ 127\.0\.0\.1:\d+ /)
-    expect(nativeEntry).toMatch(/\*2 \$3 put \$1 a \$\d+ 127\.0\.0\.1:\d+ \$8 checkout $/)
+    const reply = await redis.ask('SLOWLOG', 'GET', '2')
+    const address = expect.stringMatching(/^127\.0\.0\.1:\d+$/)
+    // The newest entry comes first.
+    expect(parseEntries(reply)).toMatchObject([
+      { command: 'set', key: 'b', address, durationMs: ACTIVITY_LIMITS.slowMs },
+      { command: 'put', key: 'a', address, clientName: 'checkout' },
+    ])
     expect(reply).not.toContain('secret')
   })
 
@@ -180,6 +197,7 @@ describe('SLOWLOG', () => {
     const waiting = server.scheduler.queue(() =>
       server.native.onMessage('waiting', strongRead('k', '{k}other'), UNRESTRICTED_PRINCIPAL),
     )
+    // This work takes `slowMs`, and the read in the other queue must wait until it has ended.
     const busy = server.scheduler.queue(() => {
       waiting.run()
       clock.ms += ACTIVITY_LIMITS.slowMs
@@ -192,24 +210,26 @@ describe('SLOWLOG', () => {
 
   test('lists WATCH and EXEC under their own names', async () => {
     const { server, clock, redis } = await startCountingServer()
-    server.activity.nowMs = () => clock.ms + ACTIVITY_LIMITS.slowMs
+    server.activity.nowMs = () => clock.ms + ACTIVITY_LIMITS.slowMs // every request ends this late
     await redis.ask('WATCH', 'k')
     await redis.ask('MULTI')
     await redis.ask('EXEC')
     const requestsForKey = server.activity.slowRequests.filter(({ key }) => key === 'k')
-    expect(requestsForKey.map(({ operation }) => operation)).toEqual(['exec', 'watch'])
+    expect(requestsForKey.map(({ operation }) => operation)).toEqual(['exec', 'watch']) // the newest first
   })
 
-  test('shows users only their own requests for keys that they may read', async () => {
+  test('shows users only their own requests for keys that they may read, and refuses RESET', async () => {
     const { server, redis } = await startCountingServer()
     const add = (principal: Principal, key: string) =>
       server.activity.addSlowRequest(caller({ principal }), { operation: 'set', key, durationMs: 60 })
     add(ANN, 'ann/own')
     add(ANN, 'not-granted')
     add(UNRESTRICTED_PRINCIPAL, 'ann/by-another')
+    // Before AUTH, the connection has no restrictions, and sees all three.
     expect(await redis.ask('SLOWLOG', 'LEN')).toBe(':3\r\n')
     await redis.ask('AUTH', 'ann', 'any')
-    expect(await redis.ask('SLOWLOG', 'GET', '-1')).toMatch(/^\*1\r\n.*ann\/own/s)
+    const all = '-1'
+    expect(parseEntries(await redis.ask('SLOWLOG', 'GET', all))).toMatchObject([{ key: 'ann/own' }])
     expect(await redis.ask('SLOWLOG', 'RESET')).toMatch(/^-NOPERM/)
   })
 
@@ -223,7 +243,7 @@ describe('SLOWLOG', () => {
   })
 })
 
-describe('a window', () => {
+describe('an ActivityWindow', () => {
   test('finds a hot key and its client among far more keys and clients than it can hold', () => {
     const window = new ActivityWindow(Math.random)
     const rounds = 50_000
@@ -231,7 +251,7 @@ describe('a window', () => {
       window.countRequest(caller({ name: `quiet-${i}` }), 'read', ['hot', `cold-${i}`])
       window.countRequest(caller({ name: 'busy-client' }), 'read', ['hot'])
     }
-    // Each round counts as a second, and has two reads of the hot key.
+    // Each round counts as a second, and has two reads of the hot key. The window only estimates the rate.
     const { clients, keys } = window.rates(rounds)
     expect(keys).toHaveLength(ACTIVITY_LIMITS.rowsMax)
     expect(keys[0]).toMatchObject({ key: 'hot', readsPerSecond: expect.closeTo(2, 0) })
@@ -250,12 +270,12 @@ test('a client with an old password is listed while it is connected, and for a w
   let nowMs = 0
   const connections = new ConnectedCallers(() => nowMs)
   const principal = { ...ANN, usesOldPassword: false }
-  const idle = caller({ principal })
-  connections.onOpened(idle)
+  const idleClient = caller({ principal })
+  connections.onOpened(idleClient)
   expect(connections.withOldPassword()).toEqual([])
   principal.usesOldPassword = true
   expect(connections.withOldPassword()).toMatchObject([{ client: { user: 'ann' }, openConnections: 1 }])
-  connections.onClosed(idle)
+  connections.onClosed(idleClient)
   nowMs = ACTIVITY_LIMITS.closedClientMs
   expect(connections.withOldPassword()).toMatchObject([{ openConnections: 0, lastSeenMsAgo: nowMs }])
   nowMs++

@@ -24,7 +24,10 @@ const rethrow = (error: unknown) => {
 const STEP_MS = 20
 const EXPIRED_KEYS = ['a', 'b'].map(asKey)
 
-/** Starts a server whose stores begin with `EXPIRED_KEYS`. Deleting one takes `STEP_MS` on a fake clock. */
+/**
+ * Starts a server whose stores begin with `EXPIRED_KEYS`. Each step of background work finds the expired keys
+ * of one chain, which takes `STEP_MS` on a fake clock, and deletes one of them.
+ */
 function startServerWithSlowExpiry() {
   const environment = environmentWithoutDisk(rethrow)
   let nowMs = 1000
@@ -62,7 +65,7 @@ function startServerWithSlowExpiry() {
         const expired = store.expired.bind(store)
         store.expired = (wallMs, limit, from) => {
           const due = expired(wallMs, limit, from)
-          // Do not count a call that only checks whether there is work, or that finds none.
+          // Do not count a call that only checks whether there is work (limit 1), or that finds none.
           if (limit === 1 || due.length === 0) return due
           nowMs += STEP_MS
           chainsByIteration.at(-1)?.push(chain)

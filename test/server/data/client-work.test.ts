@@ -16,6 +16,7 @@ import { CRAQ } from '../../support/protocols.ts'
 import { environmentWithoutDisk } from '../../support/solo-server.ts'
 
 const [id, chain, key, incarnation] = [asServerId('n1'), asChainId('c0'), asKey('k'), asIncarnation(1)]
+/** No test needs more iterations than this to finish its work. */
 const ITERATIONS_MAX = 200
 /** Each script takes longer than the 20 ms that all client work may take in one iteration. */
 const SCRIPT_MS = 70
@@ -41,7 +42,7 @@ const readRequest = (call: number): ClientToServerMessage => ({
   options: STRONG_READ_OPTIONS,
 })
 const numbers = (count: number) => Array.from({ length: count }, (_, i) => i)
-/** The expected result if each iteration runs one script, in order: `[[0], [1], ...]`. */
+/** The result of `iterateToEnd` if each iteration runs one script, in order: `[[0], [1], ...]`. */
 const oneInEach = (count: number) => numbers(count).map((i) => [i])
 
 /** Starts a chain of one server. Each script advances its fake clock by `SCRIPT_MS`. */
@@ -90,11 +91,12 @@ async function startServer() {
   const config = { chain, members, joining: null, slots: ALL_SLOTS }
   const configure = (epoch: number, overrides: object = {}) =>
     server.learnConfig({ ...config, epoch: asEpoch(epoch), ...overrides })
-  /** Ends one iteration of the event loop, and returns the scripts that have run in it. */
+  /** Ends one iteration of the event loop, and returns the call numbers of the scripts that ran in it. */
   const iterate = () => {
     for (const end of iterationEnds.splice(0)) end()
     return ran.splice(0)
   }
+  /** Ends iterations until all work is done. Returns the call numbers for each one that ran a script. */
   const iterateToEnd = () =>
     numbers(ITERATIONS_MAX)
       .map(iterate)
@@ -109,7 +111,7 @@ async function startServer() {
   return { server, clock, configure, send, iterate, iterateToEnd, replies, linkEvents }
 }
 
-test('30 scripts in one frame run one in each iteration, in their order', async () => {
+test('30 scripts in one payload run one in each iteration, in their order', async () => {
   const { send, iterateToEnd } = await startServer()
   send(
     'a',
@@ -126,9 +128,11 @@ test('30 scripts of 30 clients run one in each iteration', async () => {
 
 test('another client is answered before the next script runs', async () => {
   const { send, iterate, replies } = await startServer()
+  // The scheduler first sees a short request of b.
   send('b', [{ type: 'map-request', call: 0 }])
   send('a', numbers(30).map(readRequest))
-  expect(iterate()).toEqual([0])
+  expect(iterate(), 'only the first script has run').toEqual([0])
+  // 29 scripts of a are waiting. The next iteration answers this read of b, and runs no script.
   send('b', [
     { type: 'read', call: 1, chain, command: { type: 'get', keys: [key] }, options: STRONG_READ_OPTIONS },
   ])
@@ -138,14 +142,14 @@ test('another client is answered before the next script runs', async () => {
 
 test('reads that have waited for one barrier are not answered all at once', async () => {
   const { server, send, iterateToEnd } = await startServer()
-  server.dropLease()
+  server.dropLease() // so each read must wait for a barrier
   send('a', numbers(30).map(readRequest))
   expect(iterateToEnd()).toEqual(oneInEach(30))
 })
 
 test('a read that waits for the scheduler is not answered by a replica that is no longer a member', async () => {
   const { server, send, iterate, iterateToEnd, replies } = await startServer()
-  server.dropLease()
+  server.dropLease() // so each read must wait for a barrier
   send('a', numbers(3).map(readRequest))
   // Within two iterations the barrier passes and the first read runs. The other two wait for the scheduler.
   expect([iterate(), iterate()].flat()).toEqual([0])
@@ -170,6 +174,7 @@ test('writes that a new epoch releases run one at a time, and before newer ones'
 
 test('the link of a client with many waiting requests is paused until they have run', async () => {
   const { send, iterateToEnd, linkEvents } = await startServer()
+  // A link is paused while more than 256 KiB of its requests wait.
   for (const call of numbers(10)) send('a', [writeRequest(call, 64 * 1024)])
   expect(linkEvents).toEqual(['a paused'])
   expect(iterateToEnd()).toEqual(oneInEach(10))
@@ -178,10 +183,11 @@ test('the link of a client with many waiting requests is paused until they have 
 
 test('if a client ignores the pause, its link is closed before its requests fill the memory', async () => {
   const { server, send, iterateToEnd, linkEvents } = await startServer()
+  // Script 0 uses up this iteration, so all later requests are queued.
   send('a', [writeRequest(0)])
   send('b', [writeRequest(1)])
   const [payload = new Uint8Array(0)] = encodeClientPayloads([writeRequest(2, 8 * 1024 * 1024)])
-  // The client ignores the pause, and sends 256 MiB. Only the two earlier scripts may still run.
+  // The client ignores the pause, and sends 256 MiB. These requests are dropped: only scripts 0 and 1 run.
   for (const _ of numbers(32)) server.incoming.onPayload('a', payload, UNRESTRICTED_PRINCIPAL)
   expect(linkEvents).toContain('a refused')
   expect(iterateToEnd()).toEqual(oneInEach(2))
@@ -192,13 +198,14 @@ test.each([
   { name: 'writes', request: writeRequest },
 ])('$name that have waited for too long are refused, and the next one runs', async ({ request }) => {
   const { clock, send, iterateToEnd, replies } = await startServer()
-  // The first script uses up this iteration, so the others wait.
+  const [firstCall, mapCall, freshCall] = [0, 30, 31]
+  // The first script uses up this iteration, so the other 29 and the request for the map wait.
   for (const call of numbers(30)) send('a', [request(call)])
-  send('a', [{ type: 'map-request', call: 30 }])
+  send('a', [{ type: 'map-request', call: mapCall }])
   clock.ms += QUEUED_MS_MAX
-  send('a', [request(31)])
-  expect(iterateToEnd()).toEqual([[0], [31]])
-  // Calls 1 to 29 have waited for too long. The request for the map is answered however late it is.
+  send('a', [request(freshCall)])
+  expect(iterateToEnd()).toEqual([[firstCall], [freshCall]])
+  // The 29 have waited for too long. The request for the map is answered however late it is.
   expect(replies.filter(({ type }) => type === 'failed')).toHaveLength(29)
   expect(replies).toContainEqual({ to: 'a', type: 'map-reply' })
 })

@@ -7,7 +7,7 @@ import { asChainId } from '../../../protocol/ids.ts'
 import { ALL_SLOTS } from '../../../protocol/slots.ts'
 import { DamageTracker, type DataServerForDamage } from '../../../server/data/hosting/damage-tracker.ts'
 
-test('the status is given even if no file descriptor is left to list the files that were set aside', () => {
+test('if set-aside files cannot be listed, the status shows none, and files count as lost', () => {
   const listAside = () => {
     throw Object.assign(new Error('too many open files'), { code: 'EMFILE', syscall: 'scandir' })
   }
@@ -17,6 +17,7 @@ test('the status is given even if no file descriptor is left to list the files t
   expect(tracker.hasLostFiles(asChainId('c0'))).toBe(true)
 })
 
+/** The present incarnation of every server, also of n4, whose tracker is tested. */
 const INCARNATION = 2
 const member = (server: string, incarnation = INCARNATION) => ({
   server,
@@ -26,19 +27,21 @@ const member = (server: string, incarnation = INCARNATION) => ({
 })
 const HEALTHY_CHAIN = { chain: 'c0', slots: ALL_SLOTS, members: [member('n1'), member('n2')] }
 
+// n4 has set a damaged write-ahead log aside. It may delete that log only when other servers are known to
+// have every acknowledged write. Each case changes one thing in the configuration of the healthy chain.
 test.each([
   { action: 'deletes', when: 'two others serve', change: {} },
   { action: 'deletes', when: 'it has joined since', change: { members: [member('n1'), member('n4')] } },
-  { action: 'keeps', when: 'one member serves', change: { members: [member('n1')] } },
+  { action: 'keeps', when: 'only one member serves', change: { members: [member('n1')] } },
   {
     action: 'keeps',
     when: 'its earlier incarnation is a member',
     change: { members: [member('n1'), member('n4', INCARNATION - 1)] },
   },
   { action: 'keeps', when: 'the chain is being restored', change: { lastMembers: ['n1', 'n4'] } },
-  { action: 'keeps', when: 'the chain has gone on alone', change: { wentOnAlone: { epoch: 3 } } },
-  { action: 'keeps', when: 'another chain is not known yet', change: { slots: [[0, 99]] } },
-])('n4 $action its damaged log if $when', ({ action, change }) => {
+  { action: 'keeps', when: 'a member has gone on alone', change: { wentOnAlone: { epoch: 3 } } },
+  { action: 'keeps', when: 'the chain of some slots is not known yet', change: { slots: [[0, 99]] } },
+])('n4 $action its damaged write-ahead log if $when', ({ action, change }) => {
   const config = { ...HEALTHY_CHAIN, ...change }
   const damage = { marks: () => [], deleteLogs: vi.fn() }
   const environment = { damage, savedState: { options: { replicationFactor: 3 } } }
@@ -62,12 +65,13 @@ function restartWithMark() {
 test('a marked replica is notified of damage once, and once more each time its store is replaced', () => {
   const { tracker, tellDamaged } = restartWithMark()
   for (const storeCount of [1, 2, 3]) {
+    // Only the first of two reports about the same store reaches the replica.
     for (const reason of ['new', 'newer']) {
       tracker.report(C0, reason)
       tracker.tellReplicas()
     }
     expect(tellDamaged).toHaveBeenCalledTimes(storeCount)
-    tracker.setAside(C0, 'damaged')
+    tracker.setAside(C0, 'damaged') // this replaces the store with an empty one
   }
 })
 
@@ -84,5 +88,5 @@ test('the mark stays if the last batch of a rebuild finds new damage', () => {
   tracker.setAside(C0, 'damaged')
   tracker.report(C0, 'new')
   tracker.onRepaired(C0)
-  expect(tracker.reasonFor(C0)).toBe('old')
+  expect(tracker.reasonFor(C0)).toBe('old') // a mark keeps its first reason
 })

@@ -8,10 +8,13 @@ import { RedisWire } from '../../support/redis-wire.ts'
 import { startSoloServer } from '../../support/solo-server.ts'
 
 const CHAIN = asChainId('c0')
+/** A hash of this size is stored as a root row, and one row for each field. */
 const FIELD_COUNT = 300
-const NAMES_AND_VALUES = Array.from({ length: 2 * FIELD_COUNT }, (_, i) => `field ${i}`)
+/** The arguments of HSET that fill such a hash. */
+const NAMES_AND_VALUES = Array.from({ length: FIELD_COUNT }, (_, i) => [`field ${i}`, `value ${i}`]).flat()
 const DAMAGED = /^-ERR a row that this request needs is damaged on n1/
 
+/** Starts a server whose key `balance` is 1000. `damage` damages the row of a stored key. */
 async function start(protocol: ReplicationProtocolName = 'craq') {
   const store = new DamageableVolatileStore()
   const solo = await startSoloServer({
@@ -27,7 +30,7 @@ async function start(protocol: ReplicationProtocolName = 'craq') {
   })
   await expect.poll(() => redis.ask('SET', 'balance', '1000')).toBe('+OK\r\n')
   const damage = (key: string) => {
-    solo.server.hosted(CHAIN)?.store.catchUp()
+    solo.server.hosted(CHAIN)?.store.catchUp() // applies the deferred writes, so that the row exists
     store.damageRow('item', asKey(key))
   }
   return { ...solo, store, redis, damage }
@@ -37,7 +40,7 @@ test('commands, transactions and scripts that need a damaged row fail as a whole
   const { redis, damage, server } = await start()
   damage('balance')
   // Not even `pcall` may catch the error, and the earlier SET of the script must be undone.
-  const guarded = `redis.call('SET', 'other', 'x'); pcall(redis.pcall, 'GET', 'balance'); return 'went on'`
+  const catchingScript = `pcall(redis.pcall, 'GET', 'balance'); return 'went on'`
   for (const words of [
     ['GET', 'balance'],
     ['MGET', 'other', 'balance'],
@@ -47,8 +50,8 @@ test('commands, transactions and scripts that need a damaged row fail as a whole
     ['EXPIRE', 'balance', '100'],
     ['RENAME', 'balance', 'other'],
     ['DUMP', 'balance'],
-    ['EVAL', guarded, '2', 'other', 'balance'],
-    ['EVAL_RO', `pcall(redis.pcall, 'GET', 'balance'); return 'went on'`, '1', 'balance'],
+    ['EVAL', `redis.call('SET', 'other', 'x'); ${catchingScript}`, '2', 'other', 'balance'],
+    ['EVAL_RO', catchingScript, '1', 'balance'],
   ])
     expect(await redis.ask(...words), words[0]).toMatch(DAMAGED)
 
@@ -59,6 +62,7 @@ test('commands, transactions and scripts that need a damaged row fail as a whole
   // The failed requests have written nothing, and other keys still work.
   expect(await redis.ask('EXISTS', 'other')).toBe(':0\r\n')
   expect(await redis.ask('EVAL', `return redis.call('INCR', 'count')`, '1', 'count')).toBe(':1\r\n')
+  // The row is lost, because no other server has a copy. The replica as a whole is not marked as damaged.
   expect(server.status()).toMatchObject({
     damage: { marks: [] },
     replicas: [{ damagedRows: 1, lostRows: 1 }],
@@ -74,21 +78,23 @@ test('a plain SET heals a damaged key, also in a store that has collections', as
   await expect.poll(() => server.status().damage).toMatchObject({ marks: [], found: 1, repairs: 1 })
 })
 
-test('a SET of a hash whose root is lost leaves none of its fields behind', async () => {
+test('a SET of a hash whose root row is damaged leaves none of its fields behind', async () => {
   const { redis, damage, store, server } = await start()
-  const storedKeys = () => {
+  /** Lets the background work go on, and returns the stored keys of all hash fields. */
+  const storedFields = () => {
     server.replicas.stepAll({ type: 'tick' })
     server.hosted(CHAIN)?.store.catchUp()
     return store.keysToDamage('item').filter((key) => key.includes('field'))
   }
   for (const key of ['hash', 'hash2']) await redis.ask('HSET', key, ...NAMES_AND_VALUES)
-  expect(storedKeys()).toHaveLength(2 * FIELD_COUNT)
+  expect(storedFields()).toHaveLength(2 * FIELD_COUNT)
+  // Damage the root row of `hash`, and also one of its fields.
   damage('hash')
-  damage(storedKeys().find((key) => !key.includes('hash2')) ?? expect.fail('no such field is stored'))
+  damage(storedFields().find((key) => !key.includes('hash2')) ?? expect.fail('no such field is stored'))
   expect(await redis.ask('SET', 'hash', 'plain')).toBe('+OK\r\n')
   // Only the fields of hash2 remain.
-  await expect.poll(() => storedKeys().length).toBe(FIELD_COUNT)
-  expect(await redis.ask('HGET', 'hash2', 'field 2')).toBe('$7\r\nfield 3\r\n')
+  await expect.poll(() => storedFields().length).toBe(FIELD_COUNT)
+  expect(await redis.ask('HGET', 'hash2', 'field 2')).toBe('$7\r\nvalue 2\r\n')
 })
 
 test('a damaged field fails the reads that need it, and the cleanup of its hash does not block other writes', async () => {
@@ -100,12 +106,13 @@ test('a damaged field fails the reads that need it, and the cleanup of its hash 
       expect.fail('no such field is stored'),
   )
   expect(await redis.ask('HGETALL', 'hash')).toMatch(DAMAGED)
-  expect(await redis.ask('HGET', 'hash', 'field 2')).toBe('$7\r\nfield 3\r\n')
+  expect(await redis.ask('HGET', 'hash', 'field 2')).toBe('$7\r\nvalue 2\r\n')
   expect(await redis.ask('DEL', 'hash')).toBe(':1\r\n')
-  server.replicas.stepAll({ type: 'tick' })
+  server.replicas.stepAll({ type: 'tick' }) // the background work removes the fields
   expect(await redis.ask('INCR', 'balance')).toBe(':1001\r\n')
 })
 
+// These protocols cannot repair a single row, so the whole replica is marked as damaged.
 test.each([
   ['raft', 'GET'],
   ['raft', 'INCR'],

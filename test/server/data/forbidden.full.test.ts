@@ -27,6 +27,7 @@ const secret = new ClusterSecret(new Uint8Array(32).fill(1))
 const grants = ['write:users/', 'read:public/'].flatMap((text) => grantFromText(text) ?? [])
 const annPrincipal: Principal = { name: 'ann', member: false, grants }
 const password = 'the password of both users'
+/** Bob may read every key, until a test revokes that. */
 const bobPrincipal = {
   name: 'bob',
   member: false,
@@ -63,14 +64,13 @@ test('a user can do what the grants allow, and gets FORBIDDEN otherwise', async 
   const operator = await connectWith(clusterMemberCredentials(secret))
   await operator.put('public/a', 'for all')
   await operator.put('orders/1', 'not for her')
-  const client = await connectWith({ user: 'ann', password })
-  await client.put('users/1', 'hers')
-  expect((await client.get('users/1'))?.text()).toBe('hers')
-  expect((await client.get('public/a'))?.text()).toBe('for all')
-  const code = 'FORBIDDEN'
-  await expect(client.get('orders/1')).rejects.toMatchObject({ code, outcome: 'definite' })
-  await expect(client.put('public/a', 'hers')).rejects.toMatchObject({ code })
-  await expect(client.put('users', 'outside the prefix')).rejects.toThrow(/user ann may not write "users"/)
+  const ann = await connectWith({ user: 'ann', password })
+  await ann.put('users/1', 'hers')
+  expect((await ann.get('users/1'))?.text()).toBe('hers')
+  expect((await ann.get('public/a'))?.text()).toBe('for all')
+  await expect(ann.get('orders/1')).rejects.toMatchObject({ code: 'FORBIDDEN', outcome: 'definite' })
+  await expect(ann.put('public/a', 'hers')).rejects.toMatchObject({ code: 'FORBIDDEN' })
+  await expect(ann.put('users', 'outside the prefix')).rejects.toThrow(/user ann may not write "users"/)
   expect((await operator.get('public/a'))?.text()).toBe('for all')
 })
 
@@ -78,17 +78,18 @@ test('a hash or a script needs a grant for its keys', async () => {
   const operator = await connectWith(clusterMemberCredentials(secret))
   await operator.hash('public/h').set('a', '1')
   await operator.hash('orders/h').set('a', '1')
-  const client = await connectWith({ user: 'ann', password })
-  const code = 'FORBIDDEN'
-  expect(await client.hash('users/h').set('a', '1')).toBe(1)
-  expect(String(await client.hash('public/h').get('a'))).toBe('1')
-  await expect(client.hash('public/h').set('a', '2')).rejects.toMatchObject({ code, outcome: 'definite' })
-  await expect(client.hash('orders/h').getAll()).rejects.toMatchObject({ code })
-  const script = (...keys: string[]) => client.script("return redis.call('EXISTS', KEYS[1])", { keys })
+  const ann = await connectWith({ user: 'ann', password })
+  expect(await ann.hash('users/h').set('a', '1')).toBe(1)
+  expect(String(await ann.hash('public/h').get('a'))).toBe('1')
+  const write = ann.hash('public/h').set('a', '2')
+  await expect(write).rejects.toMatchObject({ code: 'FORBIDDEN', outcome: 'definite' })
+  await expect(ann.hash('orders/h').getAll()).rejects.toMatchObject({ code: 'FORBIDDEN' })
+  const script = (...keys: string[]) => ann.script("return redis.call('EXISTS', KEYS[1])", { keys })
   expect(await script('users/h')).toBe(1)
-  await expect(script('users/h', 'public/h')).rejects.toMatchObject({ code })
+  // A script could write each key that it declares, and Ann may only read `public/h`.
+  await expect(script('users/h', 'public/h')).rejects.toMatchObject({ code: 'FORBIDDEN' })
   // A script may also use keys that it has not declared. Their grants are checked while it runs.
-  const undeclared = (...args: string[]) => client.script('return redis.call(unpack(ARGV))', { args })
+  const undeclared = (...args: string[]) => ann.script('return redis.call(unpack(ARGV))', { args })
   expect(await undeclared('HLEN', 'public/h')).toBe(1)
   await expect(undeclared('DEL', 'public/h')).rejects.toThrow("can't access")
   await expect(undeclared('HLEN', 'orders/h')).rejects.toThrow("can't access")
@@ -126,6 +127,7 @@ test('the waiting requests of a user are limited over all connections, and are d
   const [prefix, waitMs] = [asKey('public/'), asMillis(60_000)]
   const command = { type: 'changes', prefix, after, limit: 1, waitMs } as const
   const waiting = () => replicaIn(solo.server, chain)?.changefeed.requests.count
+  // Two connections of Ann each send more requests for changes than her limit. No change comes, so they wait.
   for (const client of ['client-a', 'client-b']) {
     const messages = Array.from(
       { length: 40_000 },
@@ -164,6 +166,7 @@ test.each([
     expect(countTakenWrites() - takenBefore).toBeGreaterThan(0)
     expect(countTakenWrites() - takenBefore).toBeLessThan(count)
 
+    // The write of another principal is still taken, and enters the log.
     const otherKey = `orders/${bytes}`
     const otherWrite = put(1, otherKey, 1)
     solo.server.incoming.onBatch(
@@ -220,6 +223,7 @@ test('a pub/sub message between servers is refused from a user, but accepted fro
       },
       principal,
     )
+  // The sender n1 is a known server, so only the principal can be the reason for a refusal.
   expect(solo.server.view.knows(asServerId('n1'))).toBe(true)
   expect(() => sendAs(annPrincipal)).toThrow(FrameError)
   expect(received).toHaveLength(0)

@@ -6,6 +6,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import type { ReplicaReport } from '../../../protocol/cluster.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../../protocol/ids.ts'
+import { ALL_SLOTS } from '../../../protocol/slots.ts'
 import { openDataServer } from '../../../server/data/process/open-data-server.ts'
 import { whyServerNotSynced } from '../../../server/data/status/readiness.ts'
 import { openDataDirectory } from '../../../storage/directory/data-directory.ts'
@@ -45,15 +46,16 @@ async function openServer(overrides: Partial<Pick<ServerOptions, 'disk' | 'onRep
 
 test('a server without disk space refuses to join a chain and reports why, and joins once it has space', async () => {
   const reports: ReplicaReport[] = []
-  let freeBytes = 10 * MIB
+  let freeBytes = 10 * MIB // less than the reserve
   const { server, incarnation } = await openServer({
     disk: () => ({ freeBytes, reserveBytes: 64 * MIB }),
     onReport: (_, report) => reports.push(report),
   })
+  /** Returns a configuration in which n4 joins the chain of n1. */
   const config = (epoch: number): ChainConfig => ({
     chain: asChainId('c0'),
     epoch: asEpoch(epoch),
-    slots: [[0, 16_383]],
+    slots: ALL_SLOTS,
     members: [{ server: asServerId('n1'), incarnation: asIncarnation(1), serving: true, leaving: false }],
     joining: { server: asServerId('n4'), incarnation },
   })

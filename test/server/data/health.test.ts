@@ -8,11 +8,16 @@ import { LinkSensor } from '../../../server/data/health/link-sensor.ts'
 import { EventLoopSensor } from '../../../server/data/health/loop-sensor.ts'
 
 const incarnation = asIncarnation(1)
+const TICK_MS = 100
+const TICKS_PER_SECOND = 1000 / TICK_MS
+/** A link is silent if nothing has arrived for this long. */
+const SILENCE_MS = 500
 
 /** A link whose other end answers each probe after `roundTripMs`, or never if that is null. */
 class Link {
   readonly sensor = new LinkSensor(incarnation, 0)
   roundTripMs: number | null
+  /** Whether the probes have waited behind bulk data. */
   wasQueued = false
   nowMs = 0
   #answers: { sentAtMs: number; dueMs: number }[] = []
@@ -27,14 +32,15 @@ class Link {
   }
 
   /** Runs for some ticks, and returns each state that was reported after one. */
-  runTicks(ticks: number, stepMs = 100): Set<string | undefined> {
+  runTicks(ticks: number, stepMs = TICK_MS): Set<string | undefined> {
     const states = new Set<string | undefined>()
     for (let i = 0; i < ticks; i++) {
       this.nowMs += stepMs
       for (const { sentAtMs, dueMs } of this.#answers)
         if (dueMs <= this.nowMs) this.sensor.onAnswer(sentAtMs, dueMs, this.wasQueued)
       this.#answers = this.#answers.filter(({ dueMs }) => dueMs > this.nowMs)
-      if (this.sensor.onTick({ stepMs, silenceMs: 500, isProbedOften: true }) && this.roundTripMs !== null)
+      const sendsProbe = this.sensor.onTick({ stepMs, silenceMs: SILENCE_MS, isProbedOften: true })
+      if (sendsProbe && this.roundTripMs !== null)
         this.#answers.push({ sentAtMs: this.nowMs, dueMs: this.nowMs + this.roundTripMs })
       states.add(this.sensor.health?.state)
     }
@@ -42,10 +48,13 @@ class Link {
   }
 }
 
-/** Returns a link that has been measured. It reports no state until its first probes are answered. */
+/**
+ * Returns a link that has run for six seconds, and checks that it was never silent. It reports no state
+ * (undefined) until its first probes are answered.
+ */
 function warmedUpLink(roundTripMs = 1): Link {
   const link = new Link(roundTripMs)
-  expect(link.runTicks(60)).toEqual(new Set([undefined, 'answers']))
+  expect(link.runTicks(6 * TICKS_PER_SECOND)).toEqual(new Set([undefined, 'answers']))
   return link
 }
 
@@ -54,7 +63,7 @@ describe('a link', () => {
     const link = warmedUpLink()
     link.roundTripMs = null
     link.sensor.onHeard()
-    expect(link.runTicks(5)).toEqual(new Set(['answers']))
+    expect(link.runTicks(SILENCE_MS / TICK_MS)).toEqual(new Set(['answers']))
     expect(link.runTicks(1)).toEqual(new Set(['silent']))
     link.sensor.onHeard()
     expect(link.runTicks(1)).toEqual(new Set(['answers']))
@@ -73,8 +82,9 @@ describe('a link', () => {
     }
   })
 
-  test('is not silent at the first tick after a pause, which runs before the answer is read', () => {
+  test('is not silent at the first tick after a suspension, which runs before the answer is read', () => {
     const link = warmedUpLink()
+    // With ticks of 400 ms, one probe is unanswered when the process is suspended for a minute.
     link.runTicks(2, 400)
     link.roundTripMs = null
     link.runTicks(1, 400)
@@ -84,16 +94,19 @@ describe('a link', () => {
 
   test('shows a lasting delay, but neither a spike nor the queue of bulk data', () => {
     const link = warmedUpLink()
+    // A spike of three ticks.
     link.roundTripMs = 300
     link.runTicks(3)
     link.roundTripMs = 1
     link.runTicks(5)
     expect(link.sensor.health?.roundTripMs).toBe(1)
 
+    // Three seconds in which the probes wait behind bulk data.
     Object.assign(link, { roundTripMs: 200, wasQueued: true })
     link.runTicks(30)
     expect(link.sensor.health?.roundTripMs).toBe(1)
 
+    // The same delay goes on without bulk data.
     link.wasQueued = false
     link.runTicks(15)
     expect(link.sensor.health).toMatchObject({ state: 'answers', roundTripMs: 200, shortestMs: 1 })
@@ -101,6 +114,7 @@ describe('a link', () => {
 
   test('has jitter after two spikes, but not after one', () => {
     const link = warmedUpLink()
+    /** Keeps this round trip for a few probes, and returns the reported jitter. */
     const jitterAfter = (roundTripMs: number) => {
       link.roundTripMs = roundTripMs
       link.runTicks(12)
@@ -136,7 +150,7 @@ describe('a link', () => {
 })
 
 describe('a disk', () => {
-  /** Runs ticks of 100 ms, and ends each probe sync after `syncMs`. Returns the number of probe syncs. */
+  /** Runs some ticks, and ends each probe sync after `syncMs`. Returns the number of probe syncs. */
   function probesIn(
     ticks: number,
     disk: DiskSensor,
@@ -144,7 +158,7 @@ describe('a disk', () => {
   ) {
     let probes = 0
     for (let i = 0; i < ticks; i++) {
-      if (!disk.onTick({ stepMs: 100, isSpare, isWriting })) continue
+      if (!disk.onTick({ stepMs: TICK_MS, isSpare, isWriting })) continue
       probes++
       disk.onSync()(syncMs)
     }
@@ -152,30 +166,30 @@ describe('a disk', () => {
   }
 
   test('of a healthy idle member is never probed, and that of a spare twice a minute', () => {
-    expect(probesIn(600, new DiskSensor())).toBe(0)
-    expect(probesIn(600, new DiskSensor(), { isSpare: true })).toBe(2)
+    expect(probesIn(60 * TICKS_PER_SECOND, new DiskSensor())).toBe(0)
+    expect(probesIn(60 * TICKS_PER_SECOND, new DiskSensor(), { isSpare: true })).toBe(2)
   })
 
   test('is probed once a second while a store is being written', () => {
-    expect(probesIn(30, new DiskSensor(), { isWriting: true })).toBe(3)
+    expect(probesIn(3 * TICKS_PER_SECOND, new DiskSensor(), { isWriting: true })).toBe(3)
   })
 
   test('ignores a spike, shows lasting slowness, and is probed until it is fast again', () => {
     const disk = new DiskSensor()
     const endSyncAfter = (ms: number) => disk.onSync()(ms)
 
-    // One quick probe shows that this was a spike.
+    // `syncMs` is the median of seven samples, which begin as 0. One quick probe shows that this is a spike.
     endSyncAfter(900)
-    expect(probesIn(100, disk)).toBe(1)
+    expect(probesIn(10 * TICKS_PER_SECOND, disk)).toBe(1)
     expect(disk.syncMs).toBe(0)
 
     // Now the probes are slow, too.
     endSyncAfter(200)
-    probesIn(100, disk, { syncMs: 200 })
+    probesIn(10 * TICKS_PER_SECOND, disk, { syncMs: 200 })
     expect(disk.syncMs).toBe(200)
 
-    // The sensor reports the median of seven samples, so it needs four quick probes.
-    expect(probesIn(100, disk)).toBe(4)
+    // It takes four quick probes to change the median of seven.
+    expect(probesIn(10 * TICKS_PER_SECOND, disk)).toBe(4)
     expect(disk.syncMs).toBe(1)
   })
 
@@ -188,7 +202,7 @@ describe('a disk', () => {
     expect(disk.syncMs).toBe(2000)
     onEnded(2000)
     expect(disk.runningMs).toBe(0)
-    expect(disk.syncMs).toBe(0)
+    expect(disk.syncMs).toBe(0) // once it has ended, one slow sync is only a spike
   })
 })
 
@@ -197,7 +211,7 @@ describe('a disk', () => {
 test.each([
   { cpuShare: 0.05, expected: { lagMs: 165, loadMs: 0, isBusy: false } },
   { cpuShare: 0.9, expected: { lagMs: 0, loadMs: 165, isBusy: true } },
-])('timers that run every 200 ms with $cpuShare of a core give $expected', ({ cpuShare, expected }) => {
+])('timers that run every 200 ms with $cpuShare of one CPU give $expected', ({ cpuShare, expected }) => {
   const loop = new EventLoopSensor()
   const at = (nowMs: number) => ({ nowMs, cpuMs: nowMs * cpuShare })
   for (let nowMs = 0; nowMs < 3000; nowMs += 200)
@@ -205,7 +219,7 @@ test.each([
   expect({ lagMs: loop.lagMs, loadMs: loop.loadMs, isBusy: loop.isBusy }).toEqual(expected)
 })
 
-test('a report counts as changed only if a state has changed, or a number has changed much', () => {
+test('a report has changed only if a state or the set of links differs, or a number differs much', () => {
   const reportOf = (own: Partial<HealthReport> = {}, link: Partial<LinkHealth> = {}): HealthReport => ({
     server: asServerId('n1'),
     incarnation,
@@ -221,7 +235,8 @@ test('a report counts as changed only if a state has changed, or a number has ch
   })
   const published = reportOf()
   expect(classifyHealthReportChange(published, null)).toBe('state')
-  // A duration must change by at least 10 ms, and by a factor of 1.3.
+  // A duration must change by at least 10 ms, and by a factor of 1.3. From 1 to 9 ms misses the first
+  // condition, and from 80 to 100 ms misses the second.
   expect(classifyHealthReportChange(reportOf({ syncMs: 9 }, { roundTripMs: 100 }), published)).toBe('nothing')
   expect(classifyHealthReportChange(reportOf({ syncMs: 12 }), published)).toBe('numbers')
   expect(classifyHealthReportChange(reportOf({ links: {} }), published)).toBe('numbers')

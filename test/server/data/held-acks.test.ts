@@ -1,6 +1,6 @@
 /**
- * A client may have its answer from the tail while the ack is still on its way to the head. Each test here
- * holds the acks to the head n1 back, lets the tail commit a write, and then asks n1.
+ * A client may have its answer from the tail while the ack is still on its way to the head. These tests hold
+ * the acks to the head back. Most of them then let the tail commit a write, and check that the head shows it.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
@@ -14,38 +14,45 @@ import { getChainReplica } from '../../../server/data/chain-host/host.ts'
 import { MovingCluster, WAIT_OPTIONS, wordsOf } from '../../support/moving-cluster.ts'
 
 const C0 = asChainId('c0')
+const [HEAD, MIDDLE, TAIL] = ['n1', 'n2', 'n3']
+const ALL_SLOTS = [0, SLOT_COUNT - 1] as const
 let cluster: MovingCluster
 let releaseAcks: () => void
 
+// Each test begins with one key, `old`, which all members have committed.
 beforeEach(async () => {
-  cluster = await MovingCluster.start([[['n1', 'n2', 'n3'], [[0, SLOT_COUNT - 1]]]])
-  expect(await (await cluster.connect('n1')).ask('SET', 'old', 'v')).toBe('+OK\r\n')
-  releaseAcks = cluster.holdAcks('n1')
+  cluster = await MovingCluster.start([[[HEAD, MIDDLE, TAIL], [ALL_SLOTS]]])
+  expect(await (await cluster.connect(HEAD)).ask('SET', 'old', 'v')).toBe('+OK\r\n')
+  releaseAcks = cluster.holdAcks(HEAD)
 })
 
 afterEach(() => cluster.close())
 
 const storeAt = (id: string) => cluster.node(id).server.hosted(C0)?.store ?? expect.fail(`${id} lacks c0`)
 
-/** Puts or deletes a key, and returns its version when the tail has committed it and the head has not. */
+/**
+ * Puts a key, or deletes it if `text` is null.
+ * @returns the write's seq, when the tail has committed it and the head has not.
+ */
 async function commitAtTailOnly(name: string, text: string | null): Promise<number> {
-  const { server } = cluster.node('n1')
-  const [key, before] = [asKey(name), storeAt('n3').meta.applied.seq]
-  const expiry = { type: 'set', atWallMs: asMillis(0) } as const
+  const { server } = cluster.node(HEAD)
+  const key = asKey(name)
+  const seqBefore = storeAt(TAIL).meta.applied.seq
+  const expiry = { type: 'set', atWallMs: asMillis(0) } as const // 0 means never
   const command =
     text === null
       ? ({ type: 'delete', key, condition: null } as const)
       : ({ type: 'put', key, value: Buffer.from(text), expiry, condition: null } as const)
   server.tellTime()
   server.local.write(C0, command, () => {})
-  await vi.waitUntil(() => storeAt('n3').meta.applied.seq > before, WAIT_OPTIONS)
-  expect(storeAt('n1').meta.applied.seq).toBeLessThanOrEqual(before)
-  return before + 1
+  await vi.waitUntil(() => storeAt(TAIL).meta.applied.seq > seqBefore, WAIT_OPTIONS)
+  expect(storeAt(HEAD).meta.applied.seq).toBeLessThanOrEqual(seqBefore)
+  return seqBefore + 1
 }
 
 test('a backup has a committed write whose ack is held back', async () => {
-  const { server } = cluster.node('n1')
-  const store = storeAt('n1')
+  const { server } = cluster.node(HEAD)
+  const store = storeAt(HEAD)
   // A store in memory has no snapshots, so this one copies the items.
   vi.spyOn(store, 'openSnapshot').mockImplementation(() => {
     const items = store.scan({ prefix: asKey(''), after: null, limit: 100 })
@@ -78,7 +85,7 @@ test('a backup has a committed write whose ack is held back', async () => {
 
 test.each([
   { name: 'KEYS', requests: [['KEYS', '*']], expected: ['k', 'old'] },
-  { name: 'SCAN', requests: [['SCAN', '0']], expected: ['0', 'k', 'old'] },
+  { name: 'SCAN', requests: [['SCAN', '0']], expected: ['0', 'k', 'old'] }, // the final cursor is 0
   { name: 'DBSIZE', requests: [['DBSIZE']], expected: [':2'] },
   {
     name: 'DBSIZE in a script',
@@ -92,7 +99,8 @@ test.each([
     expected: ['# Keyspace', 'db0:keys=2,expires=0,avg_ttl=0'],
   },
 ])('$name finds the new key beside the old one', async ({ requests, expected }) => {
-  const wire = await cluster.connect('n1', 'cluster')
+  // The listener for Redis Cluster clients answers from the head's own replica, and is no proxy.
+  const wire = await cluster.connect(HEAD, 'cluster')
   await commitAtTailOnly('k', 'v')
   let reply = ''
   for (const request of requests) reply = await wire.ask(...request)
@@ -112,8 +120,8 @@ test('a new watch begins after the write', async () => {
 
 test('a watch can resume after the write', async () => {
   const client = await cluster.client()
-  const version = await commitAtTailOnly('k', 'before the watch')
-  const watch = client.watch('k', { fromSeq: version + 1 })
+  const seq = await commitAtTailOnly('k', 'before the watch')
+  const watch = client.watch('k', { fromSeq: seq + 1 })
   const first = watch.next()
   await commitAtTailOnly('k', 'after it')
   releaseAcks()
@@ -122,10 +130,10 @@ test('a watch can resume after the write', async () => {
 })
 
 test.each([
-  ['a new value', ['v']],
-  ['a key that was created and deleted', ['v', null]],
-])('WATCH does not mistake %s for a later change', async (_, values) => {
-  const wire = await cluster.connect('n1')
+  { what: 'a new value', values: ['v'] },
+  { what: 'a key that was created and deleted', values: ['v', null] },
+])('WATCH does not mistake $what for a later change', async ({ values }) => {
+  const wire = await cluster.connect(HEAD)
   for (const value of values) await commitAtTailOnly('k', value)
   await wire.ask('WATCH', 'k')
   releaseAcks()
@@ -135,16 +143,16 @@ test.each([
 })
 
 test('EXEC of a transaction that only reads notices the change of a watched key', async () => {
-  const wire = await cluster.connect('n1')
+  const wire = await cluster.connect(HEAD)
   await wire.ask('WATCH', 'k')
   await commitAtTailOnly('k', 'v')
   await wire.ask('MULTI')
   await wire.ask('GET', 'old')
-  expect(await wire.ask('EXEC')).toBe('*-1\r\n')
+  expect(await wire.ask('EXEC')).toBe('*-1\r\n') // the transaction is aborted
 })
 
 test('a tracking client gets its invalidation although the ack never comes', async () => {
-  const wire = await cluster.connect('n1')
+  const wire = await cluster.connect(HEAD)
   await wire.ask('HELLO', '3')
   await wire.ask('CLIENT', 'TRACKING', 'ON')
   await wire.ask('GET', 'old')
@@ -153,7 +161,7 @@ test('a tracking client gets its invalidation although the ack never comes', asy
 })
 
 test('the first subscriber of keyspace events gets those of later writes, and not of earlier ones', async () => {
-  const wire = await cluster.connect('n1')
+  const wire = await cluster.connect(HEAD)
   await commitAtTailOnly('earlier', 'v')
   await wire.ask('SUBSCRIBE', '__keyevent@0__:set')
   await commitAtTailOnly('later', 'v')
@@ -164,7 +172,7 @@ test.each([
   { type: 'eventual' },
   { type: 'bounded-versions', maxVersions: 0 },
   { type: 'bounded-age', maxAgeMs: asMillis(0) },
-] as const)('a read that is $type shows the write that its token names', async (consistency) => {
+] as const)('a read that is $type shows the write that `atLeast` names', async (consistency) => {
   const atLeast = asSeq(await commitAtTailOnly('old', 'new'))
   const replies: Uint8Array[] = []
   const events = {
@@ -173,43 +181,45 @@ test.each([
   }
   const command = { type: 'get', keys: [asKey('old')] } as const
   const read = { type: 'read', call: 1, chain: C0, command, options: { consistency, atLeast } } as const
-  cluster.network.open('reader', events).send('n1', encodeClientBatch([read]))
+  cluster.network.open('reader', events).send(HEAD, encodeClientBatch([read]))
+  // The version of a key is the seq of the write that has set it.
   const payload = await vi.waitUntil(() => replies[0], WAIT_OPTIONS)
   expect(decodeServerToClientBatch(payload)).toMatchObject([{ result: { values: [{ version: atLeast }] } }])
 })
 
 test('a slot move includes the write, although the head has not committed it at the start', async () => {
-  cluster.addChain('c1', ['n3', 'n2'])
+  cluster.addChain('c1', [TAIL, MIDDLE])
   await commitAtTailOnly('k', 'v')
   const slot = slotOfKey(asKey('k'))
-  const moved = cluster.move('c0', 'c1', [[slot, slot]])
+  const moved = cluster.move(C0, 'c1', [[slot, slot]])
   // The head has given up the slot, and the entries before the handover are still dirty there.
-  await vi.waitUntil(() => cluster.node('n1').server.hosted(C0)?.isHandingOver, WAIT_OPTIONS)
-  expect(storeAt('n1').get(asKey('k'))).toBeNull()
+  await vi.waitUntil(() => cluster.node(HEAD).server.hosted(C0)?.isHandingOver, WAIT_OPTIONS)
+  expect(storeAt(HEAD).get(asKey('k'))).toBeNull()
   releaseAcks()
   await moved
-  expect(await (await cluster.connect('n3')).ask('GET', 'k')).toBe('$1\r\nv\r\n')
+  expect(await (await cluster.connect(TAIL)).ask('GET', 'k')).toBe('$1\r\nv\r\n')
 })
 
 test('the tail answers a native client, whose next reads at the head show its writes', async () => {
   releaseAcks()
   const client = await cluster.client({ listens: 'always' })
   await client.put('k', '0')
-  cluster.holdAcks('n1')
+  cluster.holdAcks(HEAD)
   for (const consistency of ['strong', 'eventual', { maxVersions: 0 }] as const) {
     const count = await client.increment('k')
-    expect(storeAt('n1').meta.applied.seq).toBeLessThan(storeAt('n3').meta.applied.seq)
+    // The client has its answer, although the head has not committed the write.
+    expect(storeAt(HEAD).meta.applied.seq).toBeLessThan(storeAt(TAIL).meta.applied.seq)
     expect((await client.get('k', { consistency }))?.text()).toBe(`${count}`)
   }
 })
 
 test('a Redis proxy whose writes are slow begins to listen at its own replica', async () => {
   releaseAcks()
-  const wire = await cluster.connect('n2')
+  const wire = await cluster.connect(MIDDLE)
   // Each attempt holds the ack back for 50 ms, which makes the write slow. After some slow writes the proxy
   // listens at its replica, and gets its answer without that ack. A busy machine only needs more attempts.
   const isAnsweredEarly = async () => {
-    const release = cluster.holdAcks('n1')
+    const release = cluster.holdAcks(HEAD)
     const reply = wire.ask('INCR', 'k')
     const isEarly = await Promise.race([reply.then(() => true), sleep(50, false)])
     release()
@@ -219,6 +229,6 @@ test('a Redis proxy whose writes are slow begins to listen at its own replica', 
   await vi.waitUntil(isAnsweredEarly, WAIT_OPTIONS)
   const listeningSessionsAt = (id: string) =>
     getChainReplica(cluster.node(id).server.hosted(C0))?.earlyAnswers.bySession.size
-  expect(listeningSessionsAt('n2')).toBe(1)
-  expect(listeningSessionsAt('n3')).toBe(0)
+  expect(listeningSessionsAt(MIDDLE)).toBe(1)
+  expect(listeningSessionsAt(TAIL)).toBe(0)
 })

@@ -6,6 +6,7 @@
 import { expect, test } from 'vitest'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import { asChainId, asEpoch, asIncarnation, asKey, asServerId, NO_SEQ } from '../../../protocol/ids.ts'
+import { SLOT_COUNT } from '../../../protocol/slots.ts'
 import { DataServer } from '../../../server/data/data-server.ts'
 import type { FsyncPolicy } from '../../../storage/wal/wal.ts'
 import { CRAQ } from '../../support/protocols.ts'
@@ -42,7 +43,7 @@ function startRecordingServer(fsync: FsyncPolicy) {
         configurations: [],
         learn: ({ epoch }, onStored) =>
           queueMicrotask(() => {
-            actions.push(`remember epoch ${epoch}`)
+            actions.push(`store epoch ${epoch}`)
             onStored()
           }),
       },
@@ -60,7 +61,7 @@ function startRecordingServer(fsync: FsyncPolicy) {
     {
       toServer: (to, items) => actions.push(...items.map(({ message }) => `${message.type} to ${to}`)),
       toClient: () => true,
-      flush: () => actions.push('send'),
+      flush: () => actions.push('flush the messages'),
       setAddress: () => {},
       close: () => Promise.resolve(),
     },
@@ -73,8 +74,8 @@ function startRecordingServer(fsync: FsyncPolicy) {
 }
 
 /**
- * Returns the actions of the head of a two-member chain during one iteration of its event loop. In that
- * iteration it connects, receives a write and forwards it.
+ * Returns the actions of n1, the head of the chain n1 -> n2. It learns its configuration, accepts the link to
+ * n2 and receives a write. Then one iteration ends. No `answer` is expected, because n2 never sends an ack.
  */
 async function actionsInOneIteration(fsync: FsyncPolicy): Promise<string[]> {
   const { server, actions, endIteration } = startRecordingServer(fsync)
@@ -96,9 +97,10 @@ async function actionsInOneIteration(fsync: FsyncPolicy): Promise<string[]> {
     epoch: asEpoch(3),
     members: [member(n1), member(n2)],
     joining: null,
-    slots: [[0, 16383]],
+    slots: [[0, SLOT_COUNT - 1]],
   })
 
+  // The successor n2 has an empty log, and asks for a link.
   const emptyLog = { epoch: asEpoch(0), seq: NO_SEQ }
   const message: ChainMessage = {
     type: 'link-request',
@@ -110,28 +112,30 @@ async function actionsInOneIteration(fsync: FsyncPolicy): Promise<string[]> {
     transfer: 0,
   }
   server.incoming.onBatch(n2, { type: 'chain', items: [{ chain: c0, message }] })
-  // The neighbour's message has waited behind the configuration, which is not on the disk yet.
+  // There is no replica yet, because the configuration is not stored yet. The request of n2 waits for it.
   expect(server.hosted(c0)).toBeNull()
   await configApplied
 
   const key = asKey('k')
   server.local.write(c0, { type: 'increment', key, by: 1 }, () => actions.push('answer'))
   endIteration()
-  const iteration = [...actions]
+  const actionsBeforeStop = [...actions]
   await server.stop()
-  return iteration
+  return actionsBeforeStop
 }
 
-test('StoredBeforeObeyed: the successor hears of entries before the fdatasync for them begins', async () => {
+test('StoredBeforeObeyed: the configuration is stored first, and entries are sent before their fdatasync', async () => {
   expect(await actionsInOneIteration('sync')).toEqual([
-    'remember epoch 3',
+    'store epoch 3',
     'link-accept to n2',
     'append to n2',
-    'send',
-    'write the log',
+    'flush the messages',
+    'write the log', // this also begins the fdatasync
   ])
 })
 
-test('without fdatasync, the log is written before any message reports it as written', async () => {
-  expect((await actionsInOneIteration('never')).slice(0, 2)).toEqual(['remember epoch 3', 'write the log'])
+test('without fdatasync, the log is written before any message is sent', async () => {
+  const [first, second, ...later] = await actionsInOneIteration('never')
+  expect([first, second]).toEqual(['store epoch 3', 'write the log'])
+  expect(later).toContain('append to n2')
 })

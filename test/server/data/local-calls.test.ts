@@ -9,22 +9,27 @@ import { fakeChain } from '../../support/fake-server.ts'
 import { handScheduler } from '../../support/scheduler.ts'
 
 test('a caller that gets WRONG_CHAIN sees the new configuration in the map, even if only the replica knew it', () => {
-  const before = fakeChain({ chain: 'c0', servers: ['n1'] })
-  const after: ChainConfig = { ...before, epoch: asEpoch(before.epoch + 1), slots: [] }
+  const oldConfig = fakeChain({ chain: 'c0', servers: ['n1'] })
+  const newConfig: ChainConfig = { ...oldConfig, epoch: asEpoch(oldConfig.epoch + 1), slots: [] }
   const view = new ClusterView(REPLICATION_PROTOCOLS.craq, '')
-  view.learnConfig(before)
+  view.learnConfig(oldConfig)
+  // The fake replica already has the new configuration, in which it owns no slots. So it refuses every write.
   const step = (event: ReplicaHostEvent) => {
     if (event.type === 'write')
       calls.reply(event.request, { type: 'failure', code: 'WRONG_CHAIN', message: '' })
   }
   const calls = new LocalCalls({
     activity: { window: null },
-    replicas: new Map([[before.chain, { config: after, step } as ReplicaHost]]),
+    replicas: new Map([[oldConfig.chain, { config: newConfig, step } as ReplicaHost]]),
     view,
     health: { cutOff: null },
     scheduler: handScheduler().scheduler,
   })
-  const maps: unknown[] = []
-  calls.write(before.chain, { type: 'increment', key: asKey('k'), by: 1 }, () => maps.push(view.map.chains))
-  expect(maps).toEqual([[after]])
+  const answers: unknown[] = []
+  calls.write(oldConfig.chain, { type: 'increment', key: asKey('k'), by: 1 }, (result) =>
+    answers.push({ result, chainsInMap: view.map.chains }),
+  )
+  expect(answers).toEqual([
+    { result: expect.objectContaining({ code: 'WRONG_CHAIN' }), chainsInMap: [newConfig] },
+  ])
 })

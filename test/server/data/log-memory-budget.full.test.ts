@@ -22,17 +22,17 @@ class FakeLog {
   }
 }
 
-function createServer(chainCount: number) {
+function createServer({ chainCount }: { chainCount: number }) {
   const memoryBudget = new LogMemoryBudget(WINDOW_BYTES)
   const logs = Array.from({ length: chainCount }, () => new FakeLog())
   const replicas = new Map(logs.map((log, i) => [asChainId(`c${i}`), log]))
   return {
-    /** Lets chain `i` write `bytes[i]` in every tick, and returns the bytes that each chain then keeps. */
-    write(ticks: number, bytes: readonly number[]): number[] {
+    /** Lets chain `i` write `bytesPerTick[i]` in every tick. Returns the bytes that each chain then keeps. */
+    write(bytesPerTick: readonly number[], { ticks = SETTLING_TICKS } = {}): number[] {
       for (let tick = 0; tick < ticks; tick++) {
         for (const [i, log] of logs.entries()) {
-          log.loggedBytes += bytes[i] ?? 0
-          log.keptBytes += bytes[i] ?? 0
+          log.loggedBytes += bytesPerTick[i] ?? 0
+          log.keptBytes += bytesPerTick[i] ?? 0
         }
         memoryBudget.advance(replicas)
       }
@@ -45,20 +45,20 @@ test('busy chains divide the window by what they write', () => {
   const bytesPerTick = [500, 300, 100, 100]
   const totalPerTick = 1000
   const shares = bytesPerTick.map((bytes) => (WINDOW_BYTES * bytes) / totalPerTick)
-  expect(createServer(4).write(SETTLING_TICKS, bytesPerTick)).toEqual(shares)
+  expect(createServer({ chainCount: 4 }).write(bytesPerTick)).toEqual(shares)
 })
 
 test('a busy chain gets the whole window, and quiet chains keep their reserve', () => {
-  const server = createServer(4)
-  server.write(SETTLING_TICKS, [100, 100, 100, 100])
-  // The reserve is a quarter of the window, divided among the four chains.
+  const server = createServer({ chainCount: 4 })
+  server.write([100, 100, 100, 100])
+  // Now only the first chain writes. The reserve is a quarter of the window, divided among the four chains.
   const reserve = WINDOW_BYTES / 4 / 4
-  expect(server.write(SETTLING_TICKS, [1000])).toEqual([WINDOW_BYTES, reserve, reserve, reserve])
+  expect(server.write([1000, 0, 0, 0])).toEqual([WINDOW_BYTES, reserve, reserve, reserve])
 })
 
 test('nothing of the last tick is dropped, however large it is', () => {
   const bytes = [WINDOW_BYTES, WINDOW_BYTES]
-  expect(createServer(2).write(3, bytes)).toEqual(bytes)
+  expect(createServer({ chainCount: 2 }).write(bytes, { ticks: 3 })).toEqual(bytes)
 })
 
 /** Returns the bytes of committed entries that a replica keeps in memory. */
@@ -69,7 +69,7 @@ function keptBytesOf(host: ReplicaHost): number {
 }
 
 test.each(['craq', 'raft'] as const)(
-  'four chains together retain less than twice the limit of one: %s',
+  '%s: the four chains of a simulated server together keep less than twice `retainedBytesMax`',
   async (replication) => {
     const retainedBytesMax = 2000
     const shape = { replication, retainedBytesMax, chains: 4, servers: 3, thinkMs: [20, 60] } as const
@@ -78,7 +78,7 @@ test.each(['craq', 'raft'] as const)(
     await cluster.runForSeconds(6)
     const hosts = cluster.chains.flatMap((chain) => cluster.servers[0]?.hosted(chain) ?? [])
     expect(hosts).toHaveLength(shape.chains)
-    // The chains have written enough to exceed the bound below, if they dropped nothing.
+    // Each chain has written over half of the limit. If they dropped nothing, they would keep over twice it.
     expect(Math.min(...hosts.map(({ loggedBytes = 0 }) => loggedBytes))).toBeGreaterThan(retainedBytesMax / 2)
     expect(hosts.reduce((sum, host) => sum + keptBytesOf(host), 0)).toBeLessThan(2 * retainedBytesMax)
     expect(cluster.failure).toBeNull()

@@ -1,19 +1,7 @@
-import { afterEach, expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { asKey, asMillis } from '../../../protocol/ids.ts'
 import { TRANSPORT_LIMITS } from '../../../protocol/transport.ts'
 import { type MemoryServers, startMemoryServers } from '../../support/memory-servers.ts'
-
-const opened: MemoryServers[] = []
-
-afterEach(async () => {
-  await Promise.all(opened.splice(0).map((servers) => servers.close()))
-})
-
-async function start(options: Parameters<typeof startMemoryServers>[0]): Promise<MemoryServers> {
-  const servers = await startMemoryServers(options)
-  opened.push(servers)
-  return servers
-}
 
 const put = (servers: MemoryServers, key: string, value: Uint8Array) =>
   servers.write(asKey(key), {
@@ -29,7 +17,7 @@ const MIB = 1024 * 1024
 const SCALE = 64
 
 test('24 chains of three servers take 400 values of nearly the largest size at once, and no link breaks', async () => {
-  const servers = await start({
+  const servers = await startMemoryServers({
     servers: 3,
     chains: 24,
     limits: {
@@ -43,10 +31,13 @@ test('24 chains of three servers take 400 values of nearly the largest size at o
       queueBytesMax: TRANSPORT_LIMITS.queueBytesMax / SCALE,
     },
   })
-  const value = new Uint8Array(8_000_000 / SCALE) // below `inFlightBytesMax`, so a chain sends two at a time
+  onTestFinished(() => servers.close())
+  // A value is just below `inFlightBytesMax`, so each chain may send two at a time. All chains share the same
+  // links, and 24 times two values would overflow a link's queue (`queueBytesMax`).
+  const value = new Uint8Array(8_000_000 / SCALE)
   await put(servers, 'first', new Uint8Array(1)) // this write opens the links
   const keys = Array.from({ length: 400 }, (_, i) => `key-${i}`)
   const results = await Promise.all(keys.map((key) => put(servers, key, value)))
   expect(new Set(results)).toEqual(new Set(['written']))
-  expect(servers.broken).toEqual([])
+  expect(servers.broken, 'the reasons why links broke').toEqual([])
 })

@@ -1,4 +1,7 @@
-/** A fleet of mirrors opens at once on slow servers, beside a writer. The tests count pages, in virtual time. */
+/**
+ * Many clients (a *fleet*) each open a mirror at once, while another client writes. A mirror loads its copy
+ * of a prefix as a snapshot, page by page. The servers are slow, and the time is virtual.
+ */
 import { expect, test } from 'vitest'
 import { asKey } from '../../../protocol/ids.ts'
 import type { Driver } from '../../client/core/driver.ts'
@@ -7,6 +10,7 @@ import { SlowChain } from '../../support/slow-chain.ts'
 const MIRRORS = 40
 /** Each mirrored value fills one page. */
 const PAGE_BYTES = 64 * 1024
+/** The CPU time of any reply that is not a page. */
 const SMALL_REPLY_MS = 0.2
 const WRITER = { everyMs: 200, bytes: 1000 } as const
 const RUN_MS_MAX = 60_000
@@ -15,14 +19,15 @@ const REPLICAS = 3
 
 interface Conditions {
   readonly pagesPerSnapshot: number
+  /** The CPU time that a replica needs to build one page. */
   readonly pageMs: number
   /** The log keeps the writes of about this time. */
   readonly logMs: number
 }
 
-/** The replicas need four seconds to give each mirror one page. A client retries after one second. */
+/** One page for each mirror takes 40 * 300 ms / 3 replicas = 4 seconds. A client retries after one second. */
 const SLOW_PAGES: Conditions = { pagesPerSnapshot: 4, pageMs: 300, logMs: RUN_MS_MAX }
-/** All snapshots together take four seconds, but the log keeps only the last two seconds. */
+/** All snapshots take 40 * 16 * 20 ms / 3 replicas = 4.3 seconds, but the log keeps only two seconds. */
 const SHORT_LOG: Conditions = { pagesPerSnapshot: 16, pageMs: 20, logMs: 2000 }
 
 function put(client: Driver, key: string, bytes: number): number {
@@ -95,17 +100,21 @@ test.each([
 
 test('mirrors that freeze in the middle of their snapshots hold up no other', async () => {
   const { chain, built, openMirror } = await startChain(SHORT_LOG, ONE_PREFIX)
+  // Run until the snapshots have begun, but are not all complete.
   const frozen = ONE_PREFIX.map(openMirror)
   chain.runUntil(() => built.pages >= SHORT_LOG.pagesPerSnapshot, RUN_MS_MAX)
   expect(built.pages).toBeGreaterThanOrEqual(SHORT_LOG.pagesPerSnapshot)
   expect(countCopies(frozen)).toBeLessThan(MIRRORS)
+  // The clients freeze: they ignore all further ticks and replies.
   for (const { client } of frozen) client.step = () => {}
 
+  // A new mirror gets its copy before the log has dropped what it needs.
   const late = openMirror('flags:')
   chain.runUntil(late.hasCopy, SHORT_LOG.logMs)
   expect(late.hasCopy()).toBe(true)
 })
 
+// A server prefers the scan that has reached the greatest key. That rule alone would serve `acl:` last.
 test('a mirror whose prefix sorts before that of a fleet does not wait for the whole fleet', async () => {
   const { chain, openMirror } = await startChain(SLOW_PAGES, ['acl:', 'flags:'])
   const fleet = ONE_PREFIX.map(openMirror)

@@ -6,7 +6,13 @@ import { ClusterMapSubscribers } from '../../../server/data/clients/map-subscrib
 import { ClusterView } from '../../../server/data/cluster-view.ts'
 import { fakeChain } from '../../support/fake-server.ts'
 
-test('clients that have asked for the map get it once more after a new server, some in each iteration', () => {
+/** The number that a client gives its request. It does not matter here. */
+const CALL = 1
+/** These are the limits in server/data/clients/map-subscribers.ts. */
+const MAPS_PER_ITERATION_MAX = 200
+const RECENT_REQUEST_MS = 6_000
+
+test('clients that have asked for the map get it again when an address changes, some in each iteration', () => {
   const sent: string[] = []
   const outgoing = { toClient: (client: string) => sent.push(client) }
   const subscribers = new ClusterMapSubscribers(
@@ -14,18 +20,19 @@ test('clients that have asked for the map get it once more after a new server, s
     outgoing,
     () => 0,
   )
-  const clients = Array.from({ length: 300 }, (_, i) => `client-${i}`)
-  for (const client of clients) subscribers.answer(client, 1)
+  const clients = Array.from({ length: MAPS_PER_ITERATION_MAX + 100 }, (_, i) => `client-${i}`)
+  for (const client of clients) subscribers.answer(client, CALL)
   expect(sent.splice(0)).toEqual(clients)
   expect(subscribers.sendUpdates(), 'nothing is left to send').toBe(false)
 
+  // Each `sendUpdates` stands for one iteration. The first client has disconnected, and gets no new map.
   subscribers.onAddressesChanged()
   subscribers.forget('client-0')
   subscribers.sendUpdates()
-  expect(sent.length).toBe(200) // the limit for one iteration
+  expect(sent).toHaveLength(MAPS_PER_ITERATION_MAX)
   subscribers.sendUpdates()
   expect(subscribers.sendUpdates(), 'nothing is left to send').toBe(false)
-  expect(sent).toEqual(clients.slice(1))
+  expect(sent).toEqual(clients.filter((client) => client !== 'client-0'))
 })
 
 test('a client that has asked recently gets the map when a chain gets a new head', () => {
@@ -37,41 +44,44 @@ test('a client that has asked recently gets the map when a chain gets a new head
     { toClient: (client) => sent.push(client) },
     () => nowMs,
   )
-  const notifiedAfter = (epoch: number, ...servers: string[]) => {
+  /** Gives the chain a new configuration, and returns the clients that get the map because of it. */
+  const notifiedAfter = ({ epoch, servers }: { epoch: number; servers: string[] }) => {
     sent.length = 0
     view.learnConfig(fakeChain({ chain: 'c0', servers, epoch }))
     subscribers.sendUpdates()
     return [...sent]
   }
-  // A client that waits for a head asks at least once in OUTAGE_PAUSE_MS_MAX. The idle one asked earlier.
-  subscribers.answer('idle', 1)
-  nowMs = 5_000
-  subscribers.answer('waiting', 1)
+  // The idle client has asked too long ago. A client that waits for a head asks after a bounded pause.
+  subscribers.answer('idle', CALL)
+  nowMs = RECENT_REQUEST_MS
+  subscribers.answer('waiting', CALL)
   nowMs += OUTAGE_PAUSE_MS_MAX
 
   // Only the third configuration replaces the head n1.
-  expect(notifiedAfter(1, 'n1', 'n2', 'n3')).toEqual([])
-  expect(notifiedAfter(2, 'n1', 'n3')).toEqual([])
-  expect(notifiedAfter(3, 'n3')).toEqual(['waiting'])
+  expect(notifiedAfter({ epoch: 1, servers: ['n1', 'n2', 'n3'] })).toEqual([])
+  expect(notifiedAfter({ epoch: 2, servers: ['n1', 'n3'] })).toEqual([])
+  expect(notifiedAfter({ epoch: 3, servers: ['n3'] })).toEqual(['waiting'])
 })
 
 test('the map leaves a server out once another one has registered at its address', () => {
   const view = new ClusterView(REPLICATION_PROTOCOLS.craq, '')
-  const learn = (server: string, host: string) =>
+  const learnAddress = (server: string, host: string) =>
     view.learnServer({ server, host, port: 7001, zone: '' } as ServerRegistration)
   const listed = () => Object.keys(view.map.addresses)
   view.learnConfig(fakeChain({ chain: 'c0', servers: ['n1'], epoch: 1 }))
-  learn('n1', 'a')
-  learn('n2', 'b')
+  learnAddress('n1', '10.0.0.1')
+  learnAddress('n2', '10.0.0.2')
+
+  // n2 loses its registration, but stays in the map.
   view.learnRegistered(['n1'])
   expect(listed()).toEqual(['n1', 'n2'])
 
-  // n3 takes the address of n2, which has lost its registration.
-  learn('n3', 'b')
+  // n3 registers at the address of n2.
+  learnAddress('n3', '10.0.0.2')
   view.learnRegistered(['n1', 'n3'])
   expect(listed()).toEqual(['n1', 'n3'])
 
-  // n2 gets the address back.
+  // n3 loses its registration, and n2 registers at that address again.
   view.learnRegistered(['n1', 'n2'])
   expect(listed()).toEqual(['n1', 'n2'])
 })

@@ -20,10 +20,10 @@ useCountedTime()
  * Creates only the part of a data server that registers at the coordinators and holds the lease. The rest of
  * the server is fake.
  */
-function createAgent(coordinators: readonly string[], { sessionTimeoutMs }: { sessionTimeoutMs: number }) {
-  const logLines: string[] = []
+function createAgent(coordinators: readonly string[], { sessionTimeoutMs = 2000 } = {}) {
+  const warnings: string[] = []
   const bugs: unknown[] = []
-  const recordLine = (...words: unknown[]) => void logLines.push(String(words.at(-1)))
+  const recordLine = (...words: unknown[]) => void warnings.push(String(words.at(-1)))
   const logger: Logger = { debug: () => {}, info: () => {}, warn: recordLine, error: recordLine }
   let leases = 0
   const savedState: { options: ClusterOptions | null; learnOptions(options: ClusterOptions): void } = {
@@ -68,41 +68,42 @@ function createAgent(coordinators: readonly string[], { sessionTimeoutMs }: { se
     environment: { ...nodeControlPlaneEnvironment(logger), onBug: (error: unknown) => void bugs.push(error) },
   })
   onTestFinished(() => membership.stop())
-  /** Tells the agent that a client reads, and returns how many leases the server has received. */
+  /** Announces a reader, without which the agent wants no lease. Returns the number of leases so far. */
   const readAndCountLeases = () => {
-    membership.noteReader(false)
+    membership.noteReader(false) // this reader does not cache
     return leases
   }
-  return { membership, logLines, bugs, savedState, readAndCountLeases }
+  return { membership, warnings, bugs, savedState, readAndCountLeases }
 }
 
 /** Starts one coordinator that has the znodes of an empty cluster. */
 async function startCoordinator(options?: Parameters<typeof Ensemble.start>[1]) {
   const ensemble = await Ensemble.start(1, options)
-  const servers = ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`)
-  const client = coordinator({ servers })
+  const coordinators = ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`)
+  const client = coordinator({ servers: coordinators })
   onTestFinished(async () => {
     await client.close()
     await ensemble.stop()
   })
   await ensureClusterParentZnodes(client)
   await client.create('/catenary/cluster', JSON.stringify(CLUSTER))
-  return { servers, client }
+  return { coordinators, client }
 }
 
 test('a server whose registration the coordinators refuse logs why, and registers once they accept it', async () => {
-  const { servers, client } = await startCoordinator()
+  const { coordinators, client } = await startCoordinator()
   const quota = '/zookeeper/quota/catenary'
   await client.ensurePath(quota)
   // In ZooKeeper's quota format, -1 means no limit. The hard limit of four znodes blocks the registration.
   await client.create(`${quota}/zookeeper_limits`, 'count=-1,bytes=-1=;countHardLimit=4')
   await client.create(`${quota}/zookeeper_stats`, null)
 
-  const { membership, logLines, bugs, readAndCountLeases } = createAgent(servers, { sessionTimeoutMs: 2000 })
+  const { membership, warnings, bugs, readAndCountLeases } = createAgent(coordinators)
   membership.start(asIncarnation(1))
+  // A bug also ends this wait, so that the assertion after it shows the bug at once.
   await eventually(
     'the server logs the refusal',
-    () => bugs.length > 0 || logLines.some((line) => /QuotaExceeded/.test(line)),
+    () => bugs.length > 0 || warnings.some((line) => /QuotaExceeded/.test(line)),
   )
   expect(bugs).toEqual([])
   expect(await client.exists('/catenary/servers/n1')).toBeNull()
@@ -113,15 +114,16 @@ test('a server whose registration the coordinators refuse logs why, and register
 })
 
 test('a server that asks for a longer session than it gets keeps its lease', async () => {
-  const { servers } = await startCoordinator({ maxSessionTimeoutMs: 1000 })
-  const { membership, readAndCountLeases } = createAgent(servers, { sessionTimeoutMs: 3_600_000 })
+  const { coordinators } = await startCoordinator({ maxSessionTimeoutMs: 1000 })
+  const { membership, readAndCountLeases } = createAgent(coordinators, { sessionTimeoutMs: 3_600_000 })
   membership.start(asIncarnation(1))
+  // If the agent timed its renewals by the hour that it has asked for, this wait would run out.
   await eventually('it renews its lease again and again', () => readAndCountLeases() > 3)
 })
 
 test('a server follows a change of the options of its cluster', async () => {
-  const { servers, client } = await startCoordinator()
-  const { membership, savedState } = createAgent(servers, { sessionTimeoutMs: 2000 })
+  const { coordinators, client } = await startCoordinator()
+  const { membership, savedState } = createAgent(coordinators)
   membership.start(asIncarnation(1))
   await eventually('it knows the options', () => savedState.options !== null)
   expect(savedState.options?.replicationFactor).toBe(CLUSTER.replicationFactor)

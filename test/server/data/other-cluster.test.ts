@@ -9,8 +9,10 @@ import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 
 useCountedTime()
 
-/** Both clusters have this name. The one under test has the id 'solo', and the other the id 'theirs'. */
+/** Both clusters have this name, and differ only in their ids. `startSoloServer` chooses the id of ours. */
 const cluster = 'same-name'
+const OUR_ID = 'solo'
+const THEIR_ID = 'theirs'
 const C0 = asChainId('c0')
 const protocolErrors: string[] = []
 let solo: SoloServer
@@ -22,17 +24,18 @@ beforeAll(async () => {
 })
 afterAll(() => solo.close())
 
-const address = () => solo.server.address ?? { host: '', port: 0 }
+const address = () => solo.server.address ?? expect.fail('the server does not listen')
 const servers = () => [`${address().host}:${address().port}`]
 
-test('OneCluster: a client of another cluster reads and writes nothing here, and is told why', async () => {
+test('OneCluster: a client of another cluster cannot connect, and is told why', async () => {
+  // A client that demands no cluster id, or the right one, is served.
   const own = await connect({ servers: servers(), cluster })
-  expect(own.clusterId).toBe('solo')
+  expect(own.clusterId).toBe(OUR_ID)
   await own.put('k', 'ours')
-  const pinned = await connect({ servers: servers(), cluster, clusterId: 'solo' })
+  const pinned = await connect({ servers: servers(), cluster, clusterId: OUR_ID })
   expect((await pinned.get('k'))?.text()).toBe('ours')
 
-  const connecting = connect({ servers: servers(), cluster, clusterId: 'theirs', connectTimeoutMs: 200 })
+  const connecting = connect({ servers: servers(), cluster, clusterId: THEIR_ID, connectTimeoutMs: 200 })
   await expect(connecting).rejects.toMatchObject({ code: 'OTHER_CLUSTER', outcome: 'definite' })
   await expect(connecting).rejects.toThrow(/belongs to cluster "solo".*first connected to "theirs"/)
   await Promise.all([own.close(), pinned.close()])
@@ -44,30 +47,31 @@ test('OneCluster: a configuration from a server of another cluster changes nothi
   const newer = { ...config, epoch: asEpoch(config.epoch + 1), members: [] }
   const [payload = new Uint8Array()] = encodePeerPayloads(
     [{ chain: C0, message: { type: 'config', epoch: newer.epoch, config: newer } }],
-    'theirs',
+    THEIR_ID,
   )
+
+  // The sender calls itself n2. Our cluster has a server of that name too, so the name alone would pass.
+  solo.server.learnServer({
+    server: asServerId('n2'),
+    incarnation: asIncarnation(1),
+    host: '127.0.0.1',
+    port: 1,
+    httpPort: 0,
+    zone: '',
+    dataId: '',
+    holds: {},
+    draining: false,
+  })
 
   // Send the configuration, and wait until the server closes the connection.
   await new Promise<void>((resolve) => {
-    // The peer connects under the name of a server that this server knows.
     const peer = openTcpClientTransport({
       self: 'n2',
       cluster,
       events: { onPayload: () => {}, onDown: () => void peer.close().then(resolve) },
     })
-    solo.server.learnServer({
-      server: asServerId('n2'),
-      incarnation: asIncarnation(1),
-      host: '127.0.0.1',
-      port: 1,
-      httpPort: 0,
-      zone: '',
-      dataId: '',
-      holds: {},
-      draining: false,
-    })
-    peer.setAddress('n1', address())
-    peer.send('n1', payload)
+    peer.setAddress(solo.server.id, address())
+    peer.send(solo.server.id, payload)
   })
 
   expect(solo.server.view.config(C0)).toEqual(config)

@@ -1,11 +1,13 @@
+/** A client numbers its *calls*. `PendingCalls` gives each a *request* id that is unique in the server. */
 import { describe, expect, test } from 'vitest'
 import { PendingCalls } from '../../../server/data/clients/pending-calls.ts'
 
-describe('pending requests', () => {
+// The ring buffer holds 4,096 calls. Each test adds more, so that it also uses the overflow.
+describe('pending calls', () => {
   test('each is taken once, in any order, also when very many wait', () => {
     const pending = new PendingCalls()
     const requests = Array.from({ length: 20_000 }, (_, call) => pending.add('client', call))
-    expect(pending.count).toBe(20_000)
+    expect(pending.count).toBe(requests.length)
     // Multiplication modulo a prime gives a fixed, scattered order.
     const shuffled = requests.toSorted((a, b) => ((a * 7919) % 20_011) - ((b * 7919) % 20_011))
     for (const request of shuffled) {
@@ -32,7 +34,7 @@ describe('pending requests', () => {
     const pending = new PendingCalls()
     const requests = Array.from({ length: 10_000 }, (_, i) => pending.add(i % 2 === 0 ? 'gone' : 'here', i))
     pending.forgetClient('gone')
-    expect(pending.count).toBe(5000)
+    expect(pending.count).toBe(requests.length / 2)
     const clients = requests.map((request) => pending.take(request)?.client)
     expect(clients).toEqual(requests.map((_, i) => (i % 2 === 0 ? undefined : 'here')))
   })

@@ -6,10 +6,11 @@ import { ReconfigurationLogger } from '../../../server/data/chain-host/reconfigu
 
 const [chain, self] = [asChainId('c0'), asServerId('n1')]
 
-const config = (epoch: number, servers: string): ChainConfig => ({
+/** `servers` are the members, from the head to the tail. */
+const config = ({ epoch, servers }: { epoch: number; servers: string[] }): ChainConfig => ({
   chain,
   epoch: asEpoch(epoch),
-  members: servers.split(' ').map((server) => ({
+  members: servers.map((server) => ({
     server: asServerId(server),
     incarnation: asIncarnation(1),
     serving: true,
@@ -19,16 +20,13 @@ const config = (epoch: number, servers: string): ChainConfig => ({
   slots: [],
 })
 
+/** Creates the logger of the server n1. */
 function createLogger() {
-  const reported: object[] = []
-  const texts: string[] = []
-  const info = (fields: object | string, text?: string) => {
-    reported.push(fields as object)
-    texts.push(text ?? '')
-  }
-  const log = { debug: () => {}, info, warn: () => {}, error: () => {} }
-  const logger = new ReconfigurationLogger(self, log)
-  /** Shows the logger a replica with this time, configuration, last seq and committed seq. */
+  const lines: { fields: object | string; text: string | undefined }[] = []
+  const info = (fields: object | string, text?: string) => void lines.push({ fields, text })
+  const output = { debug: () => {}, info, warn: () => {}, error: () => {} }
+  const logger = new ReconfigurationLogger(self, output)
+  /** Shows the logger a replica with this time, configuration, last seq and commit point. */
   const observe = (
     current: ChainConfig,
     { nowMs, last, commit }: Record<'nowMs' | 'last' | 'commit', number>,
@@ -39,25 +37,28 @@ function createLogger() {
       nowMs: asMillis(nowMs),
       log: { last: asSeq(last), commit: { epoch: current.epoch, seq: asSeq(commit) } },
     } as unknown as Replica)
-  return { reported, texts, logger, observe }
+  /** Returns the lines that were logged since the last call. */
+  const takeLines = () => lines.splice(0)
+  return { takeLines, logger, observe }
 }
 
-test('the head reports each configuration after its first commit, with the servers, the reason and the length of the stall', () => {
-  const { reported, texts, logger, observe } = createLogger()
-  const [before, after] = [config(3, 'n1 n2 n3'), config(4, 'n1 n3 n4')]
+test('the head logs a configuration at its first commit, with the servers, the reason and the stall', () => {
+  const { takeLines, logger, observe } = createLogger()
+  const before = config({ epoch: 3, servers: ['n1', 'n2', 'n3'] })
+  const after = config({ epoch: 4, servers: ['n1', 'n3', 'n4'] })
   observe(before, { nowMs: 1000, last: 10, commit: 9 })
   observe(before, { nowMs: 1010, last: 10, commit: 10 })
-  expect(reported).toHaveLength(1) // only the initial configuration is reported
+  expect(takeLines()).toMatchObject([{ fields: { epoch: 3 } }])
 
   // More writes arrive but do not commit, because n2 has died.
   observe(before, { nowMs: 1100, last: 12, commit: 10 })
   observe(before, { nowMs: 3000, last: 13, commit: 10 })
   logger.rememberReason(after, 'the session of n2 has expired')
   observe(after, { nowMs: 3100, last: 13, commit: 10 })
-  expect(reported).toHaveLength(1)
+  expect(takeLines()).toEqual([])
 
   observe(after, { nowMs: 3112, last: 13, commit: 12 })
-  expect(reported[1]).toEqual({
+  const fields = {
     event: 'reconfiguration',
     chain,
     epoch: 4,
@@ -68,35 +69,39 @@ test('the head reports each configuration after its first commit, with the serve
     why: 'the session of n2 has expired',
     writesStoodStillMs: 2102, // since the commit at 1010
     oldestWriteWaitedMs: 2012, // since the writes at 1100
-  })
-  expect(texts[1]).toBe(
-    'c0, epoch 4: was n1 -> n2 -> n3, is n1 -> n3 -> n4; left: n2; joined: n4; because the session of n2 has expired; ' +
-      'no write was committed for 2102 ms; the oldest pending write waited 2012 ms',
-  )
+  }
+  const text =
+    'c0, epoch 4: was n1 -> n2 -> n3, is n1 -> n3 -> n4; left: n2; joined: n4; ' +
+    'because the session of n2 has expired; ' +
+    'no write was committed for 2102 ms; the oldest pending write waited 2012 ms'
+  expect(takeLines()).toEqual([{ fields, text }])
 
+  // Later commits of the same epoch are not logged.
   observe(after, { nowMs: 4000, last: 14, commit: 14 })
-  expect(reported).toHaveLength(2)
+  expect(takeLines()).toEqual([])
   expect(logger.configurationCount).toBe(2)
 })
 
-test('without a write, only the head reports a configuration, after a while or at the next one', () => {
-  const { reported, texts, logger, observe } = createLogger()
-  observe(config(1, 'n1 n2'), { nowMs: 0, last: 0, commit: 0 })
-  // The logger waits five seconds for a first commit.
+test('without a write, only the head logs a configuration, after five seconds or at the next one', () => {
+  const { takeLines, logger, observe } = createLogger()
+  observe(config({ epoch: 1, servers: ['n1', 'n2'] }), { nowMs: 0, last: 0, commit: 0 })
   logger.onTick(4999)
-  expect(reported).toHaveLength(0)
+  expect(takeLines()).toEqual([])
   logger.onTick(5001)
-  expect(texts).toEqual(['c0, epoch 1: is n1 -> n2; no write was committed in this epoch so far'])
+  expect(takeLines()).toMatchObject([
+    { text: 'c0, epoch 1: is n1 -> n2; no write was committed in this epoch so far' },
+  ])
 
-  // The next configuration ends that wait at once.
-  observe(config(2, 'n1'), { nowMs: 6000, last: 0, commit: 0 })
-  observe(config(3, 'n2 n1'), { nowMs: 6001, last: 0, commit: 0 })
-  expect(texts[1]).toBe(
-    'c0, epoch 2: was n1 -> n2, is n1; left: n2; no write was committed in this epoch so far',
-  )
+  // Epoch 2 is logged as soon as epoch 3 replaces it.
+  const withOtherHead = config({ epoch: 3, servers: ['n2', 'n1'] })
+  observe(config({ epoch: 2, servers: ['n1'] }), { nowMs: 6000, last: 0, commit: 0 })
+  observe(withOtherHead, { nowMs: 6001, last: 0, commit: 0 })
+  expect(takeLines()).toMatchObject([
+    { text: 'c0, epoch 2: was n1 -> n2, is n1; left: n2; no write was committed in this epoch so far' },
+  ])
 
-  // In epoch 3, n1 is no longer the head, so it reports nothing.
-  observe(config(3, 'n2 n1'), { nowMs: 6002, last: 1, commit: 1 })
+  // In epoch 3, n1 is no longer the head. So it logs nothing, neither at a commit nor after the wait.
+  observe(withOtherHead, { nowMs: 6002, last: 1, commit: 1 })
   logger.onTick(99_999)
-  expect(reported).toHaveLength(2)
+  expect(takeLines()).toEqual([])
 })

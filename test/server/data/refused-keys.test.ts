@@ -1,4 +1,4 @@
-/** A key in which a scrub has found the members to differ gives a clear error at the Redis and HTTP ports. */
+/** If a scrub finds that the members disagree about a key, Redis and HTTP clients get a clear error. */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -17,6 +17,7 @@ import { startSoloServer, VolatileStore } from '../../support/solo-server.ts'
 const REFUSAL = /the members of c0 differ in .* See "Scrubs" in docs/
 /** The scrub lists the key `tied`, because none of its values has a majority. A write of it ends the tie. */
 const LISTED = progressWithTie(asKey('tied'))
+/** The keys from `t` to `u`. Only a scrub that includes the absent server `away` could release them. */
 const RANGE = {
   first: asKey('t'),
   last: asKey('u'),
@@ -27,6 +28,7 @@ const RANGE = {
 /** The scrub refuses a whole range that contains `tied`. A write of one key does not end that. */
 const IN_RANGE: ScrubProgress = { ...LISTED, differences: [], refusedRanges: [RANGE] }
 
+/** Starts a server whose store has this result of a scrub, and sets the undisputed key `other` to 1. */
 async function start(scrub: ScrubProgress) {
   const store = new VolatileStore()
   store.setMeta({ scrub })
@@ -93,13 +95,14 @@ describe.each([
     for (const command of commands)
       expect.soft(await redis.ask(...command.split(' ')), command).toMatch(REFUSAL)
     expect(await redis.ask('EVAL', `return redis.call('GET', 'tied')`, '1', 'tied')).toMatch(REFUSAL)
+
     for (const words of [['MULTI'], ['INCR', 'other'], ['INCR', 'tied']]) await redis.ask(...words)
     expect(await redis.ask('EXEC')).toMatch(REFUSAL)
-
-    // `other` is still 1, because the transaction has failed as a whole.
+    // The transaction has failed as a whole, so this is the first increment of `other`.
     expect(await redis.ask('INCR', 'other')).toBe(':2\r\n')
+
     expect(await redis.ask('SET', 'tied', 'new')).toBe('+OK\r\n')
-    expect(await redis.ask('GET', 'tied')).toMatch(isReadableAfterWrite ? 'new' : REFUSAL)
+    expect(await redis.ask('GET', 'tied')).toMatch(isReadableAfterWrite ? '$3\r\nnew\r\n' : REFUSAL)
   })
 
   test('fails the HTTP requests that read it, but not a plain PUT', async () => {
@@ -108,7 +111,7 @@ describe.each([
     for (const [path, init] of [
       ['/kv/tied', {}],
       ['/kv?prefix=t', {}],
-      ['/kv/tied', { ...put, headers: { 'if-none-match': '*' } }],
+      ['/kv/tied', { ...put, headers: { 'if-none-match': '*' } }], // the condition reads the key
     ] as const) {
       const response = await fetch(url + path, init)
       expect.soft(response.status, path).toBe(500)
@@ -123,7 +126,8 @@ describe.each([
 })
 
 test('a refused range that encloses all keys and internal rows does not block the deletion of a listed key', async () => {
-  const refusedRanges = [{ ...RANGE, first: asKey(''), last: asKey('\xff'.repeat(9)) }]
+  const veryHighKey = asKey('\xff'.repeat(9))
+  const refusedRanges = [{ ...RANGE, first: asKey(''), last: veryHighKey }]
   const url = await listenForHttp((await start({ ...LISTED, refusedRanges })).server)
   expect((await fetch(`${url}/kv/tied`, { method: 'DELETE' })).ok).toBe(true)
 })

@@ -9,11 +9,14 @@ import { Ensemble } from '../../coordinator/process/ensemble.ts'
 const [chain, server] = [asChainId('c0'), asServerId('n1')]
 const PATH = replicaReportPath(chain, server)
 
-/** Starts a coordinator, and a publisher that has written its first report. `other` is a second session. */
+/**
+ * Starts a coordinator, and a publisher that has written its first report. The publisher writes through
+ * `client`. The test reads and changes the znode through `other`, which has a session of its own.
+ */
 async function startWithFirstReport() {
   const ensemble = await Ensemble.start(1)
-  const servers = ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`)
-  const [client, other] = [coordinator({ servers }), coordinator({ servers })]
+  const addresses = ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`)
+  const [client, other] = [coordinator({ servers: addresses }), coordinator({ servers: addresses })]
   await other.ensurePath(replicaReportsParentPath(chain))
 
   const errors: unknown[] = []
@@ -24,11 +27,12 @@ async function startWithFirstReport() {
   })
   const onError = (error: unknown) => void errors.push(error)
   const environment = { timers: nodeTimers, onBug: onError }
-  const reports = new StatusReportPublisher({ client, server, environment, isCurrent: () => true, onError })
+  const isCurrent = () => true
+  const publisher = new StatusReportPublisher({ client, server, environment, isCurrent, onError })
   /** Sends a report, and waits until the publisher's own znode holds it. */
-  const publishAndExpectStored = async (epoch: number) => {
+  const publishAndExpectStored = async ({ epoch }: { epoch: number }) => {
     const incarnation = asIncarnation(1)
-    reports.send(chain, { server, incarnation, epoch: asEpoch(epoch), state: 'member', suspects: null })
+    publisher.send(chain, { server, incarnation, epoch: asEpoch(epoch), state: 'member', suspects: null })
     const readReport = async () => {
       const { data, stat } = await other.getData(PATH)
       return { epoch: JSON.parse(Buffer.from(data).toString()).epoch, owner: stat.ephemeralOwner }
@@ -39,27 +43,27 @@ async function startWithFirstReport() {
     )
   }
 
-  await publishAndExpectStored(1)
+  await publishAndExpectStored({ epoch: 1 })
   return { client, other, publishAndExpectStored }
 }
 
 test('a later report is written without reading its znode first', async () => {
   const { client, publishAndExpectStored } = await startWithFirstReport()
   const exists = vi.spyOn(client, 'exists')
-  await publishAndExpectStored(2)
+  await publishAndExpectStored({ epoch: 2 })
   expect(exists).not.toHaveBeenCalled()
 })
 
 test('a report replaces a znode of another session', async () => {
   const { other, publishAndExpectStored } = await startWithFirstReport()
   await other.delete(PATH)
-  // The version of the new znode is 0, which is the one that the publisher expects.
+  // The new znode has the dataVersion 0, like the deleted one. So only its owner shows that it is foreign.
   await other.create(PATH, '{}', { ephemeral: true })
-  await publishAndExpectStored(2)
+  await publishAndExpectStored({ epoch: 2 })
 })
 
 test('a report creates its znode again if that was deleted', async () => {
   const { other, publishAndExpectStored } = await startWithFirstReport()
   await other.delete(PATH)
-  await publishAndExpectStored(2)
+  await publishAndExpectStored({ epoch: 2 })
 })

@@ -10,7 +10,7 @@ const MIB = 2 ** 20
 const GIB = 2 ** 30
 
 const RESERVE_BYTES = 1600
-/** The levels `ample` and `enough` need this much room. Any smaller room above zero is `low`. */
+/** The levels `ample` and `enough` need this much room. Less room is `low`, and no room is `full`. */
 const AMPLE_ROOM_BYTES = RESERVE_BYTES
 const ENOUGH_ROOM_BYTES = RESERVE_BYTES / 4
 /** A disk with less free space than this is `exhausted`. */
@@ -60,7 +60,8 @@ test.for([
 ])('a disk of $diskGib GiB that is 97 percent full still has $level room', ({ diskGib, level }) => {
   const diskBytes = diskGib * GIB
   const disk = { freeBytes: 0.03 * diskBytes, reserveBytes: reserveBytesForDisk(diskBytes) }
-  expect(new DiskRoom(disk, 0, []).forStore(store()).level).toBe(level)
+  const logBytes = 0
+  expect(new DiskRoom(disk, logBytes, []).forStore(store()).level).toBe(level)
 })
 
 test.for([
@@ -97,10 +98,10 @@ test.for([
 test('free pages in the file of one store give no room to another store', () => {
   const pendingBytes = 100
   const withFreePages = store({ freePageBytes: ENOUGH_ROOM_BYTES + pendingBytes, pendingBytes })
-  expect(roomsOf({ freeBytes: RESERVE_BYTES }, withFreePages, store())).toMatchObject([
-    { level: 'enough', roomBytes: ENOUGH_ROOM_BYTES },
-    { level: 'full', roomBytes: 0 },
-  ])
+  const [ownRoom, otherRoom] = roomsOf({ freeBytes: RESERVE_BYTES }, withFreePages, store())
+  // The disk itself has no room. The pending changes use up a part of the free pages.
+  expect(ownRoom).toMatchObject({ level: 'enough', roomBytes: ENOUGH_ROOM_BYTES })
+  expect(otherRoom).toMatchObject({ level: 'full', roomBytes: 0 })
 })
 
 test('a disk below the floor is exhausted in spite of free pages, until deletions make up the shortfall', () => {
@@ -110,6 +111,7 @@ test('a disk below the floor is exhausted in spite of free pages, until deletion
   const freePageBytes = 5 * AMPLE_ROOM_BYTES
   expect(roomsOf(disk, store({ freePageBytes }))).toMatchObject([{ level: 'exhausted' }])
 
+  // The floor is lowered by as much as the data has shrunk. Then the free pages count again.
   const deletedBytes = 2 * shortfallBytes
   const afterDeletions = store({ freePageBytes: freePageBytes + deletedBytes, shrunkBytes: deletedBytes })
   expect(roomsOf(disk, afterDeletions)).toMatchObject([{ level: 'ample' }])
@@ -121,6 +123,7 @@ test.for([
 ])('the uncommitted bytes of all chains together are limited to $limit', ({ roomBytes, limitBytes }) => {
   const stores = Array.from({ length: 10 }, () => store())
   const rooms = roomsOf({ freeBytes: RESERVE_BYTES + roomBytes }, ...stores)
+  // `windowBytes` is how many bytes of one chain may be uncommitted.
   const totalWindowBytes = rooms.reduce((sum, { windowBytes }) => sum + windowBytes, 0)
   expect(totalWindowBytes).toBeGreaterThan(0)
   expect(totalWindowBytes).toBeLessThanOrEqual(limitBytes)

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { asKey, type Key } from '../../../protocol/ids.ts'
 import { type ScanCommand, ScanQueue } from '../../../server/data/clients/scan-queue.ts'
 
+/** Returns the request for a page of the prefix `p`. With null, it is the first page. */
 const scanAfter = (after: Key | null): ScanCommand => ({
   type: 'scan',
   prefix: asKey('p'),
@@ -9,7 +10,6 @@ const scanAfter = (after: Key | null): ScanCommand => ({
   limit: 1000,
 })
 
-// The scan that has reached the greatest key goes first, but every fourth page goes to another user.
 test('a user who keeps asking for the last pages of a prefix does not starve a user who asks for its first', () => {
   // The test runs each time slice by hand. A slice is over at once, so it serves one page.
   const slices: (() => void)[] = []
@@ -21,10 +21,12 @@ test('a user who keeps asking for the last pages of a prefix does not starve a u
   const ask = (user: string, after: Key | null) =>
     queue.submit({ scan: scanAfter(after), user, serve: () => void served.push(user), refuse: () => {} })
 
+  // Bob asks once for the first page. Before each slice, Ann asks for a page near the end.
   ask('bob', null)
   for (let i = 0; i < 4; i++) {
     ask('ann', asKey('pz'))
     slices.shift()?.()
   }
+  // The scan that has reached the greatest key goes first, but every fourth page goes to another user.
   expect(served).toEqual(['ann', 'ann', 'ann', 'bob'])
 })

@@ -4,11 +4,13 @@
  *
  * The expected numbers follow from the limits in server/data/clients/slow-holders.ts:
  * - A return is late after 100 ms, unless the setting `lateAfterMs` allows more.
- * - A connection is paused (gets no delegations) after three late returns. After a pause, two are enough.
- * - Its first pause takes 5 seconds, and each further one twice as long, up to 80. After 120 seconds without a
- *   pause it is forgiven.
- * - A user is paused for 60 seconds when the overdue time of all connections exceeds five delegations. That
- *   sum shrinks by 0.2 seconds in each second.
+ * - A connection is paused (gets no delegations) after three late returns within a minute. After a pause,
+ *   two are enough.
+ * - Its first pause takes 5 seconds, and each further one twice as long, up to 80. After 120 seconds without
+ *   a pause it is forgiven.
+ * - A user is paused for 60 seconds when the overdue time of all connections exceeds five times the duration
+ *   of a delegation. That sum shrinks by 0.2 seconds in each second. A return within 620 ms adds nothing.
+ *   The server logs a warning when it pauses a user, and not when it pauses a connection.
  */
 
 import { expect, onTestFinished, test } from 'vitest'
@@ -26,6 +28,7 @@ import {
   NO_EPOCH,
   NO_SEQ,
 } from '../../../protocol/ids.ts'
+import { SLOT_COUNT } from '../../../protocol/slots.ts'
 import { DataServer } from '../../../server/data/data-server.ts'
 import { CLUSTER } from '../../support/cluster-options.ts'
 import { CRAQ, replicaIn } from '../../support/protocols.ts'
@@ -41,7 +44,9 @@ const LATE_RETURNS_UNTIL_PAUSE = 3
 /** A user is paused after at most this many ignored recalls, at one in each second. */
 const IGNORED_UNTIL_USER_PAUSE = 7
 
+/** Ann and Bob may cache, and `reader` may not. Bob makes all writes. */
 const GRANTS = { reader: 'read:', ann: 'read+cache:', bob: 'write:' }
+/** `default` stands for a client without a login. */
 type UserName = keyof typeof GRANTS | 'default'
 
 const principalOf = (name: UserName) =>
@@ -49,9 +54,11 @@ const principalOf = (name: UserName) =>
     ? UNRESTRICTED_PRINCIPAL
     : { name, member: false, grants: [grantFromText(GRANTS[name]) as AccessGrant] }
 
+const START_MS = 1000
+
 /** An event loop whose clock and iterations the test drives. */
 class ManualLoop {
-  ms = 1000
+  ms = START_MS
   readonly #ends: (() => void)[] = []
   readonly #timers = new Set<{ atMs: number; run(): void }>()
   readonly environment = {
@@ -74,12 +81,13 @@ class ManualLoop {
       if (timer.atMs <= this.ms && this.#timers.delete(timer)) timer.run()
   }
 
-  settle(): void {
+  /** Ends iterations until no work is left. The clock stands still. */
+  runUntilIdle(): void {
     while (this.#ends.length > 0) this.endIteration()
   }
 
   /** Lets time pass in which the timers run when they are due. */
-  idle(ms: number): void {
+  passTime(ms: number): void {
     for (const untilMs = this.ms + ms; this.ms < untilMs; this.endIteration())
       this.ms = Math.max(this.ms, Math.min(untilMs, ...[...this.#timers].map(({ atMs }) => atMs)))
   }
@@ -119,25 +127,29 @@ async function startServer(onSent = (_client: string, _message: ServerToClientMe
   server.listen({ toClient, toServer() {}, flush() {}, setAddress() {}, close: async () => {} }, null)
   server.renewLease(Number.MAX_SAFE_INTEGER)
   const members = [{ server: id, incarnation, serving: true, leaving: false }]
-  await server.learnConfig({ chain, epoch: asEpoch(1), members, joining: null, slots: [[0, 16383]] })
+  await server.learnConfig({ chain, epoch: asEpoch(1), members, joining: null, slots: [[0, SLOT_COUNT - 1]] })
 
   const receive = (name: UserName, client: string, message: ClientToServerMessage) =>
     server.incoming.onBatch(client, { type: 'client', messages: [message] }, principalOf(name))
+  /** Like `receive`, but also lets the server finish the work that the message causes. */
   const sendAs: typeof receive = (name, client, message) => {
     receive(name, client, message)
-    loop.settle()
+    loop.runUntilIdle()
   }
   return { server, loop, settings, replies, warnings, receive, sendAs }
 }
 
-/** Starts a server, and returns the actions of its clients. A `client` is any name for a connection. */
+/**
+ * Starts a server, and returns the actions of its clients. A `client` is any name for a connection.
+ * @param user - the user whose clients hold the delegations that are recalled.
+ */
 async function startScenario(user: UserName = 'ann') {
   const { server, loop, settings, replies, warnings, sendAs } = await startServer()
   let calls = 0
   let keyCount = 0
 
   /** Reads a key and asks for a delegation. Returns `granted`, or the reason of the refusal. */
-  const requestDelegation = (name: UserName, client: string, wanted = asKey('other')) => {
+  const requestDelegation = (name: UserName, client: string, wanted = asKey('never written')) => {
     const options = { consistency: { type: 'strong' }, atLeast: NO_SEQ } as const
     const command = { type: 'get', keys: [wanted] } as const
     sendAs(name, client, { type: 'read', call: ++calls, chain, command, options, delegate: true })
@@ -147,7 +159,7 @@ async function startScenario(user: UserName = 'ann') {
   }
 
   const advanceMs = (ms: number) => {
-    loop.idle(ms)
+    loop.passTime(ms)
     server.replicas.atPresentTime(chain)?.step({ type: 'tick' })
     // Any request lets the server finish the work that the tick has caused.
     requestDelegation('bob', 'bystander')
@@ -155,7 +167,8 @@ async function startScenario(user: UserName = 'ann') {
 
   /**
    * Lets a client of the user cache a key that is then written.
-   * @returns a function that gives the delegation back, or null if the client got none.
+   * @returns a function that gives the delegation back, or null if the client got none. Its arguments can
+   * falsify fields of the message, and the user who sends it.
    */
   const tryRecall = (client: string) => {
     const key = asKey(`k${++keyCount}`)
@@ -219,6 +232,7 @@ test('a server that is about to stop grants no more delegations', async () => {
 
 test('a distant client keeps its cache only if `lateAfterMs` allows for its distance', async () => {
   const { returnAfter, settings } = await startScenario()
+  /** Makes 15 attempts to cache a key and to return it after `ms`. Counts those that got a delegation. */
   const grantedCount = (ms: number, client: string) =>
     Array.from({ length: 15 }).filter(() => returnAfter(ms, client)).length
   expect(grantedCount(100, 'near')).toBe(15)
@@ -230,6 +244,7 @@ test('a distant client keeps its cache only if `lateAfterMs` allows for its dist
 test('a stall now and then is forgiven, however many writes it holds up', async () => {
   const { requestDelegation, advanceMs, recall } = await startScenario()
   for (let stall = 0; stall < 10; stall++) {
+    // Ten writes wait for one stall. Stalls are over 40 seconds apart, so no minute has three of them.
     const returns = Array.from({ length: 10 }, () => recall('stalled'))
     advanceMs(stall % 2 === 0 ? 500 : 2000)
     for (const giveBack of returns) giveBack()
@@ -280,7 +295,7 @@ test.each([300, 900, 2000])('stalls of the head for %i ms count against nobody',
   const { advanceMs, recall, loop, server, warnings } = await startScenario()
   for (let n = 0; n < 50; n++) {
     const giveBack = recall('prompt')
-    loop.ms += stallMs
+    loop.ms += stallMs // the clock jumps, and no timer runs meanwhile
     advanceMs(1)
     giveBack()
   }
@@ -288,22 +303,36 @@ test.each([300, 900, 2000])('stalls of the head for %i ms count against nobody',
   expect(warnings).toEqual([])
 })
 
-/** Starts mirrors at a head that needs 0.3 ms to send a page, and as long to handle an answer. */
+interface MirrorRequest {
+  /** A mirror numbers its requests from 1. These tests also use that number as the request's `call`. */
+  readonly round: number
+  readonly returnsBelow: number
+  /** The request asks for the changes after this position. */
+  readonly after: LogPosition
+}
+
+/**
+ * Starts mirrors at a head that needs 0.3 ms to send a page, and as long to handle a request. A mirror sends
+ * its next request at once, or after the time that the caller sets for it in `delaysMs`.
+ */
 async function startMirrorsAtSlowHead(count: number) {
   const prefix = asKey('flags/')
-  const answers = new Map<string, { atMs: number; message: ClientToServerMessage }>()
+  const nextRequests = new Map<string, { atMs: number; message: ClientToServerMessage }>()
   const delaysMs = new Map<string, number>()
-  const ask = (client: string, round: number, returnsBelow: number, after: LogPosition) => {
+  /** Queues a mirror's next request, which returns the delegations of all rounds below `returnsBelow`. */
+  const ask = (client: string, { round, returnsBelow, after }: MirrorRequest) => {
     const mirror = { id: 1, round, returnsBelow }
     const command = { type: 'changes', prefix, after, limit: 100, waitMs: asMillis(500), mirror } as const
     const atMs = loop.ms + (delaysMs.get(client) ?? 0)
-    answers.set(client, { atMs, message: { type: 'changes', call: round, chain, command } })
+    nextRequests.set(client, { atMs, message: { type: 'changes', call: round, chain, command } })
   }
   const { server, loop, receive } = await startServer((client, message) => {
     if (message.type !== 'changes-reply') return
     loop.ms += 0.3
-    const { call, result } = message
-    ask(client, call + 1, result.mirror?.delegation ? call : call + 1, result.next)
+    const { call: round, result } = message
+    // The mirror keeps the delegation of this reply, if there is one, and returns all earlier ones.
+    const returnsBelow = result.mirror?.delegation ? round : round + 1
+    ask(client, { round: round + 1, returnsBelow, after: result.next })
   })
   const onMessage = server.native.onMessage.bind(server.native)
   server.native.onMessage = (...args) => {
@@ -311,9 +340,9 @@ async function startMirrorsAtSlowHead(count: number) {
     onMessage(...args)
   }
   const iterate = () => {
-    for (const [client, { atMs, message }] of [...answers])
-      if (atMs <= loop.ms && answers.delete(client)) receive('ann', client, message)
-    loop.idle(1)
+    for (const [client, { atMs, message }] of [...nextRequests])
+      if (atMs <= loop.ms && nextRequests.delete(client)) receive('ann', client, message)
+    loop.passTime(1)
   }
   let calls = 0
   /** Writes a key, and returns how long it took to enter the log. */
@@ -327,8 +356,10 @@ async function startMirrorsAtSlowHead(count: number) {
     }
     return loop.ms - beganMs
   }
-  for (let n = 0; n < count; n++) ask(`mirror ${n}`, 1, 1, { epoch: NO_EPOCH, seq: NO_SEQ })
-  while (loop.ms < 2000) iterate()
+  const firstRequest = { round: 1, returnsBelow: 1, after: { epoch: NO_EPOCH, seq: NO_SEQ } }
+  for (let n = 0; n < count; n++) ask(`mirror ${n}`, firstRequest)
+  // Run for a second, so that the mirrors get their first delegations.
+  while (loop.ms < START_MS + 1000) iterate()
   return { server, write, delaysMs }
 }
 
@@ -346,12 +377,13 @@ test('a slow head blames none of 1,000 prompt mirrors, and still finds a late on
     { id: 'mirror 700', prefixes: ['flags/'], lateCount: LATE_RETURNS_UNTIL_PAUSE },
   ])
   expect(server.status().lateHolder).toMatchObject({ address: 'mirror 700' })
+  // The list has room for only some of the mirrors. The late one is among them, as `late()` has shown.
   expect(server.delegations.listHolders()).toHaveLength(ACTIVITY_LIMITS.rowsMax)
 })
 
 test('a connection that never returns its delegations delays few writes, and only it loses its cache', async () => {
   const { requestDelegation, ignoreRecalls, warnings } = await startScenario()
-  // Five pauses begin within 100 seconds. They allow about 3 + 4 * 2 ignored recalls.
+  // Five pauses begin within 100 seconds, after 3 + 4 * 2 = 11 ignored recalls. The bound allows one more.
   expect(ignoreRecalls(100, () => 'unresponsive')).toBeLessThanOrEqual(12)
   expect(requestDelegation('ann', 'unresponsive')).toBe('late-connection')
   expect(requestDelegation('ann', 'other')).toBe('granted')
@@ -381,7 +413,11 @@ test('short stalls in a large fleet do not add up against its user', async () =>
   const { advanceMs, recall, warnings } = await startScenario()
   for (let n = 0; n < 50; n++) {
     const client = `instance ${n}`
-    for (let prompt = 0; prompt < 10; prompt++) recall(client)()
+    // Ten prompt returns are followed by one that is late, but within 620 ms.
+    for (let prompt = 0; prompt < 10; prompt++) {
+      const giveBackAtOnce = recall(client)
+      giveBackAtOnce()
+    }
     const giveBack = recall(client)
     advanceMs(500)
     giveBack()
@@ -393,6 +429,7 @@ test('a user who holds up writes with a new connection each time is stopped and 
   const { requestDelegation, ignoreRecalls, server, warnings } = await startScenario()
   requestDelegation('ann', 'honest')
   expect(ignoreRecalls(20, (second) => `new ${second}`)).toBeLessThanOrEqual(IGNORED_UNTIL_USER_PAUSE)
+  // The pause covers only Ann's new connections.
   expect(requestDelegation('ann', 'honest')).toBe('granted')
   expect(requestDelegation('ann', 'next')).toBe('late-user')
   expect(requestDelegation('bob', 'next')).toBe('granted')
@@ -416,21 +453,23 @@ test('clients without a login share no limit', async () => {
 
 test('a user who holds up writes gains nothing from connections that were opened in advance', async () => {
   const { requestDelegation, ignoreRecalls } = await startScenario()
-  for (let n = 0; n < 1000; n++) requestDelegation('ann', `spare ${n}`)
+  for (let n = 0; n < 1000; n++) requestDelegation('ann', `unused ${n}`)
   const clientOf = (second: number) => {
     // The unused connections keep asking, so that the server does not forget them.
-    if (second % 20 === 0) for (let n = second; n < 1000; n++) requestDelegation('ann', `spare ${n}`)
-    return `spare ${second}`
+    if (second % 20 === 0) for (let n = second; n < 1000; n++) requestDelegation('ann', `unused ${n}`)
+    return `unused ${second}`
   }
   // Without the limit, all 1,000 writes would be held up. The limit allows a fifth of the time, plus bursts.
   expect(ignoreRecalls(1000, clientOf)).toBeLessThan(300)
 })
 
+// The recalled delegation is for the key k1 of the chain c0, and was granted in call 1.
 test.each([{ key: asKey('wrong') }, { chain: asChainId('c7') }, { call: 2 }])(
   'a return that names another delegation (%o) does not count',
   async (overrides) => {
     const { recall, heldWrites } = await startScenario()
-    recall('first')(overrides)
+    const giveBack = recall('first')
+    giveBack(overrides)
     expect(heldWrites()).toBe(1)
   },
 )
@@ -438,6 +477,7 @@ test.each([{ key: asKey('wrong') }, { chain: asChainId('c7') }, { call: 2 }])(
 test('another user who takes the name of a client neither returns its delegations nor gets any', async () => {
   const { requestDelegation, recall, heldWrites } = await startScenario()
   const giveBack = recall('first')
+  // The server refuses a name that another user holds with the same reason as a paused connection.
   expect(requestDelegation('bob', 'first')).toBe('late-connection')
   giveBack({}, 'bob')
   expect(heldWrites()).toBe(1)

@@ -1,3 +1,7 @@
+/**
+ * The clock of a server stands still while its machine is suspended, so an expired lease could seem valid.
+ * The server must therefore drop its lease when `clock.wokeAtMs` changes.
+ */
 import { expect, test } from 'vitest'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../../protocol/ids.ts'
 import { DataServer } from '../../../server/data/data-server.ts'
@@ -51,9 +55,10 @@ test('every replica gets the lease if the machine is not suspended, also one tha
   expect(chainsWithLease()).toEqual(['c0', 'c1', 'c2'])
 })
 
-// The server reads its clock when the lease arrives, and again before it gives the lease to each replica.
+// Reading 1 is at the arrival of the lease. Readings 2 and 3 are just before c0 and c1 get it. Reading 4
+// comes after c1 has it, and at the latest when c2 opens.
 test.each([1, 2, 3, 4])(
-  'ReadUnderLease: a suspension before clock reading %i of a renewal leaves no replica with a lease',
+  'ReadUnderLease: a suspension before clock reading %i leaves no replica with the renewed lease',
   async (reading) => {
     const { clock, server, open, chainsWithLease } = start()
     await open('c0')

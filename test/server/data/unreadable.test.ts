@@ -17,10 +17,12 @@ import {
 import { rawTime } from '../../support/raw-payload.ts'
 import { startSoloServer } from '../../support/solo-server.ts'
 
-const [c0, n0, e1] = [asChainId('c0'), asServerId('n0'), asEpoch(1)]
+/** The chain is n0 -> n1, and the server under test is n1. */
+const [c0, n0, epoch] = [asChainId('c0'), asServerId('n0'), asEpoch(1)]
+/** `corrupted` finds this time in the encoded bytes. */
 const EXPIRES_AT = asMillis(4_000_000_000_000)
 const entry = (seq: number): Entry => ({
-  epoch: e1,
+  epoch,
   seq: asSeq(seq),
   origin: null,
   writes: [{ key: asKey('k'), value: Uint8Array.of(1), expiresAtWallMs: EXPIRES_AT }],
@@ -35,14 +37,14 @@ function corrupted(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(copy)
 }
 
-test('a server that cannot decode an entry of its predecessor names the chain and the entry as its problem', async () => {
+test('a server that cannot decode an entry of its predecessor says which chain and entry that is', async () => {
   const solo = await startSoloServer({ head: { server: n0, redisPort: 1 } })
   onTestFinished(() => solo.close())
   const { server } = solo
-  const position = { epoch: e1, seq: NO_SEQ }
+  const position = { epoch, seq: NO_SEQ }
   const append: ChainMessage = {
     type: 'append',
-    epoch: e1,
+    epoch,
     attempt: 1,
     previous: position,
     entries: EntryBatch.of([entry(1), entry(2)]),
@@ -64,7 +66,7 @@ test('a server that cannot decode an entry of its predecessor names the chain an
   expect(server.status().replicas[0]?.unreadable?.text).toMatch(/of n0/)
 })
 
-test('the log returns all readable entries, and reports the others', () => {
+test('a log record with an unreadable entry still returns the entry before it, and marks the other', () => {
   const payload = Buffer.concat([
     encodeChainNamePrefix(c0),
     corrupted(EntryBatch.of([entry(1), entry(2)]).bytes),
@@ -75,7 +77,7 @@ test('the log returns all readable entries, and reports the others', () => {
     { type: 'entries', entries: [entry(1)] },
     {
       type: 'entries',
-      entries: [{ ...entry(2), writes: [] }],
+      entries: [{ ...entry(2), writes: [] }], // it keeps its place in the log, without its writes
       unreadable: expect.stringContaining('expected a time'),
     },
   ])

@@ -8,15 +8,25 @@ import { asIncarnation, asServerId } from '../../../protocol/ids.ts'
 import type { WorkSign } from '../../../protocol/peer-messages.ts'
 import { WallClockSensor } from '../../../server/data/health/clock-sensor.ts'
 import { type DataServerForHealth, HealthMonitor } from '../../../server/data/health/health-monitor.ts'
-import { type DataServerForWorkSigns, WorkSigns } from '../../../server/data/health/work-signs.ts'
+import {
+  type DataServerForWorkSigns,
+  HELD_AFTER_MS,
+  WorkSigns,
+} from '../../../server/data/health/work-signs.ts'
 
 const [N1, N2] = [asServerId('n1'), asServerId('n2')]
 const incarnation = asIncarnation(1)
+/** The tests advance the clock by this much at a time. It is also the least time between two signs. */
+const TICK_MS = 100
+const RUN_MS = 5000
+/** This much work makes the server read its clock, and send a sign if one is due. */
+const WORK_UNITS = 1000
 
 /** Connects the signs of n1 to the monitor of n2. Each has only the parts of a server that it uses. */
 function twoServers() {
-  const seen = { nowMs: 0, signs: 0, excuses: 0 }
-  const environment = { clock: { nowMs: () => seen.nowMs }, timers: { after: () => {} } }
+  const clock = { ms: 0 }
+  const seen = { signs: 0, excuses: 0 }
+  const environment = { clock: { nowMs: () => clock.ms }, timers: { after: () => {} } }
   const shared = { environment, iteration: { schedule: () => {} } }
   const members = [{ server: N1 }, { server: N2 }]
   const monitor = new HealthMonitor({
@@ -33,7 +43,7 @@ function twoServers() {
     onBusy: () => {},
   } as unknown as DataServerForHealth)
   monitor.learnIncarnation(N1, incarnation)
-  monitor.onTick(100, 100)
+  monitor.onTick(TICK_MS, TICK_MS) // the monitor begins to watch n1
   const send = (_: string, sign: WorkSign) => {
     seen.signs++
     monitor.onWorkSign(sign)
@@ -46,23 +56,23 @@ function twoServers() {
     probedServers: () => [N2],
   } as unknown as DataServerForWorkSigns)
   work.onTick()
-  return { seen, work }
+  return { clock, seen, work }
 }
 
 test('work signs excuse no silence while the event loop keeps running', () => {
-  const { seen, work } = twoServers()
-  for (; seen.nowMs < 5000; seen.nowMs += 100) {
-    work.advance(1000)
+  const { clock, seen, work } = twoServers()
+  for (; clock.ms < RUN_MS; clock.ms += TICK_MS) {
+    work.advance(WORK_UNITS)
     work.endIteration()
     work.onTick()
   }
-  // One sign is sent every 100 ms.
-  expect(seen).toMatchObject({ signs: 50, excuses: 0 })
+  expect(seen).toEqual({ signs: RUN_MS / TICK_MS, excuses: 0 })
 })
 
 test('work signs excuse a silence once the event loop has been blocked for a second', () => {
-  const { seen, work } = twoServers()
-  for (; seen.nowMs < 5000; seen.nowMs += 100) work.advance(1000)
-  // One sign is sent every 100 ms. The ten signs of the first second excuse nothing.
-  expect(seen).toMatchObject({ signs: 50, excuses: 40 })
+  const { clock, seen, work } = twoServers()
+  // The work advances, but no iteration ends and no tick comes.
+  for (; clock.ms < RUN_MS; clock.ms += TICK_MS) work.advance(WORK_UNITS)
+  // Each sign is an excuse, except for those of the first second.
+  expect(seen).toEqual({ signs: RUN_MS / TICK_MS, excuses: (RUN_MS - HELD_AFTER_MS) / TICK_MS })
 })

@@ -1,14 +1,24 @@
 import { expect, test } from 'vitest'
 import { ETags } from '../../../server/http/etags.ts'
 
+const CLUSTER_ID = '5f1c09ab-0000'
+const VERSION = 7
+
 // An ETag has the first part of the cluster id, and the version of the key. A bare ETag has only the version.
+const FULL = '"5f1c09ab-7"'
+const BARE = '"7"'
+const OF_OTHER_VERSION = '"5f1c09ab-8"'
+const OF_OTHER_CLUSTER = '"00000000-7"'
+
+// A server writes bare ETags while its cluster may still have a server of an old release.
 test.each([
-  { areBare: true, written: '"7"', matching: ['"7"', '"5f1c09ab-7"'] },
-  { areBare: false, written: '"5f1c09ab-7"', matching: ['"5f1c09ab-7"'] },
-])('a node that writes $written accepts only $matching', ({ areBare, written, matching }) => {
-  const etags = new ETags('5f1c09ab-0000', areBare)
-  const all = ['"7"', '"5f1c09ab-7"', '"5f1c09ab-8"', '"00000000-7"']
-  expect(etags.quoted(7)).toBe(written)
-  expect(all.filter((tag) => etags.namesVersion(tag, 7))).toEqual(matching)
-  expect(all.filter((tag) => etags.demandedVersion(tag) === 7)).toEqual(matching)
+  { areBare: true, written: BARE, matching: [BARE, FULL] },
+  { areBare: false, written: FULL, matching: [FULL] },
+])('a server that writes $written accepts only $matching', ({ areBare, written, matching }) => {
+  const etags = new ETags(CLUSTER_ID, areBare)
+  const all = [BARE, FULL, OF_OTHER_VERSION, OF_OTHER_CLUSTER]
+  expect(etags.quoted(VERSION)).toBe(written)
+  // A read uses `namesVersion`, and a write uses `demandedVersion`.
+  expect(all.filter((tag) => etags.namesVersion(tag, VERSION))).toEqual(matching)
+  expect(all.filter((tag) => etags.demandedVersion(tag) === VERSION)).toEqual(matching)
 })

@@ -1,4 +1,7 @@
-/** Runs the scripts of docs/using/HTTP.md in Chromium, while the page's server fails in many ways. */
+/**
+ * Tests what a stream of `/changes` tells an EventSource when its server fails. The first test runs two
+ * scripts of docs/using/HTTP.md in Chromium.
+ */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -15,7 +18,7 @@ import { openStartListener } from '../../../server/node/process/start-listener.t
 import { startBrowser } from '../../support/browser.ts'
 import { exampleBelow } from '../../support/examples.ts'
 
-const PAGE = 'docs/using/HTTP.md'
+const DOCUMENT = 'docs/using/HTTP.md'
 const host = '127.0.0.1'
 const directory = mkdtempSync(join(tmpdir(), 'catenary-event-source-'))
 let store: DevStore
@@ -65,7 +68,8 @@ async function openPage(port: number) {
   await page.goto(`http://${host}:${port}/`)
   return {
     printed,
-    runExampleBelow: (text: string) => page.evaluate(`(async () => {${exampleBelow(text, PAGE).code}})()`),
+    runExampleBelow: (text: string) =>
+      page.evaluate(`(async () => {${exampleBelow(text, DOCUMENT).code}})()`),
     untilPrinted: (line: string) => expect.poll(() => printed, { timeout: 60_000 }).toContain(line),
   }
 }
@@ -74,8 +78,11 @@ test('an EventSource misses nothing during transient failures, and gives up at a
   const [port = 0] = await findFreePorts(1)
   const first = await serveKeys(port)
   const { printed, runExampleBelow, untilPrinted } = await openPage(port)
+
+  // The first script follows the prefix `todo:`. It prints each change, and the code of each failure.
   await runExampleBelow('This script follows')
   await untilPrinted('following')
+  // The second script sets `todo:1` to milk, reads and prints that value, and deletes the key.
   await runExampleBelow('need only `fetch`')
   await untilPrinted('milk')
   await untilPrinted('todo:1 is deleted')
@@ -84,7 +91,7 @@ test('an EventSource misses nothing during transient failures, and gives up at a
   await first.close()
   await client.put('todo:2', 'bread')
 
-  // The server starts again, and then fails in other ways.
+  // The port now answers as that of a starting server does. Then two servers fail in other transient ways.
   const starting = openStartListener({ host, port })
   await untilPrinted('NOT_SERVING').finally(starting.close)
   for (const failure of ['OVERLOADED', 'TIMEOUT'] as const) {
@@ -93,6 +100,7 @@ test('an EventSource misses nothing during transient failures, and gives up at a
     await failing.close()
   }
 
+  // A working server sends the write that the page has missed, and repeats no other.
   const recovered = await serveKeys(port)
   await untilPrinted('todo:2 is bread')
   expect(printed.filter((line) => line.startsWith('todo:'))).toEqual([
@@ -102,12 +110,14 @@ test('an EventSource misses nothing during transient failures, and gives up at a
   ])
   await recovered.close()
 
+  // A missing grant is a lasting failure. The first script prints this line when its EventSource is closed.
   await serveKeys(port, { failure: 'FORBIDDEN' })
   await untilPrinted('ended for good')
 }, 300_000)
 
-test('a stream that is still opening when its server stops is told to ask another server', async () => {
+test('a stream that is still opening when its server stops gets the failure NOT_SERVING as an event', async () => {
   const [port = 0] = await findFreePorts(1)
+  // The first request makes the key API connect to the store. The API is closed just before that returns.
   const connectAndStop = async (): Promise<Client> => {
     const connected = await connectToStore()
     void server.keys.close()

@@ -63,7 +63,10 @@ async function* eventsOf(response: IncomingMessage): AsyncGenerator<Record<strin
   }
 }
 
-/** Opens a stream of changes (server-sent events). If an event id is given, the stream resumes after it. */
+/**
+ * Opens a stream of changes (server-sent events). If an event id is given, the stream resumes after it.
+ * `ready` is the first event. `nextWithData` skips the events that have only an id.
+ */
 async function openChangeStream(query: string, id?: string) {
   const events = eventsOf(await open('GET', `/changes?${query}`, id ? { 'last-event-id': id } : {}))
   const next = async () => (await events.next()).value ?? {}
@@ -77,11 +80,11 @@ async function openChangeStream(query: string, id?: string) {
 test('keys and values are any bytes, up to their limits', async () => {
   const allBytes = Buffer.from(Array.from({ length: 256 }, (_, i) => 255 - i))
   const cases = [
-    [allBytes, allBytes],
-    [Buffer.alloc(KEY_BYTES_MAX, 0xfe), Buffer.alloc(VALUE_BYTES_MAX, 7)],
-    [Buffer.from('..'), Buffer.alloc(0)],
-  ] as const
-  for (const [key, value] of cases) {
+    { key: allBytes, value: allBytes },
+    { key: Buffer.alloc(KEY_BYTES_MAX, 0xfe), value: Buffer.alloc(VALUE_BYTES_MAX, 7) },
+    { key: Buffer.from('..'), value: Buffer.alloc(0) },
+  ]
+  for (const { key, value } of cases) {
     const path = `/kv/${percentEncode(key)}`
     expect((await send('PUT', path, {}, value)).status).toBe(200)
     expect(value.equals((await client.get(key))?.value ?? Buffer.from('absent'))).toBe(true)
@@ -96,6 +99,7 @@ test('keys and values are any bytes, up to their limits', async () => {
 
 test('a server that has a lease forwards no GET of a clean key', async () => {
   await client.put('local', 'here')
+  // The server runs in this process, and forwards a read through a client of the same class as ours.
   const forward = vi.spyOn(Object.getPrototypeOf(client), 'get')
   onTestFinished(() => forward.mockRestore())
   // An idle server has no lease, so the first read may be forwarded.
@@ -112,11 +116,13 @@ test('a plus sign and a slash in the path are part of the key', async () => {
 })
 
 test.each<{ method: string; path: string; headers?: Headers; status: number }>([
+  // These parameters are unknown, invalid, repeated, or in conflict.
   { method: 'PUT', path: '/kv/kept?ifVersion=1', status: 400 },
   { method: 'PUT', path: '/kv/kept?expiresInMs=0', status: 400 },
   { method: 'PUT', path: '/kv/kept?expiresInMs=5&expiresInMs=6', status: 400 },
   { method: 'PUT', path: '/kv/kept?expiresInMs=5&keepExpiry', status: 400 },
   { method: 'PUT', path: '/kv/kept?keepExpiry=yes', status: 400 },
+  // A write may have one condition: `If-Match` with one valid ETag or `*`, or `If-None-Match: *`.
   { method: 'PUT', path: '/kv/kept', headers: { 'if-match': '' }, status: 400 },
   { method: 'PUT', path: '/kv/kept', headers: { 'if-match': '"0"' }, status: 400 },
   { method: 'PUT', path: '/kv/kept', headers: { 'if-match': '"1", "2"' }, status: 400 },
@@ -128,18 +134,24 @@ test.each<{ method: string; path: string; headers?: Headers; status: number }>([
     headers: { 'if-unmodified-since': 'Thu, 01 Jan 1970 00:00:00 GMT' },
     status: 400,
   },
+  // The body is only a part of a value, or is compressed.
   { method: 'PUT', path: '/kv/kept', headers: { 'content-range': 'bytes 0-2/9' }, status: 400 },
   { method: 'PUT', path: '/kv/kept', headers: { 'transfer-encoding': 'gzip, chunked' }, status: 400 },
+  // The key is badly encoded, or empty.
   { method: 'PUT', path: '/kv/kept%2', status: 400 },
   { method: 'PUT', path: '/kv/', status: 400 },
   { method: 'GET', path: '/kv/', status: 400 },
+  // A deletion has no such parameter, and no such condition.
   { method: 'DELETE', path: '/kv/kept?recurse', status: 400 },
   { method: 'DELETE', path: '/kv/kept', headers: { 'if-none-match': '*' }, status: 400 },
+  // The path does not have this method.
   { method: 'DELETE', path: '/kv', status: 405 },
   { method: 'POST', path: '/kv/kept', status: 405 },
   { method: 'OPTIONS', path: '/kv/kept', status: 405 },
+  // The key or the page is just above its limit.
   { method: 'PUT', path: `/kv/${'k'.repeat(KEY_BYTES_MAX + 1)}`, status: 413 },
   { method: 'GET', path: '/kv?limit=1001', status: 400 },
+  // An event id begins with the id of its cluster. The id `lost` is that of a stream that could not resume.
   { method: 'GET', path: '/changes', headers: { 'last-event-id': 'c0:1' }, status: 400 },
   { method: 'GET', path: '/changes', headers: { 'last-event-id': 'elsewhere,c0:1' }, status: 410 },
   {
@@ -148,6 +160,7 @@ test.each<{ method: string; path: string; headers?: Headers; status: number }>([
     headers: { 'last-event-id': 'lost', accept: 'text/event-stream' },
     status: 410,
   },
+  // A browser sends these headers for a page of another origin.
   { method: 'PUT', path: '/kv/kept', headers: { origin: 'http://site.example' }, status: 403 },
   { method: 'GET', path: '/kv/kept', headers: { origin: 'null' }, status: 403 },
   { method: 'GET', path: '/kv/kept', headers: { 'sec-fetch-site': 'same-site' }, status: 403 },
@@ -159,6 +172,7 @@ test.each<{ method: string; path: string; headers?: Headers; status: number }>([
     const answer = await send(method, path, headers, method === 'PUT' ? 'new' : undefined)
     expect(answer.status).toEqual(status)
     expect(answer.json().error.outcome).toBe('definite')
+    // No CORS header lets a page of another origin read the answer.
     expect(Object.keys(answer.headers).join()).not.toContain('access-control')
     expect(`${await client.get('kept')}`).toBe('old')
   },
@@ -182,6 +196,8 @@ test('a body that is too long, or is cut short, stores nothing', async () => {
     const alive = { ...headers, connection: 'keep-alive' }
     expect((await send('PUT', '/kv/whole', alive, Buffer.alloc(VALUE_BYTES_MAX + 1))).status).toBe(413)
   }
+
+  // This client announces nine bytes, and closes the connection after four.
   const socket = dial(store.ports.http, '127.0.0.1').resume()
   await once(
     socket.end('PUT /kv/whole HTTP/1.1\r\nhost: localhost\r\ncontent-length: 9\r\n\r\nhalf'),
@@ -194,8 +210,10 @@ test('a body that is too long, or is cut short, stores nothing', async () => {
 
 test('pipelined requests run in their order', async () => {
   const socket = dial(store.ports.http, '127.0.0.1')
-  const head = ' /kv/piped HTTP/1.1\r\nhost: localhost\r\n'
-  socket.write(`PUT${head}content-length: 5\r\n\r\nfirstGET${head}connection: close\r\n\r\n`)
+  const put = 'PUT /kv/piped HTTP/1.1\r\nhost: localhost\r\ncontent-length: 5\r\n\r\nfirst'
+  const get = 'GET /kv/piped HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n'
+  socket.write(put + get)
+  // The body of the last answer is the value that the PUT has written.
   expect(await text(socket)).toMatch(/\r\n\r\nfirst$/)
 })
 
@@ -216,7 +234,7 @@ test('If-Match and If-None-Match guard a request, and a header shows the expiry'
   expect(await statusOf('DELETE', '/kv/c', { 'if-match': etag })).toBe(412)
   const { headers, bytes } = await send('GET', '/kv/c', { 'if-none-match': etag })
   expect(String(bytes)).toBe('two')
-  expect(headers['catenary-expires-at']).toMatch(/Z$/)
+  expect(headers['catenary-expires-at']).toMatch(/Z$/) // an ISO time in UTC
   expect(await statusOf('DELETE', '/kv/c', { 'if-match': headers.etag ?? '' })).toBe(200)
 })
 
@@ -227,11 +245,12 @@ test('a bare version and the ETag of another cluster match nothing', async () =>
     for (const method of ['GET', 'PUT', 'DELETE'])
       expect((await send(method, '/kv/role', { 'if-match': etag })).status).toBe(412)
   }
+  // The right ETag, as a listing shows it, does match.
   const [{ etag }] = (await send('GET', '/kv?prefix=role')).json().items
   expect((await send('DELETE', '/kv/role', { 'if-match': etag })).status).toBe(200)
 })
 
-test('a collection is listed with its size, and a changed member makes its old ETag fail', async () => {
+test('a collection is listed with its size, and a changed field makes its old ETag fail', async () => {
   await client.hash('team').set({ a: '1', b: '2' })
   expect((await send('GET', '/kv/team')).json().error.code).toBe('WRONG_TYPE')
   const [item] = (await send('GET', '/kv?prefix=team')).json().items
@@ -251,6 +270,7 @@ test('the pages of a listing have each key and each group once', async () => {
   const many = Array.from({ length: 200 }, (_, i) => `tree/big:${i}`)
   const keys = ['tree', 'tree/', 'tree/a', 'tree/a/1', 'tree/a/2', 'tree/a0', ...many, 'tree/z &', 'tree0']
   await Promise.all(keys.map((key) => client.put(key, '')))
+  /** Lists the keys and groups of this page, and of all pages after it. */
   const namesAt = async (path: string | null): Promise<string[]> => {
     if (path === null) return []
     const { items, next } = (await send('GET', path)).json()
@@ -263,6 +283,7 @@ test('the pages of a listing have each key and each group once', async () => {
   expect(await namesAt('/kv?prefix=tree/&limit=7&after=a')).toEqual(
     keys.filter((key) => key.startsWith('tree/')).sort(),
   )
+  // Keys that have a separator after the prefix are merged into groups. The size of a page changes nothing.
   for (const limit of [1, 2, 100])
     expect(await namesAt(`/kv?prefix=tree/&separators=:/&limit=${limit}`)).toEqual([
       'tree/',
@@ -275,37 +296,40 @@ test('the pages of a listing have each key and each group once', async () => {
 })
 
 test('a stream resumes after any event, and repeats only an unfinished transaction', async () => {
+  // The hash tag `{s}` puts all keys into one slot, so that one transaction can write them.
   const first = await openChangeStream('prefix={s}')
-  await client.put('{s}1', 'line\n\ndata: x')
+  const valueLikeAnEvent = 'line\n\ndata: x'
+  await client.put('{s}1', valueLikeAnEvent)
   await client.transaction({ write: ['{s}2', '{s}3'].map((key) => ({ key, value: '' })) })
   await client.delete('{s}1')
-  const ids = [first.ready['id']]
-  for (let i = 0; i < 3; i++) ids.push((await first.nextWithData())['id'])
+  const put = await first.nextWithData()
+  const firstHalfOfTransaction = await first.nextWithData()
+  const secondHalfOfTransaction = await first.nextWithData()
 
-  const resumed = []
-  for (const id of ids) {
-    const stream = await openChangeStream('prefix={s}', id)
+  /** Resumes a new stream after an event, and returns its first change. */
+  const changeAfter = async (event: Record<string, string>) => {
+    const stream = await openChangeStream('prefix={s}', event['id'])
     const { data = '' } = await stream.nextWithData()
-    resumed.push(JSON.parse(data))
+    return JSON.parse(data)
   }
-  expect(resumed).toMatchObject([
-    { value: 'line\n\ndata: x' }, // from the start
-    { key: '{s}2' }, // after the put
-    { key: '{s}2' }, // after the first half of the transaction, which is repeated
-    { deleted: true }, // after the whole transaction
-  ])
+  expect(await changeAfter(first.ready)).toMatchObject({ value: valueLikeAnEvent })
+  expect(await changeAfter(put)).toMatchObject({ key: '{s}2' })
+  expect(await changeAfter(firstHalfOfTransaction)).toMatchObject({ key: '{s}2' }) // it is repeated
+  expect(await changeAfter(secondHalfOfTransaction)).toMatchObject({ deleted: true })
 })
 
 test('the event id of a stream advances when keys outside its prefix are written', async () => {
   const { ready, next } = await openChangeStream('prefix=quiet')
   await client.put('loud', '')
   let id = ready['id']
+  // The stream may first repeat the old id a few times.
   for (let i = 0; i < 10 && id === ready['id']; i++) id = (await next())['id']
   expect(id).toBeDefined()
   expect(id).not.toBe(ready['id'])
 })
 
 test('a stream that cannot resume ends with a failure event, whose id is refused', async () => {
+  // An event id ends with a seq. This one lies beyond the end of the log.
   const beyond = (await openChangeStream('')).ready['id']?.replace(/:\d+$/, ':99999999')
   const { event, data, id = '' } = await (await openChangeStream('', beyond)).nextWithData()
   expect(event).toBe('failure')
@@ -313,7 +337,7 @@ test('a stream that cannot resume ends with a failure event, whose id is refused
   expect((await send('GET', '/changes', { 'last-event-id': id })).status).toBe(410)
 })
 
-test('streams have a quota that does not block other requests, and a closed stream frees its slot', async () => {
+test('streams have a quota that does not block other requests, and a closed stream makes room for a new one', async () => {
   const max = unidentifiedConnectionsMax(KEY_API_LIMITS.streams)
   const streams: IncomingMessage[] = []
   const tryOpenStream = async () => {
@@ -324,7 +348,8 @@ test('streams have a quota that does not block other requests, and a closed stre
   while (streams.length < max) await expect.poll(tryOpenStream).toBe(200)
   expect(await tryOpenStream()).toBe(429)
 
-  // An EventSource gives up at any status but 200, so it gets the refusal as an event, and retries.
+  // An EventSource gives up at any status but 200, so it gets the refusal as an event, and retries. That
+  // event repeats the id that the request has sent, so that the EventSource keeps its position.
   const toEventSource = await send('GET', '/changes', {
     accept: 'text/event-stream',
     'last-event-id': 'ab,c0:7',
@@ -355,13 +380,15 @@ test('unread large answers use up a quota of bytes, which small requests do not 
 })
 
 test('an unread listing counts against the limit with the bytes of its values, not those of their JSON', async () => {
-  // JSON needs six bytes for a zero byte. If the JSON counted, some of these eight pages would get 429.
+  // Eight values of 8 MiB fit into the limit of 128 MiB. But JSON needs six bytes for each zero byte, so if
+  // the JSON counted, some of these pages would get 429.
   await client.put('zeros', Buffer.alloc(VALUE_BYTES_MAX))
   const pages = await Promise.all(Array.from({ length: 8 }, () => open('GET', '/kv?prefix=zeros')))
   expect(pages.map((page) => page.statusCode)).toEqual(Array(8).fill(200))
 })
 
 test.each([
+  // Both values fill several pieces of 64 KiB. Text is sent as `value`, and other bytes as `valueBase64`.
   ['value', 'utf8', Buffer.from('€"\n\0'.repeat(50_001))],
   ['valueBase64', 'base64', Buffer.alloc(200_003, 0xfe)],
 ] as const)('a %s that is sent in pieces arrives whole', async (name, encoding, value) => {
@@ -385,6 +412,7 @@ test('the OpenAPI file has the methods and the parameters that the server names 
   expect(Object.keys(paths)).toContain('/kv/{key}')
   for (const [template, { parameters: _, ...methods }] of Object.entries<Record<string, never>>(paths)) {
     const path = template.replace('{key}', 'k')
+    // No path has PATCH, so the refusal lists its methods. The file leaves HEAD out.
     const allowed = (await send('PATCH', path)).headers.allow?.replace(', HEAD', '')
     expect(allowed).toBe(Object.keys(methods).join(', ').toUpperCase())
     for (const [method, { parameters }] of Object.entries<{ parameters: Record<string, string>[] }>(

@@ -25,13 +25,16 @@ import { startSoloServer } from '../../support/solo-server.ts'
 
 const CHAIN = asChainId('c0')
 const KEY = asKey('ann/1')
+/** Fewer iterations than by default keep the logins fast. */
+const PBKDF2_ITERATIONS = 4096
+/** Ann may read the keys below `ann/`. Her password is 'first', until a test gives her a second one. */
 const ANN: UserZnode = {
   grants: [{ role: 'read', prefix: asKey('ann/') }],
-  record: await newPasswordRecord('first', 4096),
+  record: await newPasswordRecord('first', PBKDF2_ITERATIONS),
 }
 
-/** Starts a server that holds `KEY`, and whose clock moves only when the test moves it. */
-async function startServer(chains = 1) {
+/** Starts a server in which `KEY` has the value 'one', and whose clock moves only when the test moves it. */
+async function startServer({ chains = 1 } = {}) {
   const clock = { ms: 1, nowMs: () => clock.ms, wallMs: Date.now(), wokeAtMs: Number.NEGATIVE_INFINITY }
   const stores: DamageableVolatileStore[] = []
   const { server, bugs, close } = await startSoloServer({
@@ -67,9 +70,12 @@ function createLogins() {
   return { users, tickets, onLogin, logins }
 }
 
-/** Starts a server with an http listener, and reads `KEY` once. All calls of `get` share one connection. */
+/**
+ * Starts a server with an HTTP listener, and reads `KEY` once. All calls of `get` share one connection.
+ * `forward` records the reads that the listener leaves to its native client.
+ */
 async function start({ chains = 1 } = {}) {
-  const parts = { ...(await startServer(chains)), ...createLogins() }
+  const parts = { ...(await startServer({ chains })), ...createLogins() }
   const { server, client, readLocally, logins } = parts
   const api = new KeyApi({
     connect: async () => client,
@@ -89,6 +95,7 @@ async function start({ chains = 1 } = {}) {
   })
   onTestFinished(close)
   const agent = new Agent({ keepAlive: true, maxSockets: 1 })
+  /** `auth` is `user:password`. The result has no date, so that two answers can be compared. */
   const get = async (key: string = KEY, auth = 'ann:first', headers = {}) => {
     const sent = request({ host: '127.0.0.1', port, path: `/kv/${key}`, auth, headers, agent })
     const [response] = (await once(sent.end(), 'response')) as [IncomingMessage]
@@ -137,7 +144,8 @@ describe('a GET of a clean key', () => {
     const local = await getAll()
     expect(local.map(({ status }) => status)).toEqual(cases.map(({ status }) => status))
     expect(forward).not.toHaveBeenCalled()
-    readLocally.mockResolvedValue(undefined)
+
+    readLocally.mockResolvedValue(undefined) // from now on, every read is forwarded
     expect(await getAll()).toEqual(local)
     expect(forward).toHaveBeenCalledTimes(local.length)
   })
@@ -158,10 +166,12 @@ describe('a GET of a clean key', () => {
     await get()
     // The totals also count the GET of `start`. The window was opened after it.
     await expect.poll(() => server.activity.http.latencies.summary.count).toBe(2)
-    expect(window.rates(1)).toMatchObject({
+    const windowSeconds = 1
+    expect(window.rates(windowSeconds)).toMatchObject({
       clients: [{ client: { listener: 'http', user: 'ann' }, requestsPerSecond: 1 }],
       keys: [{ key: KEY, readsPerSecond: 1 }],
     })
+    // A local read is counted under `native`, as a forwarded one would be.
     const reads = server.status().requests.filter(({ operation }) => operation === 'get')
     expect(reads).toMatchObject([{ listener: 'native', count: 2 }])
     expect(onLogin).toHaveBeenCalledTimes(2)
@@ -174,6 +184,7 @@ describe('a GET of a clean key', () => {
     const { client, get } = await start()
     // The first 16 KiB of a call do not count. Both values fit the limit, but only the first fits the quota.
     await client.put(KEY, Buffer.alloc(50_000))
+    // Each answer releases its bytes, or else the second read would exceed the quota.
     for (let i = 0; i < 3; i++) expect((await get()).status).toBe(200)
     await client.put(KEY, Buffer.alloc(100_000))
     expect((await get()).status).toBe(429)
@@ -196,6 +207,7 @@ describe('a GET of a clean key', () => {
 describe('the next request on a connection', () => {
   test('has only the rights of its own Authorization header', async () => {
     const { users, get } = await start()
+    // Bob has the same password as Ann, but no grants. Eve does not exist.
     users.learn('bob', userToJson({ ...ANN, grants: [] }))
     expect((await get(KEY, 'bob:first')).status).toBe(403)
     for (const auth of ['', 'ann:wrong', 'eve:first']) {
@@ -221,7 +233,7 @@ describe('the next request on a connection', () => {
       return statuses
     }
     const second = { ...ANN, record: { ...(await hashPassword('second', ANN.record)), id: 'second' } }
-    const third = { ...ANN, record: await newPasswordRecord('third', 4096) }
+    const third = { ...ANN, record: await newPasswordRecord('third', PBKDF2_ITERATIONS) }
     const allRefused = { ticket: 401, first: 401, second: 401, third: 401 }
 
     // The first password, and the ticket that was issued with it, work for as long as its record is kept.
@@ -229,7 +241,7 @@ describe('the next request on a connection', () => {
     expect(await statusesAfter(withBoth)).toEqual({ ticket: 200, first: 200, second: 200, third: 401 })
     expect(await statusesAfter(userToJson(second))).toEqual({ ...allRefused, second: 200 })
     expect(await statusesAfter(userToJson(third))).toEqual({ ...allRefused, third: 200 })
-    expect(await statusesAfter('no user')).toEqual(allRefused)
+    expect(await statusesAfter('not a valid znode')).toEqual(allRefused)
   })
 
   test('fails if its grant is revoked, even while the read waits', async () => {
@@ -238,6 +250,7 @@ describe('the next request on a connection', () => {
       users.learn('ann', userToJson({ ...ANN, grants: [] }))
       return createLocalReader(server)(key)
     })
+    // The grant is revoked during the first read. The second request is refused before it reads.
     expect((await get()).status).toBe(403)
     expect((await get()).status).toBe(403)
     expect(readLocally).toHaveBeenCalledTimes(1)
@@ -257,10 +270,11 @@ describe('a read is left to the native client', () => {
 
   test('if the key is dirty', async () => {
     const { server, readLocally } = await startServer()
+    // The new tail never answers, so no write commits.
     await reconfigure(server, ({ members }) => ({
       members: members.flatMap((head) => [head, { ...head, server: asServerId('silent') }]),
     }))
-    expect(await readLocally(KEY)).toBeTruthy()
+    expect(await readLocally(KEY), 'a clean key is still read locally').toBeTruthy()
     expect(server.local.write(CHAIN, { type: 'increment', key: asKey('new'), by: 1 }, () => {})).toBe(true)
     expect(await readLocally(asKey('new'))).toBeUndefined()
   })
@@ -270,7 +284,7 @@ describe('a read is left to the native client', () => {
     const slots = [[slotOfKey(KEY), slotOfKey(KEY)]] as const
     await reconfigure(server, () => ({ moving: { number: 1, from: CHAIN, to: asChainId('c1'), slots } }))
     expect(await readLocally(KEY)).toBeUndefined()
-    expect(await readLocally(asKey('other'))).toBeNull()
+    expect(await readLocally(asKey('other')), 'an absent key of another slot').toBeNull()
   })
 
   test('if the row is damaged', async () => {

@@ -1,3 +1,7 @@
+/**
+ * A node joins a cluster in two stages. It exchanges a token for the cluster's secret. Then it decides, step
+ * by step, whether its coordinator becomes a member of the ensemble.
+ */
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { parseEnsembleRows } from '../../../coordinator/znodes/ensemble-rows.ts'
 import { ClusterSecret } from '../../../runtime/security/secret.ts'
@@ -13,12 +17,13 @@ import { formatJoinToken, newTokenRecord, parseJoinToken } from '../../../server
 const secret = new ClusterSecret(Buffer.from('the secret of this cluster'))
 const cluster = '0123456789abcdef'
 const address = { host: 'fd00::1', port: 8001 }
-const fields = { ...newTokenRecord(), cluster, usesTls: true, caPin: 'ab'.repeat(16), address }
-const tokenText = formatJoinToken(secret, fields)
+const tokenFields = { ...newTokenRecord(), cluster, usesTls: true, caFingerprint: 'ab'.repeat(16), address }
+const tokenText = formatJoinToken(secret, tokenFields)
 const token = parseJoinToken(tokenText, '--join')
+/** A joining node sends its application, and gets the decision in the reply. */
 const application = { host: 'fd00::2', ports: [7001], challenge: 'c', answer: 'a' }
 const coordinators = [{ id: 'coordinator-1', host: 'fd00::1', peerPort: 2881, clientPort: 2181 }]
-const verdict = { clusterId: 'id', secret: 'the secret of this cluster', coordinators }
+const decision = { clusterId: 'id', secret: 'the secret of this cluster', coordinators }
 
 function authenticateOrThrow(request: string) {
   const join = authenticateJoinRequest(request, { secret, cluster })
@@ -30,7 +35,7 @@ afterEach(() => void vi.useRealTimers())
 
 describe('a token', () => {
   test('names its cluster, its CA and a node, in one word that a shell does not change', () => {
-    expect(token).toMatchObject(fields)
+    expect(token).toMatchObject(tokenFields)
     expect(tokenText).toMatch(/^cat1_[\w-]+$/)
   })
 
@@ -39,14 +44,20 @@ describe('a token', () => {
       'cat1_ASNFZ4mrze8AayPa0lzc0C6ZOT8tRGf7HLXk79AAMTAuMC4wLjE6ODAwMXX9ohE',
       '--join',
     )
-    expect(old).toMatchObject({ cluster, id: '', caPin: null, address: { host: '10.0.0.1', port: 8001 } })
+    expect(old).toMatchObject({
+      cluster,
+      id: '',
+      caFingerprint: null,
+      address: { host: '10.0.0.1', port: 8001 },
+    })
   })
 
   test('is refused if it is cut off or has a wrong character anywhere', () => {
     for (let at = 0; at < tokenText.length; at++) {
       const mistyped = tokenText.slice(0, at) + (tokenText[at] === 'A' ? 'B' : 'A') + tokenText.slice(at + 1)
+      const reason = at < 'cat1_'.length ? 'not a token' : 'cut off or mistyped'
       for (const damaged of [tokenText.slice(0, at), mistyped])
-        expect(() => parseJoinToken(damaged, '--join')).toThrow(/not a token|cut off or mistyped/)
+        expect(() => parseJoinToken(damaged, '--join')).toThrow(reason)
     }
   })
 })
@@ -56,11 +67,12 @@ describe('the exchange of a token', () => {
     const request = buildJoinRequest(token, application)
     const join = authenticateOrThrow(request.text)
     expect(join.application).toEqual(application)
-    const reply = join.reply(verdict)
-    expect(request.readReply(reply)).toEqual(verdict)
+    const reply = join.reply(decision)
+    expect(request.readReply(reply)).toEqual(decision)
     expect(buildJoinRequest(token, application).readReply(reply)).toBeNull()
   })
 
+  /** Returns what a node of the cluster makes of a request whose token has some fields changed. */
   const authenticateWith = (changeOfToken: object, receiver = { secret, cluster }) =>
     authenticateJoinRequest(buildJoinRequest({ ...token, ...changeOfToken }, application).text, receiver)
 
@@ -78,7 +90,7 @@ describe('the exchange of a token', () => {
   })
 
   test('refuses an expired token', () => {
-    vi.useFakeTimers({ now: token.expires * 1000 + 1 })
+    vi.useFakeTimers({ now: token.expires * 1000 + 1 }) // `expires` is in seconds
     expect(authenticateWith({})).toEqual({ type: 'refused', reason: 'expired' })
   })
 
@@ -92,55 +104,64 @@ describe('the exchange of a token', () => {
   })
 
   test('refuses malformed requests and replies', () => {
-    const empty = JSON.stringify({ cluster, id: token.id, expires: token.expires, publicKey: '', sealed: '' })
-    for (const junk of ['', 'null', '{}', empty]) {
-      expect(authenticateJoinRequest(junk, { secret, cluster })).toEqual({
-        type: 'refused',
-        reason: expect.stringMatching(/no-request|wrong-token/),
-      })
+    const unsealed = JSON.stringify({
+      cluster,
+      id: token.id,
+      expires: token.expires,
+      publicKey: '',
+      sealed: '',
+    })
+    for (const { junk, reason } of [
+      { junk: '', reason: 'no-request' },
+      { junk: 'null', reason: 'no-request' },
+      { junk: '{}', reason: 'no-request' },
+      { junk: unsealed, reason: 'wrong-token' }, // it has all fields, but nothing proves the token
+    ]) {
+      expect(authenticateJoinRequest(junk, { secret, cluster })).toEqual({ type: 'refused', reason })
       expect(buildJoinRequest(token, application).readReply(junk)).toBeNull()
     }
   })
 })
 
 describe('the next step of a node', () => {
+  // The cluster has five nodes. Node 2 has the host h2, the server n2, and the coordinator 2 if it runs one.
   const roster = [1, 2, 3, 4, 5].map((number) => ({ number, id: `${number}`, host: `h${number}` }))
   const remove = (number: number) => ({ remove: number })
   const promote = (...numbers: number[]) => ({ promote: numbers })
 
-  /**
-   * Returns the next step of the node with this number, or undefined if it does nothing.
-   *
-   * In `ensemble`, `1 2?` means that coordinator 1 votes and coordinator 2 is a learner. Coordinators 8 and 9
-   * belong to no node. `coordinator` is the state that the node remembers of its own coordinator. `lost`
-   * means that this coordinator was a member, and that its directory is gone.
-   */
-  function nextStep(
-    ensemble: string,
-    number: number,
-    coordinator: LocalNodeInfo['coordinator'] | 'lost',
-    { host = `h${number}`, ...more }: Partial<EnsembleView & { host: string }> = {},
-  ) {
+  interface Situation extends Partial<EnsembleView> {
+    /** `1 2?` means that coordinator 1 is a voter and 2 is a learner. 8 and 9 belong to no node. */
+    readonly ensemble: string
+    /** The number of the node that decides. */
+    readonly node: number
+    /** What the node remembers of its own coordinator. `lost` is a member whose directory is gone. */
+    readonly coordinator: LocalNodeInfo['coordinator'] | 'lost'
+    readonly host?: string
+  }
+
+  /** Returns the next step of the node, or 'nothing'. By default, all servers are up and none is drained. */
+  function nextStep({ ensemble, node, coordinator, host = `h${node}`, ...view }: Situation) {
     const lines = ensemble.split(' ').map(([n, learnerMark]) => {
       return `server.${n}=h${n}:2881:3881:${learnerMark ? 'observer' : 'participant'};h${n}:2181`
     })
     const rows = parseEnsembleRows(lines.join(',')) ?? []
-    const registered = roster.map((node) => `n${node.number}`)
+    const registered = roster.map(({ number }) => `n${number}`)
     const next = chooseEnsembleStep(
-      { rows, roster, options: {}, registered, drained: [], ...more },
+      { rows, roster, options: {}, registered, drained: [], ...view },
       {
-        number,
+        number: node,
         host,
         ports: DEFAULT_NODE_PORTS,
         coordinator: coordinator === 'lost' ? 'member' : coordinator,
         hasLostCoordinator: coordinator === 'lost',
       },
     )
-    if (next?.type === 'remove') return remove(next.number)
-    return next?.type === 'promote' ? promote(...next.learners.map((row) => row.number)) : next?.type
+    if (next === null) return 'nothing'
+    if (next.type === 'remove') return remove(next.number)
+    return next.type === 'promote' ? promote(...next.learners.map((row) => row.number)) : next.type
   }
-  const wanting = (coordinators: 3 | 5) => ({ options: { coordinators } })
 
+  // No option sets the size of the ensemble here, so it grows to three. Promotions keep the voters odd.
   test.each([
     { rule: 'a second node adds its coordinator', ensemble: '1', node: 2, coordinator: 'none', step: 'add' },
     {
@@ -151,11 +172,11 @@ describe('the next step of a node', () => {
       step: 'start',
     },
     {
-      rule: 'the second voter waits for the third',
+      rule: 'a learner waits, because it would make two voters',
       ensemble: '1 2?',
       node: 2,
       coordinator: 'member',
-      step: undefined,
+      step: 'nothing',
     },
     {
       rule: 'two learners are promoted together',
@@ -176,7 +197,7 @@ describe('the next step of a node', () => {
       ensemble: '1 2? 3?',
       node: 4,
       coordinator: 'none',
-      step: undefined,
+      step: 'nothing',
     },
     { rule: 'a later node fills a gap', ensemble: '1 2', node: 4, coordinator: 'none', step: 'add' },
     {
@@ -212,14 +233,14 @@ describe('the next step of a node', () => {
       ensemble: '1 2 3 8 9',
       node: 3,
       coordinator: 'member',
-      step: undefined,
+      step: 'nothing',
     },
     {
       rule: 'a learner without a node is not counted',
       ensemble: '1 2? 9?',
       node: 2,
       coordinator: 'member',
-      step: undefined,
+      step: 'nothing',
     },
     {
       rule: 'a learner without a node is not promoted',
@@ -229,7 +250,7 @@ describe('the next step of a node', () => {
       step: promote(2, 3),
     },
   ] as const)('$rule', ({ ensemble, node, coordinator, step }) => {
-    expect(nextStep(ensemble, node, coordinator)).toEqual(step)
+    expect(nextStep({ ensemble, node, coordinator })).toEqual(step)
   })
 
   test.each([
@@ -242,12 +263,12 @@ describe('the next step of a node', () => {
       step: 'add',
     },
     {
-      rule: 'the fourth voter waits for the fifth',
+      rule: 'a learner waits, because it would make four voters',
       voters: 5,
       ensemble: '1 2 3 4?',
       node: 4,
       coordinator: 'member',
-      step: undefined,
+      step: 'nothing',
     },
     {
       rule: 'the last two are promoted together',
@@ -258,7 +279,7 @@ describe('the next step of a node', () => {
       step: promote(4, 5),
     },
     {
-      rule: 'three voters do not wait for five',
+      rule: 'two learners make three voters, without waiting for five',
       voters: 5,
       ensemble: '1 2? 3?',
       node: 2,
@@ -266,7 +287,7 @@ describe('the next step of a node', () => {
       step: promote(2, 3),
     },
     {
-      rule: 'a fourth learner is left out',
+      rule: 'the last learner is not promoted, because it would make four voters',
       voters: 5,
       ensemble: '1 2? 3? 4?',
       node: 2,
@@ -290,7 +311,7 @@ describe('the next step of a node', () => {
       step: remove(2),
     },
     {
-      rule: 'a voter without a node stays',
+      rule: 'a voter without a node stays, so the newest voter with a node leaves',
       voters: 3,
       ensemble: '1 2 3 9',
       node: 1,
@@ -298,17 +319,24 @@ describe('the next step of a node', () => {
       step: remove(3),
     },
   ] as const)('towards $voters voters: $rule', ({ voters, ensemble, node, coordinator, step }) => {
-    expect(nextStep(ensemble, node, coordinator, wanting(voters))).toEqual(step)
+    expect(nextStep({ ensemble, node, coordinator, options: { coordinators: voters } })).toEqual(step)
   })
 
   test('prefers to remove the coordinator of a node that is down', () => {
-    expect(
-      nextStep('1 2 3 4 5', 1, 'member', { ...wanting(3), registered: ['n1', 'n3', 'n4', 'n5'] }),
-    ).toEqual(remove(2))
+    const step = nextStep({
+      ensemble: '1 2 3 4 5',
+      node: 1,
+      coordinator: 'member',
+      options: { coordinators: 3 },
+      registered: ['n1', 'n3', 'n4', 'n5'], // node 2 is down
+    })
+    expect(step).toEqual(remove(2))
   })
 
   test('adds no coordinator at the address of another coordinator, or while the node is drained', () => {
-    expect(nextStep('1 2', 4, 'none', { host: 'h2' })).toBeUndefined()
-    expect(nextStep('1 2', 4, 'none', { drained: ['n4'] })).toBeUndefined()
+    const withGap = { ensemble: '1 2', node: 4, coordinator: 'none' } as const
+    expect(nextStep(withGap)).toBe('add')
+    expect(nextStep({ ...withGap, host: 'h2' })).toBe('nothing')
+    expect(nextStep({ ...withGap, drained: ['n4'] })).toBe('nothing')
   })
 })

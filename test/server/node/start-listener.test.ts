@@ -1,3 +1,4 @@
+/** The start listener answers on the http port while a node is starting, from a thread of its own. */
 import { spawnSync } from 'node:child_process'
 import { createServer } from 'node:net'
 import { expect, test } from 'vitest'
@@ -10,10 +11,12 @@ test('health checks are answered while the event loop is blocked, and the port i
   const address = { host: '127.0.0.1', port }
   const listener = openStartListener(address)
   const script = `
-    const ask = (path) => fetch('http://127.0.0.1:${port}' + path).then(({ status }) => status, () => 'no answer')
+    const ask = (path) =>
+      fetch('http://127.0.0.1:${port}' + path).then(({ status }) => status, () => 'no answer')
     while ((await ask('/healthz')) === 'no answer') {} // wait until the listener is up
     const statuses = {}
-    for (const path of ['/healthz', '/readyz', '/syncedz', '/kv/a', '/status']) statuses[path] = await ask(path)
+    for (const path of ['/healthz', '/readyz', '/syncedz', '/kv/a', '/status'])
+      statuses[path] = await ask(path)
     console.log(JSON.stringify(statuses))`
   // `spawnSync` blocks the event loop of this process while the child sends its requests.
   const { stdout } = spawnSync(process.execPath, ['--input-type=module', '-e', script], { timeout: 60_000 })
@@ -23,9 +26,10 @@ test('health checks are answered while the event loop is blocked, and the port i
     '/readyz': 503,
     '/syncedz': 503,
     '/kv/a': 503,
-    '/status': 'no answer', // our own commands ask for this, and retry after a broken connection
+    '/status': 'no answer', // the connection is closed, which makes the `catenary` commands retry
   })
 
+  // The real listener can now take the port.
   const server = createServer()
   await listen(server, address, () => {})
   expect(server.address()).toMatchObject({ port })

@@ -1,3 +1,4 @@
+/** Tests logins and grants at the Redis listener. Some compare its replies with those of a real Redis. */
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { type AccessGrant, grantFromText, type Principal } from '../../../protocol/access.ts'
 import type { RedisAuthenticator } from '../../../server/redis/access/authenticator.ts'
@@ -21,6 +22,8 @@ const PASSWORD = 'gehört'
 const REDIS_PASSWORD = 'secret-of-ann'
 const RATE_LIMITED_PASSWORD = 'many'
 
+// Ann may write below `users/`, unless a test changes that. Bob is an admin. Eve may read below `public/`,
+// and write below `eve/`.
 let ann: MutablePrincipal
 let bob: MutablePrincipal
 let notifyChange: (principal: Principal, change: 'grants' | 'gone') => void = () => {}
@@ -49,7 +52,15 @@ async function openAs(user: string): Promise<RedisWire> {
   return wire
 }
 
+/** Encodes a text as UTF-8. `RedisWire` takes one character for each byte. */
 const utf8 = (text: string) => Buffer.from(text, 'utf8').toString('latin1')
+
+/** Returns the RESP reply that is a list of these strings. */
+const listReply = (...texts: string[]) =>
+  `*${texts.length}\r\n${texts.map((text) => `$${text.length}\r\n${text}\r\n`).join('')}`
+/** These match the replies that confirm a subscription. */
+const SUBSCRIBED = /^\*3\r\n\$9\r\nsubscribe/
+const PSUBSCRIBED = /^\*3\r\n\$10\r\npsubscribe/
 
 /** Returns the first of the two elements in a reply to SCAN. */
 const scanCursorIn = (reply: string) =>
@@ -59,9 +70,9 @@ beforeAll(async () => {
   ann = userNamed('ann', 'write:users/')
   bob = userNamed('bob', 'admin:')
   real = await startRealRedis()
-  const admin = await RedisWire.open(real.port)
-  expect(await admin.ask(...ANN_ACL_COMMAND.split(/\s+/))).toBe('+OK\r\n')
-  admin.close()
+  const realAdmin = await RedisWire.open(real.port)
+  expect(await realAdmin.ask(...ANN_ACL_COMMAND.split(/\s+/))).toBe('+OK\r\n')
+  realAdmin.close()
   solo = await startSoloServer({ access })
 })
 
@@ -79,6 +90,7 @@ afterAll(async () => {
 const ANN_ACL_COMMAND = `ACL SETUSER ann on >${REDIS_PASSWORD} resetchannels -@all +@read +@write +@connection +@transaction +@pubsub
   -dbsize -randomkey -flushall -flushdb -client|list -client|kill +acl|whoami +acl|cat +eval ~users/* &users/*`
 
+/** Both servers get these requests in this order, over one connection. */
 const REQUESTS = `
 GET users/1
 AUTH
@@ -148,9 +160,9 @@ PING
 
 describe('permission errors', () => {
   test('are the same as those of Redis 7 for each request', async () => {
-    const admin = await RedisWire.open(real.port)
+    const realAdmin = await RedisWire.open(real.port)
     // With a password for its default user, Redis requires a login, as our listener does.
-    expect(await admin.ask('ACL', 'SETUSER', 'default', '>other')).toBe('+OK\r\n')
+    expect(await realAdmin.ask('ACL', 'SETUSER', 'default', '>any-password')).toBe('+OK\r\n')
     const answers = async (port: number, password: string) => {
       const wire = await RedisWire.open(port)
       const replies: string[] = []
@@ -167,15 +179,22 @@ describe('permission errors', () => {
     expect(await answers(solo.listener.port, utf8(PASSWORD))).toEqual(
       await answers(real.port, REDIS_PASSWORD),
     )
-    expect(await admin.ask('ACL', 'SETUSER', 'default', 'nopass')).toBe('+OK\r\n')
-    admin.close()
+    expect(await realAdmin.ask('ACL', 'SETUSER', 'default', 'nopass')).toBe('+OK\r\n')
+    realAdmin.close()
+  })
+
+  test('a HELLO with an unknown option does not log in', async () => {
+    const wire = await openAs('ann')
+    expect(await wire.ask('HELLO', '2', 'AUTH', 'bob', utf8(PASSWORD), 'NOSUCH')).toContain('Syntax error')
+    expect(await wire.ask('ACL', 'WHOAMI')).toBe('$3\r\nann\r\n')
+    wire.close()
   })
 
   test('ACL DRYRUN gives the same answers as Redis 7', async () => {
     const wire = await openAs('bob')
     const dryRun = (...words: string[]) => wire.ask('ACL', 'DRYRUN', ...words)
-    const admin = await RedisWire.open(real.port)
-    const realDryRun = (...words: string[]) => admin.ask('ACL', 'DRYRUN', ...words)
+    const realAdmin = await RedisWire.open(real.port)
+    const realDryRun = (...words: string[]) => realAdmin.ask('ACL', 'DRYRUN', ...words)
     for (const line of [
       'ann GET users/1',
       'ann GET other',
@@ -187,7 +206,7 @@ describe('permission errors', () => {
     ])
       expect(await dryRun(...line.split(' ')), line).toBe(await realDryRun(...line.split(' ')))
     wire.close()
-    admin.close()
+    realAdmin.close()
   })
 
   test('an unauthenticated client may send only small requests', async () => {
@@ -202,13 +221,14 @@ describe('permission errors', () => {
   })
 })
 
-describe('roles over prefixes', () => {
+describe('grants for prefixes', () => {
   test('KEYS and SCAN show only the keys that the user may read', async () => {
     const [admin, eve] = await Promise.all([openAs('bob'), openAs('eve')])
+    // Eve may read three of these five keys. The hash tag `{k}` puts the keys of MSET into one slot.
     await admin.ask('MSET', '{k}x', '1', 'public/{k}', '2')
     for (const key of ['public/1', 'eve/1', 'other']) await admin.ask('SET', key, 'v')
-    expect(await eve.ask('KEYS', '*')).toBe('*3\r\n$5\r\neve/1\r\n$8\r\npublic/1\r\n$10\r\npublic/{k}\r\n')
-    expect(await eve.ask('SCAN', '0', 'COUNT', '100')).toContain('*3\r\n')
+    expect(await eve.ask('KEYS', '*')).toBe(listReply('eve/1', 'public/1', 'public/{k}'))
+    expect(await eve.ask('SCAN', '0', 'COUNT', '100')).toContain('*3\r\n') // a list of three keys
     expect(await eve.ask('GET', 'public/1')).toBe('$1\r\nv\r\n')
     expect(await eve.ask('SET', 'public/1', 'w')).toMatch(/^-NOPERM .*keys/)
     expect(await eve.ask('CLUSTER', 'GETKEYSINSLOT', '0', '10')).toMatch(/^-NOPERM/)
@@ -228,7 +248,7 @@ describe('roles over prefixes', () => {
       const page = await eve.ask('SCAN', cursor, 'COUNT', '1')
       pages++
       cursor = scanCursorIn(page)
-      if (cursor !== '0') expect(page).toMatch(/\*1\r\n/)
+      if (cursor !== '0') expect(page).toMatch(/\*1\r\n/) // a list of one key
     } while (cursor !== '0')
     // The keys that eve may not read cause no page. Only the last page may be empty.
     expect(readableKeyCount).toBeGreaterThanOrEqual(3)
@@ -255,12 +275,12 @@ describe('roles over prefixes', () => {
       eve: await eve.ask(...words),
     })
     expect(await askAdminAndEve('PUBSUB', 'CHANNELS')).toEqual({
-      admin: '*2\r\n$6\r\nmerger\r\n$8\r\neve/news\r\n',
-      eve: '*1\r\n$8\r\neve/news\r\n',
+      admin: listReply('merger', 'eve/news'),
+      eve: listReply('eve/news'),
     })
     expect(await askAdminAndEve('PUBSUB', 'SHARDCHANNELS')).toEqual({
-      admin: '*1\r\n$6\r\nmerger\r\n',
-      eve: '*0\r\n',
+      admin: listReply('merger'),
+      eve: listReply(),
     })
     const countReply = (count: number) => `*2\r\n$6\r\nmerger\r\n:${count}\r\n`
     for (const subcommand of ['NUMSUB', 'SHARDNUMSUB'])
@@ -287,24 +307,23 @@ describe('roles over prefixes', () => {
     for (const channel of ['__keyevent@0__:set', '__keyspace@0__:other', 'news'])
       expect(await eve.ask('SUBSCRIBE', channel), channel).toMatch(refused)
     expect(await eve.ask('PUBLISH', '__keyspace@0__:eve/1', 'set')).toMatch(refused)
-    expect(await eve.ask('PSUBSCRIBE', '__keyspace@0__:eve/*', 'public/*')).toMatch(/^\*3/)
+    expect(await eve.ask('PSUBSCRIBE', '__keyspace@0__:eve/*', 'public/*')).toMatch(PSUBSCRIBED)
     eve.close()
   })
 
   test('the events of a key in another database need the grant for its full name', async () => {
+    // The full name of a key in database 1 begins with `redis-db-1/`. Database 0 has no such prefix.
     ann = userNamed('ann', 'read:redis-db-1/users/', 'read:orders/')
     const wire = await openAs('ann')
     for (const channel of ['__keyspace@0__:users/1', '__keyspace@2__:users/1', '__keyspace@1__:orders/1'])
       expect(await wire.ask('SUBSCRIBE', channel), channel).toMatch(/^-NOPERM/)
-    expect(await wire.ask('PSUBSCRIBE', '__keyspace@1__:users/*')).toMatch(/^\*3\r\n.*\r\npsubscribe/)
+    expect(await wire.ask('PSUBSCRIBE', '__keyspace@1__:users/*')).toMatch(PSUBSCRIBED)
     wire.close()
   })
 
   test('ACL lists users in the format of Redis, and refuses to change them', async () => {
     const wire = await openAs('bob')
-    expect(await wire.ask('ACL', 'USERS')).toBe(
-      '*4\r\n$3\r\nann\r\n$3\r\nbob\r\n$7\r\ndefault\r\n$3\r\neve\r\n',
-    )
+    expect(await wire.ask('ACL', 'USERS')).toBe(listReply('ann', 'bob', 'default', 'eve'))
     const list = await wire.ask('ACL', 'LIST')
     expect(list).toContain('user ann on ~users/* resetchannels &users/* -@all +@read +@write\r\n')
     expect(list).toContain('user bob on ~* &* +@all\r\n')
@@ -323,8 +342,9 @@ describe('roles over prefixes', () => {
     const [wire, admin] = await Promise.all([openAs('bob'), openAs('bob')])
     await wire.ask('HELLO', '3')
     await wire.ask('SUBSCRIBE', 'merger')
+    // PUBLISH returns the number of receivers.
     expect(await admin.ask('PUBLISH', 'merger', 'x')).toBe(':1\r\n')
-    await wire.reply()
+    await wire.reply() // the published message
     expect(await wire.ask('AUTH', 'eve', utf8(PASSWORD))).toBe('+OK\r\n')
     expect(await admin.ask('PUBLISH', 'merger', 'x')).toBe(':0\r\n')
     for (const each of [wire, admin]) each.close()
@@ -368,16 +388,18 @@ test('CLIENT TRACKING reports only keys that the user may read, and only to that
   const [reader, writer] = [await openAs('ann'), await openAs('bob')]
   await reader.ask('HELLO', '3')
   const id = /\d+/.exec(await writer.ask('CLIENT', 'ID'))?.[0] ?? ''
+  // To ann, the connection of another user does not exist.
   expect(await reader.ask('CLIENT', 'TRACKING', 'ON', 'REDIRECT', id)).toMatch(/does not exist/)
   expect(await reader.ask('CLIENT', 'TRACKING', 'ON', 'BCAST')).toBe('+OK\r\n')
   await writer.ask('SET', 'secret', '1')
   await writer.ask('SET', 'users/1', '1')
-  expect(await reader.reply()).toBe('>2\r\n$10\r\ninvalidate\r\n*1\r\n$7\r\nusers/1\r\n')
+  expect(await reader.reply()).toBe(`>2\r\n$10\r\ninvalidate\r\n${listReply('users/1')}`)
   reader.close()
   writer.close()
 })
 
 test('a client that tracks with BCAST is told to flush its cache when its rights change', async () => {
+  // An invalidation with null in place of the keys means all keys.
   const flush = '>2\r\n$10\r\ninvalidate\r\n_\r\n'
   const reader = await openAs('ann')
   await reader.ask('HELLO', '3')
@@ -397,11 +419,11 @@ test('a user who may read only some keys can cache them with RESP2, too', async 
   const [reader, subscriber, writer] = [await openAs('ann'), await openAs('ann'), await openAs('bob')]
   // The slice takes the number out of the reply `:<id>` with its line end.
   const id = (await subscriber.ask('CLIENT', 'ID')).slice(1, -2)
-  expect(await subscriber.ask('SUBSCRIBE', '__redis__:invalidate')).toMatch(/subscribe/)
+  expect(await subscriber.ask('SUBSCRIBE', '__redis__:invalidate')).toMatch(SUBSCRIBED)
   expect(await reader.ask('PUBLISH', '__redis__:invalidate', 'users/7')).toMatch(/NOPERM/)
   expect(await reader.ask('CLIENT', 'TRACKING', 'ON', 'BCAST', 'REDIRECT', id)).toBe('+OK\r\n')
   await writer.ask('SET', 'secret/7', '1')
   await writer.ask('SET', 'users/7', '1')
-  expect(await subscriber.reply()).toMatch(/invalidate\r\n\*1\r\n\$7\r\nusers\/7/)
+  expect(await subscriber.reply()).toContain(`invalidate\r\n${listReply('users/7')}`)
   for (const wire of [reader, subscriber, writer]) wire.close()
 })

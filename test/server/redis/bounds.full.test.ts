@@ -46,19 +46,23 @@ async function expectReply(socket: Socket, expected: string): Promise<void> {
   expect(await receive(socket, expected.length)).toBe(expected)
 }
 
+/** Encodes one command as text, so that it can be joined and repeated. */
+const request = (...words: string[]) => encodeRequest(words).toString('latin1')
+
 test('clients that leave too many replies unread are disconnected, and a client that reads is not', async () => {
   const solo = await start({ bounds: { unreadBytesMax: 6 * MIB } })
   const reader = dial(solo)
   const value = 'v'.repeat(2 * MIB)
-  reader.socket.write(`*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$${value.length}\r\n${value}\r\n`)
+  reader.socket.write(request('SET', 'k', value))
   await expectReply(reader.socket, '+OK\r\n')
 
+  // Each of these clients asks for 40 MiB, which is more than the buffers of its socket can take.
   const nonReaders = Array.from({ length: 8 }, () => dial(solo))
   for (const { socket } of nonReaders) {
     socket.pause()
     socket.write('GET k\r\n'.repeat(20))
   }
-  // A socket that is not read does not notice a close, so wait for the listener's report.
+  // A socket that is not read does not notice a close, so wait until the listener reports one as an error.
   await expect.poll(() => solo.protocolErrors.count).toBeGreaterThan(0)
   expect(solo.listener.memoryLimit.total).toBeLessThanOrEqual(6 * MIB)
 
@@ -99,7 +103,7 @@ describe('connections that never log in', () => {
     const serverWithLogin = await start({ bounds, access })
     const loggedIn = dial(serverWithLogin)
     await login(loggedIn)
-    await dial(serverWithLogin).closed
+    await dial(serverWithLogin).closed // this connection never logs in
 
     const leaving = dial(serverWithLogin)
     await login(leaving)
@@ -114,14 +118,17 @@ describe('connections that never log in', () => {
     const loggedIn = dial(solo)
     await login(loggedIn)
     const refusedBefore = connectionCountsOf('redis').refused.limit
-    const silent = Array.from({ length: 8 }, () => dial(solo))
-    // Only the newest three may stay. The late client then displaces one more.
-    await Promise.all(silent.slice(0, 5).map(({ closed }) => closed))
+    // Three connections may wait for a login. So three new ones displace the five older ones.
+    const older = Array.from({ length: 5 }, () => dial(solo))
+    const newer = Array.from({ length: 3 }, () => dial(solo))
+    await Promise.all(older.map(({ closed }) => closed))
+
+    // The late client displaces one of the newer connections, and then logs in.
     const late = dial(solo)
     await login(late)
     await ping(loggedIn)
-    expect(solo.listener.sessionCount).toBe(2 + 2) // two have logged in, and two are silent
-    expect(connectionCountsOf('redis').refused.limit).toBe(refusedBefore + 5 + 1)
+    expect(solo.listener.connectionCount).toBe([loggedIn, late].length + newer.length - 1)
+    expect(connectionCountsOf('redis').refused.limit).toBe(refusedBefore + older.length + 1)
   })
 })
 
@@ -141,7 +148,7 @@ test('one user cannot take the connections of others', async () => {
     return { socket, closed, reply: await receive(socket, '+OK\r\n'.length) }
   }
 
-  // One user may have five of the six connections.
+  // A sole user may have nine tenths of the connections, rounded down: five of the six.
   const anns = []
   while (anns.length < 5) anns.push(await login('ann'))
   expect(anns.map(({ reply }) => reply)).toEqual(Array(5).fill('+OK\r\n'))
@@ -151,29 +158,32 @@ test('one user cannot take the connections of others', async () => {
   expect(connectionCountsOf('redis').refused.limit).toBe(refusedBefore + 1)
   expect(refused.reply).toBe('-ERR max number of clients of this user reached\r\n')
   refused.socket.destroy()
-  await expect.poll(() => solo.listener.sessionCount).toBe(5)
+  await expect.poll(() => solo.listener.connectionCount).toBe(5)
   expect((await login('bob')).reply).toBe('+OK\r\n')
 
+  // Ann may log in again after she has closed two of her connections.
   for (const { socket } of anns.slice(0, 2)) socket.destroy()
-  await expect.poll(() => solo.listener.sessionCount).toBe(4) // three of ann, and one of bob
+  await expect.poll(() => solo.listener.connectionCount).toBe(4) // three of ann, and one of bob
   expect((await login('ann')).reply).toBe('+OK\r\n')
 })
 
-/** Encodes one command as text, so that it can be joined and repeated. */
-const request = (...words: string[]) => encodeRequest(words).toString('latin1')
-
-test('a transaction whose replies would have more than 2 GiB is refused as a whole', async () => {
+test('a transaction whose replies would exceed 32 MiB is refused as a whole', async () => {
   const solo = await start({})
   const { socket } = dial(solo)
   socket.write(request('SET', 'k', 'v'.repeat(8 * MIB)))
   await expectReply(socket, '+OK\r\n')
-  const gets = 260
+  const gets = 260 // together more than 2 GiB, which the server must not try to build
   const queued = `+OK\r\n${'+QUEUED\r\n'.repeat(1 + gets)}`
-  const reply = `${queued}-ERR the replies have more than ${32 * MIB} bytes; no key was changed. Split the transaction into smaller ones\r\n`
+  const refusal =
+    `-ERR the replies have more than ${32 * MIB} bytes; no key was changed. ` +
+    'Split the transaction into smaller ones\r\n'
+  // The hash tag puts the key `{k}2` into the slot of `k`.
   socket.write(
     request('MULTI') + request('SET', '{k}2', 'x') + request('GET', 'k').repeat(gets) + request('EXEC'),
   )
-  await expectReply(socket, reply)
+  await expectReply(socket, queued + refusal)
+
+  // The SET of the transaction has had no effect.
   socket.write(request('GET', '{k}2'))
   await expectReply(socket, '$-1\r\n')
   expect(solo.bugs).toEqual([])
@@ -184,6 +194,7 @@ test('the replies of all connections share a memory limit, and a transaction bey
   const { socket } = dial(solo)
   socket.write(request('SET', 'k', 'v'.repeat(MIB)))
   await expectReply(socket, '+OK\r\n')
+  /** Runs a transaction of `gets` GETs. @returns at least `replyBytesMin` bytes of the reply to EXEC. */
   const execute = async ({ gets, replyBytesMin }: { gets: number; replyBytesMin: number }) => {
     socket.write(request('MULTI') + request('GET', 'k').repeat(gets) + request('EXEC'))
     const queued = `+OK\r\n${'+QUEUED\r\n'.repeat(gets)}`
@@ -192,6 +203,8 @@ test('the replies of all connections share a memory limit, and a transaction bey
   const refusal = `-OOM the replies of all clients together have more than ${3 * MIB} bytes`
   expect(await execute({ gets: 3, replyBytesMin: refusal.length })).toMatch(new RegExp(`^${refusal}`))
   await expect.poll(() => solo.listener.pendingReplyMemory.bytes).toBe(0)
+
+  // The refused transaction has freed its memory, so a smaller one gets its value of 1 MiB.
   expect(await execute({ gets: 1, replyBytesMin: MIB })).toMatch(/^\*1\r\n\$1048576\r\n/)
   await expect.poll(() => solo.listener.pendingReplyMemory.bytes).toBe(0)
 })
@@ -204,6 +217,7 @@ test('a client may send a whole pipeline before it reads the first reply', async
   await expectReply(socket, '+OK\r\n')
 
   socket.pause()
+  // The requests have 16 MB together, which is more than the buffers of the socket can take.
   const rounds = 16
   const getsPerRound = 50_000
   const round = request('GET', 'k').repeat(getsPerRound)

@@ -34,7 +34,7 @@ describe('requests', () => {
   const requests = [['PING'], ['SET', 'key', ''], ['MGET', ...Array.from({ length: 40 }, (_, i) => `k${i}`)]]
   const bytes = Buffer.concat([
     ...requests.map(encodeRequest),
-    Buffer.from('*0\r\n  \r\nset "a b" c\r\n'),
+    Buffer.from('*0\r\n  \r\nset "a b" c\r\n'), // two empty requests, which are skipped, and an inline one
     ...requests.map(encodeRequest),
   ])
 
@@ -55,6 +55,7 @@ describe('requests', () => {
 
   test('that are too long in total are refused before all their bytes arrive', () => {
     const reader = new RespRequestReader(LIMITS)
+    // The header of the fifth of nine arguments announces 1,000 more bytes, which exceed `requestBytesMax`.
     reader.push(Buffer.from(`*9\r\n${`$1000\r\n${'x'.repeat(1000)}\r\n`.repeat(4)}$1000\r\n`))
     expect(() => reader.next()).toThrow('too big request')
   })
@@ -82,13 +83,14 @@ test.each([
 })
 
 test('a glob with many stars does not take exponential time', () => {
+  // With plain backtracking, this call would never return.
   expect(matchesGlob(`${'a*'.repeat(40)}b`, 'a'.repeat(2000))).toBe(false)
 })
 
 test('64-bit integers are parsed strictly', () => {
   expect(parseInt64OrNull('-9223372036854775808')).toBe(-(2n ** 63n))
-  for (const text of ['9223372036854775808', '01', '+1', '-0', '', ' 1', '1.0'])
-    expect(parseInt64OrNull(text)).toBeNull()
+  const tooLarge = String(2n ** 63n)
+  for (const text of [tooLarge, '01', '+1', '-0', '', ' 1', '1.0']) expect(parseInt64OrNull(text)).toBeNull()
 })
 
 test('decimals are added exactly', () => {
@@ -111,17 +113,13 @@ test('a program between other writes of a batch is decoded as a call with its ke
     listener: { programServices, proxies: false },
   })
   const message = { type: 'write', call: 1, chain: asChainId('c0'), identity: null } as const
-  const command = { type: 'delete', key: asKey('k'), condition: null } as const
-  const sent = [
-    { ...message, command },
-    { ...message, command: program },
-    { ...message, command },
-  ]
+  const otherWrite = { ...message, command: { type: 'delete', key: asKey('k'), condition: null } } as const
+  const sent = [otherWrite, { ...message, command: program }, otherWrite]
   const { keys, payload } = program
   expect(decodeClientBatch(encodeClientBatch(sent))).toEqual([
-    { ...message, command },
+    otherWrite,
     { ...message, command: { type: 'call', keys, payload } },
-    { ...message, command },
+    otherWrite,
   ])
 })
 
@@ -136,6 +134,7 @@ test('the writes of one user leave room for those of others, however many connec
     routeFor,
   }
   const args = RespRequestArguments.of(['SET', 'k', 'v'])
+  /** Opens connections as the user `name`, and adds writes to each until it takes no more. */
   const countAcceptedWrites = (name: string, connections: number): number => {
     const session = { listener, principal: { name, member: false, grants: [] }, tracking: null }
     let count = 0
@@ -149,10 +148,11 @@ test('the writes of one user leave room for those of others, however many connec
     }
     return count
   }
-  // The first connections use up the user's limit, and each of the others may still send one write.
   const { writesMax, writesPerUserMax } = REDIS_LISTENER_LIMITS
-  const otherConnections = 100 - writesPerUserMax / writesMax
-  expect(countAcceptedWrites('mallory', 100)).toBe(writesPerUserMax + otherConnections)
+  // The first connections use up the user's limit, and each later one may still send one write.
+  const connections = 100
+  const laterConnections = connections - writesPerUserMax / writesMax
+  expect(countAcceptedWrites('mallory', connections)).toBe(writesPerUserMax + laterConnections)
   // Another user's connection still gets the full limit of one connection.
   expect(countAcceptedWrites('ann', 1)).toBe(writesMax)
 })

@@ -1,3 +1,4 @@
+/** Tests pub/sub at one server: channels, keyspace events, and the messages that scripts publish. */
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { type Principal, UNRESTRICTED_PRINCIPAL } from '../../../protocol/access.ts'
 import { asMillis, asSeq } from '../../../protocol/ids.ts'
@@ -30,6 +31,7 @@ test('a replication protocol without a change feed does not promise keyspace eve
   expect(await wire.ask('CONFIG', 'SET', 'notify-keyspace-events', 'Ex')).toMatch(
     /^-ERR .* no keyspace events/,
   )
+  // The setting is still the empty string, which turns all events off. Only that value may be set.
   expect(await wire.ask('CONFIG', 'GET', 'notify-keyspace-events')).toMatch(/\$0\r\n\r\n$/)
   expect(await wire.ask('CONFIG', 'SET', 'notify-keyspace-events', '')).toBe('+OK\r\n')
   await other.close()
@@ -56,11 +58,10 @@ describe('channels', () => {
 
   test('a message from another server reaches a local subscriber', async () => {
     const subscriber = await open()
-    await subscriber.ask('SUBSCRIBE', '\xffnews')
-    solo.listener.channels.onMessage(
-      encodePubSubMessageForServers('channels', '\xffnews', Buffer.from('one')),
-    )
-    expect(stringsIn(await subscriber.reply())).toEqual(['message', '\xffnews', 'one'])
+    const channel = '\xffnews' // a name need not be valid UTF-8
+    await subscriber.ask('SUBSCRIBE', channel)
+    solo.listener.channels.onMessage(encodePubSubMessageForServers('channels', channel, Buffer.from('one')))
+    expect(stringsIn(await subscriber.reply())).toEqual(['message', channel, 'one'])
     subscriber.close()
   })
 
@@ -109,15 +110,21 @@ describe('keyspace events', () => {
     await expectEvents('k', ['set', 'expire', 'expired'])
   })
 
-  test('a hash command causes one event, however many fields it sets', async () => {
+  test('commands on a hash cause events for its key, and not for each field', async () => {
     await writer.ask('HSET', 'h', 'a', '1', 'b', '2')
+    await expectEvents('h', ['hset'])
     await writer.ask('PEXPIRE', 'h', '100000')
     await writer.ask('PERSIST', 'h')
+    await expectEvents('h', ['expire', 'persist'])
+
+    // The removal of the last field also deletes the key.
     await writer.ask('HDEL', 'h', 'a')
     await writer.ask('HDEL', 'h', 'b')
+    await expectEvents('h', ['hdel', 'hdel', 'del'])
+
     await writer.ask('HSET', 'h', 'a', '1')
     await writer.ask('PEXPIRE', 'h', '1')
-    await expectEvents('h', ['hset', 'expire', 'persist', 'hdel', 'hdel', 'del', 'hset', 'expire', 'expired'])
+    await expectEvents('h', ['hset', 'expire', 'expired'])
   })
 
   test('commands on a sorted set cause the events zadd, zincr, zpopmin and del', async () => {
@@ -139,15 +146,16 @@ describe('keyspace events', () => {
     await writer.ask('SET', 'other', 'v', 'PX', '1')
     await expectEvents('other', ['expired'])
 
+    // Later tests need all events again.
     await writer.ask('CONFIG', 'SET', 'notify-keyspace-events', 'KEA')
   })
 })
 
 describe('messages of scripts', () => {
-  /** A script that sets its key, and publishes its argument. */
+  /** Lua statements that set the script's key, and publish its argument. More statements can follow. */
+  const PUBLISH_STATEMENTS = "redis.call('SET', KEYS[1], 1) redis.call('PUBLISH', 'topic', ARGV[1])"
+  /** A script that does the same, and returns the reply of PUBLISH. */
   const PUBLISH_SCRIPT = "redis.call('SET', KEYS[1], 1) return redis.call('PUBLISH', 'topic', ARGV[1])"
-  /** The same statements without `return`, so that more can follow. */
-  const PUBLISH_STATEMENTS = PUBLISH_SCRIPT.replace('return', '')
 
   test('are published when the script has committed', async () => {
     const [subscriber, publisher] = await Promise.all([open(), open()])
@@ -157,14 +165,14 @@ describe('messages of scripts', () => {
     // Inside a script PUBLISH returns 0, because the message is sent only later.
     expect(await publisher.ask('EVAL', PUBLISH_SCRIPT, '1', 'k', 'with a key')).toBe(':0\r\n')
     expect(await nextMessage()).toBe('with a key')
-    expect(await publisher.ask('EVAL', "redis.call('PUBLISH', 'topic', 'without') return 1", '0')).toBe(
-      ':1\r\n',
-    )
-    expect(await nextMessage()).toBe('without')
+    const keyless = "redis.call('PUBLISH', 'topic', 'without a key') return 1"
+    expect(await publisher.ask('EVAL', keyless, '0')).toBe(':1\r\n')
+    expect(await nextMessage()).toBe('without a key')
 
     // The effects of a script before an error are kept, as in Redis.
-    expect(await publisher.ask('EVAL', `${PUBLISH_STATEMENTS} error('x')`, '1', 'k', 'first')).toMatch(/^-/)
-    expect(await nextMessage()).toBe('first')
+    const failing = `${PUBLISH_STATEMENTS} error('on purpose')`
+    expect(await publisher.ask('EVAL', failing, '1', 'k', 'before an error')).toMatch(/^-.*on purpose/)
+    expect(await nextMessage()).toBe('before an error')
 
     // The messages of a transaction keep their order.
     await publisher.ask('MULTI')
@@ -183,9 +191,9 @@ describe('messages of scripts', () => {
     const endless = `${PUBLISH_STATEMENTS} while true do end`
     expect(await publisher.ask('EVAL', endless, '1', 'k', 'stopped')).toMatch(/was stopped/)
 
-    // The script is refused, because it publishes too much.
+    // Each message counts as work, so this script is refused for exceeding a limit on work.
     const many = "for i = 1, 30000 do redis.call('PUBLISH', 'topic', i) end"
-    expect(await publisher.ask('EVAL', many, '0')).toMatch(/^-ERR/)
+    expect(await publisher.ask('EVAL', many, '0')).toMatch(/^-ERR .* units of work/)
 
     // The transaction is aborted, because a watched key has changed.
     await publisher.ask('WATCH', 'k')
@@ -202,6 +210,7 @@ describe('messages of scripts', () => {
 
   test('travel in the reply of the program, so that the listener of any server can publish them', () => {
     const args = RespRequestArguments.of(['EVAL', PUBLISH_SCRIPT, '1', 'k', 'news'])
+    /** Runs the script for a Redis client's `principal`, or for a native client if it is null. */
     const run = (principal: Principal | null) => {
       const program = new RedisProgram([{ command: lookUpCommand(args), args }], {
         protocol: 2,
@@ -223,16 +232,13 @@ describe('messages of scripts', () => {
 test('a write that replaces an expired key does not hide its expiry', async () => {
   const [subscriber, writer] = await Promise.all([open(), open()])
   await subscriber.ask('SUBSCRIBE', '__keyspace@0__:brief')
-  for (const write of [
-    ['SET', 'brief', 'v'],
-    ['APPEND', 'brief', 'v'],
-  ]) {
+  for (const command of ['SET', 'APPEND']) {
     await writer.ask('SET', 'brief', 'v', 'PX', '1')
     // The key expires by the wall clock. Do not poll the key, because a read could cause the expiry event.
     const expiredAtMs = Date.now() + 2
     await vi.waitUntil(() => Date.now() > expiredAtMs, { interval: 1, timeout: 60_000 })
-    await writer.ask(...write)
-    for (const event of ['set', 'expire', 'expired', write[0]?.toLowerCase()])
+    await writer.ask(command, 'brief', 'v')
+    for (const event of ['set', 'expire', 'expired', command.toLowerCase()])
       expect(stringsIn(await subscriber.reply()).at(-1)).toBe(event)
   }
   for (const wire of [subscriber, writer]) wire.close()

@@ -21,28 +21,28 @@ const userWith = (name: string, grant: string): Principal => ({
   grants: [grantFromText(grant) as AccessGrant],
 })
 
+/** Starts a server whose connections begin as this user, or need a login if it is null, and connects. */
 async function openAs(initial: Principal | null): Promise<RedisWire> {
   solo = await startSoloServer({ proxies: true, access: { ...UNRESTRICTED_AUTHENTICATOR, initial } })
   return RedisWire.open(solo.listener.port)
 }
 
+// A login without a user name arrives as `default`. Unless that user exists, it means the user `app`.
 test.each([
-  { names: ['app'], name: 'app' },
-  { names: ['app', 'default'], name: 'default' },
-])('with the users $names, a login as "default" is checked as $name', async ({ names, name }) => {
+  { names: ['app'], checkedAs: 'app' },
+  { names: ['app', 'default'], checkedAs: 'default' },
+])('with the users $names, a login as "default" is checked as $checkedAs', async ({ names, checkedAs }) => {
   const check = vi.fn()
-  const users = { list: () => names.map((each) => userWith(each, 'write:')) }
-  await createRedisAuthenticator({ users, logins: { check }, certificates: null } as never).login(
-    'default',
-    'p',
-    '',
-  )
-  expect(check).toHaveBeenCalledWith(expect.objectContaining({ name }))
+  const users = { list: () => names.map((name) => userWith(name, 'write:')) }
+  const authenticator = createRedisAuthenticator({ users, logins: { check }, certificates: null } as never)
+  await authenticator.login('default', 'password', '127.0.0.1')
+  expect(check).toHaveBeenCalledWith(expect.objectContaining({ name: checkedAs }))
 })
 
 const ALLOWED = /^\+OK/
 const DENIED = /^-NOPERM/
 
+// A grant is a role and a key prefix. The keys of database 1 are stored under the prefix `redis-db-1/`.
 test.each([
   { grant: 'write:', database0: ALLOWED, database1: ALLOWED, all: ALLOWED },
   { grant: 'write:redis-db-1/', database0: DENIED, database1: ALLOWED, all: DENIED },
@@ -60,6 +60,7 @@ test.each([
 test('--open-sentinel allows the commands and channels of the sentinel without a login, and no others', async () => {
   const wire = await openAs(null)
   const { listener } = solo as SoloServer
+  // Without the setting, the error tells how to turn it on.
   for (const request of [
     ['SENTINEL', 'MASTERS'],
     ['SUBSCRIBE', '+switch-master'],
@@ -85,6 +86,7 @@ test('--open-sentinel allows the commands and channels of the sentinel without a
   ])
     expect(await wire.ask(...request.split(' '))).toBe('-NOAUTH Authentication required.\r\n')
 
+  // The sentinel's own channels are open.
   expect(await wire.ask('SUBSCRIBE', '+switch-master')).toContain('subscribe')
   expect(await wire.ask('PING')).toContain('pong')
   // SENTINEL MASTERS and the subscription have each stopped the timer that closes a client without a login.

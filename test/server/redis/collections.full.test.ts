@@ -16,7 +16,7 @@ import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 
 /** Set the variable ROUNDS for a longer run. */
 const ROUNDS = Number(process.env['ROUNDS'] ?? 8)
-const REQUESTS = 1000
+const REQUESTS_PER_ROUND = 1000
 
 let real: RealRedis
 let solo: SoloServer
@@ -156,7 +156,7 @@ function randomRequest(rng: Rng): string[] {
 /** Generates random requests, some of them inside transactions. */
 function randomRequests(rng: Rng): string[][] {
   const requests: string[][] = []
-  while (requests.length < REQUESTS) {
+  while (requests.length < REQUESTS_PER_ROUND) {
     const batch = Array.from({ length: rng.scale(1, 100) }, () => randomRequest(rng))
     requests.push(...(rng.chance(0.3) ? [['MULTI'], ...batch, ['EXEC']] : batch))
   }
@@ -167,8 +167,11 @@ function normalizeReply([name = '']: readonly string[], reply: string): string {
   return UNORDERED.test(name) ? reply.split('\r\n').sort().join(' ') : reply
 }
 
-/** Sends the requests to an emptied server. @returns a line for each request and its reply. */
-async function answers(port: number, requests: readonly string[][], protocol: string): Promise<string[]> {
+/**
+ * Sends the requests to an emptied server, in the RESP version `protocol`.
+ * @returns a line for each request and its reply. The reply to EXEC is split among the queued requests.
+ */
+async function repliesFrom(port: number, requests: readonly string[][], protocol: string): Promise<string[]> {
   const wire = await RedisWire.open(port)
   await wire.ask('FLUSHALL')
   await wire.ask('HELLO', protocol)
@@ -188,7 +191,7 @@ async function answers(port: number, requests: readonly string[][], protocol: st
   return replies
 }
 
-test(`${ROUNDS} rounds of ${REQUESTS} random commands get the same replies as from Redis`, {
+test(`${ROUNDS} rounds of ${REQUESTS_PER_ROUND} random commands get the same replies as from Redis`, {
   timeout: 300_000 + 5_000 * ROUNDS,
 }, async () => {
   for (let seed = 1; seed <= ROUNDS; seed++) {
@@ -196,47 +199,44 @@ test(`${ROUNDS} rounds of ${REQUESTS} random commands get the same replies as fr
     const requests = randomRequests(rng)
     const protocol = rng.pick(['2', '3'])
     const [ours, theirs] = await Promise.all([
-      answers(solo.listener.port, requests, protocol),
-      answers(real.port, requests, protocol),
+      repliesFrom(solo.listener.port, requests, protocol),
+      repliesFrom(real.port, requests, protocol),
     ])
     // A failure shows only the first difference, and the 40 replies before it.
     const different = theirs.findIndex((reply, i) => reply !== ours[i])
     if (different >= 0) {
       const near = (replies: readonly string[]) => replies.slice(Math.max(0, different - 40), different + 1)
-      expect(near(ours), `seed ${seed}, request ${different}`).toEqual(near(theirs))
+      expect(near(ours), `seed ${seed}, reply ${different}`).toEqual(near(theirs))
     }
     expect(ours, `seed ${seed}`).toHaveLength(theirs.length)
-    expect(ours.length, `seed ${seed}`).toBeGreaterThan(REQUESTS / 2)
+    // Enough replies were compared. There are fewer than requests if a transaction is refused as a whole.
+    expect(ours.length, `seed ${seed}`).toBeGreaterThan(REQUESTS_PER_ROUND / 2)
   }
 })
 
-test('commands on the highest members of large sorted sets get the same replies as from Redis', async () => {
+test('reads and pops at the ends of large sorted sets get the same replies as from Redis', async () => {
   const rng = new Rng(1)
   const requests: string[][] = []
-  // The scores of the three sets are all different, have only three values, and are mostly equal.
-  const scoresOf: ((i: number) => number)[] = [(i) => i * 1.5 - 2000, (i) => i % 3, (i) => Math.max(i, 2900)]
-  for (const [index, scoreOf] of scoresOf.entries()) {
-    const key = `large${index}`
+  /** For each sorted set, the score of its member number `i`. */
+  const scoresByKey: Record<string, (i: number) => number> = {
+    'all-different': (i) => i * 1.5 - 2000,
+    'three-scores': (i) => i % 3,
+    'mostly-equal': (i) => Math.max(i, 2900),
+  }
+  for (const [key, scoreOf] of Object.entries(scoresByKey)) {
     const members = Array.from({ length: 3000 }, (_, i) => [String(scoreOf(i)), `m${i}`])
     requests.push(['ZADD', key, ...members.flat()])
     for (let i = 0; i < 40; i++) {
       const [from, count, score] = [rng.below(40), rng.below(40), String(scoreOf(rng.below(3000)))]
       requests.push(['ZREVRANGE', key, String(from), String(from + count), 'WITHSCORES'])
       requests.push(['ZRANGE', key, String(-from - count), String(-from)])
-      requests.push([
-        'ZREVRANGEBYSCORE',
-        key,
-        rng.pick([score, `(${score}`, '+inf']),
-        '-inf',
-        'LIMIT',
-        '1',
-        '20',
-      ])
+      const upperBound = rng.pick([score, `(${score}`, '+inf'])
+      requests.push(['ZREVRANGEBYSCORE', key, upperBound, '-inf', 'LIMIT', '1', '20'])
       requests.push([rng.pick(['ZPOPMAX', 'ZPOPMIN']), key, '3'])
     }
   }
   const [ours, theirs] = await Promise.all(
-    [solo.listener.port, real.port].map((port) => answers(port, requests, '2')),
+    [solo.listener.port, real.port].map((port) => repliesFrom(port, requests, '2')),
   )
   expect(ours).toEqual(theirs)
 })
@@ -244,6 +244,7 @@ test('commands on the highest members of large sorted sets get the same replies 
 // Redis defines this command only for equal scores, so there is no reply to compare with.
 test('ZREMRANGEBYLEX deletes nothing outside its range, even if the scores differ', async () => {
   const wire = await RedisWire.open(solo.listener.port)
+  // By its score, `a` stands between the two members whose names are in the range.
   await wire.ask('ZADD', 'unequal', '1', 'm', '2', 'a', '3', 'n')
   expect(await wire.ask('ZREMRANGEBYLEX', 'unequal', '[m', '[n')).toBe(':2\r\n')
   expect(await wire.ask('ZRANGE', 'unequal', '0', '-1')).toBe('*1\r\n$1\r\na\r\n')
@@ -264,7 +265,7 @@ test('SRANDMEMBER draws each member at least half as often as expected', async (
   wire.close()
 })
 
-test('several random members are all different, and SPOP removes them', async () => {
+test('SRANDMEMBER and SPOP with a count draw different members, and only SPOP removes them', async () => {
   const wire = await RedisWire.open(solo.listener.port)
   await wire.ask('SADD', 'many', ...Array.from({ length: 1000 }, (_, i) => `m${i}`))
   for (const command of ['SRANDMEMBER', 'SPOP'])

@@ -16,6 +16,7 @@ type CommandInfo = [
   subcommands: CommandInfo[],
 ]
 
+// The positions of a command's fixed keys. The command's name has the position 0, and its last argument -1.
 const NO_KEYS = { first: 0, last: 0, step: 0 }
 const FIRST_ARGUMENT = { first: 1, last: 1, step: 1 }
 const SECOND_ARGUMENT = { first: 2, last: 2, step: 1 }
@@ -34,7 +35,12 @@ afterAll(async () => {
   expect(solo.bugs).toEqual([])
 })
 
-/** @param name - the name of a command, or of a subcommand such as `object|freq`. */
+/**
+ * Returns what COMMAND INFO says about the keys of a command. The flag `movablekeys` means that the positions
+ * of some keys depend on the request.
+ *
+ * @param name - the name of a command, or of a subcommand such as `object|freq`.
+ */
 async function reportedKeys(name: string) {
   const [commandName = name] = name.split('|')
   const commands = (await redis.call('COMMAND', 'INFO', commandName)) as CommandInfo[]
@@ -77,4 +83,8 @@ test.each([
   { request: ['MEMORY', 'USAGE', 'a', 'SAMPLES', '5'], keys: ['a'] },
 ])('COMMAND GETKEYS finds all keys of $request', async ({ request, keys }) => {
   expect(await redis.call('COMMAND', 'GETKEYS', ...request)).toEqual(keys)
+})
+
+test('ACL CAT lists the commands of the category `pubsub`', async () => {
+  expect(await redis.call('ACL', 'CAT', 'pubsub')).toEqual(expect.arrayContaining(['publish', 'subscribe']))
 })

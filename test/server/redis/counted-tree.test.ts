@@ -10,8 +10,9 @@ import { compareByScore } from '../../../server/redis/collections/sorted/sorted-
 import { TreeNode } from '../../../server/redis/collections/sorted/tree-node.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 
-const RUNS = Number(process.env['ROUNDS'] ?? 15)
-const STEPS_PER_RUN = 60
+/** Set the variable ROUNDS for a longer test. */
+const ROUNDS = Number(process.env['ROUNDS'] ?? 15)
+const STEPS_PER_ROUND = 60
 
 const isLess = (a: ScoredMember, b: ScoredMember) =>
   a.score < b.score || (a.score === b.score && a.name < b.name)
@@ -27,6 +28,7 @@ class PersistedTree {
     this.tree = this.#open(TreeNode.empty(0).toBytes(), 0)
   }
 
+  /** Opens the tree from the bytes of its top node, and the greatest id that a node has had. */
   #open(top: Uint8Array, lastId: number): CountedTree {
     const store: TreeNodeStore = {
       read: (id) => this.nodes.get(id) ?? expect.unreachable(`node ${id} is missing`),
@@ -51,13 +53,15 @@ class PersistedTree {
     const members: ScoredMember[] = []
     const { top } = this.tree
     let reached = 0
-    const check = (what: string, holds: boolean) => holds || expect.unreachable(what)
+    const check = (holds: boolean, failure: string) => holds || expect.unreachable(failure)
     const walk = (node: TreeNode): void => {
       const [countMin, bytesMax] =
         node.height === 0 ? [1, this.#limits.leafBytesMax] : [2, this.#limits.innerBytesMax]
+      // A leaf that is the whole tree has other limits, and may be empty.
       if (node !== top || node.height > 0) {
-        check('too few entries', node.count >= countMin)
-        check('too large', node.byteLength <= bytesMax || node.count < 2 * countMin)
+        check(node.count >= countMin, 'too few entries')
+        // A node may exceed its limit if it has too few entries to be split.
+        check(node.byteLength <= bytesMax || node.count < 2 * countMin, 'too large')
       }
       if (node.height === 0) {
         members.push(...node.slice())
@@ -68,25 +72,27 @@ class PersistedTree {
         const before = members.length
         reached++
         walk(child)
-        check('the height is wrong', child.height === node.height - 1)
-        check('the count is wrong', members.length - before === node.size(i))
+        check(child.height === node.height - 1, 'the height is wrong')
+        check(members.length - before === node.size(i), 'the count is wrong')
+        // A separator lies above the members before its child, and not above the child's first member.
         const [last = separator, first = separator] = [members[before - 1], members[before]]
-        check('the separator is wrong', i === 0 || (isLess(last, separator) && !isLess(first, separator)))
+        check(i === 0 || (isLess(last, separator) && !isLess(first, separator)), 'the separator is wrong')
       }
     }
     walk(top)
-    check('a node has leaked', reached === this.nodes.size)
+    check(reached === this.nodes.size, 'a node has leaked')
     return members
   }
 }
 
 function randomLimits(rng: Rng): TreeNodeSizeLimits {
+  // A limit of 1 byte splits every node that can be split.
   const onlyLeaf = { bytesMax: 200, membersMax: rng.between(1, 8) }
   return { leafBytesMax: rng.pick([1, 40, 120]), innerBytesMax: rng.pick([1, 120, 250]), onlyLeaf }
 }
 
 function createMemberGenerator(rng: Rng): () => ScoredMember {
-  // The scores of a run are all equal, or are a few that include the infinities, or are many different ones.
+  // The scores of a round are all equal, or a few that include the infinities, or many different ones.
   const scores = rng.pick([[0], [-Infinity, -1.5, 0, 1, Infinity], Array.from({ length: 500 }, (_, i) => i)])
   const prefixes = rng.pick([[''], ['', '\xff', 'a\0', 'x'.repeat(300)]])
   return () => ({
@@ -97,7 +103,7 @@ function createMemberGenerator(rng: Rng): () => ScoredMember {
 }
 
 /** Makes the same random changes to a tree and to its model, a sorted array. */
-class RandomRun {
+class RandomRound {
   readonly #label: string
   readonly #rng: Rng
   readonly #persisted: PersistedTree
@@ -139,7 +145,7 @@ class RandomRun {
     expect(tree.countBelow(probe.score, null)).toBe(this.#rankOf({ name: '\uffff', score: probe.score }))
 
     const rank = this.#rng.below(this.#model.length + 1)
-    if (rank === this.#model.length) return
+    if (rank === this.#model.length) return // no member has this rank
     const { leaf, index } = tree.seek(rank)
     expect(leaf.scored(index)).toEqual(this.#model[rank])
   }
@@ -175,14 +181,16 @@ class RandomRun {
   }
 }
 
-test(`the tree agrees with a sorted array in ${RUNS} random runs`, { timeout: 300_000 + 500 * RUNS }, () => {
-  for (let seed = 1; seed <= RUNS; seed++) {
-    const run = new RandomRun(seed)
-    run.fill()
-    for (let step = 0; step < STEPS_PER_RUN; step++) {
-      run.changeAndCommit()
-      run.expectSameMembers()
-      run.expectSameLookups()
+test(`the tree agrees with a sorted array in ${ROUNDS} random rounds`, {
+  timeout: 300_000 + 500 * ROUNDS,
+}, () => {
+  for (let seed = 1; seed <= ROUNDS; seed++) {
+    const round = new RandomRound(seed)
+    round.fill()
+    for (let step = 0; step < STEPS_PER_ROUND; step++) {
+      round.changeAndCommit()
+      round.expectSameMembers()
+      round.expectSameLookups()
     }
   }
 })

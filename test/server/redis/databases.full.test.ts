@@ -1,5 +1,5 @@
 /**
- * Tests numbered databases (`redis://host/1`) for non-cluster clients, at a listener that serves all chains.
+ * Tests numbered databases (`redis://host/1`) for non-cluster clients, at a proxy that serves two chains.
  */
 import { Redis } from 'ioredis'
 import { createClient } from 'redis'
@@ -98,6 +98,7 @@ test('keyspace events name the database of their key', async () => {
   const events: string[] = []
   subscriber.on('pmessage', (_, channel, message) => events.push(`${channel} ${message}`))
   await subscriber.psubscribe('__key*@1__:*')
+  // Repeat the write until its events have arrived.
   await vi.waitFor(async () => {
     await one.set('a', 'x')
     expect(events).toContain('__keyspace@1__:a set')
@@ -107,7 +108,7 @@ test('keyspace events name the database of their key', async () => {
 
 test('there are as many databases as CONFIG GET says', async () => {
   const wire = await RedisWire.open(solo.listener.port)
-  expect(await wire.ask('CONFIG', 'GET', 'databases')).toContain('16')
+  expect(await wire.ask('CONFIG', 'GET', 'databases')).toMatch(/\r\n16\r\n$/)
   expect(await wire.ask('SELECT', '15')).toBe('+OK\r\n')
   expect(await wire.ask('SELECT', '16')).toBe('-ERR DB index is out of range\r\n')
   wire.close()
@@ -118,7 +119,8 @@ test('neither COPY nor a transaction may span databases', async () => {
   const ask = (line: string) => wire.ask(...line.split(' '))
   expect(await ask('SELECT 1')).toBe('+OK\r\n')
   expect(await ask('SET b x')).toBe('+OK\r\n')
-  expect(await ask('COPY b c DB 2')).toMatch(/^-ERR/)
+  // Database 2 exists, but COPY accepts no other database than the selected one.
+  expect(await ask('COPY b c DB 2')).toBe('-ERR DB index is out of range\r\n')
   for (const line of ['MULTI', 'SET b y', 'SELECT 2']) await ask(line)
   expect(await ask('EXEC')).toMatch(/^-EXECABORT/)
   wire.close()
@@ -153,16 +155,17 @@ test('a proxy describes itself as redis-server does without cluster mode', async
       'foo',
     ].map((rest) => `CLUSTER ${rest}`),
   ]
-  const answersAt = async (port: number) => {
+  const repliesAt = async (port: number) => {
     const wire = await RedisWire.open(port)
-    const answers: unknown[] = []
-    for (const request of requests) answers.push(await wire.ask(...request.split(' ')))
+    const replies: Record<string, unknown> = {}
+    for (const request of requests) replies[request] = await wire.ask(...request.split(' '))
+    // Only parts of these replies are compared, because the rest differs between any two servers.
     await wire.ask('SELECT', '3')
-    answers.push((await wire.ask('HELLO')).match(/mode\r\n.*\r\n.*/)?.[0])
-    answers.push((await wire.ask('INFO')).match(/(redis_mode|connected_slaves):.*/g))
-    answers.push((await wire.ask('CLIENT', 'INFO')).match(/ db=\d+/)?.[0])
+    replies['the mode in HELLO'] = (await wire.ask('HELLO')).match(/mode\r\n.*\r\n.*/)?.[0]
+    replies['the mode in INFO'] = (await wire.ask('INFO')).match(/(redis_mode|connected_slaves):.*/g)
+    replies['the database in CLIENT INFO'] = (await wire.ask('CLIENT', 'INFO')).match(/ db=\d+/)?.[0]
     wire.close()
-    return answers
+    return replies
   }
-  expect(await answersAt(solo.listener.port)).toEqual(await answersAt(real.port))
+  expect(await repliesAt(solo.listener.port)).toEqual(await repliesAt(real.port))
 })

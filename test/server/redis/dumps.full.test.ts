@@ -31,6 +31,7 @@ afterAll(async () => {
   expect(solo.bugs).toEqual([])
 })
 
+/** For each type, the command that reads a whole key, and its arguments after the key. */
 const READS: Readonly<Record<string, readonly string[]>> = {
   string: ['GET'],
   list: ['LRANGE', '0', '-1'],
@@ -39,7 +40,7 @@ const READS: Readonly<Record<string, readonly string[]>> = {
   zset: ['ZRANGE', '0', '-1', 'WITHSCORES'],
 }
 
-/** Returns everything that a key holds, in an order that does not depend on the server. */
+/** Returns the type of a key, and then its contents in an order that does not depend on the server. */
 async function contentsOf(client: Redis, key: string): Promise<readonly string[]> {
   const type = (await client.type(key)) as string
   const [command = '', ...options] = READS[type] ?? []
@@ -72,7 +73,7 @@ const randomText = () => rng.pick(TEXTS)()
 const randomTexts = (count: number) => Array.from({ length: count }, randomText)
 const SCORES = ['0', '1.5', '-3', '1e300', '0.1', '-inf', '+inf', '9007199254740993']
 
-/** Returns commands that create a key of each type, with `count` members. */
+/** Returns commands that create each type of collection, from `count` random members. Some may be equal. */
 function creationCommands(count: number): (readonly (string | Buffer)[])[] {
   const scored = randomTexts(count).flatMap((name, i) => [SCORES[i % SCORES.length] ?? '0', name])
   return [
@@ -124,15 +125,18 @@ describe('DUMP and RESTORE copy keys', () => {
 })
 
 describe('tools of Redis', () => {
-  test('MIGRATE moves keys, with their time to live', async () => {
+  test('MIGRATE moves keys with their time to live, and does not replace a key', async () => {
     await redis.flushall()
     await redis.set('moved', 'x', 'EX', 100_000)
     await redis.hset('moved-hash', { a: '1' })
-    const to = ['127.0.0.1', solo.listener.port, '', 0, 60_000] as const
+    const [noSingleKey, database, timeoutMs] = ['', 0, 60_000] as const
+    const to = ['127.0.0.1', solo.listener.port, noSingleKey, database, timeoutMs] as const
     await redis.migrate(...to, 'KEYS', 'moved', 'moved-hash')
     expect(await redis.dbsize()).toBe(0)
     expect(await catenary.pttl('moved')).toBeGreaterThan(0)
     expect(await catenary.hgetall('moved-hash')).toEqual({ a: '1' })
+
+    // A key that exists at the target is not replaced, and stays at the source.
     await redis.set('moved', 'y')
     await expect(redis.migrate(...to, 'KEYS', 'moved')).rejects.toThrow('BUSYKEY')
     expect(await redis.get('moved')).toBe('y')
@@ -166,20 +170,25 @@ const RDB_TYPE = {
   hashZiplist: 13,
   quicklist: 14,
   setListpack: 20,
+  valkeyHashWithExpiries: 22,
   unknown: 99,
 }
+/** The versions of the RDB format. A payload has its version in the footer. */
+const RDB_VERSION = { redis2_6: 6, redis7_0: 10, redis7_2: 11, redis8_8: 14, valkey: 80, unknown: 81 }
+/** The footer has two bytes for the version, and eight for the checksum. */
+const FOOTER_BYTES = 10
 /** The first byte of a compressed string. Its compressed and its original length follow. */
 const LZF_STRING = 0xc3
 const ZIPLIST_HEADER_BYTES = 10
 const letter = (character: string) => character.charCodeAt(0)
 
-/** Completes a payload with version and checksum. */
-function withFooter(body: Buffer | readonly number[], version = 10): Buffer {
+/** Completes a payload with its RDB version and checksum. */
+function withFooter(body: Buffer | readonly number[], version = RDB_VERSION.redis7_0): Buffer {
   const payload = Buffer.concat([Buffer.from(body), Buffer.from([version, 0])])
   return Buffer.concat([payload, new Crc64().add(payload).bytes])
 }
 
-/** Encodes a short string as in a DUMP payload. */
+/** Encodes a string as in a DUMP payload. The mark 0x40 says that its length has 14 bits. */
 const rdbString = (content: string | readonly number[]): number[] => {
   const inner = typeof content === 'string' ? [...Buffer.from(content, 'latin1')] : content
   return [0x40 | (inner.length >> 8), inner.length & 0xff, ...inner]
@@ -233,17 +242,19 @@ const OLD_FORMS: Readonly<Record<string, readonly number[]>> = {
   'a ziplist as a hash': [RDB_TYPE.hashZiplist, ...rdbString(ziplist(ENTRIES))],
   'a ziplist as a sorted set': [
     RDB_TYPE.zsetZiplist,
+    // The member a has the integer score 2, and b has the score "3.5".
     ...rdbString(ziplist([ENTRY_A, [0xf3], [1, letter('b')], [3, ...Buffer.from('3.5')]])),
   ],
   'a zipmap': [
     RDB_TYPE.zipmap,
+    // Two fields, a=bc and b="". After the length of each value comes the number of unused bytes behind it.
     ...rdbString([2, 1, letter('a'), 2, 1, ...Buffer.from('bc'), 0, 1, letter('b'), 0, 0, 255]),
   ],
   'a sorted set with scores as text': [
     RDB_TYPE.zsetWithTextScores,
     3, // members
     ...rdbString('a'),
-    3,
+    3, // the length of the score
     ...Buffer.from('1.5'),
     ...rdbString('b'),
     254, // +inf
@@ -255,7 +266,8 @@ const OLD_FORMS: Readonly<Record<string, readonly number[]>> = {
 describe('payloads', () => {
   for (const [name, body] of Object.entries(OLD_FORMS)) {
     test(`${name} is restored with the same contents as in Redis`, async () => {
-      for (const client of [redis, catenary]) await client.restore('old', 0, withFooter(body, 6), 'REPLACE')
+      const payload = withFooter(body, RDB_VERSION.redis2_6)
+      for (const client of [redis, catenary]) await client.restore('old', 0, payload, 'REPLACE')
       expect(await contentsOf(catenary, 'old')).toEqual(await contentsOf(redis, 'old'))
     })
   }
@@ -263,12 +275,8 @@ describe('payloads', () => {
   test('a set in a listpack, as Redis 7.2 writes it, is restored', async () => {
     // The header has the size (12 bytes) and the count (2). Then follow "a", the integer 5, and the end mark.
     const listpack = [12, 0, 0, 0, 2, 0, 0x81, letter('a'), 2, 5, 1, 255]
-    await catenary.restore(
-      'new',
-      0,
-      withFooter([RDB_TYPE.setListpack, ...rdbString(listpack)], 11),
-      'REPLACE',
-    )
+    const payload = withFooter([RDB_TYPE.setListpack, ...rdbString(listpack)], RDB_VERSION.redis7_2)
+    await catenary.restore('new', 0, payload)
     expect(await contentsOf(catenary, 'new')).toEqual(['set', '5', 'a'])
   })
 
@@ -277,41 +285,43 @@ describe('payloads', () => {
     const good = await dumpOf(redis, 'damaged')
     const changed = Buffer.from(good)
     changed[3] = (changed[3] ?? 0) ^ 1
-    const payloads = [
-      Buffer.alloc(0),
-      good.subarray(0, 9),
-      good.subarray(0, -1),
-      good.subarray(1),
-      changed,
-      withFooter(good.subarray(0, 8)),
-      withFooter([RDB_TYPE.string]), // no length
-      withFooter([RDB_TYPE.string, 40, letter('a')]), // 1 of 40 bytes
-      withFooter([RDB_TYPE.set, 0]), // empty
-      withFooter([RDB_TYPE.hash, 0]), // empty
-      withFooter([RDB_TYPE.unknown, 1]),
-      withFooter([RDB_TYPE.zset, 9, 1, letter('a'), 0]), // ends in the first of 9 members
-      withFooter([RDB_TYPE.string, LZF_STRING, 3, 20, 0, letter('a'), letter('b')]), // does not expand to 20 bytes
-      withFooter([RDB_TYPE.set, 2, 1, letter('a'), 1, letter('a')]), // the same member twice
-    ]
+    const [a, b] = [letter('a'), letter('b')]
+    const payloads = {
+      'no bytes': Buffer.alloc(0),
+      'shorter than a footer': good.subarray(0, FOOTER_BYTES - 1),
+      'without the last byte': good.subarray(0, -1),
+      'without the first byte': good.subarray(1),
+      'one bit changed': changed,
+      'truncated, with a right checksum': withFooter(good.subarray(0, 8)),
+      'a string without a length': withFooter([RDB_TYPE.string]),
+      'a string with 1 of its 40 bytes': withFooter([RDB_TYPE.string, 40, a]),
+      'an empty set': withFooter([RDB_TYPE.set, 0]),
+      'an empty hash': withFooter([RDB_TYPE.hash, 0]),
+      'an unknown type': withFooter([RDB_TYPE.unknown, 1]),
+      'a sorted set that ends in the first of its 9 members': withFooter([RDB_TYPE.zset, 9, 1, a, 0]),
+      'a string that does not expand to 20 bytes': withFooter([RDB_TYPE.string, LZF_STRING, 3, 20, 0, a, b]),
+      'a set with the same member twice': withFooter([RDB_TYPE.set, 2, 1, a, 1, a]),
+    }
     const refusal = async (client: Redis, payload: Buffer) =>
       client.restore('refused', 0, payload).catch((error: Error) => error.message)
-    for (const payload of payloads)
-      expect(await refusal(catenary, payload), payload.toString('hex')).toBe(await refusal(redis, payload))
+    for (const [name, payload] of Object.entries(payloads))
+      expect(await refusal(catenary, payload), name).toBe(await refusal(redis, payload))
     expect(await catenary.exists('refused')).toBe(0)
   })
 
   describe('that are small, but costly to decode', () => {
     const megabyte = 2 ** 20
     // LZF data: one literal byte, then three-byte back references that each expand to 264 bytes.
+    const literal = [0, letter('a')]
     const references = Array.from({ length: Math.ceil(megabyte / 264) }, () => [0xe0, 0xff, 0]).flat()
     const expandedBytes = 1 + 264 * (references.length / 3)
+    /** Encodes a length. The mark 0x80 says that it has 32 bits. */
     const rdbLength = (n: number) => [0x80, n >>> 24, (n >>> 16) & 255, (n >>> 8) & 255, n & 255]
     const compressed = [
       LZF_STRING,
-      ...rdbLength(references.length + 2),
+      ...rdbLength(literal.length + references.length),
       ...rdbLength(expandedBytes),
-      0,
-      letter('a'),
+      ...literal,
       ...references,
     ]
     const listOfMegabytes = (count: number) =>
@@ -322,7 +332,9 @@ describe('payloads', () => {
 
     test('a list that expands too far is refused', async () => {
       // A short list of this kind is valid, so the long one is refused for its size alone.
-      expect(decodedSize(withFooter(listOfMegabytes(3)))).toBe(3 * (expandedBytes + 1))
+      const sizePerItem = 1 + expandedBytes // `decodedSize` counts the item and its bytes
+      expect(decodedSize(withFooter(listOfMegabytes(3)))).toBe(3 * sizePerItem)
+      // A payload may expand to about 16 MiB.
       await expect(catenary.restore('bomb', 0, withFooter(listOfMegabytes(17)))).rejects.toThrow(
         'too large to be restored',
       )
@@ -334,9 +346,9 @@ describe('payloads', () => {
       await expect(transaction.exec()).rejects.toThrow('too much at once')
     })
 
-    test('a list with thousands of empty parts is refused', async () => {
-      const parts = Array.from({ length: 5000 }, () => rdbString(ziplist([]))).flat()
-      const empty = [RDB_TYPE.quicklist, ...rdbLength(5001), ...parts, ...rdbString(ziplist([ENTRY_A]))]
+    test('a list with thousands of empty nodes is refused', async () => {
+      const nodes = Array.from({ length: 5000 }, () => rdbString(ziplist([]))).flat()
+      const empty = [RDB_TYPE.quicklist, ...rdbLength(5001), ...nodes, ...rdbString(ziplist([ENTRY_A]))]
       await expect(catenary.restore('bomb', 0, withFooter(empty))).rejects.toThrow('ERR Bad data format')
     })
   })
@@ -348,7 +360,8 @@ describe('payloads', () => {
   })
 
   test.each(['redis-8.8', 'valkey-9.1'])('a hash of %s is restored unless a field expires', async (name) => {
-    const payload = (kind: string) =>
+    // Both files were dumped by that server. In `persisted`, no field has an expiry time.
+    const payload = (kind: 'persisted' | 'expiring') =>
       readFileSync(new URL(`../../cli/rdb/${name}-${kind}.dump`, import.meta.url))
     await catenary.restore(name, 0, payload('persisted'))
     await expect(catenary.restore(name, 0, payload('expiring'), 'REPLACE')).rejects.toThrow(
@@ -358,13 +371,13 @@ describe('payloads', () => {
   })
 
   test('the version of a payload decides what its type means', async () => {
-    // Type 22 is a hash with expiry times only in Valkey, whose version is 80. Version 81 is unknown.
-    const body = [22, 1, ...rdbString('a'), ...rdbString('1'), ...Array(8).fill(0xff)]
-    await expect(catenary.restore('dialect', 0, withFooter(body, 14))).rejects.toThrow('ERR Bad data format')
-    await expect(catenary.restore('dialect', 0, withFooter(body, 81))).rejects.toThrow(
-      'version or checksum are wrong',
-    )
-    await catenary.restore('dialect', 0, withFooter(body, 80))
+    // Only in Valkey is this type a hash with expiry times. The hash has one field, a=1.
+    const neverExpires = Array(8).fill(0xff)
+    const body = [RDB_TYPE.valkeyHashWithExpiries, 1, ...rdbString('a'), ...rdbString('1'), ...neverExpires]
+    const restoreAs = (version: number) => catenary.restore('dialect', 0, withFooter(body, version))
+    await expect(restoreAs(RDB_VERSION.redis8_8)).rejects.toThrow('ERR Bad data format')
+    await expect(restoreAs(RDB_VERSION.unknown)).rejects.toThrow('version or checksum are wrong')
+    await restoreAs(RDB_VERSION.valkey)
     expect(await contentsOf(catenary, 'dialect')).toEqual(['hash', 'a=1'])
   })
 
@@ -374,23 +387,25 @@ describe('payloads', () => {
     await redis.xgroup('CREATE', 'stream', 'group', '0', 'MKSTREAM')
     await redis.set('string', 'abc'.repeat(1000))
     const keys = ['list', 'set', 'integers', 'hash', 'zset', 'stream', 'string']
-    // The last ten bytes are the version and the checksum, which are added again after the changes.
-    const payloads = await Promise.all(keys.map(async (key) => (await dumpOf(redis, key)).subarray(0, -10)))
-    payloads.push(...Object.values(OLD_FORMS).map((body) => Buffer.from(body)))
-    let growth = 0
+    // The footer is cut off, and is added again after the changes, so that the checksum is right.
+    const bodies = await Promise.all(
+      keys.map(async (key) => (await dumpOf(redis, key)).subarray(0, -FOOTER_BYTES)),
+    )
+    bodies.push(...Object.values(OLD_FORMS).map((body) => Buffer.from(body)))
+    let growthMax = 0
     for (let round = 0; round < 2000; round++) {
-      const body = Buffer.from(payloads[round % payloads.length] ?? [])
+      const body = Buffer.from(bodies[round % bodies.length] ?? [])
       for (let changes = 1 + rng.below(3); changes > 0; changes--)
         body[rng.below(body.length)] = rng.below(256)
-      growth = Math.max(growth, decodedSize(withFooter(body)) / body.length)
+      growthMax = Math.max(growthMax, decodedSize(withFooter(body)) / body.length)
     }
     // Some changed payloads are still decoded. LZF alone can expand 3 bytes to 264, which is a factor of 88.
-    expect(growth).toBeGreaterThan(0)
-    expect(growth).toBeLessThan(100)
+    expect(growthMax).toBeGreaterThan(0)
+    expect(growthMax).toBeLessThan(100)
   })
 })
 
-/** Decodes a whole payload. @returns the number of bytes and members that it decodes to. */
+/** Decodes a payload to its end, or to its first damage. @returns the number of bytes and members decoded. */
 function decodedSize(payload: Buffer): number {
   let size = 0
   try {

@@ -1,7 +1,7 @@
 /**
- * Runs the examples at the beginning of docs/using/REDIS.md. Each client writes all the time, while faults
- * hit its own node (its master, and the first node of its list), or while the other nodes restart. The time
- * until it writes again is printed.
+ * Runs the examples for JavaScript, Python and Ruby from the beginning of docs/using/REDIS.md. Each example
+ * becomes a *writer*: a process that increments its own key all the time. The writers' *master* is the node
+ * that the sentinels name to them.
  */
 import { spawn } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
@@ -16,8 +16,8 @@ import { NODE_NAMES, type NodeFault, ThreeNodes } from '../../support/three-node
 useNodes()
 
 /**
- * Each loop increments its own key, and prints when that began, when it ended, and the new number. It prints
- * `failed` instead if the write has failed.
+ * One of these loops follows each example, and uses its variable `redis`. For each increment, it prints the
+ * line `<began in ms> <ended in ms> <new number>`, or `failed`.
  */
 const JS_LOOP = `
 for (;; await new Promise((resolve) => setTimeout(resolve, 50))) {
@@ -34,7 +34,8 @@ while True:
     except Exception:
         print("failed", flush=True)
     time.sleep(0.05)`
-const DJANGO = `
+/** Turns the settings of the Django example into a `redis`. Django increments only keys that exist. */
+const DJANGO_SETUP = `
 from django.conf import settings
 settings.configure(CACHES=CACHES, DJANGO_REDIS_CONNECTION_FACTORY=DJANGO_REDIS_CONNECTION_FACTORY)
 from django.core.cache import cache as redis
@@ -49,35 +50,38 @@ loop do
   sleep 0.05
 end`
 
-const nodeCommand = (code: string) => [process.execPath, '--input-type=module', '-e', code + JS_LOOP]
+const jsCommand = (code: string) => [process.execPath, '--input-type=module', '-e', code + JS_LOOP]
 const pythonCommand = (code: string) => ['/usr/bin/python3', '-c', code + PYTHON_LOOP]
 
-const sentinelClients = (nodes: ThreeNodes, first: string) => ({
-  ioredis: nodeCommand(nodes.example('**ioredis**', first)),
-  'node-redis': nodeCommand(nodes.example('**node-redis**', first)),
+/** Returns the command of each writer that uses sentinels. `first` is the first node in its list. */
+const sentinelCommands = (nodes: ThreeNodes, first: string) => ({
+  ioredis: jsCommand(nodes.example('**ioredis**', first)),
+  'node-redis': jsCommand(nodes.example('**node-redis**', first)),
   'redis-py': pythonCommand(nodes.example('**redis-py**', first)),
   'redis-rb': ['ruby', '-rredis', '-e', nodes.example('**redis-rb**', first) + RUBY_LOOP],
-  Django: pythonCommand(nodes.example('**Django**', first) + DJANGO),
+  Django: pythonCommand(nodes.example('**Django**', first) + DJANGO_SETUP),
 })
 
 /**
  * Makes the timeouts of an example 30 times as long. On a busy machine, a failover can take more than two
- * seconds. A client would then hang up by itself, which looks as if the sentinels had moved it.
+ * seconds. A writer would then hang up by itself, which looks as if the sentinels had moved it.
  */
 const withLongTimeouts = (words: readonly string[]) =>
   words.map((word) => word.replace(/(?<=timeout(?:=|: ))\d+/gi, (time) => `${30 * Number(time)}`))
 
 /** Wraps a command, so that its process resolves `catenary.test` to these addresses, in this order. */
 function withDnsName(hosts: readonly string[], words: readonly string[]): string[] {
-  const file = join(root, 'a', 'hosts')
+  const file = join(root, 'a', 'hosts') // any directory of this test would do
   writeFileSync(file, hosts.map((host) => `${host} catenary.test\n`).join(''))
   return ['unshare', '--mount', 'sh', '-c', 'mount --bind "$0" /etc/hosts && exec "$@"', file, ...words]
 }
 
 /**
- * Opens a connection that has read a key, so that the sentinels keep naming the same master to our address.
- * The writers do not suffice for that, because they hang up if an answer takes two seconds.
+ * Opens a connection that has read a key, so that the sentinels keep naming the same master to this machine.
+ * A machine keeps its master only while it has such a connection. The writers do not suffice for that,
+ * because they hang up if an answer takes two seconds.
  *
+ * @param sentinel - the node that is asked for the master. Default: the node `a`.
  * @returns that master.
  */
 async function stayAtMaster(nodes: ThreeNodes, sentinel?: string): Promise<string> {
@@ -106,49 +110,52 @@ class Writer {
   }
 
   /** Whether every write so far has been answered, and has happened once. */
-  get isFlawless(): boolean {
+  get hasWrittenExactlyOnce(): boolean {
     return this.#lines.every((line, i) => line.endsWith(` ${i + 1}`))
   }
 
   /** Waits for a write that began after this time, or fails the test. @returns how much later it ended. */
   async msUntilWriteAfter(fromMs: number): Promise<number> {
-    const find = () =>
+    // The line `failed` gives NaN as its beginning, so it is never found.
+    const findWrite = () =>
       this.#lines.map((line) => line.split(' ').map(Number)).find(([beganMs = 0]) => beganMs > fromMs)
-    await expect.poll(find, { timeout: 30_000 }).toBeDefined()
-    return Math.round((find()?.[1] ?? 0) - fromMs)
+    await expect.poll(findWrite, { timeout: 30_000 }).toBeDefined()
+    const [, endedMs = 0] = findWrite() ?? []
+    return Math.round(endedMs - fromMs)
   }
 }
 
 test(
-  'applications go on when their own node fails',
+  'writers go on when their master fails, and the time until they write again is printed',
   async () => {
     const nodes = await ThreeNodes.start()
     for (const fault of ['kill', 'freeze', 'cut', 'unplug'] satisfies NodeFault[]) {
-      const own = await stayAtMaster(nodes)
-      const others = NODE_NAMES.filter((name) => name !== own)
-      const hosts = [own, ...others].map((name) => nodes.hostOf(name))
-      const dnsClient = { 'DNS name': withDnsName(hosts, nodeCommand(nodes.example('**One DNS name', own))) }
+      // The master is also the first node in each writer's list, which is the worst case.
+      const master = await stayAtMaster(nodes)
+      const others = NODE_NAMES.filter((name) => name !== master)
+      const hosts = [master, ...others].map((name) => nodes.hostOf(name))
+      const dnsCommand = withDnsName(hosts, jsCommand(nodes.example('**One DNS name', master)))
       // A DNS name does not help if the node is frozen or cut off, because it still accepts connections.
       const commands = {
-        ...sentinelClients(nodes, own),
-        ...((fault === 'kill' || fault === 'unplug') && dnsClient),
+        ...sentinelCommands(nodes, master),
+        ...((fault === 'kill' || fault === 'unplug') && { 'DNS name': dnsCommand }),
       }
       const writers = Object.entries(commands).map(([name, words]) => ({ name, writer: new Writer(words) }))
       for (const { writer } of writers) await writer.msUntilWriteAfter(Date.now())
-      await sleep(300)
+      await sleep(300) // a few more writes before the fault
 
-      // Every client must write again while its node is away.
-      const heal = await nodes.hit(own, fault)
+      // Every writer must write again while its old master is away.
+      const heal = await nodes.hit(master, fault)
       const hitAtMs = Date.now()
-      for (const { name, writer } of writers)
-        console.log(
-          `${fault}: ${name} writes again after ${await writer.msUntilWriteAfter(hitAtMs)} ms; ${writer.failures} failed`,
-        )
+      for (const { name, writer } of writers) {
+        const ms = await writer.msUntilWriteAfter(hitAtMs)
+        console.log(`${fault}: ${name} writes again after ${ms} ms; ${writer.failures} failed`)
+      }
 
-      // The node returns, and the clients go on at their new master.
+      // The old master returns, and the writers stay at the new one.
       const newMaster = await stayAtMaster(nodes, others[0])
       await heal()
-      expect(await nodes.master(), 'the return of a node moves no client').toBe(newMaster)
+      expect(await nodes.master(), 'the return of a node moves no writer').toBe(newMaster)
       for (const { writer } of writers) {
         await writer.msUntilWriteAfter(Date.now())
         writer.stop()
@@ -159,16 +166,18 @@ test(
 )
 
 test(
-  'restarts of the other nodes cause no error, no repeated write and no lost message',
+  'restarts of nodes other than the master cause no error, no repeated write and no lost message',
   async () => {
     const nodes = await ThreeNodes.start()
-    const own = await nodes.master()
-    const [subscriber, publisher] = [await nodes.connect(own), await nodes.connect(own)]
+    const master = await nodes.master()
+    const [subscriber, publisher] = [await nodes.connect(master), await nodes.connect(master)]
     await subscriber.ask('SUBSCRIBE', 'news')
-    const others = NODE_NAMES.filter((name) => name !== own)
-    const commands = Object.entries(sentinelClients(nodes, others[0] ?? ''))
+    const others = NODE_NAMES.filter((name) => name !== master)
+    const commands = Object.entries(sentinelCommands(nodes, others[0] ?? ''))
     const writers = commands.map(([name, words]) => ({ name, writer: new Writer(withLongTimeouts(words)) }))
     for (const { writer } of writers) await writer.msUntilWriteAfter(Date.now())
+
+    // Each of the other nodes is killed and restarted twice. A message is published while it is down.
     for (const name of [...others, ...others]) {
       const heal = await nodes.hit(name, 'kill')
       expect(await publisher.ask('PUBLISH', 'news', name)).toBe(':1\r\n')
@@ -176,7 +185,8 @@ test(
       await heal()
     }
     for (const { writer } of writers) await writer.msUntilWriteAfter(Date.now())
-    expect(writers.filter(({ writer }) => !writer.isFlawless).map(({ name }) => name)).toEqual([])
+    const disturbed = writers.filter(({ writer }) => !writer.hasWrittenExactlyOnce)
+    expect(disturbed.map(({ name }) => name)).toEqual([])
   },
   STORY_TIMEOUT_MS,
 )

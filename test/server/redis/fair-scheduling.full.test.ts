@@ -1,6 +1,6 @@
 /**
- * No Redis client may keep other clients waiting. The clock in these tests advances only with the server's
- * work.
+ * The server's scheduler divides long work among iterations of the event loop, so that no Redis client keeps
+ * others waiting. The results must stay right. Where time matters, only the server's work advances the clock.
  */
 
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -59,11 +59,13 @@ test('a pipeline of 50 SINTERCARD scans at most 130,000 members in one iteration
     await wire.ask('SADD', 's', ...numbers(5000).map((i) => `m${from + i}`))
   const work = measureScans(solo)
 
+  // Each request has its own LIMIT, which is also its answer.
   wire.send(
     Buffer.concat(numbers(50).map((i) => encodeRequest(['SINTERCARD', '1', 's', 'LIMIT', `${MEMBERS - i}`]))),
   )
   for (const i of numbers(50)) expect(await wire.reply()).toBe(`:${MEMBERS - i}\r\n`)
   // All 50 commands scan about 750,000 members. Without the scheduler, one iteration would do all of that.
+  // The bound is about a sixth of it, because work that has begun may overrun the budget of its iteration.
   expect(work.scanned).toBeGreaterThan(700_000)
   expect(work.mostInOneIteration).toBeLessThanOrEqual(130_000)
 })
@@ -72,6 +74,8 @@ test('PUBLISH counts a subscriber whose pattern is the last of thousands, and me
   const { solo, wire } = await start()
   const subscriber = await RedisWire.open(solo.listener.port)
   onTestFinished(() => subscriber.close())
+  // Only the last pattern matches the channel, whose name is 200 times `n`. Trying them all takes so long
+  // that the messages are queued.
   const patterns = [...numbers(2000).map((i) => `*${i}x*`), 'n*']
   subscriber.send(encodeRequest(['PSUBSCRIBE', ...patterns]))
   for (const _ of patterns) await subscriber.reply()
@@ -83,7 +87,7 @@ test('PUBLISH counts a subscriber whose pattern is the last of thousands, and me
 
 test('a refused SUBSCRIBE subscribes to nothing', async () => {
   const { wire } = await start()
-  expect(await wire.ask('SUBSCRIBE', 'news', 'x'.repeat(5000))).toContain('more than')
+  expect(await wire.ask('SUBSCRIBE', 'news', 'x'.repeat(5000))).toContain('the channel has more than')
   expect(await wire.ask('PUBSUB', 'NUMSUB', 'news')).toContain(':0\r\n')
 })
 
@@ -109,42 +113,44 @@ function createSubscribers(count: number) {
   }
   const receiveFromPeer = (payload: Uint8Array) =>
     channels.onMessage(encodePubSubMessageForServers('channels', 'news', payload))
-  return { channels, receiveFromPeer, iterate, delivered, disconnectReasons }
+  return { receiveFromPeer, iterate, delivered, disconnectReasons }
 }
 
 test('messages of other servers reach many subscribers in several iterations, in their order', () => {
   const { receiveFromPeer, iterate, delivered } = createSubscribers(100)
   for (const word of ['one', 'two']) receiveFromPeer(Buffer.from(word))
   iterate()
-  // Three time slices of 5 ms run in this iteration, within its budget of 20 ms.
+  // A time slice of 5 ms delivers five messages. Three slices run, because a fourth would not end before the
+  // iteration's budget of 20 ms does.
   expect(delivered).toHaveLength(15)
   for (const _ of numbers(20)) iterate()
   expect(delivered).toEqual([...Array(100).fill('one'), ...Array(100).fill('two')])
 })
 
 test('subscribers are disconnected if messages for them have to be dropped', () => {
-  const { channels, disconnectReasons } = createSubscribers(3)
-  const payload = encodePubSubMessageForServers('channels', 'news', new Uint8Array(8 * 1024 * 1024))
-  // The 16th message of 8 MiB takes the queue over its limit of 128 MiB.
-  for (const _ of numbers(15)) channels.onMessage(payload)
+  const { receiveFromPeer, disconnectReasons } = createSubscribers(3)
+  const payload = new Uint8Array(8 * 1024 * 1024)
+  // No iteration runs, so all messages wait. The 16th takes the queue over its limit of 128 MiB.
+  for (const _ of numbers(15)) receiveFromPeer(payload)
   expect(disconnectReasons).toEqual([])
-  channels.onMessage(payload)
-  expect(disconnectReasons).toHaveLength(3)
+  receiveFromPeer(payload)
+  expect(disconnectReasons).toEqual(Array(3).fill('messages come faster than they can be delivered'))
 })
 
 test('if a client hangs up, its writes are carried out and its reads are not', async () => {
   const { solo } = await start()
   const { local, scheduler } = solo.server
   const [chain, key] = [asChainId('c0'), asKey('k')]
-  const results: string[] = []
+  const results: { read?: string; write?: string } = {}
   const queue = scheduler.queue(() => {
-    local.read(chain, { type: 'get', keys: [key] }, ({ type }) => results.push(type))
-    local.write(chain, { type: 'increment', key, by: 1 }, ({ type }) => results.push(type))
+    local.read(chain, { type: 'get', keys: [key] }, ({ type }) => {
+      results.read = type
+    })
+    local.write(chain, { type: 'increment', key, by: 1 }, ({ type }) => {
+      results.write = type
+    })
   })
-  queue.isAbandoned = true
+  queue.isAbandoned = true // a connection sets this on its queue of work when its socket closes
   queue.wake()
-  await expect.poll(() => results).toHaveLength(2)
-  const [read, write] = results
-  expect(read).toBe('failure')
-  expect(write).not.toBe('failure')
+  await expect.poll(() => results).toEqual({ read: 'failure', write: 'written' })
 })

@@ -1,6 +1,7 @@
 /**
- * An exception in a command or script must fail only that one request. This does not apply to exceptions that
- * come from the store.
+ * A *fault* is an unexpected exception in the server's own code. A fault in a command or script must fail
+ * only that one request, and is reported in `solo.bugs`. Errors of the store and violated invariants are not
+ * caught.
  */
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest'
 import type { ProgramStoreView } from '../../../chain/extensions/programs/programs.ts'
@@ -42,6 +43,7 @@ function breakCommand(name: string, error: Error = FAULT): void {
     })
 }
 
+/** Writes its key, and then calls STRLEN with `pcall`, which catches ordinary errors of a command. */
 const SCRIPT = "redis.call('set', KEYS[1], 'new') redis.pcall('strlen', KEYS[1]) return 1"
 
 test.each([
@@ -55,13 +57,13 @@ test.each([
   },
   { where: 'a command of the listener', broken: 'echo', requests: [['ECHO', 'x']] },
   { where: 'an asynchronous command', broken: 'keys', requests: [['KEYS', '*']] },
-])('an exception in $where is an error for its caller, and changes nothing', async ({ broken, requests }) => {
+])('a fault in $where is an error for its caller, and changes nothing', async ({ broken, requests }) => {
   await wire.ask('SET', 'k', 'old')
   const bugsBefore = solo.bugs.length
   breakCommand(broken)
-  let reply = ''
-  for (const request of requests) reply = await wire.ask(...request)
-  expect(reply).toContain(FAULT_REPLY_TEXT)
+  let lastReply = ''
+  for (const request of requests) lastReply = await wire.ask(...request)
+  expect(lastReply).toContain(FAULT_REPLY_TEXT)
   expect(await wire.ask('GET', 'k')).toBe('$3\r\nold\r\n')
   expect(solo.bugs.slice(bugsBefore)).toEqual([FAULT])
 })
@@ -69,12 +71,13 @@ test.each([
 test.each([
   ['while a request is routed', () => vi.spyOn(solo.listener, 'routeFor')],
   ['after a commit', () => vi.spyOn(solo.listener.channels, 'publish')],
-])('an exception %s closes that connection, and no other', async (_, spy) => {
+])('a fault %s closes that connection, and no other', async (_, spy) => {
   const other = await RedisWire.open(solo.listener.port)
   const bugsBefore = solo.bugs.length
   spy().mockImplementationOnce(() => {
     throw FAULT
   })
+  // This request is routed by its key, and publishes its message after its commit.
   await other.ask('EVAL', "redis.call('publish', 'c', 'm')", '1', 'k')
   await other.untilClosed()
   expect(await wire.ask('SET', 'k', 'old')).toBe('+OK\r\n')
@@ -92,7 +95,7 @@ const EMPTY_STORE: ProgramStoreView = {
  * Runs Redis requests as one atomic batch (program). @returns the number of its writes, and its error if it
  * was refused.
  */
-function run(requests: readonly string[][], state = EMPTY_STORE) {
+function run(requests: readonly string[][], store = EMPTY_STORE) {
   const programServices = new SharedProgramServices(nodeRedisListenerEnvironment, () => {})
   const commands = requests
     .map((words) => RespRequestArguments.of(words))
@@ -102,12 +105,13 @@ function run(requests: readonly string[][], state = EMPTY_STORE) {
     principal: null,
     listener: { programServices, proxies: false },
   })
-  const { writes, reply } = runProgram(program, state, programServices)
+  const { writes, reply } = runProgram(program, store, programServices)
   const answer = decodeProgramAnswer(reply)
   return { writes: writes.length, error: answer.type === 'refused' ? `${Buffer.from(answer.reason)}` : null }
 }
 
-test('an error of the store is not caught inside a script, so that it ends the server', () => {
+// The server must end if its store fails, so nothing may turn that error into a reply.
+test('an error of the store is not caught inside a script', () => {
   const failing = () => {
     throw new Error('the disk has failed')
   }

@@ -16,9 +16,11 @@ import { RespRequestArguments } from '../../../server/redis/resp/request-reader.
 import { runProgram } from '../../support/program-host.ts'
 
 const DECLARED_KEY = asKey('own')
+/** The hash tag puts this key into the slot of `DECLARED_KEY`. */
+const UNDECLARED_KEY = '{own}x'
 const EMPTY_STORE = { newest: () => null, newestFrom: () => [], seq: asSeq(1), wallMs: asMillis(1) }
 
-/** Runs a program that names only `DECLARED_KEY`. @returns why it was refused, or null if it has run. */
+/** Runs a program that declares only `DECLARED_KEY`. @returns why it was refused, or null if it has run. */
 function refusalOf(
   requests: readonly RedisCommandArguments[],
   watched: WatchedKeyVersions = new Map(),
@@ -28,15 +30,16 @@ function refusalOf(
   return answer.type === 'refused' ? Buffer.from(answer.reason).toString() : null
 }
 
-test('a program cannot watch a key that it does not name, because no grant was checked for that key', () => {
+test('a program cannot watch an undeclared key, because no grant was checked for that key', () => {
   const get = RespRequestArguments.of(['GET', DECLARED_KEY])
-  expect(refusalOf([get], new Map([[DECLARED_KEY, null]]))).toBeNull()
-  expect(refusalOf([get], new Map([[asKey('other'), null]]))).toContain('only use the keys that it names')
+  const watching = (key: string): WatchedKeyVersions => new Map([[asKey(key), null]])
+  expect(refusalOf([get], watching(DECLARED_KEY))).toBeNull()
+  expect(refusalOf([get], watching('other'))).toContain('only use the keys that it names')
 })
 
 test('the arguments of a request cannot overlap', () => {
   const request = RespRequestArguments.of(['MGET', DECLARED_KEY])
-  // Add a third argument, which reuses the bytes of the key.
+  // Add a third argument, whose start and end offsets are those of the key.
   const keyStart = 'MGET'.length
   request.add(keyStart, keyStart + DECLARED_KEY.length)
   expect(refusalOf([request])).toContain('begins inside another one')
@@ -56,7 +59,9 @@ describe('a script that reads an undeclared key', () => {
 
   /** The `sender` is the client that has sent the program, which runs on behalf of the `user`. */
   function replyWithGrants({ sender, user }: { sender?: Grants; user: Grants }): string {
-    const script = RespRequestArguments.of(['EVAL', "return redis.call('GET', '{own}x')", '1', DECLARED_KEY])
+    const source = `return redis.call('GET', '${UNDECLARED_KEY}')`
+    const script = RespRequestArguments.of(['EVAL', source, '1', DECLARED_KEY])
+    // This store allows undeclared keys, so only the grants decide.
     const state = { ...EMPTY_STORE, undeclared: { isOnlyChain: true, use: () => {}, useAll: () => {} } }
     const call = encodeProgram([script], {
       keys: [DECLARED_KEY],
@@ -70,7 +75,7 @@ describe('a script that reads an undeclared key', () => {
   }
 
   test('runs if both the sender and the user have a grant for that key', () => {
-    expect(replyWithGrants({ sender: ALL_KEYS, user: ALL_KEYS })).toBe('$-1\r\n')
+    expect(replyWithGrants({ sender: ALL_KEYS, user: ALL_KEYS })).toBe('$-1\r\n') // the key is missing
   })
 
   test('fails if the sender or the user lacks that grant', () => {

@@ -21,14 +21,17 @@ const sessionOf = (name: string) =>
     subscriptions: { channels: new Set(), patterns: new Set(), shardChannels: new Set() },
   }) as unknown as RedisSession
 
-/** The patterns of all users may take 4 MiB. Each counts as its length plus an overhead of 100 bytes. */
 const PATTERN_BYTES = 1000
-const PATTERNS_OF_ALL_USERS = (4 * 1024 * 1024) / (PATTERN_BYTES + 100)
+/**
+ * How many such patterns all users together may have. They may take 4 MiB, and each counts as its length plus
+ * an overhead of 100 bytes.
+ */
+const PATTERN_COUNT_MAX = (4 * 1024 * 1024) / (PATTERN_BYTES + 100)
 
-/** Subscribes a session to long patterns until it is refused. @returns how many were accepted. */
+/** Subscribes a session to long patterns until it is refused. @returns how many patterns it then has. */
 function subscribeUntilRefused(channels: PubSubChannels, session: RedisSession): number {
   expect(() => {
-    for (let i = 0; i < PATTERNS_OF_ALL_USERS; i++)
+    for (let i = 0; i < PATTERN_COUNT_MAX; i++)
       channels.subscribe(session, 'patterns', `${i}*`.padEnd(PATTERN_BYTES, 'x'))
   }).toThrow('too many subscriptions of this user')
   return session.subscriptions.patterns.size
@@ -63,15 +66,16 @@ describe('a pattern that needs much backtracking', () => {
 })
 
 describe('subscriptions', () => {
-  test('a user gets half of the room for patterns that the other users have left', () => {
+  test("a user's quota for patterns is half of what the other users have left", () => {
     const channels = loneBroker()
-    expect(subscribeUntilRefused(channels, sessionOf('mallory'))).toBe(Math.floor(PATTERNS_OF_ALL_USERS / 2))
-    expect(subscribeUntilRefused(channels, sessionOf('ann'))).toBe(Math.floor(PATTERNS_OF_ALL_USERS / 4))
+    expect(subscribeUntilRefused(channels, sessionOf('mallory'))).toBe(Math.floor(PATTERN_COUNT_MAX / 2))
+    expect(subscribeUntilRefused(channels, sessionOf('ann'))).toBe(Math.floor(PATTERN_COUNT_MAX / 4))
   })
 
   test('a user gets the whole quota back when the connection ends, also after a repeated subscription', () => {
     const channels = loneBroker()
     const first = sessionOf('ann')
+    // The second subscription to the same pattern must not be charged.
     for (let i = 0; i < 2; i++) channels.subscribe(first, 'patterns', 'x'.repeat(PATTERN_BYTES))
     const quota = subscribeUntilRefused(channels, first)
 
@@ -90,6 +94,7 @@ describe('subscriptions', () => {
     const comparisons = startsWith.mock.calls.length
     startsWith.mockRestore()
 
+    // Each new name is compared once or twice. Comparing all existing names would make 500,000 comparisons.
     expect(comparisons).toBeGreaterThanOrEqual(count)
     expect(comparisons).toBeLessThanOrEqual(2 * count)
   })
@@ -104,7 +109,7 @@ describe('subscriptions', () => {
     expect(channels.eventsWanted).toBe(false)
   })
 
-  test('names that are longer than any key are refused', () => {
+  test('a channel with a name of 5,000 bytes can be neither subscribed nor published to', () => {
     const channels = loneBroker()
     const name = 'x'.repeat(5000)
     expect(() => channels.subscribe(sessionOf('ann'), 'channels', name)).toThrow('the channel has more than')

@@ -1,9 +1,12 @@
-/** Tests large hashes and other collections, and the commands that are refused, at one server. */
+/**
+ * Tests large hashes at one server, and also a few large sorted sets and lists, and unsupported commands.
+ * The key of a large hash holds only a *root*. Each field is stored under a reserved key of its own.
+ */
 import { afterAll, beforeAll, beforeEach, expect, test, vi } from 'vitest'
 import { RESERVED_KEYS_START } from '../../../protocol/collections.ts'
 import { asChainId, asKey } from '../../../protocol/ids.ts'
 import { wordsOf } from '../../support/moving-cluster.ts'
-import { RedisWire } from '../../support/redis-wire.ts'
+import { elementsOf, RedisWire } from '../../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 
 let solo: SoloServer
@@ -33,8 +36,9 @@ afterAll(async () => {
 })
 
 const FIELDS = 12_000
-const RESERVED = /^-ERR .*reserved/
+const RESERVED_ERROR = /^-ERR .*reserved/
 
+/** Creates a hash with the fields f0, f1 and so on. */
 async function createLargeHash(key: string): Promise<void> {
   for (let from = 0; from < FIELDS; from += 3000) {
     const fields = Array.from({ length: 3000 }, (_, i) => [`f${from + i}`, String(from + i)])
@@ -49,7 +53,7 @@ test.each([
   { cause: 'RENAME onto it', request: ['RENAME', '{h}x', 'h'], reply: '+OK', typeAfter: 'string' },
 ])('$cause removes a hash at once, and its fields later', async ({ request, reply, typeAfter }) => {
   await createLargeHash('h')
-  await wire.ask('SET', '{h}x', '1')
+  await wire.ask('SET', '{h}x', '1') // the source for RENAME, in the slot of `h`
   expect(await wire.ask('DBSIZE')).toBe(':2\r\n')
   expect(hasStoredFields()).toBe(true)
 
@@ -80,20 +84,22 @@ test('HSCAN shows every field once, while others come and go', async () => {
     for (const field of page) unseen.delete(field)
     if (cursor === '0') break
 
-    // The number of fields before the cursor shrinks, so a cursor that is an offset would skip some.
-    const beforeCursor = page.slice(0, 10)
-    const afterCursor = [...unseen].slice(0, 3)
+    // Delete ten fields that the scan has shown and three that it has not, and add three new ones. So fewer
+    // fields stand before the cursor, and a cursor that is an offset would skip some.
+    const seenToDelete = page.slice(0, 10)
+    const unseenToDelete = [...unseen].slice(0, 3)
     const added = ['a', 'b', 'c'].flatMap((name) => [`new-${name}-${cursor}`, 'x'])
-    await wire.ask('HDEL', 'h', ...beforeCursor, ...afterCursor)
+    await wire.ask('HDEL', 'h', ...seenToDelete, ...unseenToDelete)
     await wire.ask('HSET', 'h', ...added)
-    for (const field of afterCursor) unseen.delete(field)
-    deletedUnseen.push(...afterCursor)
+    for (const field of unseenToDelete) unseen.delete(field)
+    deletedUnseen.push(...unseenToDelete)
   }
 
   expect(deletedUnseen).not.toEqual([])
   expect([...unseen], 'skipped fields').toEqual([])
   expect(seen.length - new Set(seen).size, 'repeated fields').toBe(0)
-  expect(deletedUnseen.filter((field) => seen.includes(field))).toEqual([])
+  const shownAfterDeletion = deletedUnseen.filter((field) => seen.includes(field))
+  expect(shownAfterDeletion).toEqual([])
 })
 
 const TOO_LONG_FIELD = 'x'.repeat(5000)
@@ -106,10 +112,11 @@ test('a command that fails halfway changes nothing', async () => {
 
 test('a command that fails halfway in a script changes nothing, and earlier writes are kept', async () => {
   await wire.ask('HSET', 'h', 'old', '1')
-  const source = `redis.call('HSET', KEYS[1], 'a', 1)
-    redis.pcall('HSET', KEYS[1], 'b', 1, ARGV[1], 2)
-    return redis.call('HMGET', KEYS[1], 'old', 'a', 'b')`
-  expect(await wire.ask('EVAL', source, '1', 'h', TOO_LONG_FIELD)).toBe('*3\r\n$1\r\n1\r\n$1\r\n1\r\n$-1\r\n')
+  const source = `redis.call('HSET', KEYS[1], 'earlier', 1)
+    redis.pcall('HSET', KEYS[1], 'failed', 1, ARGV[1], 2)
+    return redis.call('HMGET', KEYS[1], 'old', 'earlier', 'failed')`
+  const [old, earlier, failed] = elementsOf(await wire.ask('EVAL', source, '1', 'h', TOO_LONG_FIELD))
+  expect({ old, earlier, failed }).toEqual({ old: '$1\r\n1\r\n', earlier: '$1\r\n1\r\n', failed: '$-1\r\n' })
   expect(await wire.ask('HLEN', 'h')).toBe(':2\r\n')
 })
 
@@ -120,6 +127,8 @@ test('one command can delete all members of a large sorted set', async () => {
   expect(await wire.ask('ZREMRANGEBYSCORE', 'z', '4999', '+inf')).toBe(':4\r\n')
   expect(await wire.ask('ZREMRANGEBYSCORE', 'z', '-inf', '+inf')).toBe(':19996\r\n')
   expect(await wire.ask('EXISTS', 'z')).toBe(':0\r\n')
+
+  // A new set of the same name has none of the old members.
   expect(await wire.ask('ZADD', 'z', '1', 'm1')).toBe(':1\r\n')
   expect(await wire.ask('ZRANGE', 'z', '0', '-1')).toBe('*1\r\n$2\r\nm1\r\n')
 })
@@ -143,27 +152,29 @@ test('no command can store a string that looks like the root of a hash', async (
   const stored = solo.server.hosted(asChainId('c0'))?.store.get(asKey('h'))?.value
   const root = Buffer.from(stored ?? expect.unreachable('the hash is not stored')).toString('latin1')
 
-  expect(await wire.ask('SET', 'forged', root)).toMatch(RESERVED)
+  expect(await wire.ask('SET', 'forged', root)).toMatch(RESERVED_ERROR)
   expect(await wire.ask('EVAL', "return redis.call('SET', KEYS[1], ARGV[1])", '1', 'forged', root)).toMatch(
-    RESERVED,
+    RESERVED_ERROR,
   )
 
   // The first bytes alone are an ordinary string, but they cannot be completed.
   const [start, rest] = [root.slice(0, 5), root.slice(5)]
   expect(await wire.ask('SET', 'forged', start)).toBe('+OK\r\n')
-  expect(await wire.ask('APPEND', 'forged', rest)).toMatch(RESERVED)
-  expect(await wire.ask('SETRANGE', 'forged', `${start.length}`, rest)).toMatch(RESERVED)
+  expect(await wire.ask('APPEND', 'forged', rest)).toMatch(RESERVED_ERROR)
+  expect(await wire.ask('SETRANGE', 'forged', `${start.length}`, rest)).toMatch(RESERVED_ERROR)
   expect(await wire.ask('GET', 'forged')).toBe(`$${start.length}\r\n${start}\r\n`)
 })
 
 test('the keys under which fields are stored cannot be read, written or listed', async () => {
   await createLargeHash('h')
   expect(hasStoredFields()).toBe(true)
-  expect(await wire.ask('GET', `${RESERVED_KEYS_START}p`)).toMatch(RESERVED)
-  expect(await wire.ask('SET', `${RESERVED_KEYS_START}p`, '1')).toMatch(RESERVED)
+  const fieldKeyPrefix = `${RESERVED_KEYS_START}p`
+  expect(await wire.ask('GET', fieldKeyPrefix)).toMatch(RESERVED_ERROR)
+  expect(await wire.ask('SET', fieldKeyPrefix, '1')).toMatch(RESERVED_ERROR)
   expect(await wire.ask('KEYS', '*')).toBe('*1\r\n$1\r\nh\r\n')
 })
 
+/** A script sees stored values together with its own changes. Values of this size must not hide either. */
 const LARGE_VALUE = 'v'.repeat(4 * 1024 * 1024)
 
 test('a script finds the item that it has pushed behind large items', async () => {

@@ -1,6 +1,7 @@
 /**
  * Compares lists with arrays, at a head whose writes commit late and whose background work runs in between.
- * The lengths of lists and items cross every threshold of the layout.
+ * A small list has its items in its *root*, the value of its key. A large one has them in *chunks*.
+ * The lengths of lists and items here cover both.
  */
 import { expect, test } from 'vitest'
 import { writesForChangefeed } from '../../../chain/extensions/changefeed/visible-writes.ts'
@@ -14,10 +15,13 @@ import { checkNoLeakedCollectionParts } from '../../../workbench/sim/rules/colle
 import { RedisHead } from '../../support/redis-head.ts'
 
 const SEEDS = Number(process.env['SEEDS'] ?? 5)
-const STEPS = 120
+const BATCHES = 120
 /** A list with more items than this grows by only one item at a time. */
 const LONG_LIST_ITEMS = 2500
-/** The item lengths of each seed. They give chunks of 64 down to 4 items, and separately stored items. */
+/**
+ * Each seed pads its items to the lengths in one of these rows. They give chunks of 64 down to 4 items, and
+ * items that are stored outside their chunk.
+ */
 const ITEM_LENGTHS = [
   [1],
   [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 200],
@@ -40,9 +44,11 @@ interface Operands {
   readonly lists: Lists
   readonly key: string
   readonly otherKey: string
+  /** The array of `key`. */
   readonly list: string[]
   readonly count: number
   readonly index: number
+  /** Whether the command works at the left end, or from it. For LINSERT, it means BEFORE. */
   readonly isLeft: boolean
   /** The item that LINSERT, LREM and LPOS search for. */
   readonly wanted: string
@@ -57,6 +63,7 @@ function push({ key, list, count, isLeft, randomItem }: Operands): Step {
   return { request: [isLeft ? 'LPUSH' : 'RPUSH', key, ...items], reply: list.length }
 }
 
+/** Cuts off the items to the left of `index`, or those to its right and up to two at the left end. */
 function trim({ rng, key, list, index, isLeft }: Operands): Step {
   const first = isLeft ? index : rng.below(3)
   const last = isLeft ? list.length : index
@@ -156,6 +163,7 @@ function applyRandomCommand(rng: Rng, lists: Lists, randomItem: () => string): S
   const otherKey = key === 'a' ? 'b' : 'a'
   const list = lists[key] ?? []
   const size = list.length
+  // The counts range from one item, over one and two chunks of 64, to many chunks.
   const count = rng.pick([1, 1, 2, 5, 64, 130, rng.between(1, 300), rng.between(1000, 1300)])
   const index = rng.pick([0, rng.below(size + 1), Math.min(size, count), Math.max(0, size - count)])
   const isLeft = rng.chance(0.5)
@@ -173,18 +181,19 @@ test.each(Array.from({ length: SEEDS }, (_, seed) => seed))('lists behave like a
   // Many items are equal, so that searches find them. The padding looks like RESP syntax.
   const randomItem = () => String(rng.below(rng.pick([2, 1000]))).padEnd(rng.pick(lengths), '\r\n$-')
 
-  for (let i = 0; i < STEPS; i++) {
+  for (let i = 0; i < BATCHES; i++) {
     const batch = Array.from({ length: rng.pick([1, 1, 1, 3]) }, () => {
       const { request, reply } = applyRandomCommand(rng, lists, randomItem)
       return { request: request.map(String), reply }
     })
     const replies = head.send(...batch.map(({ request }) => request))
     const names = batch.map(({ request }) => request.slice(0, 4).join(' ').slice(0, 40))
-    expect(replies, `step ${i}: ${names.join('; ')}`).toEqual(batch.map(({ reply }) => reply))
+    expect(replies, `batch ${i}: ${names.join('; ')}`).toEqual(batch.map(({ reply }) => reply))
     if (rng.chance(0.3)) head.run({ type: 'tick' })
     if (rng.chance(0.3)) head.commit()
   }
 
+  // The lists are right in the end, and no unfinished trim and no unused chunk is left.
   head.finishBackgroundWork()
   expect(head.send(['LRANGE', 'a', '0', '-1'], ['LRANGE', 'b', '0', '-1'])).toEqual([lists['a'], lists['b']])
   expect(head.keysIn(TRIM_RECORD_KEY_PREFIX)).toEqual([])
@@ -197,8 +206,11 @@ test.each(Array.from({ length: SEEDS }, (_, seed) => seed))('lists behave like a
 
 const numbers = (count: number) => Array.from({ length: count }, (_, i) => `${i}`)
 
-/** Returns what watchers are shown from the entry `from` on: each item's value, or null for a removal. */
-const shownToWatchers = ({ entries }: RedisHead, from: number) =>
+/**
+ * Returns what the change feed shows from the entry `from` on: the value of each written item, null for each
+ * removed item, and the key for a change of a whole key.
+ */
+const shownInChangefeed = ({ entries }: RedisHead, from: number) =>
   entries
     .slice(from)
     .flatMap(({ writes }) => writesForChangefeed(writes))
@@ -206,7 +218,7 @@ const shownToWatchers = ({ entries }: RedisHead, from: number) =>
       decodeCollectionPartKey(key) === null ? key : value && Buffer.from(value).toString(),
     )
 
-test('watchers are shown only the pushed item when a list moves into chunks', () => {
+test('the change feed shows only the pushed item when a list moves into chunks', () => {
   const head = new RedisHead()
   head.send(['RPUSH', 'a', 'x'.repeat(3000), 'y'])
   head.commit()
@@ -217,10 +229,10 @@ test('watchers are shown only the pushed item when a list moves into chunks', ()
   head.commit()
 
   expect(head.keysIn(RESERVED_KEYS_START), 'the list has chunks').not.toEqual([])
-  expect(shownToWatchers(head, from)).toEqual(['z'.repeat(3000)])
+  expect(shownInChangefeed(head, from)).toEqual(['z'.repeat(3000)])
 })
 
-test('a trim of 40,000 items writes little at once, and watchers are shown each item once', () => {
+test('a trim of 40,000 items writes little at once, and the change feed shows 40,000 removals', () => {
   const head = new RedisHead()
   // The list has 40,004 items, and the trim keeps the four in the middle.
   for (let i = 0; i < 4; i++) head.send(['RPUSH', 'a', ...numbers(10_001)])
@@ -231,7 +243,7 @@ test('a trim of 40,000 items writes little at once, and watchers are shown each 
   expect(head.entries[from]?.writes.length).toBeLessThan(300)
 
   head.finishBackgroundWork()
-  expect(shownToWatchers(head, from)).toEqual(Array(40_000).fill(null))
+  expect(shownInChangefeed(head, from)).toEqual(Array(40_000).fill(null))
   // The remaining items lie in one chunk, or across two.
   expect(head.keysIn(RESERVED_KEYS_START).length).toBeLessThanOrEqual(2)
 })

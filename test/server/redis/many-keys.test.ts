@@ -1,6 +1,6 @@
-/** Commands and transactions are bounded by the bytes of their keys, not by their number. */
+/** Commands and transactions may have many keys. Only their bytes and their arguments are limited. */
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
-import { KEY_BYTES_MAX } from '../../../protocol/limits.ts'
+import { COMMAND_KEY_BYTES_MAX, KEY_BYTES_MAX } from '../../../protocol/limits.ts'
 import { REDIS_LISTENER_LIMITS } from '../../../server/redis/listener/settings.ts'
 import { encodeRequest, RedisWire } from '../../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
@@ -20,6 +20,7 @@ afterAll(async () => {
   expect(solo.bugs).toEqual([])
 })
 
+/** Returns the keys k0, k1 and so on, each padded to at least `bytes`. */
 const keysOf = (count: number, bytes = 0) =>
   Array.from({ length: count }, (_, i) => `k${i}`.padEnd(bytes, '.'))
 const KEYS = keysOf(1500)
@@ -44,22 +45,23 @@ test('a transaction can use and watch 1,500 keys', async () => {
 })
 
 test('a command whose keys have more than 4 MiB together is refused, and changes nothing', async () => {
-  const bytesMax = 4 * 1024 * 1024
-  const tooMany = keysOf(bytesMax / KEY_BYTES_MAX + 1, KEY_BYTES_MAX)
+  const tooMany = keysOf(COMMAND_KEY_BYTES_MAX / KEY_BYTES_MAX + 1, KEY_BYTES_MAX)
   await wire.ask('SET', 'stays', '1')
-  expect(await wire.ask('DEL', 'stays', ...tooMany)).toContain(`the limit is ${bytesMax}`)
-  expect(await wire.ask('WATCH', ...tooMany)).toContain(`at most ${bytesMax} bytes`)
+  expect(await wire.ask('DEL', 'stays', ...tooMany)).toContain(`the limit is ${COMMAND_KEY_BYTES_MAX}`)
+  expect(await wire.ask('WATCH', ...tooMany)).toContain(`at most ${COMMAND_KEY_BYTES_MAX} bytes`)
   // Without two of the long keys, the command is below the limit.
   expect(await wire.ask('EXISTS', 'stays', ...tooMany.slice(2))).toBe(':1\r\n')
 })
 
 test('a command with too many bytes is refused', async () => {
+  // Three such members exceed the limit together.
   const member = 'v'.repeat(Math.ceil(REDIS_LISTENER_LIMITS.commandBytesMax / 3) + 1)
   expect(await wire.ask('SMISMEMBER', 'set', member, member, member)).toContain('a command has at most')
 })
 
 test('a transaction is aborted if its commands have too many arguments together', async () => {
   const { argumentsMax } = REDIS_LISTENER_LIMITS
+  // One such request is below the limit, and two exceed it.
   const request = encodeRequest(['SADD', 'set', ...Array<string>(argumentsMax / 2).fill('m')])
   wire.send(Buffer.concat([encodeRequest(['MULTI']), request, request]))
   expect([await wire.reply(), await wire.reply()]).toEqual(['+OK\r\n', '+QUEUED\r\n'])

@@ -1,12 +1,20 @@
 /**
  * Keyspace subscribers and tracking clients must be notified of every change, or learn that they missed some.
+ *
+ * Each of the servers n1, n2 and n3 has a `proxy` port, which serves all keys, and a `cluster` port for Redis
+ * Cluster clients. The server n3 is in no chain.
  */
 import { afterEach, describe, expect, test, vi } from 'vitest'
+import type { SlotRange } from '../../../protocol/slots.ts'
 import { MovingCluster, WAIT_OPTIONS, wordsOf } from '../../support/moving-cluster.ts'
 import type { RedisWire } from '../../support/redis-wire.ts'
 
 /** These keys have the slots 3300 and 15495. */
 const [LOW_SLOT_KEY, HIGH_SLOT_KEY] = ['b', 'a']
+const LOW_SLOTS: SlotRange = [0, 8191]
+const HIGH_SLOTS: SlotRange = [8192, 16_383]
+/** The part of `LOW_SLOTS` that the tests move. It includes the slot of `LOW_SLOT_KEY`. */
+const MOVING_SLOTS: SlotRange = [0, 4000]
 const SET_EVENTS_CHANNEL = '__keyevent@0__:set'
 /** The RESP3 push that tells a client to flush its whole cache: an invalidation with a null key. */
 const FLUSH = '>2\r\n$10\r\ninvalidate\r\n_\r\n'
@@ -14,25 +22,29 @@ const FLUSH = '>2\r\n$10\r\ninvalidate\r\n_\r\n'
 let cluster: MovingCluster
 afterEach(() => cluster.close())
 
+/** Starts the chains c0 and c1. @returns a connection for writes. */
 async function startTwoChains(): Promise<RedisWire> {
   cluster = await MovingCluster.start([
-    [['n1', 'n2'], [[0, 8191]]],
-    [['n2'], [[8192, 16_383]]],
+    [['n1', 'n2'], [LOW_SLOTS]],
+    [['n2'], [HIGH_SLOTS]],
   ])
   return cluster.connect('n2')
 }
 
+/** Starts the chain c0, which has all slots. @returns a connection for writes. */
 async function startOneChain(): Promise<RedisWire> {
   cluster = await MovingCluster.start([[['n1', 'n2'], [[0, 16_383]]]])
   return cluster.connect('n1')
 }
 
+/** Connects a client that gets an event for each SET. */
 async function openSubscriber(id: string, kind: 'proxy' | 'cluster' = 'proxy'): Promise<RedisWire> {
   const wire = await cluster.connect(id, kind)
   await wire.ask('SUBSCRIBE', SET_EVENTS_CHANNEL)
   return wire
 }
 
+/** Connects a client with a cache: it gets an invalidation when a key that it has read changes. */
 async function openTrackingClient(
   id: string,
   kind: 'proxy' | 'cluster',
@@ -64,6 +76,7 @@ async function advanceTimeUntil(outcome: Promise<unknown>, meanwhile = () => {})
     cluster.skip(1000)
     return false
   }
+  // The listener looks at its clock every 100 ms of real time, so it sees each step.
   await vi.waitUntil(step, { ...WAIT_OPTIONS, interval: 120 })
 }
 
@@ -79,14 +92,11 @@ describe.each(['n1', 'n2', 'n3'])('the proxy of %s', (id) => {
     }
     for (const key of [LOW_SLOT_KEY, HIGH_SLOT_KEY]) await expectChangeReported(key)
 
-    await cluster.move('c0', 'c1', [[0, 4000]])
+    await cluster.move('c0', 'c1', [MOVING_SLOTS])
     for (const key of [LOW_SLOT_KEY, HIGH_SLOT_KEY]) await expectChangeReported(key)
 
     cluster.addChain('c2', ['n1'])
-    await cluster.move('c1', 'c2', [
-      [0, 4000],
-      [8192, 16_383],
-    ])
+    await cluster.move('c1', 'c2', [MOVING_SLOTS, HIGH_SLOTS])
     for (const key of [HIGH_SLOT_KEY, LOW_SLOT_KEY]) await expectChangeReported(key)
 
     cluster.removeChain('c1')
@@ -94,7 +104,7 @@ describe.each(['n1', 'n2', 'n3'])('the proxy of %s', (id) => {
   })
 })
 
-test('the subscriber of a proxy misses no event while its server leaves the chain and joins it again', async () => {
+test('the subscriber of a proxy misses no event while its server leaves the chain and rejoins', async () => {
   const writer = await startOneChain()
   const events = await openSubscriber('n2')
   cluster.dropMember('c0', 'n2')
@@ -104,7 +114,7 @@ test('the subscriber of a proxy misses no event while its server leaves the chai
   expect([await nextWord(events), await nextWord(events)]).toEqual(['away', 'back'])
 })
 
-test('a server that leaves its chain disconnects subscribers and flushes caches, and reports again later', async () => {
+test('a server that leaves its chain disconnects subscribers and flushes caches, and rejoins', async () => {
   const writer = await startOneChain()
   const [events, cache] = [await openSubscriber('n2', 'cluster'), await openTrackingClient('n2', 'cluster')]
   await cache.ask('GET', LOW_SLOT_KEY)
@@ -128,7 +138,7 @@ test('a master that gives slots up disconnects subscribers of events and flushes
   const newsSubscriber = await cluster.connect('n1', 'cluster')
   await newsSubscriber.ask('SUBSCRIBE', 'news')
   await cache.ask('GET', LOW_SLOT_KEY)
-  await cluster.move('c0', 'c1', [[0, 4000]])
+  await cluster.move('c0', 'c1', [MOVING_SLOTS])
   await events.untilClosed()
   expect(await cache.reply()).toBe(FLUSH)
   // A subscriber of an ordinary channel has missed nothing, and stays connected.
@@ -143,6 +153,7 @@ test.each(['proxy', 'cluster'] as const)(
     // Strip the `:` and the line end from the integer reply.
     const clientId = (await redirectTarget.ask('CLIENT', 'ID')).slice(1, -2)
     await redirectTarget.ask('SUBSCRIBE', '__redis__:invalidate')
+    // This RESP2 client has its invalidations sent to `redirectTarget`.
     await (await cluster.connect('n2', kind)).ask('CLIENT', 'TRACKING', 'ON', 'REDIRECT', clientId)
     const caches: RedisWire[] = []
     for (const mode of [[], ['BCAST'], ['OPTIN'], ['OPTOUT']])
@@ -152,24 +163,21 @@ test.each(['proxy', 'cluster'] as const)(
     cluster.cutOff('n2')
     const invalidated = Promise.all([redirectTarget, ...caches].map((wire) => wire.reply()))
     await advanceTimeUntil(invalidated)
-    expect(await invalidated).toEqual([
-      expect.stringMatching(/invalidate\r\n\$-1\r\n$/),
-      FLUSH,
-      FLUSH,
-      FLUSH,
-      FLUSH,
-    ])
+    const [redirected, ...flushes] = await invalidated
+    // In RESP2, a flush is a message of the invalidation channel with a null key.
+    expect(redirected).toMatch(/invalidate\r\n\$-1\r\n$/)
+    expect(flushes).toEqual(caches.map(() => FLUSH))
     await advanceTimeUntil(events.untilClosed())
 
     // The server tells its clients again to flush their caches, because they may have read and cached the
     // keys through another server meanwhile.
     const secondFlushes = Promise.all(caches.map((wire) => wire.reply()))
     await advanceTimeUntil(secondFlushes)
-    expect(await secondFlushes).toEqual([FLUSH, FLUSH, FLUSH, FLUSH])
+    expect(await secondFlushes).toEqual(caches.map(() => FLUSH))
   },
 )
 
-test('a proxy whose feed of changes stalls flushes caches, although its server is connected', async () => {
+test('a proxy whose changefeed stalls flushes caches, although its server is connected', async () => {
   const writer = await startOneChain()
   const cache = await openTrackingClient('n3', 'proxy')
   await cache.ask('GET', 'lagging')
@@ -181,7 +189,7 @@ test('a proxy whose feed of changes stalls flushes caches, although its server i
   expect(await invalidated).toBe(FLUSH)
 })
 
-test('a lost position flushes caches and disconnects subscribers, and the feed begins again', async () => {
+test('POSITION_LOST flushes caches and disconnects subscribers, and the changefeed restarts', async () => {
   const writer = await startOneChain()
   const [events, cache] = [await openSubscriber('n3'), await openTrackingClient('n3', 'proxy')]
   const { store } = cluster.node('n3').listeners.proxy
@@ -196,12 +204,13 @@ test('a lost position flushes caches and disconnects subscribers, and the feed b
   expect(await nextWord(newSubscriber)).toBe(HIGH_SLOT_KEY)
 })
 
-test('a broadcast that overtakes the reply of a read is repeated after that reply', async () => {
+test('a BCAST invalidation that overtakes the reply of a read is repeated after that reply', async () => {
   const writer = await startOneChain()
   await writer.ask('SET', LOW_SLOT_KEY, 'old')
   const cache = await openTrackingClient('n3', 'proxy', 'BCAST')
   const { store } = cluster.node('n3').listeners.proxy
   const read = store.read.bind(store)
+  // Hold back the result of the GET. Let scans pass, because the server needs them to follow changes.
   const held = new Promise<() => void>((resolve) => {
     store.read = (chain, command, done) =>
       read(chain, command, (result) => (command.type === 'scan' ? done(result) : resolve(() => done(result))))
@@ -210,12 +219,14 @@ test('a broadcast that overtakes the reply of a read is repeated after that repl
   cache.send(Buffer.from(`GET ${LOW_SLOT_KEY}\r\n`))
   const releaseReply = await held
   await writer.ask('SET', LOW_SLOT_KEY, 'new')
-  expect(await nextWord(cache)).toBe(LOW_SLOT_KEY)
+  expect(await nextWord(cache), 'the first invalidation').toBe(LOW_SLOT_KEY)
   releaseReply()
-  expect([await nextWord(cache), await nextWord(cache)]).toEqual(['old', LOW_SLOT_KEY])
+  // The reply has the old value, so the key must be invalidated again.
+  expect(await nextWord(cache), 'the reply').toBe('old')
+  expect(await nextWord(cache), 'the second invalidation').toBe(LOW_SLOT_KEY)
 })
 
-test('the invalidation for a cluster client has the whole key, even if it has a database prefix', async () => {
+test('the invalidation for a cluster client has the whole key, with its database prefix', async () => {
   const writer = await startOneChain()
   const cache = await openTrackingClient('n1', 'cluster')
   await cache.ask('GET', 'redis-db-1/k')
@@ -242,6 +253,7 @@ test('PUBSUB counts a subscriber only at the port to which it is connected', asy
     channels: ['news'],
     shardChannels: ['news'],
   })
+  // The replica port is another port of the same server.
   expect(await pubSubAt(await cluster.connect('n2', 'replica'))).toEqual({
     subscribers: ['news', ':0'],
     shardSubscribers: ['news', ':0'],

@@ -1,4 +1,7 @@
-/** Small hashes and sets are packed into their root. Clients and watchers cannot tell the two forms apart. */
+/**
+ * A small hash or set is *packed*: its members are in its root, the row of its key. A larger one has a *part*
+ * for each member, which is a row with a reserved key. Clients and watchers cannot tell the two forms apart.
+ */
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { writesForChangefeed } from '../../../chain/extensions/changefeed/visible-writes.ts'
 import {
@@ -26,40 +29,40 @@ function withPackedHash(): RedisHead {
   return head
 }
 
-/**
- * Returns what watchers are shown of the last entry. `+` is a new value, and `-` a deletion. Members are in
- * lower case and whole keys in upper case: `-a -H` deletes the field `a`, and then the key `h`.
- */
-const lastChanges = (head: RedisHead): string =>
-  writesForChangefeed(head.entries.at(-1)?.writes ?? [])
-    .map(
-      ({ key, value }) =>
-        (value === null ? '-' : '+') + (decodeCollectionPartKey(key)?.member ?? key.toUpperCase()),
-    )
-    .join(' ')
+/** Returns what watchers are shown of the last entry: `set a` for a member, `set key h` for a whole key. */
+const lastChanges = (head: RedisHead): string[] =>
+  writesForChangefeed(head.entries.at(-1)?.writes ?? []).map(({ key, value }) => {
+    const target = decodeCollectionPartKey(key)?.member ?? `key ${key}`
+    return `${value === null ? 'delete' : 'set'} ${target}`
+  })
 
-// A part is a row that holds one member of an unpacked collection. A packed collection has no parts.
+// The requests of a case run as one write. Before it, the packed hash `h` has the fields `a` and `b`.
 test.each([
-  ['HSET h c 3 a 4', '+c +a', 0],
-  ['HSET h c 3 d LARGE a 4', '+c +d +a', 4],
-  ['HSET h c 3; HDEL h c a', '-a', 0],
-  ['HSET h c 3 d LARGE; HDEL h c a', '+d -a', 2],
-  ['HDEL h b a', '-b -a -H', 0],
-  ['HSET h c LARGE; DEL h', '+c -H', 0],
-  ['HSET h c LARGE; SET h plain', '+c +H', 0],
-  ['DEL h; HSET h a 1', '-H +a', 0],
-  ['SADD s x; RENAME s h', '-S -H +x', 0],
-  ['SADD s x; SUNIONSTORE h s; DEL s', '-S -H +x', 0],
-  ['HDEL h a; RENAME h g', '-a -H +b', 0],
-  ['HSET g x LARGE; DEL g; HSET g y 1', '+y', 0],
-  ['EXPIRE h 100', '+H', 0],
-  ['HSET h c LARGE LARGE refused; HSET h d 1', '+d', 0],
-])('%s shows watchers %s, and leaves %i parts', (requests, changes, parts) => {
+  { requests: 'HSET h c 3 a 4', shown: ['set c', 'set a'], partCount: 0 },
+  { requests: 'HSET h c 3 d LARGE a 4', shown: ['set c', 'set d', 'set a'], partCount: 4 },
+  { requests: 'HSET h c 3; HDEL h c a', shown: ['delete a'], partCount: 0 },
+  { requests: 'HSET h c 3 d LARGE; HDEL h c a', shown: ['set d', 'delete a'], partCount: 2 },
+  { requests: 'HDEL h b a', shown: ['delete b', 'delete a', 'delete key h'], partCount: 0 },
+  { requests: 'HSET h c LARGE; DEL h', shown: ['set c', 'delete key h'], partCount: 0 },
+  { requests: 'HSET h c LARGE; SET h plain', shown: ['set c', 'set key h'], partCount: 0 },
+  { requests: 'DEL h; HSET h a 1', shown: ['delete key h', 'set a'], partCount: 0 },
+  { requests: 'SADD s x; RENAME s h', shown: ['delete key s', 'delete key h', 'set x'], partCount: 0 },
+  {
+    requests: 'SADD s x; SUNIONSTORE h s; DEL s',
+    shown: ['delete key s', 'delete key h', 'set x'],
+    partCount: 0,
+  },
+  { requests: 'HDEL h a; RENAME h g', shown: ['delete a', 'delete key h', 'set b'], partCount: 0 },
+  { requests: 'HSET g x LARGE; DEL g; HSET g y 1', shown: ['set y'], partCount: 0 },
+  { requests: 'EXPIRE h 100', shown: ['set key h'], partCount: 0 },
+  // The first HSET fails as a whole, because the name of its second field is too long.
+  { requests: 'HSET h c LARGE LARGE refused; HSET h d 1', shown: ['set d'], partCount: 0 },
+])('$requests shows watchers $shown, and leaves $partCount parts', ({ requests, shown, partCount }) => {
   const head = withPackedHash()
   head.send(...requests.split('; ').map(words))
-  expect(lastChanges(head)).toBe(changes)
+  expect(lastChanges(head)).toEqual(shown)
   head.finishBackgroundWork()
-  expect(head.keysIn(RESERVED_KEYS_START)).toHaveLength(parts)
+  expect(head.keysIn(RESERVED_KEYS_START)).toHaveLength(partCount)
 })
 
 test('the deletion of a packed collection is one write', () => {
@@ -96,7 +99,7 @@ test('a set has the same pages and cursors before and after it is unpacked', () 
   expect(pages()).toEqual(packed)
 })
 
-test('names with the same hash are different members', () => {
+test('names with the same FNV-1a checksum are different members', () => {
   const head = new RedisHead()
   expect(fnv1a(asKey('liquid'))).toBe(fnv1a(asKey('costarring')))
   expect(head.send(words('HSET h liquid 1 costarring 2'))).toEqual([2])
@@ -111,7 +114,7 @@ test('a member that is drawn many times is decoded once', () => {
   const decode = vi.spyOn(PackedCollectionMembers.prototype, 'at')
   onTestFinished(() => decode.mockRestore())
   expect(head.send(['SRANDMEMBER', 's', '-1000'])[0]).toHaveLength(1000)
-  expect(decode).toHaveBeenCalledTimes(2)
+  expect(decode, 'once for each of the two members').toHaveBeenCalledTimes(2)
 })
 
 function longestAcceptedName(head: RedisHead): number {
@@ -145,11 +148,12 @@ test.each(['HSET k NAME 1', 'SADD k NAME', 'RPUSH k NAME', 'ZADD k 1 NAME'])(
   (template) => {
     const head = new RedisHead()
     const usageWith = (memberCount: number) => {
+      // All names get the same length.
       const adds = names(memberCount).map((name) => words(template.replace('NAME', name.padEnd(9, '.'))))
       head.send(['DEL', 'k'], ...adds)
       return head.send(words('MEMORY USAGE k'))[0] as number
     }
-    // Ten times the members take less than ten times the memory, because each key has a fixed overhead.
+    // Each step has ten times the members. The factors are below ten, because each key has a fixed overhead.
     expect(usageWith(100)).toBeGreaterThan(3 * usageWith(10))
     expect(usageWith(1000)).toBeGreaterThan(5 * usageWith(100))
   },

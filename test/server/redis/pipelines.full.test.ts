@@ -81,6 +81,7 @@ async function sendInRandomChunks(port: number, requests: readonly string[][], r
   await wire.ask('FLUSHALL')
   const bytes = Buffer.concat(requests.map(encodeRequest))
   for (let at = 0; at < bytes.length; ) {
+    // A chunk is either about as small as one request, or has hundreds of them.
     const end = Math.min(bytes.length, at + 1 + rng.below(rng.chance(0.5) ? 40 : 20_000))
     wire.send(bytes.subarray(at, end))
     if (rng.chance(0.05)) await new Promise((resolve) => setImmediate(resolve))
@@ -115,6 +116,7 @@ describe('pipelines', () => {
     const wire = await RedisWire.open(solo.listener.port)
     await wire.ask('MSET', 'a', '1', 'b', '2')
     const failure = { type: 'failure', code: 'CROSS_CHAIN', message: 'moved' } as const
+    // Turn the fast path off, so that the reads reach the store.
     vi.spyOn(solo.server.local, 'readAtOnce').mockReturnValue(undefined)
     const storeSpy = vi.spyOn(LocalRedisStore.prototype, 'read')
     storeSpy.mockImplementationOnce((_chain, _command, done) => done(failure))
@@ -155,6 +157,8 @@ describe('pipelines', () => {
 
   const GET = ['GET', 'a']
   const set = (value: string) => ['SET', 'a', value]
+  /** A redirection to another server. Its slot and address do not matter here. */
+  const MOVED = 'MOVED 1 h:1'
 
   test('a read between two writes sees the first one, and does not keep the second one waiting', async () => {
     expect(await tracePipeline([set('1'), GET, set('2'), GET])).toEqual({
@@ -167,13 +171,19 @@ describe('pipelines', () => {
     const { routeFor } = RedisListenerCore.prototype
     const routeSpy = vi.spyOn(RedisListenerCore.prototype, 'routeFor')
     routeSpy.mockImplementation(function (this: RedisListenerCore, connection, command, keys) {
-      if (keys[0] === 'gone') throw new ReplyError('MOVED 1 h:1')
+      if (keys[0] === 'gone') throw new ReplyError(MOVED)
       return routeFor.call(this, connection, command, keys)
     })
-    const requests = [set('1'), ['SET', 'gone', '1'], ['GET', 'gone'], set('2'), GET]
-    expect(await tracePipeline(requests)).toEqual({
-      inFlightCount: 3,
-      replies: ['+OK', '-MOVED 1 h:1', '-MOVED 1 h:1', '+OK', '2'],
+    const pipeline = [
+      { request: set('1'), reply: '+OK' },
+      { request: ['SET', 'gone', '1'], reply: `-${MOVED}` },
+      { request: ['GET', 'gone'], reply: `-${MOVED}` },
+      { request: set('2'), reply: '+OK' },
+      { request: GET, reply: '2' },
+    ]
+    expect(await tracePipeline(pipeline.map(({ request }) => request))).toEqual({
+      inFlightCount: 3, // all requests for the key `a`
+      replies: pipeline.map(({ reply }) => reply),
     })
   })
 
@@ -182,7 +192,7 @@ describe('pipelines', () => {
     const storeSpy = vi.spyOn(LocalRedisStore.prototype, 'write')
     storeSpy.mockImplementationOnce((_chain, _command, done) => {
       done({ type: 'failure', code: 'OVERLOADED', message: 'busy' })
-      return false
+      return false // not appended to the log
     })
     const tryAgain = '-TRYAGAIN busy'
     const pipeline = [
@@ -200,23 +210,31 @@ describe('pipelines', () => {
     wire.close()
   })
 
-  test('WriteOrder: after MOVED, later requests for that slot get MOVED too, even if the slot is back', async () => {
+  test('WriteOrder: after MOVED, later requests for the slot get MOVED too, even if it is back', async () => {
     const routeSpy = vi.spyOn(RedisListenerCore.prototype, 'routeFor')
     routeSpy.mockImplementationOnce(() => {
-      throw new ReplyError('MOVED 1 h:1')
+      throw new ReplyError(MOVED)
     })
-    const { replies } = await tracePipeline([set('1'), ['SET', 'b', '1'], set('2'), GET])
-    expect(replies).toEqual(['-MOVED 1 h:1', '+OK', '-MOVED 1 h:1', '-MOVED 1 h:1'])
+    // Only the first request finds its slot gone. The key `b` has another slot than `a`.
+    const pipeline = [
+      { request: set('1'), reply: `-${MOVED}` },
+      { request: ['SET', 'b', '1'], reply: '+OK' },
+      { request: set('2'), reply: `-${MOVED}` },
+      { request: GET, reply: `-${MOVED}` },
+    ]
+    const { replies } = await tracePipeline(pipeline.map(({ request }) => request))
+    expect(replies).toEqual(pipeline.map(({ reply }) => reply))
   })
 
-  test('WriteOrder: no write reaches the head while an earlier one is parked', async () => {
+  test('WriteOrder: no write reaches the head while an earlier one waits for the log', async () => {
     const wire = await RedisWire.open(solo.listener.port)
     const { write } = LocalRedisStore.prototype
     const storeSpy = vi.spyOn(LocalRedisStore.prototype, 'write')
     storeSpy.mockImplementationOnce(function (this: LocalRedisStore, chain, command, done) {
       setImmediate(() => write.call(this, chain, command, done))
-      return false
+      return false // not appended to the log yet
     })
+    // If the second write overtook the delayed first one, the read would return 1.
     expect(await sendPipeline(wire, [set('1'), set('2'), GET])).toEqual(['+OK', '+OK', '2'])
     expect(storeSpy).toHaveBeenCalled()
     wire.close()
@@ -227,13 +245,13 @@ describe('pipelines', () => {
     expect(await tracePipeline([set(large), GET])).toEqual({ inFlightCount: 1, replies: ['+OK', large] })
   })
 
-  test('only the first reads of a long run are sent together with the write before them', async () => {
+  test('of many reads behind a write, only the first ones are sent together with it', async () => {
     const { readsBehindWriteMax } = REDIS_LISTENER_LIMITS
     const { inFlightCount } = await tracePipeline([set('1'), ...Array(2 * readsBehindWriteMax).fill(GET)])
     expect(inFlightCount).toBe(1 + readsBehindWriteMax)
   })
 
-  test('if the head steps down, a write is uncertain, and the read after it may be repeated', async () => {
+  test('after CONNECTION_LOST, a write gets UNCERTAIN, and the read behind it gets TRYAGAIN', async () => {
     const { replies } = await tracePipeline([set('1'), GET], {
       type: 'failure',
       code: 'CONNECTION_LOST',
@@ -258,6 +276,7 @@ describe('pipelines', () => {
     '\r\n\r\nPING\r\nQUIT\r\n',
     'set q "a b\\x41\\n"\r\nget q\r\nQUIT\r\n',
     '*0\r\n*1\r\n$4\r\nQUIT\r\n',
+    // Redis allows 64 KiB for a line.
     `*${'1'.repeat(70_000)}`,
     `*1\r\n$${'1'.repeat(70_000)}`,
     'x'.repeat(70_000),
@@ -265,10 +284,10 @@ describe('pipelines', () => {
 
   test('a malformed or unusual request gets the reply of Redis, and its connection is closed', async () => {
     for (const text of MALFORMED_REQUESTS) {
-      const replies = await Promise.all(
+      const [ours, ofRedis] = await Promise.all(
         [solo.listener.port, real.port].map((port) => firstReplyAfterClose(port, text)),
       )
-      expect(replies[0], JSON.stringify(text.slice(0, 60))).toBe(replies[1])
+      expect(ours, JSON.stringify(text.slice(0, 60))).toBe(ofRedis)
     }
   })
 
@@ -279,7 +298,7 @@ describe('pipelines', () => {
     return wire.reply()
   }
 
-  test('a client that requests 500 MiB and reads nothing holds under 20 MiB, and blocks no other', async () => {
+  test('a client that requests 500 MiB and reads nothing holds under 20 MiB, and blocks nobody', async () => {
     const greedy = await RedisWire.open(solo.listener.port)
     const other = await RedisWire.open(solo.listener.port)
     await other.ask('SET', 'big', 'x'.repeat(MIB))
@@ -299,7 +318,8 @@ describe('pipelines', () => {
   test('a value of 8 MiB may arrive in small chunks', async () => {
     const wire = await RedisWire.open(solo.listener.port)
     const request = encodeRequest(['SET', 'long', 'y'.repeat(8 * MIB)])
-    for (let at = 0; at < request.length; at += 10_007) wire.send(request.subarray(at, at + 10_007))
+    const chunkBytes = 10_007
+    for (let at = 0; at < request.length; at += chunkBytes) wire.send(request.subarray(at, at + chunkBytes))
     expect(await wire.reply()).toBe('+OK\r\n')
     expect(await wire.ask('STRLEN', 'long')).toBe(`:${8 * MIB}\r\n`)
     expect(await wire.ask('DEL', 'long')).toBe(':1\r\n')
@@ -345,7 +365,7 @@ test('CLIENT REPLY suppresses the same replies as in Redis, in a pipeline and on
     'GET a',
     'CLIENT REPLY SKIP',
     'RESET',
-    'PING end',
+    'PING end', // its reply is the last one
   ]
   const sendAtOnce = async (wire: RedisWire) =>
     wire.send(Buffer.from(lines.map((line) => `${line}\r\n`).join('')))
@@ -401,18 +421,24 @@ test('a time to live is counted by the head, whatever the clock of the listener 
   await lagging.close()
 })
 
-// Each text leaves the key `hc` with the value 3. The first text ends in an incomplete request.
+// Each text leaves the key `total` with the value 3. The first text ends in an incomplete request.
 test.each([
-  ['replies', 'SET hc 1\r\nKEYS hc\r\nINCR hc\r\nMULTI\r\nINCR hc\r\nEXEC\r\nGET hc\r\nINCR h'],
-  ['no replies', 'CLIENT REPLY OFF\r\nSET hc 1\r\nKEYS hc\r\nINCR hc\r\nKEYS hc\r\nINCR hc\r\n'],
-  ['a subscription', 'SET hc 3\r\nKEYS hc\r\nSUBSCRIBE news\r\n'],
+  [
+    'replies',
+    'SET total 1\r\nKEYS total\r\nINCR total\r\nMULTI\r\nINCR total\r\nEXEC\r\nGET total\r\nINCR to',
+  ],
+  [
+    'no replies',
+    'CLIENT REPLY OFF\r\nSET total 1\r\nKEYS total\r\nINCR total\r\nKEYS total\r\nINCR total\r\n',
+  ],
+  ['a subscription', 'SET total 3\r\nKEYS total\r\nSUBSCRIBE news\r\n'],
 ])('a client that closes its sending side has all its requests carried out: %s', async (_, requests) => {
   const collectReplies = async (port: number) => {
     const [wire, other] = await Promise.all([RedisWire.open(port), RedisWire.open(port)])
     wire.sendLast(Buffer.from(requests))
     const replies: string[] = []
     for (let reply = await wire.reply(); reply !== ''; reply = await wire.reply()) replies.push(reply)
-    expect(await other.ask('GETDEL', 'hc')).toBe('$1\r\n3\r\n')
+    expect(await other.ask('GETDEL', 'total')).toBe('$1\r\n3\r\n')
     other.close()
     return replies
   }

@@ -1,4 +1,7 @@
-/** The proxies of three servers act as one Redis, and as its sentinels. */
+/**
+ * The proxies of three servers act as one Redis, and as its sentinels. The servers n1, n2 and n3 form the
+ * chain c0, with n1 as its head.
+ */
 
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { SLOT_COUNT } from '../../../protocol/slots.ts'
@@ -8,6 +11,10 @@ import { MovingCluster, WAIT_OPTIONS, wordsOf } from '../../support/moving-clust
 import { encodeRequest, RedisWire } from '../../support/redis-wire.ts'
 
 const IDS = ['n1', 'n2', 'n3']
+/** A server outside the chain disconnects its subscribers when it has heard nothing for this long. */
+const SILENCE_MS = 3000
+/** A request that needs other servers fails after this long. */
+const DEADLINE_MS = 10_000
 
 let cluster: MovingCluster
 let atN1: RedisWire
@@ -51,17 +58,20 @@ describe('subscribers', () => {
   })
 
   test('every server delivers each message once and in order, also when the head changes', async () => {
-    const subscribers = await Promise.all(IDS.slice(1).map((id) => cluster.connect(id)))
+    const subscribers = await Promise.all(['n2', 'n3'].map((id) => cluster.connect(id)))
     for (const wire of subscribers) await wire.ask('SUBSCRIBE', 'news')
     const texts = Array.from({ length: 300 }, (_, i) => `${i}`)
-    for (const [i, text] of texts.slice(0, 100).entries())
+    const [earlyTexts, lateTexts] = [texts.slice(0, 100), texts.slice(100)]
+    // The servers take turns to publish the early texts.
+    for (const [i, text] of earlyTexts.entries())
       await [atN1, atN2, atN3][i % 3]?.ask('PUBLISH', 'news', text)
 
+    // n3 publishes the late texts while the head n1 loses its successor, and is removed.
     cluster.network.break('n1', 'n2')
-    atN3.send(Buffer.concat(texts.slice(100).map((text) => encodeRequest(['PUBLISH', 'news', text]))))
+    atN3.send(Buffer.concat(lateTexts.map((text) => encodeRequest(['PUBLISH', 'news', text]))))
     cluster.dropMember('c0', 'n1')
 
-    for (const _ of texts.slice(100)) expect(await atN3.reply()).toMatch(/^:/)
+    for (const _ of lateTexts) expect(await atN3.reply()).toMatch(/^:/)
     for (const wire of subscribers)
       for (const text of texts) expect(wordsOf(await wire.reply())).toEqual(['message', 'news', text])
   })
@@ -73,6 +83,7 @@ describe('subscribers', () => {
     const transaction = await cluster.connect('n3')
     await subscriber.ask('SUBSCRIBE', 'news')
     await sentinel.ask('SUBSCRIBE', '+switch-master')
+    // n3 leaves the chain, and publishes once while it can still reach the others.
     cluster.dropMember('c0', 'n3')
     await atN3.ask('PUBLISH', 'other', 'heard')
 
@@ -89,11 +100,12 @@ describe('subscribers', () => {
     await vi.waitUntil(() => published.mock.calls.length === 3, WAIT_OPTIONS)
 
     // Let time pass: first until the subscribers are disconnected, then until the requests time out.
-    server.peers.broadcast?.onTick(3000)
+    server.peers.broadcast?.onTick(SILENCE_MS)
     await subscriber.untilClosed()
-    server.peers.broadcast?.onTick(10_000)
+    server.peers.broadcast?.onTick(DEADLINE_MS)
 
     const [plainReply, scriptReply, execReply] = await Promise.all(replies)
+    // Both errors are correct: UNCERTAIN if the message may have left n3, and TRYAGAIN if it has not.
     for (const reply of [plainReply, execReply]) expect(reply).toMatch(/^-(UNCERTAIN|TRYAGAIN)/)
     expect(scriptReply).toMatch(/^-UNCERTAIN the keys are written/)
     sendBroadcast.mockRestore()
@@ -103,6 +115,7 @@ describe('subscribers', () => {
 
   test('a message is published only after the write before it is acknowledged', async () => {
     await atN3.ask('SUBSCRIBE', 'news')
+    // The write commits, but n1 does not learn of that. So a later message overtakes the one behind it.
     const release = cluster.holdAcks('n1')
     atN1.send(Buffer.concat([encodeRequest(['SET', 'k', 'new']), encodeRequest(['PUBLISH', 'news', 'held'])]))
     await expect.poll(() => atN2.ask('GET', 'k'), WAIT_OPTIONS).toContain('new')
@@ -114,13 +127,13 @@ describe('subscribers', () => {
       expect(wordsOf(await atN3.reply())).toEqual(['message', 'news', text])
   })
 
-  test('each PUBLISH of a transaction gets its own reply, which is an error for a channel of Sentinel', async () => {
+  test('in a transaction, a PUBLISH to a channel of Sentinel fails, and the other commands run', async () => {
     for (const request of ['MULTI', 'PUBLISH +sdown x', 'INCR n', 'PUBLISH none x'])
       await atN1.ask(...request.split(' '))
     expect(await askForWords(atN1, 'EXEC')).toEqual([
       expect.stringMatching(/^-ERR only the server/),
-      ':1',
-      ':0',
+      ':1', // the result of INCR
+      ':0', // the channel `none` has no subscribers
     ])
   })
 
@@ -130,13 +143,13 @@ describe('subscribers', () => {
     const asked = vi.spyOn(peerRequests, 'ask')
     const reply = atN1.ask('PUBSUB', 'NUMSUB', 'news')
     await vi.waitUntil(() => asked.mock.calls.length > 0, WAIT_OPTIONS)
-    peerRequests.onTick(10_000)
+    peerRequests.onTick(DEADLINE_MS)
     expect(await reply).toMatch(/^-TRYAGAIN no answer has come from n2/)
     fakePresence('n2', 'gone')
     expect(await askForWords(atN1, 'PUBSUB', 'NUMSUB', 'news')).toEqual(['news', ':0'])
   })
 
-  test('a request that is too long is not sent to the other servers', async () => {
+  test('a request that is too long for the other servers is refused', async () => {
     expect(await atN1.ask('PUBSUB', 'NUMSUB', 'x'.repeat(2_000_000))).toMatch(/^-ERR .* ask for less/)
   })
 
@@ -151,12 +164,12 @@ describe('clients', () => {
   /** Returns the client id, without the `:` and the line end of the reply. */
   const idOf = async (wire: RedisWire) => (await wire.ask('CLIENT', 'ID')).slice(1, -2)
 
-  test('CLIENT LIST and CLIENT KILL reach clients of other servers, and only the named one is killed', async () => {
-    const ids = await Promise.all([atN1, atN2, atN3].map(idOf))
-    expect((await atN1.ask('CLIENT', 'LIST')).match(/(?<=\bid=)\d+/g)?.sort()).toEqual(
-      [...new Set(ids)].sort(),
-    )
-    expect(await atN1.ask('CLIENT', 'KILL', 'ID', ids[1] ?? '')).toBe(':1\r\n')
+  test('CLIENT LIST and CLIENT KILL reach other servers, and only the named client is killed', async () => {
+    const [idAtN1, idAtN2, idAtN3] = await Promise.all([idOf(atN1), idOf(atN2), idOf(atN3)])
+    const distinctIds = new Set([idAtN1, idAtN2, idAtN3])
+    const listedIds = (await atN1.ask('CLIENT', 'LIST')).match(/(?<=\bid=)\d+/g)
+    expect(listedIds?.sort()).toEqual([...distinctIds].sort())
+    expect(await atN1.ask('CLIENT', 'KILL', 'ID', idAtN2)).toBe(':1\r\n')
     await atN2.untilClosed()
     expect(await atN1.ask('PING')).toBe('+PONG\r\n')
     expect(await atN3.ask('PING')).toBe('+PONG\r\n')
@@ -189,10 +202,8 @@ describe('scripts', () => {
   test('a script that one server knows runs at every server, until SCRIPT FLUSH at any of them', async () => {
     await atN1.ask('SCRIPT', 'LOAD', 'return 1')
     await atN2.ask('EVAL', 'return 2', '0')
-    expect(await askForWords(atN3, 'SCRIPT', 'EXISTS', sha1('return 2'), sha1('return 3'))).toEqual([
-      ':1',
-      ':0',
-    ])
+    const [known, unknown] = [sha1('return 2'), sha1('return 3')]
+    expect(await askForWords(atN3, 'SCRIPT', 'EXISTS', known, unknown)).toEqual([':1', ':0'])
     for (const number of [1, 2])
       expect(await atN3.ask('EVALSHA', sha1(`return ${number}`), '1', 'k')).toBe(`:${number}\r\n`)
     expect(await atN2.ask('SCRIPT', 'FLUSH')).toBe('+OK\r\n')
@@ -233,6 +244,7 @@ describe('scripts', () => {
 })
 
 describe('sentinels', () => {
+  /** Returns the server that a sentinel names as the master for this test's client address. */
   const masterAt = async (wire: RedisWire) => {
     const [, port] = await askForWords(wire, 'SENTINEL', 'GET-MASTER-ADDR-BY-NAME', 'mymaster')
     return (
@@ -247,9 +259,9 @@ describe('sentinels', () => {
     }
   }
 
-  /** Makes all servers ready for long enough to get clients, whether or not their reports have arrived. */
+  /** Makes all servers ready for the 10 s after which they get clients, even if no report has arrived. */
   const makeAllServersEligible = () => {
-    fakePresence('n2', 'ready')
+    fakePresence('n2', 'ready') // and so are the others
     cluster.skip(10_000)
   }
 
@@ -258,12 +270,12 @@ describe('sentinels', () => {
     Array.from({ length: count }, (_, i) => masterOfAddress(`10.0.${Math.floor(i / 256)}.${i % 256}:5000`))
   const masterOfAddress = (remote: string) => proxyOf('n1').sentinel.masterOf({ remote })?.server
 
-  test('they agree on the master of a client', async () => {
+  test('all sentinels agree on the master of a client', async () => {
     const master = await masterAt(atN1)
     expect([await masterAt(atN2), await masterAt(atN3)]).toEqual([master, master])
   })
 
-  test('they spread the clients over the servers', () => {
+  test('a sentinel spreads the clients over the servers', () => {
     makeAllServersEligible()
     const masters = mastersOfAddresses(300)
     // An even share would be 100 of the 300 addresses.
@@ -288,6 +300,7 @@ describe('sentinels', () => {
   test('the sentinel pattern of node-redis does not turn keyspace events on', async () => {
     await atN1.ask('PSUBSCRIBE', '[-+]sdown')
     expect(proxyOf('n1').channels.eventsWanted).toBe(false)
+    // Only the spelling that node-redis uses is recognised.
     expect(['[-+]sdown', '[+-]sdown', '*'].filter(isSentinelPattern)).toEqual(['[-+]sdown'])
   })
 
@@ -300,13 +313,13 @@ describe('sentinels', () => {
     expect(await atN1.ask('SENTINEL', 'MASTER', 'other')).toContain("its name is 'mymaster'")
   })
 
-  test('they list every ready server as a replica, at a port that reports the role of a replica', async () => {
+  test('a sentinel lists every ready server as a replica, at a port that reports that role', async () => {
     fakePresence('n3', 'silent')
     const fields = await askForWords(atN1, 'SENTINEL', 'REPLICAS', 'mymaster')
     const ports = fields.filter((_, i) => fields[i - 1] === 'port').map(Number)
     expect(ports).toEqual(['n1', 'n2'].map((id) => proxyOf(id).replicaPort))
 
-    const replica = await RedisWire.open(ports[1] ?? 0)
+    const replica = await RedisWire.open(proxyOf('n2').replicaPort)
     await atN1.ask('SET', 'k', 'v')
     expect(await askForWords(replica, 'GET', 'k')).toEqual(['v'])
     expect(await askForWords(replica, 'ROLE')).toEqual(expect.arrayContaining(['slave', 'connected']))
@@ -315,7 +328,7 @@ describe('sentinels', () => {
   })
 
   test('the first server that a client address uses is its master, until that server fails', async () => {
-    // `first` is the initial master of this test's address. The other two servers follow.
+    // The master of this test's address will be `first`, then `second`, and then `third`.
     const first = await masterAt(atN1)
     const [second = '', third = ''] = IDS.filter((id) => id !== first)
     const sentinels = await Promise.all(IDS.map((id) => cluster.connect(id)))
@@ -323,7 +336,7 @@ describe('sentinels', () => {
     const masters = () => Promise.all(sentinels.map(masterAt))
     const subscriber = await cluster.connect(first)
     await subscriber.ask('SUBSCRIBE', '+switch-master')
-    // A script cannot forge an event. A script without keys does not count as a use of data.
+    // This script fails to forge an event of Sentinel. It has no keys, so it is not a use of data.
     expect(await atN1.ask('EVAL', "return redis.call('publish', '+sdown', 'forged')", '0')).toMatch(
       /^-ERR only the server/,
     )
@@ -345,9 +358,9 @@ describe('sentinels', () => {
 
     // When the master fails, that other server takes over, and subscribers are notified.
     fakePresence(second, 'silent')
-    const [old, next] = [second, third].map((id) => proxyOf(id).port)
+    const [oldPort, newPort] = [second, third].map((id) => proxyOf(id).port)
     await expect.poll(() => masterAt(sentinelAtFirst), WAIT_OPTIONS).toBe(third)
-    expect(await subscriber.reply()).toMatch(new RegExp(`\nmymaster 127.0.0.1 ${old} 127.0.0.1 ${next}\r`))
+    expect(await subscriber.reply()).toContain(`\nmymaster 127.0.0.1 ${oldPort} 127.0.0.1 ${newPort}\r`)
 
     // The old master returns and still has its connection from this address, but does not become the master
     // again.
@@ -356,6 +369,7 @@ describe('sentinels', () => {
       advanceSeconds(1)
       expect(await masterAt(sentinelAtFirst)).toBe(third)
     }
+    // The subscriber has got no further event: the next thing that it reads is the reply to its PING.
     expect(await subscriber.ask('PING')).toContain('pong')
   })
 

@@ -38,7 +38,7 @@ afterAll(async () => {
   await solo?.close()
 })
 
-test('a client that publishes faster than another server reads does not break the link to that server', async () => {
+test('messages that come faster than another server reads them do not break the link to it', async () => {
   const onDown = vi.spyOn(solo.server, 'onDown')
   const { sender } = solo.server.outgoing
   const message = new Uint8Array(MESSAGE_BYTES)

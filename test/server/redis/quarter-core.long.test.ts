@@ -1,5 +1,5 @@
 /**
- * Tests three newly started nodes with a quarter of a core each. Requests of the sizes that
+ * Tests the newly started nodes a, b and c with a quarter of a core each. Requests of the sizes that
  * docs/using/REDIS-COMMANDS.md promises must work there, and no request may change the chain's configuration.
  */
 import { expect, onTestFinished, test } from 'vitest'
@@ -12,6 +12,7 @@ import { NODE_NAMES, ThreeNodes } from '../../support/three-nodes.ts'
 useNodes()
 
 const CPU_PERCENT = 25
+/** The most fields that one request can read, as documented. */
 const LARGE_HASH_FIELDS = 103_000
 const FIELDS_PER_HSET = LARGE_HASH_FIELDS / 10
 /** The password of the user `nobody`, who has no grants. */
@@ -20,11 +21,12 @@ const FLOOD_MS = 2000
 
 type Request = readonly string[]
 
-const generateArguments = (count: number, of: (i: number) => string | string[], from = 0): string[] =>
-  Array.from({ length: count }, (_, i) => of(from + i)).flat()
-const member = (i: number) => `m${i}`
-const pair = (i: number) => [member(i), `${i}`]
-const scoredMember = (i: number) => [`${i}`, member(i)]
+/** Returns the arguments that `make` gives for `count` consecutive numbers. */
+const generateArguments = (count: number, make: (i: number) => string | string[], from = 0): string[] =>
+  Array.from({ length: count }, (_, i) => make(from + i)).flat()
+const itemName = (i: number) => `m${i}`
+const nameAndValue = (i: number) => [itemName(i), `${i}`]
+const scoreAndName = (i: number) => [`${i}`, itemName(i)]
 
 async function startSlowNodes(): Promise<ThreeNodes> {
   const nodes = await ThreeNodes.start()
@@ -55,7 +57,7 @@ async function expectSuccess(wire: RedisWire, requests: readonly Request[]): Pro
 function keepChangingLargeHash(wire: RedisWire): () => Promise<void> {
   let isStopped = false
   const writing = (async () => {
-    for (let i = 0; !isStopped; i++) await wire.ask('HINCRBY', 'large', member(i % LARGE_HASH_FIELDS), '1')
+    for (let i = 0; !isStopped; i++) await wire.ask('HINCRBY', 'large', itemName(i % LARGE_HASH_FIELDS), '1')
   })()
   return () => {
     isStopped = true
@@ -67,19 +69,26 @@ const JSON_TEXT = JSON.stringify(
   Array.from({ length: 6500 }, (_, i) => ({ id: i, name: `user:${i}`, on: true })),
 )
 
-/** Each case is a list of requests, of which the last one is checked. */
+/**
+ * Each case is a list of requests, of which the last one is checked. The cases build on each other. The keys
+ * `h`, `s`, `z` and `l` are a hash, a set, a sorted set and a list.
+ */
 const LARGEST_REQUESTS: readonly (readonly Request[])[] = [
-  [['MSET', ...generateArguments(23_000, pair)]],
-  [['MGET', ...generateArguments(32_000, member)]],
+  [['MSET', ...generateArguments(23_000, nameAndValue)]],
+  [['MGET', ...generateArguments(32_000, itemName)]],
   [['DEL', 'h', 's', 'z', 'l', 'copy']],
-  [['HSET', 'h', ...generateArguments(19_000, pair)]],
-  [['SADD', 's', ...generateArguments(13_000, member)]],
-  [['ZADD', 'z', ...generateArguments(17_000, scoredMember)]],
-  [['RPUSH', 'l', ...generateArguments(32_000, member)]],
+  [['HSET', 'h', ...generateArguments(19_000, nameAndValue)]],
+  [['SADD', 's', ...generateArguments(13_000, itemName)]],
+  [['ZADD', 'z', ...generateArguments(17_000, scoreAndName)]],
+  [['RPUSH', 'l', ...generateArguments(32_000, itemName)]],
   ...['h', 's', 'z', 'l'].flatMap((key) => [[['COPY', key, 'copy', 'REPLACE']], [['RENAME', 'copy', key]]]),
   [
     ['MULTI'],
-    ...generateArguments(700, member).map((key) => ['HSET', `h:${key}`, ...generateArguments(20, pair)]),
+    ...generateArguments(700, itemName).map((key) => [
+      'HSET',
+      `h:${key}`,
+      ...generateArguments(20, nameAndValue),
+    ]),
     ['EXEC'],
   ],
   [['EVAL', 'return #cjson.encode(cjson.decode(ARGV[1]))', '1', 'k', JSON_TEXT]],
@@ -90,21 +99,26 @@ test(
   'the largest requests work, and so does a long read of a hash that is being written',
   async () => {
     const nodes = await startSlowNodes()
-    const before = await nodes.chainAt('a')
+    const chainBefore = await nodes.chainAt('a')
     const wires = await Promise.all(NODE_NAMES.map((name) => nodes.connect(name)))
 
+    // The nodes take turns to get the cases.
     for (const [i, requests] of LARGEST_REQUESTS.entries())
       await expectSuccess(wires[i % wires.length] as RedisWire, requests)
 
+    // Fill the large hash, and read all of it while another client changes it.
     const reader = wires[0] as RedisWire
     for (let from = 0; from < LARGE_HASH_FIELDS; from += FIELDS_PER_HSET)
-      await expectSuccess(reader, [['HSET', 'large', ...generateArguments(FIELDS_PER_HSET, pair, from)]])
+      await expectSuccess(reader, [
+        ['HSET', 'large', ...generateArguments(FIELDS_PER_HSET, nameAndValue, from)],
+      ])
     const stopWriter = keepChangingLargeHash(await nodes.connect('a'))
     const namesAndValues = await expectSuccess(reader, [['HGETALL', 'large']])
     await stopWriter()
 
-    expect(namesAndValues.split('\r\n')[0]).toBe(`*${2 * LARGE_HASH_FIELDS}`)
-    expect(await nodes.chainAt('a'), nodes.warnings).toEqual(before)
+    const [arrayHeader] = namesAndValues.split('\r\n')
+    expect(arrayHeader).toBe(`*${2 * LARGE_HASH_FIELDS}`)
+    expect(await nodes.chainAt('a'), nodes.warnings).toEqual(chainBefore)
   },
   STORY_TIMEOUT_MS,
 )
@@ -150,15 +164,15 @@ const FLOODS: readonly Flood[] = [
     connectionCount: 2,
     requests: [
       ['DEL', 'z'],
-      ['ZADD', 'z', ...generateArguments(17_000, scoredMember)],
+      ['ZADD', 'z', ...generateArguments(17_000, scoreAndName)],
       ['ZUNION', '2', 'z', 'z'],
     ],
   },
-  { user: 'admin', connectionCount: 2, requests: [['MSET', ...generateArguments(23_000, pair)]] },
+  { user: 'admin', connectionCount: 2, requests: [['MSET', ...generateArguments(23_000, nameAndValue)]] },
   {
     user: 'admin',
     connectionCount: 20,
-    requests: generateArguments(500, member).map((key) => ['SET', key, 'v']),
+    requests: generateArguments(500, itemName).map((key) => ['SET', key, 'v']),
   },
 ]
 
@@ -179,18 +193,19 @@ test(
   'floods of requests remove no member from the chain, but a busy member that freezes is removed',
   async () => {
     const nodes = await startSlowNodes()
-    const before = await nodes.chainAt('a')
+    const chainBefore = await nodes.chainAt('a')
 
     for (const [i, flood] of FLOODS.entries()) {
       await runFlood(nodes, NODE_NAMES[i % NODE_NAMES.length] ?? '', flood)
-      expect(await nodes.chainAt('a'), `flood ${i}\n${nodes.warnings}`).toEqual(before)
+      expect(await nodes.chainAt('a'), `flood ${i}\n${nodes.warnings}`).toEqual(chainBefore)
     }
 
+    // Freeze b after the first of five endless scripts was stopped, while it works on the others.
     const busy = await nodes.connect('b', 'nobody', NOBODY_PASSWORD)
     busy.send(Buffer.concat(Array(5).fill(encodeRequest(['EVAL', 'while true do end', '0']))))
     await busy.reply()
     const heal = await nodes.hit('b', 'freeze')
-    await nodes.untilServing(['a', 'c'])
+    await nodes.untilServing(['a', 'c']) // fails unless b is removed
     busy.close()
     await heal()
   },

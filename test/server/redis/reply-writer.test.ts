@@ -1,12 +1,16 @@
+/** Tests how strings and numbers are written in replies. */
 import { expect, test } from 'vitest'
 import { formatDouble } from '../../../server/redis/resp/numbers.ts'
 import { ReplyWriter } from '../../../server/redis/resp/reply-writer.ts'
 
 test('bulk strings of every short length are written whole, also while the buffer grows', () => {
-  const source = Buffer.from(Array.from({ length: 1200 }, (_, i) => i % 251))
-  for (let length = 0; length <= 1100; length++) {
-    const reply = new ReplyWriter(8)
-    // Write the same bytes in three ways. `bulkOf` takes a range of a view that has an offset of its own.
+  const lengthMax = 1100
+  const initialBufferBytes = 8
+  // Neighbouring bytes differ, so that a copy from a wrong offset is noticed.
+  const source = Buffer.from(Array.from({ length: lengthMax + 100 }, (_, i) => i % 251))
+  for (let length = 0; length <= lengthMax; length++) {
+    const reply = new ReplyWriter(initialBufferBytes)
+    // Write the bytes from offset 3 on in three ways. `bulkOf` gets them as offset 2 of a view at offset 1.
     const part = source.subarray(3, 3 + length)
     reply.bulk(part)
     reply.bulkOf(source.subarray(1), 2, 2 + length)
@@ -17,6 +21,7 @@ test('bulk strings of every short length are written whole, also while the buffe
   }
 })
 
+// Each row has a number, its significant digits, and the text that C prints with the format `%.<digits>g`.
 test.each([
   [-0, 17, '-0'],
   [0, 14, '0'],

@@ -9,13 +9,16 @@ import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 
 const KEYS = Array.from({ length: 300 }, (_, i) => `application:production:user:${i}`)
 const KEYS_PER_PAGE = 7
+const FULL_PAGE_COUNT = KEYS.length / KEYS_PER_PAGE
+/** Ends a scan that would never finish. */
+const PAGES_MAX = 1000
 const servers: SoloServer[] = []
 
 afterEach(async () => {
   for (const solo of servers.splice(0)) await solo.close()
 })
 
-/** Starts a server with all `KEYS`, and connects to it. */
+/** Starts a server that has all `KEYS` in this many chains, and connects to it. */
 async function startReplica(chains = 1): Promise<RedisWire> {
   const solo = await startSoloServer({ proxies: true, chains })
   servers.push(solo)
@@ -41,7 +44,7 @@ test.each([1, 3])(
     let cursor = '0'
     let pageCount = 0
     do {
-      // Two replicas alternate, until the third takes over in the middle of the scan.
+      // Two replicas alternate, until the third takes over after 20 of about 43 pages.
       const wire = replicas[pageCount < 20 ? pageCount % 2 : 2] as RedisWire
       const { next, keys } = await scanPage(wire, cursor)
       seen.push(...keys)
@@ -51,8 +54,8 @@ test.each([1, 3])(
       for (let others = 0; others < 3; others++) await scanPage(wire, '0')
     } while (cursor !== '0')
     expect(seen.sort()).toEqual([...KEYS].sort())
-    // Nearly all pages are full.
-    expect(pageCount).toBeLessThan(1.15 * (KEYS.length / KEYS_PER_PAGE))
+    // Nearly all pages are full: the scan needs less than 15% more pages than the fewest possible.
+    expect(pageCount).toBeLessThan(1.15 * FULL_PAGE_COUNT)
   },
 )
 
@@ -68,7 +71,7 @@ test('keys that are deleted while they are scanned hide no others', async () => 
   do {
     const { next, keys } = await scanPage(replicas[pageCount % 2] as RedisWire, cursor)
     for (const key of keys) seenOrDeleted.add(key)
-    // Delete the returned keys, and sometimes also the key that would come next.
+    // Delete the returned keys, and after every fifth page also the key that would come next.
     if (keys.length > 0) await askAllReplicas('DEL', ...keys)
     const following = sortedKeys[sortedKeys.indexOf(keys.at(-1) ?? '') + 1]
     if (pageCount % 5 === 0 && following !== undefined) {
@@ -77,7 +80,7 @@ test('keys that are deleted while they are scanned hide no others', async () => 
     }
     cursor = next
     pageCount++
-  } while (cursor !== '0' && pageCount < 1000)
+  } while (cursor !== '0' && pageCount < PAGES_MAX)
   expect(cursor).toBe('0')
   expect([...seenOrDeleted].sort()).toEqual(sortedKeys)
 })

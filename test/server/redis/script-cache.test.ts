@@ -10,17 +10,20 @@ const SCRIPT_BYTES = 1000
 /** The cache adds this to the length of each script. */
 const OVERHEAD_BYTES = 256
 const LIMITS = { evaluatedBytesMax: 10 * SCRIPT_BYTES, loadedBytesMax: 10 * SCRIPT_BYTES }
+/** Returns a script that takes `SCRIPT_BYTES` in the cache. */
 const script = (number: number) => `return ${number}`.padEnd(SCRIPT_BYTES - OVERHEAD_BYTES)
 const hashOf = (source: string) => sha1(Buffer.from(source))
 
 test('EVAL evicts only scripts that came with EVAL, and never loaded ones', () => {
   const scripts = new ScriptCache(LIMITS)
+  // Script 0 comes with EVAL before it is loaded, and script 1 only afterwards.
   scripts.addEvaluated(script(0))
   const hashes = [scripts.load(script(0), 'ann'), scripts.load(script(1), 'ann')]
   for (let i = 0; i < 100; i++) scripts.addEvaluated(script(i))
   expect(hashes.map((hash) => scripts.sourceOf(hash))).toEqual([script(0), script(1)])
   // Only the newest ten scripts of EVAL fit, which are 90 to 99.
-  expect([89, 90].map((i) => scripts.sourceOf(hashOf(script(i))))).toEqual([undefined, script(90)])
+  expect(scripts.sourceOf(hashOf(script(89)))).toBeUndefined()
+  expect(scripts.sourceOf(hashOf(script(90)))).toBe(script(90))
 })
 
 /** Returns a cache in which ann has loaded the scripts 0 to 4. That is her quota: half of the limit. */

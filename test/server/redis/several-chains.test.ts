@@ -5,7 +5,7 @@ import { SCRIPT_WORK_UNITS } from '../../../protocol/limits.ts'
 import { MovingCluster, WAIT_OPTIONS, wordsOf } from '../../support/moving-cluster.ts'
 import { encodeRequest, type RedisWire } from '../../support/redis-wire.ts'
 
-/** Caches flush a group of keys with such a script. */
+/** Deletes the keys that match ARGV[1], and returns their number. Applications clear a cache in this way. */
 const DELETE_MATCHING_SCRIPT = `local at, count = 0, 0
   repeat
     local page = redis.call('SCAN', at, 'MATCH', ARGV[1])
@@ -17,7 +17,8 @@ const DELETE_MATCHING_SCRIPT = `local at, count = 0, 0
 let cluster: MovingCluster
 let wire: RedisWire
 
-// The first chain owns the keys `b` and `c`, and the second owns `a` and `d`. `wire` talks to n1.
+// The chain c0 (head n1, tail n2) owns the keys `b` and `c`, and the chain c1 (head n3, tail n2) owns `a` and
+// `d`. A key with a tag, such as `{a}1`, has the slot of that tag. `wire` talks to the proxy of n1.
 beforeEach(async () => {
   cluster = await MovingCluster.start(
     [
@@ -30,11 +31,13 @@ beforeEach(async () => {
 })
 afterEach(() => cluster.close())
 
+/** Gives all proxies these settings. */
 function configure(settings: { splitMset?: boolean; scriptWork?: number }): void {
   for (const id of ['n1', 'n2', 'n3'])
     cluster.node(id).listeners.proxy.programServices.settings = () => settings
 }
 
+/** Creates `count` keys with this prefix. */
 async function fill(prefix: string, count: number): Promise<void> {
   for (let from = 0; from < count; from += 5000) {
     const keys = Array.from({ length: Math.min(5000, count - from) }, (_, i) => `${prefix}${from + i}`)
@@ -82,6 +85,7 @@ test('a split MSET gets TRYAGAIN if its first part fails, and UNCERTAIN if a lat
     write: (chain, command, done) => (chain === 'c1' ? done(refusal) : lane.write(chain, command, done)),
   })
   const other = await cluster.connect('n1')
+  // The parts run in the order in which the request names their keys. The part for c1, with `a`, is refused.
   expect(await other.ask('MSET', 'a', '1', 'b', '1')).toMatch(/^-TRYAGAIN/)
   expect(await other.ask('MSET', 'b', '2', 'a', '2')).toMatch(/^-UNCERTAIN only some of the keys/)
   expect(await other.ask('MGET', 'a', 'b')).toBe('*2\r\n$-1\r\n$1\r\n2\r\n')
@@ -89,6 +93,7 @@ test('a split MSET gets TRYAGAIN if its first part fails, and UNCERTAIN if a lat
 
 test('all parts of a split write happen, although its client hangs up at once', async () => {
   for (const key of ['a', 'b']) await wire.ask('SET', key, 'v')
+  // The part with `b` waits for its ack. The client hangs up before the part with `a` is sent.
   const release = cluster.holdAcks('n1')
   const { proxy } = cluster.node('n1').listeners
   const socket = connect(proxy.port, '127.0.0.1')
@@ -138,6 +143,7 @@ const deleteMatching = (pattern: string, keys: readonly string[] = []) =>
 
 test('a script scans a prefix with a tag in the chain of that tag, also if the tag is escaped', async () => {
   for (const prefix of ['{a}', '{b}']) await fill(prefix, 30)
+  // The second pattern means `{b}*`. It escapes one brace with brackets, and the other with a backslash.
   for (const pattern of ['{a}*', '[{]b\\}**']) expect(await deleteMatching(pattern)).toBe(':30\r\n')
   expect(await wire.ask('DBSIZE')).toBe(':0\r\n')
 })
@@ -147,6 +153,7 @@ test('a script cannot scan one chain and use a key of another', async () => {
   expect(await deleteMatching('{a}*', ['b'])).toMatch(/^-CROSSSLOT/)
   const listAndSet = "redis.call('KEYS', '{b}*') return redis.call('SET', 'a', 1)"
   expect(await wire.ask('EVAL', listAndSet, '0')).toMatch(/^-CROSSSLOT/)
+  // The refused scripts have neither deleted nor added a key.
   expect(await wire.ask('DBSIZE')).toBe(':60\r\n')
 })
 
@@ -161,7 +168,7 @@ test('a script that scans a prefix can delete 15,000 keys', async () => {
   expect(await deleteMatching(`${CACHE_PREFIX}**`)).toBe(':15000\r\n')
 })
 
-test('a script that deletes 30,000 keys is refused and counted, until a setting allows more work', async () => {
+test('a script that deletes 30,000 keys is refused and counted, until a setting allows it', async () => {
   await fill(CACHE_PREFIX, 30_000)
   expect(await deleteMatching(`${CACHE_PREFIX}**`)).toContain('--script-work')
   const { refusedWork } = cluster.node('n1').listeners.proxy

@@ -1,4 +1,10 @@
-/** Sorted sets at a head: large trims and their background work, what watchers are shown, and the limits. */
+/**
+ * Sorted sets at a head: large trims and their background work, what watchers are shown, and the limits.
+ *
+ * A set of up to 128 members is *packed* into its root, the row of its key. A larger set is *unpacked* into
+ * further rows, its *parts*: one for the score of each member, and one for each node of its tree. A *trim*
+ * removes a range of members at once, and the head deletes their parts in the background.
+ */
 import { expect, test } from 'vitest'
 import { writesForChangefeed } from '../../../chain/extensions/changefeed/visible-writes.ts'
 import {
@@ -9,6 +15,7 @@ import {
 } from '../../../protocol/collections.ts'
 import type { WriteResult } from '../../../protocol/commands.ts'
 import { asKey } from '../../../protocol/ids.ts'
+import { KEY_BYTES_MAX } from '../../../protocol/limits.ts'
 import { programAnswerFromResult } from '../../../protocol/programs.ts'
 import { iterateSortedSetMembers } from '../../../protocol/sorted-set-layout.ts'
 import { compareByScore } from '../../../server/redis/collections/sorted/sorted-set.ts'
@@ -20,6 +27,7 @@ import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { LoneHead } from '../../support/lone-head.ts'
 import { programServices, runProgram } from '../../support/program-host.ts'
 
+/** The number of seeds of the random test. */
 const SEEDS = Number(process.env['ROUNDS'] ?? 1)
 const FAR_FUTURE_MS = 9e12
 const NULL_REPLY = '$-1'
@@ -31,10 +39,12 @@ const CLIENT_CONTEXT = {
 
 type Request = readonly (string | number)[]
 
+/** The only member of a chain, together with a watcher of the key `z`. */
 class Head extends LoneHead {
   /** The scores of the members of the key `z`, as a watcher knows them. */
   readonly seenScores = new Map<string, number>()
 
+  /** A small `backgroundItemsMax` makes the background work of a trim take many steps. */
   constructor({ backgroundItemsMax = 1024 } = {}) {
     super({ programRunner: runProgram, limits: { backgroundItemsMax } })
   }
@@ -70,11 +80,12 @@ class Head extends LoneHead {
     })
   }
 
-  /** The number of rows that collections use besides their roots. A packed set uses none. */
+  /** The number of parts of all sets. It also counts the record of an unfinished trim. */
   get partCount(): number {
     return this.store.scan({ prefix: RESERVED_KEYS_START, after: null, limit: Infinity }).length
   }
 
+  /** Delivers ticks until the head writes no more entries. */
   finishBackgroundWork(): void {
     let lastSeq: number
     do {
@@ -83,21 +94,22 @@ class Head extends LoneHead {
     } while (lastSeq !== this.replica.log.last)
   }
 
-  /** Checks that the store has the nodes and score parts of `z`, and nothing else. */
+  /** Checks that the store has a part for each tree node and each score of `z`, and no other part. */
   expectNoLeak(): void {
     const root = decodeCollectionRoot(this.store.get(asKey('z'))?.value ?? new Uint8Array())
     if (root === null || root.isPacked) return expect(this.partCount).toBe(0)
-    let nodes = 0
+    let treeNodeCount = 0
     const members = iterateSortedSetMembers(root, (suffix) => {
-      nodes++
+      treeNodeCount++
       return this.store.get(asKey(collectionPartKeyPrefix(asKey('z'), root.born) + suffix))?.value ?? null
     })
-    expect([...members].length + nodes).toBe(this.partCount)
+    expect([...members].length + treeNodeCount).toBe(this.partCount)
   }
 }
 
 const pairs = (count: number, pair: (i: number) => Request): Request =>
   Array.from({ length: count }, (_, i) => pair(i)).flat()
+/** Returns the arguments of ZADD for members from the number `first` on. The member m7 has the score 7. */
 const scoredMembers = (count: number, first = 0): Request => pairs(count, (i) => [first + i, `m${first + i}`])
 
 function scanAllNames(head: Head, betweenPages = () => {}): string[] {
@@ -119,7 +131,11 @@ const sortedMembers = (model: Model) =>
   Array.from(model, ([name, score]) => ({ name, score })).sort(compareByScore)
 const randomName = (rng: Rng) => `m${rng.below(3000)}`
 
-/** Makes a random change to the model. @returns the request that makes the same change to `z`. */
+/**
+ * Makes a random change to the model.
+ * @param scoreCount - the number of different scores. With few of them, many members have the same score.
+ * @returns the request that makes the same change to `z`.
+ */
 function changeModel(model: Model, rng: Rng, scoreCount: number): Request {
   // Of 20 changes, 1 deletes the key, 9 add members, 3 remove members, and 7 trim the set.
   const kind = rng.below(20)
@@ -140,9 +156,10 @@ function changeModel(model: Model, rng: Rng, scoreCount: number): Request {
     for (const name of names) model.delete(name)
     return ['ZREM', 'z', ...names]
   }
-  const [from, kept] = [rng.pick([0, 2, 300]), rng.pick([0, 3, 300])]
-  for (const { name } of sortedMembers(model).slice(from, Math.max(0, model.size - kept))) model.delete(name)
-  return ['ZREMRANGEBYRANK', 'z', from, -1 - kept]
+  const [keptAtStart, keptAtEnd] = [rng.pick([0, 2, 300]), rng.pick([0, 3, 300])]
+  const trimmed = sortedMembers(model).slice(keptAtStart, Math.max(0, model.size - keptAtEnd))
+  for (const { name } of trimmed) model.delete(name)
+  return ['ZREMRANGEBYRANK', 'z', keptAtStart, -1 - keptAtEnd]
 }
 
 function expectReadsToMatch(head: Head, model: Model, rng: Rng, label: string): void {
@@ -187,12 +204,12 @@ test('a large trim is a small entry, and keeps the members that are added again'
   expect(head.transact(['ZREMRANGEBYSCORE', 'z', 5, '(19995'])).toEqual([':19990'])
   expect(head.entries[0]?.writes.length).toBeLessThan(100)
 
-  // The trimmed members count as absent, although their rows still exist.
+  // The trimmed members count as absent, although their parts still exist.
   expect(head.transact(['ZADD', 'z', 'XX', 1, 'm9000'])).toEqual([':0'])
   expect(head.transact(['ZREM', 'z', 'm9000'])).toEqual([':0'])
   expect(head.transact(['ZRANK', 'z', 'm9000'])).toEqual([NULL_REPLY])
 
-  // Add two of them again. The increment starts from zero, and not from the old score.
+  // Add two trimmed members again. The increment starts from zero, and not from the old score.
   expect(head.transact(['ZADD', 'z', 10_000, 'm10000'])).toEqual([':1'])
   expect(head.transact(['ZINCRBY', 'z', 1, 'm15000'])).toEqual(['1'])
 
@@ -211,21 +228,23 @@ test('a large trim is a small entry, and keeps the members that are added again'
   head.expectNoLeak()
 })
 
-test('watchers are shown each changed member in order, and nothing for a split', () => {
+test('watchers are shown each changed member in order, and nothing for the unpacking of a set', () => {
   const head = new Head()
-  // These 128 members (a, b, and m10 to m135) are still packed into the root. The 129th, `c`, splits the set
-  // into parts.
+  // These 128 members (b, a, and m10 to m135) are still packed.
   head.transact(['ZADD', 'z', 2, 'b', 1, 'a'], ['ZADD', 'z', ...scoredMembers(126, 10)])
   expect(head.takeChanges().slice(0, 3)).toEqual(['+b', '+a', '+m10'])
   expect(head.partCount).toBe(0)
+
+  // The 129th member, `c`, unpacks the set. The order by score is now a, c, b, and m10 to m135.
   head.transact(['ZADD', 'z', 3, 'a', 4, 'c', 5, 'b'])
   expect(head.takeChanges()).toEqual(['+a', '+c', '+b'])
   expect(head.partCount).toBeGreaterThan(129)
+
   head.transact(['ZPOPMAX', 'z', 2], ['ZPOPMIN', 'z', 2])
   expect(head.takeChanges()).toEqual(['-m135', '-m134', '-a', '-c'])
 })
 
-test('a scan returns each member once, while the set grows out of its root or shrinks into it', () => {
+test('a scan returns each member once, while the set grows and is unpacked, or shrinks again', () => {
   const head = new Head()
   const permanentNames = Array.from({ length: 120 }, (_, i) => `m${i}`).sort()
   const permanentNamesFoundDuring = (change: Request) =>
@@ -242,16 +261,18 @@ test('a scan returns each member once, while the set grows out of its root or sh
 
 test('names of the greatest length may have equal scores and differ only at their ends', () => {
   const head = new Head()
-  // A name fills the 4,096 bytes of a key, except for the prefix and 5 more bytes that a part's key needs.
-  const nameOf = (i: number) =>
-    String(i).padStart(4096 - collectionPartKeyPrefix(asKey('z'), head.replica.log.last).length - 5, '0')
+  // The key of a member's part has a prefix, 5 bytes for a type tag and the name's hash, and then the name.
+  const prefix = collectionPartKeyPrefix(asKey('z'), head.replica.log.last)
+  const nameOf = (i: number) => String(i).padStart(KEY_BYTES_MAX - prefix.length - 5, '0')
   // The stride of 7 adds the names 0 to 499 out of order.
   expect(head.transact(['ZADD', 'z', ...pairs(500, (i) => [0, nameOf((i * 7) % 500)])])).toEqual([':500'])
+  // A name with one more byte is refused, and so the command does not add `a` either.
   expect(head.transact(['ZADD', 'z', 0, 'a', 0, `${nameOf(0)}x`])).toEqual([
     expect.stringContaining('too long'),
   ])
   expect(head.transact(['ZCARD', 'z'])).toEqual([':500'])
 
+  // The names sort by their numbers: 490 of them are above 9, and 401 are at most 400.
   expect(head.transact(['ZRANK', 'z', nameOf(321)])).toEqual([':321'])
   expect(head.transact(['ZLEXCOUNT', 'z', `(${nameOf(9)}`, '+'])).toEqual([':490'])
   expect(head.transact(['ZPOPMAX', 'z'])).toEqual([nameOf(499), '0'])

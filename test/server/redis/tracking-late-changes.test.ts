@@ -12,6 +12,7 @@ import { ClientCacheTracking } from '../../../server/redis/pubsub/tracking.ts'
 import { ReplyWriter } from '../../../server/redis/resp/reply-writer.ts'
 import { programServices } from '../../support/program-host.ts'
 
+/** A connection that collects the messages that it is sent. */
 class Client extends RedisClientState {
   principal = UNRESTRICTED_PRINCIPAL
   readonly remote = ''
@@ -31,7 +32,7 @@ class Client extends RedisClientState {
 test('a key is invalidated for a change between two reads, even if the change is reported after both', () => {
   const changes: Pick<ChangeFollower, 'begin' | 'hasPassed'> = {
     begin: () => {},
-    hasPassed: () => false,
+    hasPassed: () => false, // the changefeed lags behind every read
   }
   const listener = {
     changes: changes as ChangeFollower,
@@ -44,9 +45,12 @@ test('a key is invalidated for a change between two reads, even if the change is
   client.protocol = 3
   tracking.begin(client, { redirect: null, broadcast: false, prefixes: [], opt: null, noLoop: false })
 
-  tracking.recordRead(client, [key], 5) // the client reads the key (LLEN) before the change at seq 6
-  tracking.recordRead(client, [key], 6) // it reads the key again (EXISTS) after that change
-  tracking.onChanges([{ change: { key, seq: 6 } } as ChangeFeedItem])
+  // The client reads the key before and after the change, for example with LLEN and then with EXISTS. Its
+  // cached result of the first read is stale, although the second read is up to date.
+  const changeSeq = 6
+  tracking.recordRead(client, [key], changeSeq - 1)
+  tracking.recordRead(client, [key], changeSeq)
+  tracking.onChanges([{ change: { key, seq: changeSeq } } as ChangeFeedItem])
 
   expect(Buffer.from(client.received.written).toString()).toMatch(/invalidate\r\n\*1\r\n\$4\r\nlist\r\n$/)
 })

@@ -70,6 +70,7 @@ async function invalidationsWith(port: number, protocol: string, ...options: str
   await reader.ask('HELLO', protocol)
   const redirect: string[] = []
   if (protocol === '2') {
+    // RESP2 has no pushes, so the invalidations go to a second connection.
     redirect.push('REDIRECT', /\d+/.exec(await subscriber.ask('CLIENT', 'ID'))?.[0] ?? '')
     await subscriber.ask('SUBSCRIBE', '__redis__:invalidate')
   }
@@ -77,6 +78,7 @@ async function invalidationsWith(port: number, protocol: string, ...options: str
 
   await writer.ask('SET', 'user:1', 'a')
   for (const key of ['user:1', 'user:2', LAST_KEY]) {
+    // With OPTIN, one key is read without asking for it to be tracked.
     if (options.includes('OPTIN') && key !== 'user:2') await reader.ask(...CACHING_YES)
     await reader.ask('GET', key)
   }
@@ -108,6 +110,9 @@ describe('the same messages as from Redis 7', () => {
 /**
  * Returns which of the keys `a` and `b` are invalidated for a client that sends these requests, after which
  * another client sets the keys `changed`.
+ *
+ * @param mode - OPTIN tracks only the reads after CLIENT CACHING YES. OPTOUT tracks all reads but those after
+ *   CLIENT CACHING NO. Before a transaction, these commands apply to all of it.
  */
 async function keysInvalidatedAfter(
   port: number,
@@ -120,6 +125,7 @@ async function keysInvalidatedAfter(
   await reader.ask('HELLO', '3')
   await reader.ask('CLIENT', 'TRACKING', 'ON', mode)
 
+  // The client also tracks `LAST_KEY`, and the reply to ECHO shows that all its requests were served.
   const last = [...(mode === 'OPTIN' ? [CACHING_YES] : []), ['GET', LAST_KEY], ['ECHO', 'all sent']]
   reader.send(Buffer.concat([...requests, ...last].map((request) => encodeRequest(request))))
   const incoming: string[] = []
@@ -137,6 +143,7 @@ async function keysInvalidatedAfter(
 const parseRequests = (text: string) => text.split(', ').map((request) => request.split(' '))
 const GET_SCRIPT = 'return(redis.call("GET",KEYS[1]))'
 
+// In each case, the client tracks its read of `a`. It does not read `b`, or that read is not tracked.
 describe('reads in transactions, scripts and pipelines are tracked as in Redis 7', () => {
   test.each([
     {
@@ -167,15 +174,12 @@ describe('reads in transactions, scripts and pipelines are tracked as in Redis 7
 })
 
 test('a key that a script reads without declaring it is tracked, and so are its KEYS', async () => {
-  const invalidations = (...keys: string[]) =>
-    keysInvalidatedAfter(
-      solo.listener.port,
-      'OPTOUT',
-      [['EVAL', 'return redis.call("GET", "a")', ...keys]],
-      ['a', 'b'],
-    )
-  expect(await invalidations('0')).toEqual(['a'])
-  expect(await invalidations('1', 'b')).toEqual(['a', 'b'])
+  const keysInvalidatedWith = ({ declared }: { declared: string[] }) => {
+    const readOfA = ['EVAL', 'return redis.call("GET", "a")', `${declared.length}`, ...declared]
+    return keysInvalidatedAfter(solo.listener.port, 'OPTOUT', [readOfA], ['a', 'b'])
+  }
+  expect(await keysInvalidatedWith({ declared: [] })).toEqual(['a'])
+  expect(await keysInvalidatedWith({ declared: ['b'] })).toEqual(['a', 'b'])
 })
 
 test('the oldest tracked key is invalidated when the tracked keys take too much memory', async () => {

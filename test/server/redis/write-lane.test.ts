@@ -1,3 +1,4 @@
+/** Tests when a connection may send a write while its earlier writes are still in flight. */
 import { describe, expect, test } from 'vitest'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { keysOfCommand } from '../../../protocol/command-keys.ts'
@@ -9,20 +10,23 @@ import { fakeChain } from '../../support/fake-server.ts'
 
 const C0 = asChainId('c0')
 const WRITTEN = { type: 'written', version: asSeq(1), number: null } as const
-const MOVED = { type: 'failure', code: 'WRONG_CHAIN', message: 'moved' } as const
+const WRONG_CHAIN = { type: 'failure', code: 'WRONG_CHAIN', message: 'moved' } as const
 
 /**
  * A test setup for a `ProxyWriteLane`, the queue that keeps the writes of one Redis connection in order. The
  * proxy runs on the server n1. A write goes either to the head on n1 or to another server, and the test fakes
- * both destinations.
+ * both destinations. `mayFollow` says whether the next write may be sent while earlier ones are in flight.
  */
 class LaneFixture {
+  /** The configuration of c0. Its first server is the head. */
   config: ChainConfig = fakeChain({ chain: 'c0', servers: ['n1', 'n2'] })
   /** Whether the local head appends the next writes to its log at once. */
   logsAtOnce = true
   /** Whether the proxy's client, which forwards the writes, has room for many more of them. */
   hasRoom = true
+  /** The callbacks of the writes that went to the local head, by key. A test calls one to end its write. */
   readonly local = new Map<string, WriteCallback>()
+  /** The callbacks of the writes that went to another server, by key. */
   readonly forwarded = new Map<string, WriteCallback>()
   readonly lane = new ProxyWriteLane({
     local: new LocalWriteLane({
@@ -49,7 +53,7 @@ describe('WriteOrder: the lane of a Redis connection', () => {
     const fixture = new LaneFixture()
     fixture.write('a')
     expect(fixture.lane.mayFollow(C0)).toBe(true)
-    expect(fixture.lane.mayFollow(asChainId('c1'))).toBe(false)
+    expect(fixture.lane.mayFollow(asChainId('c1')), 'another chain has another log').toBe(false)
     fixture.logsAtOnce = false
     fixture.write('b')
     expect(fixture.lane.mayFollow(C0)).toBe(false)
@@ -58,12 +62,14 @@ describe('WriteOrder: the lane of a Redis connection', () => {
   test('writes that the local head refuses are forwarded in their order, after all local ones', () => {
     const fixture = new LaneFixture()
     for (const key of ['a', 'b', 'c']) fixture.write(key)
-    fixture.local.get('c')?.(MOVED)
-    fixture.local.get('b')?.(MOVED)
+    // The head refuses c and then b. They must wait, because the earlier write a is still in flight.
+    fixture.local.get('c')?.(WRONG_CHAIN)
+    fixture.local.get('b')?.(WRONG_CHAIN)
     expect(fixture.forwarded.size).toBe(0)
     expect(fixture.lane.mayFollow(C0)).toBe(false)
     fixture.local.get('a')?.(WRITTEN)
     expect(fixture.lane.mayFollow(C0)).toBe(true)
+    // A later write must take the same way as b and c, so that it cannot overtake them.
     fixture.write('d')
     expect([...fixture.forwarded.keys()]).toEqual(['b', 'c', 'd'])
   })

@@ -5,9 +5,10 @@
 import { createServer, type Socket } from 'node:net'
 import { describe, expect, test } from 'vitest'
 import { ByteQueue } from '../../../workbench/compare/load/drivers/byte-queue.ts'
-import type {
-  DriverConnection,
-  StoreProtocolDriver,
+import {
+  type DriverConnection,
+  INCOMPLETE,
+  type StoreProtocolDriver,
 } from '../../../workbench/compare/load/drivers/connection.ts'
 import { EtcdDriver } from '../../../workbench/compare/load/drivers/etcd-driver.ts'
 import {
@@ -27,7 +28,7 @@ function createHarness(driverOf: (connection: DriverConnection) => StoreProtocol
   const operations: SingleRequestLoadOperation[] = []
   let isReady = false
   let oldest = 0
-  const answer = (call: number, error: string | null) => answers.push(`${call}: ${error ?? 'done'}`)
+  const answer = (index: number, error: string | null) => answers.push(`${index}: ${error ?? 'done'}`)
   const driver = driverOf({
     out,
     ready: () => {
@@ -35,7 +36,7 @@ function createHarness(driverOf: (connection: DriverConnection) => StoreProtocol
     },
     answer,
     answerOldest: (error) => answer(oldest++, error),
-    operationOf: (call) => operations[call],
+    operationOf: (index) => operations[index],
     flushSoon: () => {},
   })
   let rest = Buffer.alloc(0)
@@ -43,9 +44,9 @@ function createHarness(driverOf: (connection: DriverConnection) => StoreProtocol
     driver,
     answers,
     submit: (operation: SingleRequestLoadOperation) => {
-      const call = operations.length
+      const index = operations.length
       operations.push(operation)
-      driver.request(call, operation)
+      driver.request(index, operation)
     },
     takeWritten: () => Buffer.from(out.take()),
     /** Feeds one byte at a time, because the driver must not depend on chunk boundaries. */
@@ -53,7 +54,7 @@ function createHarness(driverOf: (connection: DriverConnection) => StoreProtocol
       for (const byte of received) {
         rest = Buffer.concat([rest, Buffer.of(byte)])
         const next = driver.parse(rest, 0)
-        if (next !== -1) rest = rest.subarray(next)
+        if (next !== INCOMPLETE) rest = rest.subarray(next)
       }
     },
     isReady: () => isReady,
@@ -75,14 +76,24 @@ describe('redis', () => {
     harness.submit(update('b', 'x\r\ny'))
     harness.submit(read('c'))
     harness.submit(read('d'))
-    expect(harness.takeWritten().toString()).toBe(
-      '*2\r\n$3\r\nGET\r\n$1\r\na\r\n*3\r\n$3\r\nSET\r\n$1\r\nb\r\n$4\r\nx\r\ny\r\n*2\r\n$3\r\nGET\r\n$1\r\nc\r\n*2\r\n$3\r\nGET\r\n$1\r\nd\r\n',
-    )
-    harness.feed(Buffer.from('$5\r\n1\r\n23\r\n+OK\r\n$-1\r\n-LOADING the data\r\n'))
+    const requests = [
+      '*2\r\n$3\r\nGET\r\n$1\r\na\r\n',
+      '*3\r\n$3\r\nSET\r\n$1\r\nb\r\n$4\r\nx\r\ny\r\n',
+      '*2\r\n$3\r\nGET\r\n$1\r\nc\r\n',
+      '*2\r\n$3\r\nGET\r\n$1\r\nd\r\n',
+    ]
+    expect(harness.takeWritten().toString()).toBe(requests.join(''))
+    const replies = [
+      '$5\r\n1\r\n23\r\n', // a value that contains a line break
+      '+OK\r\n',
+      '$-1\r\n', // a missing key, which counts as a success
+      '-LOADING the data\r\n', // an error
+    ]
+    harness.feed(Buffer.from(replies.join('')))
     expect(harness.answers).toEqual(['0: done', '1: done', '2: done', '3: LOADING the data'])
   })
 
-  test('the writes of one iteration succeed only if their WAITAOF reports that every server has synced', () => {
+  test('the writes of one iteration succeed only if their WAITAOF reports that all servers synced', () => {
     const harness = startDriver({ requiredReplicas: 2 })
     harness.feed(Buffer.from('+PONG\r\n'))
     // These are the values that four iterations write. The last one writes nothing, so it does not wait.
@@ -98,6 +109,7 @@ describe('redis', () => {
     // WAIT answers with a number of replicas. WAITAOF answers with the synced primaries and synced replicas.
     const waitAofReply = ({ primaries, replicas }: { primaries: number; replicas: number }) =>
       Buffer.from(`*2\r\n:${primaries}\r\n:${replicas}\r\n`)
+    // In the first iteration, both SETs and the WAIT are answered. The writes still wait for the WAITAOF.
     harness.feed(Buffer.from('+OK\r\n+OK\r\n:2\r\n'))
     expect(harness.answers).toEqual([])
     harness.feed(waitAofReply({ primaries: 1, replicas: 2 }))
@@ -116,7 +128,17 @@ describe('jetstream', () => {
   const startDriver = () =>
     createHarness((connection) => new JetStreamDriver(connection, { bucket: 'b', inbox: '_B.x' }))
 
-  test('answers are matched by their subject, whatever their order', () => {
+  /** Builds the reply to the operation with this index. Its subject is the inbox plus the index. */
+  function reply(index: number, { headers, body }: { headers?: string; body: string }): Buffer {
+    const subjectAndSubscription = `_B.x.${index} 1`
+    if (headers === undefined)
+      return Buffer.from(`MSG ${subjectAndSubscription} ${body.length}\r\n${body}\r\n`)
+    const head = `${headers}\r\n\r\n`
+    const lengths = `${head.length} ${head.length + body.length}`
+    return Buffer.from(`HMSG ${subjectAndSubscription} ${lengths}\r\n${head}${body}\r\n`)
+  }
+
+  test('replies are matched by their subject, whatever their order', () => {
     const harness = startDriver()
     harness.feed(Buffer.from('INFO {}\r\nPONG\r\n'))
     expect(harness.isReady()).toBe(true)
@@ -127,11 +149,13 @@ describe('jetstream', () => {
     expect(harness.takeWritten().toString()).toContain(
       'PUB $JS.API.DIRECT.GET.KV_b.$KV.b.a _B.x.0 0\r\n\r\nPUB $KV.b.a _B.x.1 1\r\nv\r\n',
     )
-    harness.feed(Buffer.from('MSG _B.x.1 1 24\r\n{"stream":"KV_b","seq":1\r\n'))
-    harness.feed(Buffer.from('HMSG _B.x.0 1 20 25\r\nNATS/1.0\r\nNats-A\r\n\r\nh\r\nlo\r\n'))
-    harness.feed(Buffer.from('HMSG _B.x.2 1 32 32\r\nNATS/1.0 404 Message Not Found\r\n\r\n\r\n'))
-    harness.feed(Buffer.from('MSG _B.x.3 1 15\r\n{"error":"full"\r\n'))
-    expect(harness.answers).toEqual(['1: done', '0: done', '2: done', '3: {"error":"full"'])
+    // The first write is acknowledged before the first read gets its value, which contains a line break.
+    harness.feed(reply(1, { body: '{"stream":"KV_b","seq":1}' }))
+    harness.feed(reply(0, { headers: 'NATS/1.0\r\nNats-Stream: KV_b', body: 'h\r\nlo' }))
+    // The read of a missing key counts as a success. The last write is refused.
+    harness.feed(reply(2, { headers: 'NATS/1.0 404 Message Not Found', body: '' }))
+    harness.feed(reply(3, { body: '{"error":"full"}' }))
+    expect(harness.answers).toEqual(['1: done', '0: done', '2: done', '3: {"error":"full"}'])
   })
 
   test('a ping of the broker is answered', () => {
@@ -144,7 +168,7 @@ describe('jetstream', () => {
 })
 
 describe('names', () => {
-  test('a key becomes one path component, and one subject token, in which special characters are escaped', () => {
+  test('a key becomes one path component or subject token, with special characters escaped', () => {
     expect(keyToZnodePath('user42')).toBe('/bench/user42')
     expect(keyToZnodePath('a/b%')).toBe('/bench/a%2fb%25')
     expect(keyToZnodePath('..')).toBe('/bench/%2e%2e')
@@ -198,7 +222,7 @@ describe('etcd', () => {
 
   const trailers = (stream: number) =>
     frame(FRAME.headers, STATUS_200, { stream, flags: FLAG.endHeaders | FLAG.endStream })
-  const answer = (stream: number) => [
+  const response = (stream: number) => [
     frame(FRAME.headers, STATUS_200, { stream, flags: FLAG.endHeaders }),
     frame(FRAME.data, RANGE_RESPONSE, { stream }),
     trailers(stream),
@@ -214,13 +238,14 @@ describe('etcd', () => {
     harness.submit(read('a'))
     harness.submit(read('a'))
     // The operations 0, 1 and 2 use the streams 1, 3 and 5.
-    harness.feed(
-      Buffer.concat([...answer(3), trailers(1), frame(FRAME.resetStream, uint32(7), { stream: 5 })]),
-    )
+    const refusedStreamCode = 7
+    harness.feed(Buffer.concat(response(3)))
+    harness.feed(trailers(1))
+    harness.feed(frame(FRAME.resetStream, uint32(refusedStreamCode), { stream: 5 }))
     expect(harness.answers).toEqual([
       '1: done',
       '0: h:1 refused: see its log',
-      '2: h:1 reset the stream with code 7',
+      `2: h:1 reset the stream with code ${refusedStreamCode}`,
     ])
   })
 
@@ -248,9 +273,12 @@ describe('etcd', () => {
 })
 
 describe('zookeeper', () => {
+  const OK = 0
   const NODE_EXISTS = -110
   const CONNECTION_LOSS = -4
   const PING_XID = -2
+  /** The driver uses this xid for each sync, and for the creation of the parent znode. */
+  const HELPER_XID = 0
   const SET_DATA = 5
   const XID_OFFSET = 4
   const OP_CODE_OFFSET = 8
@@ -262,16 +290,16 @@ describe('zookeeper', () => {
     for (const [i, word] of words.entries()) buffer.writeInt32BE(word, 4 + 4 * i)
     return buffer
   }
-  /** Builds a reply header: the request's id, a zxid in two words, and an error code. */
-  const reply = (xid: number, err = 0) => packet(xid, 0, 9, err)
+  /** Builds a reply: the request's id (xid), an arbitrary zxid in two words, an error code, and a body. */
+  const reply = (xid: number, err = OK, body: readonly number[] = []) => packet(xid, 0, 9, err, ...body)
 
   /** Returns a driver that has a session, and sends a sync before each read. */
   function startDriver() {
     const syncsBeforeRead = true
     const harness = createHarness((connection) => new ZooKeeperDriver(connection, syncsBeforeRead))
-    // Answer the handshake, and then the creation of the parent znode.
+    // Answer the handshake: protocol version, session timeout, session id in two words, empty password.
     harness.feed(packet(0, 30_000, 0, 1, 0))
-    harness.feed(reply(0, NODE_EXISTS))
+    harness.feed(reply(HELPER_XID, NODE_EXISTS))
     expect(harness.isReady()).toBe(true)
     harness.takeWritten()
     return harness
@@ -280,9 +308,11 @@ describe('zookeeper', () => {
   test('a sync and its read count as one operation', () => {
     const harness = startDriver()
     harness.submit(read('a'))
-    harness.feed(reply(0)) // this answers the sync
+    harness.feed(reply(HELPER_XID))
     expect(harness.answers).toEqual([])
-    harness.feed(packet(1, 0, 9, 0, 1, 0x61000000)) // the reply to the read, with the one-byte value "a"
+    const readXid = 1 // the first one after `HELPER_XID`
+    const valueA = [1, 0x61000000] // the length, and the letter padded to a word
+    harness.feed(reply(readXid, OK, valueA))
     expect(harness.answers).toEqual(['0: done'])
   })
 
@@ -302,10 +332,11 @@ describe('zookeeper', () => {
   test('a failed sync throws', () => {
     const harness = startDriver()
     harness.submit(read('a'))
-    expect(() => harness.feed(reply(0, CONNECTION_LOSS))).toThrow('sync: error -4')
+    expect(() => harness.feed(reply(HELPER_XID, CONNECTION_LOSS))).toThrow('sync: error -4')
   })
 })
 
+// `submitOne` and `submitAll` give the error of an operation, or null if it has succeeded.
 describe('a connection', () => {
   test('that the server closes fails its waiting operation, and is opened again', async () => {
     const sockets: Socket[] = []
@@ -316,6 +347,7 @@ describe('a connection', () => {
       socket.on('error', () => {})
       socket.on('data', (chunk) => {
         chunks.push(String(chunk))
+        // Always answer the handshake. While `isAnswering` is true, also answer each SET in the chunk.
         if (chunk.includes('PING')) socket.write('+PONG\r\n')
         else if (isAnswering) socket.write('+OK\r\n'.repeat(String(chunk).split('SET').length - 1))
       })
@@ -349,7 +381,8 @@ describe('a connection', () => {
     const server = createServer((socket) => {
       socket.on('error', () => {})
       socket.on('data', (chunk) => {
-        // Answer only operation 1, whose reply subject ends in `.1`.
+        // Acknowledge only the second write, whose reply subject ends in its index 1. The driver takes any
+        // reply that begins with `{"stream"` as an acknowledgement.
         const [, inbox] = /PUB \S+ (\S+)\.1 /.exec(String(chunk)) ?? []
         if (chunk.includes('PING')) socket.write('PONG\r\n')
         if (inbox !== undefined) socket.write(`MSG ${inbox}.1 1 9\r\n{"stream"\r\n`)
@@ -360,8 +393,9 @@ describe('a connection', () => {
     const spec = { kind: 'jetstream', endpoints: [endpoint], bucket: 'b' } as const
     const target = await openThirdPartyLoadTarget(spec, { retries: true })
     try {
-      const answers = await submitAll(target, [update('a', '1'), update('b', '1')])
-      expect(answers).toEqual([`${endpoint}: no answer in time`, null])
+      const [firstError, secondError] = await submitAll(target, [update('a', '1'), update('b', '1')])
+      expect(firstError).toBe(`${endpoint}: no answer in time`)
+      expect(secondError).toBeNull()
     } finally {
       await target.close()
       server.close()

@@ -1,3 +1,8 @@
+/**
+ * Tests how a description becomes an experiment. A description has the fields of an experiment's file, which
+ * are also the flags of `catenary compare`. An experiment has cases, each of which gets a chart. A case has
+ * points, one for each value `x` of the parameter that varies.
+ */
 import { describe, expect, test } from 'vitest'
 import { listBuiltInExperiments, readExperiment } from '../../../cli/compare/experiment-files.ts'
 import {
@@ -6,7 +11,7 @@ import {
 } from '../../../workbench/compare/description/description.ts'
 import { buildExperiment } from '../../../workbench/compare/description/experiment.ts'
 import { ExperimentError } from '../../../workbench/compare/description/experiment-error.ts'
-import { findLinkConditions } from '../../../workbench/compare/description/network.ts'
+import { findLinkConditions, replicaNameAtIndex } from '../../../workbench/compare/description/network.ts'
 import { parseSweepParameterValues } from '../../../workbench/compare/description/parameters.ts'
 import { routeOfClient } from '../../../workbench/compare/description/route.ts'
 
@@ -19,10 +24,13 @@ function onlyPoint(data: unknown) {
 
 describe('the values of a parameter', () => {
   test.each([
+    // A wide range is divided at 1, 2, 5, 10, or at 1, 3, 10 if that would give more than seven values.
     ['rate', '1000..50000', [1000, 2000, 5000, 10_000, 20_000, 50_000]],
     ['values', '100..100kB', [100, 300, 1000, 3000, 10_000, 30_000, 100_000]],
+    // A narrow range, or one from 0, is divided evenly.
     ['replicas', '3..7', [3, 4, 5, 6, 7]],
     ['reads', '0..100', [0, 20, 40, 60, 80, 100]],
+    // A list is sorted, and its values are converted to ms or Mbit/s.
     ['delay', [40, '1ms', '500us', 1], [0.5, 1, 40]],
     ['bandwidth', '1Gbit,100', [100, 1000]],
   ] as const)('%s given as %j has the values %j', (name, given, values) =>
@@ -40,14 +48,17 @@ describe('an experiment', () => {
   })
 
   test('adds up the delays of a link, and keeps the bandwidths of hosts and links apart', () => {
-    // The delay from n3 to n2 is 1 ms for every link, 40 ms between the sites, and 2 ms for n2.
     const { network } = onlyPoint({
       delay: 1,
       bandwidth: 100,
       site: ['east=n1,n2,clients', 'west=last'],
       link: ['east-west=40ms,10Mbit', 'n2=2ms,50Mbit'],
     })
-    expect(findLinkConditions(network, { from: 'n3', to: 'n2' })).toMatchObject({ delayMs: 43, megabits: 10 })
+    // From n3, the last replica, to n2 the delay is 1 ms of every link, 40 ms of the sites, and 2 ms of n2.
+    expect(findLinkConditions(network, { from: 'n3', to: 'n2' })).toMatchObject({
+      delayMs: 1 + 40 + 2,
+      megabits: 10,
+    })
     expect(findLinkConditions(network, { from: 'client1', to: 'n1' })).toMatchObject({
       delayMs: 1,
       megabits: null,
@@ -81,13 +92,12 @@ describe('an experiment', () => {
   })
 
   test('sorts its faults by time, and measures until 6 s after the last one', () => {
-    expect(onlyPoint({ replicas: 5, kill: ['last@2s'], slow: ['n2=10x'] })).toMatchObject({
-      faults: [
-        { type: 'slow', replica: 1, atMs: 0, times: 10 },
-        { type: 'kill', replica: 4, atMs: 2000 },
-      ],
-      sliceMs: 8000,
-    })
+    const { faults, sliceMs } = onlyPoint({ replicas: 5, kill: ['last@2s'], slow: ['n2=10x'] })
+    expect(faults.map((fault) => ({ ...fault, replica: replicaNameAtIndex(fault.replica) }))).toEqual([
+      { type: 'slow', replica: 'n2', atMs: 0, times: 10 },
+      { type: 'kill', replica: 'n5', atMs: 2000 },
+    ])
+    expect(sliceMs).toBe(2000 + 6000)
   })
 
   test('applies --outstanding to all its cases, also to one that sets a rate', () => {
@@ -98,9 +108,10 @@ describe('an experiment', () => {
     const { points } = buildExperiment(
       overrideExperimentWithFlags(file, parseExperimentDescription({ outstanding: '8' })),
     )
-    expect(points.map(({ loop, workload }) => [loop, workload.name])).toEqual([
-      [{ type: 'closed', outstanding: 8 }, '95 % reads'],
-      [{ type: 'closed', outstanding: 8 }, 'writes'],
+    // A closed loop replaces both rates. The cases keep their shares of reads: the default, and 0.
+    expect(points.map(({ loop, workload }) => ({ loop, workload: workload.name }))).toEqual([
+      { loop: { type: 'closed', outstanding: 8 }, workload: '95 % reads' },
+      { loop: { type: 'closed', outstanding: 8 }, workload: 'writes' },
     ])
   })
 
@@ -127,14 +138,15 @@ describe('an experiment', () => {
     [{ protocols: ['abd'], ycsb: 'E' }, 'abd does not support'],
     [{ reads: 101 }, 'not a number from 0 % to 100 %'],
     [{ replicas: 2.5 }, 'not a whole number'],
-    [{ delay: '5constructor' }, 'not a number'],
+    // `constructor` is a property of every object, so a careless lookup would find it as a unit or a region.
+    [{ delay: '5constructor' }, '"5constructor" is not a number'],
+    [{ regions: ['constructor'] }, '"constructor" is not one of af-south-1'],
     [{ rate: '9..1' }, 'LOWEST..HIGHEST'],
     [{ rate: 1, outstanding: 1 }, 'exclude each other'],
     [{ rate: '1,2', reads: '1,2' }, '--vary chooses'],
-    [{ vary: 'rate', reads: '1,2' }, 'vary: rate'],
+    [{ vary: 'rate', reads: '1,2' }, 'vary: rate has only one value'],
     [{ link: ['n5=20ms'] }, '"n5" is not one of n1, n2, n3'],
     [{ regions: ['us-east-1', 'mars'] }, '"mars" is not one of af-south-1'],
-    [{ regions: ['constructor'] }, '"constructor" is not one of af-south-1'],
     [{ regions: [] }, 'name 1 to 15 of them'],
     [{ regions: ['us-east-1'], replicas: 3 }, 'regions and replicas exclude each other'],
     [{ regions: new Array(8).fill('us-east-1') }, 'add --placement given'],
@@ -161,6 +173,7 @@ describe('an experiment', () => {
   })
 })
 
+// These are positions among three replicas.
 const LEADER = 0
 const FOLLOWERS = [1, 2]
 const ALL = [LEADER, ...FOLLOWERS]
@@ -171,7 +184,7 @@ test.each([
   ['raft-followers', { reads: 50 }, ALL],
   ['raft-followers', { reads: 95, bandwidth: '10Mbit' }, ALL],
   ['raft-followers', { reads: 50, bandwidth: '10Mbit' }, FOLLOWERS],
-  // These clients always avoid the leader, unless several groups give every server a leader.
+  // These clients always avoid the leader, unless several `chains` (Raft groups) give every server a leader.
   ['raft-followers-only', { reads: 95 }, FOLLOWERS],
   ['raft-followers-only', { reads: 95, chains: 3 }, ALL],
   ['primary-backup-spared', { reads: 95 }, FOLLOWERS],
@@ -181,5 +194,6 @@ test.each([
   const data = { protocols: [protocol], route: 'spread', ...fields }
   const [contender] = experiment(data).contenders
   if (contender === undefined) throw new Error('expected a contender')
-  expect(routeOfClient(contender, onlyPoint(data), 0).positions).toEqual(positions)
+  const firstClient = 0
+  expect(routeOfClient(contender, onlyPoint(data), firstClient).positions).toEqual(positions)
 })

@@ -1,10 +1,15 @@
-/** Checks the formulas of docs/comparing/FORMULAS.md against the real protocols on simulated links. */
+/**
+ * Checks the formulas of throughput in docs/comparing/FORMULAS.md against the real protocols on simulated
+ * links. A formula is an upper limit. `reads` is a percentage, and `outstanding` counts the requests that all
+ * clients together keep in flight.
+ */
 import { describe, expect, test } from 'vitest'
 import { CONTENDERS } from '../../../workbench/compare/description/contenders.ts'
 import { buildExperiment } from '../../../workbench/compare/description/experiment.ts'
 import { predictMetricByFormula } from '../../../workbench/compare/formulas/formulas.ts'
 import { simulatedSlices } from '../../support/simulated-slices.ts'
 
+/** The linearizable protocols that can be simulated. A test runs all of them, unless it names others. */
 const protocols = CONTENDERS.flatMap((one) =>
   one.kind === 'catenary' && one.deployed === undefined && one.isLinearizable ? [one.name] : [],
 )
@@ -16,7 +21,7 @@ const SAMPLING_ERROR = 0.04
 async function sharesOfFormula(settings: object): Promise<{ protocol: string; share: number }[]> {
   const description = {
     protocols,
-    route: 'own',
+    route: 'own', // by default, each replica has one client
     values: '10kB',
     bandwidth: '80Mbit',
     records: 300,
@@ -43,7 +48,7 @@ async function expectNearFormula(settings: object, { shareMin }: { shareMin: num
   }
 }
 
-describe('with full links, every protocol has 80 to 100 % of its formula', () => {
+describe('with full links, every protocol reaches 80 to 104 % of its formula', () => {
   test.each([
     { replicas: 3, reads: 95, outstanding: 24 },
     { replicas: 7, reads: 95, outstanding: 84 },
@@ -59,7 +64,7 @@ describe('with full links, every protocol has 80 to 100 % of its formula', () =>
 })
 
 // The formula sends reads to the links that the writes leave free. Real clients do not know those links.
-describe('with many reads and many writes, every protocol has 60 to 100 % of its formula', () => {
+describe('with many reads and many writes, every protocol reaches 60 to 104 % of its formula', () => {
   test.each([
     { replicas: 7, reads: 80, outstanding: 70, protocols: allBut('raft-lease') },
     // Here the slowest reads take 0.7 s. That is a third of a usual slice, so this slice is made longer.
@@ -71,7 +76,7 @@ describe('with many reads and many writes, every protocol has 60 to 100 % of its
   })
 })
 
-describe('with few requests in flight, every protocol has 50 to 100 % of its formula', () => {
+describe('with too few requests in flight, every protocol reaches 50 to 104 % of its formula', () => {
   test.each([
     { replicas: 5, reads: 0, outstanding: 1, clients: 1 },
     { replicas: 3, reads: 50, outstanding: 3, delay: 1 },
@@ -82,16 +87,16 @@ describe('with few requests in flight, every protocol has 50 to 100 % of its for
 })
 
 test('one client cannot fill seven links, because it reads at one replica for a while', async () => {
-  const ycsb = {
+  const settings = {
     protocols: ['craq'],
     replicas: 7,
-    ycsb: 'B',
+    ycsb: 'B', // 95 % reads
     values: '1kB',
     bandwidth: '8Mbit',
     route: 'spread',
   }
-  const [oneClient] = await sharesOfFormula({ ...ycsb, clients: 1 })
+  const [oneClient] = await sharesOfFormula({ ...settings, clients: 1 })
   expect(oneClient?.share).toBeLessThan(0.6)
-  const [sevenClients] = await sharesOfFormula({ ...ycsb, clients: 7 })
+  const [sevenClients] = await sharesOfFormula({ ...settings, clients: 7 })
   expect(sevenClients?.share).toBeGreaterThan(0.8)
 })

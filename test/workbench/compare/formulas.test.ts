@@ -1,3 +1,8 @@
+/**
+ * Tests the formulas of docs/comparing/FORMULAS.md against values that are worked out by hand. In the
+ * settings, `delay` is the one-way delay of every link in ms, `reads` is a percentage, `rate` counts requests
+ * a second, and `records` counts keys. There are three replicas by default.
+ */
 import { describe, expect, test } from 'vitest'
 import { parseExperimentDescription } from '../../../workbench/compare/description/description.ts'
 import { buildExperiment } from '../../../workbench/compare/description/experiment.ts'
@@ -18,6 +23,7 @@ function formulasFor(protocol: string, settings: object) {
   return {
     figure,
     dirtyShare: figure('dirty-reads'),
+    /** Returns a latency in milliseconds. The formulas give microseconds. */
     ms: (metric: MetricName, site?: string) => figure(metric, site) / 1000,
     placement: describePlacement(contender, point),
   }
@@ -35,8 +41,8 @@ describe('the formulas of writes', () => {
     expect(formulasFor(protocol, { replicas: 5, delay: 1 }).ms('write-median')).toBe(delays)
   })
 
-  // Each delay is 1 ms, and a message to or from the last of three replicas takes 10 ms longer. Only the
-  // protocols with quorums do not wait for that replica.
+  // A write needs `delays` messages in a row, of 1 ms each. `farMessages` of them go to or from the last of
+  // three replicas, and take 10 ms longer. Only the protocols with quorums do not wait for that replica.
   test.each([
     { protocol: 'craq', delays: 4, farMessages: 2 },
     { protocol: 'raft-lease', delays: 4, farMessages: 0 },
@@ -51,7 +57,7 @@ describe('the formulas of writes', () => {
     },
   )
 
-  /** The link of each of the five replicas carries 1,000 values a second. */
+  /** At 8 Mbit/s, the link of each of the five replicas carries 1,000 values of 1,000 bytes a second. */
   const NARROW_LINKS = { replicas: 5, reads: 0, values: 1000, bandwidth: 8 }
 
   describe.each(['raft-lease', 'primary-backup-local'])('in %s', (protocol) => {
@@ -59,7 +65,8 @@ describe('the formulas of writes', () => {
       expect(formulasFor(protocol, NARROW_LINKS).figure('throughput')).toBe(1000 / 4)
     })
 
-    test('reach half the rate of a link with two leaders, and all of it with five', () => {
+    // Each chain has its own leader, so more chains spread the sending over more replicas.
+    test('reach half the rate of a link with two chains, and all of it with five', () => {
       const shareOfLink = (chains: number) =>
         formulasFor(protocol, { ...NARROW_LINKS, chains }).figure('relative-throughput')
       expect(shareOfLink(2)).toBeCloseTo(0.5)
@@ -68,13 +75,13 @@ describe('the formulas of writes', () => {
   })
 
   test.each(['craq', 'hermes', 'abd'])(
-    'let %s reach the rate of a link with any number of groups',
+    'let %s reach the rate of a link with one, two or five chains',
     (protocol) => {
       expect(formulasFor(protocol, NARROW_LINKS).figure('throughput')).toBe(1000)
-      for (const chains of [2, 5])
-        expect(formulasFor(protocol, { ...NARROW_LINKS, chains }).figure('relative-throughput')).toBeCloseTo(
-          1,
-        )
+      for (const chains of [2, 5]) {
+        const shareOfLink = formulasFor(protocol, { ...NARROW_LINKS, chains }).figure('relative-throughput')
+        expect(shareOfLink).toBeCloseTo(1)
+      }
     },
   )
 })
@@ -84,6 +91,7 @@ describe('the formulas of dirty reads', () => {
   const FAR_TAIL = { replicas: 2, site: ['near=n1,client1'], link: ['n2=50ms'] }
 
   test('let a key with one write in each round trip be dirty for 1 - 1/e of the time', () => {
+    // The only key gets 10 writes a second, at random times. So 1/e of all periods of 100 ms have no write.
     const { dirtyShare, ms } = formulasFor('craq', { ...FAR_TAIL, records: 1, rate: 20, reads: 50 })
     expect(dirtyShare).toBeCloseTo(1 - 1 / Math.E, 3)
     // The mean is the integral of 1 - e^(-t / 100 ms) over the round trip.
@@ -91,6 +99,7 @@ describe('the formulas of dirty reads', () => {
   })
 
   test('depend on the rate of writes, and not on their share', () => {
+    // Both loads have 100 writes a second.
     const fewReads = formulasFor('craq', { ...FAR_TAIL, skew: 1, rate: 200, reads: 50 })
     const manyReads = formulasFor('craq', { ...FAR_TAIL, skew: 1, rate: 10_000, reads: 99 })
     expect(manyReads.dirtyShare).toBeCloseTo(fewReads.dirtyShare, 6)
@@ -101,6 +110,7 @@ describe('the formulas of dirty reads', () => {
     const writesPerRoundTrip = 50
     const weights = Array.from({ length: 10_000 }, (_, i) => (i + 1) ** -skew)
     const totalWeight = weights.reduce((sum, weight) => sum + weight)
+    // A key that gets `share` of the requests is dirty for 1 - e^(-50 × share) of the time.
     const exactShare = weights
       .map((weight) => weight / totalWeight)
       .reduce((sum, share) => sum + share * (1 - Math.exp(-writesPerRoundTrip * share)), 0)
@@ -124,19 +134,20 @@ describe('the formulas of dirty reads', () => {
 test('by the formulas, a write with quorum leases waits only for a distant replica that serves reads', () => {
   const writeMs = (settings: object) =>
     formulasFor('raft-quorum-leases', { link: ['n3=20ms'], rate: 1000, ...settings }).ms('write-mean')
-  expect(writeMs({ route: 'spread' })).toBe(2 * 20)
-  expect(writeMs({ route: 'nearest' })).toBe(0)
-  expect(writeMs({ route: 'spread', reads: 0 })).toBe(0)
+  expect(writeMs({ route: 'spread' }), 'n3 serves reads').toBe(2 * 20)
+  expect(writeMs({ route: 'nearest' }), 'only the near replicas serve reads').toBe(0)
+  expect(writeMs({ route: 'spread', reads: 0 }), 'nobody reads').toBe(0)
 })
 
 test('by the formulas, each client of a closed loop has the rate that its own distance allows', () => {
   const settings = { reads: 100, clients: 2, outstanding: 2, delay: 5, link: ['client2=45ms'] }
-  // The round trips take 10 and 100 ms.
+  // Each client has one request in flight. Their round trips take 10 and 100 ms.
   expect(formulasFor('raft-lease', settings).figure('throughput')).toBe(100 + 10)
 })
 
 describe('the placement', () => {
-  // us-east-1 is 70.5 ms from eu-west-1 and 152.4 ms from ap-northeast-1, which are 204.4 ms apart.
+  // A round trip from us-east-1 takes 70.5 ms to eu-west-1, and 152.4 ms to ap-northeast-1. Between those two
+  // it takes 204.4 ms.
   const regions = ['ap-northeast-1', 'eu-west-1', 'us-east-1']
 
   test('puts a leader into the most central region, whatever the order of the names', () => {

@@ -20,7 +20,10 @@ beforeAll(async () => {
 })
 afterAll(() => network?.close())
 
-/** Starts the command. `ended` also checks that no process and no data is left on the hosts. */
+/**
+ * Starts `catenary compare` with the three hosts. It writes its results into `folder`, and the hosts keep
+ * their data there too. `ended` also checks that no process and no data is left on the hosts.
+ */
 function compare(...args: string[]) {
   // The space and the quote must survive the shells on the way.
   const folder = mkdtempSync(join(tmpdir(), "the hosts' data-"))
@@ -84,7 +87,9 @@ test(
     // There is one slice for each protocol, and one for the control, which repeats the first protocol.
     expect(slices).toHaveLength(3)
     for (const { events, errors, cpuUs } of slices) {
+      // Only n2 and n3 are left. Either may be the new leader of Raft.
       expect(events.at(-1)?.what).toMatch(/the members were n[23], n[23],/)
+      // The CPU time of a replica on another host is unknown.
       expect({ errors, cpuUs }).toEqual({ errors: 0, cpuUs: null })
     }
   },
@@ -95,12 +100,14 @@ test.each(['SIGINT', 'SIGKILL'] as const)(
   LONG_TIMEOUT,
   async (signal) => {
     const { child, processes, ended } = compare('--protocols', 'craq', '--reads', '50', '--seconds', '600')
-    const servers = () =>
+    // The cluster's processes have a host's data folder (`host-...`) in their arguments. Leave out
+    // host-process.js, which only starts them.
+    const clusterProcesses = () =>
       processes().filter(
         (commandLine) => commandLine.includes('/host-') && !commandLine.includes('host-process'),
       )
     // The cluster has a coordinator and three data servers.
-    await vi.waitFor(() => expect(servers()).toHaveLength(4), { timeout: 120_000, interval: 200 })
+    await vi.waitFor(() => expect(clusterProcesses()).toHaveLength(4), { timeout: 120_000, interval: 200 })
     child.kill(signal)
     // The status 130 is the convention for an exit after SIGINT. A killed process has no status.
     expect((await ended).status).toBe(signal === 'SIGINT' ? 130 : null)

@@ -1,3 +1,4 @@
+/** Tests the checks before a comparison: of the machines that `--host` names, and of their free cores. */
 import { describe, expect, test } from 'vitest'
 import type { ExperimentDescription } from '../../../workbench/compare/description/description.ts'
 import { buildExperiment } from '../../../workbench/compare/description/experiment.ts'
@@ -20,22 +21,24 @@ test('a malformed or repeated host is refused', () => {
   expect(() => parseRemoteHosts(['a=ssh a', 'a=ssh b'])).toThrow('a is named twice')
 })
 
+const CANNOT_CHANGE = 'with --host, the machines and links cannot be changed'
+
 test.each<[ExperimentDescription, string]>([
   [{ replicas: '3,5' }, 'each of the 5 replicas needs a host, but 3 are given'],
-  [{ cases: [{ name: 'far', delay: 1 }] }, 'delay: '],
-  [{ cpu: 10 }, 'cpu: '],
-  [{ bandwidth: 10 }, 'bandwidth: '],
-  [{ link: ['n1=1ms'] }, 'link: '],
-  [{ disk: ['n1=1ms'] }, 'disk: '],
-  [{ slow: ['n1=2x'] }, 'slow: '],
-  [{ simulate: true }, 'simulate: '],
+  [{ cases: [{ name: 'far', delay: 1 }] }, `delay: ${CANNOT_CHANGE}`],
+  [{ cpu: 10 }, `cpu: ${CANNOT_CHANGE}`],
+  [{ bandwidth: 10 }, `bandwidth: ${CANNOT_CHANGE}`],
+  [{ link: ['n1=1ms'] }, `link: ${CANNOT_CHANGE}`],
+  [{ disk: ['n1=1ms'] }, `disk: ${CANNOT_CHANGE}`],
+  [{ slow: ['n1=2x'] }, `slow: ${CANNOT_CHANGE}`],
+  [{ simulate: true }, 'simulate: a simulation runs here'],
   [{ protocols: ['craq', 'etcd'] }, 'etcd cannot be started'],
   [{ protocols: ['catenary-nats'] }, 'catenary-nats cannot be started'],
 ])('on other machines, %j is refused', (description, message) => {
   expect(() => checkExperimentFitsHosts(buildExperiment(description), HOSTS)).toThrow(message)
 })
 
-test('a machine that is busy gets a warning', () => {
+test('one busy core gets a warning on a machine with 2 cores, but not on one with 16', () => {
   expect(warningsOfBusyMachine({ name: 'm1', cores: 2, busyCores: 1 })).toEqual([
     expect.stringContaining('1.0 of the 2 cores of m1'),
   ])

@@ -1,4 +1,7 @@
-/** Tests the relay on real sockets. A busy machine adds delays, so only lower bounds of times are checked. */
+/**
+ * Tests `NetworkEmulator` on real sockets. It passes every connection through a relay process, which adds
+ * the delays and bandwidth limits. A busy machine adds delays too, so only lower bounds of times are checked.
+ */
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -7,30 +10,36 @@ import { parseNetworkConditions } from '../../../workbench/compare/description/n
 import { NetworkEmulator } from '../../../workbench/compare/links/network-emulator.ts'
 import { relaySocketPath } from '../../../workbench/compare/links/relay-dialing.ts'
 
-/** Starts a server named `echo`, which is `n1` in the network. */
+/** A measured time may be this much too short, because timers and clocks are not exact. */
+const TOLERANCE_MS = 1
+
+/**
+ * Starts an echo server behind an emulator. A network names its replicas by position, so the tests call the
+ * server `n1`, and the emulator must map that position to the server's own name.
+ */
 async function startEchoServer() {
   const accepted = new Set<Socket>()
   const server = createServer((socket) => accepted.add(socket.on('error', () => {}).pipe(socket)))
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const { port } = server.address() as AddressInfo
-  const links = new NetworkEmulator()
+  const emulator = new NetworkEmulator()
   const kill = () => {
     server.close()
     for (const socket of accepted) socket.destroy()
   }
-  onTestFinished(() => links.close().then(kill))
-  await links.open({ servers: { echo: [port] }, clients: ['client1'] })
+  onTestFinished(() => emulator.close().then(kill))
+  await emulator.open({ servers: { echo: [port] }, clients: ['client1'] })
   return {
     kill,
     restart: () => server.listen(port, '127.0.0.1'),
     async dial() {
-      const socket = connect(relaySocketPath(links.viaOf('client1'), port))
+      const socket = connect(relaySocketPath(emulator.viaOf('client1'), port))
       await once(socket, 'connect')
       return socket.on('error', () => {})
     },
     /** Sets delays and bandwidths in the syntax of `--link`. A call without arguments removes them all. */
     shape: (...texts: string[]) =>
-      links.setNetwork(
+      emulator.setNetwork(
         parseNetworkConditions({
           replicas: 1,
           clients: 1,
@@ -44,6 +53,7 @@ async function startEchoServer() {
   }
 }
 
+/** Waits until at least `length` bytes have arrived, and returns them. */
 async function read(socket: Socket, length: number): Promise<Buffer> {
   const chunks: Buffer[] = []
   for (let left = length; left > 0; ) {
@@ -70,10 +80,10 @@ test('a new delay or bandwidth applies to a connection that is already open', as
   const socket = await dial()
   await shape('n1=20ms')
   // An echo is delayed by 20 ms in each direction.
-  expect(await echoMs(socket, Buffer.from('a'))).toBeGreaterThan(39)
+  expect(await echoMs(socket, Buffer.from('a'))).toBeGreaterThan(2 * 20 - TOLERANCE_MS)
   await shape('n1=8Mbit')
-  // At 8 Mbit/s, 100,000 bytes take 100 ms.
-  expect(await echoMs(socket, Buffer.alloc(100_000, 'abcdefg'))).toBeGreaterThan(99)
+  // At 8 Mbit/s, 100,000 bytes take 100 ms. The echo returns while they are still being sent.
+  expect(await echoMs(socket, Buffer.alloc(100_000, 'abcdefg'))).toBeGreaterThan(100 - TOLERANCE_MS)
 })
 
 test('a connection keeps its order when its delay is removed', async () => {

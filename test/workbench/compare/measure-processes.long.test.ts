@@ -27,6 +27,10 @@ function temporaryFolder(): string {
   return directory
 }
 
+/**
+ * Measures an experiment, on an existing `cluster` if one is given, and returns its slices. Checks that it
+ * reports no problem and leaves no file behind.
+ */
 async function run(description: ExperimentDescription, cluster: ExistingClusterOptions | null = null) {
   const directory = temporaryFolder()
   const { recorder, slices, problems } = keptResults()
@@ -56,17 +60,18 @@ test('a distant replica delays writes, and a killed replica is removed from the 
   }
   const slices = await run(description)
   // Each case is a point with two slices: one of the protocol, and one of the control that repeats it.
-  expect(slices.map(({ point }) => point)).toEqual([0, 1, 0, 1])
-  for (const { writes, cpuUs, coordinatorCpuUs, relayCpuShare } of slices.filter(
-    ({ point }) => point === 0,
-  )) {
+  const [far, killed] = [0, 1]
+  const slicesAt = (wanted: number) => slices.filter(({ point }) => point === wanted)
+  expect(slices.map(({ point }) => point)).toEqual([far, killed, far, killed])
+  for (const { writes, cpuUs, coordinatorCpuUs, relayCpuShare } of slicesAt(far)) {
     // A write travels 20 ms to the tail n3, and its answer travels 20 ms back.
     expect(writes?.p50Us).toBeGreaterThan(40_000)
+    // The CPU time is recorded for the relay that delays the links, for each replica and for the coordinator.
     expect(relayCpuShare).toBeDefined()
     expect(cpuUs).toHaveLength(3)
     expect(coordinatorCpuUs).toBeGreaterThan(0)
   }
-  for (const { timeline, events } of slices.filter(({ point }) => point === 1)) {
+  for (const { timeline, events } of slicesAt(killed)) {
     // The 5 seconds are divided into intervals of 250 ms.
     expect(timeline).toHaveLength(20)
     expect(events.at(-1)?.what).toContain('the members were n1, n3,')
@@ -80,7 +85,7 @@ test('a slow disk delays the writes of a chain', {
   expect(slices.map(sideOf)).toEqual(['craq', 'craq*'])
   for (const { writes, dirtyShare } of slices) {
     expect(writes?.p50Us).toBeGreaterThan(200_000)
-    expect(dirtyShare).toBeGreaterThan(0)
+    expect(dirtyShare, 'some reads meet a write that waits for the disk').toBeGreaterThan(0)
   }
 })
 
@@ -111,7 +116,7 @@ test('an existing cluster is measured unchanged, and the keys of the load are de
   onTestFinished(() => client.close())
   await client.put('mine', 'stays')
 
-  // Settings that would have to change the cluster are refused.
+  // Settings that would have to change the cluster are refused, with a message that names the setting.
   for (const unsupportedSetting of [
     { replicas: 3 },
     { protocols: ['raft'] },
@@ -129,6 +134,7 @@ test('an existing cluster is measured unchanged, and the keys of the load are de
   expect(slices.map(sideOf)).toEqual(['chain', 'chain*'])
   expect(slices.every(({ perSecond, errors }) => perSecond > 0 && errors === 0)).toBe(true)
 
+  // Only the key that was there before is left.
   const keys: string[] = []
   for await (const { key } of client.scan()) keys.push(String(key))
   expect(keys).toEqual(['mine'])

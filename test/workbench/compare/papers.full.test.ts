@@ -1,4 +1,8 @@
-/** Checks that the files in workbench/compare/experiments/papers reproduce the main claims of the papers. */
+/**
+ * Checks that the files in workbench/compare/experiments/papers reproduce the main claims of the papers. To
+ * be fast, each test simulates a smaller version of its file. The protocol `chain` is plain chain
+ * replication, in which only the tail answers reads.
+ */
 import { readdirSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { parseExperimentDescription } from '../../../workbench/compare/description/description.ts'
@@ -11,7 +15,7 @@ const readFigure = (file: string) =>
 
 test.each(readdirSync(FOLDER))('%s is a simulation that names its source', (file) => {
   const { costs, description } = buildExperiment(readFigure(file))
-  expect(costs).not.toBeNull()
+  expect(costs, 'only a simulation has a model of costs').not.toBeNull()
   // Chain Replication was published in 2004, and CRAQ in 2009.
   expect(description.note).toMatch(/200[49], figure/)
 })
@@ -27,7 +31,7 @@ test('CRAQ, figure 4: three replicas answer about three times as many reads as t
   expect(sliceOf('craq').perSecond / sliceOf('chain').perSecond).toBeCloseTo(3, 0)
 })
 
-test('CRAQ, figure 13: reads are local while writes are rare, but a plain chain asks the distant tail', async () => {
+test('CRAQ, figure 13: reads are local while writes are rare, but a plain chain asks the tail', async () => {
   const { of: sliceOf } = await simulatedSlices({ ...readFigure('craq-13.json'), rate: [5, 50], seconds: 1 })
   const [rareWrites, frequentWrites] = [0, 1]
   // The tail is at the other site, and a round trip to it takes 80 ms. A dirty read ends as soon as the write
@@ -38,7 +42,8 @@ test('CRAQ, figure 13: reads are local while writes are rare, but a plain chain 
   expect(sliceOf('chain', rareWrites).reads?.p50Us).toBeGreaterThan(roundTripUs)
 })
 
-test('Chain Replication, figure 4: at 30 % updates a chain of two beats primary/backup and weak reads', async () => {
+test('Chain Replication, figure 4: a chain of two beats primary/backup and weak reads', async () => {
+  // The paper finds that weak reads (`craq-eventual`) lose above 15 % writes. Here there are 30 %.
   const changes = { vary: undefined, replicas: 2, reads: 70, records: 100, seconds: 0.1 }
   const { of: sliceOf } = await simulatedSlices({ ...readFigure('chain-replication-4.json'), ...changes })
   expect(sliceOf('chain').perSecond).toBeGreaterThan(sliceOf('primary-backup').perSecond)

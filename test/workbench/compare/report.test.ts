@@ -1,6 +1,7 @@
 /**
  * Tests the report of a comparison. A start is one repetition of the experiment. The control measures the
- * first contender again, to show the noise. It fails if it differs too much from that contender.
+ * first contender again, to show the noise. It fails if it differs from that contender by more than
+ * 10 %, and holds otherwise. The report calls the contender `raft` "Raft (ReadIndex)".
  */
 import { describe, expect, test } from 'vitest'
 import { formatReportTable } from '../../../cli/compare/terminal-report.ts'
@@ -17,11 +18,12 @@ import { parseResults, serializeResults } from '../../../workbench/compare/resul
 
 /**
  * Makes results in which each contender has the given throughput in each start, at every point. Each slice
- * has 10 reads and 10 writes, with a median of 1 ms and a p99 of 2 ms.
+ * has 10 reads and 10 writes, with a median of 1 ms and a p99 of 2 ms. The name `control` stands for the
+ * control. `settings` is the rest of the experiment's description.
  */
-function resultsOf(data: object, rates: Readonly<Record<string, readonly number[]>>): ExperimentResults {
+function resultsOf(settings: object, rates: Readonly<Record<string, readonly number[]>>): ExperimentResults {
   const protocols = Object.keys(rates).filter((name) => name !== 'control')
-  const description = parseExperimentDescription({ protocols, ...data })
+  const description = parseExperimentDescription({ protocols, ...settings })
   const latencies = { count: 10, meanUs: 1000, p50Us: 1000, p99Us: 2000, maxUs: 3000 }
   const slices = buildExperiment(description).points.flatMap((_, point) =>
     Object.entries(rates).flatMap(([name, starts]) =>
@@ -106,6 +108,7 @@ describe('the winner', () => {
   })
 
   test('is not named if its lead is smaller than the noise that the control shows', () => {
+    // CRAQ leads by 25 %, but in one start the control differs by 30 %.
     const rates = { craq: [100, 100, 100], control: [100, 100, 130], raft: [80, 80, 80] }
     expect(adviceForRates(rates)).toContain(WITHIN_NOISE)
   })
@@ -123,7 +126,7 @@ describe('the winner', () => {
       return adviceOf({ ...first, slices: [...first.slices, ...second.slices] }).join(' ')
     }
 
-    test('is not named if a rate climbs in every start', () => {
+    test('is not named if a rate climbs in all three starts, but is named if it climbs in only two', () => {
       const adviceIfCraqClimbs = ({ inStarts }: { inStarts: number }) =>
         adviceWithSecondRound(({ contender, start }) =>
           contender === 'craq' && start < inStarts ? { perSecond: 120 } : {},
@@ -148,19 +151,22 @@ describe('the winner', () => {
   })
 
   test('is not compared by a factor with an overloaded system', () => {
+    // CRAQ answers only half of the 100 requests a second that are offered.
     const results = resultsOf({ rate: 100 }, { craq: [50, 50], control: [50, 50], raft: [100, 100] })
     expect(adviceOf(results)).toContain('Raft (ReadIndex) takes 1.00 ms, and CRAQ is overloaded.')
   })
 
   test('is not named at a point where the control fails, however large its lead', () => {
+    const pointWithFiveReplicas = 1
     const results = withChangedSlices(
       resultsOf({ replicas: '3,5,7' }, { craq: [100, 100], control: [100, 100], raft: [10, 10] }),
-      ({ isControl, point }) => (isControl && point === 1 ? { perSecond: 139 } : {}),
+      ({ isControl, point }) => (isControl && point === pointWithFiveReplicas ? { perSecond: 139 } : {}),
     )
     expect(adviceOf(results)[0]).toContain('CRAQ at 3 and 7; no winner at 5')
     expect(reportOf(results).tables[0]?.notes).toContainEqual(
       expect.stringContaining('At 5: There is no winner in the throughput, because the control fails.'),
     )
+    // The chart marks the point with `!`, and gives the reason.
     expect(reportOf(results).files['x.svg']).toMatch(/>!<.*the control fails/s)
   })
 
@@ -169,15 +175,14 @@ describe('the winner', () => {
     expect(adviceForRates(rates)).toContain(WITHIN_NOISE)
   })
 
-  test('is named together with its drawbacks', () => {
+  test('is named together with its price, a figure in which it loses', () => {
     const results = withChangedSlices(
       resultsOf({}, { craq: [100, 100], control: [100, 100], raft: [50, 50] }),
       ({ contender }) =>
         contender === 'craq' ? { writes: { count: 10, p50Us: 2000, p99Us: 24_000, maxUs: 24_000 } } : {},
     )
-    expect(adviceOf(results)[2]).toContain(
-      'its p99 of writes is 24.0 ms, against 2.00 ms with Raft (ReadIndex)',
-    )
+    const [_choice, _lead, price] = adviceOf(results)
+    expect(price).toContain('its p99 of writes is 24.0 ms, against 2.00 ms with Raft (ReadIndex)')
   })
 
   test('can be a tie, in which a contender with stale reads is marked', () => {
@@ -210,7 +215,6 @@ describe('the winner', () => {
 
 describe('a report', () => {
   test('says in its chart and its text whether the control holds', () => {
-    // The control holds if it is within 10 % of the first contender.
     const { files } = reportOf(resultsOf({}, { craq: [100, 100], control: [115, 115], raft: [1, 1] }))
     expect(textOf(files['x.svg'])).toContain('no winner, because the control fails')
     expect(files['x.md']).toContain('THE CONTROL FAILS for 1 of 1 figures (throughput)')
@@ -226,7 +230,9 @@ describe('a report', () => {
       'Raft (ReadIndex): a slice ended with too few requests, and a higher --seconds helps.',
     )
     // In three starts, CRAQ has 3 × 10 writes, and Raft has 3 × 2.
-    expect(reportOf(results).files['x.md']).toContain('30 reads and 6 to 30 writes. 1 of 2 have')
+    expect(reportOf(results).files['x.md']).toContain(
+      '30 reads and 6 to 30 writes. 1 of 2 have slices that ended with too few requests',
+    )
   })
 
   test('has a chart for each figure of each case, in which only the winners are bold', () => {
@@ -240,22 +246,20 @@ describe('a report', () => {
     const boldIn = (file: string) =>
       [...(files[file]?.matchAll(/"bold"[^>]*>([^<]*)/g) ?? [])].map(([, text]) => text)
     // The name of the case is always bold. The read medians are equal, so the second chart has no winner.
-    expect(['x.svg', 'x-2.svg', 'x-3.svg'].map(boldIn)).toEqual([
-      ['first', 'ABD', '200/s'],
-      ['first'],
-      ['second', 'ABD', '200/s'],
-    ])
+    expect(boldIn('x.svg'), 'throughput of the first case').toEqual(['first', 'ABD', '200/s'])
+    expect(boldIn('x-2.svg'), 'read median of the first case').toEqual(['first'])
+    expect(boldIn('x-3.svg'), 'throughput of the second case').toEqual(['second', 'ABD', '200/s'])
   })
 
   test('draws equal figures at the same place', () => {
     const { files } = reportOf(resultsOf({ replicas: '3,5' }, { craq: [497], raft: [497] }))
-    // The last two paths are the curves of the two contenders.
+    // The legend comes first, so the last two paths are the curves of the two contenders.
     const [craq, raft] = linePathsOf(files['x.svg']).slice(-2)
-    expect(craq).toMatch(/^M.*L/)
+    expect(craq, 'an SVG path with a line').toMatch(/^M.*L/)
     expect(craq).toBe(raft)
   })
 
-  test('has at most six lines in a chart, drawn without a style sheet, and says that it was simulated', () => {
+  test('has at most six lines in a chart, which is plain SVG and says that it was simulated', () => {
     const names = ['craq', 'chain', 'raft', 'raft-lease', 'abd', 'hermes', 'primary-backup', 'control']
     const rates = Object.fromEntries(names.map((name) => [name, [100, 0]]))
     const { files } = reportOf(resultsOf({ replicas: '3,5', simulate: true, title: 'a < b' }, rates))
@@ -263,12 +267,15 @@ describe('a report', () => {
     expect(linePathsOf(files['x.svg'])).toHaveLength(2 * 6)
     expect(linePathsOf(files['x-2.svg'])).toHaveLength(2 * 2)
     expect(files['x.svg']).toContain('SIMULATED')
-    expect(files['x.svg']).not.toMatch(/<style|class=|NaN|Infinity|a < b/)
+    expect(files['x.svg'], 'no style sheet').not.toMatch(/<style|class=/)
+    expect(files['x.svg'], 'a throughput of 0 gives valid coordinates').not.toMatch(/NaN|Infinity/)
+    expect(files['x.svg'], 'the title is escaped').not.toContain('a < b')
   })
 
   test('marks a system that falls behind the offered rate', () => {
     const { tables, files } = reportOf(resultsOf({ rate: '100,200', starts: 2 }, { craq: [100, 100] }))
     expect(tables[0]?.notes).toEqual(['At 200: CRAQ: overloaded at 100/s.'])
+    // The row counts the reads and writes of both starts.
     expect(parseCsv(files['x.csv'])).toContainEqual({
       origin: 'measured',
       case: '',
@@ -302,10 +309,10 @@ describe('a report', () => {
       () => ({ sites: { 'us-east-1': atSite(500), 'eu-west-1': atSite(1500) } }),
     )
     const { rows = [] } = reportOf(parseResults(serializeResults(results))).tables[0] ?? {}
-    expect(rows.map(([title, craq]) => [title, craq])).toEqual([
-      ['mean of reads', '1.00 ms'],
-      ['– in us-east-1', '500 µs'],
-      ['– in eu-west-1', '1.50 ms'],
+    expect(rows.map(([title, craq]) => ({ title, craq }))).toEqual([
+      { title: 'mean of reads', craq: '1.00 ms' },
+      { title: '– in us-east-1', craq: '500 µs' },
+      { title: '– in eu-west-1', craq: '1.50 ms' },
     ])
   })
 
@@ -314,7 +321,8 @@ describe('a report', () => {
     const rates = Object.fromEntries([...names, 'control'].map((name, i) => [name, [100 * (i + 1), 12_345]]))
     const results = resultsOf({ regions: ['ap-northeast-1', 'ap-southeast-2'], rate: '100,100k' }, rates)
     const tables = [...buildEstimateTables(buildExperiment(results.description)), ...reportOf(results).tables]
-    expect(tables.map(({ title }) => title.split(/\W/)[0])).toEqual(['ESTIMATED', 'MEASURED'])
+    const firstWordsOfTitles = tables.map(({ title }) => title.split(/\W/)[0])
+    expect(firstWordsOfTitles).toEqual(['ESTIMATED', 'MEASURED'])
     const lines = tables.flatMap((table) => formatReportTable(table).split('\n'))
     expect(lines.filter((line) => line.length > 100)).toEqual([])
   })
@@ -330,6 +338,7 @@ describe('a report', () => {
 
   test('reads a file of version 2 with the protocols and the placement that it was measured with', () => {
     const results = resultsOf({}, { craq: [1] })
+    // This description names neither protocols nor a placement. Both had other defaults in version 2.
     const text = JSON.stringify({ ...results, version: 2, description: { site: ['a=n1,n2', 'b=n3'] } })
     expect(parseResults(text).description).toMatchObject({
       protocols: ['craq', 'raft-lease', 'abd'],

@@ -39,7 +39,7 @@ test('on a narrow link a chain sends each value once, and a primary once for eac
   expect(sliceOf('primary-backup').perSecond).toBeLessThan(1.1 * 500)
 })
 
-test('a replica with a share of a core answers as many reads as its costs allow, and further reads wait', async () => {
+test('a replica answers as many reads as its share of a core allows, and further reads wait', async () => {
   const costs = { readUs: 100, messageUs: 0, kilobyteUs: 0, batching: false }
   const { of: sliceOf } = await simulatedSlices({
     protocols: ['chain'],
@@ -52,7 +52,7 @@ test('a replica with a share of a core answers as many reads as its costs allow,
   // With 10 % of a core and 100 µs for a read, the tail answers 1,000 reads a second.
   const tail = 2
   const [halfLoad, overload] = [sliceOf('chain', 0), sliceOf('chain', 1)]
-  expect(halfLoad.cpuUs?.[tail]).toBe(costs.readUs)
+  expect(halfLoad.cpuUs?.[tail], 'the CPU time for each request').toBe(costs.readUs)
   expect(halfLoad.reads?.p99Us).toBeLessThan(3000)
   expect(overload.perSecond / 1000).toBeCloseTo(1, 1)
   expect(overload.reads?.p50Us).toBeGreaterThan(100_000)
@@ -67,7 +67,8 @@ describe('an experiment that kills the head', () => {
 
   test('goes on with the other replicas, without an error', () => {
     const { events, timeline, errors } = result.of('craq')
-    expect(events.map(({ what }) => what)).toEqual([expect.stringContaining('n2, n3')])
+    expect(events.map(({ what }) => what)).toEqual([expect.stringContaining('the members were n2, n3,')])
+    // The timeline covers the whole second, in intervals of 250 ms.
     expect(timeline?.map(({ atMs }) => atMs)).toEqual([0, 250, 500, 750])
     expect(errors).toBe(0)
   })
@@ -101,9 +102,11 @@ test('reads of a key that is written all the time go to the tail, so few of them
   // except at the tail. The other clients soon read at the tail too, and only probe their own replica.
   const shareOfClientsNotAtTail = 2 / 3
   const probeEvery = 16 // as in client/core/hot-keys.ts
-  expect(sliceOf('craq', 0).dirtyShare).toBeGreaterThan(shareOfClientsNotAtTail / probeEvery)
-  expect(sliceOf('craq', 0).dirtyShare).toBeLessThan(0.2)
-  expect(sliceOf('craq', 1).dirtyShare).toBeLessThan(0.03)
+  const [oneRecord, manyRecords] = [sliceOf('craq', 0), sliceOf('craq', 1)]
+  expect(oneRecord.dirtyShare).toBeGreaterThan(shareOfClientsNotAtTail / probeEvery)
+  expect(oneRecord.dirtyShare).toBeLessThan(0.2)
+  // With many records, a key is seldom dirty anyway.
+  expect(manyRecords.dirtyShare).toBeLessThan(0.03)
 })
 
 test('each point of a sweep over the skew draws its keys with its own skew', async () => {
@@ -117,6 +120,7 @@ test('each point of a sweep over the skew draws its keys with its own skew', asy
   }
   const { of: sliceOf } = await simulatedSlices({ ...load, records: 1000, skew: [0, 2] })
   // Without skew, a key is written once in ten seconds. With a skew of 2, one key gets most reads and writes.
+  // A read is dirty if it meets a write of its key.
   const [even, skewed] = [sliceOf('raft-quorum-leases', 0), sliceOf('raft-quorum-leases', 1)]
   expect(even.dirtyShare).toBeLessThan(0.03)
   expect(skewed.dirtyShare).toBeGreaterThan(0.1)
@@ -139,6 +143,7 @@ test('reads avoid the leader only if writes fill its link', async () => {
   // Under Raft, `dirtyShare` counts the reads that ask the leader, which are exactly those at followers.
   const followerReadShare = (caseIndex: number) => sliceOf('raft-followers', caseIndex).dirtyShare
   const [fewWrites, manyWrites] = [0, 1]
+  // Each replica has one client. The leader's client moves to the followers only if there are many writes.
   expect(followerReadShare(fewWrites)).toBeLessThan(0.9)
   expect(followerReadShare(manyWrites)).toBeGreaterThan(0.95)
 })

@@ -50,15 +50,24 @@ async function installFakeProgram(directory: string, name: string, script: strin
   vi.stubEnv('PATH', [folder, process.env['PATH']].join(delimiter))
 }
 
-/** Kills a member while writes are in flight, and checks that the store goes on without it. */
+/**
+ * What a write may get if it was in flight at a killed member: the error of a connection, which names its
+ * endpoint, or a refusal in the words of the store.
+ */
+const CONNECTION_ERROR_OR_REFUSAL = /127\.0\.0\.1:\d+|error|unavailable|503/
+
+/** A store lists its members with the leader first. */
+const POSITIONS = { leader: 0, follower: 1 }
+
+/** Kills one of three members during writes, and checks that the store goes on without it. */
 async function expectWritesSurviveKill(
   running: RunningSystemUnderTest,
   target: LoadTarget,
-  position: number,
+  role: keyof typeof POSITIONS,
 ) {
   const members = await running.members()
-  const victim = running.servers.find((server) => server.name === members[position])
-  if (victim === undefined) throw new Error(`no member at position ${position}`)
+  const victim = running.servers.find((server) => server.name === members[POSITIONS[role]])
+  if (victim === undefined) throw new Error(`the store has no ${role}`)
   const write = (i: number): SingleRequestLoadOperation => ({
     type: 'insert',
     key: `k${i % 50}`,
@@ -71,9 +80,9 @@ async function expectWritesSurviveKill(
     Array.from({ length: 200 }, (_, i) => write(i)),
   )
   process.kill(victim.pid, 'SIGKILL')
-  // Every write gets an answer. A write that was in flight at the killed member may get an error.
+  // Every write gets an answer, which may be an error.
   for (const answer of await inFlight)
-    if (answer !== null) expect(answer).toMatch(/127\.0\.0\.1:\d+|error|unavailable|503/)
+    if (answer !== null) expect(answer).toMatch(CONNECTION_ERROR_OR_REFUSAL)
 
   await expect.poll(() => submitOne(target, write(1)), { interval: 50 }).toBe(null)
   await expect.poll(() => running.members()).toHaveLength(2)
@@ -81,33 +90,31 @@ async function expectWritesSurviveKill(
 }
 
 test.each([
-  { name: 'etcd', durability: 'durable', position: 0 },
-  { name: 'jetstream', durability: 'relaxed', position: 1 },
-  { name: 'zookeeper', durability: 'durable', position: 1 },
-] as const)(
-  '$name accepts writes again after its member at position $position is killed',
-  async ({ name, durability, position }) => {
-    const system = thirdPartyStore(name)
-    await mustBeThere(system)
-    await withFolder(async (directory) => {
-      const running = await system.start(options(directory, durability))
-      try {
-        const target = await openLoadTarget(await targetOf(running), { retries: true })
-        try {
-          await expectWritesSurviveKill(running, target, position)
-        } finally {
-          await target.close()
-        }
-      } finally {
-        await running.stop()
-      }
-      expect(await processesIn(directory)).toEqual([])
-    })
-  },
-)
-
-test('a server that exits at once is reported with its last output, and nothing is left running', async () => {
+  { name: 'etcd', durability: 'durable', role: 'leader' },
+  { name: 'jetstream', durability: 'relaxed', role: 'follower' },
+  { name: 'zookeeper', durability: 'durable', role: 'follower' },
+] as const)('$name accepts writes again after a $role is killed', async ({ name, durability, role }) => {
+  const system = thirdPartyStore(name)
+  await mustBeThere(system)
   await withFolder(async (directory) => {
+    const running = await system.start(options(directory, durability))
+    try {
+      const target = await openLoadTarget(await targetOf(running), { retries: true })
+      try {
+        await expectWritesSurviveKill(running, target, role)
+      } finally {
+        await target.close()
+      }
+    } finally {
+      await running.stop()
+    }
+    expect(await processesIn(directory)).toEqual([])
+  })
+})
+
+test('a server that exits at once is reported with its output, and nothing is left running', async () => {
+  await withFolder(async (directory) => {
+    // The member etcd-2 fails. The other two keep running until they are stopped.
     const script =
       'case "$*" in *name=etcd-2*) echo "no space left on this device" >&2; exit 3;; esac\nexec sleep 60'
     await installFakeProgram(directory, 'etcd', script)
@@ -165,13 +172,14 @@ test('the error for a port in use names that port', async () => {
 test('the error for a missing or outdated program gives advice', async () => {
   await withFolder(async (directory) => {
     await installFakeProgram(directory, 'etcd', 'echo "etcd Version: 3.3.25"')
-    expect(await etcd.missing()).toBe(
+    expect(await etcd.findInstallProblem()).toBe(
       'etcd 3.3.25 is too old, 3.4.0 is needed: scripts/install-test-servers.sh --peers installs it',
     )
 
+    // The status 127 is that of a command that is not found.
     await installFakeProgram(directory, 'redis-server', 'exit 127')
     await installFakeProgram(directory, 'valkey-server', 'exit 127')
-    expect(await redis.missing()).toBe(
+    expect(await redis.findInstallProblem()).toBe(
       'redis-server is not installed: scripts/install-test-servers.sh --peers installs it',
     )
 
@@ -183,13 +191,17 @@ test('the error for a missing or outdated program gives advice', async () => {
 })
 
 test.each([
-  { valkey: 'exit 127', advice: expect.stringContaining('WAITAOF (7.2 or later) is not installed') },
-  { valkey: 'echo "Valkey server v=9.1.0"', advice: null },
-])('an old Redis has no WAITAOF, and Valkey can stand in: $valkey', async ({ valkey, advice }) => {
+  {
+    what: 'is missing without Valkey',
+    valkeyScript: 'exit 127',
+    advice: expect.stringContaining('WAITAOF (7.2 or later) is not installed'),
+  },
+  { what: 'is available through Valkey', valkeyScript: 'echo "Valkey server v=9.1.0"', advice: null },
+])('if Redis is too old for WAITAOF, redis-waitaof $what', async ({ valkeyScript, advice }) => {
   await withFolder(async (directory) => {
     await installFakeProgram(directory, 'redis-server', 'echo "Redis server v=7.0.15"')
-    await installFakeProgram(directory, 'valkey-server', valkey)
-    expect(await thirdPartyStore('redis-waitaof').missing()).toEqual(advice)
+    await installFakeProgram(directory, 'valkey-server', valkeyScript)
+    expect(await thirdPartyStore('redis-waitaof').findInstallProblem()).toEqual(advice)
   })
 })
 

@@ -51,7 +51,7 @@ export async function withFolder<T>(use: (directory: string) => Promise<T>): Pro
 
 /** @throws with installation instructions if the system is missing. Such a test fails and is not skipped. */
 export async function mustBeThere(system: SystemUnderTest): Promise<void> {
-  const advice = await system.missing()
+  const advice = await system.findInstallProblem()
   if (advice !== null) throw new Error(advice)
 }
 

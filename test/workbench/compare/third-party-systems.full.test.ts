@@ -1,4 +1,8 @@
-/** Tests the third-party stores that we compare with. An operation's answer is null on success. */
+/**
+ * Tests the third-party systems that we compare with. A `target` is the load generator's client of a system.
+ * `submitOne` and `submitAll` return the error of each operation, which is null on success. A `reader` is an
+ * independent client, with which the tests check what was stored.
+ */
 import { describe, expect, test } from 'vitest'
 import { CONTENDERS } from '../../../workbench/compare/description/contenders.ts'
 import { parseNetworkConditions } from '../../../workbench/compare/description/network.ts'
@@ -33,13 +37,15 @@ async function expectValue(kind: string, reader: Reader, key: string, value: Uin
   else expect(await reader.get(key)).toEqual(value)
 }
 
-test('every third-party store is a contender', () => {
+// The contenders of the kind `peer` are the third-party systems.
+test('every third-party system is a contender', () => {
   expect(Object.keys(THIRD_PARTY_SYSTEMS_UNDER_TEST)).toEqual(
     CONTENDERS.filter(({ kind }) => kind === 'peer').map(({ name }) => name),
   )
 })
 
-test('a third-party store says why it cannot be measured at a point', () => {
+// A point is one setting of an experiment. `PLAIN_POINT` has three durable replicas, no delays and no faults.
+test('a third-party system says why it cannot be measured at a point', () => {
   const network = parseNetworkConditions({
     replicas: 3,
     clients: 1,
@@ -63,9 +69,10 @@ test('a third-party store says why it cannot be measured at a point', () => {
   expect(thirdPartyStore('jetstream').refusal({ ...PLAIN_POINT, replicas: 7 })).toMatch(/at most 5/)
 })
 
-const hasWaitAof = (await thirdPartyStore('redis-waitaof').missing()) === null
+// `missing` returns null if a system is installed and recent enough.
+const hasWaitAof = (await thirdPartyStore('redis-waitaof').findInstallProblem()) === null
 
-describe('a third-party store is started, driven and stopped', () => {
+describe('a third-party system is started, driven and stopped', () => {
   test.for(['etcd', 'zookeeper-sync', 'jetstream', 'redis', 'redis-waitaof', 'redis-waitaof-tls'])(
     '%s',
     async (name, { skip }) => {
@@ -73,16 +80,19 @@ describe('a third-party store is started, driven and stopped', () => {
       const system = thirdPartyStore(name)
       await mustBeThere(system)
       await withFolder(async (directory) => {
+        // Only a system that cannot be durable runs with relaxed durability.
         const durability = system.refusal(PLAIN_POINT) === null ? 'durable' : 'relaxed'
         const running = await system.start({ directory, durability, replicas: 3 })
         const pids = running.servers.map(({ pid }) => pid)
         try {
           const spec = await targetOf(running)
-          expect(pids).toHaveLength(running.record.replicas)
-          expect(await running.members()).toHaveLength(running.record.replicas)
-          expect(running.record.version).toMatch(/^[\w-]+ [1-9]\d*\.\d+\.\d+$/)
-          expect(running.record.reads).toMatch(/linearizable/)
-          expect(running.record.durability).toMatch(/synced/)
+          expect(pids).toHaveLength(running.description.replicas)
+          expect(await running.members()).toHaveLength(running.description.replicas)
+          expect(running.description.version).toMatch(/^[\w-]+ [1-9]\d*\.\d+\.\d+$/)
+          expect(running.description.reads).toMatch(
+            name === 'jetstream' ? /^not linearizable/ : /(?<!not )linearizable/,
+          )
+          expect(running.description.durability).toMatch(durability === 'durable' ? /^synced/ : /^not synced/)
 
           await expectReadsAbsentKey(spec)
           const [target, reader] = [await openLoadTarget(spec), await openReader(spec)]
@@ -90,7 +100,7 @@ describe('a third-party store is started, driven and stopped', () => {
             await expectStoresValues(spec.kind, target, reader)
             await expectAcceptsSpecialKeys(spec.kind, target, reader)
             await expectHandlesConcurrency(target)
-            await expectAnswersScans(spec.kind, target)
+            await expectOnlyEtcdScans(spec.kind, target)
           } finally {
             await reader.close()
             await target.close()
@@ -105,7 +115,7 @@ describe('a third-party store is started, driven and stopped', () => {
   )
 })
 
-/** Reads an absent key in each read mode of the store. */
+/** Reads an absent key in each read mode of the system. */
 async function expectReadsAbsentKey(spec: LoadTargetSpec) {
   if (spec.kind === 'etcd' && spec.reads === 'linearizable')
     await expectReadsAbsentKey({ ...spec, reads: 'serializable' })
@@ -120,6 +130,7 @@ async function expectReadsAbsentKey(spec: LoadTargetSpec) {
 }
 
 async function expectStoresValues(kind: string, target: LoadTarget, reader: Reader) {
+  // The value is larger than the initial window size and frame size of every protocol.
   const large = new Uint8Array(300_000).map((_, i) => i % 251)
   expect(await submitOne(target, { type: 'insert', key: 'a', value: bytes('one') })).toBe(null)
   await expectValue(kind, reader, 'a', bytes('one'))
@@ -127,7 +138,6 @@ async function expectStoresValues(kind: string, target: LoadTarget, reader: Read
   await expectValue(kind, reader, 'a', bytes('two'))
   expect(await submitOne(target, { type: 'insert', key: 'a', value: bytes('again') })).toBe(null)
   await expectValue(kind, reader, 'a', bytes('again'))
-  // The value is larger than the initial window size and frame size of every protocol.
   expect(await submitOne(target, { type: 'update', key: 'a', value: large })).toBe(null)
   await expectValue(kind, reader, 'a', large)
 }
@@ -150,7 +160,7 @@ async function expectHandlesConcurrency(target: LoadTarget) {
   expect((await submitAll(target, reads)).filter((error) => error !== null)).toEqual([])
 }
 
-async function expectAnswersScans(kind: string, target: LoadTarget) {
-  const answer = await submitOne(target, { type: 'scan', key: 'key0000', limit: 10 })
-  expect(answer).toBe(kind === 'etcd' ? null : `scan: ${kind} has no range reads`)
+async function expectOnlyEtcdScans(kind: string, target: LoadTarget) {
+  const error = await submitOne(target, { type: 'scan', key: 'key0000', limit: 10 })
+  expect(error).toBe(kind === 'etcd' ? null : `scan: ${kind} has no range reads`)
 }

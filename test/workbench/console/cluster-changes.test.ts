@@ -10,6 +10,8 @@ import {
 import type { LiveChainConfig, LiveClusterSnapshot } from '../../../workbench/console/snapshot.ts'
 import { coordinatorStatus, requestTimes, serverStatus } from './fake-cluster.ts'
 
+/** The address at which a process was polled. It does not matter here. */
+const ADDRESS = 'a:1'
 const EMPTY_SNAPSHOT: LiveClusterSnapshot = {
   atMs: 1,
   servers: [],
@@ -19,21 +21,20 @@ const EMPTY_SNAPSHOT: LiveClusterSnapshot = {
   rates: null,
 }
 const member = (server: string, { serving = true, leaving = false } = {}) => ({ server, serving, leaving })
-const chainSnapshot = (
-  epoch: number,
-  members: LiveChainConfig['members'],
-  joining: string | null = null,
-): LiveClusterSnapshot => ({
+/** Returns a snapshot with one chain, c0, whose configuration has some fields replaced. */
+const chainSnapshot = (overrides: Partial<LiveChainConfig>): LiveClusterSnapshot => ({
   ...EMPTY_SNAPSHOT,
-  chains: [{ chain: 'c0', epoch, members, joining, slots: [], moving: null }],
+  chains: [{ chain: 'c0', epoch: 1, members: [], joining: null, slots: [], moving: null, ...overrides }],
 })
+/** Returns a snapshot with one healthy server, n1, whose status has some fields replaced. */
 const serverSnapshot = (overrides: object) => {
-  const answer = parseProcessStatus(JSON.stringify({ ...serverStatus('n1'), ...overrides }), 'a:1')
+  const answer = parseProcessStatus(JSON.stringify({ ...serverStatus('n1'), ...overrides }), ADDRESS)
   if (answer?.type !== 'server') throw new Error('not a server')
   return { ...EMPTY_SNAPSHOT, servers: [{ ...answer.server, rates: null }] }
 }
-const coordinatorSnapshot = (...args: Parameters<typeof coordinatorStatus>) => {
-  const answer = parseProcessStatus(JSON.stringify(coordinatorStatus(...args)), 'a:1')
+/** Returns a snapshot with one coordinator, k1. */
+const coordinatorSnapshot = ({ role, term }: { role: string; term: number }) => {
+  const answer = parseProcessStatus(JSON.stringify(coordinatorStatus('k1', role, term)), ADDRESS)
   if (answer?.type !== 'coordinator') throw new Error('not a coordinator')
   return { ...EMPTY_SNAPSHOT, coordinators: [answer.coordinator] }
 }
@@ -42,7 +43,7 @@ const changeTexts = (before: LiveClusterSnapshot, after: LiveClusterSnapshot) =>
 
 describe('the description of changes between two snapshots', () => {
   test('reports a demotion once, with the reason of the manager', () => {
-    const healthy = coordinatorSnapshot('c-1')
+    const healthy = coordinatorSnapshot({ role: 'leader', term: 2 })
     const demoted = [{ chain: asChainId('c0'), reason: 'n3 was demoted from c0' }]
     const coordinators = healthy.coordinators.map((one) => ({
       ...one,
@@ -55,25 +56,28 @@ describe('the description of changes between two snapshots', () => {
 
   test('reports slots that move, and a chain that is removed', () => {
     const slots = [[0, 99]] as const
-    const c0 = (overrides: Partial<LiveChainConfig>): LiveClusterSnapshot => ({
-      ...EMPTY_SNAPSHOT,
-      chains: [{ chain: 'c0', epoch: 1, members: [], joining: null, slots, moving: null, ...overrides }],
-    })
-    const moving = c0({ moving: { from: 'c0', to: 'c1', slots } })
-    expect(changeTexts(c0({}), moving)).toEqual(['slots 0-99 begin to move from c0 to c1'])
+    const owning = chainSnapshot({ slots })
+    const moving = chainSnapshot({ slots, moving: { from: 'c0', to: 'c1', slots } })
+    const emptied = chainSnapshot({ slots: [] })
+    expect(changeTexts(owning, moving)).toEqual(['slots 0-99 begin to move from c0 to c1'])
     expect(changeTexts(moving, moving)).toEqual([])
-    expect(changeTexts(moving, c0({ slots: [] }))).toEqual(['c0 now owns no slots'])
-    expect(changeTexts(c0({ slots: [] }), EMPTY_SNAPSHOT)).toEqual(['c0 was removed'])
+    expect(changeTexts(moving, emptied)).toEqual(['c0 now owns no slots'])
+    expect(changeTexts(emptied, EMPTY_SNAPSHOT)).toEqual(['c0 was removed'])
   })
 
   test('follows a chain from the loss of a member until it is whole again', () => {
-    const full = chainSnapshot(3, [member('n1'), member('n2')])
-    const one = chainSnapshot(4, [member('n1')])
-    const joins = chainSnapshot(5, [member('n1')], 'n2')
-    const awaitsHandoff = chainSnapshot(6, [member('n1'), member('n2', { serving: false })])
-    const serves = chainSnapshot(7, [member('n1'), member('n2')])
-    expect(changeTexts(full, one)).toEqual(['n2 was dropped; c0 is now n1 at epoch 4'])
-    expect(changeTexts(one, joins)).toEqual(['n2 begins to join; c0 is now n1 (n2 is joining) at epoch 5'])
+    const full = chainSnapshot({ epoch: 3, members: [member('n1'), member('n2')] })
+    const shortened = chainSnapshot({ epoch: 4, members: [member('n1')] })
+    const joins = chainSnapshot({ epoch: 5, members: [member('n1')], joining: 'n2' })
+    const awaitsHandoff = chainSnapshot({
+      epoch: 6,
+      members: [member('n1'), member('n2', { serving: false })],
+    })
+    const serves = chainSnapshot({ epoch: 7, members: [member('n1'), member('n2')] })
+    expect(changeTexts(full, shortened)).toEqual(['n2 was dropped; c0 is now n1 at epoch 4'])
+    expect(changeTexts(shortened, joins)).toEqual([
+      'n2 begins to join; c0 is now n1 (n2 is joining) at epoch 5',
+    ])
     expect(changeTexts(joins, awaitsHandoff)).toEqual([
       'n2 is a member, not serving yet; c0 is now n1, n2 (not serving yet) at epoch 6',
     ])
@@ -83,10 +87,11 @@ describe('the description of changes between two snapshots', () => {
     expect(changeTexts(serves, full), 'an older epoch is not reported').toEqual([])
   })
 
-  test('reports a drain', () => {
-    const leaving = chainSnapshot(4, [member('n1'), member('n2', { leaving: true })])
+  test('says that a removed member has left, and not that it was dropped, if it still answers', () => {
+    const leaving = chainSnapshot({ epoch: 4, members: [member('n1'), member('n2', { leaving: true })] })
+    const left = chainSnapshot({ epoch: 5, members: [member('n1')] })
     const { servers } = serverSnapshot({ server: 'n2' })
-    expect(changeTexts({ ...leaving, servers }, { ...chainSnapshot(5, [member('n1')]), servers })).toEqual([
+    expect(changeTexts({ ...leaving, servers }, { ...left, servers })).toEqual([
       'n2 has left; c0 is now n1 at epoch 5',
     ])
   })
@@ -107,17 +112,20 @@ describe('the description of changes between two snapshots', () => {
   })
 
   test('reports elections', () => {
-    expect(
-      changeTexts(coordinatorSnapshot('k1', 'leader', 2), coordinatorSnapshot('k1', 'follower', 3)),
-    ).toEqual(['no coordinator leads: membership cannot change until one is elected'])
-    expect(
-      changeTexts(coordinatorSnapshot('k1', 'follower', 3), coordinatorSnapshot('k1', 'leader', 4)),
-    ).toEqual(['k1 leads the coordinators now, term 4'])
+    const leading = coordinatorSnapshot({ role: 'leader', term: 2 })
+    const deposed = coordinatorSnapshot({ role: 'follower', term: 3 })
+    const reelected = coordinatorSnapshot({ role: 'leader', term: 4 })
+    expect(changeTexts(leading, deposed)).toEqual([
+      'no coordinator leads: membership cannot change until one is elected',
+    ])
+    expect(changeTexts(deposed, reelected)).toEqual(['k1 leads the coordinators now, term 4'])
   })
 })
 
 test('rates and latencies are those of the time between two readings', () => {
-  // `requestTimes` takes how many requests took 1 ms, and how many 10 ms. 100 reads are added in 2 seconds.
+  // `requestTimes` takes how many requests took 1 ms, and how many 10 ms. So 90 fast and 10 slow reads are
+  // added, and no write.
+  const seconds = 2
   const before = extractRequestHistograms({
     requests: [requestTimes('get', 1000, 0), requestTimes('put', 7, 0)],
   })
@@ -125,7 +133,7 @@ test('rates and latencies are those of the time between two readings', () => {
     requests: [requestTimes('get', 1090, 10), requestTimes('put', 7, 0)],
   })
   const between = subtractRequestHistograms(before, after)
-  const rates = between && computeLiveRatesAndLatencies([between], 2)
+  const rates = between && computeLiveRatesAndLatencies([between], seconds)
   expect(rates).toMatchObject({ readsPerSecond: 50, writesPerSecond: 0, writeP50Ms: null })
   expect(rates?.readP50Ms).toBeLessThanOrEqual(1)
   expect(rates?.readP99Ms).toBeGreaterThan(1)

@@ -9,11 +9,14 @@ import {
 } from '../../../workbench/console/ui/link-traffic.ts'
 import { coordinatorStatus, serverStatus } from './fake-cluster.ts'
 
+/** Without a chosen chain, the view shows the first one. */
+const NO_CHOSEN_CHAIN = null
 const LEASE_TIMING = { atMs: 10_000, leaseLengthMs: 2000 }
 
 /**
- * Builds a snapshot of the chain n1 -> n2 -> n3, in which n3 is not polled. `addedEntries` counts the entries
- * added since the first poll.
+ * Builds a snapshot of the chain n1 -> n2 -> n3 at epoch 3, in which n3 is not polled. At first, n1 and n2
+ * have 9 entries, of which 8 are committed. Each added entry raises both numbers by one, and comes with two
+ * version queries.
  */
 function snapshot({ atMs = 1, addedEntries = 0, incarnation = 1 } = {}): LiveClusterSnapshot {
   const servers = ['n1', 'n2'].map((name) => {
@@ -47,7 +50,7 @@ function snapshot({ atMs = 1, addedEntries = 0, incarnation = 1 } = {}): LiveClu
 
 test('a live snapshot becomes a view that the board can draw', () => {
   const polled = snapshot()
-  const { servers, coordinators, configs } = liveSnapshotToClusterView(polled, null, LEASE_TIMING)
+  const { servers, coordinators, configs } = liveSnapshotToClusterView(polled, NO_CHOSEN_CHAIN, LEASE_TIMING)
   expect(configs[0]?.members.map(({ server }) => server)).toEqual(['n1', 'n2', 'n3'])
   expect(servers.map(({ name, state }) => `${name} ${state}`)).toEqual(['n1 up', 'n2 up', 'n3 silent'])
   expect(servers[0]).toMatchObject({
@@ -65,7 +68,7 @@ test('a live snapshot becomes a view that the board can draw', () => {
     raft: { role: 'leader', log: [{ index: 7, term: 2 }] },
   })
   expect(missingStatusReason(polled, 'n1')).toBeNull()
-  expect(missingStatusReason(polled, 'n3')).toContain('asked')
+  expect(missingStatusReason(polled, 'n3')).toContain('does not know its address')
 })
 
 test('servers that are only in other chains are left out', () => {
@@ -100,7 +103,7 @@ test('a process that is silent has no role', () => {
     })),
     coordinators: polled.coordinators.map((each) => ({ ...each, answers: false, role: 'silent' as const })),
   }
-  const { servers, coordinators } = liveSnapshotToClusterView(silent, null, LEASE_TIMING)
+  const { servers, coordinators } = liveSnapshotToClusterView(silent, NO_CHOSEN_CHAIN, LEASE_TIMING)
   expect(servers[0]).toMatchObject({ state: 'silent', lease: null, replicas: [] })
   expect(coordinators[0]).toMatchObject({ state: 'silent', raft: null, manages: false })
   expect(missingStatusReason(silent, 'n1')).toBe('refused')
@@ -110,6 +113,7 @@ test('the traffic of each link is computed from two snapshots', () => {
   const [before, now] = [snapshot({ atMs: 1000 }), snapshot({ atMs: 3000, addedEntries: 50 })]
   const [chain] = now.chains
   if (chain === undefined) throw new Error('no chain')
+  // 50 entries in 2 seconds are 25 a second. Nothing is known about what n3 receives.
   expect(computeLinkTraffic(before, now, chain)).toEqual([
     { from: 'n1', to: 'n2', entriesPerSecond: 25, acksPerSecond: 25, hopMs: 1.5, lag: 3 },
     { from: 'n2', to: 'n3', entriesPerSecond: null, acksPerSecond: 25, hopMs: null, lag: null },
@@ -123,22 +127,22 @@ test('the traffic of each link is computed from two snapshots', () => {
       { server: 'n1', chain },
       ({ versionQueries }) => versionQueries,
     )
-  expect(queriesPerSecond(now)).toBe(50)
+  expect(queriesPerSecond(now), '100 version queries in 2 seconds').toBe(50)
   expect(
     queriesPerSecond(snapshot({ atMs: 3000, addedEntries: 50, incarnation: 2 })),
     'a restarted server counts from zero',
   ).toBeNull()
 })
 
-test('compact numbers are rounded, and use k and M', () => {
-  expect([0, 0.44, 9.96, 999.4, 999.6, 1234, 34_000, 5.61e6].map(formatCompactNumber)).toEqual([
-    '0',
-    '0.4',
-    '10',
-    '999',
-    '1.0k',
-    '1.2k',
-    '34k',
-    '5.6M',
-  ])
+test.each([
+  [0, '0'],
+  [0.44, '0.4'],
+  [9.96, '10'],
+  [999.4, '999'],
+  [999.6, '1.0k'],
+  [1234, '1.2k'],
+  [34_000, '34k'],
+  [5.61e6, '5.6M'],
+])('the compact form of %d is %s', (number, text) => {
+  expect(formatCompactNumber(number)).toBe(text)
 })

@@ -25,12 +25,12 @@ let browser: Browser
 beforeAll(async () => {
   store = await startDevStore({ directory, logger: pino({ level: 'silent' }) })
   const url = `catenary://127.0.0.1:${store.ports.native}`
-  const open = () => connect(url, { timeoutMs: 60_000, name: 'shop-7' })
-  client = await open()
+  const openClient = () => connect(url, { timeoutMs: 60_000, name: 'shop-7' })
+  client = await openClient()
   lab = await startLabServer({
     port: 0,
     watch: { addresses: [`127.0.0.1:${store.ports.http}`] },
-    keys: { connect: open },
+    keys: { connect: openClient },
     ...createLiveReports(() => resolveClusterTarget({ url, timeout: '60s' })),
   })
   browser = await startBrowser()
@@ -44,6 +44,10 @@ afterAll(async () => {
   rmSync(directory, { recursive: true })
 })
 
+/**
+ * Opens the page, and fails the test if a script on it throws. `card` is the panel that shows one key.
+ * `press` clicks a button, and `choose` clicks a key or a prefix in the list of keys.
+ */
 async function openPage(url = lab.url) {
   const page = await browser.newPage()
   page.setDefaultTimeout(60_000)
@@ -58,11 +62,12 @@ async function openPage(url = lab.url) {
   return { page, card, press, choose }
 }
 
+/** Returns the address that opens a key. It keeps the secret, which is in the fragment of `lab.url`. */
 const keyUrl = (name: string) => lab.url.replace('#', `#keys&key=${name}&`)
 
 const storedText = async (key: string) => (await client.get(key))?.text()
 
-test('an edit is conditional on the version that was shown, and another client’s change arrives', async () => {
+test('an edit is conditional on the version shown, and another client’s change arrives', async () => {
   await client.put('app:greeting', 'hello', { expiresInMs: 3_600_000 })
   const { page, card, press, choose } = await openPage()
   await choose('app:')
@@ -70,11 +75,12 @@ test('an edit is conditional on the version that was shown, and another client�
   await press('Edit')
   await card.getByLabel('value').fill('grüß dich')
   await press('Save')
-  await card.getByText('11 bytes').waitFor()
+  await card.getByText('11 bytes').waitFor() // ü and ß take two bytes each
   const saved = await client.get('app:greeting')
   expect(saved?.text()).toBe('grüß dich')
-  expect(saved?.expiresAt).toEqual(expect.any(Date))
+  expect(saved?.expiresAt, 'the edit keeps the expiry').toEqual(expect.any(Date))
 
+  // Another client writes during an edit, so the save is refused.
   await press('Edit')
   await card.getByLabel('value').fill('mine')
   await client.put('app:greeting', 'theirs')
@@ -82,10 +88,12 @@ test('an edit is conditional on the version that was shown, and another client�
   await press('Save')
   await card.getByText('Nothing was written').waitFor()
   expect(await storedText('app:greeting')).toBe('theirs')
+  // The user accepts the other client's version as the new condition.
   await card.getByText('Go on from version').click()
   await press('Save')
   await expect.poll(() => storedText('app:greeting')).toBe('mine')
 
+  // A key that another client creates appears without a reload, and can be deleted.
   await client.put('app:new', '')
   await page.getByRole('region', { name: 'changes' }).getByText('app:new').waitFor()
   await choose('app:new')
@@ -95,7 +103,7 @@ test('an edit is conditional on the version that was shown, and another client�
   expect(await client.get('app:new')).toBeNull()
 })
 
-test('markup, binary values and collections are shown as data, and an edit keeps every other byte', async () => {
+test('markup, binary values and collections are shown as data, and bytes can be edited', async () => {
   const binaryKey = Buffer.from([0x62, 0xff, 0x00])
   await client.put(binaryKey, Buffer.from('a\0\n'))
   await client.put('<i>key', '<b>value</b>')
@@ -105,7 +113,9 @@ test('markup, binary values and collections are shown as data, and an edit keeps
   await card.getByText('<b>value</b>').waitFor()
   await choose('team')
   await card.getByRole('row', { name: '<i>ada <b>engineer' }).waitFor()
-  expect(await page.locator('main i, main b').count()).toBe(0)
+  expect(await page.locator('main i, main b').count(), 'elements made from the markup').toBe(0)
+
+  // A binary value is edited in hexadecimal, and half a byte is refused.
   await choose('b\\xff\\x00')
   await press('Edit')
   expect(await card.getByLabel('value').inputValue()).toBe('61 00 0a')
@@ -119,6 +129,7 @@ test('markup, binary values and collections are shown as data, and an edit keeps
 })
 
 test('JSON is shown indented, and the page asks before it saves invalid JSON', async () => {
+  // The id is too large for a JavaScript number, so a page that parsed it would change it.
   const stored = '{"isOn":true,"id":9007199254740993}'
   await client.put('flag:a', stored)
   const { card, press } = await openPage(keyUrl('flag:a'))
@@ -172,6 +183,7 @@ test('keys come in pages of 100, and creating a key that exists is refused', asy
   await Promise.all(Array.from({ length: 150 }, (_, i) => client.put(`many/${100 + i}`, 'old')))
   const { page, card, press } = await openPage()
   await page.getByLabel('prefix').fill('many/')
+  // The second page has the last 50 keys, many/200 to many/249.
   await press('Next')
   await page.getByText('many/249').waitFor()
   expect(await page.getByRole('region', { name: 'keys' }).getByRole('listitem').count()).toBe(50)
@@ -181,14 +193,16 @@ test('keys come in pages of 100, and creating a key that exists is refused', asy
   await card.getByText('this key exists').waitFor()
 })
 
-test('keys and clients need the secret of the printed address, which the page keeps out of its URLs', async () => {
+test('keys and clients need the secret of the address, which the page removes from its URL', async () => {
   const secret = lab.url.split('secret=')[1] ?? expect.fail(lab.url)
-  const bare = `http://127.0.0.1:${lab.port}`
+  const urlWithoutSecret = `http://127.0.0.1:${lab.port}`
   for (const path of ['/kv', '/kv/team', '/changes', '/live/activity', '/live/members?key=team&type=hash'])
-    expect((await fetch(bare + path)).status, path).toBe(403)
-  expect(await (await fetch(bare)).text()).not.toContain(secret)
+    expect((await fetch(urlWithoutSecret + path)).status, path).toBe(403)
+  expect(await (await fetch(urlWithoutSecret)).text()).not.toContain(secret)
+
+  // A link without the secret works once the tab has seen the secret, and also after a reload.
   await client.put('linked', 'the linked value')
-  const link = `${bare}/#keys&key=linked`
+  const link = `${urlWithoutSecret}/#keys&key=linked`
   const { page, card } = await openPage(link)
   await card.getByText('open the whole address').waitFor()
   await page.goto(lab.url)
@@ -197,7 +211,7 @@ test('keys and clients need the secret of the printed address, which the page ke
   await page.reload()
   await card.getByText('the linked value').waitFor()
   // A page of the course opens at an address without the secret.
-  await page.goto(`${bare}/#12/live`)
+  await page.goto(`${urlWithoutSecret}/#12/live`)
   await page.getByRole('button', { name: 'Submit a command' }).waitFor()
 })
 
@@ -208,10 +222,11 @@ test('the page of another site can neither read nor write at a port without a lo
   onTestFinished(() => void site.close().closeAllConnections())
   const { page } = await openPage(`http://127.0.0.1:${(site.address() as AddressInfo).port}/`)
   const url = `http://127.0.0.1:${store.ports.http}/kv/script`
+  // The other site makes four attempts: three requests, and a script element that loads the value.
   const outcomes = await page.evaluate(`Promise.allSettled([
     ...['GET', 'PUT', 'DELETE'].map((method) => fetch('${url}', { method })),
-    new Promise((onload, onerror) =>
-      document.head.append(Object.assign(document.createElement('script'), { src: '${url}', onload, onerror }))),
+    new Promise((onload, onerror) => document.head.append(
+      Object.assign(document.createElement('script'), { src: '${url}', onload, onerror }))),
   ]).then((all) => all.map(({ status }) => status))`)
   expect(outcomes).toEqual(Array(4).fill('rejected'))
   expect(await storedText('script')).toBe('window.hasRun = true')

@@ -2,12 +2,14 @@ import { expect, test } from 'vitest'
 import { fromText } from '../../../workbench/console/ui/keys/bytes.ts'
 import { formatRoute, parseFragment, routeToKey, routeToTab } from '../../../workbench/console/ui/route.ts'
 
-/** Returns the route of a fragment after it has passed through the address bar. */
+/** Parses a fragment after it has passed through the address bar, which escapes some characters. */
 const open = (fragment: string) => parseFragment(new URL(fragment, 'http://127.0.0.1/').hash)
 
+// A key is a string with one character for each byte. `fromText` gives the UTF-8 bytes of a text.
 test.each(['user:1', 'a#b?c/d', '100%41', ' a+b ', 'a&secret=b', '..', fromText('größe/鍵'), '\xff\0\r\n'])(
   'a route to the key %j survives the address bar',
   (name) => {
+    // The second argument is the prefix whose keys are listed beside the key.
     for (const route of [routeToKey(name), routeToKey(name, ''), routeToKey(name, name)])
       expect(open(formatRoute(route))).toEqual({ route, secret: null })
   },
@@ -25,5 +27,5 @@ test('the secret is read from an address, and an address of the course is not a 
   expect(open('#secret=0a')).toEqual({ route: null, secret: '0a' })
   expect(open('#cluster&secret=0a')).toEqual({ route: routeToTab('cluster'), secret: '0a' })
   expect(open('')).toEqual({ route: routeToTab('keys'), secret: null })
-  expect(open('#12/live')).toBeNull()
+  expect(open('#12/live'), 'a slide of chapter 12').toBeNull()
 })

@@ -8,13 +8,14 @@ const IS_JSON = true
 const ODD_JSON = String.raw`{"b":9007199254740993,"2":1.0,"b":1e3,"s":"\u00e9\/ {\",:\\","e":[],"n":[{},-0]}`
 
 /** Returns the stored text after the user has replaced a part of the editor's text. */
-function afterEdit(stored: string, from: string, to: string): string | null {
+function afterEdit(stored: string, { from, to }: { from: string; to: string }): string | null {
   const { text, encode } = toEditableValue(fromText(stored))
   expect(text).toContain(from)
   return toText(encode(text.replace(from, to)))
 }
 
 test('saving without an edit changes no byte', () => {
+  // \ufeff is the byte order mark.
   const pieces = ['\r', '\n', '\r\n', '\ufeff', ' ', 'é', '\0', '{', '}', '[', ']', '"a"', ':', ',', '1.0']
   const texts = fc.oneof(
     fc.array(fc.constantFrom(...pieces)).map((parts) => parts.join('')),
@@ -61,23 +62,34 @@ describe('JSON', () => {
     ['{"a": 1.0, "b": [1, 2]}', '{"a": 2.0, "b": [1, 2]}'],
     ['{ "a" : 1.0 }', '{ "a" : 2.0 }'],
     ['{\r\n\t"a": 1.0\r\n}\r\n', '{\r\n\t"a": 2.0\r\n}\r\n'],
-  ])('%j keeps its layout in an edit', (stored, expected) => {
-    expect(afterEdit(stored, '1.0', '2.0')).toBe(expected)
+  ])('%j keeps its layout when 1.0 is changed to 2.0', (stored, expected) => {
+    expect(afterEdit(stored, { from: '1.0', to: '2.0' })).toBe(expected)
   })
 
   test('that has become invalid is saved as it was typed', () => {
-    expect(afterEdit('{"a":1}', '1', 'b c')).toBe('{\n  "a": b c\n}')
+    expect(afterEdit('{"a":1}', { from: '1', to: 'b c' })).toBe('{\n  "a": b c\n}')
   })
 })
 
-test.each([
-  ['a\r\nb\r\n', 'b', 'x\ny', 'a\r\nx\r\ny\r\n'],
-  ['a\r\nb', 'b', 'b\nc', 'a\r\nb\r\nc'],
-  ['a\rb\r', 'a', 'new\na', 'new\ra\rb\r'],
-  ['a\nb\r\nc\nd\r', 'b', 'x', 'a\nx\r\nc\nd\r'],
-  ['a\nb\r\nc\nd\r', 'a\n', '', 'b\r\nc\nd\r'],
-  ['a\nb\r\nc\nd\n', 'a\nb\nc', 'x\ny\nb\nz', 'x\ny\nb\r\nz\nd\n'],
-  ['a\rb\nc', 'b', '', 'a\r\rc'],
-])('in %j, an edit of %j to %j keeps the line ends', (stored, from, to, expected) => {
-  expect(afterEdit(stored, from, to)).toBe(expected)
+// The editor shows every line end as \n, so `from` and `to` have no \r.
+describe('line ends after an edit', () => {
+  test.each([
+    { stored: 'a\r\nb\r\n', from: 'b', to: 'x\ny', saved: 'a\r\nx\r\ny\r\n' },
+    { stored: 'a\r\nb', from: 'b', to: 'b\nc', saved: 'a\r\nb\r\nc' },
+    { stored: 'a\rb\r', from: 'a', to: 'new\na', saved: 'new\ra\rb\r' },
+  ])('a new line in $stored gets the most common line end', ({ stored, saved, ...edit }) => {
+    expect(afterEdit(stored, edit)).toBe(saved)
+  })
+
+  test.each([
+    { stored: 'a\nb\r\nc\nd\r', from: 'b', to: 'x', saved: 'a\nx\r\nc\nd\r' },
+    { stored: 'a\nb\r\nc\nd\r', from: 'a\n', to: '', saved: 'b\r\nc\nd\r' },
+    { stored: 'a\nb\r\nc\nd\n', from: 'a\nb\nc', to: 'x\ny\nb\nz', saved: 'x\ny\nb\r\nz\nd\n' },
+  ])('each old line keeps its own line end when $from becomes $to', ({ stored, saved, ...edit }) => {
+    expect(afterEdit(stored, edit)).toBe(saved)
+  })
+
+  test('an emptied line after a CR ends with CR, because CR and LF would merge into one line end', () => {
+    expect(afterEdit('a\rb\nc', { from: 'b', to: '' })).toBe('a\r\rc')
+  })
 })

@@ -40,6 +40,7 @@ function config(epoch: number, members: string): ChainConfig {
   }
 }
 
+/** Builds an entry that writes `text` to the key `k`. `request` is the write's number in session 1. */
 const entry = (seq: number, { epoch = 1, text = `v${seq}`, request = seq } = {}): Entry => ({
   epoch: asEpoch(epoch),
   seq: asSeq(seq),
@@ -63,7 +64,7 @@ class World {
 
   constructor(options: InvariantObserverOptions = {}) {
     const servers = ['n1', 'n2', 'n3'].map((name) => {
-      this.replicas.set(name, this.newReplica(name))
+      this.replicas.set(name, this.#newReplica(name, { incarnation: 1 }))
       const replica = () => this.replicas.get(name)
       return {
         name,
@@ -81,13 +82,22 @@ class World {
     }
   }
 
-  newReplica(name: string, incarnation = 1): Replica {
+  #newReplica(name: string, { incarnation }: { incarnation: number }): Replica {
     return createReplica({
       chain: CHAIN,
       self: asServerId(name),
       incarnation: asIncarnation(incarnation),
       store: new MemoryStore(),
     })
+  }
+
+  crash(name: string): void {
+    this.replicas.delete(name)
+  }
+
+  /** Replaces a replica by its second incarnation, which has no entries and no configuration. */
+  restartEmpty(name: string): void {
+    this.replicas.set(name, this.#newReplica(name, { incarnation: 2 }))
   }
 
   at(name: string): Replica {
@@ -146,13 +156,13 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
     const world = World.withThreeMembers()
 
     // The tail dies, and the others commit an entry without it.
-    world.replicas.delete('n3')
+    world.crash('n3')
     world.adopt(world.publish(config(2, 'n1 n2')), 'n1', 'n2')
     for (const name of ['n1', 'n2']) world.appendDurably(name, entry(2, { epoch: 2 }))
     for (const name of ['n2', 'n1']) world.commit(name)
 
     // It returns in a new incarnation, catches up, and begins to serve.
-    world.replicas.set('n3', world.newReplica('n3', 2))
+    world.restartEmpty('n3')
     world.adopt(world.publish(config(3, 'n1 n2 n3/2*')), 'n1', 'n2', 'n3')
     world.appendDurably('n3', entry(1), entry(2, { epoch: 2 }))
     world.commit('n3')
@@ -163,22 +173,20 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
     expect(world.observer.committed('c0').last).toBe(2)
   })
 
-  test('CleanMeansCommitted: two members commit different entries at one seq', () => {
+  test('CleanMeansCommitted: two members commit entries of different epochs at one seq', () => {
     const world = World.withThreeMembers()
-    world.appendDurably('n1', entry(2))
-    world.appendDurably('n2', entry(2))
-    world.appendDurably('n3', entry(2))
+    for (const name of ['n1', 'n2', 'n3']) world.appendDurably(name, entry(2))
     world.commit('n3')
-    world.replicas.set('n2', world.newReplica('n2', 2))
+    world.restartEmpty('n2')
     world.appendDurably('n2', entry(1), entry(2, { epoch: 7 }))
     expect(() => world.commit('n2')).toThrow(/CleanMeansCommitted.*n2.*epoch 7 committed.*epoch 1/)
   })
 
-  test('CleanMeansCommitted: two members commit the same entry with different values', () => {
+  test('CleanMeansCommitted: two members commit different values at one seq and epoch', () => {
     const world = World.withThreeMembers()
-    world.replicas.set('n2', world.newReplica('n2', 2))
+    world.restartEmpty('n2')
     world.appendDurably('n2', entry(1, { text: 'forged' }))
-    expect(() => world.commit('n2')).toThrow(/CleanMeansCommitted.*n2/)
+    expect(() => world.commit('n2')).toThrow(/CleanMeansCommitted.*n2.*calls 1 of epoch 1 committed/)
   })
 
   test('CleanMeansCommitted: a member other than the tail commits first', () => {
@@ -206,15 +214,16 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
     expect(() => world.observer.checkWholeState()).toThrow(/CleanMeansCommitted.*n2.*"k" differs/)
   })
 
-  test('CleanMeansCommitted: a new tail serves before it has caught up with the commits of the dead tail', () => {
+  test('CleanMeansCommitted: a new tail serves before it has committed all that the dead tail had', () => {
     const world = World.withThreeMembers()
     for (const name of ['n1', 'n2', 'n3']) world.appendDurably(name, entry(2))
     world.commit('n3')
-    world.replicas.delete('n3')
+    world.crash('n3')
     const next = world.publish(config(2, 'n1 n2'))
     expect(() => world.adopt(next, 'n2')).toThrow(
       /CleanMeansCommitted.*n2.*tail of c0@2.*commit 1; committed is up to 2/,
     )
+    // Once n2 has committed entry 2, it may be the tail.
     world.commit('n2')
     expect(() => world.adopt(next, 'n1', 'n2')).not.toThrow()
   })
@@ -231,7 +240,7 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
     for (const name of ['n1', 'n2', 'n3']) world.appendDurably(name, entry(2))
     world.at('n2').walDurable = asSeq(1)
     world.checkAfterEvent('n2')
-    world.replicas.delete('n2')
+    world.crash('n2')
     expect(() => world.commit('n3')).toThrow(/AckAfterDurable.*n2 might lose it/)
   })
 
@@ -253,6 +262,7 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
   test('UpdatePropagation: a successor holds what its predecessor does not', () => {
     const world = World.withThreeMembers()
     world.appendDurably('n2', entry(2))
+    // Here `1/2` is the position of the entry: epoch 1, seq 2.
     expect(() => world.checkAfterEvent('n2')).toThrow(/UpdatePropagation.*n2.*1\/2.*n1/)
   })
 
@@ -274,14 +284,16 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
 
   test('InprocessRequests: a successor holds more than was sent to it', () => {
     const world = World.withThreeMembers()
-    const link = (attempt: number) => ({ attempt, incarnation: asIncarnation(1) })
+    // The two ends of the link from n1 to n2 have only the fields that the observer reads. They belong to the
+    // same attempt to connect, whose number does not matter.
+    const link = { attempt: 4, incarnation: asIncarnation(1) }
     world.at('n1').downstream = {
-      ...link(4),
+      ...link,
       server: asServerId('n2'),
       sent: asSeq(1),
       received: asSeq(1),
     } as never
-    world.at('n2').upstream = { ...link(4), server: asServerId('n1'), linked: true } as never
+    world.at('n2').upstream = { ...link, server: asServerId('n1'), linked: true } as never
     expect(() => world.checkAfterEvent('n1', 'n2')).not.toThrow()
     world.appendDurably('n1', entry(2))
     world.appendDurably('n2', entry(2))
@@ -310,11 +322,12 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
 
   test('HandoffBeforeServing: a member begins to serve without a committed entry', () => {
     const world = World.withThreeMembers()
-    world.replicas.set('n3', world.newReplica('n3', 2))
+    world.restartEmpty('n3')
     world.publish(config(2, 'n1 n2'))
     const next = world.publish(config(3, 'n1 n2 n3/2*'))
     world.adopt(next, 'n1', 'n2', 'n3')
     world.at('n3').serving = true
+    // n3 first lacks entry 1, then has it but not durably, and at last has it durably.
     expect(() => world.checkAfterEvent('n3')).toThrow(
       /HandoffBeforeServing.*n3.*0 durable of 0; committed is up to 1/,
     )
@@ -325,14 +338,14 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
     expect(() => world.commit('n3')).not.toThrow()
   })
 
-  test('after an operator’s override, only the next configuration may skip epochs and lose committed entries', () => {
+  test('a reset lets one configuration skip epochs and lose committed entries, but not the next one', () => {
     const world = World.withThreeMembers()
     world.observer.onResetOrdered('c0')
-    world.replicas.set('n3', world.newReplica('n3', 2))
+    world.restartEmpty('n3')
     world.adopt(world.publish(config(9, 'n3/2')), 'n3')
     expect(world.observer.committed('c0').last).toBe(0)
-    world.replicas.set('n2', world.newReplica('n2', 2))
-    expect(() => world.publish(config(12, 'n2/2'))).toThrow(/EpochFence/)
+    world.restartEmpty('n2')
+    expect(() => world.publish(config(12, 'n2/2'))).toThrow(/EpochFence.*c0@9.*is followed by c0@12/)
   })
 })
 
@@ -349,6 +362,7 @@ describe('leases', () => {
 
   test('ReadUnderLease: an incarnation that was dropped answers a strong read by itself', () => {
     const world = World.withThreeMembers()
+    // The observer sees such a read only by this counter. The first read is allowed, because n3 is a member.
     world.at('n3').counters.localReads++
     world.checkAfterEvent('n3')
     world.publish(config(2, 'n1 n2'))
@@ -375,10 +389,10 @@ describe('leases', () => {
     world.at('n2').waitingReads = []
     world.checkAfterEvent('n2')
     world.at('n2').queries = []
-    expect(() => world.checkAfterEvent('n2')).toThrow(/ReadUnderLease.*n2/)
+    expect(() => world.checkAfterEvent('n2')).toThrow(/ReadUnderLease.*n2.*answers strong reads/)
   })
 
-  test('a barrier needs no lease', () => {
+  test('an incarnation that was dropped may answer a read after a barrier, which needs no lease', () => {
     const world = World.withThreeMembers()
     world.at('n2').queries = [queryWithRead('barrier', { id: 1 })]
     world.checkAfterEvent('n2')
@@ -397,7 +411,8 @@ describe('leases', () => {
 
 test('a committed log records a loss only if `returnTo` drops an entry', () => {
   const log = new CommittedLog(CHAIN)
-  for (const seq of [1, 2]) log.push(entry(seq), 'n1')
+  for (const seq of [1, 2]) log.push(entry(seq), /* who */ 'n1')
+  // `returnTo` makes the log end at an entry, and returns whether that entry was ever committed.
   expect(log.returnTo(entry(2))).toBe(true)
   expect(log.hasLosses).toBe(false)
   expect(log.returnTo(entry(1))).toBe(true)

@@ -20,6 +20,7 @@ import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 const C0 = asChainId('c0')
 const [HEAD, MIDDLE, TAIL] = [0, 1, 2]
 
+/** Starts a cluster whose clients read and write. A test that moves slots must set `slotsStay` to false. */
 async function startCluster(
   seed: number,
   shape: Partial<SimClusterShape> = {},
@@ -30,7 +31,7 @@ async function startCluster(
   return cluster
 }
 
-/** Starts a watch on a client of the cluster, and records the changes that it receives. */
+/** Starts a watch on a client of the cluster, and records its changes and any error that ends it. */
 function startWatch(
   cluster: SimCluster,
   options: { prefix?: string; fromSeq?: number; snapshot?: boolean; chains?: readonly ChainId[] } = {},
@@ -59,23 +60,25 @@ function startWatch(
   const starts = chains.map((chain) => ({ chain, fromSeq, snapshot }))
   const watch = new Watch(starts, {
     prefix,
-    waitMs: () => watchWaitMs(1),
+    waitMs: () => watchWaitMs(/* watchCount */ 1),
     askChanges: (chain, command) => submit<ChangefeedPage>(chain, command),
+    // The pages are small, so that writes happen between the pages of a snapshot.
     readPage: (chain, after) => submit<ReadResult>(chain, { type: 'scan', prefix, after, limit: 3 }),
+    // The watch is told of no slot move and of no removed chain.
     map: { chains, lastMoveOf: () => 0, endOf: () => null },
     readMembers: () => expect.fail('there are no collections'),
     pause: () => new Promise((resolve) => client.process.timers.after(100, resolve)),
   })
 
   const shown: Change[] = []
-  const state: { error: unknown } = { error: null }
+  const outcome: { error: unknown } = { error: null }
   const pump = async () => {
     for await (const change of watch) shown.push(change)
   }
   void pump().catch((error: unknown) => {
-    state.error = error
+    outcome.error = error
   })
-  return { watch, shown, state }
+  return { watch, shown, outcome }
 }
 
 interface KeyChange {
@@ -85,16 +88,16 @@ interface KeyChange {
 }
 
 const formatChange = ({ seq, key, value }: KeyChange) =>
-  `${seq} ${key} ${value === null ? '-' : Buffer.from(value).toString('hex')}`
+  `${seq} ${key} ${value === null ? 'deleted' : Buffer.from(value).toString('hex')}`
 
 function committedEntries({ observer }: SimCluster, chain = C0): Entry[] {
   const log = observer.chains.committed(chain)
   return Array.from({ length: log.last }, (_, i) => log.at(i + 1)).filter((entry) => entry !== null)
 }
 
-const committedWrites = (cluster: SimCluster, from = 1) =>
+const committedWrites = (cluster: SimCluster, fromSeq = 1) =>
   committedEntries(cluster)
-    .filter(({ seq }) => seq >= from)
+    .filter(({ seq }) => seq >= fromSeq)
     .flatMap(({ seq, writes }) => writes.map(({ key, value }) => formatChange({ seq, key, value })))
 
 /** Returns the last change of each key that still exists. */
@@ -116,12 +119,15 @@ function expectOrderedPerKey(changes: readonly KeyChange[]): void {
   }
 }
 
+/** Drops all committed entries from memory, so that a watch must read them from the disk. */
 function emptyLogsInMemory({ servers }: SimCluster): void {
   for (const { replicas } of servers) for (const { log } of replicas?.values() ?? []) log.trim(0)
 }
 
 /** A watch must show more changes than this, or the run has tested too little. */
 const CHANGES_MIN = 100
+/** A snapshot must have more keys than this, so that it needs several pages. */
+const SNAPSHOT_KEYS_MIN = 5
 
 test.each([21, 22, 23])(
   'a watch shows every committed write once and in order, through the death of each member (seed %i)',
@@ -140,29 +146,29 @@ test.each([21, 22, 23])(
     await cluster.runForSeconds(5)
 
     expect(cluster.failure).toBeNull()
-    expect(all.state.error).toBeNull()
+    expect(all.outcome.error).toBeNull()
     expect(all.shown.length).toBeGreaterThan(CHANGES_MIN)
     expect(all.shown.map(formatChange)).toEqual(committedWrites(cluster))
 
     // A watch that begins at a later position receives the same changes from there on, including the entry at
     // that position.
-    const from = all.shown[Math.floor(all.shown.length / 2)]?.seq ?? 1
-    const rest = startWatch(cluster, { fromSeq: from })
+    const fromSeq = all.shown[Math.floor(all.shown.length / 2)]?.seq ?? 1
+    const rest = startWatch(cluster, { fromSeq })
     await cluster.runForSeconds(5)
-    expect(rest.state.error).toBeNull()
-    expect(rest.shown.map(formatChange)).toEqual(committedWrites(cluster, from))
+    expect(rest.outcome.error).toBeNull()
+    expect(rest.shown.map(formatChange)).toEqual(committedWrites(cluster, fromSeq))
   },
 )
 
-test('a snapshot that is taken during writes, and the changes after it, add up to the committed state', async () => {
-  const cluster = await startCluster(24, { clients: 6 })
+test('a snapshot during writes, and the changes after it, add up to the committed state', async () => {
+  const cluster = await startCluster(/* seed */ 24, { clients: 6 })
   await cluster.runForSeconds(2)
-  const { shown, state } = startWatch(cluster, { snapshot: true })
+  const { shown, outcome } = startWatch(cluster, { snapshot: true })
   await cluster.runForSeconds(2)
   await stopClientsAndRunFinalChecks(cluster)
   await cluster.runForSeconds(5)
-  expect(state.error).toBeNull()
-  expect(shown.filter(({ snapshot }) => snapshot).length).toBeGreaterThan(5)
+  expect(outcome.error).toBeNull()
+  expect(shown.filter(({ snapshot }) => snapshot).length).toBeGreaterThan(SNAPSHOT_KEYS_MIN)
   expectOrderedPerKey(shown)
   const committed = committedEntries(cluster).flatMap(({ seq, writes }) =>
     writes.map(({ key, value }) => ({ seq, key, value })),
@@ -170,17 +176,18 @@ test('a snapshot that is taken during writes, and the changes after it, add up t
   expect(stateAfter(shown)).toEqual(stateAfter(committed))
 })
 
-test('a watch from a trimmed position fails with POSITION_LOST, and the error suggests a snapshot', async () => {
-  const cluster = await startCluster(25, {
+test('a watch from a trimmed position fails with POSITION_LOST, which suggests a snapshot', async () => {
+  // The servers retain only 2 KB of entries in memory and on disk, so the first entry is soon trimmed.
+  const cluster = await startCluster(/* seed */ 25, {
     retainedBytesMax: 2_000,
     segmentBytes: 1_024,
     retainedLogBytesMax: 2_048,
   })
   await cluster.runForSeconds(5)
-  const { shown, state, watch } = startWatch(cluster, { fromSeq: 1 })
+  const { shown, outcome, watch } = startWatch(cluster, { fromSeq: 1 })
   await cluster.runForSeconds(1)
   expect(shown).toEqual([])
-  expect(state.error).toMatchObject({
+  expect(outcome.error).toMatchObject({
     code: 'POSITION_LOST',
     message: expect.stringContaining('snapshot: true'),
   })
@@ -193,14 +200,15 @@ test.each([
 ])(
   'while slots move back and forth, a watch shows every write once, in order for each key (watched $when)',
   async ({ isFromDisk }) => {
+    // The servers retain few entries in memory, but all of them on disk.
     const onDisk = { retainedBytesMax: 20_000, segmentBytes: 4_096, retainedLogBytesMax: 2 ** 24 }
     const cluster = await startCluster(
-      26,
+      /* seed */ 26,
       { chains: 2, clients: 4, ...(isFromDisk && onDisk) },
       { slotsStay: false },
     )
     const watchAll = () => startWatch(cluster, { fromSeq: 1, chains: cluster.chains })
-    const watchFromStart = isFromDisk ? null : watchAll()
+    const watchDuringMoves = isFromDisk ? null : watchAll()
 
     for (const to of ['c1', 'c0']) {
       cluster.operator.moveSlots(to, [[0, SLOT_COUNT - 1]])
@@ -210,13 +218,14 @@ test.each([
     await stopClientsAndRunFinalChecks(cluster)
 
     if (isFromDisk) emptyLogsInMemory(cluster)
-    const all = watchFromStart ?? watchAll()
+    const all = watchDuringMoves ?? watchAll()
     await cluster.runForSeconds(8)
     expect(cluster.failure).toBeNull()
-    expect(all.state.error).toBeNull()
+    expect(all.outcome.error).toBeNull()
     expectOrderedPerKey(all.shown)
 
-    // A watch shows neither the copies that a move makes, nor reserved keys.
+    // A watch shows neither the copies that a move makes, nor reserved keys. It reports a change's version as
+    // its `seq`, and the two differ once a chain has received slots.
     const committed = cluster.chains.flatMap((chain) =>
       committedEntries(cluster, chain)
         .filter(({ copied }) => copied === undefined)

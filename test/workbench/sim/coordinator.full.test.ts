@@ -37,7 +37,7 @@ const createMany = (session: Session, prefix: string, count: number) =>
 const pathsAt = (ensemble: Ensemble, name: string) =>
   [...(ensemble.at(name).member?.tree.nodes.keys() ?? [])].sort()
 
-/** Waits until all three members are up and have the same tree. */
+/** Waits until all three members are up and have the same tree. Returns the paths in that tree. */
 async function waitForSameTree(ensemble: Ensemble): Promise<readonly string[]> {
   const isAgreed = () => {
     const [first, ...others] = ensemble.members.map(
@@ -73,7 +73,7 @@ describe('an ensemble', () => {
     expect(await one.ask((client) => client.create('/a', 'one'))).toBe('/a')
     expect(await one.ask((client) => client.create('/b', null, { ephemeral: true }))).toBe('/b')
     await other.ask((client) => client.sync())
-    expect(seen.at(-1)).toEqual(['a', 'b', 'zookeeper'])
+    expect(seen.at(-1)).toEqual(['a', 'b', 'zookeeper']) // `/zookeeper` always exists
     expect(ensemble.at(leader).member?.status()).toMatchObject({ role: 'leader', sessions: 2, failure: null })
     await one.ask((client) => client.close())
     await ensemble.runForSeconds(1)
@@ -134,6 +134,7 @@ describe('an ensemble', () => {
   test('replaces a leader that is cut off, which steps down and disconnects its clients', async () => {
     const ensemble = new Ensemble(/* seed */ 5)
     const leader = await ensemble.elected()
+    // The client starts at a random one of these addresses, among which the leader appears twice.
     const session = ensemble.session('client-1', { at: [leader, ...ensemble.members] })
     await createMany(session, 'a', 5)
     for (const other of ensemble.members) {
@@ -171,49 +172,51 @@ describe('an ensemble', () => {
 })
 
 describe('the storage of a coordinator', () => {
-  test('a lagging member installs the leader’s snapshot, and later restarts from a snapshot on its own disk', async () => {
+  test('a lagging member installs the leader’s snapshot, and later restarts from its own disk', async () => {
     const snapshotEntries = 50
     const missedWrites = 4 * snapshotEntries
     const laterWrites = snapshotEntries + 10 // enough for the member to take a snapshot of its own
     // The leader retains too few entries to send the missed writes, and its snapshot needs several chunks.
     const raftLimits = { retainedEntriesMax: 20, snapshotChunkBytesMax: 1_000 }
     const ensemble = new Ensemble(/* seed */ 7, { settings: { snapshotEntries, raftLimits } })
-    const away = await waitForFollower(ensemble)
-    ensemble.processOf(away).crash()
+    const lagging = await waitForFollower(ensemble)
+    ensemble.processOf(lagging).crash()
     const session = ensemble.session('client-1')
     await createMany(session, 'a', missedWrites)
     await ensemble.runForSeconds(1)
     const leader = await ensemble.elected()
+    // The newest snapshot covers more than half of the missed writes.
     expect(ensemble.at(leader).member?.status().snapshotIndex).toBeGreaterThan(missedWrites / 2)
-    ensemble.at(away).start()
+    ensemble.at(lagging).start()
     await waitForSameTree(ensemble)
-    expect(ensemble.at(away).member?.status().snapshotIndex).toBeGreaterThan(missedWrites / 2)
+    expect(ensemble.at(lagging).member?.status().snapshotIndex).toBeGreaterThan(missedWrites / 2)
     await createMany(session, 'b', laterWrites)
-    ensemble.processOf(away).crash()
-    ensemble.at(away).start()
-    expect(ensemble.at(away).member?.applied.lastIndex).toBeGreaterThan(missedWrites)
+    ensemble.processOf(lagging).crash()
+    ensemble.at(lagging).start()
+    // No time has passed since the start, so this state comes from the member's own disk.
+    expect(ensemble.at(lagging).member?.applied.lastIndex).toBeGreaterThan(missedWrites)
     expect(await waitForSameTree(ensemble)).toContain(`/b${laterWrites - 1}`)
   })
 
-  test('a leader with a full disk reports the error, is replaced, and rejoins after a restart with free space', async () => {
+  test('a leader with a full disk reports that, is replaced, and rejoins once it has space', async () => {
     const failures: string[] = []
     const ensemble = new Ensemble(/* seed */ 8, { onFailure: (error) => failures.push(error.message) })
-    const full = await ensemble.elected()
+    const oldLeader = await ensemble.elected()
     const session = ensemble.session('client-1')
-    ensemble.at(full).disk.full = true
+    ensemble.at(oldLeader).disk.full = true
     session.begin(
       () => session.client.create('/a', null),
       () => {},
     )
     await ensemble.runForSeconds(FAILOVER_SECONDS)
     expect(failures).toEqual([expect.stringContaining('no space left on device')])
-    expect(ensemble.at(full).failure?.message).toBe(failures[0])
-    expect(ensemble.processOf(full).alive).toBe(true)
-    expect(await ensemble.elected()).not.toBe(full)
+    expect(ensemble.at(oldLeader).failure?.message).toBe(failures[0])
+    expect(ensemble.processOf(oldLeader).alive).toBe(true)
+    expect(await ensemble.elected()).not.toBe(oldLeader)
     await createMany(session, 'b', 10)
-    ensemble.processOf(full).crash('operator')
-    ensemble.at(full).disk.full = false
-    ensemble.at(full).start()
+    ensemble.processOf(oldLeader).crash('operator')
+    ensemble.at(oldLeader).disk.full = false
+    ensemble.at(oldLeader).start()
     expect(await waitForSameTree(ensemble)).toContain('/b9')
   })
 
@@ -235,18 +238,21 @@ describe('the storage of a coordinator', () => {
       expect(ensemble.processOf(corrupted).alive).toBe(false)
       ensemble.at(corrupted).wipe()
       expect(ensemble.at(corrupted).start()).toBe(true)
+      // A client on the coordinator's own machine needs no password to change the ensemble.
       const operator = ensemble.session('127.0.0.1')
-      // A member's id is the digit that ends its name. `joining` takes a server line in ZooKeeper's format.
-      const number = corrupted.slice(-1)
-      await operator.ask((client) => client.reconfig({ leaving: number }))
+      // A member's id is the digit that ends its name. `joining` takes a server line in ZooKeeper's format,
+      // whose ports do not matter in a simulation.
+      const id = corrupted.slice(-1)
+      await operator.ask((client) => client.reconfig({ leaving: id }))
       await operator.ask((client) =>
-        client.reconfig({ joining: `server.${number}=${corrupted}:1:1001;${corrupted}:1` }),
+        client.reconfig({ joining: `server.${id}=${corrupted}:1:1001;${corrupted}:1` }),
       )
       expect(await waitForSameTree(ensemble)).toContain('/a99')
     },
   )
 })
 
+// `chaos` throws if an acknowledged write is lost, or if the ensemble does not recover.
 describe('an ensemble under random faults', () => {
   test.each([1, 2, 3, 4, 5, 6])(
     'seed %i: no acknowledged write is lost, and the ensemble recovers',

@@ -5,8 +5,11 @@ import { SimWorld } from '../../../workbench/sim/kernel/world.ts'
 
 const LATENCY_US = 100
 
-/** Starts one process. `work` queues an action that runs after `us` of its CPU time. */
-function machine(iterationUs = 0) {
+/**
+ * Starts one process. `work` queues an action that runs after `us` of its CPU time. Events that arrive within
+ * `iterationUs` share an iteration; 0 turns that batching off.
+ */
+function startProcess({ iterationUs = 0 } = {}) {
   const network = { ...LAN_TIMING_MODEL, latencyUs: [LATENCY_US, LATENCY_US], slowShare: 0 } as const
   const world = new SimWorld({ rng: new Rng(1), network, iterationUs })
   const process = world.addProcess('a')
@@ -19,16 +22,17 @@ function machine(iterationUs = 0) {
 }
 
 describe('work that takes CPU time', () => {
-  test('the rate of a busy CPU is the inverse of the service time, including fractions of microseconds', () => {
-    const { scheduler, work } = machine()
+  test('a busy CPU does one piece of work after the other, and counts fractions of microseconds', () => {
+    const { scheduler, work } = startProcess()
+    const [pieceUs, runUs] = [48.66, 200_000]
     let done = 0
-    for (let i = 0; i < 10_000; i++) work(48.66, () => done++)
-    scheduler.runFor(200_000)
-    expect(done).toBe(Math.floor(200_000 / 48.66))
+    for (let i = 0; i < 10_000; i++) work(pieceUs, () => done++) // more than fits into the run
+    scheduler.runFor(runUs)
+    expect(done).toBe(Math.floor(runUs / pieceUs))
   })
 
   test('an idle CPU takes work at once', () => {
-    const { scheduler, work } = machine()
+    const { scheduler, work } = startProcess()
     const doneUs: number[] = []
     for (const atUs of [1000, 5000]) scheduler.at(atUs, () => work(30, () => doneUs.push(scheduler.nowUs)))
     scheduler.runFor(1e6)
@@ -47,13 +51,14 @@ describe('work that takes CPU time', () => {
       expected: [{ events: 4, endUs: 40 }],
     },
   ])('$title', ({ iterationUs, expected }) => {
-    const { scheduler, process, work } = machine(iterationUs)
+    const { scheduler, process, work } = startProcess({ iterationUs })
     const iterations: { events: number; endUs: number }[] = []
     let inIteration = 0
     const endIteration = () => {
       iterations.push({ events: inIteration, endUs: scheduler.nowUs })
       inIteration = 0
     }
+    // Four events arrive at once, and each costs 10 µs.
     for (let i = 0; i < 4; i++)
       work(10, () => {
         inIteration++
@@ -64,16 +69,16 @@ describe('work that takes CPU time', () => {
   })
 
   test('the network’s `costModel` can delay a message, and charge its receiver CPU time', () => {
-    const { world, scheduler, process } = machine()
-    const heardUs: number[] = []
-    const handlers = { onReceive: () => heardUs.push(scheduler.nowUs), onDown: () => {} }
+    const { world, scheduler, process } = startProcess()
+    const receivedUs: number[] = []
+    const handlers = { onReceive: () => receivedUs.push(scheduler.nowUs), onDown: () => {} }
     const receiver = world.addProcess('b')
     receiver.start(() => world.network.listen(receiver, 'listener', () => handlers))
     const link = world.network.dial(process, 'b', 'listener', handlers)
     scheduler.runFor(1000)
-    // Each message leaves after as many microseconds as its payload says.
     const handlingUs = 70
     const sentAtUs = scheduler.nowUs
+    // Each message leaves after as many microseconds as its payload says.
     world.network.costModel = {
       carry: ({ payload }, leave) => {
         scheduler.after(Number(payload), leave)
@@ -82,22 +87,30 @@ describe('work that takes CPU time', () => {
       waitingBytes: () => 0,
       passedBytes: () => 0,
     }
-    link.send(50)
-    link.send(60)
+    const firstDelayUs = 50
+    link.send(firstDelayUs)
+    link.send(firstDelayUs + 10)
     scheduler.runFor(1000)
     // The second message arrives 10 µs after the first, and waits until the receiver is idle again.
-    const firstHeardUs = sentAtUs + 50 + LATENCY_US
-    expect(heardUs).toEqual([firstHeardUs, firstHeardUs + handlingUs])
+    const firstReceivedUs = sentAtUs + firstDelayUs + LATENCY_US
+    expect(receivedUs).toEqual([firstReceivedUs, firstReceivedUs + handlingUs])
   })
 
   test('a process that crashes loses its waiting work, and is idle after its restart', () => {
-    const { scheduler, process, work } = machine()
-    const done: string[] = []
-    work(1000, () => done.push('before'))
-    scheduler.runFor(5)
+    const { scheduler, process, work } = startProcess()
+    const doneAtUs: { beforeCrash?: number; afterRestart?: number } = {}
+    work(1000, () => {
+      doneAtUs.beforeCrash = scheduler.nowUs
+    })
+    const [crashAtUs, workUs] = [5, 10]
+    scheduler.runFor(crashAtUs)
     process.crash()
-    process.start(() => work(10, () => done.push(`after, at ${scheduler.nowUs}`)))
+    process.start(() =>
+      work(workUs, () => {
+        doneAtUs.afterRestart = scheduler.nowUs
+      }),
+    )
     scheduler.runFor(1e6)
-    expect(done).toEqual(['after, at 15'])
+    expect(doneAtUs).toEqual({ afterRestart: crashAtUs + workUs })
   })
 })

@@ -6,6 +6,7 @@ import { firstSeeds, hashOf, SHORT, testSameTraces } from './same-traces.ts'
 const REPEATED_SEEDS = firstSeeds(10)
 const TRACED_SEEDS = firstSeeds(3)
 
+/** Runs the same short simulation as `hashOf`, but also records the lines of its trace. */
 async function runWithTrace(seed: number): Promise<{ lines: string[]; hash: string }> {
   const lines: string[] = []
   const trace = (atUs: number, who: string, what: string) => lines.push(`${atUs} ${who} ${what}`)
@@ -28,7 +29,7 @@ test.for(TRACED_SEEDS)(
   'seed %i gives the same trace twice, and the same hash without a trace',
   async (seed) => {
     const { lines, hash } = await runWithTrace(seed)
-    expect(lines.length).toBeGreaterThan(300)
+    expect(lines.length, 'the run is long enough to compare').toBeGreaterThan(300)
     expect((await runWithTrace(seed)).lines).toEqual(lines)
     expect(hash).toBe(await hashOf(seed))
   },

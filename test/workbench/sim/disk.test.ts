@@ -22,9 +22,11 @@ import { DurableEntryIndex } from '../../../workbench/sim/server/durable-entries
 const RECORD_TYPE = 1
 const C0 = asChainId('c0')
 const entry = (seq: number, { epoch = 1 } = {}): Entry => emptyEntry(asEpoch(epoch), asSeq(seq))
-const filled = (count: number, byte: number) => new Uint8Array(count).fill(byte)
+const SECTOR_BYTES = 512
+const filled = (count: number, { byte }: { byte: number }) => new Uint8Array(count).fill(byte)
 
-function machine(seed: number, { segmentBytes = 1024 } = {}) {
+/** Creates a process with a disk. `start` starts it and opens its data directory; `startLog` also its log. */
+function createMachine(seed: number, { segmentBytes = 1024 } = {}) {
   const world = new SimWorld({ rng: new Rng(seed) })
   const process = world.addProcess('n1')
   const disk = new SimDisk(process)
@@ -42,62 +44,84 @@ function machine(seed: number, { segmentBytes = 1024 } = {}) {
 
 test('the portable checksum is that of zlib', () => {
   const bytes = Uint8Array.from({ length: 1000 }, (_, i) => i * i)
-  for (const seed of [0, 1, 0xfedc_ba98]) expect(crc32(bytes, seed)).toBe(zlibCrc32(bytes, seed))
+  for (const initial of [0, 1, 0xfedc_ba98]) expect(crc32(bytes, initial)).toBe(zlibCrc32(bytes, initial))
 })
 
 describe('a simulated file system', () => {
   test('a power cut keeps what is synced, and any whole sectors of the rest', () => {
+    const [SYNCED, UNSYNCED] = [1, 2]
+    const describeSector = (sector: Uint8Array) => {
+      if (sector.length === 0) return 'absent'
+      if (sector.every((byte) => byte === 0)) return 'hole'
+      if (sector.every((byte) => byte === SYNCED)) return 'synced'
+      return sector.every((byte) => byte === UNSYNCED) ? 'unsynced' : 'mixed'
+    }
     const outcomes = new Set<string>()
     for (let seed = 0; seed < 100; seed++) {
-      const { process, start } = machine(seed)
+      const { process, start } = createMachine(seed)
       const { files } = start().environment
       const file = files.open('/file', 'new')
-      file.write([filled(512, 1)], 0)
+      // The file gets one synced sector, and then two unsynced ones.
+      file.write([filled(SECTOR_BYTES, { byte: SYNCED })], 0)
       file.sync()
       syncPath(files, '/')
-      file.write([filled(1024, 2)], 512)
+      file.write([filled(2 * SECTOR_BYTES, { byte: UNSYNCED })], SECTOR_BYTES)
       process.crash()
       const bytes = start().environment.files.read('/file')
-      const sectors = [0, 512, 1024].map((at) => [...new Set(bytes.subarray(at, at + 512))].join('+'))
-      outcomes.add(sectors.join())
+      const sectors = [0, 1, 2].map((i) => bytes.subarray(i * SECTOR_BYTES, (i + 1) * SECTOR_BYTES))
+      outcomes.add(sectors.map(describeSector).join(', '))
     }
-    // An outcome lists the byte in each of three sectors: 1 was synced, 2 was not, 0 is a hole, and nothing
-    // means that the file ends earlier.
-    expect([...outcomes].sort()).toEqual(['1,,', '1,0,2', '1,2,', '1,2,2'])
+    expect([...outcomes].sort()).toEqual([
+      'synced, absent, absent',
+      'synced, hole, unsynced',
+      'synced, unsynced, absent',
+      'synced, unsynced, unsynced',
+    ])
   })
 
-  test('a new file survives a crash only if its directory was synced, and a sync covers only the writes before it', async () => {
-    const { world, process, disk, start } = machine(1)
+  test('a new file survives a power cut only if its directory was synced', () => {
+    const { process, disk, start } = createMachine(1)
     const { files } = start().environment
-    const file = files.open('/kept', 'new')
+    files.open('/kept', 'new').sync()
     syncPath(files, '/')
     files.open('/lost', 'new').sync()
-    file.write([filled(1, 1)], 0)
-    void file.syncAsync('data')
-    file.write([filled(1, 2)], 1)
-    await world.runForSeconds(1)
     disk.keeps = 'none'
     process.crash()
     const after = start().environment.files
+    expect(after.size('/kept')).toBe(0)
     expect(after.size('/lost')).toBeNull()
-    expect([...after.read('/kept')]).toEqual([1])
   })
 
-  test('the file handles of a crashed process have no effect, and its pending sync never resolves', async () => {
-    const { world, process, disk, start } = machine(1)
+  test('a sync covers only the writes before it', async () => {
+    const { world, process, disk, start } = createMachine(1)
+    const { files } = start().environment
+    const file = files.open('/kept', 'new')
+    syncPath(files, '/')
+    file.write([filled(1, { byte: 1 })], 0)
+    void file.syncAsync('data')
+    file.write([filled(1, { byte: 2 })], 1)
+    await world.runForSeconds(1)
+    disk.keeps = 'none'
+    process.crash()
+    expect([...start().environment.files.read('/kept')]).toEqual([1])
+  })
+
+  test('the file handles of a crashed process have no effect, and its pending sync never ends', async () => {
+    const { world, process, disk, start } = createMachine(1)
     const { files } = start().environment
     const file = files.open('/file', 'new')
     let hasEnded = false
     void file.syncAsync('all').then(() => {
       hasEnded = true
     })
+    // The sync ends on the disk while the process is paused. The process crashes before it can handle that.
     process.pause()
     await world.runForSeconds(1)
     process.resume()
     disk.keeps = 'all'
     process.crash()
     const after = start().environment.files
-    file.write([filled(1, 1)], 0)
+    file.write([filled(1, { byte: 1 })], 0)
     files.remove('/file')
     await world.runForSeconds(1)
     expect(hasEnded).toBe(false)
@@ -105,35 +129,36 @@ describe('a simulated file system', () => {
   })
 })
 
-type OpenedLog = ReturnType<ReturnType<typeof machine>['startLog']>
+type OpenedLog = ReturnType<ReturnType<typeof createMachine>['startLog']>
 
 /** Crashes a log ten times, and checks it after each restart. Returns how often its tail was torn. */
 async function crashWhileAppending(seed: number, fsync: 'sync' | 'interval' | 'never'): Promise<number> {
   let tornCount = 0
-  const { world, process, startLog } = machine(seed)
+  const { world, process, startLog } = createMachine(seed)
   const rng = world.rng.fork('test')
   const appended: Uint8Array[] = []
-  let synced = 0
-  let oldestNeeded = 1
+  let syncedPosition = 0
+  let oldestNeededPosition = 1
 
   const expectRecovered = ({ wal, records }: OpenedLog) => {
-    expect(wal.lastPosition).toBeGreaterThanOrEqual(synced)
-    expect(records[0]?.position ?? wal.lastPosition + 1).toBeLessThanOrEqual(oldestNeeded)
+    expect(wal.lastPosition).toBeGreaterThanOrEqual(syncedPosition)
+    const oldestPosition = records[0]?.position ?? wal.lastPosition + 1
+    expect(oldestPosition).toBeLessThanOrEqual(oldestNeededPosition)
     for (const { position, payload } of records) expect(payload).toEqual(appended[position - 1])
   }
   const appendAndMaybeTrim = (wal: OpenedLog['wal']) => {
-    const payload = filled(rng.below(700), rng.between(1, 255))
+    const payload = filled(rng.below(700), { byte: rng.between(1, 255) })
     appended.push(payload)
     wal.append(RECORD_TYPE, payload)
     if (fsync === 'never' && rng.chance(0.2)) {
       const position = wal.lastPosition
       void wal.flush().then(() => {
-        synced = position
+        syncedPosition = position
       })
     }
     if (rng.chance(0.1)) {
-      oldestNeeded = Math.max(oldestNeeded, synced)
-      process.run(() => wal.dropBefore(oldestNeeded))
+      oldestNeededPosition = Math.max(oldestNeededPosition, syncedPosition)
+      process.run(() => wal.dropBefore(oldestNeededPosition))
     }
   }
 
@@ -141,12 +166,12 @@ async function crashWhileAppending(seed: number, fsync: 'sync' | 'interval' | 'n
     const { wal, records } = startLog({ fsync, intervalMs: 2 })
     if (wal.tornTail !== null) tornCount++
     expectRecovered({ wal, records })
-    appended.length = wal.lastPosition
+    appended.length = wal.lastPosition // forget the records that the crash has lost
     for (let count = rng.below(20); count > 0; count--) {
       appendAndMaybeTrim(wal)
       await world.runForSeconds(rng.fraction() / 500)
     }
-    if (fsync !== 'never') synced = fsync === 'sync' ? wal.durablePosition : wal.syncedPosition
+    if (fsync !== 'never') syncedPosition = fsync === 'sync' ? wal.durablePosition : wal.syncedPosition
     process.crash()
   }
   expect(world.bugs).toEqual([])
@@ -163,12 +188,12 @@ describe('the real log on a simulated disk', () => {
     },
   )
 
-  test('finds every flipped bit among the records that it has marked as synced', async () => {
+  test('refuses to open if a random bit has flipped in a record that it has marked as synced', async () => {
     for (let seed = 0; seed < 50; seed++) {
-      const { world, process, directory, startLog } = machine(seed)
+      const { world, process, directory, startLog } = createMachine(seed)
       const { wal } = startLog()
       for (let i = 0; i < 8; i++) {
-        wal.append(RECORD_TYPE, filled(200, i))
+        wal.append(RECORD_TYPE, filled(200, { byte: i }))
         await world.runForSeconds(0.5)
       }
       process.crash()
@@ -178,12 +203,12 @@ describe('the real log on a simulated disk', () => {
   })
 
   test('reports a full disk once', async () => {
-    const { world, disk, startLog } = machine(1)
+    const { world, disk, startLog } = createMachine(1)
     const failures: string[] = []
     const { wal } = startLog({ onFailure: ({ message }) => failures.push(message) })
     disk.full = true
     for (let i = 0; i < 2; i++) {
-      wal.append(RECORD_TYPE, filled(1, 1))
+      wal.append(RECORD_TYPE, filled(1, { byte: 1 }))
       await world.runForSeconds(1)
     }
     expect(failures).toEqual([expect.stringContaining('ENOSPC')])
@@ -191,14 +216,14 @@ describe('the real log on a simulated disk', () => {
   })
 
   test('an exception in `onDurable` ends the process, and is not a failure of the disk', async () => {
-    const { world, startLog } = machine(1)
+    const { world, startLog } = createMachine(1)
     const error = new Error('a broken invariant')
     const { wal } = startLog({
       onDurable: () => {
         throw error
       },
     })
-    wal.append(RECORD_TYPE, filled(1, 1))
+    wal.append(RECORD_TYPE, filled(1, { byte: 1 }))
     await world.runForSeconds(1)
     expect(world.bugs).toEqual([{ process: 'n1', error }])
     expect(wal.failure).toBeNull()
@@ -207,7 +232,7 @@ describe('the real log on a simulated disk', () => {
 
 // `holds` returns 'entry' for an entry in the synced log, 'state' if a snapshot covers it, or else null.
 test('the index of durable entries counts only what is synced, whatever the log reports', async () => {
-  const { world, process, directory, startLog } = machine(1, { segmentBytes: 100 })
+  const { world, process, directory, startLog } = createMachine(1, { segmentBytes: 100 })
   const { wal } = startLog({ fsync: 'never' })
   const writer = createChainRecordWriter(wal)
   const index = new DurableEntryIndex(directory)
@@ -219,7 +244,7 @@ test('the index of durable entries counts only what is synced, whatever the log 
   // Without fsync, the log calls a record durable at once. The index must wait for a real sync.
   writer.append(C0, { type: 'entries', entries: EntryBatch.of([1, 2, 3].map((seq) => entry(seq))) })
   await world.runForSeconds(1)
-  expect(wal.durablePosition).toBe(1)
+  expect(wal.durablePosition).toBe(1) // the three entries are one record
   expect(index.holds(C0, entry(1))).toBeNull()
   await sync()
   expect(index.holds(C0, entry(3))).toBe('entry')
@@ -252,7 +277,7 @@ test('a configuration that a killed server left in the page cache is synced at t
   expect(await cluster.begin()).toBe(true)
   const config = cluster.config(C0)
   if (config === null) throw new Error('the chain has no configuration')
-  const { world, process, disk, start } = machine(1)
+  const { world, process, disk, start } = createMachine(1)
   const savedState = openSavedClusterState(start())
   process.run(() => savedState.learn(config))
   await world.runForSeconds(1)

@@ -1,3 +1,4 @@
+/** Tests fault plans. An *action* of a plan is a fault, its time, and the kind of fault that was drawn. */
 import { describe, expect, test } from 'vitest'
 import { generateElectionStormPlan } from '../../../workbench/sim/faults/election-storm.ts'
 import { type FaultGeneratorOptions, generateFaultPlan } from '../../../workbench/sim/faults/generate-plan.ts'
@@ -39,12 +40,13 @@ describe('the fault plan of a seed', () => {
     expect(drawPlan(1)).not.toEqual(drawPlan(2))
   })
 
-  test('leaves out about half of the kinds of fault, and each kind sometimes', () => {
+  test('enables each kind of fault in about half of the plans, and sometimes has no fault', () => {
     for (const kind of DEFAULT_FAULT_KINDS) {
       const enabledCount = plans.filter(({ kinds }) => kinds.includes(kind)).length
       // Faults that destroy the coordinators' data must be enabled in fewer runs than other faults, because
       // such runs have to skip some checks of that data.
-      const [countMin, countMax] = COORDINATOR_DATA_LOSS_FAULT_KINDS.includes(kind) ? [5, 40] : [90, 210]
+      const destroysData = COORDINATOR_DATA_LOSS_FAULT_KINDS.includes(kind)
+      const [countMin, countMax] = destroysData ? [5, 40] : [90, 210] // of the 300 plans
       expect(enabledCount).toBeGreaterThan(countMin)
       expect(enabledCount).toBeLessThan(countMax)
       expect(plans.some(({ actions }) => actions.some((action) => action.kind === kind))).toBe(true)
@@ -57,6 +59,7 @@ describe('the fault plan of a seed', () => {
       expect(kinds.filter((kind) => UNTOLERATED_FAULT_KINDS.includes(kind))).toEqual([])
       expect(actions.filter(({ kind }) => UNTOLERATED_FAULT_KINDS.includes(kind))).toEqual([])
     }
+    // With `drift-beyond`, clocks drift by more than leases allow. `everyKind` enables all listed kinds.
     const beyond = drawPlan(5, { kinds: ['drift-beyond'], everyKind: true })
     expect(beyond.actions.length).toBeGreaterThan(0)
     expect(guaranteesUnderFaultPlan(beyond)).toEqual({ leasesHold: false, writesStay: true, treeStays: true })
@@ -85,7 +88,7 @@ describe('the fault plan of a seed', () => {
     }
   })
 
-  test('keeps its other faults if one kind is left out', () => {
+  test('keeps its other actions if one kind is left out', () => {
     const all = drawPlan(9, { everyKind: true, kinds: ['partition', 'slow-disk'] })
     const one = drawPlan(9, { everyKind: true, kinds: ['slow-disk'] })
     expect(one.actions.length).toBeGreaterThan(0)
@@ -95,13 +98,13 @@ describe('the fault plan of a seed', () => {
 })
 
 describe('the plan of an election storm', () => {
-  const storm = (seed: number) =>
+  const drawStorm = (seed: number) =>
     generateElectionStormPlan(new Rng(seed).fork('faults'), { ...OPTIONS, seed, servers: [], chains: [] })
-  const storms = Array.from({ length: 40 }, (_, seed) => storm(seed))
+  const storms = Array.from({ length: 40 }, (_, seed) => drawStorm(seed))
 
   test('is deterministic, survives a round trip through text, and is in order', () => {
     for (const plan of storms) {
-      expect(storm(plan.seed)).toEqual(plan)
+      expect(drawStorm(plan.seed)).toEqual(plan)
       expect(planFromJson(planToJson(plan))).toEqual(plan)
       const times = plan.actions.map(({ atMs }) => atMs)
       expect(times).toEqual(times.toSorted((a, b) => a - b))
@@ -128,6 +131,7 @@ describe('--faults', () => {
     expect(parseFaultKinds('none')).toEqual([])
     expect(parseFaultKinds('all')).toEqual(DEFAULT_FAULT_KINDS)
     expect(parseFaultKinds('-bit-rot')).toEqual(DEFAULT_FAULT_KINDS.filter((kind) => kind !== 'bit-rot'))
+    // `all` lacks the three kinds that break guarantees: `drift-beyond`, `override` and `lossy-power-cut`.
     expect(parseFaultKinds('all,drift-beyond,-crash')).toEqual(
       ALL_FAULT_KINDS.filter((kind) => !['override', 'lossy-power-cut', 'crash'].includes(kind)),
     )
@@ -146,7 +150,7 @@ describe('a plan as text', () => {
     for (const plan of plans.slice(0, 100)) expect(planFromJson(planToJson(plan))).toEqual(plan)
   })
 
-  test('has a readable line for each action', () => {
+  test('describes each action in a line that spells out its nested objects', () => {
     const lines = plans.flatMap(({ actions }) => actions.map(describeScheduledFault))
     expect(lines.length).toBeGreaterThan(0)
     expect(lines.filter((line) => line.length <= 3 || line.includes('[object'))).toEqual([])
@@ -200,7 +204,7 @@ describe('shrinking', () => {
     return plan
   }
 
-  test('leaves out all but the two actions that matter, and reduces the duration and the clients', async () => {
+  test('keeps only the two actions that matter, and reduces the duration and the clients', async () => {
     const plan = largePlan()
     // The pretended failure needs these two arbitrary actions.
     const needed = [plan.actions[4], plan.actions[17]]
@@ -208,8 +212,10 @@ describe('shrinking', () => {
     const { plan: shrunk, isMinimal, runs } = await shrinkFaultPlan(plan, fails)
     expect(shrunk.actions).toEqual(needed)
     expect(shrunk.clients).toBe(1)
-    // The plan ends soon after the last action that is needed.
-    expect(shrunk.durationMs).toBeLessThan((needed[1]?.atMs ?? 0) * 1.2 + 600)
+    // The plan ends soon after the last action that is needed. The margin is there because a plan is
+    // shortened by a tenth at a time, and never to less than 500 ms.
+    const lastNeededAtMs = needed.at(-1)?.atMs ?? 0
+    expect(shrunk.durationMs).toBeLessThan(1.2 * lastNeededAtMs + 600)
     expect(isMinimal).toBe(true)
     expect(runs, 'the number of simulations that shrinking needs').toBeLessThan(120)
   })
@@ -232,7 +238,7 @@ describe('shrinking', () => {
   })
 })
 
-describe('cuts that overlap', () => {
+describe('cuts of a plan that overlap', () => {
   test('a link heals when the last cut has ended', () => {
     const calls: string[] = []
     const network = {
@@ -240,17 +246,13 @@ describe('cuts that overlap', () => {
       heal: (from: string, to: string) => calls.push(`heal ${from} to ${to}`),
     }
     const links = new LinkFaultTracker(network as never)
-    links.cut([['a', 'b']])
-    links.cut([
-      ['a', 'b'],
-      ['b', 'a'],
-    ])
-    links.restore([['a', 'b']])
+    const aToB = ['a', 'b'] as const
+    const bToA = ['b', 'a'] as const
+    links.cut([aToB])
+    links.cut([aToB, bToA])
+    links.restore([aToB]) // the first cut ends, but the second still covers this link
     expect(calls).toEqual(['cut a to b', 'cut b to a'])
-    links.restore([
-      ['a', 'b'],
-      ['b', 'a'],
-    ])
+    links.restore([aToB, bToA])
     expect(calls).toEqual(['cut a to b', 'cut b to a', 'heal a to b', 'heal b to a'])
   })
 })

@@ -11,11 +11,11 @@ import { FAULT_FREE_ENVIRONMENT } from '../../../workbench/sim/cluster-shape.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import type { SimDataServer } from '../../../workbench/sim/server/sim-data-server.ts'
 
-const published = vi.spyOn(ClusterMembershipAgent.prototype, 'reportHealth')
-afterAll(() => published.mockRestore())
+const reportHealthSpy = vi.spyOn(ClusterMembershipAgent.prototype, 'reportHealth')
+afterAll(() => reportHealthSpy.mockRestore())
 
 async function startCluster() {
-  published.mockClear()
+  reportHealthSpy.mockClear()
   const shape = { coordinators: 1, servers: 4, sessionTimeoutMs: 30_000 }
   // A cut connection stays open for 5 s, so the servers must notice the silence by themselves.
   const environment = { ...FAULT_FREE_ENVIRONMENT, breakAfterUs: [5e6, 5e6] } as const
@@ -28,8 +28,9 @@ async function startCluster() {
 }
 
 const reportsOf = ({ id }: SimDataServer): HealthReport[] =>
-  published.mock.calls.flatMap(([report]) => (report.server === id ? [report] : []))
+  reportHealthSpy.mock.calls.flatMap(([report]) => (report.server === id ? [report] : []))
 const newestReport = (server: SimDataServer) => reportsOf(server).at(-1)
+/** What `from` says about `to` in its newest report: it `answers`, is `silent`, or `refuses` to connect. */
 const linkState = (from: SimDataServer, to: SimDataServer) => newestReport(from)?.links[to.id]?.state
 const hasReportedBadLink = (server: SimDataServer) =>
   reportsOf(server).some(({ links }) => Object.values(links).some(({ state }) => state !== 'answers'))
@@ -40,9 +41,9 @@ test('a healthy cluster measures all links, also those of its spare, and then wr
     const others = cluster.servers.filter((other) => other !== server).map(({ id }) => id)
     expect(Object.keys(newestReport(server)?.links ?? {}).sort()).toEqual(others)
   }
-  published.mockClear()
+  reportHealthSpy.mockClear()
   await cluster.runForSeconds(5)
-  expect(published).not.toHaveBeenCalled()
+  expect(reportHealthSpy).not.toHaveBeenCalled()
 })
 
 test('a killed server is reported within 20 ms', async () => {
@@ -87,15 +88,16 @@ test('a hung disk is reported within 2.5 s, and its recovery within 1 s', async 
   middle.disk.release()
   await cluster.runForSeconds(1)
   expect(newestReport(middle)?.isDiskHung).toBe(false)
-  expect(newestReport(middle)?.syncMs).toBeLessThan(20)
+  expect(newestReport(middle)?.syncMs).toBeLessThan(20) // the hung sync no longer counts
 })
 
 test('a server reports its own slow syncs, and that its process hardly runs', async () => {
   const { cluster, head, tail } = await startCluster()
-  head.disk.extraUs = 200_000
+  head.disk.extraUs = 200_000 // for each sync
   tail.process.throttle(10, 200) // it runs for 10 ms of every 200
   await cluster.runForSeconds(3)
   expect(newestReport(head)?.syncMs).toBeGreaterThan(190)
+  // The tail's event loop lags, although it has little work.
   expect(newestReport(tail)?.lagMs).toBeGreaterThan(100)
   expect(newestReport(tail)?.isBusy).toBe(false)
   expect(hasReportedBadLink(head)).toBe(false)

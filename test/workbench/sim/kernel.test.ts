@@ -1,3 +1,7 @@
+/**
+ * Tests the simulator's kernel: virtual time, processes, and the links between them. The scheduler and the
+ * network count in microseconds. The timers and the clock of a process count in milliseconds.
+ */
 import { describe, expect, test } from 'vitest'
 import { Network } from '../../../workbench/sim/kernel/network.ts'
 import { type SimKernelServices, SimProcess } from '../../../workbench/sim/kernel/process.ts'
@@ -13,6 +17,7 @@ const NETWORK_MODEL = {
   dialTimeoutUs: 1_000,
 } as const
 
+/** An iteration of a process gathers the events of `iterationUs`. `bugs` collects what processes throw. */
 function createSim({ iterationUs }: { iterationUs?: number } = {}) {
   const scheduler = new VirtualTimeScheduler()
   const rng = new Rng(1)
@@ -28,12 +33,12 @@ function createSim({ iterationUs }: { iterationUs?: number } = {}) {
   return { scheduler, kernel, network, bugs, addProcess }
 }
 
-/** Creates a node that records each message as `sender:payload`, and each broken link with its reason. */
-function startNode(sim: ReturnType<typeof createSim>, name: string) {
+/** Starts a process that records each message as `sender:payload`, and each broken link with its reason. */
+function startPeer(sim: ReturnType<typeof createSim>, name: string) {
   const process = sim.addProcess(name)
   const received: string[] = []
   let transport: SimTransport | null = null
-  const boot = () =>
+  const start = () =>
     process.start(() => {
       transport = new SimTransport({
         network: sim.network,
@@ -46,12 +51,12 @@ function startNode(sim: ReturnType<typeof createSim>, name: string) {
         },
       })
     })
-  boot()
-  return { process, received, boot, send: (to: string, payload: unknown) => transport?.send(to, payload) }
+  start()
+  return { process, received, start, send: (to: string, payload: unknown) => transport?.send(to, payload) }
 }
 
 describe('time', () => {
-  test('events run in order of time, and simultaneous ones in the order in which they were scheduled', async () => {
+  test('events run in order of time, and simultaneous ones in order of scheduling', async () => {
     const { scheduler } = createSim()
     const seen: string[] = []
     scheduler.at(20, () => seen.push('c'))
@@ -91,13 +96,14 @@ describe('time', () => {
       })
     })
     await scheduler.runUntil(1_000_000)
+    // The timer of 100 ms fires after 80 ms. When one second has passed, the clock shows 1.25 s.
     expect(firedUs).toBe(100_000 / 1.25)
     expect(fast.nowMs()).toBeCloseTo(1000 * 1.25, 3)
   })
 })
 
 describe('iterations', () => {
-  test('an iteration gathers what arrives at about the same moment', async () => {
+  test('an iteration gathers the events within `iterationUs` after its first one', async () => {
     const { scheduler, addProcess } = createSim({ iterationUs: 20 })
     const subject = addProcess('subject')
     const seen: string[] = []
@@ -114,10 +120,11 @@ describe('iterations', () => {
     expect(seen).toEqual(['event at 100', 'event at 110', 'end at 120', 'event at 200', 'end at 220'])
   })
 
-  test('without batching, each event is an iteration of its own, and schedules no further event', async () => {
+  test('with `iterationUs: 0`, an iteration ends within the scheduler’s event that began it', async () => {
     const { scheduler, addProcess } = createSim({ iterationUs: 0 })
     const subject = addProcess('subject')
     const seen: string[] = []
+    // Each function is passed twice to `atIterationEnd`, and must be called only once.
     const second = () => seen.push('second end')
     const first = () => {
       seen.push('first end')
@@ -125,7 +132,7 @@ describe('iterations', () => {
       subject.atIterationEnd(second)
     }
     subject.start(() => {})
-    const before = scheduler.count
+    const eventCountBefore = scheduler.count
     scheduler.at(100, () =>
       subject.run(() => {
         subject.atIterationEnd(first)
@@ -135,7 +142,7 @@ describe('iterations', () => {
     )
     await scheduler.runUntil(1_000)
     expect(seen).toEqual(['event', 'first end', 'second end'])
-    expect(scheduler.count - before).toBe(1)
+    expect(scheduler.count - eventCountBefore).toBe(1)
   })
 
   test('a crash cancels the remaining work of its iteration', () => {
@@ -173,10 +180,10 @@ describe('processes', () => {
     expect(subject.incarnation).toBe(2)
   })
 
-  test('a pause holds everything back while the clock runs on', async () => {
+  test('a paused process gets its messages only when it resumes, and its clock runs on', async () => {
     const sim = createSim()
-    const a = startNode(sim, 'a')
-    const b = startNode(sim, 'b')
+    const a = startPeer(sim, 'a')
+    const b = startPeer(sim, 'b')
     sim.scheduler.at(1_000, () => b.process.pause())
     sim.scheduler.at(2_000, () => a.send('b', 'hello'))
     sim.scheduler.at(50_000, () => b.process.resume())
@@ -189,9 +196,9 @@ describe('processes', () => {
 
   test('a slow process spends time on each event', async () => {
     const sim = createSim()
-    const a = startNode(sim, 'a')
-    const b = startNode(sim, 'b')
-    b.process.slowDown(10_000)
+    const a = startPeer(sim, 'a')
+    const b = startPeer(sim, 'b')
+    b.process.slowDown(10_000) // 10 ms for each event, so five messages take at least 50 ms
     for (let i = 0; i < 5; i++) a.send('b', i)
     await sim.scheduler.runUntil(35_000)
     expect(b.received.length).toBeGreaterThan(0)
@@ -217,8 +224,8 @@ describe('processes', () => {
 describe('links', () => {
   test('carry everything in order', async () => {
     const sim = createSim()
-    const a = startNode(sim, 'a')
-    const b = startNode(sim, 'b')
+    const a = startPeer(sim, 'a')
+    const b = startPeer(sim, 'b')
     for (let i = 0; i < 100; i++) sim.scheduler.at(i * 10, () => a.send('b', i))
     await sim.scheduler.runUntil(10_000)
     expect(b.received).toEqual(Array.from({ length: 100 }, (_, i) => `a:${i}`))
@@ -226,8 +233,8 @@ describe('links', () => {
 
   test('a short cut delays messages, but loses none', async () => {
     const sim = createSim()
-    const a = startNode(sim, 'a')
-    const b = startNode(sim, 'b')
+    const a = startPeer(sim, 'a')
+    const b = startPeer(sim, 'b')
     a.send('b', 0)
     sim.scheduler.at(1_000, () => sim.network.cut('a', 'b'))
     for (let i = 1; i < 10; i++) sim.scheduler.at(800 + i * 100, () => a.send('b', i))
@@ -241,8 +248,8 @@ describe('links', () => {
 
   test('a cut that lasts breaks the link: both ends are told, and its messages are lost', async () => {
     const sim = createSim()
-    const a = startNode(sim, 'a')
-    const b = startNode(sim, 'b')
+    const a = startPeer(sim, 'a')
+    const b = startPeer(sim, 'b')
     a.send('b', 'before')
     sim.scheduler.at(1_000, () => sim.network.cut('a', 'b'))
     sim.scheduler.at(2_000, () => a.send('b', 'lost'))
@@ -253,15 +260,15 @@ describe('links', () => {
     expect(a.received).toEqual(['b down: timed out'])
   })
 
-  test('a crash resets its links, and the next incarnation gets no message for the previous one', async () => {
+  test('a crash resets the links, and a message in flight does not reach the next incarnation', async () => {
     const sim = createSim()
-    const a = startNode(sim, 'a')
-    const b = startNode(sim, 'b')
+    const a = startPeer(sim, 'a')
+    const b = startPeer(sim, 'b')
     a.send('b', 1)
     sim.scheduler.at(1_000, () => {
       a.send('b', 2)
       b.process.crash()
-      b.boot()
+      b.start()
     })
     sim.scheduler.at(3_000, () => a.send('b', 3))
     await sim.scheduler.runUntil(10_000)
@@ -271,13 +278,13 @@ describe('links', () => {
 
   test('a crash behind a cut resets the link once the cut heals', async () => {
     const sim = createSim()
-    const a = startNode(sim, 'a')
-    const b = startNode(sim, 'b')
+    const a = startPeer(sim, 'a')
+    const b = startPeer(sim, 'b')
     a.send('b', 1)
     sim.scheduler.at(1_000, () => sim.network.cut('b', 'a'))
     sim.scheduler.at(2_000, () => {
       b.process.crash()
-      b.boot()
+      b.start()
     })
     sim.scheduler.at(3_000, () => sim.network.heal('b', 'a'))
     sim.scheduler.at(5_000, () => a.send('b', 2))
@@ -291,7 +298,8 @@ describe('links', () => {
     const client = sim.addProcess('client')
     const server = sim.addProcess('server')
     const received: unknown[] = []
-    const senders: string[] = []
+    /** The server sees each incarnation of the client under its own address. */
+    const clientAddresses: string[] = []
     let transport: SimTransport | null = null
     server.start(() => {
       transport = new SimTransport({
@@ -299,7 +307,7 @@ describe('links', () => {
         process: server,
         listener: 'peer',
         listens: true,
-        events: { onPayload: (from) => senders.push(from), onDown: () => {} },
+        events: { onPayload: (from) => clientAddresses.push(from), onDown: () => {} },
       })
     })
     const answer = (to: string, payload: string) => transport?.sendToClient(to, payload)
@@ -311,7 +319,7 @@ describe('links', () => {
           listener: 'peer',
           listens: false,
           events: { onPayload: (_, payload) => received.push(payload), onDown: () => {} },
-        }).send('server', 'call 1'),
+        }).send('server', 'request'),
       )
 
     startClient()
@@ -320,17 +328,18 @@ describe('links', () => {
     startClient()
     await sim.scheduler.runUntil(10_000)
 
-    const [first = '', second = ''] = senders
-    expect(first).not.toBe(second)
-    answer(first, 'late')
-    answer(second, 'answer')
+    const [oldAddress = '', newAddress = ''] = clientAddresses
+    expect(oldAddress).not.toBe(newAddress)
+    answer(oldAddress, 'to the old incarnation')
+    answer(newAddress, 'to the new incarnation')
     await sim.scheduler.runUntil(20_000)
-    expect(received).toEqual(['answer'])
+    expect(received).toEqual(['to the new incarnation'])
   })
 
   test('a dial is refused if nobody listens, and gets no answer across a cut', async () => {
     const sim = createSim()
-    const a = startNode(sim, 'a')
+    const a = startPeer(sim, 'a')
+    startPeer(sim, 'far')
     sim.addProcess('stopped')
     a.send('stopped', 1)
     sim.network.cut('a', 'far')

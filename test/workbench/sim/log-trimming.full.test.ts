@@ -1,7 +1,10 @@
-/** One chain writes, and the other does not. The servers' shared logs must be trimmed nevertheless. */
+/**
+ * Each server keeps the records of two chains in one log. The busy chain writes, and the quiet one does not.
+ * The old records of the quiet chain must not prevent the trimming of that log.
+ */
 import { expect, test } from 'vitest'
 import { CLIENT_TICK_MS } from '../../../client/core/limits.ts'
-import { asChainId, asKey, asMillis, type ChainId } from '../../../protocol/ids.ts'
+import { asChainId, asKey, type ChainId, NEVER_EXPIRES } from '../../../protocol/ids.ts'
 import type { ReplicationProtocolName } from '../../../protocol/replication.ts'
 import { slotOfKey } from '../../../protocol/slots.ts'
 import { SimClient } from '../../../workbench/sim/client/sim-client.ts'
@@ -12,8 +15,9 @@ import type { SimDataServer } from '../../../workbench/sim/server/sim-data-serve
 const [QUIET, BUSY] = [asChainId('c0'), asChainId('c1')]
 const KEYS = Array.from({ length: 20 }, (_, i) => asKey(`key ${i}`))
 
-/** Starts two chains and one writer, and writes to both chains. */
+/** Starts two chains and one writer, and writes to both chains. The quiet chain gets one key. */
 async function startCluster(replication: ReplicationProtocolName) {
+  // A log is trimmed by whole segments. These are so small that a few values fill one.
   const shape = { replication, chains: 2, clients: 0, codec: true, segmentBytes: 2000 }
   const cluster = new SimCluster({ rng: new Rng(1), shape })
   expect(await cluster.begin()).toBe(true)
@@ -30,9 +34,9 @@ async function startCluster(replication: ReplicationProtocolName) {
   client.boot()
   /** Writes a value to a chain, and lets half a second pass. The write may time out. */
   const put = async (chain: ChainId) => {
-    // The client learns which chain has which key only with its first request.
+    // Before its first request, the client does not know which chain has which key. Any key will do then.
     const key = KEYS.find((one) => client.chainOf(one) === chain) ?? asKey('first')
-    const expiry = { type: 'set', atWallMs: asMillis(0) } as const
+    const expiry = { type: 'set', atWallMs: NEVER_EXPIRES } as const
     const command = { type: 'put', key, value: new Uint8Array(300), expiry, condition: null } as const
     const destination = { type: 'slot', slot: slotOfKey(key) } as const
     const waiter = { done: () => {}, failed: () => {} }
@@ -43,13 +47,14 @@ async function startCluster(replication: ReplicationProtocolName) {
   }
   for (const chain of [BUSY, QUIET, BUSY, QUIET]) await put(chain)
 
-  /** Expects that all records which a server has now are dropped while the busy chain writes. */
+  /** Expects that all records which a server has now are trimmed while the busy chain writes. */
   const expectTrimmed = async (server: SimDataServer) => {
-    const last = server.logRecords.at(-1)?.walPosition ?? Number.NaN
+    const newestPosition = server.logRecords.at(-1)?.walPosition ?? Number.NaN
     for (let i = 0; i < 50; i++) await put(BUSY)
     expect(cluster.failure).toBeNull()
-    expect(server.logRecords[0]?.walPosition).toBeGreaterThan(last)
+    expect(server.logRecords[0]?.walPosition).toBeGreaterThan(newestPosition)
   }
+  /** Crashes a server, so that it loses all unsynced writes, and starts it again. */
   const cutPower = async (server: SimDataServer) => {
     server.disk.keeps = 'none'
     server.crash()
@@ -66,14 +71,14 @@ async function startCluster(replication: ReplicationProtocolName) {
 
 // With the other protocols, a replica that serves again writes to its store, and that flush trims the log.
 test.each(['raft', 'abd'] as const)(
-  'a chain that is idle after a restart does not prevent the trimming of the log: %s',
+  'a chain that stays quiet after a restart does not prevent the trimming of the log: %s',
   async (replication) => {
     const { cluster, expectTrimmed, cutPower } = await startCluster(replication)
     await cluster.runForSeconds(6)
     for (const server of cluster.servers) await cutPower(server)
     expect(await cluster.until(() => cluster.isWhole)).toBe(true)
     await expectTrimmed(cluster.server('n1'))
-    // The key of the quiet chain survives a power cut, although its records have been dropped.
+    // The key of the quiet chain survives a power cut, although its records have been trimmed.
     await cutPower(cluster.server('n1'))
     await cluster.runForSeconds(5)
     expect(cluster.server('n1').hosted(QUIET)?.keyCount).toBe(1)
@@ -81,32 +86,34 @@ test.each(['raft', 'abd'] as const)(
 )
 
 test.each(['craq', 'primary-backup', 'raft'] as const)(
-  'a chain that is stuck keeps its uncommitted entries: %s',
+  'a stuck chain lets the log be trimmed, and still keeps its uncommitted entries: %s',
   async (replication) => {
     const { cluster, put, expectTrimmed, cutPower, mute } = await startCluster(replication)
-    const [head = cluster.server('n1'), ...others] = cluster.members(QUIET)
+    const [head = expect.fail('there is no head'), ...others] = cluster.members(QUIET)
     cluster.process('coordinator-1')?.crash() // so that nobody repairs the chain
     others.forEach(mute)
     await put(QUIET)
+    // `held` has the seq of the replica's last entry, and its commit point.
     const held = head.hosted(QUIET)?.held
     expect(held?.last).toBeGreaterThan(held?.commit ?? Number.NaN)
     await expectTrimmed(head)
-    // The uncommitted entry survives a power cut, although its original record has been dropped.
+    // The uncommitted entry survives a power cut, although its original record has been trimmed.
     cluster.start('coordinator-1')
     await cluster.runForSeconds(0.001)
     await cutPower(head)
+    // Wait until the replica has read its entries back.
     expect(await cluster.until(() => head.hosted(QUIET)?.status.last !== 0)).toBe(true)
     expect(head.hosted(QUIET)?.held).toMatchObject({ last: held?.last, commit: held?.commit })
   },
 )
 
-test('a replica that was dropped with uncommitted entries does not prevent the trimming of the log', async () => {
+test('a former member with uncommitted entries does not prevent the trimming of the log', async () => {
   const { cluster, put, expectTrimmed, cutPower, mute, unmute } = await startCluster('craq')
-  const [head = cluster.server('n1'), ...others] = cluster.members(QUIET)
+  const [head = expect.fail('there is no head'), ...others] = cluster.members(QUIET)
   others.forEach(mute)
-  await put(QUIET)
+  await put(QUIET) // only the head gets this entry
   await cutPower(head)
-  mute(head) // it cannot join again
+  mute(head) // it leaves the chain, and cannot join again
   others.forEach(unmute)
   await cluster.runForSeconds(10)
   await expectTrimmed(head)

@@ -1,4 +1,7 @@
-/** Tests the nemesis, which injects the faults of a plan into a simulated cluster. */
+/**
+ * Tests the nemesis, which injects the faults of a plan into a simulated cluster. An *action* of a plan is a
+ * fault with its time and its kind.
+ */
 import { describe, expect, test } from 'vitest'
 import { SimCluster } from '../../../workbench/sim/cluster.ts'
 import { createClusterFaults } from '../../../workbench/sim/cluster-faults.ts'
@@ -13,6 +16,7 @@ import {
   describeScheduledFault,
   type Fault,
   type FaultPlan,
+  type FaultTargetSelector,
   guaranteesUnderFaultPlan,
 } from '../../../workbench/sim/faults/plan.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
@@ -49,7 +53,8 @@ async function startWithFaults(plan: FaultPlan) {
 }
 
 /** Builds a plan from the first faults of one kind that a seed draws, one every 1.5 seconds. */
-function planOf(kind: FaultKind, seed = 4): FaultPlan {
+function planOf(kind: FaultKind): FaultPlan {
+  const seed = 4
   const plan = generateFaultPlan(new Rng(seed).fork('faults'), {
     seed,
     durationMs: 400_000,
@@ -70,9 +75,16 @@ function planOf(kind: FaultKind, seed = 4): FaultPlan {
 }
 
 /** Replaces the actions of a plan. Their `kind` is only a label here. */
-const withFaults = (plan: FaultPlan, ...faults: [atMs: number, fault: Fault][]): FaultPlan => ({
+const withFaults = (plan: FaultPlan, ...faults: { atMs: number; fault: Fault }[]): FaultPlan => ({
   ...plan,
-  actions: faults.map(([atMs, fault]) => ({ kind: 'crash', atMs, fault })),
+  actions: faults.map(({ atMs, fault }) => ({ kind: 'crash', atMs, fault })),
+})
+
+const processNamed = (name: string): FaultTargetSelector => ({ role: 'process', name })
+const crash = (target: FaultTargetSelector, { downMs }: { downMs: number }): Fault => ({
+  type: 'crash',
+  targets: [target],
+  downMs: [downMs],
 })
 
 describe('each kind of fault', () => {
@@ -97,14 +109,13 @@ describe('each kind of fault', () => {
   )
 })
 
-describe('faults that overlap', () => {
+describe('plans with several faults', () => {
   test('a process restarts when the last of its crashes has ended', async () => {
-    const crashFault = (ms: number): Fault => ({
-      type: 'crash',
-      targets: [{ role: 'process', name: 'n4' }],
-      downMs: [ms],
-    })
-    const plan = withFaults(planOf('crash'), [1_000, crashFault(3_000)], [2_000, crashFault(500)])
+    const plan = withFaults(
+      planOf('crash'),
+      { atMs: 1_000, fault: crash(processNamed('n4'), { downMs: 3_000 }) },
+      { atMs: 2_000, fault: crash(processNamed('n4'), { downMs: 500 }) },
+    )
     const { cluster } = await startWithFaults(plan)
     // The second crash ends at 2.5 s, and the first at 4 s.
     await cluster.runForSeconds(3.9)
@@ -113,11 +124,11 @@ describe('faults that overlap', () => {
     expect(cluster.process('n4')?.alive).toBe(true)
   })
 
-  test('a symbolic target is resolved when its fault begins, and nothing happens if no process matches', async () => {
+  test('a crash of a head hits that server, and is skipped if the chain does not exist', async () => {
     const plan = withFaults(
       planOf('crash'),
-      [0, { type: 'crash', targets: [{ role: 'head', chain: 'c9' }], downMs: [50_000] }],
-      [3_000, { type: 'crash', targets: [{ role: 'head', chain: 'c0' }], downMs: [50_000] }],
+      { atMs: 0, fault: crash({ role: 'head', chain: 'c9' }, { downMs: 50_000 }) }, // there is only c0
+      { atMs: 3_000, fault: crash({ role: 'head', chain: 'c0' }, { downMs: 50_000 }) },
     )
     const { cluster } = await startWithFaults(plan)
     await cluster.runForSeconds(2.9)
@@ -127,47 +138,43 @@ describe('faults that overlap', () => {
     expect(SERVERS.filter((name) => !cluster.process(name)?.alive)).toEqual([head])
   })
 
-  test('a corrupt coordinator is emptied while another is down, and then replaced under a new id', async () => {
+  test('a corrupt coordinator that is emptied while another is down gets replaced', async () => {
     const follower = { role: 'follower' } as const
     const plan = withFaults(
       planOf('bit-rot'),
-      [2_000, { type: 'crash', targets: [follower], downMs: [60_000] }],
-      [3_900, { type: 'bit-rot', target: follower, downMs: 3_000 }],
+      { atMs: 2_000, fault: crash(follower, { downMs: 60_000 }) },
+      // This hits the follower that still runs. After `downMs`, the operator empties its disk.
+      { atMs: 3_900, fault: { type: 'bit-rot', target: follower, downMs: 3_000 } },
     )
     const { cluster, nemesis, traceLines } = await startWithFaults(plan)
     const hasLine = (text: string) => traceLines.some((line) => line.includes(text))
     expect(await cluster.until(() => hasLine('the operator replaces'))).toBe(true)
+    // The emptied coordinator has forgotten its votes and entries, so it is not admitted under its old id.
     expect(
       cluster.coordinators.filter(({ member }) => member?.status().admission === 'refused'),
     ).toHaveLength(1)
     nemesis.heal()
     expect(await cluster.until(() => nemesis.isHealed && cluster.isWhole)).toBe(true)
-    // Two of the three members have stayed, and the third has a new name.
-    expect(cluster.observer.raft.members.map(({ id }) => id).slice(2)).toEqual(['coordinator-4'])
+    const memberIds: string[] = cluster.observer.raft.members.map(({ id }) => id)
+    expect(memberIds).toHaveLength(COORDINATORS.length)
+    expect(memberIds.filter((id) => !COORDINATORS.includes(id))).toEqual(['coordinator-4'])
     cluster.observer.checkWholeState()
   })
 
-  test('the last server that holds a chain is spared by bit rot', async () => {
-    const crashFault = (name: string): Fault => ({
-      type: 'crash',
-      targets: [{ role: 'process', name }],
-      downMs: [60_000],
-    })
-    const bitRotFaults = SERVERS.map((name): [number, Fault] => [
-      9_000,
-      { type: 'bit-rot', target: { role: 'process', name }, downMs: 3_000 },
-    ])
-    const plan = withFaults(
-      planOf('bit-rot'),
-      [4_000, crashFault('n1')],
-      [4_000, crashFault('n2')],
-      [4_000, crashFault('n3')],
-      ...bitRotFaults,
-    )
+  test('bit rot spares the servers that may hold the only intact copy of a chain', async () => {
+    // Three of the four servers crash. While they are down, bit rot is planned for all four.
+    const crashes = ['n1', 'n2', 'n3'].map((name) => ({
+      atMs: 4_000,
+      fault: crash(processNamed(name), { downMs: 60_000 }),
+    }))
+    const bitRot = (name: string): Fault => ({ type: 'bit-rot', target: processNamed(name), downMs: 3_000 })
+    const bitRots = SERVERS.map((name) => ({ atMs: 9_000, fault: bitRot(name) }))
+    const plan = withFaults(planOf('bit-rot'), ...crashes, ...bitRots)
     const { cluster, nemesis, traceLines } = await startWithFaults(plan)
     await cluster.runForSeconds(16)
     nemesis.heal()
     expect(await cluster.until(() => nemesis.isHealed && cluster.isWhole)).toBe(true)
+    // The nemesis writes this line for each server that it spares.
     expect(traceLines.filter((line) => line.includes('the fault skips')).length).toBeGreaterThan(1)
     cluster.observer.checkWholeState()
   })

@@ -20,11 +20,14 @@ const createKernel = (scheduler: VirtualTimeScheduler): SimKernelServices => ({
   onBug: (_, error) => expect.fail(`a process has thrown ${error}`),
 })
 
-/** Sends five messages before a link is cut, and a sixth after it heals. Returns those that arrive. */
+/**
+ * Sends five messages before a link is cut, and a sixth after it heals. Returns those that arrive. Both times
+ * count from the sending of the five.
+ */
 async function sendThroughCut(options: {
   seed: number
-  cutAtUs: number
-  healAtUs: number
+  cutAfterUs: number
+  healAfterUs: number
 }): Promise<unknown[]> {
   const scheduler = new VirtualTimeScheduler()
   const kernel = createKernel(scheduler)
@@ -46,9 +49,9 @@ async function sendThroughCut(options: {
   scheduler.at(sentAtUs, () => {
     for (let i = 1; i <= 5; i++) connection?.send(i)
   })
-  scheduler.at(sentAtUs + options.cutAtUs, () => network.cut('a', 'b'))
-  scheduler.at(sentAtUs + options.healAtUs, () => network.heal('a', 'b'))
-  scheduler.at(sentAtUs + options.healAtUs + 1, () => connection?.send(6))
+  scheduler.at(sentAtUs + options.cutAfterUs, () => network.cut('a', 'b'))
+  scheduler.at(sentAtUs + options.healAfterUs, () => network.heal('a', 'b'))
+  scheduler.at(sentAtUs + options.healAfterUs + 1, () => connection?.send(6))
   await scheduler.runUntil(sentAtUs + 40_000)
   return received
 }
@@ -56,9 +59,11 @@ async function sendThroughCut(options: {
 test('a cut that heals while messages are in flight does not reorder them', async () => {
   for (let seed = 1; seed <= 200; seed++) {
     const rng = new Rng(seed)
-    const cutAtUs = rng.between(1, 800)
-    const healAtUs = cutAtUs + rng.between(1, 400)
-    expect(await sendThroughCut({ seed, cutAtUs, healAtUs }), `seed ${seed}`).toEqual([1, 2, 3, 4, 5, 6])
+    const cutAfterUs = rng.between(1, 800)
+    const healAfterUs = cutAfterUs + rng.between(1, 400)
+    expect(await sendThroughCut({ seed, cutAfterUs, healAfterUs }), `seed ${seed}`).toEqual([
+      1, 2, 3, 4, 5, 6,
+    ])
   }
 })
 

@@ -1,3 +1,7 @@
+/**
+ * One client has persistent watches, which stay set after they have fired. Two others change znodes while
+ * coordinators and connections fail. The events that the watcher gets are compared with the committed log.
+ */
 import { expect, test } from 'vitest'
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
 import { openCoordinatorClient } from '../../../client/coordinator/session-client.ts'
@@ -14,6 +18,7 @@ const REQUEST_PAUSE_MS = 20
 const FAULT_COUNT = 8
 const FAULT_INTERVAL_US = 1_000_000
 
+/** Starts the watching client. The transcript records every event and reply that it receives. */
 function startWatcher(ensemble: Ensemble, transcript: WatchTranscript): Session {
   const process = ensemble.addProcess('watcher')
   let client: CoordinatorClient | null = null
@@ -63,7 +68,7 @@ function injectRandomFault(ensemble: Ensemble, rng: Rng): void {
   })
 }
 
-/** Returns all changes in the leader's log. The log is complete, because it was never compacted. */
+/** Returns all committed changes in the leader's log, which must never have been compacted. */
 function changesIn(ensemble: Ensemble, leader: string): CommittedChange[] {
   const { member } = ensemble.at(leader)
   if (member === null) throw new Error(`${leader} is down`)
@@ -78,16 +83,18 @@ function changesIn(ensemble: Ensemble, leader: string): CommittedChange[] {
 test.each([1, 2, 3, 4])(
   'persistent watches report every change once, in order, and before any later reply: seed %i',
   async (seed) => {
+    // No snapshot is taken, so that `changesIn` finds the whole log.
     const ensemble = new Ensemble(seed, { settings: { snapshotEntries: 1_000_000 } })
     await ensemble.elected()
     const transcript = new WatchTranscript()
-    const session = startWatcher(ensemble, transcript)
+    const watcher = startWatcher(ensemble, transcript)
     const rng = ensemble.rng.fork('watches')
 
     // One watch is recursive. The seed decides which.
-    await session.ask((client) => client.addWatch('/a', () => {}, { recursive: seed % 2 === 0 }))
-    await session.ask((client) => client.addWatch('/', () => {}, { recursive: seed % 2 === 1 }))
-    repeatRequest(session, (client) => client.sync('/'))
+    await watcher.ask((client) => client.addWatch('/a', () => {}, { recursive: seed % 2 === 0 }))
+    await watcher.ask((client) => client.addWatch('/', () => {}, { recursive: seed % 2 === 1 }))
+    // Each reply shows a zxid. The events for all changes up to that zxid must have come before it.
+    repeatRequest(watcher, (client) => client.sync('/'))
     for (const name of ['writer-1', 'writer-2'])
       repeatRequest(ensemble.session(name), (client) => writeAtRandom(client, rng))
 
@@ -101,13 +108,15 @@ test.each([1, 2, 3, 4])(
     await ensemble.runForSeconds(3)
 
     expect(ensemble.bugs).toEqual([])
-    const checkedCount = checkTranscript(
+    // This throws if an event is missing, superfluous, too early or out of order.
+    const checkedEventCount = checkTranscript(
       transcript.connections,
       changesIn(ensemble, await ensemble.elected()),
     )
-    expect(checkedCount).toBeGreaterThan(100)
-    const connectionsWithRestoredWatches = transcript.connections.filter((heard) =>
-      heard.some(
+    expect(checkedEventCount).toBeGreaterThan(100)
+    // The run must include a reconnect, after which the client restores its watches with `setWatches2`.
+    const connectionsWithRestoredWatches = transcript.connections.filter((received) =>
+      received.some(
         (one) => one.type === 'reply' && one.request?.type === 'setWatches2' && one.err === ZK_ERRORS.Ok,
       ),
     )

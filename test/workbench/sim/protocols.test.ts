@@ -17,7 +17,9 @@ const RUNS = REPLICATION_PROTOCOL_NAMES.filter(isLinearizable).flatMap((replicat
 
 test.each(RUNS)('$replication survives the faults of seed $seed', async (run) => {
   const result = await simulate({ ...SMALL_RUN, ...run })
-  expect(result).toMatchObject({ failure: null, undecided: 0 })
+  expect(result.failure).toBeNull()
+  expect(result.undecided, 'histories that the checker gave up on').toBe(0)
+  // A run without faults or without answers would prove nothing.
   expect(result.faultsDone).toBeGreaterThan(0)
   expect(result.operations.ok).toBeGreaterThan(20)
 })

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { NON_USER_SESSION_OWNER } from '../../../protocol/access.ts'
 import { STRONG_READ_OPTIONS } from '../../../protocol/commands.ts'
-import { asChainId, asKey, asMillis, asRequestId, type RequestId } from '../../../protocol/ids.ts'
+import { asChainId, asKey, asRequestId, NEVER_EXPIRES, type RequestId } from '../../../protocol/ids.ts'
 import type { BaseHost } from '../../../server/data/hosting/base-host.ts'
 import type { ReplicaHostEvent } from '../../../server/data/hosting/replica-host.ts'
 import { SimCluster } from '../../../workbench/sim/cluster.ts'
@@ -13,7 +13,7 @@ const CHAIN = asChainId('c0')
 const KEY = asKey('k')
 const ROUND_TRIP_MS = 150
 const READS_PER_MS = 5
-/** Positions in the list that `waitForMembers` returns. */
+/** Positions among the three members. The first is the head, the primary or the leader. */
 const [FIRST, LAST] = [0, 2]
 
 /** Three servers in three sites. The test hands its requests directly to the replicas. */
@@ -21,7 +21,7 @@ class ThreeSites extends SimCluster {
   #requestCount = 0
   readonly #askedAtUs = new Map<RequestId, number>()
   /** How many round trips each answered read has taken. */
-  roundTrips: number[] = []
+  measuredRoundTrips: number[] = []
 
   constructor(replication: SimClusterShape['replication']) {
     const sites = { homes: ['a', 'b', 'c'], placement: [], distanceUs: (1000 * ROUND_TRIP_MS) / 2 }
@@ -51,7 +51,7 @@ class ThreeSites extends SimCluster {
       host.reply = (request, { type }) => {
         const askedAtUs = this.#askedAtUs.get(request)
         if (askedAtUs !== undefined && type === 'values')
-          this.roundTrips.push((this.scheduler.nowUs - askedAtUs) / 1000 / ROUND_TRIP_MS)
+          this.measuredRoundTrips.push((this.scheduler.nowUs - askedAtUs) / 1000 / ROUND_TRIP_MS)
       }
     }
     const leaders = names.filter((name) => this.#hostAt(name).status.role === 'leader')
@@ -74,7 +74,7 @@ class ThreeSites extends SimCluster {
   }
 
   write(name: string): void {
-    const expiry = { type: 'set', atWallMs: asMillis(0) } as const
+    const expiry = { type: 'set', atWallMs: NEVER_EXPIRES } as const
     const command = { type: 'put', key: KEY, value: new Uint8Array(1), expiry, condition: null } as const
     const request = asRequestId(++this.#requestCount)
     this.#step(name, { type: 'write', request, owner: NON_USER_SESSION_OWNER, identity: null, command })
@@ -101,20 +101,22 @@ test.each([
     // This write cannot reach the second server, so its key stays dirty, and no ack answers a read.
     cluster.cut(first, second)
     cluster.write(first)
-    await cluster.runForSeconds(0.35)
-    cluster.roundTrips = []
+    await cluster.runForSeconds(0.35) // two round trips and a bit, so that the earlier reads are answered
+    cluster.measuredRoundTrips = []
 
-    // The burst begins and ends suddenly, so its last reads cannot count on later events to send their query.
+    // Read for two round trips, so that most reads arrive while earlier queries are in flight. The reads end
+    // suddenly, so the last ones cannot count on later events to send their query.
     const readCount = 2 * ROUND_TRIP_MS * READS_PER_MS
     for (let count = 0; count < readCount; count++) {
       cluster.read(names[reader] ?? '')
       await cluster.runForSeconds(0.001 / READS_PER_MS)
     }
-    await cluster.runForSeconds(0.7)
+    await cluster.runForSeconds(0.7) // for the last answers
 
     expect(cluster.failure).toBe(null)
-    expect(cluster.roundTrips).toHaveLength(readCount)
-    expect(Math.min(...cluster.roundTrips)).toBeGreaterThanOrEqual(roundTrips)
-    expect(Math.max(...cluster.roundTrips)).toBeLessThan(1.1 * roundTrips)
+    expect(cluster.measuredRoundTrips).toHaveLength(readCount)
+    expect(Math.min(...cluster.measuredRoundTrips)).toBeGreaterThanOrEqual(roundTrips)
+    // A read that waited for an earlier query would take up to one round trip more.
+    expect(Math.max(...cluster.measuredRoundTrips)).toBeLessThan(1.1 * roundTrips)
   },
 )

@@ -55,22 +55,26 @@ test('every template for keys makes a command that the model accepts as well-for
   const model = new RedisReferenceModel(programServices.environment)
   const rng = new Rng(1)
   const groups = new RedisKeyGroupPool(rng, model.dumpOf('restored'))
-  const errors = new Set<RespReply>()
-  for (const template of [
+  /** Only the starts of errors are compared. */
+  const startOf = (error: string) => error.slice(0, 16)
+  const errorStarts = new Set<string>()
+  const templates = [
     ...Object.values(COMMAND_TEMPLATES_BY_KEY_TYPE),
     FREQUENT_COMMAND_TEMPLATES,
     ANY_KEY_TYPE_COMMAND_TEMPLATES,
-  ].flat())
+  ].flat()
+  // A template has random choices, so draw several commands from each.
+  for (const template of templates)
     for (let i = 0; i < 5; i++) {
       const commands = [groups.draw(rng, template, { database: 0, tags: ['{t}'] })]
       const { replies } = model.run(
         { commands, databasePrefix: '', protocol: 2 },
         { newest: () => null, newestFrom: () => [] },
       )
-      for (const reply of replies.filter(isErrorReply)) errors.add(reply.slice(0, 16))
+      for (const reply of replies.filter(isErrorReply)) errorStarts.add(startOf(reply))
     }
-  // Only the first 16 characters of an error are compared. Neither of these two means a malformed command.
-  expect(errors).toEqual(new Set(['-ERR no such key', '-WRONGTYPE Opera']))
+  // These two errors depend on what the keys hold. Neither means a malformed command.
+  expect(errorStarts).toEqual(new Set(['-ERR no such key', '-WRONGTYPE Operation'].map(startOf)))
 })
 
 test('a run with Redis clients gives the same result again after a different run', async () => {
@@ -91,59 +95,69 @@ describe('the check of a group of keys', () => {
   const model = new RedisReferenceModel(programServices.environment)
   const groups = new RedisKeyGroupPool(new Rng(1), '')
   // These objects stand for two connections.
-  const [one, other] = [{}, {}]
-  /**
-   * One operation. In a template, `$a` and `$s` are keys, and `$ms` is a time to live of 100 ms. A reply
-   * begins with its RESP type: `:1` is a number, `$x` the string "x", and `_` is nil. With null, no reply
-   * came.
-   */
-  type Row = readonly [
-    connection: object,
-    fromMs: number,
-    toMs: number,
-    template: string,
-    reply: RespReply | null,
-  ]
+  const [alice, bob] = [{}, {}]
+  const TTL_MS = 100
+  // Replies, in the notation of the simulator.
+  const OK = '+OK'
+  const NIL = '_'
+  const integer = (value: number) => `:${value}`
+  const text = (value: string) => `$${value}`
 
-  const outcomeOf = (...rows: Row[]) => {
-    const history = rows.map(([connection, fromMs, toMs, template, reply]): RedisOperation => {
+  interface Call {
+    readonly by: object
+    /** The times of the call and of its reply. */
+    readonly duringMs: readonly [number, number]
+    /** The command. `$a` and `$s` stand for keys, and `$ms` for `TTL_MS`. */
+    readonly template: string
+    /** Null if no reply ever came. */
+    readonly reply: RespReply | null
+  }
+
+  const outcomeOf = (...calls: Call[]) => {
+    const history = calls.map(({ by, duringMs: [fromMs, toMs], template, reply }): RedisOperation => {
       const command = groups.draw(new Rng(1), template, { database: 0, tags: ['{t}'] })
-      const timesToLive = command.timesToLive.map(({ codeMs }) => ({ codeMs, ms: 100 }))
+      const timesToLive = command.timesToLive.map(({ codeMs }) => ({ codeMs, ms: TTL_MS }))
       return {
         client: 'client',
         commands: [{ ...command, timesToLive }],
         databasePrefix: '',
         protocol: 2,
-        connection,
+        connection: by,
         callUs: fromMs * 1000,
         returnUs: reply === null ? Number.POSITIVE_INFINITY : toMs * 1000,
         outcome: reply === null ? 'open' : 'done',
         replies: reply === null ? [] : [reply],
       }
     })
-    return checkKeyGroupHistory(model, history, 0).outcome
+    return checkKeyGroupHistory(model, history, /* clockErrorUs */ 0).outcome
   }
 
   test('refuses a stale read of a collection, and accepts it while the write is under way', () => {
-    const push: Row = [one, 0, 10, 'rpush $a x', ':1']
-    expect(outcomeOf(push, [other, 5, 20, 'lrange $a 0 -1', []])).toBe('linearizable')
-    expect(outcomeOf(push, [other, 15, 20, 'lrange $a 0 -1', []])).toBe('not-linearizable')
+    const push: Call = { by: alice, duringMs: [0, 10], template: 'rpush $a x', reply: integer(1) }
+    const emptyRead = { by: bob, template: 'lrange $a 0 -1', reply: [] }
+    expect(outcomeOf(push, { ...emptyRead, duringMs: [5, 20] })).toBe('linearizable')
+    expect(outcomeOf(push, { ...emptyRead, duringMs: [15, 20] })).toBe('not-linearizable')
   })
 
   test('lets writes overtake each other only between connections, or with an unknown outcome', () => {
-    const second: Row = [one, 1, 10, 'set $s 2', '+OK']
-    const read: Row = [other, 20, 30, 'get $s', '$1']
-    expect(outcomeOf([one, 0, 10, 'set $s 1', '+OK'], second, read)).toBe('not-linearizable')
-    expect(outcomeOf([other, 0, 10, 'set $s 1', '+OK'], second, read)).toBe('linearizable')
-    expect(outcomeOf([one, 0, 10, 'set $s 1', null], second, read)).toBe('linearizable')
+    const first: Call = { by: alice, duringMs: [0, 10], template: 'set $s 1', reply: OK }
+    const second: Call = { by: alice, duringMs: [1, 10], template: 'set $s 2', reply: OK }
+    // This read shows that the second write has overtaken the first.
+    const read: Call = { by: bob, duringMs: [20, 30], template: 'get $s', reply: text('1') }
+    expect(outcomeOf(first, second, read)).toBe('not-linearizable')
+    expect(outcomeOf({ ...first, by: bob }, second, read)).toBe('linearizable')
+    expect(outcomeOf({ ...first, reply: null }, second, read)).toBe('linearizable')
   })
 
   test('lets a key expire at its time, and never come back', () => {
-    const set: Row = [one, 0, 10, 'set $s x PX $ms', '+OK']
-    const read = (atMs: number, reply: RespReply): Row => [other, atMs, atMs + 1, 'get $s', reply]
-    expect(outcomeOf(set, read(105, '$x'), read(107, '_'))).toBe('linearizable')
-    expect(outcomeOf(set, read(50, '_'))).toBe('not-linearizable')
-    expect(outcomeOf(set, read(120, '$x'))).toBe('not-linearizable')
-    expect(outcomeOf(set, read(103, '_'), read(107, '$x'))).toBe('not-linearizable')
+    // The write takes effect between 0 and 10 ms, so its key expires between 100 and 110 ms.
+    const set: Call = { by: alice, duringMs: [0, 10], template: 'set $s x PX $ms', reply: OK }
+    const readAt = (ms: number) => ({ by: bob, duringMs: [ms, ms + 1], template: 'get $s' }) as const
+    const presentAt = (ms: number): Call => ({ ...readAt(ms), reply: text('x') })
+    const absentAt = (ms: number): Call => ({ ...readAt(ms), reply: NIL })
+    expect(outcomeOf(set, presentAt(105), absentAt(107))).toBe('linearizable')
+    expect(outcomeOf(set, absentAt(50))).toBe('not-linearizable')
+    expect(outcomeOf(set, presentAt(120))).toBe('not-linearizable')
+    expect(outcomeOf(set, absentAt(103), presentAt(107))).toBe('not-linearizable')
   })
 })

@@ -4,6 +4,7 @@ import { createClusterFaults } from '../../../workbench/sim/cluster-faults.ts'
 import { checkKvClientHistory, stopClientsAndRunFinalChecks } from '../../../workbench/sim/finish.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 
+/** Starts the servers n1, n2 and n3. Each is a member of both chains, c0 and c1. */
 async function startCluster() {
   const cluster = new SimCluster({
     rng: new Rng(1),
@@ -24,19 +25,20 @@ async function startCluster() {
   return { cluster, untilChains, finishAndCheck }
 }
 
-test('a removed chain leaves no store, also at a server that was away, and its name is not used again', async () => {
+test('a removed chain leaves no store, even at an absent server, and its name is not reused', async () => {
   const { cluster, untilChains, finishAndCheck } = await startCluster()
   await cluster.runForSeconds(1)
   cluster.server('n3').crash()
-  cluster.operator.scaleChains(1)
+  cluster.operator.scaleChains(1) // this removes c1
   await untilChains('c0')
   expect(cluster.server('n3').stores.size, 'n3 was away, so it still has the store of c1').toBe(2)
 
   cluster.start('n3')
   expect(await cluster.until(() => cluster.isWhole)).toBe(true)
-  cluster.server('n3').crash() // its log still has records of c1
+  // The log of n3 still has records of c1. Another restart must not bring the store back.
+  cluster.server('n3').crash()
   cluster.start('n3')
-  expect(cluster.servers.map(({ stores }) => [...stores.keys()].join())).toEqual(['c0', 'c0', 'c0'])
+  for (const { name, stores } of cluster.servers) expect([...stores.keys()], name).toEqual(['c0'])
 
   // The next new chain is not called c1 again.
   cluster.operator.scaleChains(2)
@@ -44,7 +46,7 @@ test('a removed chain leaves no store, also at a server that was away, and its n
   await finishAndCheck()
 })
 
-test('a recovery finds the chains that were removed and added since the coordinators were copied', async () => {
+test('restored coordinators learn which chains were removed and added since their backup', async () => {
   const { cluster, untilChains, finishAndCheck } = await startCluster()
   const restoreCoordinators = createClusterFaults(cluster).backUpCoordinators()
   cluster.operator.scaleChains(1)
@@ -56,6 +58,7 @@ test('a recovery finds the chains that were removed and added since the coordina
   cluster.process('coordinator-1')?.crash()
   restoreCoordinators()
   cluster.start('coordinator-1')
+  // At first, the coordinator knows only its backup. It then recovers the chains from the data servers.
   expect(cluster.chains).toEqual(['c0', 'c1'])
   await untilChains('c0', 'c2')
   await finishAndCheck()

@@ -1,3 +1,7 @@
+/**
+ * Tests the observers that check a replica's state and its lease. Each test changes one replica by hand, and
+ * lets an observer check it. An observer throws if an invariant is violated.
+ */
 import { expect, test } from 'vitest'
 import { createReplica } from '../../../chain/extensions/create-replica.ts'
 import { MemoryStore } from '../../../chain/store/memory-store.ts'
@@ -24,8 +28,8 @@ const config = (names: string, { epoch = 1 } = {}): ChainConfig => ({
   slots: [[0, 16_383]],
 })
 
-/** Sets up n2 as the tail of a two-member chain, and the facts that the observer knows about that chain. */
-function world() {
+/** Sets up n2 as the tail of the chain n1 n2. `known` is what the observers know about that chain. */
+function observeTail() {
   const replica = createReplica({
     chain: CHAIN,
     self: asServerId('n2'),
@@ -36,33 +40,34 @@ function world() {
   replica.serving = true
   const server = { name: 'n2', replicas: new Map([[CHAIN, replica]]), nowMs: () => NOW_MS }
   const known = { committed: 0, config: replica.config }
-  const observer = new ReplicaRuleObserver(
+  const ruleObserver = new ReplicaRuleObserver(
     { coordinators: [], servers: [server] },
     { committed: () => known.committed, config: () => known.config },
   )
-  const leases = new LeaseInvariantObserver(
+  const leaseObserver = new LeaseInvariantObserver(
     { coordinators: [], servers: [server] },
     { isFenced: () => false, renewableLeaseMs: () => 0, config: () => known.config },
   )
-  observer.checkAfterEvent(server)
-  return { replica, server, known, observer, leases, checkAfterEvent: () => observer.checkAfterEvent(server) }
+  ruleObserver.checkAfterEvent(server)
+  const checkAfterEvent = () => ruleObserver.checkAfterEvent(server)
+  return { replica, server, known, ruleObserver, leaseObserver, checkAfterEvent }
 }
 
 test('a lease must end within 90 % of the length that its server has stated', () => {
-  const { replica, leases, server } = world()
-  const checkLeases = () => leases.checkAfterEvent(server)
-  // At 1000 ms, n2 states a lease of 1000 ms. With 10 % taken off for clock drift, it may last until 1900 ms.
-  const isRenewal = true
-  leases.onLeaseStated('n2', 1_000, isRenewal)
-  replica.leaseUntil = asMillis(1_900)
+  const { replica, leaseObserver, server } = observeTail()
+  const checkLeases = () => leaseObserver.checkAfterEvent(server)
+  const [leaseMs, isRenewal] = [1_000, true]
+  leaseObserver.onLeaseStated('n2', leaseMs, isRenewal)
+  // The other 10 % are the allowance for clock drift.
+  replica.leaseUntil = asMillis(NOW_MS + 0.9 * leaseMs)
   expect(checkLeases).not.toThrow()
-  replica.leaseUntil = asMillis(1_950)
+  replica.leaseUntil = asMillis(NOW_MS + 0.95 * leaseMs)
   expect(checkLeases).toThrow(/ReadUnderLease.*lease ends at 1950/)
 })
 
 test('a tail may answer a version query only under its lease, and not while it is leaving', () => {
-  const { replica, observer } = world()
-  const answerQuery = ({ epoch }: { epoch: number }) => observer.versionAnswered(replica, epoch)
+  const { replica, ruleObserver } = observeTail()
+  const answerQuery = ({ epoch }: { epoch: number }) => ruleObserver.versionAnswered(replica, epoch)
   replica.nowMs = asMillis(NOW_MS)
   expect(() => answerQuery({ epoch: 1 })).toThrow(/ReadUnderLease.*without a lease/)
   replica.leaseUntil = asMillis(NOW_MS + 500)
@@ -72,37 +77,38 @@ test('a tail may answer a version query only under its lease, and not while it i
 })
 
 test('a member may be dropped only after its lease has ended', () => {
-  const { replica, leases } = world()
+  const { replica, leaseObserver } = observeTail()
+  const dropN2 = () => leaseObserver.onConfig(config('n1 n2'), config('n1', { epoch: 2 }))
   replica.leaseUntil = asMillis(NOW_MS + 500)
-  expect(() => leases.onConfig(config('n1 n2'), config('n1', { epoch: 2 }))).toThrow(
-    /ReadUnderLease.*still has its lease/,
-  )
+  expect(dropN2).toThrow(/ReadUnderLease.*still has its lease/)
   replica.leaseUntil = asMillis(NOW_MS)
-  expect(() => leases.onConfig(config('n1 n2'), config('n1', { epoch: 2 }))).not.toThrow()
+  expect(dropN2).not.toThrow()
 })
 
-test('a new tail must know of every entry that was committed', () => {
-  const { replica, known, checkAfterEvent } = world()
-  replica.walDurable = asSeq(0)
+test('a serving replica must know that every committed entry is durable', () => {
+  const { replica, known, checkAfterEvent } = observeTail()
   known.committed = 1
+  replica.walDurable = asSeq(0) // but entry 1 is not on its disk
   expect(checkAfterEvent).toThrow(/CleanMeansCommitted.*knows only 0/)
+  // Now it knows that entry 1 is on its own disk, and on that of its predecessor.
   replica.upstreamDurable = replica.walDurable = asSeq(1)
   expect(checkAfterEvent).not.toThrow()
 })
 
 test('a serving replica must have the incarnation that its configuration names', () => {
-  const { replica, checkAfterEvent } = world()
-  replica.incarnation = asIncarnation(2)
+  const { replica, checkAfterEvent } = observeTail()
+  replica.incarnation = asIncarnation(2) // the configuration names incarnation 1
   expect(checkAfterEvent).toThrow(/HandoffBeforeServing.*incarnation 2/)
 })
 
 test('a read must not join a version query that was sent before the read arrived', () => {
-  const { replica, checkAfterEvent } = world()
-  const readSince = (since: number) => ({ request: 1, command: {}, options: {}, since }) as never
+  const { replica, checkAfterEvent } = observeTail()
+  const readArrivedAt = (ms: number) => ({ request: 1, command: {}, options: {}, since: ms }) as never
+  // The query was sent at 5 ms.
   const query = { id: 1, kind: 'version', askedAt: asMillis(5), requestedAt: asMillis(5) } as const
-  replica.queries = [{ ...query, reads: [readSince(5)] }]
+  replica.queries = [{ ...query, reads: [readArrivedAt(5)] }]
   expect(checkAfterEvent).not.toThrow()
-  replica.queries = [{ ...query, reads: [readSince(5), readSince(6)] }]
+  replica.queries = [{ ...query, reads: [readArrivedAt(5), readArrivedAt(6)] }]
   expect(checkAfterEvent).toThrow(
     /sent after it arrived.*a read that arrived at 6.000 ms joined a version query sent at 5.000 ms/,
   )

@@ -13,6 +13,7 @@ test.each([
 ])(
   'if the retained logs of the others are $logs, a returning member catches up by $catchUp',
   async ({ logs, catchUp }) => {
+    // A replica retains only 2 kB of entries in memory, but its server retains 16 MiB of log on the disk.
     const shape = { servers: 3, chains: 1, clients: 4, retainedBytesMax: 2_000 }
     const cluster = new SimCluster({
       rng: new Rng(1),
@@ -28,6 +29,7 @@ test.each([
     victim.boot()
     expect(await cluster.until(() => cluster.isWhole)).toBe(true)
     const replicas = cluster.servers.flatMap((server) => [...(server.replicas?.values() ?? [])])
+    // `transfers` counts the snapshots that a replica has begun to send.
     const hasSentSnapshot = replicas.some(({ transfers }) => transfers > 0)
     expect(hasSentSnapshot ? 'snapshot' : 'entries').toBe(catchUp)
     // Damage in a retained log does not make a replica count as damaged.

@@ -1,3 +1,8 @@
+/**
+ * Tests the observer of a ZooKeeper session. A zxid numbers the states of the tree: each reply has the zxid
+ * of the state that it shows, and a znode's `mzxid` is that of its last change. The first argument of
+ * `send...` and `answer...` is the xid, which pairs a reply with its request.
+ */
 import { describe, expect, test } from 'vitest'
 import type { CoordinatorSocketEvents, SessionPlatform } from '../../../client/coordinator/platform.ts'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
@@ -23,7 +28,8 @@ import {
 
 const SESSION_ID = 7n
 const PASSWORD = new Uint8Array(16)
-const stat = (mzxid: number) => ({
+/** The metadata of a znode. The observer looks only at `mzxid`. */
+const stat = ({ mzxid }: { mzxid: number }) => ({
   czxid: 1,
   mzxid,
   ctime: 0,
@@ -46,7 +52,7 @@ class Conversation {
   readonly changes: Record<string, number[]> = {}
   /** The zxid up to which the coordinators have committed. */
   committed = 0
-  readonly observer = new SessionGuaranteeObserver('shell', this.#tree())
+  readonly observer = new SessionGuaranteeObserver('client-1', this.#tree())
   #socketEvents: CoordinatorSocketEvents | null = null
   #socket: { write(bytes: Uint8Array): void } | null = null
   readonly #platform: SessionPlatform = this.observer.watching({
@@ -71,6 +77,7 @@ class Conversation {
     }
   }
 
+  /** Opens a connection. With a `lastZxidSeen`, the client resumes its session; without, it opens one. */
   connect({
     session = SESSION_ID,
     lastZxidSeen = 0,
@@ -90,7 +97,6 @@ class Conversation {
     return this
   }
 
-  /** Sends a request. The `xid` is its number, which the reply repeats. */
   send(xid: number, request: ZkRequest): this {
     this.#socket?.write(encodeRequest(xid, request))
     return this
@@ -106,6 +112,7 @@ class Conversation {
     return this
   }
 
+  /** Delivers a watch event to the client. */
   event(type: number, path: string): this {
     this.#socketEvents?.onData(encodeWatchNotification({ type, state: SYNC_CONNECTED_STATE, path }))
     return this
@@ -115,9 +122,21 @@ class Conversation {
     return this.send(xid, { type: 'getData', path, watch })
   }
 
-  /** `mzxid` belongs to the znode that was read, `zxid` to the state in which it was read. */
+  /**
+   * Sets watches again after a reconnect. `data` lists znodes that exist, and `exist` lists absent ones.
+   * `relativeZxid` is the newest zxid that the client has seen.
+   */
+  restoreWatches(watches: { relativeZxid: number; data?: string[]; exist?: string[] }): this {
+    const { relativeZxid, data = [], exist = [] } = watches
+    return this.send(RESERVED_XIDS.setWatches, { type: 'setWatches', relativeZxid, data, exist, child: [] })
+  }
+
+  answerRestore({ zxid }: { zxid: number }): this {
+    return this.answer(RESERVED_XIDS.setWatches, { zxid }, null)
+  }
+
   answerRead(xid: number, { zxid, mzxid = 1 }: { zxid: number; mzxid?: number }): this {
-    return this.answer(xid, { zxid }, { type: 'getData', data: null, stat: stat(mzxid) })
+    return this.answer(xid, { zxid }, { type: 'getData', data: null, stat: stat({ mzxid }) })
   }
 }
 
@@ -125,52 +144,38 @@ describe('the session observer', () => {
   test('accepts a correct session over two connections', () => {
     const conversation = new Conversation().connect()
     conversation.changes['data /a'] = [5, 9]
+    // The client sets a watch before the change at 5.
     conversation
       .sendRead(1, '/a', { watch: true })
       .sendRead(2, '/b')
       .answerRead(1, { zxid: 4 })
       .answerRead(2, { zxid: 4 })
+    // It gets the event before a reply shows that change, and sets the watch again.
     conversation
       .event(WATCH_EVENT_TYPES.dataChanged, '/a')
       .sendRead(3, '/a', { watch: true })
       .answerRead(3, { zxid: 6, mzxid: 5 })
+    // The change at 9 happens while it reconnects. The restored watch fires at once.
     conversation.connect({ lastZxidSeen: 6 })
-    conversation.send(RESERVED_XIDS.setWatches, {
-      type: 'setWatches',
-      relativeZxid: 6,
-      data: ['/a'],
-      exist: [],
-      child: [],
-    })
-    conversation
-      .event(WATCH_EVENT_TYPES.dataChanged, '/a')
-      .answer(RESERVED_XIDS.setWatches, { zxid: 9 }, null)
+    conversation.restoreWatches({ relativeZxid: 6, data: ['/a'] })
+    conversation.event(WATCH_EVENT_TYPES.dataChanged, '/a').answerRestore({ zxid: 9 })
     conversation.sendRead(1, '/b').answerRead(1, { zxid: 9 })
     expect(conversation.observer.zxid).toBe(9)
   })
 
   test('requires no event for a znode that was created and deleted while the client was disconnected', () => {
     const conversation = new Conversation().connect()
-    conversation.changes['data /a'] = [5, 6]
+    conversation.changes['data /a'] = [5, 6] // created, then deleted
     conversation
       .send(1, { type: 'exists', path: '/a', watch: true })
       .answer(1, { zxid: 4 }, null, ZK_ERRORS.NoNode)
     conversation.connect({ lastZxidSeen: 4 })
-    conversation.send(RESERVED_XIDS.setWatches, {
-      type: 'setWatches',
-      relativeZxid: 4,
-      data: [],
-      exist: ['/a'],
-      child: [],
-    })
-    conversation
-      .answer(RESERVED_XIDS.setWatches, { zxid: 6 }, null)
-      .sendRead(2, '/b')
-      .answerRead(2, { zxid: 6 })
+    conversation.restoreWatches({ relativeZxid: 4, exist: ['/a'] })
+    conversation.answerRestore({ zxid: 6 }).sendRead(2, '/b').answerRead(2, { zxid: 6 })
     // The restored watch is still set, so a later change does need its event.
     conversation.changes['data /a'] = [5, 6, 8]
     conversation.sendRead(3, '/b')
-    expect(() => conversation.answerRead(3, { zxid: 8 })).toThrow(/WatchBeforeRead/)
+    expect(() => conversation.answerRead(3, { zxid: 8 })).toThrow(/WatchBeforeRead.*\/a.*changed at 8/)
   })
 
   test('ZxidMonotone: catches a sync whose answer is older than the commit at its call', () => {
@@ -179,7 +184,7 @@ describe('the session observer', () => {
     conversation.committed = 7
     conversation.send(1, sync)
     conversation.committed = 9
-    conversation.answer(1, { zxid: 7 }, sync)
+    conversation.answer(1, { zxid: 7 }, sync) // correct, because 9 was committed after the call
     conversation.send(2, sync)
     expect(() => conversation.answer(2, { zxid: 8 }, sync)).toThrow(
       /ZxidMonotone.*sync is answered at 8, and 9 was/,
@@ -193,7 +198,7 @@ describe('the session observer', () => {
       .sendRead(2, '/a')
       .answerRead(1, { zxid: 5 })
     expect(() => conversation.answerRead(2, { zxid: 4 })).toThrow(
-      /ZxidMonotone.*shell.*has seen 5.*answered at 4/,
+      /ZxidMonotone.*client-1.*has seen 5.*answered at 4/,
     )
   })
 
@@ -204,7 +209,7 @@ describe('the session observer', () => {
       .answerRead(1, { zxid: 5 })
       .connect({ lastZxidSeen: 5 })
       .sendRead(1, '/a')
-    expect(() => conversation.answerRead(1, { zxid: 3 })).toThrow(/ZxidMonotone/)
+    expect(() => conversation.answerRead(1, { zxid: 3 })).toThrow(/ZxidMonotone.*has seen 5.*answered at 3/)
   })
 
   test('ZxidMonotone: catches a client that does not report the zxid that it has seen', () => {
@@ -255,8 +260,8 @@ describe('the session observer', () => {
   test('SessionFifo: catches writes that take effect out of order', () => {
     const write = (path: string): ZkRequest => ({ type: 'setData', path, data: null, version: ANY_VERSION })
     const conversation = new Conversation().connect().send(1, write('/a')).send(2, write('/b'))
-    conversation.answer(1, { zxid: 9 }, { type: 'setData', stat: stat(9) })
-    expect(() => conversation.answer(2, { zxid: 9 }, { type: 'setData', stat: stat(8) })).toThrow(
+    conversation.answer(1, { zxid: 9 }, { type: 'setData', stat: stat({ mzxid: 9 }) })
+    expect(() => conversation.answer(2, { zxid: 9 }, { type: 'setData', stat: stat({ mzxid: 8 }) })).toThrow(
       /SessionFifo.*\/b took effect at 8.*at 9/,
     )
   })
@@ -267,6 +272,7 @@ describe('the session observer', () => {
       .sendRead(1, '/ready', { watch: true })
       .answerRead(1, { zxid: 4 })
     conversation.changes['data /ready'] = [6]
+    // A reply from before the change needs no event. A later one does, even if it is about another znode.
     conversation.sendRead(2, '/b').answerRead(2, { zxid: 5 })
     conversation.sendRead(3, '/b')
     expect(() => conversation.answerRead(3, { zxid: 6 })).toThrow(
@@ -297,14 +303,8 @@ describe('the session observer', () => {
       .answerRead(1, { zxid: 4 })
       .connect({ lastZxidSeen: 4 })
     conversation.changes['data /a'] = [5]
-    conversation.send(RESERVED_XIDS.setWatches, {
-      type: 'setWatches',
-      relativeZxid: 4,
-      data: ['/a'],
-      exist: [],
-      child: [],
-    })
-    conversation.answer(RESERVED_XIDS.setWatches, { zxid: 5 }, null)
+    conversation.restoreWatches({ relativeZxid: 4, data: ['/a'] })
+    conversation.answerRestore({ zxid: 5 })
     expect(() => conversation.sendRead(1, '/b').answerRead(1, { zxid: 5 })).toThrow(/WatchBeforeRead.*\/a/)
   })
 

@@ -1,6 +1,10 @@
+/**
+ * Tests the simulator's stores, and its checker of weak (not linearizable) reads. The entries of these tests
+ * write one key, whose version is the seq of its newest entry.
+ */
 import { describe, expect, test } from 'vitest'
 import type { Entry } from '../../../protocol/entry.ts'
-import { asChainId, asEpoch, asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
+import { asChainId, asEpoch, asKey, asSeq, NEVER_EXPIRES } from '../../../protocol/ids.ts'
 import {
   CommittedWritesByKey,
   WeakReadChecker,
@@ -22,62 +26,65 @@ const entry = (seq: number): Entry => ({
   epoch: asEpoch(1),
   seq: asSeq(seq),
   origin: null,
-  writes: [{ key: KEY, value: new Uint8Array([seq]), expiresAtWallMs: asMillis(0) }],
+  writes: [{ key: KEY, value: new Uint8Array([seq]), expiresAtWallMs: NEVER_EXPIRES }],
   sessions: null,
 })
 
-function startStore(seed: number) {
+function startStore({ seed = 1 } = {}) {
   const scheduler = new VirtualTimeScheduler()
   const onBug = (_: SimProcess, error: unknown) => expect.fail(`the process has thrown ${error}`)
   const process = new SimProcess({ scheduler, trace: new HashedEventTrace(), onBug }, 'n1', new Rng(seed))
   const disk = new SimDisk(process)
   const store = new SimStore(disk, BATCH_DELAY_MS)
-  const flushed: number[] = []
+  /** The seq of the last entry of each batch that has become durable. */
+  const flushedSeqs: number[] = []
   const failures: string[] = []
-  const begin = () =>
+  const start = () =>
     process.start(() =>
       store.begin({
-        onFlushed: ({ seq }) => flushed.push(seq),
+        onFlushed: ({ seq }) => flushedSeqs.push(seq),
         onDamage: () => {},
         onFailure: ({ message }) => failures.push(message),
         onApply: () => {},
       }),
     )
-  begin()
-  return { scheduler, disk, process, store, flushed, failures, begin }
+  start()
+  return { scheduler, disk, process, store, flushedSeqs, failures, start }
 }
 
 describe('a simulated store', () => {
   test('writes applied entries to the disk in one batch, without a call of `flush`', async () => {
-    const { store, scheduler, flushed } = startStore(1)
+    const { store, scheduler, flushedSeqs } = startStore()
     for (let seq = 1; seq <= 3; seq++) store.apply(entry(seq))
     expect(store.get(KEY)?.version).toBe(3)
     expect(store.flushed.meta.applied.seq).toBe(0)
     await scheduler.runUntil(1_000_000)
-    expect(flushed).toEqual([3])
+    expect(flushedSeqs).toEqual([3])
     expect(store.flushed.meta.applied.seq).toBe(3)
-    expect(scheduler.pending).toBe(0)
+    expect(scheduler.pending, 'timers that are still set').toBe(0)
   })
 
   test('a crash keeps whole batches, at least those that were synced', async () => {
     const kept = new Set<number>()
     for (let seed = 1; seed <= 40; seed++) {
-      const { store, scheduler, process, disk, begin } = startStore(seed)
-      disk.slowness = 10_000 // only the first batch is synced before the crash
+      const { store, scheduler, process, disk, start } = startStore({ seed })
+      disk.slowness = 10_000
+      // A batch ends at each flush. The first batch, with entry 1, is synced.
       store.apply(entry(1))
-      let flushes = 0
-      void store.flush().then(() => flushes++)
+      let isSynced = false
+      void store.flush().then(() => {
+        isSynced = true
+      })
       await scheduler.runUntil(10_000_000_000)
-      expect(flushes).toBe(1)
-      for (const seq of [2, 3, 4, 5]) {
+      expect(isSynced).toBe(true)
+      // The batches that end with 3 and 5 are written, but not synced. Entry 6 is only in memory.
+      for (const seq of [2, 3, 4, 5, 6]) {
         store.apply(entry(seq))
-        if (seq % 2 === 1) void store.flush()
+        if (seq === 3 || seq === 5) void store.flush()
       }
-      store.apply(entry(6))
       process.crash()
-      begin()
+      start()
       const { seq } = store.meta.applied
-      // A batch ends at each flush.
       expect([1, 3, 5]).toContain(seq)
       expect(store.get(KEY)?.version).toBe(seq)
       expect(store.keyCount).toBe(1)
@@ -87,18 +94,18 @@ describe('a simulated store', () => {
   })
 
   test('a process that is killed leaves behind what it has written', async () => {
-    const { store, process, disk, begin } = startStore(1)
-    disk.keeps = 'all'
+    const { store, process, disk, start } = startStore()
+    disk.keeps = 'all' // the machine stays up, so unsynced writes survive
     store.apply(entry(1))
     void store.flush()
     store.apply(entry(2)) // this is in memory only
     process.crash('kill')
-    begin()
+    start()
     expect(store.meta.applied.seq).toBe(1)
   })
 
   test('a full disk is reported once, and nothing is synced after it', async () => {
-    const { store, scheduler, disk, failures, flushed } = startStore(1)
+    const { store, scheduler, disk, failures, flushedSeqs } = startStore()
     disk.full = true
     store.apply(entry(1))
     await scheduler.runUntil(1_000_000)
@@ -106,7 +113,7 @@ describe('a simulated store', () => {
     store.apply(entry(2))
     await scheduler.runUntil(2_000_000)
     expect(failures).toEqual([expect.stringContaining('no space')])
-    expect(flushed).toEqual([])
+    expect(flushedSeqs).toEqual([])
   })
 })
 
@@ -119,7 +126,9 @@ describe('the checker of weak reads', () => {
   interface Read {
     /** The seq at which the read was served. */
     readonly at: number
+    /** The version that the read found, or null if the key was absent. */
     readonly version: number | null
+    /** False if the read may show uncommitted writes. Default: true. */
     readonly committed?: boolean
     /** The seq that the client has already seen. */
     readonly floor?: number
@@ -133,7 +142,7 @@ describe('the checker of weak reads', () => {
       values: [
         version === null
           ? null
-          : { value: new Uint8Array([version]), version: asSeq(version), expiresAtWallMs: asMillis(0) },
+          : { value: new Uint8Array([version]), version: asSeq(version), expiresAtWallMs: NEVER_EXPIRES },
       ],
     }) as const
   const check = (read: Read) =>
@@ -148,15 +157,22 @@ describe('the checker of weak reads', () => {
     ['an earlier read of a key that has not changed since', { at: 1, version: 1, floor: 2 }],
   ])('accepts %s', (_, read) => expect(() => check(read)).not.toThrow())
 
-  test.each<[string, Read]>([
-    ['a read that goes back in time', { at: 1, version: 1, floor: 3 }],
-    ['an uncommitted read that goes back in time', { at: 5, version: 1, committed: false, floor: 3 }],
-    ['an overwritten version', { at: 3, version: 1 }],
-    ['a version that was never written', { at: 3, version: 2 }],
-    ['an absent key that was written', { at: 3, version: null }],
-    ['a version beyond the committed log', { at: 9, version: 9 }],
-    ['a future version', { at: 1, version: 3 }],
-  ])('rejects %s', (_, read) => expect(() => check(read)).toThrow(WeakReadViolation))
+  test.each<[title: string, read: Read, message: string]>([
+    ['a read that goes back in time', { at: 1, version: 1, floor: 3 }, 'version 1 at seq 3'],
+    [
+      'an uncommitted read that goes back in time',
+      { at: 5, version: 1, committed: false, floor: 3 },
+      'must have at least version 3',
+    ],
+    ['an overwritten version', { at: 3, version: 1 }, 'version 1 at seq 3'],
+    ['a version that was never written', { at: 3, version: 2 }, 'version 2 at seq 3'],
+    ['an absent key that was written', { at: 3, version: null }, 'no value at seq 3'],
+    ['a version beyond the committed log', { at: 9, version: 9 }, 'version 9 at seq 9'],
+    ['a future version', { at: 1, version: 3 }, 'version 3 in a reply as of seq 1'],
+  ])('rejects %s', (_, read, message) => {
+    expect(() => check(read)).toThrow(WeakReadViolation)
+    expect(() => check(read)).toThrow(message)
+  })
 })
 
 test('a store that copies a stale row counts as tampered with', () => {
@@ -169,6 +185,6 @@ test('a store that copies a stale row counts as tampered with', () => {
   source.apply(entry(1))
   source.apply(entry(2))
   expect(copyOfSource().wasTamperedWith).toBe(false)
-  source.tamperWithRow(KEY, 'stale')
+  source.tamperWithRow(KEY, 'stale') // as if the disk had lost the second write
   expect(copyOfSource().wasTamperedWith).toBe(true)
 })

@@ -1,3 +1,8 @@
+/**
+ * The sender of a snapshot pauses between its pages, to leave time for clients. Reads on the fast path
+ * lengthen such a pause, but they bypass the step of the replica that would end it. So the server must end
+ * the pause by itself.
+ */
 import { expect, test } from 'vitest'
 import { asChainId, asKey } from '../../../protocol/ids.ts'
 import { SimCluster } from '../../../workbench/sim/cluster.ts'
@@ -7,7 +12,7 @@ const OBSERVED_MS = 1500
 /** A pause that ends only with the server's next tick or write would be longer than this. */
 const PAUSE_MS_MAX = 15
 
-test('a pause of a snapshot ends on time, although reads on the fast path cause no flush', async () => {
+test('a pause of a snapshot ends on time, although most requests are reads on the fast path', async () => {
   const chain = asChainId('c0')
   const cluster = new SimCluster({
     rng: new Rng(1),
@@ -24,14 +29,14 @@ test('a pause of a snapshot ends on time, although reads on the fast path cause 
   expect(await cluster.begin()).toBe(true)
   await cluster.runForSeconds(4)
 
-  // The spare replaces the head. Almost no log is retained, so the tail sends it a snapshot. A busy sender
-  // pauses between the pages.
+  // The head crashes, and the spare joins. Almost no log is retained, so the tail sends a snapshot.
   const head = cluster.members()[0] ?? expect.fail('there is no head')
   head.crash()
   const sender = cluster.members().at(-1) ?? expect.fail('there is no tail')
   const snapshot = () => sender.replicas?.get(chain)?.downstream?.snapshot ?? null
 
-  // The sender gets three reads in each millisecond. This counts the milliseconds without a page in flight.
+  // The sender gets three reads in each millisecond. It pauses while it is busy with clients (`isBusy`) and
+  // has no page in flight (`unconfirmed`). Count those milliseconds before each page.
   const pauseMsByPage = new Map<number, number>()
   for (let ms = 0; ms < OBSERVED_MS; ms++) {
     await cluster.runForSeconds(0.001)

@@ -1,10 +1,18 @@
-/** Tests moves of slots from c0 to c1, during which the coordinators, a head or a link fail. */
+/**
+ * Tests moves of slots between the chains c0 and c1, during which the coordinators, a head or a link fail,
+ * or the operator cancels. Each attempt of a move has a number, from 1. `moved` names the last that ended.
+ */
 import { describe, expect, test } from 'vitest'
 import { newestSlotHandover } from '../../../chain/extensions/slots/slot-owner.ts'
+import type { SlotRange } from '../../../protocol/slots.ts'
 import { SimCluster } from '../../../workbench/sim/cluster.ts'
 import { checkKvClientHistory, stopClientsAndRunFinalChecks } from '../../../workbench/sim/finish.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { checkLiveness } from '../../../workbench/sim/liveness.ts'
+
+/** The slots with which the two chains begin. */
+const SLOTS_OF_C0: SlotRange = [0, 8191]
+const SLOTS_OF_C1: SlotRange = [8192, 16_383]
 
 async function startCluster({ coordinators = 1 } = {}) {
   const cluster = new SimCluster({
@@ -17,12 +25,14 @@ async function startCluster({ coordinators = 1 } = {}) {
   const headOf = (chain: string) => cluster.config(chain)?.members[0]?.server ?? ''
   const headReplicaOf = (chain: string) =>
     [...(cluster.server(headOf(chain)).replicas?.values() ?? [])].find((one) => one.chain === chain)
-  const manager = () => [...cluster.managers.values()].map((one) => one.status()).find(({ leads }) => leads)
+  const leadingManager = () =>
+    [...cluster.managers.values()].map((one) => one.status()).find(({ leads }) => leads)
   /** Whether c0 has handed its slots over, so that it no longer serves them. */
   const isHandedOver = () => {
     const head = headReplicaOf('c0')
     return head !== undefined && newestSlotHandover(head) !== null
   }
+  /** The stages of a move in their order, each with the test of whether it has been reached. */
   const stages = {
     'the copy begins': () => cluster.config('c0')?.moving !== undefined,
     'the copy has caught up': () => headReplicaOf('c0')?.slots.caughtUp != null,
@@ -34,10 +44,10 @@ async function startCluster({ coordinators = 1 } = {}) {
     cluster,
     headOf,
     headReplicaOf,
-    manager,
+    leadingManager,
     isHandedOver,
-    /** Orders the move of all slots of c0, which are the first half of the 16,384. */
-    orderMove: () => cluster.operator.moveSlots('c1', [[0, 8191]]),
+    /** Orders the move of all slots of c0 to c1. */
+    orderMove: () => cluster.operator.moveSlots('c1', [SLOTS_OF_C0]),
     hasMoved: () => cluster.config('c0')?.slots.length === 0,
     /** Runs until the very event with which the move reaches this stage. */
     async reach(stage: keyof typeof stages) {
@@ -54,45 +64,49 @@ async function startCluster({ coordinators = 1 } = {}) {
   }
 }
 
-test('HandoverOnOrder: if the coordinators die during the copy, the old chain goes on serving', async () => {
+test('HandoverOnOrder: c0 keeps its slots while the coordinators are down during the copy', async () => {
   const { cluster, headReplicaOf, orderMove, reach, isHandedOver, hasMoved, finishAndCheck } =
     await startCluster()
   orderMove()
   await reach('the copy has caught up')
   cluster.process('coordinator-1')?.crash()
-  const committed = () => headReplicaOf('c1')?.log.commit.seq ?? 0
-  const before = committed()
-  expect(await cluster.until(isHandedOver, 8)).toBe(false)
-  expect(committed() - before).toBeLessThan(200) // the heads do not copy in a tight loop
+  const commitPointOfC1 = () => headReplicaOf('c1')?.log.commit.seq ?? 0
+  const before = commitPointOfC1()
+  expect(await cluster.until(isHandedOver, /* seconds */ 8)).toBe(false)
+  // The clients write little, so more entries would mean that the heads copy in a tight loop.
+  expect(commitPointOfC1() - before).toBeLessThan(200)
   cluster.start('coordinator-1')
   await finishAndCheck()
   expect(hasMoved()).toBe(true)
-  expect(cluster.config('c0')?.moved?.number).toBe(1)
+  expect(cluster.config('c0')?.moved?.number, 'the first attempt has moved the slots').toBe(1)
 })
 
 test.each(['the copy begins', 'the handover is ordered'] as const)(
-  'a cut between the heads when %s stalls the move, and the manager undoes it',
+  'if the heads are cut apart when %s, the manager undoes the move, and repeats it later',
   async (stage) => {
-    const { cluster, headOf, manager, orderMove, reach, isHandedOver, hasMoved, finishAndCheck } =
+    const { cluster, headOf, leadingManager, orderMove, reach, isHandedOver, hasMoved, finishAndCheck } =
       await startCluster()
     orderMove()
     await reach(stage)
     cluster.cut(headOf('c0'), headOf('c1'))
     await cluster.runForSeconds(1)
-    expect(manager()).toMatchObject({ waiting: [], move: { isStalled: false } })
+    // After one second, the manager sees no problem yet. An ordered handover happens despite the cut.
+    expect(leadingManager()).toMatchObject({ waiting: [], move: { isStalled: false } })
     expect(isHandedOver()).toBe(stage === 'the handover is ordered')
-    expect(await cluster.until(() => cluster.config('c0')?.moving === undefined, 6)).toBe(true)
+
+    // At its deadline, the move is undone. The manager reports that, and c0 serves its slots.
+    expect(await cluster.until(() => cluster.config('c0')?.moving === undefined, /* seconds */ 6)).toBe(true)
     await cluster.runForSeconds(0.5)
     expect(isHandedOver()).toBe(false)
     expect(hasMoved()).toBe(false)
-    expect(manager()?.waiting).toMatchObject([{ reason: expect.stringContaining('was undone') }])
+    expect(leadingManager()?.waiting).toMatchObject([{ reason: expect.stringContaining('was undone') }])
     cluster.heal()
     await finishAndCheck()
     expect(hasMoved()).toBe(true)
   },
 )
 
-test('a move ends at the first attempt if the link between the heads is a thousand times slower', async () => {
+test('a move needs only one attempt if the link between the heads is a thousand times slower', async () => {
   const { cluster, headOf, orderMove, finishAndCheck } = await startCluster()
   const latencyFactor = 1000 // a message usually takes a fraction of a millisecond
   cluster.network.slow(headOf('c0'), headOf('c1'), latencyFactor)
@@ -120,12 +134,12 @@ describe.each([
   })
 
   test('the manager dies, and the slots still move', async () => {
-    const { cluster, manager, orderMove, reach, hasMoved, finishAndCheck } = await startCluster({
+    const { cluster, leadingManager, orderMove, reach, hasMoved, finishAndCheck } = await startCluster({
       coordinators: 3,
     })
     orderMove()
     await reach(stage)
-    cluster.process(manager()?.name ?? '')?.crash()
+    cluster.process(leadingManager()?.name ?? '')?.crash()
     await finishAndCheck()
     expect(hasMoved()).toBe(true)
   })
@@ -134,7 +148,7 @@ describe.each([
     const { cluster, headOf, orderMove, reach, hasMoved, isHandedOver, finishAndCheck } = await startCluster()
     orderMove()
     await reach(stage)
-    // Hold the move in its stage, or it would end before the operator's request arrives.
+    // Cut two links to hold the move in its stage, or it would end before the operator's request arrives.
     const links = [
       [headOf('c0'), headOf('c1')],
       ['coordinator-1', headOf('c1')],
@@ -151,12 +165,14 @@ describe.each([
 
 test('a chain that was to be removed stays with its slots if their move is cancelled', async () => {
   const { cluster, headOf, finishAndCheck } = await startCluster()
-  cluster.cut(headOf('c0'), headOf('c1'))
-  cluster.operator.scaleChains(1)
+  cluster.cut(headOf('c0'), headOf('c1')) // so that the move cannot end
+  cluster.operator.scaleChains(1) // this begins to move the slots of c1 to c0
   await cluster.runForSeconds(1)
   cluster.operator.cancelSlots()
   await finishAndCheck()
-  expect(cluster.chains.map((chain) => cluster.config(chain)?.slots)).toEqual([[[0, 8191]], [[8192, 16_383]]])
+  expect(cluster.chains).toEqual(['c0', 'c1'])
+  expect(cluster.config('c0')?.slots).toEqual([SLOTS_OF_C0])
+  expect(cluster.config('c1')?.slots).toEqual([SLOTS_OF_C1])
 })
 
 test.each([

@@ -25,7 +25,7 @@ beforeAll(async () => {
   cluster.server('n2').crash()
 })
 
-test('the trace ends with the step that failed, and names its process once', () => {
+test('the trace ends with the failure, not with the later crash, and names its process once', () => {
   expect(lines.at(-1)).toBe(`${FAILURE_AT_SECONDS * 1e6} FAILED bug: n1: out of luck: again`)
 })
 
@@ -38,7 +38,7 @@ test('the failure has its time and a stack trace', () => {
   expect(cluster.failure?.details).toMatch(/^ {4}at /)
 })
 
-test('events after the failure still change the hash of the trace', () => {
+test('the crash after the failure still changes the hash of the trace', () => {
   expect(trace.hash).not.toBe(hashAtFailure)
 })
 

@@ -1,3 +1,7 @@
+/**
+ * Tests the observer that keeps its own copy of the committed znode tree, and the rule with which it checks
+ * that one configuration of a chain may follow another.
+ */
 import { describe, expect, test } from 'vitest'
 import { CoordinatorStateMachine } from '../../../coordinator/process/state-machine.ts'
 import type { LogEntry } from '../../../coordinator/raft/entry.ts'
@@ -5,6 +9,7 @@ import { asLogIndex, asTerm } from '../../../coordinator/raft/ids.ts'
 import { OPEN_ACL } from '../../../coordinator/znodes/acl.ts'
 import {
   encodeZnodeCommand,
+  NO_SESSION,
   type ZnodeCommand,
   type ZnodeCommandOp,
 } from '../../../coordinator/znodes/command.ts'
@@ -19,11 +24,12 @@ import {
 import type { ObservedCoordinator } from '../../../workbench/sim/observer/view.ts'
 import { checkConfigTransition } from '../../../workbench/sim/rules/configurations.ts'
 
+/** The connection on which the session of each test is opened. */
 const OWNER: SessionOwnerConnection = { member: 1, connection: 1 }
 
 /**
- * Parses `n1 n2* n3-`. `*` marks a member that does not serve yet, `-` one that is leaving, and `/2`
- * incarnation 2.
+ * Builds the configuration of an epoch from members such as `n1 n2* n3- n4/2`. `*` marks a member that does
+ * not serve yet, `-` one that is leaving, and `/2` its second incarnation.
  */
 function config(epoch: number, members: string): ChainConfig {
   return {
@@ -45,6 +51,7 @@ class Log {
   readonly epochChanges: string[] = []
   readonly observer: CommittedZnodeTreeObserver
   #index = 0
+  /** The number of the latest write on the session's connection. A write out of this order is ignored. */
   #order = 0
 
   constructor(coordinators: ObservedCoordinator[] = []) {
@@ -56,6 +63,7 @@ class Log {
     )
   }
 
+  /** Builds the next entry, without committing it. */
   entry(session: bigint, op: ZnodeCommandOp): LogEntry {
     const isOrdered = op.type !== 'expire-session' && op.type !== 'create-session'
     const command: ZnodeCommand = {
@@ -78,10 +86,10 @@ class Log {
     this.observer.commit(entry, 'coordinator-1')
   }
 
-  /** Opens a session, creates three znodes in it, and returns the session's id. */
-  begin(): bigint {
-    this.commit(0n, { type: 'create-session', timeoutMs: 1_000 })
-    const session = [...this.observer.tree.sessions.keys()][0] ?? 0n
+  /** Opens a session, and returns its id. Its writes 1 to 3 create the parents of the tests' znodes. */
+  openSession(): bigint {
+    this.commit(NO_SESSION, { type: 'create-session', timeoutMs: 1_000 })
+    const session = [...this.observer.tree.sessions.keys()][0] ?? NO_SESSION
     for (const path of ['/catenary', '/catenary/chains', '/catenary/servers']) this.create(session, path, '')
     return session
   }
@@ -94,9 +102,10 @@ class Log {
 describe('the observer of the committed tree', () => {
   test('reports every configuration, and when each znode has changed', () => {
     const log = new Log()
-    const session = log.begin()
+    const session = log.openSession()
     log.create(session, '/catenary/chains/c0', chainConfigToJson(config(1, 'n1 n2')))
-    const { zxid } = log.observer.tree
+    const createdAt = log.observer.tree.zxid
+    const updatedAt = createdAt + 1
     log.commit(session, {
       type: 'setData',
       path: '/catenary/chains/c0',
@@ -105,15 +114,19 @@ describe('the observer of the committed tree', () => {
     })
     expect(log.epochChanges).toEqual(['0 to 1', '1 to 2'])
     expect(log.observer.config('c0')?.epoch).toBe(2)
-    expect(log.observer.firstChange('data', '/catenary/chains/c0', zxid)).toBe(zxid + 1)
-    expect(log.observer.firstChange('data', '/catenary/chains/c0', zxid + 1)).toBeNull()
-    expect(log.observer.firstChange('child', '/catenary/chains', zxid - 1)).toBe(zxid)
-    expect(log.observer.firstChange('child', '/catenary/chains', zxid)).toBeNull()
+
+    const dataChangeAfter = (zxid: number) => log.observer.firstChange('data', '/catenary/chains/c0', zxid)
+    expect(dataChangeAfter(createdAt)).toBe(updatedAt)
+    expect(dataChangeAfter(updatedAt)).toBeNull()
+    // Only the creation has changed the children of the parent.
+    const childChangeAfter = (zxid: number) => log.observer.firstChange('child', '/catenary/chains', zxid)
+    expect(childChangeAfter(createdAt - 1)).toBe(createdAt)
+    expect(childChangeAfter(createdAt)).toBeNull()
   })
 
   test('deletes a server’s registration from its tree when the session expires', () => {
     const log = new Log()
-    const session = log.begin()
+    const session = log.openSession()
     const registration = {
       server: 'n1',
       incarnation: 4,
@@ -132,8 +145,9 @@ describe('the observer of the committed tree', () => {
 
   test('SessionFifo: catches a write out of order, and a session that returns to an old connection', () => {
     const log = new Log()
-    const session = log.begin()
-    const write = (order: number, connection = OWNER.connection) => {
+    const session = log.openSession()
+    const [oldConnection, newConnection] = [OWNER.connection, OWNER.connection + 1]
+    const write = (connection: number, { order }: { order: number }) => {
       const owner = { ...OWNER, connection }
       const op: ZnodeCommandOp = { type: 'setData', path: '/', data: null, version: ANY_VERSION }
       return log.commitCommand({ timeWallMs: 1, session, owner, order, identities: null, op })
@@ -144,36 +158,36 @@ describe('the observer of the committed tree', () => {
       log.commitCommand({ timeWallMs: 1, session, owner, order: 0, identities: null, op })
     }
 
-    // Correct behaviour raises no alarm. The session has made writes 1 to 3 so far.
-    write(4)
-    write(4) // a duplicate has no effect
-    write(6) // a write that skips a number has no effect
-    resume(OWNER.connection + 1)
-    write(5) // a write from the old connection has no effect
-    write(1, OWNER.connection + 1) // the new connection counts from 1
-    resume(OWNER.connection) // the return to the old connection is refused
+    // A correct tree ignores wrong writes, so the observer does not throw. Writes 1 to 3 were made above.
+    write(oldConnection, { order: 4 })
+    write(oldConnection, { order: 4 }) // a duplicate has no effect
+    write(oldConnection, { order: 6 }) // a write that skips a number has no effect
+    resume(newConnection)
+    write(oldConnection, { order: 5 }) // a write from the old connection has no effect
+    write(newConnection, { order: 1 }) // the new connection counts from 1
+    resume(oldConnection) // the return to the old connection is refused
 
+    // Now damage the tree, so that it accepts what it must ignore.
     const sessionState = log.observer.tree.sessions.get(session)
     if (sessionState === undefined) throw new Error('no session')
     sessionState.order = 2 // as if an entry had been applied that was never committed
-    expect(() => write(3, OWNER.connection + 1)).toThrow(/SessionFifo.*write 3 of.*after write 1 of/)
+    expect(() => write(newConnection, { order: 3 })).toThrow(/SessionFifo.*write 3 of.*after write 1 of/)
 
     sessionState.newestConnection.clear() // as if the tree had forgotten the newer connection
-    expect(() => resume(OWNER.connection)).toThrow(/SessionFifo.*gets session.*back/)
+    expect(() => resume(oldConnection)).toThrow(/SessionFifo.*gets session.*back/)
   })
 
-  test('EphemeralOwner: catches a znode that outlives its session', () => {
+  test('EphemeralOwner: catches an ephemeral znode whose session does not exist', () => {
     const log = new Log()
-    const session = log.begin()
+    const session = log.openSession()
     log.create(session, '/mine', '', CREATE_FLAGS.ephemeral)
     const { tree } = log.observer
     expect(() => checkEphemeralOwners(tree, 'coordinator-1')).not.toThrow()
-    // Session 77 does not exist. The message shows its id in hexadecimal, as 4d.
-    tree.nodes.set('/ghost', newZnode({ ephemeralOwner: 77n }))
-    expect(() => checkEphemeralOwners(tree, 'coordinator-1')).toThrow(/EphemeralOwner.*\/ghost.*4d/)
+    tree.nodes.set('/ghost', newZnode({ ephemeralOwner: 0xdeadn }))
+    expect(() => checkEphemeralOwners(tree, 'coordinator-1')).toThrow(/EphemeralOwner.*\/ghost.*dead/)
   })
 
-  test('StateMachineSafety: catches a member whose tree differs at the same zxid, or is ahead of the log', () => {
+  test('StateMachineSafety: catches a tree that is ahead of the log, or differs at the same zxid', () => {
     const machine = new CoordinatorStateMachine()
     let tree: ZnodeTree = machine.tree
     const view: ObservedCoordinator = {
@@ -184,13 +198,14 @@ describe('the observer of the committed tree', () => {
       },
     }
     const log = new Log([view])
-    const entry = log.entry(0n, { type: 'create-session', timeoutMs: 1_000 })
-    machine.apply(entry)
+    const entry = log.entry(NO_SESSION, { type: 'create-session', timeoutMs: 1_000 })
+    machine.apply(entry) // before it is committed
     expect(() => log.observer.checkAfterEvent(view)).toThrow(
       /StateMachineSafety.*has applied 1, committed are 0/,
     )
     log.observer.commit(entry, 'coordinator-1')
     expect(() => log.observer.checkWholeState()).not.toThrow()
+    // This tree claims the same zxid, but lacks the session.
     tree = new CoordinatorStateMachine().tree
     tree.zxid = 1
     expect(() => log.observer.checkWholeState()).toThrow(/StateMachineSafety.*coordinator-2.*differs at 1/)
@@ -221,10 +236,10 @@ describe('configurations that follow each other', () => {
     expect(() => checkConfigTransition(before, after)).toThrow(new RegExp(`^${invariant}`))
   })
 
-  test('may skip epochs and replace all members by an operator’s override, if a member serves', () => {
-    const isOverride = true
-    expect(() => checkConfigTransition(config(3, 'n1'), config(9, 'n4'), isOverride)).not.toThrow()
-    expect(() => checkConfigTransition(config(3, 'n1'), config(9, 'n4*'), isOverride)).toThrow(
+  test('may skip epochs and replace all members in an operator’s reset, if a member serves', () => {
+    const isReset = true
+    expect(() => checkConfigTransition(config(3, 'n1'), config(9, 'n4'), isReset)).not.toThrow()
+    expect(() => checkConfigTransition(config(3, 'n1'), config(9, 'n4*'), isReset)).toThrow(
       /ServingNeverEmpty/,
     )
   })

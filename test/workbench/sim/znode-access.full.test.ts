@@ -1,4 +1,8 @@
-/** Simulates clients that use ACLs, a quota and expiring znodes while coordinators crash and links break. */
+/**
+ * Simulates four clients while coordinators crash and links break. `ann` owns znodes with an ACL, and `bob`
+ * tries to use them. `one` and `two` fill the quota of /app, and create znodes with a time to live (TTL) and
+ * containers, which are deleted after their last child.
+ */
 import { expect, test } from 'vitest'
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
@@ -17,9 +21,10 @@ const TTL_MS = 300
 const CREATOR_ONLY_ACL = [{ perms: ACL_PERMISSION_BITS.all, id: { scheme: 'auth', id: '' } }]
 const QUOTA_PATH = '/zookeeper/quota/app'
 
-/** Answers that a client must not get. */
+/** Describes each request that was wrongly allowed or wrongly refused. */
 type AclViolations = string[]
 
+/** Runs `sendRequest` in a loop, and renews the session whenever it has expired. */
 function repeatRequest(
   session: Session,
   sendRequest: (client: CoordinatorClient) => Promise<unknown>,
@@ -79,23 +84,17 @@ function runQuotaAndExpiryClient(session: Session, rng: Rng): void {
   repeatRequest(session, (client) => {
     count += 1
     const name = `${session.process.name}-${count}`
-    const kind = rng.pick([
-      'ephemeral',
-      'persistent',
-      'container',
-      'in-container',
-      'expiring',
-      'delete',
-    ] as const)
+    const kind = rng.pick(['ephemeral', 'persistent', 'container', 'in-container', 'ttl', 'delete'] as const)
     if (kind === 'ephemeral' || kind === 'persistent')
       return client.create(`/app/${name}`, 'x', { ephemeral: kind === 'ephemeral' })
     if (kind === 'container') return client.create(`/box-${rng.below(3)}`, null, { container: true })
     if (kind === 'in-container') return client.create(`/box-${rng.below(3)}/${name}`, null, { ttlMs: TTL_MS })
-    if (kind === 'expiring') return client.create(`/ttl-${name}`, null, { ttlMs: TTL_MS })
+    if (kind === 'ttl') return client.create(`/ttl-${name}`, null, { ttlMs: TTL_MS })
     return client.getChildren('/app').then(([first]) => client.delete(`/app/${first}`))
   })
 }
 
+/** Injects a fault. After half an interval, it heals all links and restarts the crashed members. */
 function injectRandomFault(ensemble: Ensemble, rng: Rng): void {
   const name = rng.pick(ensemble.members)
   const process = ensemble.processOf(name)
@@ -124,13 +123,13 @@ const treeOf = (ensemble: Ensemble, name: string): ZnodeTree => {
   if (member === null) throw new Error(`${name} is down`)
   return member.tree
 }
-const pathsWithPrefix = ({ nodes }: ZnodeTree, path: string) =>
-  [...nodes.keys()].filter((other) => other.startsWith(path))
+const pathsWithPrefix = ({ nodes }: ZnodeTree, prefix: string) =>
+  [...nodes.keys()].filter((path) => path.startsWith(prefix))
 
 async function createAppWithQuota(session: Session): Promise<void> {
   await session.ask((client) => client.create('/app', null))
   await session.ask((client) => client.create(QUOTA_PATH, null))
-  // This is ZooKeeper's quota format, in which `=;` ends the soft limits. Only the hard limit refuses writes.
+  // In ZooKeeper's format, the soft limits come before `=;`. Only the hard limit refuses writes.
   const limits = `count=1,bytes=1=;countHardLimit=${QUOTA_ZNODES_MAX}`
   await session.ask((client) => client.create(`${QUOTA_PATH}/zookeeper_limits`, limits))
   await session.ask((client) => client.create(`${QUOTA_PATH}/zookeeper_stats`, ''))
@@ -188,26 +187,26 @@ test.each([1, 2, 3])('ACLs, quotas and TTLs hold under crashes and partitions: s
   await createAppWithQuota(ann)
   const bob = ensemble.session('bob')
   await bob.ask((client) => client.addAuth('digest', 'bob:1'))
-  await bob.ask((client) => client.sync('/'))
+  await bob.ask((client) => client.sync('/')) // so that his coordinator has /ann
 
   const violations: AclViolations = []
   runOwner(ann, rng, violations)
   const intruder = runIntruder(bob, rng, violations)
-  const others = [ensemble.session('one'), ensemble.session('two')]
-  for (const other of others) runQuotaAndExpiryClient(other, rng)
+  const quotaClients = [ensemble.session('one'), ensemble.session('two')]
+  for (const session of quotaClients) runQuotaAndExpiryClient(session, rng)
   const { peakZnodeCount, hasSeenTtlZnode } = await runFaults(ensemble, rng)
-  for (const { process } of [ann, bob, ...others]) process.crash('done')
+  for (const { process } of [ann, bob, ...quotaClients]) process.crash('done')
   await ensemble.runForSeconds(12) // sessions and TTLs expire
 
   expect(ensemble.bugs).toEqual([])
   expect(violations).toEqual([])
   expect(intruder.refusedCount).toBeGreaterThan(0)
-  expect(peakZnodeCount).toBe(QUOTA_ZNODES_MAX)
+  expect(peakZnodeCount, 'the quota is reached, and never exceeded').toBe(QUOTA_ZNODES_MAX)
   const trees = ensemble.members.map((name) => treeOf(ensemble, name))
   const [tree] = trees
   if (tree === undefined) throw new Error('no members')
   for (const other of trees) expect(encodeTreeSnapshot(other)).toEqual(encodeTreeSnapshot(tree))
-  expect(pathsWithPrefix(tree, '/ann/').length).toBeGreaterThan(0)
+  expect(pathsWithPrefix(tree, '/ann/').length, 'znodes that ann has created').toBeGreaterThan(0)
   expect(hasSeenTtlZnode).toBe(true)
   expectExpiredZnodesGone(tree)
   expectQuotaStatsMatchTree(tree)

@@ -1,3 +1,4 @@
+/** Tests the simulator's ZooKeeper clients. Their workload must reach the cases for which it exists. */
 import { describe, expect, test } from 'vitest'
 import { checkLinearizability } from '../../../workbench/sim/checker/check.ts'
 import type { HistoryEvent, ZnodeInput } from '../../../workbench/sim/checker/operations.ts'
@@ -10,7 +11,7 @@ const operationKindsIn = (history: readonly HistoryEvent[]) =>
   new Set(history.flatMap((event) => (event.type === 'invoke' ? [(event.input as ZnodeInput).f] : [])))
 
 describe('clients of the znode tree', () => {
-  test('without faults, they use every kind of operation in several sessions, and few outcomes are unknown', async () => {
+  test('without faults, they use all operations, renew sessions, and know nearly all outcomes', async () => {
     const result = await simulate({ seed: 1, clients: 1, faults: [], faultSeconds: 20, shape: BUSY_CLIENTS })
     expect(result.failure).toBeNull()
     expect(result.undecided).toBe(0)
@@ -27,7 +28,9 @@ describe('clients of the znode tree', () => {
     expect(sessions.size).toBeGreaterThan(BUSY_CLIENTS.znodeClients)
   })
 
-  test('with ZooKeeper’s `ready` znode recipe, some readers get a whole configuration, and others are warned of a change', async () => {
+  test('with ZooKeeper’s `ready` recipe, a watch warns readers whose values change meanwhile', async () => {
+    // A writer deletes the znode `ready`, changes several values, and creates `ready` again. A reader watches
+    // `ready` while it reads the values (ZooKeeper §2.3). The run fails if mixed values come without warning.
     const total = emptyConfigReadOutcomeCounts()
     for (let seed = 1; seed <= 3; seed++) {
       const result = await simulate({
@@ -40,14 +43,12 @@ describe('clients of the znode tree', () => {
       expect(result.failure).toBeNull()
       for (const name of ['used', 'warned', 'torn', 'nothing'] as const) total[name] += result.readings[name]
     }
-    // `used` counts the configurations that were read whole, and `warned` those that a watch event
-    // interrupted. `torn` counts the interrupted ones that really mixed old and new values.
-    expect(total.used).toBeGreaterThan(100)
-    expect(total.warned).toBeGreaterThan(0)
-    expect(total.torn).toBeGreaterThan(0)
+    expect(total.used, 'reads without a warning').toBeGreaterThan(100)
+    expect(total.warned, 'reads during which the watch fired').toBeGreaterThan(0)
+    expect(total.torn, 'warned reads that really mixed old and new values').toBeGreaterThan(0)
   })
 
-  test('the checker of their history catches a wrong zxid, and a version that was never written', async () => {
+  test('the checker catches a wrong zxid in their history, and a version never written', async () => {
     const { znodeHistory } = await simulate({
       seed: 2,
       clients: 1,
@@ -58,6 +59,7 @@ describe('clients of the znode tree', () => {
     const conclusionFor = (history: readonly HistoryEvent[]) =>
       checkLinearizability(eventsToOperations(history), { model: 'znodes' }).conclusion
     expect(conclusionFor(znodeHistory)).toBe('linearizable')
+    // Falsify the first answer about a znode that has been changed. It cannot be as old as zxid 1.
     const falsifiedIndex = znodeHistory.findIndex(
       (event) => event.type === 'ok' && 'version' in event.output && (event.output.version ?? 0) > 0,
     )

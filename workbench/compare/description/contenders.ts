@@ -1,6 +1,6 @@
 /**
- * The names that an experiment can use in `protocols`. A contender is one line in a chart: a system, and the
- * way in which clients read from it.
+ * The names that an experiment can use in `protocols`. A contender is one line in a chart: a protocol or a
+ * third-party store, and the way in which clients read from it.
  */
 import {
   isLinearizable,

@@ -40,14 +40,17 @@ import { findPublishedWorkload } from './published-workloads.ts'
 
 export interface Experiment {
   readonly description: ExperimentDescription
-  /** The first contender runs twice. Its second copy, the *control*, shows how large the noise is. */
+  /**
+   * A running copy of a contender is a *system*. The first contender has two systems. Its second one, the
+   * *control*, shows how large the noise is.
+   */
   readonly contenders: readonly Contender[]
   readonly cases: readonly ExperimentCase[]
   /** The points of all cases. A result names its point by the index in this list. */
   readonly points: readonly MeasurementPoint[]
   /** How many times every system is started anew. In the simulator, each start has a different seed. */
   readonly starts: number
-  /** Returns the number of rounds at a point in one start. A round measures each contender for one slice. */
+  /** Returns the number of rounds at a point in one start. A round measures each system for one slice. */
   roundsAt(point: MeasurementPoint): number
   /** How long each system works after its start before it is measured. The simulator needs no warm-up. */
   readonly warmUpMs: number
@@ -97,7 +100,7 @@ export interface MeasurementPoint {
   /** The faults to inject. If there are any, the measurement records a timeline. */
   readonly faults: readonly ReplicaFault[]
   /**
-   * The length of a slice, which is one measurement of one contender. A slice without faults is extended if
+   * The length of a slice, which is one measurement of one system. A slice without faults is extended if
    * too few requests have completed in it.
    */
   readonly sliceMs: number

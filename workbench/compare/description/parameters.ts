@@ -140,7 +140,10 @@ export function parseSweepParameterValue(name: SweepParameterName, text: string)
   throw new ExperimentError(`${name}: "${text}" is not a ${isWhole ? 'whole ' : ''}number ${bounds}`)
 }
 
-/** Divides a wide range at round numbers that grow by a factor (1, 2, 5, 10), and any other evenly. */
+/**
+ * Divides a wide range at the densest series of round numbers that fits: 1, 2, 5, 10, or 1, 3, 10, or else
+ * the powers of ten. It divides any other range evenly.
+ */
 function divideRange(low: number, high: number): number[] {
   if (low === high) return [low]
   if (low === 0 || high < 10 * low)

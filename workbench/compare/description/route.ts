@@ -17,7 +17,8 @@ interface ClientRoute {
 }
 
 /**
- * Returns the route of a client. Except with `own`, a client whose site has replicas asks only those.
+ * Returns the route of a client for the point's `route` setting. With `spread` and `nearest`, a client whose
+ * site has replicas asks only those.
  *
  * @param client - the client's index, from 0.
  */
@@ -46,9 +47,9 @@ export function routeOfClient(contender: Contender, point: MeasurementPoint, cli
 }
 
 /**
- * Whether clients keep all reads away from the leader. An operator would arrange that if the copies of the
- * writes alone make the leader's link the busiest, and so do we. We know no such rule for a CPU limit. To
- * measure that case, the contenders with `sparesLeader` keep reads away under any load.
+ * Whether clients send no reads to the leader. They send none if the copies of the writes alone make the
+ * leader's link the busiest, because an operator would do the same. We have no such formula for a CPU limit.
+ * To measure that case, the contenders with `sparesLeader` avoid the leader under any load.
  */
 function shouldSpareLeader(contender: Contender, point: MeasurementPoint): boolean {
   if (contender.kind !== 'catenary' || !contender.leaderSendsAllCopies || contender.readsAt !== 'any')

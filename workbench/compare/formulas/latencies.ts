@@ -1,4 +1,7 @@
-/** The times of reads and writes, from the delays on their paths. Replicas are named by their positions. */
+/**
+ * The times of reads and writes, from the delays on their paths. A replica is given by its position, where 0
+ * is the head or the leader.
+ */
 import { unreachable } from '../../../protocol/invariants.ts'
 import type { MembersServingStrongReads } from '../../../protocol/replication.ts'
 import type { MeasurementPoint } from '../description/experiment.ts'
@@ -139,7 +142,7 @@ function readWaits(protocol: ModelledProtocol, point: MeasurementPoint, replica:
       if (replica === 0) return NO_WAIT
       return dirtyReadWaits(point, { dirtyMs: commitMs(0), queryMs: roundTripMs(point, [replica, 0]) })
     case 'anyone and all': {
-      // Hermes has no version query. A key stays invalid until the member that took its write commits it.
+      // Hermes has no version query. A key stays invalid until the replica that took its write commits it.
       const share = 1 / point.replicas
       const commitTimes = replicaPositions(point).map((from) => ({ ms: commitMs(from), share }))
       return dirtyReadWaits(point, { dirtyMs: meanMs(commitTimes), queryMs: Number.POSITIVE_INFINITY })
@@ -178,7 +181,10 @@ function dirtyReadWaits(point: MeasurementPoint, times: { dirtyMs: number; query
   return [{ ms: 0, share: 1 - shareWaitingOver(0) }, ...steps, longest]
 }
 
-/** Caches `recentWriteShareAt`. All placements of a point have the same workload object, and only they. */
+/**
+ * Caches `recentWriteShareAt`. The workload object identifies a point: all placements of the point share it,
+ * and no other point does.
+ */
 const recentWriteShares = new WeakMap<WorkloadSpec, RecentWriteShare>()
 
 function recentWriteShareAt({ workload, loop }: MeasurementPoint): RecentWriteShare {

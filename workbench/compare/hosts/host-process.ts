@@ -4,6 +4,8 @@
  *    and writes a heartbeat to that command every second.
  * 2. On the host, it starts the server (`run`). When its standard input ends or falls silent, it kills the
  *    server and removes its data. So nothing is left there, however the comparison or the connection ends.
+ *
+ * Before a comparison, the program runs once on each host to report the machine and its build (`describe`).
  */
 import { spawn } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
@@ -31,6 +33,7 @@ function main(request: HostRequest, command: readonly string[]): void {
   }
 }
 
+/** Creates a directory for the data of one process, inside the folder that all processes of a host share. */
 function newDirectoryIn(folder: string): string {
   mkdirSync(folder, { recursive: true })
   return mkdtempSync(join(folder, 'host-'))

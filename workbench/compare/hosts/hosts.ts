@@ -65,7 +65,8 @@ export function parseRemoteHosts(texts: readonly string[]): RemoteHost[] {
  */
 export function checkExperimentFitsHosts(experiment: Experiment, hosts: readonly RemoteHost[]): void {
   const { costs, cases, contenders, points } = experiment
-  if (costs !== null) throw new ExperimentError('simulate: a simulation runs here; leave --host out')
+  const isSimulated = costs !== null
+  if (isSimulated) throw new ExperimentError('simulate: a simulation runs here; leave --host out')
   const setting = LOCAL_ONLY_SETTINGS.find((name) =>
     cases.some(({ settings }) => settings[name] !== undefined),
   )
@@ -73,6 +74,7 @@ export function checkExperimentFitsHosts(experiment: Experiment, hosts: readonly
     throw new ExperimentError(
       `${setting}: with --host, the machines and links cannot be changed; leave this out`,
     )
+  // Third-party stores (kind `peer`) and NATS can be started only on this machine.
   const localOnly = contenders.find((one) => one.kind === 'peer' || one.deployed === 'nats')
   if (localOnly !== undefined)
     throw new ExperimentError(`protocols: ${localOnly.name} cannot be started with --host`)

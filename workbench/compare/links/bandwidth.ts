@@ -24,7 +24,7 @@ interface Bottleneck {
 
 /** The bandwidth of a bottleneck that is not given out yet, and the flows that still compete for it. */
 interface BottleneckUse<Item> {
-  spareBytesPerMs: number
+  freeBytesPerMs: number
   readonly flows: Set<BandwidthLimitedFlow<Item>>
 }
 
@@ -123,7 +123,7 @@ export class BandwidthLimiter<Item> {
     for (const flow of this.#busyFlows) {
       flow.bytesPerMs = Number.POSITIVE_INFINITY
       for (const bottleneck of this.#pathOf(flow.ends)) {
-        const use = uses.get(bottleneck) ?? { spareBytesPerMs: bottleneck.bytesPerMs, flows: new Set() }
+        const use = uses.get(bottleneck) ?? { freeBytesPerMs: bottleneck.bytesPerMs, flows: new Set() }
         uses.set(bottleneck, use)
         use.flows.add(flow)
       }
@@ -136,7 +136,7 @@ export class BandwidthLimiter<Item> {
         for (const bottleneck of this.#pathOf(flow.ends)) {
           const use = uses.get(bottleneck)
           if (use === undefined) continue
-          use.spareBytesPerMs -= share
+          use.freeBytesPerMs -= share
           use.flows.delete(flow)
           if (use.flows.size === 0) uses.delete(bottleneck)
         }
@@ -166,8 +166,8 @@ export class BandwidthLimiter<Item> {
   }
 }
 
-const equalShareOf = <Item>({ spareBytesPerMs, flows }: BottleneckUse<Item>): number =>
-  spareBytesPerMs / flows.size
+const equalShareOf = <Item>({ freeBytesPerMs, flows }: BottleneckUse<Item>): number =>
+  freeBytesPerMs / flows.size
 
 /** Returns how long a flow still needs for its oldest item, at its current share. */
 const waitMsOf = ({ queue, bytesPerMs }: BandwidthLimitedFlow<unknown>): number =>

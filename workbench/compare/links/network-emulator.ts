@@ -15,7 +15,7 @@ import { type NetworkConditions, replicaNameAtIndex } from '../description/netwo
 import { buildOutputPath, nodeOptionsWithPreload } from '../systems/built-files.ts'
 import type { RelayControlRequest } from './relay-process.ts'
 
-/** The socket folders of the emulators that are still open. They are removed when we exit. */
+/** The socket directories of the emulators that are still open. They are removed when we exit. */
 const openDirectories = new Set<string>()
 const remove = (directory: string) => rmSync(directory, { recursive: true, force: true })
 process.on('exit', () => {
@@ -32,7 +32,7 @@ process.on('exit', () => {
  * await emulator.setNetwork(network, ['n2', 'n1'])
  */
 export class NetworkEmulator {
-  /** Holds the Unix sockets. It is in the temporary folder, because their paths may have only 100 bytes. */
+  /** Holds the Unix sockets. It is in `tmpdir()`, because their paths may have only about 100 bytes. */
   readonly #directory = mkdtempSync(join(tmpdir(), 'links-'))
   readonly #relay: ChildProcess = fork(buildOutputPath('bundle/relay-process.js'), [], { execArgv: [] })
   readonly #exited = new Promise<void>((resolve) => {

@@ -3,7 +3,8 @@ import type { TimeSliceResult } from '../results.ts'
 
 /**
  * Returns the share of the strong reads that needed a version query, from the counters of all replicas before
- * and after a slice. It is absent if there was no read, or if the protocol has no version queries.
+ * and after a slice. It is absent if there was no read, if the protocol has no version queries, or if the
+ * number of replicas that reported has changed.
  */
 export function dirtyShareBetween(
   before: readonly ReplicaStatus[],

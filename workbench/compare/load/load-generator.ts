@@ -13,6 +13,7 @@ type SliceCallbacks = Pick<LoadRunnerOptions, 'onBegin' | 'onEnd'>
 export interface LoadGenerator {
   /** Writes the records of a workload through the first client. */
   fill(clients: readonly LoadTargetSpec[], workload: WorkloadSpec): Promise<void>
+  /** Runs the load of one slice, divided equally among the clients. */
   run(clients: readonly LoadTargetSpec[], load: LoadSpec, callbacks?: SliceCallbacks): Promise<LoadResult>
   /** Ends the generator's process. It never throws. */
   end(): Promise<void>

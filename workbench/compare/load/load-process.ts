@@ -43,7 +43,8 @@ async function connectTo(clients: readonly LoadTargetSpec[]): Promise<readonly L
   return connected.targets
 }
 
-function generatorFor({ workload, seed }: LoadSpec): WorkloadOperationGenerator {
+/** The seed counts only for the first load of a workload. Later loads continue its sequence. */
+function operationGeneratorFor({ workload, seed }: LoadSpec): WorkloadOperationGenerator {
   const key = JSON.stringify(workload)
   if (cachedGenerator?.key !== key)
     cachedGenerator = { key, generator: new WorkloadOperationGenerator(workload, new Rng(seed)) }
@@ -58,7 +59,7 @@ async function handleRequest(request: LoadProcessRequest): Promise<LoadResult | 
     return null
   }
   const result = await runLoad(request.load, targets, {
-    generator: generatorFor(request.load),
+    generator: operationGeneratorFor(request.load),
     onBegin: () => sendToParent({ type: 'began' }),
     onEnd: () => sendToParent({ type: 'ended' }),
   })

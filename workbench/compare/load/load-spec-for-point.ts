@@ -16,10 +16,10 @@ const SLICE_REQUESTS_MIN = 100
  * requests in flight at the two ends of the slice would weigh too much.
  */
 const COMPLETIONS_PER_OUTSTANDING_MIN = 3
-/** A slice ends after this time even if it has too few requests, unless its description asks for more. */
+/** A slice ends after this time even if it has too few requests, unless `sliceMs` is longer. */
 const SLICE_MS_MAX = 10_000
 
-/** The first requests of a closed loop have all started after this time. */
+/** The first requests of a closed loop all start within this time. */
 const START_MS_MAX = 2000
 /** The gap between two first requests, as a multiple of the time that a value needs on the narrowest link. */
 const START_GAP_MARGIN = 1.2

@@ -4,7 +4,7 @@ import type { LoadOperationType } from './target.ts'
 export type KeyDistributionSpec =
   /** All records are equally likely. */
   | { readonly type: 'uniform' }
-  /** YCSB's scrambled zipfian. */
+  /** YCSB's scrambled zipfian. `constant` is YCSB's name for the skew. */
   | { readonly type: 'zipfian'; readonly constant: number }
   /** YCSB's `latest`: a zipfian distribution in which the newest record is the most popular. */
   | { readonly type: 'latest'; readonly constant: number }
@@ -26,7 +26,8 @@ export interface WorkloadSpec {
 
 /**
  * A closed loop keeps a fixed number of operations in flight. An open loop starts operations at a fixed rate
- * without waiting for replies, and measures latency from the time at which each was due.
+ * without waiting for replies, and measures latency from the time at which each was due. It has at most
+ * `outstandingMax` reads and as many writes in flight; further ones wait, and that counts as latency.
  */
 export type OpenOrClosedLoop =
   | { readonly type: 'closed'; readonly outstanding: number }

@@ -17,9 +17,10 @@ export function describeMemberChange(before: readonly string[], after: readonly 
 }
 
 /**
- * Describes a server that leads more chains than an even spread gives it. Returns null if there is none.
+ * Describes a server that leads more groups than an even spread gives it. Returns null if there is none. A
+ * group is a chain, or its equivalent in another protocol, such as a Raft group.
  *
- * @param leaders - the head, leader or primary of each chain.
+ * @param leaders - the head, leader or primary of each group.
  */
 export function describeUnevenLeaders(leaders: readonly string[], serverCount: number): string | null {
   const countOf = (server: string) => leaders.filter((leader) => leader === server).length

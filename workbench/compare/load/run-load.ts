@@ -17,6 +17,7 @@ export interface LoadResult {
   readonly cpuShare: number
 }
 
+/** The first open loop starts the ticker's thread, and all later ones reuse it. */
 let ticker: OpenLoopTicker | null = null
 
 /** @param targets - one for each client. They are not closed afterwards. */

@@ -1,6 +1,6 @@
 /**
- * The load of one slice: a lead-in that is not counted, the measurement, and a wait for the last answers. It
- * has no clock and no sockets, so that real processes and the simulator count in the same way.
+ * The load of one slice: a lead-in that is not counted, the measurement, and a wait for the last answers. Its
+ * clock and targets are parameters, so that real processes and the simulator count in the same way.
  */
 import { Rng } from '../../sim/kernel/rng.ts'
 import { WorkloadOperationGenerator } from '../workload/operation-generator.ts'
@@ -24,20 +24,22 @@ const CATCH_UP_MS = 100
 const FULL_WINDOW_POLL_MS = 0.1
 /** The wait for the last answers ends when none has come for this long, plus the lead-in. */
 const DRAIN_TIMEOUT_MS = 2000
-/** A closed loop begins its measurement after this time even if some first requests have no answer. */
-const SETTLING_MS_MAX = 10_000
+/** A closed loop extends its lead-in by at most this time, even if some first requests have no answer. */
+const LEAD_IN_EXTENSION_MS_MAX = 10_000
+/** A real timer cannot wait for less than this. */
+const TIMER_RESOLUTION_MS = 1
 /** The limit for the values that one client of an open loop has in flight. A client accepts 48 MiB. */
 const WRITTEN_BYTES_MAX = 32e6
 
-/** The phases of a slice, in their order. A slice may skip `settling` and `extended`. */
+/** The phases of a slice, in their order. A slice may skip the two extended ones. */
 type Phase =
   /** The load runs for `leadInMs`, and nothing is counted. */
   | 'lead-in'
   /** A closed loop waits until its first requests, and `leadInWrites` writes, have ended. */
-  | 'settling'
+  | 'extended-lead-in'
   | 'measuring'
   /** `measureMs` has passed, and the measurement goes on until it has enough requests. */
-  | 'extended'
+  | 'extended-measuring'
   /** The measurement has ended, and the runner waits for the last answers. */
   | 'draining'
   | 'drained'
@@ -98,6 +100,7 @@ export class SliceLoadRunner {
   readonly #windows: Window[] = []
   #phase: Phase = 'lead-in'
   #inFlight = 0
+  /** The number of a closed loop's first requests that have not ended. */
   #firstInFlight = 0
   #endedWrites = 0
   #lastAnswerMs = 0
@@ -134,9 +137,9 @@ export class SliceLoadRunner {
     // The first requests of a closed loop find empty queues, so the lead-in lasts until they have ended.
     this.#clock.after(leadInMs, () => {
       if (this.#phase === 'drained') return
-      this.#phase = 'settling'
-      if (this.#hasSettled) this.#endSettling()
-      else this.#clock.after(SETTLING_MS_MAX, () => this.#endSettling())
+      this.#phase = 'extended-lead-in'
+      if (this.#isSteady) this.#endExtendedLeadIn()
+      else this.#clock.after(LEAD_IN_EXTENSION_MS_MAX, () => this.#endExtendedLeadIn())
     })
   }
 
@@ -185,9 +188,8 @@ export class SliceLoadRunner {
 
   #issueFirst(nowMs: number): void {
     const { startGapMs = 0 } = this.#load
-    // A real timer cannot wait for less than a millisecond, so requests that are due sooner start at once.
     for (const [i, request] of this.#requests.entries())
-      if (i * startGapMs < 1) this.#issue(request, this.#generator.next(), nowMs)
+      if (i * startGapMs < TIMER_RESOLUTION_MS) this.#issue(request, this.#generator.next(), nowMs)
       else this.#clock.after(i * startGapMs, () => this.#issueNext(request, this.#clock.now()))
   }
 
@@ -264,7 +266,7 @@ export class SliceLoadRunner {
       this.#issueDueIn(window, nowMs)
     } else if (error === null) this.#issueNext(request, nowMs)
     else this.#clock.after(ERROR_PAUSE_MS, () => this.#issueNext(request, this.#clock.now()))
-    if (this.#phase === 'extended') this.#endIfEnough()
+    if (this.#phase === 'extended-measuring') this.#endIfEnough()
     else if (this.#phase === 'draining') this.#becomeDrainedIfAllAnswered()
   }
 
@@ -283,10 +285,10 @@ export class SliceLoadRunner {
     if (request.isWrite) this.#endedWrites++
     if (request.isFirst) this.#firstInFlight--
     request.isFirst = false
-    if (this.#phase === 'settling' && this.#hasSettled) this.#endSettling(nowMs)
+    if (this.#phase === 'extended-lead-in' && this.#isSteady) this.#endExtendedLeadIn(nowMs)
   }
 
-  get #hasSettled(): boolean {
+  get #isSteady(): boolean {
     return this.#firstInFlight === 0 && this.#endedWrites >= (this.#load.leadInWrites ?? 0)
   }
 
@@ -295,8 +297,8 @@ export class SliceLoadRunner {
       this.#issue(request, this.#generator.next(), nowMs)
   }
 
-  #endSettling(nowMs = this.#clock.now()): void {
-    if (this.#phase !== 'settling') return
+  #endExtendedLeadIn(nowMs = this.#clock.now()): void {
+    if (this.#phase !== 'extended-lead-in') return
     this.#tally.beginAt(nowMs)
     this.#beginMeasuring()
   }
@@ -309,7 +311,7 @@ export class SliceLoadRunner {
     if (this.#load.enough === undefined) return
     this.#clock.after(this.#load.measureMs, () => {
       if (this.#phase !== 'measuring') return
-      this.#phase = 'extended'
+      this.#phase = 'extended-measuring'
       this.#endIfEnough()
     })
   }
@@ -336,8 +338,7 @@ export class SliceLoadRunner {
 
   #watchDrainTimeout(): void {
     const leftMs = this.#lastAnswerMs + DRAIN_TIMEOUT_MS + this.#load.leadInMs - this.#clock.now()
-    // A real timer cannot wait for less than a millisecond.
-    if (leftMs < 1) this.#becomeDrained()
+    if (leftMs < TIMER_RESOLUTION_MS) this.#becomeDrained()
     else if (this.#phase === 'draining') this.#clock.after(leftMs, () => this.#watchDrainTimeout())
   }
 

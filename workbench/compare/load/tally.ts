@@ -29,6 +29,7 @@ class Outcomes {
   readonly writes = createPreciseHistogram()
   errors = 0
 
+  /** @param latencyMs - null if the request adds no latency sample. */
   add(isWrite: boolean, latencyMs: number | null, outcome: Outcome): void {
     if (outcome === 'failed') this.errors++
     const histogram = isWrite ? this.writes : this.reads
@@ -47,7 +48,8 @@ class Outcomes {
 }
 
 /**
- * Counts the requests of one slice. A latency or an error belongs to the time at which its request started.
+ * Counts the requests in the measurement of one slice, which follows its lead-in. A latency or an error
+ * belongs to the time at which its request started.
  */
 export class RequestTally {
   /** The length of the measurement. With `enough`, it is the time limit until `endAt` shortens it. */
@@ -60,9 +62,9 @@ export class RequestTally {
   readonly #sitesOfClients: readonly (string | null)[]
   readonly #bySite = new Map<string, Outcomes>()
   #beginMs = Number.POSITIVE_INFINITY
-  /** The successful requests, each weighted by `#shareInSlice`. */
+  /** The successful requests, each weighted by `#shareInMeasurement`. */
   #weightedSuccesses = 0
-  /** The successful requests that began in the slice. */
+  /** The successful requests that began in the measurement. */
   readonly #successes = { reads: 0, writes: 0 }
 
   constructor({ measureMs, enough, loop, sites = [], hasTimeline }: LoadSpec) {
@@ -97,9 +99,9 @@ export class RequestTally {
   }
 
   succeeded(request: RequestTimingSample, nowMs: number): void {
-    this.#weightedSuccesses += this.#shareInSlice(request.startedMs, nowMs)
+    this.#weightedSuccesses += this.#shareInMeasurement(request.startedMs, nowMs)
     this.#add(request, nowMs - request.startedMs, 'succeeded')
-    if (this.#beganInSlice(request)) this.#successes[request.isWrite ? 'writes' : 'reads']++
+    if (this.#beganInMeasurement(request)) this.#successes[request.isWrite ? 'writes' : 'reads']++
   }
 
   /** In an open loop, a failed request also counts with its latency, because it was due like any other. */
@@ -127,22 +129,22 @@ export class RequestTally {
 
   /**
    * Returns how much a request adds to the throughput. The requests of a closed loop tend to end in bursts,
-   * and over a long link a slice holds only a few bursts. One burst more or less could change the result by
-   * a third, so a request counts with the share of its duration that lies in the slice.
+   * and over a long link a measurement holds only a few bursts. One burst more or less could change the
+   * result by a third, so a request counts with the share of its duration that lies in the measurement.
    */
-  #shareInSlice(startedMs: number, endedMs: number): number {
+  #shareInMeasurement(startedMs: number, endedMs: number): number {
     const { endMs } = this
     if (this.#isOpenLoop || endedMs === startedMs) return endedMs >= this.#beginMs && endedMs < endMs ? 1 : 0
     const insideMs = Math.min(endedMs, endMs) - Math.max(startedMs, this.#beginMs)
     return insideMs > 0 ? insideMs / (endedMs - startedMs) : 0
   }
 
-  #beganInSlice({ startedMs }: RequestTimingSample): boolean {
+  #beganInMeasurement({ startedMs }: RequestTimingSample): boolean {
     return startedMs >= this.#beginMs && startedMs - this.#beginMs < this.#lengthMs
   }
 
   #add(request: RequestTimingSample, latencyMs: number | null, outcome: Outcome): void {
-    if (!this.#beganInSlice(request)) return
+    if (!this.#beganInMeasurement(request)) return
     const { isWrite, startedMs } = request
     const atMs = startedMs - this.#beginMs
     const site = this.#sitesOfClients[request.client] ?? null

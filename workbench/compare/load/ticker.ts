@@ -31,7 +31,7 @@ export class OpenLoopTicker {
   /** Starts the thread. It does not keep the process alive. */
   static async open(): Promise<OpenLoopTicker> {
     const ticker = new OpenLoopTicker()
-    await once(ticker.#worker, 'message')
+    await once(ticker.#worker, 'message') // the first message says that the thread runs
     ticker.#worker.on('message', () => {
       ticker.#isSleeping = false
       ticker.#tick()

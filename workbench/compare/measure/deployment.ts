@@ -17,13 +17,13 @@ const UNSHAPED_NETWORK: NetworkConditions = { links: [], bandwidths: {}, sites: 
 const RECOVERY_TIMEOUT_MS = 15_000
 const POLL_MS = 100
 /**
- * A system has settled when its servers together use less than this share of a core, plus `HEARTBEAT_SHARE`
- * for each member.
+ * A system is idle when its servers together use less than this share of a core, plus `HEARTBEAT_SHARE` for
+ * each member.
  */
-const SETTLED_SHARE = 0.25
+const IDLE_SHARE = 0.25
 const HEARTBEAT_SHARE = 0.04
-const SETTLE_STEP_MS = 20
-const SETTLE_MS_MAX = 500
+const IDLE_CHECK_MS = 20
+const IDLE_WAIT_MS_MAX = 500
 
 /**
  * A running system, with the state that an experiment gives it: positions, links, quota, records and faults.
@@ -51,12 +51,13 @@ export class BenchmarkDeployment {
   }
 
   /**
-   * Waits until the system has all its members, and names them by their positions.
+   * Waits until the system has all its members, and names them by their positions. Each then gets the links
+   * and the sync delay of its position.
    *
    * @throws if a member stays missing.
    */
   async findPositions(): Promise<void> {
-    const { replicas } = this.system.record
+    const { replicas } = this.system.description
     const endMs = performance.now() + RECOVERY_TIMEOUT_MS
     for (;;) {
       this.#signal.throwIfAborted()
@@ -98,7 +99,7 @@ export class BenchmarkDeployment {
   async #applyToPositions(): Promise<void> {
     for (const { name, pid } of this.system.servers)
       this.system.setSyncDelay?.({ pid, delayMs: this.#syncDelaysMs[this.#members.indexOf(name)] ?? 0 })
-    await this.system.links?.setNetwork(this.#network, this.#members)
+    await this.system.relay?.setNetwork(this.#network, this.#members)
   }
 
   /** Describes how each client of a point reaches the system. */
@@ -144,16 +145,19 @@ export class BenchmarkDeployment {
     }
   }
 
-  /** Waits until the servers have finished the work that a slice has left, such as a flush of their store. */
-  async settle({ stepMs = SETTLE_STEP_MS, msMax = SETTLE_MS_MAX } = {}): Promise<void> {
+  /**
+   * Waits until the servers have finished the work that a slice has left, such as a flush of their store. It
+   * checks every `stepMs`, and gives up silently after `msMax`.
+   */
+  async waitUntilIdle({ stepMs = IDLE_CHECK_MS, msMax = IDLE_WAIT_MS_MAX } = {}): Promise<void> {
     const sampleCpu = () => ({ us: this.cpuUs()?.reduce((sum, us) => sum + us, 0), atMs: performance.now() })
-    const settledShare = SETTLED_SHARE + HEARTBEAT_SHARE * this.#members.length
+    const idleShare = IDLE_SHARE + HEARTBEAT_SHARE * this.#members.length
     let before = sampleCpu()
     const endMs = before.atMs + msMax
     while (before.us !== undefined && before.atMs < endMs) {
       await sleep(stepMs)
       const after = sampleCpu()
-      if ((after.us ?? 0) - before.us < settledShare * 1000 * (after.atMs - before.atMs)) return
+      if ((after.us ?? 0) - before.us < idleShare * 1000 * (after.atMs - before.atMs)) return
       before = after
     }
   }
@@ -175,7 +179,7 @@ export class BenchmarkDeployment {
     if (!this.system.isRemote) this.#updateServerCpuTimes()
     this.#updateCoordinatorCpuTimes()
     process.kill(pid, 'SIGKILL')
-    this.#quotaGroups?.raiseToWholeCore(name)
+    this.#quotaGroups?.raiseToWholeCore(name) // or its quota would delay the closing of its connections
   }
 
   /**

@@ -90,7 +90,7 @@ export async function withExistingCluster(
     })
     const start = async () => asRunningSystem(client, facts, { connect: cluster, prefix })
     try {
-      await work({ refusal: () => null, missing: async () => null, start })
+      await work({ refusal: () => null, findInstallProblem: async () => null, start })
     } finally {
       await deleteKeys(client, prefix, experiment).catch(({ message }: Error) => {
         const what = `its keys could not be deleted; they begin with ${prefix} (${message})`
@@ -123,6 +123,7 @@ function checkNeedsNoOwnProcesses(description: ExperimentDescription): void {
 
 type ClusterFacts = Awaited<ReturnType<typeof fetchClusterFacts>>
 
+/** Asks the cluster for its settings. `replicas` counts the serving members of its shortest chain. */
 async function fetchClusterFacts(client: Client) {
   const answers = await client.status({ timeoutMs: STATUS_TIMEOUT_MS })
   const status = answers.find((answer) => answer.status?.cluster != null)?.status
@@ -130,17 +131,17 @@ async function fetchClusterFacts(client: Client) {
     const why = answers.find(({ error }) => error !== null)?.error?.message ?? 'none has joined it yet'
     throw new ExperimentError(`servers: no server reports the settings of its cluster: ${why}`)
   }
-  const { cluster, configurations, version = 'unknown' } = status
+  const { cluster: settings, configurations, version = 'unknown' } = status
   const chains = configurations.filter(
-    ({ chain, removed }) => !removed && isChainMeantToExist(cluster, chain),
+    ({ chain, removed }) => !removed && isChainMeantToExist(settings, chain),
   )
   return {
     version,
-    replication: cluster.replication,
+    replication: settings.replication,
     replicas: Math.min(...chains.map(({ members }) => members.filter(({ serving }) => serving).length)),
     chains: chains.length,
     durability:
-      DURABILITY_LEVELS.find((name) => CATENARY_DURABILITY_BY_LEVEL[name].setting === cluster.durability) ??
+      DURABILITY_LEVELS.find((name) => CATENARY_DURABILITY_BY_LEVEL[name].setting === settings.durability) ??
       'durable',
   }
 }
@@ -174,18 +175,18 @@ function asRunningSystem(
   connection: Parameters<typeof catenaryLoadTargetSpec>[0],
 ): RunningSystemUnderTest {
   const { version, replicas, replication, durability } = facts
-  const { description, setting } = CATENARY_DURABILITY_BY_LEVEL[durability]
+  const { description: durabilityText, setting } = CATENARY_DURABILITY_BY_LEVEL[durability]
   const flags = [
     `--replication ${replication}`,
     `--durability ${setting}`,
     'all else as its operator has set it',
   ]
   return {
-    record: {
+    description: {
       kind: 'catenary',
       version,
       replicas,
-      durability: description,
+      durability: durabilityText,
       flags,
       client: CATENARY_CLIENT_DESCRIPTION,
     },
@@ -194,6 +195,7 @@ function asRunningSystem(
       servingMembersInOrder(
         (await client.status({ timeoutMs: STATUS_TIMEOUT_MS })).map(({ status }) => status),
       ),
+    // A client can pick one server only through a zone of that name, which this cluster does not have.
     target: (routing) => catenaryLoadTargetSpec(connection, { ...routing, near: routing.members }),
     stop: async () => {},
   }

@@ -56,12 +56,13 @@ export async function measureTimeSlice(
   return { ...finalTry, events }
 }
 
+/** Runs the load once, inflicts the point's faults during it, and measures the CPU time that it costs. */
 async function runOnce(
   { contender, deployment, generator }: MeasuredSide,
   point: MeasurementPoint,
   load: LoadSpec,
 ): Promise<Omit<SliceMeasurement, 'events'>> {
-  const relayPid = deployment.system.links?.pid
+  const relayPid = deployment.system.relay?.pid
   const timers: NodeJS.Timeout[] = []
   const samples: CpuSample[] = []
   let faultError: unknown = null
@@ -73,6 +74,7 @@ async function runOnce(
     }
   }
 
+  // A slice with a timeline has faults, and gets no share of dirty reads.
   const statuses = async () => (load.hasTimeline ? [] : ((await deployment.system.replicaStatuses?.()) ?? []))
   const statusesBefore = await statuses()
   const cpuBefore = deployment.cpuUs()
@@ -93,18 +95,22 @@ async function runOnce(
   const { figures, succeeded, firstError, cpuShare } = result
   if (point.faults.length === 0) {
     if (succeeded === 0 && firstError !== null) throw new Error(`every request failed: ${firstError}`)
-    await deployment.settle()
+    await deployment.waitUntilIdle()
   }
   // The CPU time covers all requests from the lead-in to the last answer, and the work that they left behind.
-  const cpuUs = deployment.cpuUs()?.map((us, i) => rounded((us - (cpuBefore?.[i] ?? 0)) / succeeded))
-  const coordinatorCpuUs = rounded((deployment.coordinatorCpuUs() - coordinatorCpuBeforeUs) / succeeded)
+  const cpuUs = deployment
+    .cpuUs()
+    ?.map((us, i) => roundToHundredths((us - (cpuBefore?.[i] ?? 0)) / succeeded))
+  const coordinatorCpuUs = roundToHundredths(
+    (deployment.coordinatorCpuUs() - coordinatorCpuBeforeUs) / succeeded,
+  )
   const isCpuKnown = cpuUs !== undefined && cpuBefore !== null && succeeded > 0
   return {
     ...figures,
     ...dirtyShareBetween(statusesBefore, await statuses()),
     firstError,
     ...(isCpuKnown ? { cpuUs, coordinatorCpuUs } : { cpuUs: null }),
-    clientCpuShare: rounded(cpuShare),
+    clientCpuShare: roundToHundredths(cpuShare),
     ...cpuSharesBetween(samples),
   }
 }
@@ -128,12 +134,12 @@ function cpuSharesBetween([from, to]: readonly CpuSample[]): Pick<
 > {
   if (from === undefined || to === undefined) return { machineCpuShare: null }
   const busyShare = busyShareBetween(from, to)
-  const machineCpuShare = busyShare === null ? null : rounded(busyShare)
+  const machineCpuShare = busyShare === null ? null : roundToHundredths(busyShare)
   if (from.relayUs === null || to.relayUs === null) return { machineCpuShare }
   return {
     machineCpuShare,
-    relayCpuShare: rounded((to.relayUs - from.relayUs) / 1000 / (to.atMs - from.atMs)),
+    relayCpuShare: roundToHundredths((to.relayUs - from.relayUs) / 1000 / (to.atMs - from.atMs)),
   }
 }
 
-const rounded = (value: number) => Math.round(value * 100) / 100
+const roundToHundredths = (value: number) => Math.round(value * 100) / 100

@@ -57,7 +57,7 @@ export async function measureExperimentOnSystems(context: MeasurementContext): P
   const supportedPoints = new Map<Contender, readonly MeasurementPoint[]>()
   for (const contender of experiment.contenders) {
     const system = context.systemOf(contender)
-    const missing = await system.missing()
+    const missing = await system.findInstallProblem()
     const reasons = experiment.points.map((point) => missing ?? refusalOf(system, point))
     for (const what of new Set(reasons))
       if (what !== null) recorder.problem({ contender: contender.name, what })

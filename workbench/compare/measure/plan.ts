@@ -43,12 +43,12 @@ export function planMeasurementStages(
       const [firstFaulty, ...otherFaulty] = group.filter(({ faults }) => faults.length > 0)
       // A system changes while it runs, so every second start takes the points backwards.
       const ordered = start % 2 === 0 ? faultFree : faultFree.reverse()
-      // A fault damages the cluster, so each point with faults ends its stage.
+      // A fault damages the system, so each point with faults ends its stage.
       const firstStage = firstFaulty === undefined ? ordered : [...ordered, firstFaulty]
       const laterStages = otherFaulty.map((point) => [point])
       return [firstStage, ...laterStages].flatMap((points) => {
-        const clusters = assignSidesToClusters(experiment.contenders, points, canMeasure)
-        return orderForRound(clusters, start).map((sides) => ({ start, points, sides }))
+        const systems = assignSidesToSystems(experiment.contenders, points, canMeasure)
+        return orderForRound(systems, start).map((sides) => ({ start, points, sides }))
       })
     }),
   )
@@ -56,8 +56,8 @@ export function planMeasurementStages(
 }
 
 /**
- * Groups the points that need the same cluster. The relay that shapes links costs time, so cases with and
- * without it never share a cluster. A point with a delay of 0 is grouped with the other delays of its case.
+ * Groups the points that need the same system. The relay that shapes links costs time, so cases with and
+ * without it never share a system. A point with a delay of 0 is grouped with the other delays of its case.
  */
 function groupPoints({ cases }: Experiment): MeasurementPoint[][] {
   return groupedBy(
@@ -70,8 +70,11 @@ function groupPoints({ cases }: Experiment): MeasurementPoint[][] {
   ).map((group) => group.map(({ point }) => point))
 }
 
-/** Contenders that differ only in how they read share a cluster, unless a fault damages it. */
-function assignSidesToClusters(
+/**
+ * Returns the sides of each system, including the control. Contenders that differ only in how they read share
+ * a system, unless a fault damages it.
+ */
+function assignSidesToSystems(
   contenders: readonly Contender[],
   points: readonly MeasurementPoint[],
   canMeasure: (contender: Contender, point: MeasurementPoint) => boolean,

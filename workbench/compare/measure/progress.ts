@@ -12,17 +12,26 @@ export interface StepDurationEstimate {
   readonly kind: (typeof KINDS)[number]
   readonly estimatedMs: number
 }
-const KINDS = ['start', 'warm-up', 'slice'] as const
+const KINDS = ['startup', 'warm-up', 'slice'] as const
 
 const REPORT_EVERY_MS = 1000
 /** The initial estimates count as much as finished steps of this total duration. */
 const PRIOR_WEIGHT_MS = 1000
 /** Rough estimates, which affect only the progress that is shown. */
-const ESTIMATES = { stageMs: 1000, processMs: 450, extraProcesses: 2, warmUpFactor: 1.1, sliceOverheadMs: 60 }
+const ESTIMATES = {
+  /** The startup of a stage takes `stageMs`, plus `processMs` for each process. */
+  stageMs: 1000,
+  processMs: 450,
+  /** The number of processes besides the replicas. */
+  extraProcesses: 2,
+  /** A warm-up takes this many times as long as its load runs. */
+  warmUpFactor: 1.1,
+  sliceOverheadMs: 60,
+}
 
-/** The start of a stage includes the writing of its first records. */
+/** The startup of a stage includes the writing of its first records. */
 export const estimateStageStartupDuration = ({ points }: MeasurementStage): StepDurationEstimate => ({
-  kind: 'start',
+  kind: 'startup',
   estimatedMs:
     ESTIMATES.stageMs + ESTIMATES.processMs * (ESTIMATES.extraProcesses + (points[0]?.replicas ?? 0)),
 })
@@ -34,7 +43,8 @@ export const estimateWarmUpDuration = (ms: number): StepDurationEstimate => ({
 
 export function estimateTimeSliceDuration(point: MeasurementPoint): StepDurationEstimate {
   const { leadInMs, measureMs } = loadSpecForPoint(point, 0)
-  // A slice may go on until it has enough requests. The finished steps correct this estimate.
+  // The wait for the last answers counts as a second lead-in. A slice may also go on until it has enough
+  // requests, but the finished steps correct the estimate for that.
   return { kind: 'slice', estimatedMs: 2 * leadInMs + measureMs + ESTIMATES.sliceOverheadMs }
 }
 

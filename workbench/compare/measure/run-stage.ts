@@ -41,7 +41,7 @@ type StageSide = PlannedSide & MeasuredSide
 /** The first slice at a point has this much more lead-in, so that clients connect and learn the latencies. */
 const EXTRA_LEAD_IN_MS = 100
 /** How often, and for how long at most, we check whether the servers are idle again after the warm-up. */
-const SETTLING_AFTER_WARM_UP = { stepMs: 500, msMax: 20_000 }
+const IDLE_WAIT_AFTER_WARM_UP = { stepMs: 500, msMax: 20_000 }
 
 /** @throws the signal's reason. A system that fails becomes a problem in the results. */
 export function runMeasurementStage(
@@ -140,14 +140,17 @@ class StageRun {
       })
       const deployment = new BenchmarkDeployment(system, signal)
       this.#sides = sides.map((side) => ({ ...side, deployment, generator: startGenerator() }))
-      for (const { contender: named } of sides)
-        recorder.system({ ...system.record, id: named.name, title: named.title })
+      for (const side of sides)
+        recorder.system({ ...system.description, id: side.contender.name, title: side.contender.title })
     } catch (error) {
       this.#reportProblem(sides, 'did not start', error)
     }
   }
 
-  /** Writes a workload's records, unless the system has them. Catenary can update keys that are absent. */
+  /**
+   * Writes a workload's records, unless the system has them. Catenary needs none for a workload of only
+   * updates, because an update there also creates the key.
+   */
   async #fill(side: StageSide, point: MeasurementPoint, workload: WorkloadSpec): Promise<void> {
     const { deployment, contender } = side
     const { records } = deployment
@@ -156,7 +159,7 @@ class StageRun {
     const hasOnlyUpdates = Object.keys(workload.shares).every((type) => type === 'update')
     if (!isSameSize) deployment.records = null
     if (hasOnlyUpdates && contender.kind === 'catenary') return
-    await deployment.setConditions(null)
+    await deployment.setConditions(null) // delays and limits would only slow the filling down
     await side.generator.fill(deployment.clients(contender, point), workload)
     deployment.records = workload
   }
@@ -181,10 +184,10 @@ class StageRun {
       )
     }
     // The servers' JIT compilers are still busy after the warm-up, which would slow the first slices down.
-    await this.#sides[0]?.deployment.settle(SETTLING_AFTER_WARM_UP)
+    await this.#sides[0]?.deployment.waitUntilIdle(IDLE_WAIT_AFTER_WARM_UP)
   }
 
-  /** Warms the sides up under the load of a point. Returns those whose rate is still climbing. */
+  /** Warms the sides up under the load of a point. Returns the cold ones, whose rate still climbs. */
   async #warmUpAt(point: MeasurementPoint, sides: readonly StageSide[]): Promise<StageSide[]> {
     const { warmUpMs } = this.#context.experiment
     const load = loadSpecForPoint(point, 0)

@@ -12,9 +12,10 @@ import { isClimbing } from '../statistics.ts'
 const WARM_UP_SLICE_MS = 500
 /** Slices alternate between a high load, for the per-request code, and a low one, for the per-batch code. */
 const OUTSTANDING_CYCLE = [64, 4]
-const BYTES_IN_FLIGHT_MAX = 4e6
-/** The limits of an open-loop slice. Large values allow fewer requests in flight, and so a lower rate. */
-const OPEN_LOOP = { perSecondMax: 5000, perSecondPerInFlight: 100, outstandingMax: 64 }
+/** The values of the outstanding requests may have this size together, so that no queue overflows. */
+const OUTSTANDING_BYTES_MAX = 4e6
+/** The limits of an open-loop slice. Large values allow fewer outstanding requests, and so a lower rate. */
+const OPEN_LOOP = { perSecondMax: 5000, perSecondPerOutstanding: 100, outstandingMax: 64 }
 /** *Levelling* is a point's own warm-up, which goes on until the rate no longer climbs. */
 const LEVELLING_SLICES_MIN = 8
 /** Levelling lasts at most this many times as long as the first warm-up (`warmUpMs`). */
@@ -35,7 +36,7 @@ export function buildWarmUpLoads(points: readonly MeasurementPoint[], warmUpMs: 
     shares: Object.fromEntries(types.map((type) => [type, 1 / types.length])),
     scanLengthMax: Math.max(...points.map((point) => point.workload.scanLengthMax)),
   }
-  const inFlightMax = Math.max(first.clients, Math.floor(BYTES_IN_FLIGHT_MAX / workload.valueBytes))
+  const outstandingThatFit = Math.max(first.clients, Math.floor(OUTSTANDING_BYTES_MAX / workload.valueBytes))
   const slices = Math.ceil(warmUpMs / WARM_UP_SLICE_MS)
   const openLoop = points.find(({ loop }) => loop.type === 'open')?.loop
   const loopOf = (slice: number): OpenOrClosedLoop => {
@@ -43,11 +44,11 @@ export function buildWarmUpLoads(points: readonly MeasurementPoint[], warmUpMs: 
     if (openLoop?.type === 'open' && slice === slices - 1 && slice > 0)
       return {
         ...openLoop,
-        perSecond: Math.min(OPEN_LOOP.perSecondMax, OPEN_LOOP.perSecondPerInFlight * inFlightMax),
-        outstandingMax: Math.min(OPEN_LOOP.outstandingMax, inFlightMax),
+        perSecond: Math.min(OPEN_LOOP.perSecondMax, OPEN_LOOP.perSecondPerOutstanding * outstandingThatFit),
+        outstandingMax: Math.min(OPEN_LOOP.outstandingMax, outstandingThatFit),
       }
     const outstanding = Math.max(first.clients, OUTSTANDING_CYCLE[slice % OUTSTANDING_CYCLE.length] ?? 1)
-    return { type: 'closed', outstanding: Math.min(outstanding, inFlightMax) }
+    return { type: 'closed', outstanding: Math.min(outstanding, outstandingThatFit) }
   }
   return Array.from({ length: slices }, (_, slice) => ({
     workload,
@@ -60,8 +61,9 @@ export function buildWarmUpLoads(points: readonly MeasurementPoint[], warmUpMs: 
 }
 
 /**
- * Runs slices of the sides alternately until each rate has stopped climbing once. All get equally many.
- * The check looks at the later half of the slices so far. That span grows, so it also finds a slow climb.
+ * Runs slices of the sides alternately, until the rate of each side has been level at least once. All sides
+ * get equally many slices. The check looks at the later half of the slices so far. That span grows, so it
+ * also finds a slow climb.
  *
  * @param runSlice - puts load on a side for a short time, and returns its rate.
  * @returns the sides that were still getting faster after `slicesMax` slices.

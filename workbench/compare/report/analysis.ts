@@ -64,7 +64,7 @@ export interface Lead extends ContenderPair {
 
 /** Says who is best at one point. */
 export interface PointVerdict {
-  /** The best contender, and then all that it does not beat by more than the noise. */
+  /** The best contender, and then all down to the last one that it does not beat by more than the noise. */
   readonly leaders: readonly [Contender, ...Contender[]]
   /** The best of the other contenders, or null if all are leaders. */
   readonly runnerUp: Contender | null
@@ -150,7 +150,8 @@ export class ResultsAnalysis {
    * slice in every start. Its figures then depend on the progress of its JIT compiler.
    */
   isClimbing(point: MeasurementPoint): boolean {
-    if (this.experiment.costs !== null || !isCpuBound(point)) return false
+    const isSimulated = this.experiment.costs !== null
+    if (isSimulated || !isCpuBound(point)) return false
     return this.contenders.some((contender) => {
       const slices = this.slicesOf(point, contender)
       const starts = [...new Set(slices.map(({ start }) => start))]
@@ -192,9 +193,9 @@ export class ResultsAnalysis {
     const [best, ...others] = this.contenders
       .flatMap((contender) => {
         const figure = this.figure(point, contender, metric)
-        return figure === null ? [] : [{ contender, rank: sign * figure.median }]
+        return figure === null ? [] : [{ contender, sortKey: sign * figure.median }]
       })
-      .sort((a, b) => Number(isBehind(a.contender)) - Number(isBehind(b.contender)) || a.rank - b.rank)
+      .sort((a, b) => Number(isBehind(a.contender)) - Number(isBehind(b.contender)) || a.sortKey - b.sortKey)
       .map(({ contender }) => contender)
     if (best === undefined || others.length === 0) return null
     const isBeaten = (other: Contender) =>
@@ -256,7 +257,7 @@ export class ResultsAnalysis {
     return this.#ratios(point, metric, ['control', first])
   }
 
-  /** Divides each slice of one side by the other side's slice of the same round. */
+  /** Returns the ratios of two contenders' figures in slices of the same round, reduced by `samplesOf`. */
   #ratios(
     point: MeasurementPoint,
     metric: MetricName,

@@ -71,7 +71,8 @@ export function describeSharedConditions({
   const { workload, loop } = point
   const phrase = (name: SweepParameterName, value: number | null | undefined) =>
     name === varies || value === null || value === undefined ? '' : SWEEP_PARAMETERS[name].phrase(value)
-  const given = (name: SweepParameterName) => {
+  // Some conditions are listed only if the case's settings name them.
+  const phraseIfGiven = (name: SweepParameterName) => {
     const numbers = settings[name]
     return numbers === undefined ? '' : phrase(name, parseSweepParameterValues(name, numbers)[0])
   }
@@ -82,25 +83,25 @@ export function describeSharedConditions({
     settings.regions === undefined
       ? phrase('replicas', point.replicas)
       : `a replica and a client in each of ${listOf(settings.regions)}`,
-    given('chains'),
+    phraseIfGiven('chains'),
     settings.ycsb === undefined
       ? phrase('reads', Number((100 * workloadReadFraction(workload)).toPrecision(10)))
       : workload.name,
     `${keyCount}${workload.keys.type === 'skewed' ? '' : `${workload.keys.type} `}keys`,
-    given('skew'),
-    given('writeSkew'),
+    phraseIfGiven('skew'),
+    phraseIfGiven('writeSkew'),
     phrase('values', workload.valueBytes),
     loop.type === 'open' ? phrase('rate', loop.perSecond) : phrase('outstanding', loop.outstanding),
-    given('clients'),
+    phraseIfGiven('clients'),
     routeText(point),
-    given('delay'),
-    given('bandwidth'),
+    phraseIfGiven('delay'),
+    phraseIfGiven('bandwidth'),
     ...(settings.site ?? []).map((text) => `site ${text}`),
     ...(settings.link ?? []).map((text) => `link ${text}`),
     ...point.syncDelaysMs.map((ms, i) =>
       ms === 0 ? '' : `each sync of ${replicaNameAtIndex(i)} takes ${ms} ms longer`,
     ),
-    given('cpu'),
+    phraseIfGiven('cpu'),
     { durable: 'synced writes', relaxed: 'periodic syncs', memory: 'no syncs' }[point.durability],
     ...point.faults.map((fault) => `${describeReplicaFault(fault)} at ${fault.atMs / 1000} s`),
   ].filter((text) => text !== '')
@@ -141,7 +142,7 @@ export function describeSampleSizes(analysis: ResultsAnalysis): string {
   const warning =
     capped === 0
       ? ''
-      : ` ${capped} of ${sizes.length} have slices that ended with too few; a higher --seconds helps.`
+      : ` ${capped} of ${sizes.length} have slices that ended with too few requests; a higher --seconds helps.`
   return `Each figure rests on ${kinds.join(' and ') || 'no request'}.${warning}`
 }
 

@@ -17,6 +17,7 @@ import {
 } from './svg.ts'
 import { describeContest } from './verdicts.ts'
 
+// All lengths in this file are in pixels.
 const WIDTH = { bars: 380, lines: 560 }
 const MARGIN = 14
 const LINE_HEIGHT = 16
@@ -34,7 +35,7 @@ const LEGEND = {
 }
 /** A line chart has at most as many series as there are styles, so that no two series look alike. */
 const SERIES_MAX = SERIES_STYLES.length
-/** These contenders always get the style with their index in `SERIES_STYLES`. */
+/** The contender at each index of this list always gets the style at the same index of `SERIES_STYLES`. */
 const FIXED_STYLE_CONTENDERS = ['craq', 'raft-lease', 'raft-followers', 'abd', 'hermes', 'raft-quorum-leases']
 
 /** Returns the charts of an experiment as SVG, in the order of its cases. */

@@ -3,11 +3,32 @@ import { predictMetricByFormula } from '../formulas/formulas.ts'
 import type { ResultsAnalysis } from './analysis.ts'
 import { METRIC_DEFINITIONS } from './metrics.ts'
 
-const HEADER_LINE =
-  'origin,case,parameter,x,protocol,figure,unit,median,min,max,reads,writes,starts,is_capped,formula,control,noise,is_best,is_overloaded'
+/** The published names of the columns. `protocol` names the contender, and `figure` names the metric. */
+const COLUMNS = [
+  'origin',
+  'case',
+  'parameter',
+  'x',
+  'protocol',
+  'figure',
+  'unit',
+  'median',
+  'min',
+  'max',
+  'reads',
+  'writes',
+  'starts',
+  'is_capped',
+  'formula',
+  'control',
+  'noise',
+  'is_best',
+  'is_overloaded',
+] as const
+type Row = Record<(typeof COLUMNS)[number], string | number | boolean | null>
 
 /**
- * Returns one line for each point, contender and figure, also for the figures that the experiment does not
+ * Returns one line for each point, contender and metric, also for the metrics that the experiment does not
  * show. `control` is the control's figure divided by the first contender's. `noise` is the factor below which
  * a difference names no winner. `is_best` is true for all contenders that the best one does not beat, and is
  * empty where no winner is named.
@@ -24,36 +45,36 @@ export function formatResultsCsv(analysis: ResultsAnalysis): string {
           const figure = analysis.figure(point, contender, metric)
           if (figure === null) return []
           const { reads, writes, starts, isCapped } = analysis.sampleSize(point, contender)
-          const cells = [
+          const row: Row = {
             origin,
-            experimentCase.name,
-            experimentCase.varies,
-            point.x,
-            contender.name,
-            metric,
-            METRIC_DEFINITIONS[metric].unit,
-            figure.median,
-            figure.min,
-            figure.max,
+            case: experimentCase.name,
+            parameter: experimentCase.varies,
+            x: point.x,
+            protocol: contender.name,
+            figure: metric,
+            unit: METRIC_DEFINITIONS[metric].unit,
+            median: figure.median,
+            min: figure.min,
+            max: figure.max,
             reads,
             writes,
             starts,
-            isCapped,
-            predictMetricByFormula(contender, point, metric),
+            is_capped: isCapped,
+            formula: predictMetricByFormula(contender, point, metric),
             control,
             noise,
-            verdict?.leaders.includes(contender) ?? null,
-            analysis.isOverloaded(point, contender),
-          ]
-          return [cells.map(cellOf).join(',')]
+            is_best: verdict?.leaders.includes(contender) ?? null,
+            is_overloaded: analysis.isOverloaded(point, contender),
+          }
+          return [COLUMNS.map((column) => formatCell(row[column])).join(',')]
         })
       }),
     ),
   )
-  return `${[HEADER_LINE, ...rows].join('\n')}\n`
+  return `${[COLUMNS.join(','), ...rows].join('\n')}\n`
 }
 
-function cellOf(value: string | number | boolean | null): string {
+function formatCell(value: string | number | boolean | null): string {
   if (typeof value === 'number') return String(Number.isInteger(value) ? value : Number(value.toPrecision(5)))
   const text = String(value ?? '')
   return /[",\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text

@@ -35,12 +35,13 @@ export interface MapCell {
   readonly row: number
   /** The index in `MAP_BANDS`. */
   readonly band: number
+  /** The mean latency of a write. */
   readonly writeUs: { readonly craq: number; readonly rival: number }
 }
 
 export type MapWinner = 'craq' | 'tie' | 'rival'
 
-/** A workload on the map. Its winner has the lower mean of all requests. */
+/** A workload on the map. Its winner has the lower mean latency, over reads and writes together. */
 export interface MapDot extends MapPosition {
   readonly winner: MapWinner
 }
@@ -58,7 +59,10 @@ const CELL_READ_PERCENT = 95
 /** Times that differ by less than this factor tie. */
 const TIE_FACTOR = 1.1
 
-/** A cell is in the first band whose `below` exceeds CRAQ's mean read, divided by the rival's. */
+/**
+ * The colours of the cells. A cell's ratio is CRAQ's mean read latency divided by the rival's. The cell is in
+ * the first band whose `below` exceeds that ratio.
+ */
 export const MAP_BANDS = [
   { below: 0.1, colour: '#5b9fd1', text: 'under 10 % as long' },
   { below: 0.25, colour: '#86bbe0', text: '10 to 25 % as long' },

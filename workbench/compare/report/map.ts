@@ -1,6 +1,6 @@
 /**
- * Draws the map of docs/comparing/COMPARISON.md: writes a second against skew, coloured by how CRAQ's reads
- * compare with a rival's. The published workloads are dots on it.
+ * Draws the heat map of docs/comparing/COMPARISON.md: writes a second against skew, coloured by how CRAQ's
+ * reads compare with a rival's. The published workloads are dots on it.
  */
 
 import { listOf } from '../../../runtime/list-text.ts'
@@ -47,6 +47,7 @@ export const PUBLISHED_MAPS: Readonly<Record<string, MapOptions>> = {
   },
 }
 
+// All lengths in this file are in pixels.
 const WIDTH = 720
 const PLOT = { left: 50, right: 490, top: 56, bottom: 336 }
 const LEGEND = { left: 506, rowHeight: 18, markSize: 12, textLeft: 18 }

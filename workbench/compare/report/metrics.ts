@@ -50,7 +50,7 @@ export const METRIC_DEFINITIONS: Readonly<Record<MetricName, MetricDefinition>> 
     title: 'mean of all requests',
     unit: 'microseconds',
     better: 'lower',
-    // The number of writes in a slice varies by chance, which would change a plain mean.
+    // Weight the two means by the workload's shares, because the share of writes in a slice varies by chance.
     of({ reads, writes }, { workload }) {
       const readShare = workloadReadFraction(workload)
       const readUs = readShare === 0 ? 0 : reads?.meanUs

@@ -41,6 +41,7 @@ export interface RenderedChartPanel {
   readonly footnotes: readonly string[]
 }
 
+// All lengths in this file are in pixels.
 const PLOT = { left: 54, top: 8, bottom: 228, marginRight: 16 }
 const HEIGHT = PLOT.bottom + 44
 /** A text looks vertically centred on a point if its baseline is this many pixels lower. */
@@ -116,13 +117,13 @@ function expectationsOf({ analysis, experimentCase, metric }: ChartPanel, conten
 function renderSweep(panel: ChartPanel, width: number): RenderedChartPanel {
   const { analysis, experimentCase, metric, series } = panel
   const parameter = axisOf(experimentCase)
-  const values = series.flatMap(({ contender }) => [
+  const figures = series.flatMap(({ contender }) => [
     ...samplesOf(panel, contender).flatMap(({ figure }) => [figure.min, figure.max]),
-    ...expectationsOf(panel, contender).map(([, value]) => value),
+    ...expectationsOf(panel, contender).map(([, figure]) => figure),
   ])
   // The axis of a ratio is never logarithmic.
   const y = valueAxisScale(
-    values,
+    figures,
     [PLOT.bottom, PLOT.top],
     METRIC_DEFINITIONS[metric].unit === 'ratio' ? Infinity : undefined,
   )
@@ -170,6 +171,7 @@ const controlWarning = (position: SvgPoint) =>
 // Lines over time
 
 interface TimelineSample {
+  /** The seconds since the beginning of the slice. */
   readonly x: number
   readonly median: number
   readonly hasErrors: boolean
@@ -195,8 +197,8 @@ function timelineOf(
 
 function renderTimeline(panel: ChartPanel, point: MeasurementPoint, width: number): RenderedChartPanel {
   const { metric, series } = panel
-  const values = series.flatMap(({ contender }) => timelineOf(panel, contender)).map(({ median }) => median)
-  const y = valueAxisScale(values, [PLOT.bottom, PLOT.top + FAULT_LABEL.headroom])
+  const medians = series.flatMap(({ contender }) => timelineOf(panel, contender)).map(({ median }) => median)
+  const y = valueAxisScale(medians, [PLOT.bottom, PLOT.top + FAULT_LABEL.headroom])
   const x = valueAxisScale([point.sliceMs / 1000], [PLOT.left, width - PLOT.marginRight])
 
   const curves = series.flatMap(({ contender, style }, i) => {
@@ -207,7 +209,7 @@ function renderTimeline(panel: ChartPanel, point: MeasurementPoint, width: numbe
       svgLine(path, style.colour, { 'stroke-width': 1.6, 'stroke-linejoin': 'round' }),
       ...path.flatMap((position, k) => {
         const hasErrors = samples[k]?.hasErrors === true
-        // The series get their marks in rotation, so that the marks do not hide each other.
+        // Each series marks different samples, so that the marks do not hide each other.
         return hasErrors || k % series.length === i
           ? [svgMarker(position, style, { isHollow: hasErrors })]
           : []

@@ -10,6 +10,7 @@ export interface AxisScale {
 type Span = readonly [from: number, to: number]
 
 const TICKS_MAX = 6
+/** The distance between two ticks of a linear axis is one of these numbers, times a power of ten. */
 const ROUND_STEPS = [1, 2, 2.5, 5]
 const ROUNDING_ERROR = 1e-9
 /** By default, an axis is linear unless its largest value is more than this many times its smallest. */
@@ -45,6 +46,7 @@ function linear(high: number, span: Span): AxisScale {
 function logarithmic([low, high]: readonly [number, number], span: Span): AxisScale {
   const ticksOf = (factors: readonly number[]) =>
     DECADES.flatMap((decade) => factors.map((factor) => factor * decade)).filter((v) => v >= low && v <= high)
+  // Use the densest ticks that fit: three in each decade, two, or else one.
   const ticks = [ticksOf([1, 2, 5]), ticksOf([1, 3])].find(({ length }) => length <= TICKS_MAX + 1)
   return {
     at: (value) => interpolate(span, Math.log(Math.max(value, low) / low) / Math.log(high / low)),

@@ -52,7 +52,7 @@ const RELAY_BUSY_SHARE = BUSY_SHARE / 2
 /** Further contenders go into another table, so that each table fits a terminal. */
 const CONTENDERS_PER_TABLE = 4
 
-/** Returns what the formulas expect, for each case in which they know more than the offered rate. */
+/** Returns what the formulas expect, for each case in which they predict at least one figure. */
 export function buildEstimateTables({ cases, contenders }: Experiment): ReportTable[] {
   return cases.flatMap((experimentCase) => {
     const predict = (contender: Contender, { point, metric, site }: Row) =>
@@ -117,6 +117,7 @@ function rowsOf({ points, show }: ExperimentCase): Row[] {
   })
 }
 
+/** Divides the contenders' columns among tables. The last table also gets the control and the notes. */
 function tablesOf(
   experimentCase: ExperimentCase,
   parts: { title: string; rows: Row[]; columns: Column[]; control?: Column; notes: string[] },
@@ -142,7 +143,7 @@ function tablesOf(
       ...(isLast && control !== undefined ? [control] : []),
     ]
     return {
-      title: i === 0 ? title : 'The same, continued',
+      title: i === 0 ? title : 'The table above, continued',
       head: shown.map((column) => column.title),
       rows: rows.map((row) => shown.map((column) => column.cellOf(row))),
       notes: isLast ? notes : [],
@@ -229,10 +230,10 @@ function remarksOn(analysis: ResultsAnalysis, point: MeasurementPoint, contender
   const median = (of: (slice: TimeSliceResult) => number | null) =>
     medianOrZero(slices.map((slice) => of(slice) ?? 0))
   const errors = slices.reduce((sum, slice) => sum + slice.errors, 0)
-  const changed = slices.filter(({ events }) => events.length > 0).length
+  const changedSliceCount = slices.filter(({ events }) => events.length > 0).length
   const { starts, isCapped } = analysis.sampleSize(point, contender)
   const [fault] = point.faults
-  const waits = fault === undefined ? null : writesWaitForFaultyReplica(contender, point, fault.replica)
+  const writesWait = fault === undefined ? null : writesWaitForFaultyReplica(contender, point, fault.replica)
 
   const remarks: string[] = []
   if (starts < analysis.experiment.starts)
@@ -242,11 +243,13 @@ function remarksOn(analysis: ResultsAnalysis, point: MeasurementPoint, contender
     remarks.push(`overloaded at ${formatRatePerSecond(median((slice) => slice.perSecond))}`)
   if (fault !== undefined)
     remarks.push(`longest wait ${formatLatencyUs(median((slice) => slice.all?.maxUs ?? null))}`)
-  if (waits !== null) remarks.push(`in theory, writes ${waits ? 'wait' : 'go on'}`)
+  if (writesWait !== null) remarks.push(`in theory, writes ${writesWait ? 'wait' : 'go on'}`)
   if (errors > 0)
-    remarks.push(`${errors} failed in ${slices.length} ${slices.length === 1 ? 'slice' : 'slices'}`)
-  if (fault === undefined && changed > 0)
-    remarks.push(`roles changed in ${changed} of ${slices.length} slices`)
+    remarks.push(
+      `${errors} of the requests failed in ${slices.length} ${slices.length === 1 ? 'slice' : 'slices'}`,
+    )
+  if (fault === undefined && changedSliceCount > 0)
+    remarks.push(`roles changed in ${changedSliceCount} of ${slices.length} slices`)
   if (median((slice) => slice.clientCpuShare) > BUSY_SHARE) remarks.push('the load generator was busy')
   if (median((slice) => slice.relayCpuShare ?? null) > RELAY_BUSY_SHARE) remarks.push('the relay was busy')
   if (median((slice) => slice.machineCpuShare) > BUSY_SHARE) remarks.push('all cores were busy')

@@ -59,16 +59,16 @@ function describeMargin(
   { analysis, point, metric }: Contest,
   { leaders: [best], runnerUp }: ContestOutcome & { type: 'won' },
 ): string {
-  const [better, worse] = [best, runnerUp].map(contenderInSentence)
+  const [bestName, runnerUpName] = [best, runnerUp].map(contenderInSentence)
   const { text, better: direction } = METRIC_DEFINITIONS[metric]
   const { figures, factor } = analysis.lead(point, { metric, better: best, worse: runnerUp })
   // The latency of an overloaded system says only how long the slice was.
   if (direction === 'lower' && analysis.isOverloaded(point, runnerUp))
-    return `${better} takes ${text(figures.better)}, and ${worse} is overloaded.`
+    return `${bestName} takes ${text(figures.better)}, and ${runnerUpName} is overloaded.`
   const times = `${factor < 100 ? factor.toPrecision(3) : Math.round(factor)} times`
   return direction === 'higher'
-    ? `${better} reaches ${text(figures.better)}, which is ${times} the ${text(figures.worse)} of ${worse}.`
-    : `${better} takes ${text(figures.better)}, and ${worse} takes ${text(figures.worse)}, or ${times} as long.`
+    ? `${bestName} reaches ${text(figures.better)}, which is ${times} the ${text(figures.worse)} of ${runnerUpName}.`
+    : `${bestName} takes ${text(figures.better)}, and ${runnerUpName} takes ${text(figures.worse)}, or ${times} as long.`
 }
 
 /**
@@ -103,8 +103,8 @@ export function adviseOnCase(analysis: ResultsAnalysis, experimentCase: Experime
   const choices = [...valuesByChoice].map(([choice, values]) =>
     isSweep ? `${choice} at ${listOf(values)}` : choice,
   )
-  const choosesProtocolForComparison = contests.some(
-    (each) => each.outcome.type === 'won' && each.outcome.leaders.some(existsForComparison),
+  const choosesNonProductionProtocol = contests.some(
+    (each) => each.outcome.type === 'won' && each.outcome.leaders.some(isNonProductionProtocol),
   )
   return [
     isSweep
@@ -113,11 +113,11 @@ export function adviseOnCase(analysis: ResultsAnalysis, experimentCase: Experime
     `${isSweep ? `At ${axis.text(contest.point.x ?? 0)}, ` : ''}${describeMargin(contest, outcome)}`,
     ...outcome.leaders.slice(1).map((tied) => describeTie(contest, tied)),
     ...outcome.leaders.map((leader) => describePrice(contest, leader)),
-    ...(choosesProtocolForComparison ? [ONLY_CRAQ_FOR_PRODUCTION] : []),
+    ...(choosesNonProductionProtocol ? [ONLY_CRAQ_FOR_PRODUCTION] : []),
   ]
 }
 
-const existsForComparison = (contender: Contender): boolean =>
+const isNonProductionProtocol = (contender: Contender): boolean =>
   contender.kind === 'catenary' && contender.replication !== 'craq'
 
 function describeTie({ analysis, point, metric }: Contest, tied: Contender): string {
@@ -137,9 +137,10 @@ function listFigures({ analysis, experimentCase, point, metric }: Contest): stri
   return `The ${title}${where} was ${listOf(figures) || 'not measured'}.`
 }
 
+/** Says what choosing the winner costs: the respects in which a rival is better. */
 function describePrice({ analysis, experimentCase, point }: Contest, winner: Contender): string {
   const name = contenderInSentence(winner)
-  // The last replica is the least likely to lead. If writes wait even for it, they wait for every replica.
+  // The last replica is the least likely to coordinate writes. If they wait even for it, they wait for all.
   const waitsForLast = (contender: Contender) =>
     writesWaitForFaultyReplica(contender, point, point.replicas - 1)
   const stallsMore =

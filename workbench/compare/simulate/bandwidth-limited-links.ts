@@ -36,9 +36,9 @@ export class BandwidthLimitedLinks {
       return flow.queue.reduce((bytes, { bytesLeft }) => bytes + bytesLeft, 0)
     }
     return {
-      send: (bytes, item) => {
+      send: (bytes, onPassed) => {
         sentBytes += bytes
-        this.#limiter.send(flow, { item, bytes }, this.#nowMs)
+        this.#limiter.send(flow, { item: onPassed, bytes }, this.#nowMs)
         this.#advance()
       },
       waitingBytes,
@@ -50,6 +50,7 @@ export class BandwidthLimitedLinks {
     return this.#scheduler.nowUs / 1000 + ROUNDING_MS
   }
 
+  /** Brings the model up to the present, and sets the timer for the next message that will have passed. */
   readonly #advance = (): void => {
     this.#limiter.advance(this.#nowMs)
     this.#timer?.cancel()

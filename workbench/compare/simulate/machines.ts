@@ -78,6 +78,7 @@ export class SimulatedMachines implements TransmissionCostModel {
    * Charges the sender for a message. The message leaves only when the sender has done all earlier work, so
    * that no work has an effect before its time has passed.
    *
+   * @param leave - is called when the message has passed its link's limits, and begins its latency.
    * @returns a function that charges the receiver, or null for a free message, such as a coordinator's.
    */
   carry(message: Parameters<TransmissionCostModel['carry']>[0], leave: () => void): (() => void) | null {
@@ -130,7 +131,10 @@ export class SimulatedMachines implements TransmissionCostModel {
     return fromUs + takesUs
   }
 
-  /** A real server reads all messages that wait on a connection with one system call, so it pays once. */
+  /**
+   * Records that the receiver reads from a connection, and returns the CPU time for that. A real server reads
+   * all messages that wait there with one system call, so it pays once.
+   */
   #receiveUs(path: Path): number {
     const { nowUs } = this.#scheduler
     const isShared = this.#costs.batching && path.readAtUs === nowUs

@@ -29,7 +29,7 @@ const RECORDS_MAX = { count: 100_000, bytes: 100e6 }
 
 /**
  * Measures every contender, and the control, at every point. A contender that fails at a point is recorded as
- * a problem, and the run goes on.
+ * a problem, and the experiment goes on.
  *
  * @throws the signal's reason, if it is aborted.
  */
@@ -101,6 +101,7 @@ class Simulation {
     }
   }
 
+  /** @param rngLabel - makes the random numbers differ from those of the other runs of the same start. */
   #newRun(
     { contender, isControl, start }: ContenderStart,
     point: MeasurementPoint,

@@ -29,7 +29,7 @@ const LEAD_IN_MS = 5
 /** Records are loaded in waves. These are the limits of one wave. */
 const WAVE_MAX = { records: 500, bytes: 4e6 }
 
-/** One start of one contender. It can measure several points that differ only in their load. */
+/** One cluster of one contender. It can measure several points that differ only in their load. */
 export class SimulatedBenchmarkRun {
   /** Whether the cluster is as it began, and has no work left, so that it can take another slice. */
   isReusable = true
@@ -74,8 +74,9 @@ export class SimulatedBenchmarkRun {
     { hasGivenLength }: { readonly hasGivenLength: boolean },
   ): Promise<SimulatedTimeSliceResult> {
     const latencyMs = await this.#prime(point)
+    const seed = this.#rng.below(2 ** 31)
     const load = {
-      ...loadSpecForPoint(point, this.#rng.below(2 ** 31)),
+      ...loadSpecForPoint(point, seed),
       leadInMs: LEAD_IN_MS + latencyMs,
     }
     return this.#runSlice(load.hasTimeline ? load : withSimulatedLength(load, point, { hasGivenLength }))
@@ -107,6 +108,7 @@ export class SimulatedBenchmarkRun {
     const writes = readShare < 1 ? records : []
     const reads = readShare > 0 ? records.map(({ key }) => ({ type: 'read', key }) as const) : []
     const targets = this.#targets()
+    // These waves only prepare the clients. The two waves after them are timed.
     for (const wave of [writes, reads, reads]) await this.#sendWave(targets, wave)
     return Math.max(await this.#sendWave(targets, writes), await this.#sendWave(targets, reads))
   }

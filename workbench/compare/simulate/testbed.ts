@@ -112,7 +112,7 @@ export class SimulatedTestbed {
 
   /**
    * Starts the cluster, names its replicas, and starts the clients. Until `applyConditions`, work costs no
-   * CPU time and no link is delayed or narrowed, so that keys can be loaded quickly.
+   * CPU time and no link is delayed or limited, so that keys can be loaded quickly.
    *
    * @throws {Error} the cluster did not form.
    */
@@ -186,6 +186,7 @@ export class SimulatedTestbed {
     const near = this.replicas.filter((_, position) => positions.includes(position))
     const usesOnlyNearReplicas =
       contender.readsAt === 'any' && !seeksFastest && near.length < this.replicas.length
+    // Each server is a zone of its own name, so a client process in that zone prefers that server.
     const zones = usesOnlyNearReplicas ? near.map(({ server }) => server.name) : [null]
     const simClients = zones.map((zone) => this.#startProcess(zone === null ? name : `${name}-${zone}`, zone))
     const anyReplicaPolicy = usesOnlyNearReplicas || seeksFastest ? 'nearest' : 'spread'

@@ -23,7 +23,7 @@ import type {
   SystemUnderTestOptions,
 } from './system.ts'
 
-const ENTRY = 'cli/main.js'
+const MAIN_SCRIPT = 'cli/main.js'
 /**
  * How long a server waits before it writes a change to its store. With the default of five seconds, that
  * work would disturb a later slice, of another load or contender. A full batch is still written at once.
@@ -58,8 +58,8 @@ export function createCatenarySystemUnderTest(
         return 'the Redis driver follows no redirects, so it cannot use several chains or survive a fault'
       return null
     },
-    missing: async () =>
-      missingBuildOutputMessage(ENTRY) ?? (deployed === 'nats' ? missingOrOutdatedNatsMessage() : null),
+    findInstallProblem: async () =>
+      missingBuildOutputMessage(MAIN_SCRIPT) ?? (deployed === 'nats' ? missingOrOutdatedNatsMessage() : null),
     start(options) {
       // Nodes have no options for other machines, relayed links or slow disks.
       const canUseNodes = hosts === null && options.relayedClients === undefined && !options.hasSlowDisk
@@ -76,7 +76,7 @@ async function startNodes(options: SystemUnderTestOptions): Promise<RunningSyste
   const durability = CATENARY_DURABILITY_BY_LEVEL[options.durability]
   const cluster = await startLocalNodes({
     directory,
-    entry: buildOutputPath(ENTRY),
+    entry: buildOutputPath(MAIN_SCRIPT),
     count: replicas,
     moreOptionsOf: (name) => [`--zone=${name}`],
     settings: [
@@ -96,7 +96,7 @@ async function startNodes(options: SystemUnderTestOptions): Promise<RunningSyste
   const flags = ['catenary node, with TLS', `--durability ${durability.setting}`]
   const client = CATENARY_CLIENT_DESCRIPTION
   return {
-    record: {
+    description: {
       kind: 'catenary',
       version: packageVersion(),
       replicas,
@@ -125,17 +125,17 @@ async function startSeparateProcesses(
   // A comparison of protocols turns off the optimizations that only some of them have.
   const isProtocolOnly = deployed === undefined
   const broker = deployed === 'nats' ? await startNatsBroker(directory) : null
-  const links = relayedClients === undefined ? null : new NetworkEmulator()
+  const relay = relayedClients === undefined ? null : new NetworkEmulator()
   const env = serverEnvironment(options, { isProtocolOnly })
   let started: LocalCluster | null = null
   const stop = async () => {
     await started?.kill()
-    await Promise.all([broker?.group.end(), links?.close()])
+    await Promise.all([broker?.group.end(), relay?.close()])
   }
   try {
     const cluster = await prepareLocalCluster({
       directory,
-      entry: buildOutputPath(ENTRY),
+      entry: buildOutputPath(MAIN_SCRIPT),
       coordinators: 1,
       servers: replicas,
       chains,
@@ -148,12 +148,12 @@ async function startSeparateProcesses(
       ownZones: true,
       signal: options.signal,
       ...(deployed === 'redis' && { redis: 'cluster' }),
-      ...(links !== null && { hostOf: links.hostOf }),
+      ...(relay !== null && { hostOf: relay.hostOf }),
       ...(hosts !== null && { hostOf: placeOnHosts(hosts, env) }),
     })
     started = cluster
     const ports = cluster.servers.map(({ name }) => [name, [cluster.port(name), cluster.redisPort(name)]])
-    await links?.open({ servers: Object.fromEntries(ports), clients: relayedClients ?? [] })
+    await relay?.open({ servers: Object.fromEntries(ports), clients: relayedClients ?? [] })
     await cluster.start()
     if (isProtocolOnly) await setDemoteSlow(cluster, { isOn: false })
 
@@ -163,7 +163,7 @@ async function startSeparateProcesses(
     const version = packageVersion()
     const statuses = () => Promise.all(cluster.servers.map(({ name }) => cluster.serverStatus(name)))
     return {
-      record: { kind: 'catenary', version, replicas, durability: durability.description, flags, client },
+      description: { kind: 'catenary', version, replicas, durability: durability.description, flags, client },
       servers: cluster.servers.map(({ name, pid }) => ({ name, pid: pid ?? 0 })),
       coordinatorPids: () => cluster.coordinators.flatMap(({ pid }) => pid ?? []),
       isRemote: hosts !== null,
@@ -171,12 +171,12 @@ async function startSeparateProcesses(
       replicaStatuses: async () => (await statuses()).flatMap((status) => status?.replicas ?? []),
       ...(options.hasSlowDisk && { setSyncDelay: (server) => setSyncDelay(directory, server) }),
       target(routing) {
-        const via = links === null ? {} : { via: links.viaOf(routing.name) }
+        const via = relay === null ? {} : { via: relay.viaOf(routing.name) }
         if (deployed === 'redis') return { ...redisTarget(cluster, routing), ...via }
         const connect = { servers: cluster.clientServers, transport: broker?.url ?? 'tcp' }
         return catenaryLoadTargetSpec({ connect, ...via }, routing)
       },
-      ...(links !== null && { links }),
+      ...(relay !== null && { relay }),
       ...(isProtocolOnly && { demoteSlowMembers: () => setDemoteSlow(cluster, { isOn: true }) }),
       stop,
     }
@@ -225,7 +225,11 @@ async function setDemoteSlow(cluster: LocalCluster, { isOn }: { isOn: boolean })
   await operator.setDemoteSlow(isOn).finally(() => operator.close())
 }
 
-/** @throws if all servers are serving, but one of them leads more than its share of the Raft groups. */
+/**
+ * Returns the result of `servingMembersInOrder`.
+ *
+ * @throws if all servers are serving, but one of them leads more than its share of the Raft groups.
+ */
 function membersWithSpreadLeaders(statuses: readonly (DataServerStatus | null)[]): string[] {
   const members = servingMembersInOrder(statuses)
   const leaders = statuses.flatMap(

@@ -47,7 +47,7 @@ const COMMON_DEFINITION = {
     if (durability === 'relaxed') return 'it cannot sync periodically; use the durability durable or memory'
     return durability === 'memory' && !canSkipFsync() ? 'this version always syncs' : null
   },
-  missing: async () => missingOrOutdatedExecutableMessage('etcd', version(), VERSION_MIN),
+  findInstallProblem: async () => missingOrOutdatedExecutableMessage('etcd', version(), VERSION_MIN),
   portsPerMember: 2,
   readyMs: 30_000,
   command: (member, all, options) => [

@@ -1,4 +1,4 @@
-/** Finds out whether a program is installed, and which version. */
+/** Finds out whether an executable is installed, and which version. */
 import { spawnSync } from 'node:child_process'
 import { searchPathWithSbin, THIRD_PARTY_SERVER_INSTALL_HINT } from './third-party-server-process.ts'
 
@@ -18,25 +18,25 @@ export function isVersionAtLeast(version: ExecutableVersion, wanted: ExecutableV
 
 const outputs = new Map<string, string>()
 
-/** Returns the output of a program, or null if it is missing or fails. The result is cached. */
-export function cachedExecutableOutput(program: string, args: readonly string[]): string | null {
+/** Returns the output of an executable, or null if it is missing or fails. Only a success is cached. */
+export function cachedExecutableOutput(executable: string, args: readonly string[]): string | null {
   const PATH = searchPathWithSbin()
-  const cacheKey = [PATH, program, ...args].join(' ')
+  const cacheKey = [PATH, executable, ...args].join(' ')
   const known = outputs.get(cacheKey)
   if (known !== undefined) return known
   const options = { env: { ...process.env, PATH }, encoding: 'utf8', timeout: 10_000 } as const
-  const { status, stdout, stderr } = spawnSync(program, args, options)
+  const { status, stdout, stderr } = spawnSync(executable, args, options)
   if (status !== 0) return null
   outputs.set(cacheKey, `${stdout}${stderr}`)
   return `${stdout}${stderr}`
 }
 
-/** Returns the first version number, such as `1.2.3`, in a program's output, or null if there is none. */
+/** Returns the first version number, such as `1.2.3`, in an executable's output, or null if there is none. */
 export function readInstalledExecutableVersion(
-  program: string,
+  executable: string,
   args: readonly string[],
 ): ExecutableVersion | null {
-  return parseExecutableVersion(cachedExecutableOutput(program, args) ?? '')
+  return parseExecutableVersion(cachedExecutableOutput(executable, args) ?? '')
 }
 
 export function parseExecutableVersion(text: string): ExecutableVersion | null {
@@ -44,13 +44,13 @@ export function parseExecutableVersion(text: string): ExecutableVersion | null {
   return match === null ? null : [Number(match[1]), Number(match[2]), Number(match[3])]
 }
 
-/** Implements `SystemUnderTest.missing` for a program with a minimum version. */
+/** Implements `SystemUnderTest.missing` for an executable with a minimum version. */
 export function missingOrOutdatedExecutableMessage(
-  program: string,
+  executable: string,
   version: ExecutableVersion | null,
   wanted: ExecutableVersion,
 ): string | null {
-  if (version === null) return `${program} is not installed: ${THIRD_PARTY_SERVER_INSTALL_HINT}`
+  if (version === null) return `${executable} is not installed: ${THIRD_PARTY_SERVER_INSTALL_HINT}`
   if (isVersionAtLeast(version, wanted)) return null
-  return `${program} ${formatExecutableVersion(version)} is too old, ${formatExecutableVersion(wanted)} is needed: ${THIRD_PARTY_SERVER_INSTALL_HINT}`
+  return `${executable} ${formatExecutableVersion(version)} is too old, ${formatExecutableVersion(wanted)} is needed: ${THIRD_PARTY_SERVER_INSTALL_HINT}`
 }

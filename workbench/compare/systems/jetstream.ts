@@ -24,7 +24,10 @@ const CONNECT_TIMEOUT_MS = 5000
 const VERSION_MIN: ExecutableVersion = [2, 9, 0]
 /** The first version in which `sync_interval` can be set, including to `always`. */
 const SYNC_ALWAYS_VERSION_MIN: ExecutableVersion = [2, 10, 0]
-/** The oldest version in which we have seen that only one of several updates of a revision wins. */
+/**
+ * If several updates of a key expect the same revision, only one may succeed. This is the oldest version in
+ * which we have seen that this holds.
+ */
 const ONE_UPDATE_WINS_VERSION_MIN: ExecutableVersion = [2, 10, 27]
 const REPLICAS_MAX = 5
 const PORT_INDEX = { client: 0, cluster: 1, http: 2 }
@@ -55,7 +58,7 @@ export const jetStreamSystemUnderTest = createThirdPartySystemUnderTest({
     if (durability !== 'durable' || isInstalledAtLeast(SYNC_ALWAYS_VERSION_MIN)) return null
     return `nats-server ${formatExecutableVersion(version())} cannot sync every write; install ${formatExecutableVersion(SYNC_ALWAYS_VERSION_MIN)} or later, or use the durability relaxed`
   },
-  missing: async () => missingOrOutdatedExecutableMessage('nats-server', version(), VERSION_MIN),
+  findInstallProblem: async () => missingOrOutdatedExecutableMessage('nats-server', version(), VERSION_MIN),
   portsPerMember: 3,
   readyMs: READY_MS,
   async command({ name, directory, ports: [clientPort, clusterPort, httpPort] }, all, { durability }) {

@@ -25,6 +25,7 @@ import {
 const VERSION_MIN: ExecutableVersion = [5, 0, 0]
 /** The first version with WAITAOF. */
 const WAITAOF_VERSION_MIN: ExecutableVersion = [7, 2, 0]
+/** How long `prepare` waits until all replicas have synced a first write to their disks. */
 const FIRST_SYNC_TIMEOUT_MS = 30_000
 /** The socket waits longer than WAITAOF, so that the answer of WAITAOF still arrives. */
 const FIRST_SYNC_SOCKET_TIMEOUT_MS = 35_000
@@ -69,7 +70,7 @@ const settings = ({ durability }: SystemUnderTestOptions): string[] => [
   '--repl-diskless-sync-delay 0',
 ]
 
-/** Returns the port without TLS, at which we ask a server for its status. */
+/** Returns the port without TLS, at which we ask for the status. A member with TLS has its TLS port first. */
 const plainPort = (member?: ThirdPartyMember): number => member?.ports.at(-1) ?? 0
 
 const COMMON_DEFINITION = {
@@ -100,7 +101,7 @@ export const singleRedisSystemUnderTest = createThirdPartySystemUnderTest({
     faults.some(({ type, replica }) => type === 'kill' || replica > 0)
       ? 'it has only one server, so its only possible fault is a slow n1'
       : null,
-  missing: async () =>
+  findInstallProblem: async () =>
     missingOrOutdatedExecutableMessage('redis-server', findInstalledServer().version, VERSION_MIN),
   describe: (options) => ({
     ...release(),
@@ -112,6 +113,7 @@ export const singleRedisSystemUnderTest = createThirdPartySystemUnderTest({
   target: ({ leader }) => ({ kind: 'redis', endpoint: leader, wait: 0 }),
 })
 
+/** The option `replicas` includes the master, so a write waits for `replicas - 1` others. */
 const WAITAOF_DEFINITION = {
   ...COMMON_DEFINITION,
   refusal({ durability, replicas, faults }) {
@@ -121,11 +123,12 @@ const WAITAOF_DEFINITION = {
       return 'it runs without Sentinel, and waits for all replicas, so no write succeeds after a kill'
     return null
   },
-  missing: async () => (findInstalledServer().hasWaitAof ? null : WAITAOF_ADVICE),
+  findInstallProblem: async () => (findInstalledServer().hasWaitAof ? null : WAITAOF_ADVICE),
   /** Waits until every replica syncs. A replica begins to sync only some time after its link is up. */
   async prepare([master, ...replicas]) {
     const request = `SET ready 1\r\nDEL ready\r\nWAITAOF 1 ${replicas.length} ${FIRST_SYNC_TIMEOUT_MS}\r\nQUIT\r\n`
     const answer = await sendTcpRequest(plainPort(master), request, () => false, FIRST_SYNC_SOCKET_TIMEOUT_MS)
+    // WAITAOF answers with two counts of those that have synced: 1 for the master, and then the replicas.
     if (!answer.includes(`:1\r\n:${replicas.length}\r\n`))
       throw new Error(`redis: the replicas do not sync: ${JSON.stringify(answer)}`)
   },

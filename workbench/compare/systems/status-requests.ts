@@ -26,7 +26,7 @@ export function sendTcpRequest(
   })
 }
 
-/** Fetches a URL and parses the response as JSON. @throws if there is no response in time. */
+/** Sends a GET, or a POST if there is a `body`, and parses the JSON response. @throws after a timeout. */
 export async function fetchJson(url: string, body?: unknown): Promise<unknown> {
   const response = await fetch(url, {
     signal: AbortSignal.timeout(TIMEOUT_MS),

@@ -17,7 +17,7 @@ export interface SystemUnderTest {
     >,
   ): string | null
   /** Returns null if the system is installed and recent enough, and otherwise advice on how to install it. */
-  missing(): Promise<string | null>
+  findInstallProblem(): Promise<string | null>
   /**
    * @throws if the system is not ready in time. The error has the end of its log. Nothing is left running.
    */
@@ -31,7 +31,7 @@ export interface SystemUnderTestOptions {
   readonly replicas: number
   /** Default: 1. */
   readonly chains?: number
-  /** The names of the clients, if links will be delayed or narrowed. The system then has `links`. */
+  /** The names of the clients, if links get a delay or a limit. The system then has a `relay`. */
   readonly relayedClients?: readonly string[]
   /** Whether some disk will be made slow. The system then has `setSyncDelay`. */
   readonly hasSlowDisk?: boolean
@@ -41,8 +41,8 @@ export interface SystemUnderTestOptions {
 
 export interface RunningSystemUnderTest {
   /** The description of the system that is recorded in the results. */
-  readonly record: Omit<SystemDescription, 'id' | 'title'>
-  /** The processes of the replicas. The runner limits, measures, slows down and kills them by their ids. */
+  readonly description: Omit<SystemDescription, 'id' | 'title'>
+  /** The processes of the replicas. An experiment limits, measures, slows down and kills them by `pid`. */
   readonly servers: readonly { readonly name: string; readonly pid: number }[]
   /** Returns the ids of the coordinators' processes, if the system has coordinators beside its replicas. */
   coordinatorPids?(): readonly number[]
@@ -61,7 +61,7 @@ export interface RunningSystemUnderTest {
   /** Describes how one client reaches the system. */
   target(client: LoadClientRouting): LoadTargetSpec
   /** The relay that carries the system's connections, if it has one. */
-  readonly links?: {
+  readonly relay?: {
     readonly pid: number
     setNetwork(network: NetworkConditions, members: readonly string[]): Promise<void>
   }
@@ -71,9 +71,9 @@ export interface RunningSystemUnderTest {
   stop(): Promise<void>
 }
 
-/** One client of an experiment. */
+/** Says where one client of an experiment sends its requests. */
 export interface LoadClientRouting {
-  /** Its name in the experiment's network, such as `client1`. */
+  /** The client's name in the experiment's network, such as `client1`. */
   readonly name: string
   /** The result of `members`. */
   readonly members: readonly string[]

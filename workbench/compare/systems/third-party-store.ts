@@ -20,12 +20,13 @@ export interface ThirdPartyMember {
 
 /**
  * Describes how to run one store. `refusal` gives only this store's own reasons. Several chains, slow disks,
- * and delayed or narrowed links are refused for all third-party stores.
+ * and links with a delay or a limit are refused for all third-party stores.
  */
 export interface ThirdPartyStoreDefinition extends Omit<SystemUnderTest, 'start'> {
   /** The beginning of the members' names. */
   readonly id: string
   readonly portsPerMember: number
+  /** How long a member may take to become ready. */
   readonly readyMs: number
   /** The number of server processes. Default: one for each replica. */
   readonly memberCount?: (options: SystemUnderTestOptions) => number
@@ -51,7 +52,7 @@ export interface ThirdPartyStoreDefinition extends Omit<SystemUnderTest, 'start'
 }
 
 export function createThirdPartySystemUnderTest(definition: ThirdPartyStoreDefinition): SystemUnderTest {
-  const { lacks = [], missing } = definition
+  const { lacks = [], findInstallProblem } = definition
   const refusal: SystemUnderTest['refusal'] = (point) => {
     if (!hasNoDelaysOrLimits(point.network))
       return 'only the links of Catenary’s own servers can be delayed or narrowed'
@@ -62,7 +63,7 @@ export function createThirdPartySystemUnderTest(definition: ThirdPartyStoreDefin
     const { group, members } = await startThirdPartyServers(definition, options)
     const addressOf = (server = '') => `127.0.0.1:${members.find(({ name }) => name === server)?.ports[0]}`
     return {
-      record: { kind: 'peer', replicas: members.length, ...definition.describe(options) },
+      description: { kind: 'peer', replicas: members.length, ...definition.describe(options) },
       servers: group.runningProcesses.map(({ name, pid }) => ({ name, pid })),
       async members() {
         // A member that does not serve gets null, and is left out.
@@ -80,7 +81,7 @@ export function createThirdPartySystemUnderTest(definition: ThirdPartyStoreDefin
       stop: () => group.end(),
     }
   }
-  return { lacks, refusal, missing, start }
+  return { lacks, refusal, findInstallProblem, start }
 }
 
 /**

@@ -80,7 +80,7 @@ export const createZooKeeperStoreDefinition = (
   lacks: ['scan'],
   refusal: ({ durability }) =>
     durability === 'relaxed' ? 'it cannot sync periodically; use the durability durable or memory' : null,
-  missing: async () => missingInstallationMessage(),
+  findInstallProblem: async () => missingInstallationMessage(),
   portsPerMember: 3,
   readyMs: READY_MS,
   async command({ directory, ports }, all, options) {

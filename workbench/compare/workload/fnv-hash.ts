@@ -23,13 +23,13 @@ const TWO_32 = 0x1_0000_0000
 export function fnvHash64(value: number, into: Hash64): void {
   let high = OFFSET_HIGH
   let low = OFFSET_LOW
-  let rest = value % TWO_32
+  let unhashed = value % TWO_32
   for (let i = 0; i < 8; i++) {
-    if (i === 4) rest = Math.floor(value / TWO_32) // the upper four bytes
-    low = (low ^ (rest & 0xff)) >>> 0
-    rest >>>= 8
+    if (i === 4) unhashed = Math.floor(value / TWO_32) // the upper four bytes
+    low = (low ^ (unhashed & 0xff)) >>> 0
+    unhashed >>>= 8
     // Multiply the hash by the FNV prime (2^40 + PRIME_REST), modulo 2^64. No partial product exceeds 2^53,
-    // so all are exact.
+    // so all are exact. The term 2^40 adds `low` times 2^8 to the high half.
     const product = low * PRIME_REST
     high = (high * PRIME_REST + Math.floor(product / TWO_32) + low * 256) % TWO_32
     low = product % TWO_32
@@ -54,7 +54,7 @@ export const hashToDecimal = ({ high, low }: Hash64): string =>
   high === 0 ? String(low) : String((BigInt(high) << 32n) | BigInt(low))
 
 /**
- * Returns the key of a record: `user` and the hash of its number, so that the order of the keys is not the
+ * Returns the key of a record: `user` and the hash of its index, so that the order of the keys is not the
  * order of insertion (YCSB's `insertorder=hashed`).
  */
 export function ycsbKeyName(record: number): string {

@@ -47,7 +47,9 @@ export class WorkloadOperationGenerator {
   readonly #cache: Readonly<Record<CachedType, (LoadOperation | null)[]>>
   /** The parts of the range from 0 to 1 from which the present block has not drawn yet. */
   #strata: number[] = []
+  /** The index of the record that the next insert creates. */
   #nextInsert: number
+  /** The number of initial records, plus the acknowledged inserts. */
   #recordCount: number
 
   /** @throws {RangeError} the shares do not add up to 1, or there is no record. */

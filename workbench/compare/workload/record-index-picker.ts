@@ -2,14 +2,14 @@ import type { KeyDistributionSpec } from '../load/load-spec.ts'
 import { fnvHash64, type Hash64, hashModulo } from './fnv-hash.ts'
 import { drawZipfRank, type UniformRng, ZIPFIAN_CONSTANT, ZipfianGenerator } from './zipfian.ts'
 
-/** Draws the number of an existing record. `recordCount` is the current number of records. */
+/** Draws the index of an existing record. `recordCount` is the current number of records. */
 export type RecordIndexPicker = (rng: UniformRng, recordCount: number) => number
 
 const pickUniformly = (rng: UniformRng, count: number) => Math.floor(rng.fraction() * count)
 
 /**
- * Returns a function that picks a random record for each operation of a workload. Records are numbered from 0
- * in insertion order.
+ * Returns a function that picks a random record for each operation of a workload. A record's index is its
+ * position in the order of insertion, from 0.
  *
  * @param options.recordCount - the initial number of records.
  * @param options.insertsExpected - the number of records that will be inserted later. A zipfian choice
@@ -47,7 +47,7 @@ export function createRecordIndexPicker(
 }
 
 /**
- * YCSB's zipfian generator always picks one of this many numbers, and hashes it to choose a record. The hash
+ * YCSB's zipfian generator always picks one of this many items, and hashes it to choose a record. The hash
  * spreads the popular records over all keys.
  */
 export const SCRAMBLED_ZIPFIAN_ITEM_COUNT = 10_000_000_000

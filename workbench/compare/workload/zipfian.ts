@@ -50,8 +50,8 @@ export function drawZipfRank(rng: UniformRng, { count, skew }: { count: number; 
 }
 
 /**
- * Draws items that count from 0 (Gray et al., "Quickly Generating Billion-Record Synthetic Databases", SIGMOD
- * 1994). Only the probabilities of items 0 and 1 are exact.
+ * Draws an item from 0 to `count` - 1 (Gray et al., "Quickly Generating Billion-Record Synthetic Databases",
+ * SIGMOD 1994). Only the probabilities of items 0 and 1 are exact. Alpha, zeta and eta are the paper's names.
  */
 export class ZipfianGenerator {
   readonly #constant: number
@@ -75,7 +75,7 @@ export class ZipfianGenerator {
     const { constant = ZIPFIAN_CONSTANT } = options
     if (!(count >= 1)) throw new RangeError(`zipfian: ${count} items; at least 1 is needed`)
     if (!(constant > 0) || constant === 1)
-      throw new RangeError(`zipfian: a constant of ${constant}; above 0 and not 1`)
+      throw new RangeError(`zipfian: the constant is ${constant}; it must be above 0, and not 1`)
     this.#constant = constant
     this.#alpha = 1 / (1 - constant)
     this.#zetaTwo = zipfianZetaSum(2, constant)

@@ -19,11 +19,20 @@ interface ChartProps {
   readonly lines: readonly ChartLine[]
 }
 
-const HEIGHT = 190
+const HEIGHT_PX = 190
+/** The width while the container has none yet. */
+const FALLBACK_WIDTH_PX = 400
+const TIME_LABEL_SPACING_PX_MIN = 70
+const VALUE_AXIS_WIDTH_PX = 56
+/** The value axis ends at this multiple of the highest value. */
+const HEADROOM_FACTOR = 1.1
 /** The possible intervals between labels on the time axis, in seconds. */
 const TIME_LABEL_STEPS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600]
 
-/** A line chart over time. Its `aria-label` gives the newest values to screen readers. */
+/**
+ * A line chart over time. Its `aria-label` gives the newest values to screen readers. The plot is created
+ * once, so a later render may change only the times and the values.
+ */
 export function TimeSeriesChart({ title, unit, times, lines }: ChartProps) {
   const container = useRef<HTMLDivElement>(null)
   const plot = useRef<uPlot | null>(null)
@@ -36,7 +45,9 @@ export function TimeSeriesChart({ title, unit, times, lines }: ChartProps) {
       element,
     )
     plot.current = newPlot
-    const observer = new ResizeObserver(() => newPlot.setSize({ width: element.clientWidth, height: HEIGHT }))
+    const observer = new ResizeObserver(() =>
+      newPlot.setSize({ width: element.clientWidth, height: HEIGHT_PX }),
+    )
     observer.observe(element)
     return () => {
       observer.disconnect()
@@ -76,8 +87,8 @@ function plotOptions(element: HTMLElement, unit: string, lines: readonly ChartLi
     ticks: { show: false },
   }
   return {
-    width: element.clientWidth || 400,
-    height: HEIGHT,
+    width: element.clientWidth || FALLBACK_WIDTH_PX,
+    height: HEIGHT_PX,
     cursor: { drag: { x: false, y: false } },
     // Series 0 is the time, so the lines begin at 1.
     legend: {
@@ -86,10 +97,15 @@ function plotOptions(element: HTMLElement, unit: string, lines: readonly ChartLi
         dash: (_, series) => (lines[series - 1]?.dashed === true ? 'dashed' : 'solid'),
       },
     },
-    scales: { y: { range: (_, __, max) => [0, Math.max(1, (max ?? 0) * 1.1)] } },
+    scales: { y: { range: (_, __, max) => [0, Math.max(1, (max ?? 0) * HEADROOM_FACTOR)] } },
     axes: [
-      { ...axis, incrs: TIME_LABEL_STEPS, space: 70, values: (_, splits) => splits.map(timeText) },
-      { ...axis, size: 56 },
+      {
+        ...axis,
+        incrs: TIME_LABEL_STEPS,
+        space: TIME_LABEL_SPACING_PX_MIN,
+        values: (_, splits) => splits.map(timeText),
+      },
+      { ...axis, size: VALUE_AXIS_WIDTH_PX },
     ],
     series: [
       { label: 'at', value: (_, at) => (at === null ? '–' : timeText(at)) },

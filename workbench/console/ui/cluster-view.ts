@@ -49,7 +49,10 @@ interface LeaseTiming {
   readonly leaseLengthMs: number
 }
 
-/** @param chain - the chain to draw. Servers that belong only to other chains are omitted. */
+/**
+ * @param chain - the chain to draw. If it is null or unknown, the first chain is drawn. Servers that belong
+ * only to other chains are omitted.
+ */
 export function liveSnapshotToClusterView(
   snapshot: LiveClusterSnapshot,
   chain: string | null,
@@ -122,8 +125,8 @@ function replicaView(replica: LiveReplicaStatus): ReplicaView {
 }
 
 /**
- * Returns the newest log entries for display. The status reports only sequence numbers, so the entries have
- * no content.
+ * Returns the newest log entries for display. The status reports only their seqs, so the entries have no
+ * content.
  */
 function newestLogEntries({ last, commit, epoch }: LiveReplicaStatus): ChainLogEntryView[] {
   const count = Math.min(LOG_ENTRIES_MAX, last)

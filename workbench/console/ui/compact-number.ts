@@ -10,9 +10,9 @@ export function formatCompactNumber(value: number): string {
     [1e3, 'k'],
   ] as const
   for (const [size, unit] of units)
-    if (value >= size * ROUNDS_TO_UNIT) return `${digits(value / size)}${unit}`
-  return digits(value)
+    if (value >= size * ROUNDS_TO_UNIT) return `${formatDigits(value / size)}${unit}`
+  return formatDigits(value)
 }
 
-const digits = (value: number): string =>
+const formatDigits = (value: number): string =>
   value >= ROUNDS_TO_TEN || Number.isInteger(value) ? String(Math.round(value)) : value.toFixed(1)

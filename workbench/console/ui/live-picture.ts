@@ -23,9 +23,12 @@ export interface LiveFacts {
   readonly snapshot: LiveClusterSnapshot
   /** An earlier snapshot, from which the rates of the links are computed. */
   readonly before: LiveClusterSnapshot | null
+  /** The chain that the picture shows. */
   readonly chain: LiveChainConfig | null
   readonly controls: LiveProcessControls | null
+  /** Whether the user has switched “Details” on. */
   readonly isDetailed: boolean
+  /** Asks the page's web server to kill or restart a process. */
   act(process: string, action: 'kill' | 'restart'): void
 }
 

@@ -14,7 +14,7 @@ export interface RatesAndLatenciesSample {
 
 export interface LiveStreamState {
   /** Whether the page's web server has stopped answering. */
-  readonly isLost: boolean
+  readonly isDisconnected: boolean
   readonly snapshot: LiveClusterSnapshot | null
   /** The arrival time of the snapshot, by the browser's clock. */
   readonly arrivedAtMs: number
@@ -39,11 +39,11 @@ const SAMPLES_MAX = 600
 const EARLIER_SNAPSHOTS_MAX = 4
 
 const INITIAL_STATE: LiveStreamState = {
-  isLost: false,
+  isDisconnected: false,
   snapshot: null,
   arrivedAtMs: 0,
   earlierSnapshots: [],
-  leaseLengthMs: 1,
+  leaseLengthMs: 1, // any real lease is longer, and replaces this
   story: [],
   samples: [],
   controls: null,
@@ -65,7 +65,7 @@ export function useLiveStream(isEnabled: boolean): LiveStreamState {
       isNewConnection = false
       setState((old) => applyEvent(old, event, isFirstEvent))
     }
-    source.onerror = () => setState((old) => ({ ...old, isLost: true }))
+    source.onerror = () => setState((old) => ({ ...old, isDisconnected: true }))
     return () => source.close()
   }, [isEnabled])
   return state
@@ -75,7 +75,7 @@ export function useLiveStream(isEnabled: boolean): LiveStreamState {
 function applyEvent(old: LiveStreamState, event: LiveStreamEvent, isFirstEvent: boolean): LiveStreamState {
   const { snapshot, story, controls } = event
   return {
-    isLost: false,
+    isDisconnected: false,
     snapshot,
     arrivedAtMs: Date.now(),
     earlierSnapshots:
@@ -87,7 +87,10 @@ function applyEvent(old: LiveStreamState, event: LiveStreamEvent, isFirstEvent: 
   }
 }
 
-/** @returns an error message, or null on success. */
+/**
+ * @param token - the token of `LiveProcessControls`, which authorizes the request.
+ * @returns an error message, or null on success.
+ */
 export async function killOrRestartProcess(
   token: string,
   process: string,

@@ -20,11 +20,11 @@ import { counted, formatTimeOfDay } from './words.ts'
 
 export function LiveView({ state }: { readonly state: LiveStreamState }) {
   const [isDetailed, setIsDetailed] = useState(false)
-  const { isLost, snapshot, story, samples } = state
-  if (snapshot === null && !isLost) return <p class="loading">The cluster is being asked…</p>
+  const { isDisconnected, snapshot, story, samples } = state
+  if (snapshot === null && !isDisconnected) return <p class="loading">The cluster is being asked…</p>
   return (
     <>
-      {isLost && (
+      {isDisconnected && (
         <p class="notice" role="alert">
           The server of this page does not answer, so the picture may be out of date.
         </p>
@@ -90,7 +90,7 @@ function LiveFigure({
           {problem}
         </p>
       )}
-      {controls?.busy != null && <p class="live-note">No buttons yet: {controls.busy}.</p>}
+      {controls?.busy != null && <p class="live-note">The buttons are disabled: {controls.busy}.</p>}
       <ChainSelector configs={view.configs} chosen={chosen} onChoose={setChosen} />
       <Figure picture={withLiveFacts(picture, facts)} label="The processes of the cluster" />
       {isDetailed && chain !== null && <ChainSummary chain={chain} />}
@@ -137,11 +137,11 @@ function UnidentifiedProcesses({ facts }: { readonly facts: LiveFacts }) {
 
 function Charts({ samples }: { readonly samples: readonly RatesAndLatenciesSample[] }) {
   const { times, rates, latencies } = useMemo(() => {
-    const line = (label: string, rate: keyof LiveRatesAndLatencies) => ({
+    const line = (label: string, metric: keyof LiveRatesAndLatencies) => ({
       label,
-      colour: rate.startsWith('read') ? '--good' : '--dirty',
-      dashed: rate.includes('P99'),
-      values: samples.map((sample) => sample.rates?.[rate] ?? null),
+      colour: metric.startsWith('read') ? '--good' : '--dirty',
+      dashed: metric.includes('P99'),
+      values: samples.map((sample) => sample.rates?.[metric] ?? null),
     })
     return {
       times: samples.map(({ atMs }) => atMs / 1000),

@@ -56,7 +56,10 @@ function navigate(route: Route, { replace = false } = {}): void {
   show(route)
 }
 
-/** Shows what the address names, and takes the secret out of the address. */
+/**
+ * Shows what the address names, and moves the secret from the address to the browser's storage. An address
+ * that is not one of this page is redirected to the course.
+ */
 function openAddress(): void {
   const parsed = parseFragment(location.hash)
   if (parsed === null) return location.replace(`/course${location.search}${location.hash}`)

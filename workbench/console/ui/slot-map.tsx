@@ -27,9 +27,9 @@ export function SlotMapView({ chains }: { readonly chains: readonly LiveChainCon
   )
 }
 
-const cssPercent = (slots: number) => `${(100 * slots) / SLOT_COUNT}%`
+const cssPercent = (slotCount: number) => `${(100 * slotCount) / SLOT_COUNT}%`
 
-const barSegments = (ranges: readonly SlotRange[], kind: string) =>
+const barSegments = (ranges: readonly SlotRange[], kind: 'owned' | 'moving') =>
   ranges.map(([first, last]) => (
     <i key={first} class={kind} style={{ left: cssPercent(first), width: cssPercent(last - first + 1) }} />
   ))

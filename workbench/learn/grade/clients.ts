@@ -11,6 +11,7 @@ export interface GraderClientRequest {
   readonly put: string | null
   /** The logical time at which the request began. Each request and each answer advances that time by one. */
   readonly call: number
+  /** A request is `open` while it waits for an answer, and `lost` if its replica crashed meanwhile. */
   state: 'open' | 'answered' | 'refused' | 'lost'
   /** The value in the answer, or null if there is none. */
   value: string | null

@@ -11,6 +11,7 @@ export interface Config {
   readonly joining: string | null
 }
 
+/** The effects that a student's replica can cause. A `request` is the id that `onPut` or `onGet` got. */
 export interface Out {
   /** Sends a message over a FIFO link. The message is copied as JSON. */
   send(to: string, message: unknown): void
@@ -64,12 +65,14 @@ export interface AppendReply {
   readonly conflict?: { readonly xTerm: number | null; readonly xIndex: number; readonly xLen: number }
 }
 
+/** Lab 4: a Raft leader backs up `nextIndex` until it finds where the follower's log agrees with its own. */
 export interface StudentLogBackup {
+  /** Called at the follower. @returns its new log, and its reply. */
   onAppendEntries(
     log: readonly LogEntry[],
     message: AppendEntries,
   ): { readonly log: readonly LogEntry[]; readonly reply: AppendReply }
-  /** Called after a refusal. @returns the next index to try. */
+  /** Called at the leader after a refusal. @returns the next index to try. */
   nextIndexAfter(log: readonly LogEntry[], nextIndex: number, reply: AppendReply): number
 }
 

@@ -10,7 +10,7 @@ import type { GraderMove, PropertyViolation, TestRunRecord } from './run-record.
 import { StudentCluster } from './student-cluster.ts'
 
 /** The sizes of the runs, in client requests. Small runs give failures that are easy to read. */
-const OPERATION_COUNTS = [1, 2, 3, 4, 6, 8, 12]
+const REQUEST_COUNTS = [1, 2, 3, 4, 6, 8, 12]
 const OPEN_REQUESTS_MAX = 3
 /** One in this many runs uses several keys. The others use one key, so that more requests conflict. */
 const SEVERAL_KEYS_ONE_IN = 4
@@ -26,25 +26,26 @@ const SLOW_LINK_DELIVERY_ONE_IN = 20
  */
 const SHRINKABLE_STEPS_MAX = 100
 
+/** Returns one function for each run, smallest runs first. Each run has a seed of its own. */
 export const createChainTestRunners = (
   submission: RunnableSubmission,
-  seeds: number,
+  runsPerSize: number,
 ): (() => Promise<TestRunRecord>)[] =>
-  OPERATION_COUNTS.flatMap((operations, i) =>
+  REQUEST_COUNTS.flatMap((requestCount, i) =>
     Array.from(
-      { length: seeds },
-      (_, seed) => () =>
-        runRandomChainTest(submission, { seed: seed * OPERATION_COUNTS.length + i + 1, operations }),
+      { length: runsPerSize },
+      (_, run) => () =>
+        runRandomChainTest(submission, { seed: run * REQUEST_COUNTS.length + i + 1, requestCount }),
     ),
   )
 
 export async function runRandomChainTest(
   submission: RunnableSubmission,
-  { seed, operations }: { readonly seed: number; readonly operations: number },
+  { seed, requestCount }: { readonly seed: number; readonly requestCount: number },
 ): Promise<TestRunRecord> {
   const cluster = new StudentCluster(submission)
   const { record, clients } = cluster
-  const pickMove = createMovePicker(cluster, new Rng(seed), { lab: submission.lab, operations })
+  const pickMove = createMovePicker(cluster, new Rng(seed), { lab: submission.lab, requestCount })
   const runUntilQuietFrom = async (first: GraderMove | undefined) => {
     for (let move = first; move !== undefined && !record.isBroken; move = pickMove())
       await cluster.makeMove(move)
@@ -64,7 +65,7 @@ export async function runRandomChainTest(
     !record.isBroken &&
     put?.state === 'answered' &&
     get?.state === 'answered' &&
-    cluster.node(get.at).log.includes(put.id)
+    cluster.replica(get.at).log.includes(put.id)
   return record
 }
 
@@ -72,7 +73,7 @@ export async function runRandomChainTest(
 function createMovePicker(
   cluster: StudentCluster,
   rng: Rng,
-  { lab, operations }: { readonly lab: LabNumber; readonly operations: number },
+  { lab, requestCount }: { readonly lab: LabNumber; readonly requestCount: number },
 ): () => GraderMove | undefined {
   const { clients } = cluster
   const oneOf = <Item>(items: readonly Item[]) => (items.length === 0 ? undefined : rng.pick(items))
@@ -92,7 +93,7 @@ function createMovePicker(
     const { arrivals, changes, config } = cluster
     // In lab 3, the first epoch allows a quarter of the requests, and each later one another half. Otherwise
     // all requests could finish before the chain is reconfigured.
-    const requestsMax = lab === 3 ? (operations * (config.epoch - 0.5)) / 2 : operations
+    const requestsMax = lab === 3 ? (requestCount * (config.epoch - 0.5)) / 2 : requestCount
     const choices = [
       ...arrivals.filter((move) => isOnTime(move, config.epoch)),
       ...(clients.requests.length < requestsMax && clients.open.length < OPEN_REQUESTS_MAX

@@ -12,6 +12,7 @@ const PROCESS_NAMES = { leader: 'n1', follower: 'n2' } as const
 const SEED_COUNT = 400
 /** The random logs get longer after this many seeds. */
 const SEEDS_PER_LENGTH = 40
+const RANDOM_LENGTH_MIN = 2
 
 interface LogPair {
   readonly leader: readonly LogEntry[]
@@ -53,7 +54,8 @@ class LogBacktrackingRecord extends TestRunRecord {
     this.current = { ...pair, nextIndex: pair.leader.length + 1, waiting: null }
   }
 
-  deliver(at: keyof LogPair, text: string): void {
+  /** Begins the step in which a message arrives, and keeps the state before it. */
+  beginDelivery(at: keyof LogPair, text: string): void {
     const move = { type: 'deliver', at, from: at === 'leader' ? 'follower' : 'leader' } as const
     this.moments.push({ ...this.current, waiting: { move, text } })
     this.begin(`${move.from} -> ${at}: ${text}`, move)
@@ -67,7 +69,7 @@ export function createLogBacktrackingTestRunners(
   const pairs = [
     ...LOG_BACKTRACKING_TEST_CASES.map(({ leader, follower }) => pairOf(leader, follower)),
     ...Array.from({ length: SEED_COUNT }, (_, i) =>
-      randomPair(new Rng(i + 1), 2 + Math.floor(i / SEEDS_PER_LENGTH)),
+      randomPair(new Rng(i + 1), RANDOM_LENGTH_MIN + Math.floor(i / SEEDS_PER_LENGTH)),
     ),
   ]
   return pairs.map((pair, i) => async () => {
@@ -80,7 +82,10 @@ export function createLogBacktrackingTestRunners(
   })
 }
 
-/** @returns whether the follower has the leader's log in the end. */
+/**
+ * Sends AppendEntries, and lets the leader lower `nextIndex` after each refusal, until the follower accepts.
+ * @returns whether the follower has the leader's log in the end.
+ */
 async function converge(submission: RunnableSubmission, record: LogBacktrackingRecord): Promise<boolean> {
   const { leader, follower } = record.current
   const roundsMax = roundsAllowed({ leader, follower })
@@ -89,7 +94,7 @@ async function converge(submission: RunnableSubmission, record: LogBacktrackingR
     const answer = await deliverAppendEntries(submission, messageAt(leader, nextIndex), record)
     if (answer === null) return false
     if (answer.reply.success) break
-    record.deliver('leader', 'refused')
+    record.beginDelivery('leader', 'refused')
     const turn = await submission.turn(PROCESS_NAMES.leader, {
       type: 'refusal',
       log: leader,
@@ -119,7 +124,10 @@ async function converge(submission: RunnableSubmission, record: LogBacktrackingR
   return areLogsEqual(log, leader)
 }
 
-/** Delivers an old message again. The message matches the follower's log, so it must not remove any entry. */
+/**
+ * Delivers an old message again, which completes the run. The message matches the follower's log, so it must
+ * not remove any entry.
+ */
 async function repeatOldMessage(
   submission: RunnableSubmission,
   record: LogBacktrackingRecord,
@@ -141,7 +149,7 @@ async function deliverAppendEntries(
 ) {
   const log = record.current.follower
   const { prevIndex, prevTerm, entries } = message
-  record.deliver('follower', `prevIndex ${prevIndex}, prevTerm ${prevTerm}, ${logText(entries)}`)
+  record.beginDelivery('follower', `prevIndex ${prevIndex}, prevTerm ${prevTerm}, ${logText(entries)}`)
   const turn = await submission.turn(PROCESS_NAMES.follower, { type: 'append-entries', log, message })
   const answer = record.recordTurn('follower', turn, 'append-reply')
   if (answer === null) return null
@@ -159,7 +167,7 @@ async function deliverAppendEntries(
   if (success && match > prevIndex + entries.length)
     record.violate(
       'match',
-      `the message reached to ${prevIndex + entries.length}, and the reply says ${match}`,
+      `the message ends at index ${prevIndex + entries.length}, but the reply says ${match}`,
     )
   return answer
 }
@@ -191,7 +199,10 @@ const pairOf = (leader: readonly number[], follower: readonly number[]): LogPair
   follower: entriesOf(follower, 'F', leader),
 })
 
-/** Creates log entries from a list of terms. Entries with the same index and term are equal in both logs. */
+/**
+ * Creates log entries from a list of terms. Entries with the same index and term are equal in both logs.
+ * @param suffix - marks the commands of the entries that the leader does not have.
+ */
 const entriesOf = (terms: readonly number[], suffix: string, leader: readonly number[]): LogEntry[] =>
   terms.map((term, i) => ({
     term,
@@ -201,6 +212,8 @@ const entriesOf = (terms: readonly number[], suffix: string, leader: readonly nu
 /**
  * Creates random logs with a common prefix for the leader and the follower. Each later term appears in only
  * one of them. Otherwise the logs would be impossible in Raft, where each term has a single leader.
+ *
+ * @param length - bounds the length of the common prefix, and the number of later terms.
  */
 function randomPair(rng: Rng, length: number): LogPair {
   const shared: number[] = []

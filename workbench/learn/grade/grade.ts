@@ -28,6 +28,7 @@ interface GradedProperty extends Score {
 export interface Grade extends Score {
   readonly lab: LabNumber
   readonly title: string
+  /** The number of test runs that were made. */
   readonly runs: number
   readonly properties: readonly GradedProperty[]
 }
@@ -95,6 +96,7 @@ function gradeProperty(
 ): GradedProperty {
   const { text, points: pointsByLab } = GRADED_PROPERTIES[id]
   const pointsMax = pointsByLab[lab - 1] ?? 0
+  // The property `runs` only says that the code has no error, and an incomplete run can show that too.
   const needsCompleteRuns = id !== 'runs'
   const detail = violation?.detail ?? (needsCompleteRuns ? unprovenReason : null)
   const passed = detail === null

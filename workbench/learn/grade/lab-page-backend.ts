@@ -16,14 +16,14 @@ import {
 import type { LoadedSubmission } from './load-submission.ts'
 import { GRADED_PROPERTIES } from './properties.ts'
 import type { RecordedTestStep, StudentMove, TestRunRecord } from './run-record.ts'
-import { StudentCluster, type StudentNodeState } from './student-cluster.ts'
+import { StudentCluster, type StudentReplicaState } from './student-cluster.ts'
 
 /** The state of the student's replicas after the moves that the page has sent. */
 export type LabPageState = ChainLabState | LogBacktrackingLabState
 
 export interface ChainLabState extends RunState {
   readonly config: Config
-  readonly nodes: readonly StudentNodeState[]
+  readonly nodes: readonly StudentReplicaState[]
   readonly requests: readonly GraderClientRequest[]
 }
 
@@ -38,7 +38,9 @@ interface RunState {
    * that is no longer possible.
    */
   readonly steps: readonly RecordedTestStep[]
+  /** The moves that the student can choose next. */
   readonly possible: readonly StudentMove[]
+  /** The violated properties. `step` is the index in `steps` of the step that violated one. */
   readonly violations: readonly { readonly text: string; readonly detail: string; readonly step: number }[]
 }
 
@@ -50,7 +52,7 @@ export interface LabPageApiResponses {
   readonly random: readonly RecordedTestStep[]
 }
 
-const REQUESTS_PER_RUN = 6
+const CLIENT_REQUESTS_PER_RANDOM_RUN = 6
 
 export class LabPageBackend {
   readonly #load: () => Promise<LoadedSubmission>
@@ -86,8 +88,8 @@ export class LabPageBackend {
   /**
    * Handles the page's requests one at a time, because they share the processes that run the student's code.
    */
-  answer(payload: unknown): Promise<LabPageApiResponses[keyof LabPageApiResponses]> {
-    const { type, moves } = Object(payload) as Readonly<Record<string, unknown>>
+  answer(pageRequest: unknown): Promise<LabPageApiResponses[keyof LabPageApiResponses]> {
+    const { type, moves } = Object(pageRequest) as Readonly<Record<string, unknown>>
     const answer = this.#queue.then(async () => {
       if (type === 'load') return (await gradeSubmission(await this.open(), this.#seeds)).grade
       const submission = this.#submission ?? (await this.open())
@@ -105,23 +107,26 @@ export class LabPageBackend {
   async #nextRandomRun(submission: LoadedSubmission): Promise<readonly RecordedTestStep[]> {
     this.#seed++
     if (submission.lab !== 4) {
-      const record = await runRandomChainTest(submission, { seed: this.#seed, operations: REQUESTS_PER_RUN })
+      const record = await runRandomChainTest(submission, {
+        seed: this.#seed,
+        requestCount: CLIENT_REQUESTS_PER_RANDOM_RUN,
+      })
       return record.steps
     }
     // Pick test cases from the end of the list, because the last ones have the longest logs.
-    const runs = createLogBacktrackingTestRunners(submission)
-    const run = runs.at(-(this.#seed % runs.length))
+    const runners = createLogBacktrackingTestRunners(submission)
+    const run = runners.at(-(this.#seed % runners.length))
     return run === undefined ? [] : (await run()).steps
   }
 }
 
 async function replayChainRun(cluster: StudentCluster, moves: readonly unknown[]): Promise<LabPageState> {
-  const { record, nodes, clients } = cluster
+  const { record, replicas, clients } = cluster
   await cluster.start()
   for (const move of moves) if (!(await cluster.repeat(move))) break
   return {
     config: cluster.config,
-    nodes,
+    nodes: replicas,
     requests: clients.requests,
     steps: record.steps,
     possible: cluster.possible,
@@ -137,9 +142,9 @@ async function replayLogBacktracking(
   submission: LoadedSubmission,
   moves: readonly unknown[],
 ): Promise<LogBacktrackingLabState> {
-  const runs = createLogBacktrackingTestRunners(submission)
+  const runners = createLogBacktrackingTestRunners(submission)
   const chosenPair = Number(Object(moves[0]).pair)
-  const run = runs[chosenPair] ?? runs[0]
+  const run = runners[chosenPair] ?? runners[0]
   if (run === undefined) throw new Error('lab 4 has no cases')
   const record = await run()
 

@@ -11,6 +11,7 @@ export interface LoadedSubmission extends RunnableSubmission {
   close(): void
 }
 
+/** A process gets at least this long to start, however short the timeout of an event is. */
 const START_TIMEOUT_MS_MIN = 30_000
 
 /**
@@ -40,7 +41,7 @@ export async function loadSubmission(file: string, timeoutMs: number): Promise<L
     const turn: RunnableSubmission['turn'] = async (name, event) => {
       const child = children.get(name) ?? (await start(name)).child
       const result = await child.turn(event, timeoutMs)
-      if (result.isDead) children.delete(name)
+      if (result.isDead) children.delete(name) // its next event starts a new process
       return result
     }
     return { lab, turn, close }

@@ -135,7 +135,7 @@ export function parseEffectLine(line: string): ParsedEffectLine {
 
 const LINE_CHARACTERS_MAX = 400
 
-/** Prepares a student's line for a terminal: truncates it and removes control characters. */
+/** Prepares a student's line for a terminal: truncates it, and replaces control characters with `?`. */
 export const sanitizeForTerminal = (line: string): string =>
   line.slice(0, LINE_CHARACTERS_MAX).replace(/[\0-\x08\n-\x1f\x7f-\x9f]/g, '?') +
   (line.length > LINE_CHARACTERS_MAX ? '…' : '')

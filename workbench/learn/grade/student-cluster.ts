@@ -15,7 +15,7 @@ import {
 } from './protocol.ts'
 import { type GraderMove, TestRunRecord } from './run-record.ts'
 
-export interface StudentNodeState {
+export interface StudentReplicaState {
   readonly name: string
   alive: boolean
   /** The newest epoch that this replica knows. */
@@ -32,6 +32,7 @@ export interface StudentNodeState {
 
 const KEYS = ['x', 'y']
 const JOINER = 'n4'
+/** Replicas that send more messages in one run are assumed never to become quiet. */
 const MESSAGES_MAX = 3_000
 const CHECKER_STATES_MAX = 200_000
 /** Matches `(process p, 10 to 20)` in the checker's message, and captures the start time. */
@@ -40,7 +41,7 @@ const OPERATION_MENTION = /\(process [^,]+, \D*(\d+)[^)]*\)/g
 export class StudentCluster {
   readonly record = new TestRunRecord()
   readonly clients = new GraderClients()
-  readonly nodes: StudentNodeState[] = []
+  readonly replicas: StudentReplicaState[] = []
   config: Config = { epoch: 1, members: ['n1', 'n2', 'n3'], joining: null }
   readonly #submission: RunnableSubmission
   #sentCount = 0
@@ -51,14 +52,14 @@ export class StudentCluster {
 
   async start(): Promise<void> {
     this.record.begin(`The replicas start in ${configText(this.config)}`)
-    for (const name of this.config.members) await this.#startNode(name)
-    for (const node of this.nodes) await this.#deliverConfig(node, this.config)
+    for (const name of this.config.members) await this.#startReplica(name)
+    for (const replica of this.replicas) await this.#deliverConfig(replica, this.config)
   }
 
   /** The configurations and messages that can arrive next. */
   get arrivals(): GraderMove[] {
     const moves: GraderMove[] = []
-    for (const { name: at, configs, inbox } of this.nodes) {
+    for (const { name: at, configs, inbox } of this.replicas) {
       if (configs.length > 0) moves.push({ type: 'config', at })
       for (const from of new Set(inbox.map(({ from }) => from))) moves.push({ type: 'deliver', at, from })
     }
@@ -80,15 +81,16 @@ export class StudentCluster {
   get changes(): GraderMove[] {
     const { members, joining } = this.config
     if (this.#submission.lab !== 3 || joining !== null) return []
-    const crashCandidates = this.nodes.every(({ alive }) => alive) ? members : []
+    const crashCandidates = this.replicas.every(({ alive }) => alive) ? members : []
     return [
       ...crashCandidates.flatMap((at) =>
         [false, true].map((losesSent) => ({ type: 'crash', at, losesSent }) as const),
       ),
-      ...(this.nodes.some(({ name }) => name === JOINER) ? [] : [{ type: 'join', at: JOINER } as const]),
+      ...(this.replicas.some(({ name }) => name === JOINER) ? [] : [{ type: 'join', at: JOINER } as const]),
     ]
   }
 
+  /** All moves that can be made next. */
   get possible(): GraderMove[] {
     return this.record.isBroken ? [] : [...this.arrivals, ...this.possibleRequests, ...this.changes]
   }
@@ -123,10 +125,10 @@ export class StudentCluster {
     if (isQuiet) this.#checkNothingIsPending()
   }
 
-  node(name: string): StudentNodeState {
-    const node = this.nodes.find((one) => one.name === name)
-    if (node === undefined) throw new Error(`no replica is named ${name}`)
-    return node
+  replica(name: string): StudentReplicaState {
+    const replica = this.replicas.find((one) => one.name === name)
+    if (replica === undefined) throw new Error(`no replica is named ${name}`)
+    return replica
   }
 
   async #perform(move: GraderMove): Promise<void> {
@@ -135,35 +137,36 @@ export class StudentCluster {
       case 'get':
         return this.#sendRequest(move)
       case 'deliver': {
-        const node = this.node(move.at)
-        const oldestIndex = node.inbox.findIndex(({ from }) => from === move.from)
-        const message = node.inbox.splice(oldestIndex, 1)[0]?.message
+        const replica = this.replica(move.at)
+        const oldestIndex = replica.inbox.findIndex(({ from }) => from === move.from)
+        const message = replica.inbox.splice(oldestIndex, 1)[0]?.message
         this.record.begin(`${move.from} -> ${move.at}: ${messageText(message)}`, move)
-        return this.#deliverEvent(node, { type: 'message', from: move.from, message })
+        return this.#deliverEvent(replica, { type: 'message', from: move.from, message })
       }
       case 'config': {
-        const config = this.node(move.at).configs.shift() ?? this.config
+        const config = this.replica(move.at).configs.shift() ?? this.config
         this.record.begin(`${move.at} learns of ${configText(config)}`, move)
-        return this.#deliverConfig(this.node(move.at), config)
+        return this.#deliverConfig(this.replica(move.at), config)
       }
       case 'crash':
         return this.#crash(move)
       case 'join':
         this.record.begin(`${move.at} starts, and the manager lets it join`, move)
-        await this.#startNode(move.at)
+        await this.#startReplica(move.at)
         return this.#reconfigure({ members: this.config.members, joining: move.at })
       default:
         return unreachable(move)
     }
   }
 
+  /** Delivers a client's request. If no message was in flight, it also checks how the replica reacts. */
   async #sendRequest(move: Extract<GraderMove, { key: string }>): Promise<void> {
     const wasQuiet = this.arrivals.length === 0
     const started = this.clients.startRequest(move.type, move)
     const { id: request, put: value, at, key } = started
     this.record.begin(`${started.client} asks ${at}: ${describeGraderRequest(started)}`, move)
     await this.#deliverEvent(
-      this.node(at),
+      this.replica(at),
       value === null ? { type: 'get', request, key } : { type: 'put', request, key, value },
     )
     if (!wasQuiet || this.record.isBroken || !this.mustServe(move)) return
@@ -183,8 +186,9 @@ export class StudentCluster {
   #crash(move: GraderMove & { readonly type: 'crash' }): void {
     const { at, losesSent } = move
     this.record.begin(`${at} crashes; what it had sent ${losesSent ? 'is lost' : 'still arrives'}`, move)
-    Object.assign(this.node(at), { alive: false, inbox: [], configs: [] })
-    if (losesSent) for (const node of this.nodes) node.inbox = node.inbox.filter(({ from }) => from !== at)
+    Object.assign(this.replica(at), { alive: false, inbox: [], configs: [] })
+    if (losesSent)
+      for (const replica of this.replicas) replica.inbox = replica.inbox.filter(({ from }) => from !== at)
     this.clients.markLostAt(at)
     this.#reconfigure({ members: this.config.members.filter((name) => name !== at), joining: null })
   }
@@ -192,11 +196,11 @@ export class StudentCluster {
   /** The manager decides on a new configuration. Each replica receives it at a different time. */
   #reconfigure(next: Omit<Config, 'epoch'>): void {
     this.config = { epoch: this.config.epoch + 1, ...next }
-    for (const node of this.nodes) if (node.alive) node.configs.push(this.config)
+    for (const replica of this.replicas) if (replica.alive) replica.configs.push(this.config)
   }
 
-  #startNode(name: string): Promise<void> {
-    this.nodes.push({
+  #startReplica(name: string): Promise<void> {
+    this.replicas.push({
       name,
       alive: true,
       epoch: 0,
@@ -206,24 +210,24 @@ export class StudentCluster {
       configs: [],
       inbox: [],
     })
-    return this.#deliverEvent(this.node(name), { type: 'start', self: name })
+    return this.#deliverEvent(this.replica(name), { type: 'start', self: name })
   }
 
-  #deliverConfig(node: StudentNodeState, config: Config): Promise<void> {
+  #deliverConfig(replica: StudentReplicaState, config: Config): Promise<void> {
     const { epoch, members, joining } = config
-    node.epoch = epoch
-    if (node.name !== joining) node.role = memberRole(node.name, members)
-    return this.#deliverEvent(node, { type: 'config', ...config })
+    replica.epoch = epoch
+    if (replica.name !== joining) replica.role = memberRole(replica.name, members)
+    return this.#deliverEvent(replica, { type: 'config', ...config })
   }
 
-  async #deliverEvent(node: StudentNodeState, event: StudentReplicaInputEvent): Promise<void> {
+  async #deliverEvent(replica: StudentReplicaState, event: StudentReplicaInputEvent): Promise<void> {
     if (this.record.isBroken) return
-    const turn = await this.#submission.turn(node.name, event)
-    const done = this.record.recordTurn(node.name, turn, 'done')
+    const turn = await this.#submission.turn(replica.name, event)
+    const done = this.record.recordTurn(replica.name, turn, 'done')
     if (done === null) return
-    node.log = done.log
-    node.versions = done.versions ?? []
-    for (const effect of turn.effects) if (!this.record.isBroken) this.#apply(node.name, effect)
+    replica.log = done.log
+    replica.versions = done.versions ?? []
+    for (const effect of turn.effects) if (!this.record.isBroken) this.#apply(replica.name, effect)
   }
 
   #apply(name: string, effect: StudentReplicaEffect): void {
@@ -240,7 +244,7 @@ export class StudentCluster {
   }
 
   #send(from: string, { to, message }: StudentReplicaEffect & { readonly type: 'send' }): void {
-    const target = this.nodes.find(({ name }) => name === to)
+    const target = this.replicas.find(({ name }) => name === to)
     if (target === undefined || to === from)
       return this.record.violate(
         'runs',
@@ -254,6 +258,7 @@ export class StudentCluster {
     this.record.endsGrading = true
   }
 
+  /** Records a replica's answer or refusal, and checks the properties that it can violate. */
   #finishRequest(name: string, id: number, state: 'answered' | 'refused', value: string | null): void {
     const request = this.clients.finishRequest(id, state, value)
     const isRead = state === 'answered' && request?.put === null
@@ -289,7 +294,7 @@ export class StudentCluster {
   /** Update Propagation (Chain Replication §3): a successor's history is a prefix of its predecessor's. */
   #checkPropagation(): void {
     const members = this.config.members
-      .map((name) => this.node(name))
+      .map((name) => this.replica(name))
       .filter(({ epoch }) => epoch === this.config.epoch)
     for (const [i, { name, log }] of members.entries()) {
       const predecessor = members[i - 1]
@@ -304,7 +309,7 @@ export class StudentCluster {
   #checkAcknowledged(): void {
     for (const { id, put, state } of this.clients.requests) {
       if (put === null || state !== 'answered') continue
-      const lackingMember = this.config.members.find((name) => !this.node(name).log.includes(id))
+      const lackingMember = this.config.members.find((name) => !this.replica(name).log.includes(id))
       if (lackingMember !== undefined)
         this.record.violate(
           'acknowledged',
@@ -328,7 +333,7 @@ export class StudentCluster {
   }
 }
 
-function memberRole(name: string, members: readonly string[]): StudentNodeState['role'] {
+function memberRole(name: string, members: readonly string[]): StudentReplicaState['role'] {
   if (name === members[0]) return 'head'
   return name === members.at(-1) ? 'tail' : 'middle'
 }

@@ -76,6 +76,7 @@ export class StudentProcess {
     return turn
   }
 
+  /** Kills the process and its subprocesses. The turn in progress, or the next one, ends with `reason`. */
   end(reason: string): void {
     if (this.#exitReason !== null) return
     this.#exitReason = reason

@@ -22,6 +22,7 @@ function imageUrl(path: string): string {
 /** Returns the URL fragment at which the page shows a file of the repository, if it does. */
 function fragmentOfFile(path: string): string | undefined {
   const file = relative(REPOSITORY, path).replaceAll(sep, '/')
+  // A chapter's fragment is its number. The guide's table of contents leads to chapter 1.
   if (file === 'docs/learning/guide/README.md') return '1'
   const chapterNumber = /^docs\/learning\/guide\/0?(\d+)-/.exec(file)?.[1]
   return chapterNumber ?? PAGE_DOCUMENTS.find((document) => document.file === file)?.fragment
@@ -68,11 +69,13 @@ export const guideHtmlPlugin = (): Plugin => ({
   },
 })
 
+/** Returns the name that a file of the guide has on the exported site, without an extension. */
 const siteName = (file: string): string => file.replace(/\.md$/, '').replace('README', 'index')
 
 const GUIDE_DIRECTORY = join(REPOSITORY, 'docs/learning/guide')
 const STILLS_DIRECTORY = join(import.meta.dirname, 'race/stills')
 
+/** Embeds images, and keeps the links within the guide and to the web. Other links become plain text. */
 const siteMarkdown = new Marked({
   walkTokens(token) {
     if (token.type === 'image' && !/^https?:/.test(token.href))
@@ -83,7 +86,7 @@ const siteMarkdown = new Marked({
       const text = this.parser.parseInline(tokens)
       const file = /^[\w-]+\.md/.exec(href)?.[0]
       if (file !== undefined) return `<a href="${siteName(file)}.html">${text}</a>`
-      return /^https?:/.test(href) ? false : text
+      return /^https?:/.test(href) ? false : text // `false` selects Marked's own rendering.
     },
     table: renderTableInDiv,
   },

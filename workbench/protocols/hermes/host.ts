@@ -38,7 +38,8 @@ export class HermesHost extends RegisterHost<HermesMessage> implements HermesOut
   override flush(): void {
     super.flush()
     // A read-modify-write that changes nothing is a read, too. Without a lease, it waits in `unconfirmed`.
-    if (this.#hadRead || this.state.unconfirmed.length > 0) this.server.options.onReader?.(false)
+    const isCaching = false // Hermes has no client caches
+    if (this.#hadRead || this.state.unconfirmed.length > 0) this.server.options.onReader?.(isCaching)
     this.#hadRead = false
   }
 

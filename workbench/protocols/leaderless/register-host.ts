@@ -1,4 +1,4 @@
-import type { WriteAheadLogRecord } from '../../../chain/events.ts'
+import type { ReplicaRecord } from '../../../chain/events.ts'
 import { BaseHost, type ProtocolEvent, payloadToWalRecord } from '../../../server/data/hosting/base-host.ts'
 import { RegisterStore } from './register-store.ts'
 
@@ -17,7 +17,7 @@ export abstract class RegisterHost<
     return this.registers.keyCount
   }
 
-  restore(records: readonly WriteAheadLogRecord[]): void {
+  restore(records: readonly ReplicaRecord[]): void {
     this.registers.restore(
       records.flatMap((record) =>
         record.type === 'encoded' ? { number: record.to.seq, payload: record.payload } : [],

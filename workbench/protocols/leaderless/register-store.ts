@@ -65,6 +65,7 @@ const SUMMARY_KEY = asKey('')
 const EMPTY_SUMMARY: Summary = { tombstones: 0, memberEpoch: NO_EPOCH }
 /** The writes of one iteration share a record until it has this size. */
 const RECORD_BYTES = 1024 * 1024
+/** An estimate of the memory that an unsynced write needs beside its key and value. */
 const WRITE_OVERHEAD_BYTES = 100
 const PAGE_KEYS_MAX = 4096
 const NO_EXPIRY = asMillis(0)
@@ -138,12 +139,13 @@ export class RegisterStore {
     return this.#store.keyCount - (summary === null ? 0 : summary.tombstones + 1)
   }
 
-  /** The argument of the last `setMemberEpoch`, or 0 if there was none since the last `clear`. */
+  /** The newest epoch in which this replica has served, or `NO_EPOCH` if the store is new or was cleared. */
   get memberEpoch(): Epoch {
     return this.#summary.memberEpoch
   }
 
-  // Durability. An answer that relies on a write may be sent once `durable` has reached its sync point.
+  // Durability. The *sync point* of a write is the number of its record. An answer that relies on the write
+  // may be sent once `durable` has reached that number.
 
   /** The number of the newest synced record. */
   get durable(): number {

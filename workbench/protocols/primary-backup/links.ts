@@ -21,8 +21,8 @@ type Ack = Extract<ChainMessage, { type: 'ack' }>
 type SnapshotReply = Extract<ChainMessage, { type: 'snapshot-ack' | 'snapshot-range' }>
 
 /**
- * Creates a link for each other member, and for the joiner. A link is kept if its server has the same
- * incarnation.
+ * Creates a link for each other member and for the joiner, and deletes all other links. An existing link is
+ * kept if its server has the same incarnation.
  */
 export function updateBackupLinks(state: PrimaryBackupState, config: ChainConfig): void {
   const { links, replica } = state
@@ -84,7 +84,10 @@ export function onBackupLinkRequest(
   if (link.downstream !== null && link.downstream !== oldDownstream) link.downstream.received = NO_SEQ
 }
 
-/** Handles a backup's ack. Its `received` is the last entry that is durable at that backup. */
+/**
+ * Handles a backup's ack: notes the backup's limit on disk space, and commits what is now durable everywhere.
+ * The ack's `received` is the last entry that is durable at that backup.
+ */
 export function onBackupAck(
   state: PrimaryBackupState,
   from: ServerId,
@@ -112,7 +115,7 @@ export function onBackupSnapshotReply(
   if (link !== undefined) onSnapshotReply(link, from, message)
 }
 
-/** Commits the entries that are durable at every member. */
+/** Commits the entries that are durable at every member. A joiner that catches up may slow the commits. */
 export function commitDurableEntries(state: PrimaryBackupState, out: ReplicaOutbox): void {
   const { replica } = state
   if (!replica.serving) return
@@ -136,8 +139,9 @@ function leastDurable({ config, replica, links }: PrimaryBackupState, without: S
 }
 
 /**
- * Sends each backup the entries that it lacks. Each message also says how far the backup may commit. The
- * chain's code takes that bound from `link.walDurable`, so in a link this field does not describe the disk.
+ * Sends each backup the entries or snapshot pages that it lacks. An `append` also says how far the backup may
+ * commit. The chain's code takes that bound from `link.walDurable`, so in a link this field does not describe
+ * the disk.
  *
  * Without local reads, the bound is the last seq that is durable at the other members. A change of it causes
  * no message of its own: it is sent with the next entries or heartbeat.

@@ -57,6 +57,7 @@ function onStrongRead(state: PrimaryBackupState, read: Read, out: ReplicaOutbox)
   }
 }
 
+/** Answers a strong read that has finished waiting. It starts again if the epoch has changed meanwhile. */
 export function onClearedRead(state: PrimaryBackupState, read: ClearedRead, out: ReplicaOutbox): void {
   const { request, command, options } = read
   if (isReadStillAnswerable(state.replica, read)) answerFromCleanStore(state.replica, read, out)
@@ -114,7 +115,7 @@ function takeWaiting(state: PrimaryBackupState): WaitingRequests {
 /**
  * Answers the waiting reads and version queries at the end of an event loop iteration. A primary without a
  * lease first asks all backups to confirm that it is still the primary (a round of barriers). Reads that
- * arrive meanwhile share the next round, which begins at the pace of a chain's queries.
+ * arrive meanwhile share the next round, and `mayBeginQuery` decides when that round begins.
  */
 export function answerReadsOrConfirmPrimary(state: PrimaryBackupState, out: ReplicaOutbox): void {
   const { replica, config, rounds } = state
@@ -128,9 +129,9 @@ export function answerReadsOrConfirmPrimary(state: PrimaryBackupState, out: Repl
   }
   if (!hasWaiting || !mayBeginQuery(rounds, replica, out)) return
   const backups = config.members.filter(({ server }) => server !== replica.self)
-  const query = ++state.roundCount
+  const roundNumber = ++state.roundCount
   const round = {
-    query,
+    query: roundNumber,
     waitsFor: new Set(backups.map(({ server }) => server)),
     askedAt: replica.nowMs,
     requestedAt: replica.nowMs,
@@ -140,7 +141,7 @@ export function answerReadsOrConfirmPrimary(state: PrimaryBackupState, out: Repl
   replica.counters.barriers++
   replica.counters.barrierReads += round.reads.length
   for (const { server } of backups)
-    out.send(server, { type: 'barrier', epoch: config.epoch, query, origin: replica.self })
+    out.send(server, { type: 'barrier', epoch: config.epoch, query: roundNumber, origin: replica.self })
   finishConfirmedRounds(state, out)
 }
 
@@ -148,11 +149,11 @@ export function answerReadsOrConfirmPrimary(state: PrimaryBackupState, out: Repl
 export function onBarrierReply(
   state: PrimaryBackupState,
   from: ServerId,
-  query: number,
+  roundNumber: number,
   out: ReplicaOutbox,
 ): void {
   // Mutant: reply-confirms-later-rounds
-  const count = state.rounds.findIndex((round) => round.query === query) + 1
+  const count = state.rounds.findIndex((round) => round.query === roundNumber) + 1
   for (const round of state.rounds.slice(0, count)) round.waitsFor.delete(from)
   finishConfirmedRounds(state, out)
 }
@@ -170,12 +171,12 @@ function finishConfirmedRounds(state: PrimaryBackupState, out: ReplicaOutbox): v
 export function onBarrier(
   { replica, config }: PrimaryBackupState,
   from: ServerId,
-  query: number,
+  roundNumber: number,
   out: ReplicaOutbox,
 ): void {
   if (config === null) return
   const commit: Seq = replica.log.commit.seq
-  out.send(from, { type: 'barrier-reply', epoch: config.epoch, query, commit })
+  out.send(from, { type: 'barrier-reply', epoch: config.epoch, query: roundNumber, commit })
 }
 
 /** Cancels the rounds of an epoch that ends. Their reads wait for a new round, and the backups ask again. */

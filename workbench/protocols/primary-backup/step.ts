@@ -327,6 +327,7 @@ function sendAckToPrimary({ replica }: PrimaryBackupState, out: ReplicaOutbox): 
     commit: commitToAck(replica),
     received: durable,
     echo: upstream.echo,
+    // Only the members of a chain measure these two.
     belowMs: 0,
     readsPerSecond: 0,
   })

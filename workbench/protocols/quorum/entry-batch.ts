@@ -7,7 +7,7 @@ import { asLogIndex, asTerm } from '../../../coordinator/raft/ids.ts'
 import { FieldReader } from '../../../protocol/codec/field-reader.ts'
 import { FieldWriter } from '../../../protocol/codec/field-writer.ts'
 
-/** The entries that were last encoded or decoded, and their bytes. */
+/** The entries that were last encoded or decoded, and their bytes. Encoding them again reuses the bytes. */
 let cachedBatch: { readonly entries: readonly LogEntry[]; readonly bytes: Uint8Array } = {
   entries: [],
   bytes: new Uint8Array(0),
@@ -15,7 +15,7 @@ let cachedBatch: { readonly entries: readonly LogEntry[]; readonly bytes: Uint8A
 /** A second writer, because the shared one is in the middle of a message when entries are encoded. */
 const writer = new FieldWriter()
 
-/** Returns the first index, and then each entry's term and command. The caller must not modify the bytes. */
+/** Encodes the first index, and then each entry's term and command. The caller must not modify the bytes. */
 export function encodeRaftEntryBatch(entries: readonly LogEntry[]): Uint8Array {
   const cached = cachedBatch.entries
   if (entries.length === cached.length && entries.every((entry, i) => entry === cached[i]))

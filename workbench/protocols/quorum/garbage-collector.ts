@@ -14,6 +14,7 @@ import type { Key, Millis, SessionId } from '../../../protocol/ids.ts'
 import type { QuorumCommand } from './commands.ts'
 
 export class LeaderGarbageCollector {
+  /** When each session was last used. For a session without requests, it is when a search first found it. */
   readonly #sessionUsedAt = new Map<SessionId, Millis>()
   #searchBeganAt: Millis | null = null
   /** The session after which the search for idle sessions continues, or null if no search is in progress. */

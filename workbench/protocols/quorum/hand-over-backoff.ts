@@ -5,8 +5,8 @@ const WAIT_MS_MIN = Math.max(...Object.values(NO_VOTE_PROMISE_MS_MAX))
 const WAIT_MS_MAX = 300_000
 
 /**
- * Decides when a leader may try to hand over. The wait doubles with each try. Otherwise a member that reaches
- * the leader, but no majority, would depose that leader again and again.
+ * Decides when a leader may try to hand its leadership over (Raft thesis §3.10). The wait doubles with each
+ * try. Otherwise a member that reaches the leader, but no majority, would depose that leader again and again.
  */
 export class HandOverBackoff {
   #nextTryAtMs = 0

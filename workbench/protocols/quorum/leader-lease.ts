@@ -21,18 +21,18 @@ interface Round {
   readonly promiseMs: number
 }
 
-/** Computes the leader's lease from the rounds of heartbeats that a majority has answered. */
+/** Computes the leader's lease from the rounds of heartbeats that a majority has confirmed. */
 export class LeaderLease {
-  /** The rounds of the current term that no majority has answered yet, oldest first. */
+  /** The rounds of the current term that no majority has confirmed yet, oldest first. */
   #unconfirmedRounds: Round[] = []
   #newestRound: Round | null = null
   #term: number | null = null
   #endsAtMs = 0
   /** When the machine last woke from a suspension. */
   #wokeAtMs = Number.NEGATIVE_INFINITY
-  /** The start of the newest round that a majority has answered, or null if there is no such round. */
+  /** The start of the newest round that a majority has confirmed, or null if there is no such round. */
   confirmedAtMs: number | null = null
-  /** How long a majority needed to answer that round. */
+  /** How long a majority needed to confirm that round. */
   roundTripMs = 0
 
   /** The time on this process's clock until which no other leader can have committed anything. */
@@ -59,7 +59,7 @@ export class LeaderLease {
     return this.#newestRound.promiseMs
   }
 
-  /** Extends the lease if a majority has answered a newer round. */
+  /** Extends the lease if a majority has confirmed a newer round. */
   observe(raft: RaftNodeState, nowMs: Millis): void {
     const { role } = raft
     if (role.type !== 'leader') return
@@ -69,19 +69,19 @@ export class LeaderLease {
       this.#endsAtMs = Number.MAX_SAFE_INTEGER
     }
     if (this.#unconfirmedRounds.length === 0) return
-    const confirmed = highestValueReachedByQuorum(raft, (voter) =>
+    const confirmedNumber = highestValueReachedByQuorum(raft, (voter) =>
       voter === raft.self ? role.round : (role.progress.get(voter)?.round ?? 0),
     )
-    const answered = this.#unconfirmedRounds.find(({ round }) => round === confirmed)
-    if (answered === undefined) return
-    this.#unconfirmedRounds = this.#unconfirmedRounds.filter(({ round }) => round > confirmed)
-    this.confirmedAtMs = answered.atMs
-    this.roundTripMs = nowMs - answered.atMs
-    if (answered.atMs <= this.#wokeAtMs) return
-    // A member of the majority may have missed this round, and answered a later one with a shorter promise.
+    const confirmed = this.#unconfirmedRounds.find(({ round }) => round === confirmedNumber)
+    if (confirmed === undefined) return
+    this.#unconfirmedRounds = this.#unconfirmedRounds.filter(({ round }) => round > confirmedNumber)
+    this.confirmedAtMs = confirmed.atMs
+    this.roundTripMs = nowMs - confirmed.atMs
+    if (confirmed.atMs <= this.#wokeAtMs) return
+    // A member of the majority may have missed this round, and confirmed a later one with a shorter promise.
     const endsAtMs = this.#unconfirmedRounds.reduce(
       (least, round) => Math.min(least, leaseEndOf(round)),
-      leaseEndOf(answered),
+      leaseEndOf(confirmed),
     )
     this.#endsAtMs = Math.max(this.#endsAtMs, endsAtMs)
   }
@@ -92,6 +92,7 @@ export class LeaderLease {
     this.#endsAtMs = 0
   }
 
+  /** Ends the lease and forgets all rounds, because the term in which this member led has ended. */
   resign(): void {
     this.#unconfirmedRounds = []
     this.#newestRound = null

@@ -23,9 +23,9 @@ export const QUORUM_RAFT_LIMITS: RaftLimits = {
   uncommittedBytesMax: 256 * MiB,
   // This is so high that the limit on bytes applies first even to small values, as in a chain.
   retainedEntriesMax: 524_288,
-  snapshotRetryTicks: 40,
+  snapshotRetryTicks: 40, // 1 s
   readRoundsInFlightMax: CORE_LIMITS.queriesInFlightMax,
-  readTicksMax: 80,
+  readTicksMax: 80, // 2 s
 }
 
 export const QUORUM_TIMING = {
@@ -57,7 +57,7 @@ export const QUORUM_TIMING = {
   bulkElectionMsMin: 5_000,
   /** A leader has bulk traffic while this many bytes are uncommitted. */
   bulkUncommittedBytesMin: 128 * 1024,
-  /** A follower has bulk traffic while this many bytes arrive in one tick. */
+  /** A follower has bulk traffic while this many bytes arrive between two firings of the server's timer. */
   bulkBytesPerTickMin: 2 * 1024,
   /** The length of a lease between nearby members, and of the promises not to vote on which it rests. */
   leaseMs: 250,

@@ -1,18 +1,23 @@
 /**
- * A member of a quorum in a data server (`--replication raft`, `raft-lease`, `raft-quorum-leases`). Writes
+ * A member of a Raft group in a server (`--replication raft`, `raft-lease`, `raft-quorum-leases`). Writes
  * are commands in a log that Raft replicates, and each replica applies committed ones to the same kind of
  * store that a chain has. The coordinator's `RaftHost` and `RaftStorage` run the core; this file connects
  * them to the data server.
  */
 
 import { newFailure, validateWriteFields } from '../../../chain/commands/validation.ts'
-import type { WriteAheadLogRecord } from '../../../chain/events.ts'
+import type { ReplicaRecord } from '../../../chain/events.ts'
 import { CHAIN_LIMITS, checkChainLimits } from '../../../chain/extensions/limits.ts'
 import type { ProgramRunner } from '../../../chain/extensions/programs/programs.ts'
 import type { ChainLimits } from '../../../chain/limits.ts'
 import { RaftHost, type RaftHostCallbacks } from '../../../coordinator/process/raft-host.ts'
 import type { LogEntry, SnapshotMeta } from '../../../coordinator/raft/entry.ts'
-import type { ProposalRejectReason, RaftProposal, Rng } from '../../../coordinator/raft/events.ts'
+import type {
+  ProposalRejectReason,
+  RaftProposal,
+  RaftRoleName,
+  Rng,
+} from '../../../coordinator/raft/events.ts'
 import {
   asLogIndex,
   asProposalId,
@@ -105,10 +110,12 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   readonly #heardAt = new Map<RaftMemberId, Millis>()
   #ticker: RaftTicker | null = null
   #recovered: RecoveredQuorumLog | null = null
+  /** The manager's configuration, with which the group was formed. */
   #group: ChainConfig | null = null
+  /** `#group` with the last known leader first, or null until a leader is known. */
   #config: ChainConfig | null = null
   #raftHost: RaftHost | null = null
-  #failed = false
+  #hasStorageFailed = false
   #nowMs = asMillis(0)
   wallMs = asMillis(0)
   /** When a strong read, or a follower's request for a read index or a read lease, last arrived. */
@@ -148,7 +155,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
    * after the disk has failed.
    */
   get raft(): RaftNodeState | null {
-    return this.#failed ? null : (this.#raftHost?.raft ?? null)
+    return this.#hasStorageFailed ? null : (this.#raftHost?.raft ?? null)
   }
 
   /**
@@ -207,7 +214,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   }
 
   get tickMsMax(): number | undefined {
-    return this.#failed ? undefined : this.#ticker?.tickMs(this.#nowMs)
+    return this.#hasStorageFailed ? undefined : this.#ticker?.timerIntervalMs(this.#nowMs)
   }
 
   /** When this member last knew that its leader still led, or null if unknown. Bounded-age reads use it. */
@@ -246,15 +253,15 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
 
   // Recovery and events.
 
-  restore(records: readonly WriteAheadLogRecord[]): void {
+  restore(records: readonly ReplicaRecord[]): void {
     this.#recovered = recoverQuorumLog(this, this.#log, records)
   }
 
   /** Forms the group with the first configuration. Its members never change. */
   #onConfig(config: ChainConfig): void {
     const isMember = config.members.some(({ server }) => asRaftMemberId(server) === this.#self)
-    if (this.#raftHost !== null || !isMember || this.#failed) return
-    // A chain that is new here has no log to recover.
+    if (this.#raftHost !== null || !isMember || this.#hasStorageFailed) return
+    // A group that is new here has no log to recover.
     this.#recovered ??= recoverQuorumLog(this, this.#log, [])
     const { storage, stored } = this.#recovered
     const { retainedBytesMax } = this.limits
@@ -299,7 +306,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
           this.#recovered?.storage.onDurable(event.position.seq, (write) => host.onDurable(write)),
         )
       case 'store-flushed':
-        return this.#failed ? undefined : this.#log.onStoreFlushed()
+        return this.#hasStorageFailed ? undefined : this.#log.onStoreFlushed()
       case 'config':
         return this.#onConfig(event.config)
       case 'storage-failed':
@@ -343,7 +350,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
    */
   #withRaftHost(run: (raftHost: RaftHost) => void): void {
     const raftHost = this.#raftHost
-    if (raftHost === null || this.#failed) return
+    if (raftHost === null || this.#hasStorageFailed) return
     const { raft } = raftHost
     const { term, votedFor } = raft
     run(raftHost)
@@ -358,7 +365,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   }
 
   #onTick(): void {
-    this.#withRaftHost(() => this.#ticker?.onTick(this.#nowMs))
+    this.#withRaftHost(() => this.#ticker?.onTimer(this.#nowMs))
     this.#reads.retry()
     const { raft } = this
     if (raft?.role.type !== 'leader') return
@@ -446,6 +453,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   }
 
   override onStoreFlushed(at: LogPosition): void {
+    // The store keeps Raft's log index as its seq, and Raft's term as its epoch.
     const meta = { lastIndex: at.seq as number, lastTerm: at.epoch as number } as SnapshotMeta
     this.#withRaftHost((host) => {
       const { log } = host.raft
@@ -457,7 +465,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     })
   }
 
-  checkpointRecords(): readonly WriteAheadLogRecord[] | null {
+  checkpointRecords(): readonly ReplicaRecord[] | null {
     const log = this.raft?.log
     const storage = this.#recovered?.storage
     if (log === undefined || storage === undefined || this.#log.isHoldingRecords) return null
@@ -467,7 +475,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   }
 
   #onStorageFailed(reason: string): void {
-    this.#failed = true
+    this.#hasStorageFailed = true
     this.#abandonWrites(`has left the quorum: ${reason}`)
     for (const { id } of this.#newProposals) this.#reject(id, this.#notServing())
     this.#newProposals = []
@@ -612,6 +620,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       const decoded =
         this.#proposalAt(at)?.decoded ?? (command === null ? null : decodeQuorumCommand(command))
       const mayBeLong = decoded?.type === 'write' && decoded.command.type === 'call'
+      // `applier.run` would make the same choice. Checking here saves a closure for each entry.
       if (this.applier.count === 0 && !mayBeLong) this.#apply(at, decoded)
       else this.applier.run(() => this.#apply(at, decoded), { mayBeLong })
     }
@@ -625,7 +634,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
 
   #apply(at: LogPosition, command: QuorumCommand | null): void {
     // A snapshot from the leader may have replaced the store while this command was queued.
-    if (this.#failed || at.seq <= this.store.meta.applied.seq) return
+    if (this.#hasStorageFailed || at.seq <= this.store.meta.applied.seq) return
     try {
       this.#applyNext(at, command)
     } catch (error) {
@@ -676,7 +685,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     },
   }
 
-  #onRoleChanged(role: string, term: number, leader: RaftMemberId | null): void {
+  #onRoleChanged(role: RaftRoleName, term: number, leader: RaftMemberId | null): void {
     this.note(`${role} of term ${term}${leader === null ? '' : `, led by ${leader}`}`)
     this.#handOverBackoff.postpone(this.#nowMs)
     if (role !== 'leader') {

@@ -3,7 +3,7 @@
  * whose payload begins with one byte for its own type. The records have *positions* that count from 1.
  */
 
-import type { WriteAheadLogRecord } from '../../../chain/events.ts'
+import type { ReplicaRecord } from '../../../chain/events.ts'
 import { encodeRaftRecordPayload, RAFT_RECORD_TYPES } from '../../../coordinator/process/raft-records.ts'
 import type { RaftRecordLog } from '../../../coordinator/process/raft-storage.ts'
 import { type LogEntry, raftEntryBytes } from '../../../coordinator/raft/entry.ts'
@@ -25,7 +25,7 @@ const NO_BYTES = new Uint8Array(0)
 
 /** The log in which a member of a quorum stores Raft's term, vote and entries. */
 export class QuorumLog implements RaftRecordLog {
-  readonly #persist: (record: WriteAheadLogRecord) => void
+  readonly #persist: (record: ReplicaRecord) => void
   readonly #release: (position: number) => void
   #lastPosition = 0
   /** The payload of the newest record of term and vote. It is kept as text, so that `===` compares it. */
@@ -37,14 +37,14 @@ export class QuorumLog implements RaftRecordLog {
    * for, oldest first. For example, the record which says that a snapshot has replaced the log must not reach
    * the disk before the snapshot does. `capture` also adds a list here while it runs.
    */
-  #heldRecords: WriteAheadLogRecord[][] = []
+  #heldRecords: ReplicaRecord[][] = []
 
   /**
    * @param options.persist - appends a record to the data server's write-ahead log.
    * @param options.release - called with the position up to which the log may be deleted.
    */
   constructor(options: {
-    persist: (record: WriteAheadLogRecord) => void
+    persist: (record: ReplicaRecord) => void
     release: (position: number) => void
   }) {
     this.#persist = options.persist
@@ -103,7 +103,7 @@ export class QuorumLog implements RaftRecordLog {
   }
 
   /** Returns the records that `write` appends, instead of persisting them. */
-  capture(write: () => void): WriteAheadLogRecord[] {
+  capture(write: () => void): ReplicaRecord[] {
     this.#heldRecords.push([])
     write()
     return this.#heldRecords.pop() ?? []
@@ -140,7 +140,7 @@ export class QuorumLog implements RaftRecordLog {
   }
 
   /** Converts the log's records for `RaftStorage` after a restart. New records continue their numbering. */
-  replay(records: readonly WriteAheadLogRecord[]): WalRecord[] {
+  replay(records: readonly ReplicaRecord[]): WalRecord[] {
     let raftRecords: WalRecord[] = []
     for (const record of records) {
       if (record.type !== 'encoded') continue

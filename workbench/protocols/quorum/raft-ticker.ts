@@ -49,15 +49,18 @@ export class RaftTicker {
     this.#isLeaderIdle = isIdle
   }
 
-  /** Handles the server's timer. */
-  onTick(nowMs: Millis): void {
+  /** Handles a firing of the server's timer. */
+  onTimer(nowMs: Millis): void {
     this.timeouts = this.#currentTimeouts()
     this.#hasBulkTraffic = this.#detectBulkTraffic(this.#raftHost.raft)
     this.catchUp(nowMs)
     this.checkLeader(nowMs)
   }
 
-  /** Gives the core the ticks that are due. The server's timer is coarser, and may be early or late. */
+  /**
+   * Updates the core's timeouts, and gives it the ticks that are due. The server's timer is coarser than the
+   * ticks, and may be early or late.
+   */
   catchUp(nowMs: Millis): void {
     const ticks = Math.floor(nowMs / RAFT_TICK_MS)
     if (ticks === this.#ticks) return
@@ -111,7 +114,7 @@ export class RaftTicker {
   }
 
   /** Returns the longest interval that the server's timer may have while the server is not idle. */
-  tickMs(nowMs: Millis): number {
+  timerIntervalMs(nowMs: Millis): number {
     const hasLeader = this.#raftHost.raft.role.type === 'leader' || !this.#missesLeader(nowMs)
     // The timer is a little slower than the heartbeats, so that each firing sends a heartbeat.
     return hasLeader ? this.timeouts.heartbeatMs + QUORUM_TIMING.timerSlackMs : RAFT_TICK_MS

@@ -4,8 +4,10 @@ import type { Millis, RequestId } from '../../../protocol/ids.ts'
 import { READ_CONFIRMATION_TIMEOUT_MS } from './limits.ts'
 
 export interface WaitingRead {
+  /** The client's request. */
   readonly request: RequestId
   readonly command: ReadCommand
+  /** When the read began to wait. */
   readonly since: Millis
   /** Whether the read has its answer. Under a read lease, it may get one before the leader replies. */
   isAnswered: boolean
@@ -13,11 +15,11 @@ export interface WaitingRead {
 
 /**
  * Strong reads that wait until the leader confirms its commit index (Raft's ReadIndex). All reads of one
- * event loop iteration share one request to the Raft core. The core in turn lets several requests share one
- * round of heartbeats.
+ * event loop iteration share one ReadIndex request to the Raft core. The core in turn lets several of those
+ * share one round of heartbeats.
  */
 export class ReadIndexRequests {
-  /** Reads that the next request will cover: new reads, and retried ones. */
+  /** Reads that the next ReadIndex request will cover: new reads, and retried ones. */
   #gathered: WaitingRead[] = []
   #refused: WaitingRead[] = []
   readonly #readsByRequest = new Map<ReadIndexRequestId, readonly WaitingRead[]>()
@@ -33,8 +35,8 @@ export class ReadIndexRequests {
   }
 
   /**
-   * Groups the gathered reads into one request at the end of an iteration. Returns its id, or null if there
-   * are no reads.
+   * Groups the gathered reads into one ReadIndex request at the end of an iteration. Returns its id, or null
+   * if there are no reads.
    */
   beginRequest(): ReadIndexRequestId | null {
     if (this.#gathered.length === 0) return null
@@ -45,7 +47,7 @@ export class ReadIndexRequests {
     return id
   }
 
-  /** Removes and returns the reads that waited for the request `id` to the Raft core. */
+  /** Removes and returns the reads that waited for the ReadIndex request `id`. */
   take(id: ReadIndexRequestId): readonly WaitingRead[] {
     const reads = this.#readsByRequest.get(id) ?? []
     this.#readsByRequest.delete(id)
@@ -53,7 +55,7 @@ export class ReadIndexRequests {
     return reads
   }
 
-  /** Keeps the reads of a request that the core has refused, to retry them at the next tick. */
+  /** Keeps the reads of a ReadIndex request that the core has refused, to retry them at the next tick. */
   onRefused(id: ReadIndexRequestId): void {
     this.#refused.push(...this.take(id))
   }

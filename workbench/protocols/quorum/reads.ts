@@ -37,10 +37,11 @@ import type { DeferredStore } from '../../../storage/deferred-store.ts'
 import { ReadIndexRequests, type WaitingRead } from './read-index-requests.ts'
 import { UnappliedWrites } from './unapplied-writes.ts'
 
-/** The fields and methods of `QuorumHost` that the read path uses. */
+/** The fields and methods of `QuorumHost` that the read path uses. They are documented there. */
 interface ReadingHost {
   readonly raft: RaftNodeState | null
   readonly store: DeferredStore
+  /** `count` is the number of committed commands and confirmed reads that wait in the applier's queue. */
   readonly applier: { readonly count: number }
   readonly limits: ChainLimits
   readonly config: ChainConfig | null
@@ -104,22 +105,22 @@ export class QuorumReadHandler {
    */
   #readUnderLease(read: WaitingRead, { log }: RaftNodeState): void {
     const { request, command } = read
-    let awaited = this.#newestWriteOf(command, log)
-    if (awaited === null) {
+    let awaitedIndex = this.#newestWriteOf(command, log)
+    if (awaitedIndex === null) {
       // A program's keys are known only after it has run, which fills `undeclared`. If an unapplied entry may
       // write one of them, this answer is discarded.
       const undeclared = this.#collectorFor(command)
       const answer = this.#answer(command, undeclared)
       // Mutant: holder-ignores-undeclared-keys
       const usedKeys = undeclared?.usedKeys ?? null
-      if (usedKeys !== null) awaited = this.#newestWriteOf(usedKeys, log)
-      if (awaited === null) return this.#replyAtOnce(request, answer)
+      if (usedKeys !== null) awaitedIndex = this.#newestWriteOf(usedKeys, log)
+      if (awaitedIndex === null) return this.#replyAtOnce(request, answer)
     }
     // A script may use other keys when it runs again, so a program waits for the whole log.
     // Mutant: program-waits-for-named-keys
-    if (command.type === 'call') awaited = log.last
-    const others = this.#readsByEntry.get(awaited)
-    if (others === undefined) this.#readsByEntry.set(awaited, [read])
+    if (command.type === 'call') awaitedIndex = log.last
+    const others = this.#readsByEntry.get(awaitedIndex)
+    if (others === undefined) this.#readsByEntry.set(awaitedIndex, [read])
     else others.push(read)
     // Mutant: holder-only-waits
     this.#readIndexRequests.add(read)
@@ -202,6 +203,7 @@ export class QuorumReadHandler {
     askRead(id)
   }
 
+  /** Answers the reads of a request, because this member has applied the log up to its read index. */
   onReady(id: ReadIndexRequestId): void {
     this.#answerWaitingReads(this.#readIndexRequests.take(id))
   }
@@ -220,6 +222,7 @@ export class QuorumReadHandler {
     this.#readIndexRequests.onRefused(id)
   }
 
+  /** Retries the reads for which Raft has refused a read index, and fails those that have timed out. */
   retry(): void {
     const { nowMs } = this.#quorumHost
     const late = this.#readIndexRequests.retry(nowMs, (request) => this.#quorumHost.isWanted(request))
@@ -244,6 +247,7 @@ export class QuorumReadHandler {
 
   #answer(command: ReadCommand, undeclared = this.#collectorFor(command)): ReadResult | Failure {
     if (this.#quorumHost.raft === null) return STOPPED
+    // A read that meets a damaged row gets the same failure, so that its client asks another member.
     return orIfDamaged(() => this.#read(command, undeclared), null) ?? STOPPED
   }
 

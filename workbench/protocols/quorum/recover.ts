@@ -1,5 +1,5 @@
 /** Reads what a member of a quorum has on its disk. */
-import type { WriteAheadLogRecord } from '../../../chain/events.ts'
+import type { ReplicaRecord } from '../../../chain/events.ts'
 import { RAFT_RECORD_TYPES } from '../../../coordinator/process/raft-records.ts'
 import { RaftStorage, type StoredRaftState } from '../../../coordinator/process/raft-storage.ts'
 import type { SnapshotMeta } from '../../../coordinator/raft/entry.ts'
@@ -13,10 +13,14 @@ export interface RecoveredQuorumLog {
   readonly stored: StoredRaftState
 }
 
+/**
+ * Rebuilds Raft's stored state from the records of the write-ahead log. If the store holds an incomplete
+ * snapshot, it empties the store and the log, and keeps only the term and the vote.
+ */
 export function recoverQuorumLog(
   { chain, store }: Pick<ReplicaHost, 'chain' | 'store'>,
   log: QuorumLog,
-  records: readonly WriteAheadLogRecord[],
+  records: readonly ReplicaRecord[],
 ): RecoveredQuorumLog {
   const raftRecords = log.replay(records)
   const hasIncompleteSnapshot = store.meta.receivingSnapshot
@@ -29,7 +33,7 @@ export function recoverQuorumLog(
   const snapshotMeta = storeSnapshotMeta(store)
   const recovered = RaftStorage.recover({
     log,
-    logName: `the log of ${chain}`,
+    logName: `of chain ${chain}`,
     records: hasIncompleteSnapshot
       ? raftRecords.filter(({ type }) => type === RAFT_RECORD_TYPES['hard-state'])
       : raftRecords,

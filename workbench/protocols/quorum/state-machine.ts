@@ -85,7 +85,7 @@ export function raftCommandToStoreEntry(
       return { entry: { ...emptyEntry(at), writes }, answer: null }
     }
     case 'finish-trims':
-      return { entry: { ...emptyEntry(at), writes: trimWrites(store, at, rules) }, answer: null }
+      return { entry: { ...emptyEntry(at), writes: trimCleanupWrites(store, at, rules) }, answer: null }
     case 'expire-sessions':
       return { entry: { ...emptyEntry(at), sessions: { expired: command.sessions } }, answer: null }
     default:
@@ -101,6 +101,7 @@ const emptyEntry = ({ epoch, seq }: LogPosition): Entry => ({
   sessions: null,
 })
 
+/** Adds a tombstone for each collection that the writes remove, so that its parts are deleted later. */
 function withCollectionTombstones(store: CleanStore, writes: readonly KeyWrite[]): readonly KeyWrite[] {
   // If the store has no parts of collections, no write has to delete any. That saves a read of each key.
   if (!store.hasParts && !writes.some(({ key }) => isReservedKey(key))) return writes
@@ -110,7 +111,8 @@ function withCollectionTombstones(store: CleanStore, writes: readonly KeyWrite[]
 
 const deletionOf = (key: Key): KeyWrite => ({ key, value: null, expiresAtWallMs: NEVER_EXPIRES })
 
-function trimWrites(
+/** Returns the writes of the next step that cleans up a trimmed collection, if there is one. */
+function trimCleanupWrites(
   store: CleanStore,
   { seq }: LogPosition,
   { limits, programRunner }: EvaluationRules,
@@ -133,7 +135,7 @@ function evaluateWrite(
 ): CommandResult {
   const { limits } = rules
   const opensSession = command.type === 'open-session'
-  const refusal = opensSession ? refuseSession(store, owner, limits) : null
+  const refusal = opensSession ? validateSessionQuota(store, owner, limits) : null
   const answer =
     refusal ?? (identity === null ? null : answerWithoutExecuting(store, identity, owner, limits))
   if (answer !== null) return { entry: emptyEntry(at), answer }
@@ -204,7 +206,7 @@ class CommittedContext implements EvaluationContext, ProgramStoreView {
   }
 }
 
-function refuseSession(store: CleanStore, owner: string, limits: ChainLimits): Failure | null {
+function validateSessionQuota(store: CleanStore, owner: string, limits: ChainLimits): Failure | null {
   const ownedCount = store.sessionUse(owner).count
   const hasRoom = ownedCount < sessionOwnerQuota(owner, ownedCount, store.sessionCount, limits.sessionsMax)
   return hasRoom
@@ -237,8 +239,8 @@ function answerWithoutExecuting(
   }
   const isFull = results.count >= limits.sessionResultsMax || results.bytes >= limits.sessionResultBytesMax
   // Refuse a write if its session stores too many results, unless it is the client's oldest unanswered
-  // request. A client confirms results in order, and only confirmed results are dropped. So the session
-  // cannot shrink until that request is answered.
+  // request. A client acknowledges results in order, and only acknowledged results are dropped. So the
+  // session cannot shrink until that request is answered.
   if (!isFull || requestNumber === answeredBelow)
     return validateEarlierWritesExecuted(identity, (earlier) => results.result(earlier))
   return newFailure(

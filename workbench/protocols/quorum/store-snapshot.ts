@@ -1,6 +1,6 @@
 /**
  * Serializes a store as a snapshot, for a follower that needs entries which the log no longer has. The whole
- * snapshot is built in memory at once. That is enough for a comparison, but not for a store of gigabytes.
+ * snapshot is built in memory at once. That is enough for benchmarks, but not for a store of gigabytes.
  */
 
 import { type CleanStore, DamagedRowError } from '../../../chain/store/clean-store.ts'
@@ -18,6 +18,7 @@ const PAGE_BYTES = 256 * 1024
 const ITEMS_PER_PAGE = 1_000
 /** Each page of a snapshot has only one client session, because one session may hold many write results. */
 const SESSIONS_PER_PAGE = 1
+/** The size of the length prefix before each page. */
 const LENGTH_BYTES = 4
 /** A page reuses the encoding of a chain's `snapshot-page`. Its chain and epoch are only placeholders. */
 const PLACEHOLDER_CHAIN = asChainId('store')
@@ -94,7 +95,7 @@ export function replaceStoreFromSnapshot(store: CleanStore, bytes: Uint8Array, m
   for (let at = 0; at < bytes.length; ) {
     const end = at + LENGTH_BYTES + view.getUint32(at)
     for (const { message } of decodePeerBatch(bytes.subarray(at + LENGTH_BYTES, end))) {
-      if (message.type !== 'snapshot-page') throw new CodecError('not a page of a store')
+      if (message.type !== 'snapshot-page') throw new CodecError('not a snapshot page')
       for (const item of message.items) store.putSnapshotItem(item)
       for (const session of message.sessions) store.putSnapshotSession(session)
     }

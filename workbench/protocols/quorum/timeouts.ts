@@ -70,6 +70,7 @@ export class RaftTimeouts {
    * exceed the election timeout, and then delays an election.
    */
   leaseMs(roundTripMs: number): number {
+    // Half the silence timeout at most, so that the lease has expired when an election begins.
     const baseMs = Math.min(QUORUM_TIMING.leaseMs, this.silenceMs / 2)
     return Math.ceil(baseMs + QUORUM_TIMING.leaseRoundTrips * roundTripMs)
   }

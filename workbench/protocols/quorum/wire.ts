@@ -27,7 +27,9 @@ export interface QuorumMessage {
   readonly isIdle: boolean
 }
 
+/** The byte that says how a message is encoded. `matched` is a successful reply to an append. */
 const KIND = { other: 0, append: 1, matched: 2, leaseRequest: 3, leaseGrant: 4 } as const
+/** The byte before each value in a message of the kind `other`. */
 const TAG = { null: 0, false: 1, true: 2, count: 3, bytes: 4, list: 5 } as const
 
 export const QUORUM_CODEC = createMessageCodec(encodeQuorumMessage, decodeQuorumMessage)
@@ -79,6 +81,7 @@ export function decodeQuorumMessage(payload: Uint8Array): QuorumMessage {
   return { message, promiseMs, isIdle }
 }
 
+/** Returns null if the fields do not form a valid message. */
 function readMessage(reader: FieldReader): QuorumMessage['message'] | null {
   const kind = reader.byte()
   switch (kind) {
@@ -153,7 +156,7 @@ function writeValue(writer: FieldWriter, value: unknown): void {
     writer.list(value, writeValue)
   } else if (value === null) writer.byte(TAG.null)
   else if (typeof value === 'boolean') writer.byte(value ? TAG.true : TAG.false)
-  else throw new RangeError(`${typeof value} is not of the wire`)
+  else throw new RangeError(`cannot encode a value of type ${typeof value}`)
 }
 
 function readValue(reader: FieldReader): unknown {

@@ -51,6 +51,7 @@ export function stepAssumingUpstreamDurable(replica: Replica, event: ReplicaEven
   step(event)
 }
 
+/** Makes the replica forget at each new configuration what is durable at its predecessors. */
 export function stepForgettingUpstreamDurable(replica: Replica, event: ReplicaEvent, step: Step): void {
   if (event.type === 'config') replica.upstreamDurable = NO_SEQ
   step(event)
@@ -77,9 +78,11 @@ export function stepWithoutEpochFence({ config }: Replica, event: ReplicaEvent, 
   else step({ ...event, message: { ...event.message, epoch: config.epoch } })
 }
 
+/** Makes a predecessor report its commit point as the end of its log, so that a handoff ends too early. */
 export const rewriteLinkAcceptToCommitSeq = ({ log }: Replica, message: ChainMessage): ChainMessage =>
   message.type === 'link-accept' ? { ...message, last: log.commit.seq } : message
 
+/** Lets a new member serve without waiting for its handoff. */
 export function stepServingBeforeCatchUp(replica: Replica, event: ReplicaEvent, step: Step): void {
   step(event)
   if (ownMemberRecord(replica) !== null && replica.incoming === null) replica.serving = true
@@ -98,12 +101,14 @@ export function stepIgnoringSlotMove(replica: Replica, event: ReplicaEvent, step
   replica.config = config
 }
 
+/** Turns a strong read of a dirty key into an eventual read, which returns the uncommitted version. */
 export function stepReadingDirtyVersion(replica: Replica, event: ReplicaEvent, step: Step): void {
   if (isDirtyRead(replica, event))
     step({ ...event, options: { ...event.options, consistency: { type: 'eventual' } } })
   else step(event)
 }
 
+/** Answers a strong read of a dirty key with the newest clean version, without asking the tail. */
 export function stepReadingStaleCleanVersion(
   replica: Replica,
   event: ReplicaEvent,

@@ -121,7 +121,7 @@ export const CHAIN_RULES_FOR_MUTANTS = {
     mutant: { change: 'remove', noticed: { story: 'a new leader of the coordinators' } },
   },
   'log-stays-held': {
-    rule: 'a head that has collected writes writes them to its disk when their batch starts',
+    rule: 'a head stores the writes that it has collected for a batch when it flushes that batch',
     mutant: { change: 'remove', noticed: { profile: 'failover' } },
   },
   'new-tail-shows-first': {

@@ -1,4 +1,4 @@
-/** The rules of expiry (docs/internals/chain.md), and how to disable each. */
+/** The rules of expiry (docs/internals/expiry.md), and how to disable each. */
 
 import type { Replica } from '../../../chain/state.ts'
 import { isExpired, type VersionedValue } from '../../../protocol/commands.ts'
@@ -6,7 +6,7 @@ import type { BreakableRule } from './rule.ts'
 
 export const BREAKABLE_KEY_EXPIRY_RULES = {
   'expired-key-shown': {
-    rule: 'a replica that finds an expired key waits for the verdict of the head',
+    rule: 'a replica that finds an expired key lets the head decide whether it has expired',
     mutant: { change: () => true, noticed: { profile: 'reads' } },
   },
   'expired-key-hidden': {

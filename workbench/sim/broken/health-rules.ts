@@ -52,7 +52,7 @@ export const BREAKABLE_HEALTH_RULES = {
     mutant: { change: () => 0, noticed: { story: 'a server that crashes whenever it joins' } },
   },
   'wrong-clock-expires-keys': {
-    rule: 'a server whose clock is outvoted uses the time of the others',
+    rule: 'a server whose clock disagrees with the majority uses the time of the others',
     mutant: { change: () => null, noticed: { story: 'the clock of the head jumps' } },
   },
   'wrong-clock-stays-head': {
@@ -60,11 +60,11 @@ export const BREAKABLE_HEALTH_RULES = {
     mutant: { change: () => null, noticed: { story: 'the clock of the head jumps' } },
   },
   'wrong-clock-takes-over': {
-    rule: 'a member whose clock is wrong yields in the configuration that puts it first',
+    rule: 'a member whose clock is wrong yields in the configuration that makes it the head',
     mutant: { change: () => false, noticed: { story: 'a failover passes over' } },
   },
   'last-member-blamed': {
-    rule: 'a member is blamed only if another one can serve the chain',
+    rule: 'an unfit member has to leave only if another one can serve the chain',
     mutant: { change: () => true, noticed: { story: 'the only member stays' } },
   },
   'last-carrier-leaves': {
@@ -76,12 +76,12 @@ export const BREAKABLE_HEALTH_RULES = {
     mutant: { change: () => null, noticed: { story: 'a restarted member takes over' } },
   },
   'old-copy-outruns-servers': {
-    rule: 'a manager that has just found the tree changes no chain before the servers have had time to register',
+    rule: 'a manager that has just loaded the znodes first gives the servers time to register',
     mutant: { change: () => false, noticed: { story: 'a dropped member does not return' } },
   },
 } as const satisfies Readonly<Record<string, BreakableRule>>
 
-/** Hides the spares from the search for the quickest chain. */
+/** Hides the spares from the search for the baseline. */
 function withoutSpares(
   real: (chain: unknown, servers: readonly ServerInRole[], size: number) => unknown,
   chain: unknown,

@@ -1,4 +1,7 @@
-/** The rules of Hermes (workbench/protocols/hermes), and how to disable each. */
+/**
+ * The rules of Hermes (workbench/protocols/hermes), and how to disable each. As in the Hermes paper, the
+ * *coordinator* of a write is the member that received it, and an *ACK* is the reply to its invalidation.
+ */
 
 import { newFailure } from '../../../chain/commands/validation.ts'
 import { answerUpdate, closeInvalidationRound } from '../../protocols/hermes/core/coordinator.ts'

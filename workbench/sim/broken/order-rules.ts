@@ -7,7 +7,7 @@ import type { BreakableRule } from './rule.ts'
 
 export const BREAKABLE_WRITE_ORDER_RULES = {
   'write-overtakes': {
-    rule: 'the head takes a write only after the writes that it names',
+    rule: 'the head accepts a write only if it has all writes that must precede it',
     mutant: { change: () => null, noticed: { profile: 'slots' } },
   },
   'order-ends-at-chain': {

@@ -29,7 +29,7 @@ export const BREAKABLE_PRIMARY_BACKUP_RULES = {
     mutant: { change: () => true, noticed: { story: 'deposed-primary' } },
   },
   'query-joins-round': {
-    rule: 'a version query waits for a round that begins after it',
+    rule: 'a version query waits for a round of barriers that begins after it',
     mutant: {
       change: (_real: unknown, { rounds, waitingQueries }: PrimaryBackupState) =>
         rounds.at(-1)?.queries ?? waitingQueries,

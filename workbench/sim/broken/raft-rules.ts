@@ -1,4 +1,8 @@
-/** The rules of Raft, and how to disable each. */
+/**
+ * The rules of Raft, and how to disable each. A log *admits* a coordinator's data *directory* if it records
+ * the id of that directory. So a coordinator that has lost its disk is noticed. A follower that grants
+ * its leader a lease makes a *promise not to vote* for another member until that lease has ended.
+ */
 import type { LogEntry } from '../../../coordinator/raft/entry.ts'
 import { NO_DISK_WRITE } from '../../../coordinator/raft/ids.ts'
 import type { RaftLog } from '../../../coordinator/raft/log.ts'
@@ -26,7 +30,7 @@ export const BREAKABLE_RAFT_RULES = {
     raft: { hears: countingTheWholeLog },
   },
   'acks-before-the-disk': {
-    rule: 'a member promises only what is on its disk (Raft §5.1)',
+    rule: 'a member acknowledges only what is on its disk (Raft §5.1)',
     raft: { impatient: true },
     mutant: { change: () => NO_DISK_WRITE, noticed: { profile: 'elections' } },
   },
@@ -51,14 +55,14 @@ export const RAFT_RULES_FOR_MUTANTS = {
     mutant: { change: 'remove', noticed: { story: 'a leader that is cut off from the others' } },
   },
   'index-answers-later-batches': {
-    rule: 'a follower does not use a read index for batches that it sent after the answered one',
+    rule: 'a follower does not use a read index for batches of reads that it sent after the answered one',
     mutant: {
       change: (_real: unknown, { reads }: RaftNodeState) => reads.asked.length,
       noticed: { story: 'a read index answers its batch' },
     },
   },
   'emptied-member-answers': {
-    rule: 'a coordinator answers no request of a member that has not admitted its directory',
+    rule: 'a coordinator ignores a request if the sender’s log has not admitted this coordinator’s directory',
     mutant: { change: () => false, noticed: { story: 'an emptied coordinator elects nobody' } },
   },
   'emptied-member-counts': {
@@ -82,11 +86,11 @@ export const RAFT_RULES_FOR_MUTANTS = {
     mutant: { change: 'remove', noticed: { story: 'a member that is asked to take over' } },
   },
   'restart-ends-promise': {
-    rule: 'a member that starts keeps the longest promise not to vote',
+    rule: 'after a restart, a member does not vote for as long as a lease can last, because it may have granted one',
     mutant: { change: 'remove', noticed: { story: 'a voter that restarts' } },
   },
   'leads-after-lease': {
-    rule: 'a leader gives its commit index without a round only under its lease (Raft thesis §6.4.1)',
+    rule: 'a leader answers a read-index request without confirming its leadership only while its lease is valid (Raft thesis §6.4.1)',
     mutant: { change: () => true, noticed: { story: 'a follower reads' } },
   },
   'read-waits-for-heartbeat': {
@@ -129,6 +133,7 @@ function comparingLengths({ log }: RaftNodeState, message: RaftMessage): RaftMes
   return { ...message, lastTerm: log.lastTerm }
 }
 
+/** Rewrites every reply to an append, so that it seems to confirm the leader's whole log. */
 function countingTheWholeLog({ log }: RaftNodeState, message: RaftMessage): RaftMessage {
   if (message.type !== 'append-reply') return message
   return { ...message, outcome: { type: 'matched', index: log.last } }

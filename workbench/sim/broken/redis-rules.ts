@@ -38,7 +38,7 @@ export const BREAKABLE_REDIS_RULES = {
     mutant: { change: 'remove', noticed: { story: 'a new head that has missed messages' } },
   },
   'broadcast-silence-unnoticed': {
-    rule: 'a server that hears no published messages closes its subscribers',
+    rule: 'a server disconnects its subscribers if the chain that orders published messages stays silent',
     mutant: {
       change: () => false,
       noticed: { story: 'a server whose chain stays silent' },
@@ -49,7 +49,7 @@ export const BREAKABLE_REDIS_RULES = {
     mutant: { change: () => true, noticed: { story: 'a small write waits for at most two large ones' } },
   },
   'second-read-hides-change': {
-    rule: 'a change invalidates the oldest reply that a client may keep',
+    rule: 'a server tracks the oldest read of a key whose reply the client may still cache',
     mutant: { change: () => true, noticed: { profile: 'redis' } },
   },
   'reply-overtakes-invalidation': {

@@ -1,4 +1,8 @@
-/** The rules for moving slots between chains (docs/internals/shards.md), and how to disable each. */
+/**
+ * The rules for moving slots between chains (docs/internals/shards.md), and how to disable each. A write is
+ * *in doubt* if its client does not know whether it happened. test/explore/move/scope.ts explains the options
+ * in `exploring`.
+ */
 
 import type { ClientRequest, ClientWrite, ReplicaOutbox } from '../../../chain/events.ts'
 import { isAboutToOwnMovedKeys } from '../../../chain/extensions/slots/slot-owner.ts'
@@ -159,7 +163,10 @@ function ownStoredKeys(
   return ownsKeys() || (!config?.moving && keysOfCommand(command).every((key) => store.get(key) !== null))
 }
 
-/** Answers as if the queried move were still under way, although it may have ended. */
+/**
+ * Answers as if the queried move were still under way, although it may have ended. In the exhaustive search,
+ * the first move is always from the chain `c0`.
+ */
 function pretendMoveIsActive(_real: unknown, { chain }: Replica, _from: unknown, query: SlotsQuery): object {
   return { number: query.move, from: 'c0', to: chain }
 }

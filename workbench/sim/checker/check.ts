@@ -73,8 +73,8 @@ function checkParts(
 }
 
 /**
- * Searches the independent parts of a history round-robin, for a limited number of configurations each. Stops
- * as soon as one part is found not to be linearizable.
+ * Searches the independent parts of a history round-robin, for a limited number of search configurations each
+ * (limits.ts defines them). Stops as soon as one part is found not to be linearizable.
  */
 function searchRoundRobin(searches: readonly PartSearch[]): void {
   for (let quota = FIRST_ROUND_CONFIGURATIONS; searches.some(({ result }) => result === null); quota *= 2)
@@ -142,6 +142,7 @@ const ATTEMPT_CACHE_BYTES_MAX = 64 * 1024 ** 2
 /** Greatest total number of configurations for all attempts to shrink a failing history. */
 const SHRINK_CONFIGURATIONS_MAX = 2_000_000
 
+/** Shrinks a part that is not linearizable, and describes its violation in words. */
 function explain(
   model: SequentialModel,
   part: HistoryPart,

@@ -18,7 +18,7 @@ export interface IndexedHistory {
    * or to `NO_OPERATION`. Equal times normally mean "concurrent", but the operations of one process must keep
    * their order.
    */
-  readonly predecessors: Int32Array
+  readonly previousInProcess: Int32Array
   /**
    * Maps each open operation to its twin, or `NO_OPERATION`. A twin is an earlier open operation with the
    * same input. Twins are interchangeable, so the search may assume that the earlier one takes effect first.
@@ -37,7 +37,7 @@ interface TimedEvent {
 
 /**
  * Prepares a history for the search. Events with the same time count as concurrent, so calls are sorted
- * before returns. `predecessors` keeps the operations of one process in order.
+ * before returns. `previousInProcess` keeps the operations of one process in order.
  */
 export function indexHistory(history: readonly HistoryOperation[]): IndexedHistory {
   const byCall = [...history].sort((a, b) => a.call - b.call || a.id - b.id)
@@ -63,7 +63,7 @@ export function indexHistory(history: readonly HistoryOperation[]): IndexedHisto
     calls,
     returns,
     events,
-    predecessors: findPredecessors(operations),
+    previousInProcess: findPreviousInProcess(operations),
     twins: findTwins(operations),
   }
 }
@@ -71,7 +71,7 @@ export function indexHistory(history: readonly HistoryOperation[]): IndexedHisto
 export const isOperationCompleted = (operation: HistoryOperation): boolean =>
   operation.return !== Number.POSITIVE_INFINITY
 
-function findPredecessors(operations: readonly HistoryOperation[]): Int32Array {
+function findPreviousInProcess(operations: readonly HistoryOperation[]): Int32Array {
   const indexByReturn = new Map<string, number>()
   for (const [i, operation] of operations.entries())
     if (operation.call < operation.return) indexByReturn.set(processTimeKey(operation, operation.return), i)

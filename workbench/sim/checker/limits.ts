@@ -54,10 +54,10 @@ export class SearchBudget {
     if (this.configurations > configurationsMax)
       return `the limit of ${configurationsMax} configurations was reached`
     if (this.cacheBytes > this.#cacheBytesMax)
-      return `the limit of ${Math.round(this.#cacheBytesMax / 1024 ** 2)} MiB for what is remembered was reached`
+      return `the limit of ${Math.round(this.#cacheBytesMax / 1024 ** 2)} MiB for the caches was reached`
     if (this.configurations % CONFIGURATIONS_PER_TIME_CHECK !== 0) return null
     this.#limits.progress?.(progress())
-    return expired?.() === true ? 'the time was over' : null
+    return expired?.() === true ? 'the time limit was reached' : null
   }
 
   get isTimeUp(): boolean {

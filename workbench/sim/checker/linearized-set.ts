@@ -7,6 +7,8 @@ const KEY_FIXED_WORDS = 4
  * The operations that the search has already linearized, as a bit set. The set becomes part of a
  * cache key. Among the bits of completed operations, the key omits the leading run of ones and the trailing
  * run of zeros. So keys do not grow with the length of the history.
+ *
+ * Words have 32 bits: bit `i` is in word `i >>> 5`, at position `i & 31`.
  */
 export class LinearizedOperationSet {
   /** The key that `writeKey` wrote last. */
@@ -76,6 +78,7 @@ export class LinearizedOperationSet {
     return length
   }
 
+  /** Hashes this set together with a model state. The odd factor spreads small states over all bits. */
   hash(state: number): number {
     return scramble(this.#hash ^ Math.imul(state, 0x9e3779b1)) >>> 0
   }

@@ -26,19 +26,19 @@ export interface ModelStateMachine {
    * version 5 of a key comes before that of version 7.
    */
   prerequisiteOf(operation: number): number
-  /** Describes a state. */
+  /** Describes a state in words, for a report. */
   describe(state: number): string
 }
 
-/** The cache has between 2 ** BITS_MIN and 2 ** BITS_MAX slots. */
+/** The cache has between 2 ** BITS_MIN and 2 ** BITS_MAX buckets. */
 const BITS_MIN = 6
 const BITS_MAX = 16
-const SLOTS_PER_OPERATION = 64
-const EMPTY_SLOT = -1
+const BUCKETS_PER_OPERATION = 64
+const EMPTY_BUCKET = -1
 
 /**
  * A small cache of the results of `ModelStateMachine.step`. A new result overwrites the one that has the same
- * slot.
+ * bucket.
  */
 export class ModelTransitionCache {
   readonly #step: (state: number, operation: number) => number
@@ -50,24 +50,24 @@ export class ModelTransitionCache {
   constructor(operationCount: number, step: (state: number, operation: number) => number) {
     const bits = Math.min(
       BITS_MAX,
-      Math.max(BITS_MIN, Math.ceil(Math.log2(operationCount * SLOTS_PER_OPERATION + 1))),
+      Math.max(BITS_MIN, Math.ceil(Math.log2(operationCount * BUCKETS_PER_OPERATION + 1))),
     )
     this.#step = step
     this.#shift = 32 - bits
-    this.#states = new Int32Array(1 << bits).fill(EMPTY_SLOT)
+    this.#states = new Int32Array(1 << bits).fill(EMPTY_BUCKET)
     this.#operations = new Int32Array(1 << bits)
     this.#results = new Int32Array(1 << bits)
   }
 
   step(state: number, operation: number): number {
-    // Multiplicative hashing: large odd factors mix both numbers into the top bits, which select the slot.
-    const slot = (Math.imul(state, 0x9e3779b1) ^ Math.imul(operation, 0x85ebca6b)) >>> this.#shift
-    if (this.#states[slot] === state && this.#operations[slot] === operation)
-      return this.#results[slot] ?? ILLEGAL_MODEL_TRANSITION
+    // Multiplicative hashing: large odd factors mix both numbers into the top bits, which select the bucket.
+    const bucket = (Math.imul(state, 0x9e3779b1) ^ Math.imul(operation, 0x85ebca6b)) >>> this.#shift
+    if (this.#states[bucket] === state && this.#operations[bucket] === operation)
+      return this.#results[bucket] ?? ILLEGAL_MODEL_TRANSITION
     const result = this.#step(state, operation)
-    this.#states[slot] = state
-    this.#operations[slot] = operation
-    this.#results[slot] = result
+    this.#states[bucket] = state
+    this.#operations[bucket] = operation
+    this.#results[bucket] = result
     return result
   }
 }

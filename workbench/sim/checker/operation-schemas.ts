@@ -1,5 +1,6 @@
 /**
  * Schemas for the operations and answers of each model. They define the types, and validate history files.
+ * As in Jepsen, the field `f` names the function that an operation calls.
  */
 import * as v from 'valibot'
 import { countSchema, type Schema, type SchemaOutput } from '../../../protocol/json.ts'

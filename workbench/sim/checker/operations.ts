@@ -35,6 +35,7 @@ export interface HistoryOperation<Input = unknown, Output = unknown> {
   readonly input: Input
   /** The answer, or null if none arrived. */
   readonly output: Output | null
+  /** The time of the call. */
   readonly call: number
   /** The time of the answer, or `Infinity` if none arrived. */
   readonly return: number
@@ -42,7 +43,7 @@ export interface HistoryOperation<Input = unknown, Output = unknown> {
 
 /**
  * A line of a recorded history. An operation that ends with `fail` did not happen; one that ends with `info`
- * may have.
+ * may have. `op` is the id of the operation, and links an answer to its call.
  */
 export type HistoryEvent =
   | {

@@ -27,17 +27,19 @@ export interface LinearizationSearchResult {
    * linearizable, it includes all completed operations.
    */
   readonly path: readonly number[]
+  /** The model's state at the end of `path`. */
   readonly stateAfter: number
   readonly configurations: number
 }
 
+/** Runs a search to its end. `partName` names the searched part of the history in progress reports. */
 export function searchLinearization(
   indexedHistory: IndexedHistory,
   machine: ModelStateMachine,
   budget: SearchBudget,
-  name: string,
+  partName: string,
 ): LinearizationSearchResult {
-  const search = new LinearizationSearch(indexedHistory, machine, budget, name)
+  const search = new LinearizationSearch(indexedHistory, machine, budget, partName)
   for (;;) {
     const result = search.advance(Number.POSITIVE_INFINITY)
     if (result !== null) return result
@@ -49,7 +51,7 @@ export class LinearizationSearch {
   readonly #indexedHistory: IndexedHistory
   readonly #machine: ModelStateMachine
   readonly #budget: SearchBudget
-  readonly #name: string
+  readonly #partName: string
   readonly #list: UnlinearizedEventList
   readonly #cache = new VisitedStateCache()
   readonly #taken: LinearizedOperationSet
@@ -60,6 +62,7 @@ export class LinearizationSearch {
   readonly #states: Int32Array
   /** Holds 1 for each read that was taken at once. Backtracking tries no alternative to it. */
   readonly #isForced: Uint8Array
+  /** The value of `#firstReturn` when each operation was taken. Backtracking restores it. */
   readonly #firstReturns: Int32Array
   /**
    * Where the search resumes. `#nextEvent` is the next event to try. `#firstReturn` is the first return event
@@ -87,13 +90,13 @@ export class LinearizationSearch {
     indexedHistory: IndexedHistory,
     machine: ModelStateMachine,
     budget: SearchBudget,
-    name: string,
+    partName: string,
   ) {
     const count = indexedHistory.operations.length
     this.#indexedHistory = indexedHistory
     this.#machine = machine
     this.#budget = budget
-    this.#name = name
+    this.#partName = partName
     this.#list = new UnlinearizedEventList(indexedHistory)
     this.#taken = new LinearizedOperationSet(indexedHistory)
     this.#path = new Int32Array(count)
@@ -141,6 +144,7 @@ export class LinearizationSearch {
     return this.#result('unknown', reason)
   }
 
+  /** Charges one configuration and the caches to the budget. Returns the limit that was reached, or null. */
   #spend(): string | null {
     const bytes = this.#cache.bytes + this.#machine.bytes
     if (bytes !== this.#chargedBytes) this.#chargeCacheBytes(bytes)
@@ -153,12 +157,13 @@ export class LinearizationSearch {
   }
 
   /**
-   * Makes this operation the next one in the order. Returns false if its answer is impossible there, or if
-   * the resulting configuration was visited before.
+   * Makes this operation the next one in the order. Returns false if another one must come first, if its
+   * answer is impossible there, if a rule about open operations forbids it, or if the resulting configuration
+   * was visited before.
    */
   #tryTake(operation: number): boolean {
-    const { predecessors, twins, completedCount } = this.#indexedHistory
-    if (this.#isUntaken(predecessors[operation] ?? NO_OPERATION)) return false
+    const { previousInProcess, twins, completedCount } = this.#indexedHistory
+    if (this.#isUntaken(previousInProcess[operation] ?? NO_OPERATION)) return false
     if (this.#isUntaken(twins[operation] ?? NO_OPERATION)) return false
     if (this.#isUntaken(this.#machine.prerequisiteOf(operation))) return false
     if (
@@ -248,7 +253,7 @@ export class LinearizationSearch {
   }
 
   readonly #progress = () => ({
-    part: this.#name,
+    part: this.#partName,
     explained: Math.max(this.#bestCompleted, this.#completedTaken),
     operations: this.#indexedHistory.completedCount,
     configurations: this.#budget.configurations,

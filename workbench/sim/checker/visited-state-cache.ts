@@ -1,8 +1,8 @@
-const INITIAL_TABLE_SLOTS = 1 << 10
+const INITIAL_BUCKETS = 1 << 10
 const INITIAL_ARENA_WORDS = 1 << 13
 /** The words before each key in the arena: its hash and its length. */
 const HEADER_WORDS = 2
-/** The hash table is doubled when more than this share of its slots is in use. */
+/** The hash table is doubled when more than this share of its buckets is in use. */
 const FILL_MAX = 0.6
 
 /**
@@ -11,8 +11,8 @@ const FILL_MAX = 0.6
  */
 export class VisitedStateCache {
   #count = 0
-  /** The hash table. Each slot holds the position of a key in `#arena` plus one, or 0 if the slot is free. */
-  #table = new Uint32Array(INITIAL_TABLE_SLOTS)
+  /** The hash table. Each bucket holds the position of a key in `#arena` plus one, or 0 if it is free. */
+  #table = new Uint32Array(INITIAL_BUCKETS)
   /** All keys, one after the other. Each is stored as its hash, its length, and its 32-bit words. */
   #arena = new Uint32Array(INITIAL_ARENA_WORDS)
   #arenaWordsUsed = 0
@@ -24,14 +24,14 @@ export class VisitedStateCache {
   /** Adds the first `length` words of `key`. Returns false if that key was already in the set. */
   add(hash: number, key: Uint32Array, length: number): boolean {
     const mask = this.#table.length - 1
-    let slot = hash & mask
+    let bucket = hash & mask
     for (;;) {
-      const at = this.#table[slot] ?? 0
-      if (at === 0) break
-      if (this.#equals(at - 1, hash, key, length)) return false
-      slot = (slot + 1) & mask
+      const stored = this.#table[bucket] ?? 0
+      if (stored === 0) break
+      if (this.#equals(stored - 1, hash, key, length)) return false
+      bucket = (bucket + 1) & mask
     }
-    this.#table[slot] = this.#append(hash, key, length) + 1
+    this.#table[bucket] = this.#append(hash, key, length) + 1
     if (++this.#count > this.#table.length * FILL_MAX) this.#growTable()
     return true
   }
@@ -43,6 +43,7 @@ export class VisitedStateCache {
     return true
   }
 
+  /** Stores a key at the end of the arena, and returns its position. */
   #append(hash: number, key: Uint32Array, length: number): number {
     const at = this.#arenaWordsUsed
     if (at + HEADER_WORDS + length > this.#arena.length) {
@@ -60,11 +61,11 @@ export class VisitedStateCache {
   #growTable(): void {
     const larger = new Uint32Array(this.#table.length * 2)
     const mask = larger.length - 1
-    for (const at of this.#table) {
-      if (at === 0) continue
-      let slot = (this.#arena[at - 1] ?? 0) & mask
-      while (larger[slot] !== 0) slot = (slot + 1) & mask
-      larger[slot] = at
+    for (const stored of this.#table) {
+      if (stored === 0) continue
+      let bucket = (this.#arena[stored - 1] ?? 0) & mask
+      while (larger[bucket] !== 0) bucket = (bucket + 1) & mask
+      larger[bucket] = stored
     }
     this.#table = larger
   }

@@ -19,8 +19,8 @@ interface ExpiryWorkloadOptions {
   /** Returns the processes of all data servers. */
   readonly servers: () => readonly SimProcess[]
   /**
-   * Whether a replica asks the head of its chain to decide if a key has expired. False for the quorum
-   * protocol.
+   * Whether a replica asks the head of its chain to decide if a key has expired. False for protocols
+   * with fixed members, such as Raft.
    */
   readonly asksHead: boolean
 }
@@ -28,13 +28,16 @@ interface ExpiryWorkloadOptions {
 /** A key that the client tracks, from its only write to its last read. */
 interface TrackedKey {
   readonly key: Key
+  /** Whether the value is stored as the only field of a hash (Redis's map type). */
   readonly inHash: boolean
   readonly readsLeft: number
   /** The key's expiry time, or null until a read has returned it. */
   readonly expiresAtWallMs: number | null
+  /** Whether the last read found no value. */
   readonly wasAbsent: boolean
 }
 
+export const EXPIRING_KEY_PREFIX = 'expiring '
 const TTL_RANGE_MS = [5, 800] as const
 const READS_MAX = 5
 /** The longest pause before the client writes the next key. */
@@ -81,7 +84,8 @@ export class ExpiryWorkload {
 
   #put(): void {
     const rng = this.#rng
-    const key = asKey(`expiring ${++this.#keyCount}.`)
+    // With the final dot, no key is a prefix of another, so a scan for a key finds only that key.
+    const key = asKey(`${EXPIRING_KEY_PREFIX}${++this.#keyCount}.`)
     const inHash = rng.chance(HASH_SHARE)
     const expiry = { type: 'span', ms: asMillis(Math.round(rng.scale(...TTL_RANGE_MS))) } as const
     const plain: WriteCommand = {
@@ -167,6 +171,7 @@ export class ExpiryWorkload {
     return () => Math.min(...clocks.map(({ process, ms }) => ms + process.leastWallSkewMs))
   }
 
+  /** Checks that a read does not return a key that was absent before, or had expired when the read began. */
   #check({ key, wasAbsent }: TrackedKey, found: VersionedValue | null, beganWallMs: number): void {
     if (found === null) return
     const { name } = this.#options.client.process
@@ -177,7 +182,8 @@ export class ExpiryWorkload {
       // milliseconds.
       !this.#options.asksHead || found.expiresAtWallMs >= beganWallMs - 1,
       name,
-      () => `"${key}" is shown ${beganWallMs - found.expiresAtWallMs} ms after its end, by the slowest clock`,
+      () =>
+        `"${key}" is shown ${beganWallMs - found.expiresAtWallMs} ms after it expired on the slowest clock`,
     )
   }
 }

@@ -16,7 +16,7 @@ interface Clock {
 }
 
 /** Identifies an operation in the history, so that its result can be recorded. */
-type OpNumber = number
+type OperationId = number
 
 /**
  * Records the calls of clients and their answers, in real-time order. Times are in microseconds. Simultaneous
@@ -44,25 +44,26 @@ export class HistoryRecorder {
     return this.#operationCount
   }
 
-  invoke(process: string, input: KvInput | ZnodeInput): OpNumber {
+  /** Records a call. `process` names a caller that runs one operation at a time. */
+  invoke(process: string, input: KvInput | ZnodeInput): OperationId {
     const op = ++this.#operationCount
     this.events.push({ type: 'invoke', op, process, time: this.#nextTimeUs(), input })
     return op
   }
 
-  ok(op: OpNumber, output: KvOutput | ZnodeOutput): void {
+  ok(op: OperationId, output: KvOutput | ZnodeOutput): void {
     this.counts.ok++
     this.events.push({ type: 'ok', op, time: this.#nextTimeUs(), output })
   }
 
   /** Records that the operation did not happen, and never will. */
-  fail(op: OpNumber, reason: string): void {
+  fail(op: OperationId, reason: string): void {
     this.counts.failed++
     this.events.push({ type: 'fail', op, time: this.#nextTimeUs(), reason })
   }
 
-  /** Records that the operation's outcome is unknown. */
-  info(op: OpNumber, reason: string): void {
+  /** Records that the operation's outcome is unknown. Jepsen calls such an event `info`. */
+  info(op: OperationId, reason: string): void {
     this.counts.unknown++
     this.events.push({ type: 'info', op, time: this.#nextTimeUs(), reason })
   }
@@ -81,7 +82,8 @@ export function eventsToOperations(events: readonly HistoryEvent[]): HistoryOper
       continue
     }
     const open = operations.get(event.op)
-    if (open === undefined) throw new Error(`operation ${event.op} ends and never began`)
+    if (open === undefined)
+      throw new Error(`operation ${event.op} has a result, but the history lacks its call`)
     if (event.type === 'ok') operations.set(event.op, { ...open, output: event.output, return: event.time })
     else if (event.type === 'fail') operations.delete(event.op)
   }

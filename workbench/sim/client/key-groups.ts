@@ -8,6 +8,7 @@ import { BOUNDARY_VALUES_BY_FIELD } from '../boundary-values.ts'
  */
 export interface WorkloadKeyGroup {
   readonly chain: ChainId
+  /** The keys for all operations other than increments. */
   readonly registers: readonly Key[]
   /** A key that is only incremented and read. */
   readonly counter: Key
@@ -18,6 +19,7 @@ export interface WorkloadKeyGroup {
   readonly inHashes: boolean
   /** The last version of each key that a client has seen. Conditional writes use it as their condition. */
   readonly lastSeen: Map<string, { readonly version: number; readonly value: string }>
+  /** Number of operations that were called on the group. */
   operations: number
   /** Number of operations on the group that wait for their answer. */
   open: number
@@ -43,6 +45,7 @@ const HASH_TAG_TRIES_MAX = 100_000
  * length, and those that store their values in Redis hashes.
  */
 const SPECIAL_GROUP_EVERY = 4
+// The position of each kind in that cycle of groups.
 const HASHES_POSITION = 1
 const LONGEST_KEY_POSITION = 3
 

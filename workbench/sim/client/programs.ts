@@ -45,6 +45,7 @@ import type { DrawnKvOperation } from './kv-operations.ts'
  */
 export function operationToProgram<D extends DrawnKvOperation>(drawn: D, inHashes: boolean): D {
   const keys = keysOfCommand(drawn.command)
+  // A read is encoded as a transaction that only reads, so that one codec serves both.
   const command: WriteCommand | ReadCommand =
     drawn.type === 'write' ? drawn.command : { type: 'transaction', compares: [], reads: keys, writes: [] }
   const writer = beginPayload()
@@ -63,9 +64,9 @@ export function runKvOperationProgram(
 ): ProgramOutcome {
   // A call with a trim budget comes from the head's cleanup, and not from a client.
   if (state.trimBudget !== undefined)
-    return { writes: keys.flatMap((key) => new RegistersInHashes(state).cleanupOf(key)), reply: payload }
+    return { writes: keys.flatMap((key) => new ValuesInHashes(state).cleanupOf(key)), reply: payload }
   const reader = new FieldReader(payload)
-  const hashes = reader.flag() ? new RegistersInHashes(state) : null
+  const hashes = reader.flag() ? new ValuesInHashes(state) : null
   const command = readWriteCommand(reader)
   for (const key of keysOfCommand(command)) if (!keys.includes(key)) state.undeclared?.use(key)
   const { seq, wallMs } = state
@@ -87,7 +88,7 @@ const toMutation = ({ key, value, expiresAtWallMs }: KeyWrite): Mutation =>
  * Stores the value of each key as the only field of a hash (Redis's map type). The field has one of two
  * names, and the root says which. Some hashes begin packed, with the value in their root.
  */
-class RegistersInHashes {
+class ValuesInHashes {
   readonly #state: ProgramStoreView
 
   constructor(state: ProgramStoreView) {

@@ -72,7 +72,7 @@ interface SimClientOptions extends Pick<EarlyAnswerOptions, 'listens'> {
   /**
    * A prefix that the client mirrors. Its strong `get`s of such keys go through the mirror. Default: none.
    */
-  readonly mirrors?: Key | undefined
+  readonly mirroredPrefix?: Key | undefined
   /** Whether a plain strong read bypasses the state machine if it can. Default: true. */
   readonly hasFastPath?: boolean
 }
@@ -123,7 +123,7 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
     const { network, process, servers, exactlyOnce, caches } = this.#options
     process.start(() => {
       process.onCrash(() => this.#onCrash())
-      this.#clock = caches || this.#options.mirrors !== undefined ? process.newClock() : null
+      this.#clock = caches || this.#options.mirroredPrefix !== undefined ? process.newClock() : null
       this.#state = createClientState({
         bootstrap: servers,
         rng: process.rng.fork(`core ${process.incarnation}`),
@@ -152,9 +152,9 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
   }
 
   #openMirror(): void {
-    const { mirrors } = this.#options
-    if (mirrors === undefined || this.#state === null) return
-    this.#mirror = { prefix: mirrors, bytesMax: Infinity }
+    const { mirroredPrefix } = this.#options
+    if (mirroredPrefix === undefined || this.#state === null) return
+    this.#mirror = { prefix: mirroredPrefix, bytesMax: Infinity }
     this.#step({ type: 'mirror', nowMs: this.#now(), mirror: this.#mirror, isOpen: true })
   }
 
@@ -237,6 +237,7 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
     ]
   }
 
+  /** Whether the client needs ticks for an open operation or for its mirror. */
   get #isWaiting(): boolean {
     return this.#mirror !== null || this.#callbacksById.size + (this.#fastPath?.count ?? 0) > 0
   }
@@ -290,7 +291,7 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
     this.process.atIterationEnd(this.#endIteration)
   }
 
-  /** Does nothing: in the simulator, the name of a process is its address. */
+  // These do nothing. The name of a simulated process is its address, so a bootstrap connection stays in use.
   setAddress(): void {}
   release(): void {}
 
@@ -310,6 +311,7 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
     if (this.#state === null) return
     if (event.type === 'down') this.#repeatedWrites.onDown(event.peer)
     if (event.type === 'message') this.#repeatedWrites.onAnswer(event.from, event.message.call)
+    // The fast path passes on to the state machine every event that it does not handle itself.
     this.#fastPath?.step(event)
     this.#deliverAnswers()
   }
@@ -336,6 +338,7 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
     }
   }
 
+  /** Sends the messages that this iteration has collected for each server. */
   readonly #endIteration = (): void => {
     this.#fastPath?.onSent(this.process.nowMs())
     const batches = this.#batches

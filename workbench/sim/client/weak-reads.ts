@@ -20,6 +20,7 @@ export class WeakReadChecker {
   readonly #committedWrites: CommittedWritesByKey
   /** Maps each chain to the highest seq that a reply to this client has reported as committed. */
   readonly #floors = new Map<ChainId, number>()
+  /** Number of weak reads that were checked. */
   reads = 0
 
   constructor(client: string, committedWrites: CommittedWritesByKey) {
@@ -45,7 +46,10 @@ export class WeakReadChecker {
     if (seq > this.floor(chain)) this.#floors.set(chain, seq)
   }
 
-  /** @throws {WeakReadViolation} the answer violates a guarantee. */
+  /**
+   * @param read.floor - the result of `floor` when the read began.
+   * @throws {WeakReadViolation} the answer violates a guarantee.
+   */
   check(read: {
     readonly chain: ChainId
     readonly keys: readonly Key[]
@@ -57,7 +61,7 @@ export class WeakReadChecker {
     for (const [i, key] of keys.entries()) {
       const value = result.values[i] ?? null
       if (value !== null && value.version > result.at)
-        throw this.#violation(chain, `version ${value.version} of ${key} in the state at ${result.at}`)
+        throw this.#violation(chain, `${key} has version ${value.version} in a reply as of seq ${result.at}`)
       // `floor` is the highest committed seq that the client has seen, and `at` is the commit point of the
       // replica that answered. `at` may be below `floor` if the entries in between write only other keys. So
       // check the value at the greater of the two.
@@ -73,7 +77,10 @@ export class WeakReadChecker {
   #checkNotOlder(chain: ChainId, key: Key, value: VersionedValue | null, floor: number): void {
     const writeAtFloor = this.#committedWrites.newest(chain, key, floor)
     if (value === null || writeAtFloor === null || value.version >= writeAtFloor.seq) return
-    throw this.#violation(chain, `${key} is said to be ${value.version} after ${writeAtFloor.seq}`)
+    throw this.#violation(
+      chain,
+      `${key} has version ${value.version}, but must have at least version ${writeAtFloor.seq}`,
+    )
   }
 
   /** A value that is returned as committed must come from the key's newest committed write up to `at`. */
@@ -84,10 +91,10 @@ export class WeakReadChecker {
         ? (newest?.value ?? null) === null
         : newest?.seq === value.version && String(newest.value) === String(value.value)
     if (matchesNewest) return
-    const versionText = value === null ? 'absent' : `${value.version}`
+    const versionText = value === null ? 'no value' : `version ${value.version}`
     throw this.#violation(
       chain,
-      `${key} is said to be ${versionText} at ${at}; ${newest?.seq ?? 'nobody'} wrote it`,
+      `${key} has ${versionText} at seq ${at}, which does not match its newest committed write (${newest?.seq ?? 'none'})`,
     )
   }
 

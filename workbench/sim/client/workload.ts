@@ -49,7 +49,7 @@ interface WorkloadOptions {
    */
   readonly echoes: { readonly share: number; readonly afterMs: readonly [number, number] }
   /** Share of the operations that use a boundary value for a time, a number or a size. */
-  readonly edgeShare: number
+  readonly boundaryShare: number
   /** Only operations that this protocol supports are drawn. Default: craq. */
   readonly protocol?: ReplicationProtocolTraits
   /** The committed history that weak reads are checked against, or null if it is not available. */
@@ -79,7 +79,7 @@ const REPEATED_READS = { share: 0.4, times: 8, withinMs: 300 } as const
 /** Without a leader, this share of the echoes are random operations, so that writes race each other. */
 const RIVAL_SHARE = 0.5
 /** Range of an operation's timeout, which is drawn on a logarithmic scale. */
-const TIMEOUT_MS = [2_000, 8_000] as const
+const TIMEOUT_RANGE_MS = [2_000, 8_000] as const
 /** The size with which a request counts towards the client's limits. */
 const REQUEST_BYTES = 64
 
@@ -133,9 +133,10 @@ export class KvClientWorkload {
     this.#rng = options.rng
     this.#protocol = options.protocol ?? REPLICATION_PROTOCOLS.craq
     this.#kinds = supportedKindsRepeatedByWeight(this.#protocol)
+    // The labels of the forks must not change: they decide which operations a seed produces.
     this.#echoRng = options.rng.fork('echoes')
     this.#boundaryRng = options.rng.fork('edges')
-    this.#programRng = options.rng.fork('procedures') // keep this label: it is part of the rng's seed
+    this.#programRng = options.rng.fork('procedures')
     this.#repeatRng = options.rng.fork('again')
     this.#history = options.history
     const { name } = options.client.process
@@ -218,6 +219,7 @@ export class KvClientWorkload {
     })
   }
 
+  /** Runs the caller's next operation, and may schedule an echo and repeated reads of its key. */
   #next(caller: Caller): void {
     const { groups } = this.#options
     const group = groups.of(this.#rng.pick(groups.chains))
@@ -231,7 +233,7 @@ export class KvClientWorkload {
 
   #draw(group: WorkloadKeyGroup, value: string): DrawnKvOperation {
     const boundaryRng = this.#boundaryRng
-    const share = this.#options.edgeShare
+    const share = this.#options.boundaryShare
     const drawn = drawKvOperation(
       this.#rng,
       group,
@@ -294,7 +296,7 @@ export class KvClientWorkload {
   }
 
   #timeoutMs(): number {
-    return this.#rng.scale(...TIMEOUT_MS)
+    return this.#rng.scale(...TIMEOUT_RANGE_MS)
   }
 
   /** Submits an operation, records it in the history, and calls `then` when it has ended. */
@@ -406,6 +408,7 @@ function closeOperation(caller: Caller): void {
   caller.open = null
 }
 
+/** Returns the key by which an operation is routed. A transaction prefers a key that it writes. */
 function keyOf({ command }: DrawnKvOperation): Key {
   if (command.type === 'transaction') return (command.writes[0]?.key ?? command.reads[0]) as Key
   return keysOfCommand(command)[0] as Key

@@ -46,6 +46,7 @@ export async function recoverZnodeTree(
     ? recovered
     : recoverChainConfigs(chainsWithSlots, reports, configsInTree)
   if (doubts.length > 0) return false
+  // With a higher generation, the servers ignore any old coordinators that come back.
   const generation = (options.generation ?? 0) + 1
   await writeRecoveredClusterState(client, oldTree, {
     options: { ...options, generation },

@@ -9,8 +9,8 @@ import type { Network } from '../kernel/network.ts'
 import type { SimProcess } from '../kernel/process.ts'
 
 /**
- * Name of the listener at which a coordinator accepts its clients. The links carry bytes (Uint8Array) both
- * ways. Addresses are `<process>` or `<process>:<port>`.
+ * Name of the listener at which a coordinator accepts its clients. The connections carry bytes (Uint8Array)
+ * both ways. Addresses are `<process>` or `<process>:<port>`.
  */
 export const COORDINATOR_CLIENT_LISTENER_NAME = 'client'
 
@@ -24,7 +24,7 @@ const NO_TIMER: TimerHandle = { cancel: () => {} }
 const NO_SOCKET: CoordinatorSocket = { write: () => {}, destroy: () => {} }
 
 /**
- * Timers and network links for promise-based code in one incarnation of a process (its run from a start to a
+ * Timers and connections for promise-based code in one incarnation of a process (its run from a start to a
  * crash). A promise callback may still run just after the crash, and must not affect the next incarnation. So
  * this class ignores all calls once its incarnation has ended.
  */
@@ -56,7 +56,7 @@ export class SimIncarnation {
 
   /**
    * Tells the scheduler to run pending promise callbacks before the next event. Call it before code that
-   * resolves or rejects promises. The timers and links of this class call it automatically.
+   * resolves or rejects promises. The timers and connections of this class call it automatically.
    */
   expectPromises(): void {
     this.#process.kernel.scheduler.expectPromises()
@@ -64,7 +64,7 @@ export class SimIncarnation {
 
   dial(host: string, events: CoordinatorSocketEvents): CoordinatorSocket {
     if (this.isOver) return NO_SOCKET
-    const link: SimConnectionEndpoint = this.#network.dial(
+    const connection: SimConnectionEndpoint = this.#network.dial(
       this.#process,
       this.#network.resolveAddress(this.#process.name, host),
       COORDINATOR_CLIENT_LISTENER_NAME,
@@ -81,20 +81,20 @@ export class SimIncarnation {
       },
     )
     return {
-      write: (bytes) => link.send(bytes),
+      write: (bytes) => connection.send(bytes),
       destroy: () => {
-        // Closing the link rejects the promises of requests that wait for a reply. Tell the scheduler to run
-        // their callbacks.
+        // Closing the connection rejects the promises of requests that wait for a reply. Tell the scheduler
+        // to run their callbacks.
         this.expectPromises()
-        link.close()
+        connection.close()
       },
     }
   }
 }
 
 /**
- * Builds the simulated timers, random numbers and links that the coordinators' client library needs for a
- * session.
+ * Builds the simulated timers, random numbers and connections that the coordinators' client library needs
+ * for a session.
  */
 export function createSimSessionEnvironment(
   processAndNetwork: SimProcessAndNetwork,
@@ -105,7 +105,7 @@ export function createSimSessionEnvironment(
       ...incarnation.timers,
       // This timer sends heartbeats, the most frequent event of a quiet cluster. For speed, it does not ask
       // the scheduler to run promise callbacks afterwards. That is safe: a heartbeat can settle a promise
-      // only by closing the link, and closing a link already asks the scheduler.
+      // only by closing the connection, and closing a connection already asks the scheduler.
       every: (ms, run) => (incarnation.isOver ? NO_TIMER : processAndNetwork.process.timers.every(ms, run)),
     },
     random: () => processAndNetwork.process.rng.fraction(),

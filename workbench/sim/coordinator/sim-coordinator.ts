@@ -172,6 +172,7 @@ export class SimCoordinator implements ObservedCoordinator {
     return true
   }
 
+  /** Opens the listeners, reads the snapshot and the log from the disk, and builds the member from them. */
   #recover(): CoordinatorMember {
     const { process, network, messageFaults = null, codec = null } = this.#options
     // A member that has failed, or does not exist yet, neither receives nor sends messages.

@@ -51,7 +51,11 @@ export class SimSnapshotStorage implements SnapshotStore {
     return this.#stored[0]?.meta ?? EMPTY_SNAPSHOT_META
   }
 
-  /** Loads the newest snapshot for a new incarnation. @throws {CorruptSimSnapshotError} */
+  /**
+   * Loads the newest snapshot for a new incarnation, and discards one that was partly received.
+   *
+   * @throws {CorruptSimSnapshotError}
+   */
   load(): OpenedRaftStorageAndSnapshot['snapshot'] {
     this.#staged = null
     const [newest] = this.#stored

@@ -23,6 +23,7 @@ const SAME_ROW_SHARE = 0.3
 interface Damage {
   readonly server: SimDataServer
   readonly chain: ChainId
+  /** `ROW_DAMAGE_KINDS` explains the kinds, such as `item` (a value) and `skipped` (a missing row). */
   readonly kind: RowDamageKind
   /** If the server has not detected the damage by this time, the damage is reported to it, as by a scrub. */
   readonly detectedByUs: number
@@ -89,7 +90,10 @@ export class DamagedRows {
     return row
   }
 
-  /** Reports the damage to its server when that is due. Acts as the operator if no member can repair it. */
+  /**
+   * Reports the damage to its server when that is due, and tells the atlas while the row is missing. If no
+   * member can repair the damage, it acts as the operator, or suspends the guarantee.
+   */
   #pollUntilRepaired(damage: Damage, row: RowId): void {
     const { server, chain, detectedByUs } = damage
     const { scheduler, atlas } = this.#cluster

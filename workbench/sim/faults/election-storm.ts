@@ -16,12 +16,12 @@ export function generateElectionStormPlan(rng: Rng, options: FaultGeneratorOptio
   }
   const { seed, durationMs, clients } = options
   // The labels of the forks must not change: they decide which plan a seed produces.
-  const actions = drawScriptedFaults(rng.fork('scenes'), options)
+  const faults = drawScriptedFaults(rng.fork('scenes'), options)
   // Scripted faults need quiet periods, so random faults are rare in a run that has them.
-  actions.push(...drawRandomFaults(context, actions.length > 0 ? RARE_FAULT_GAP_MS : FREQUENT_FAULT_GAP_MS))
-  actions.sort((a, b) => a.atMs - b.atMs)
+  faults.push(...drawRandomFaults(context, faults.length > 0 ? RARE_FAULT_GAP_MS : FREQUENT_FAULT_GAP_MS))
+  faults.sort((a, b) => a.atMs - b.atMs)
   const environment = drawEnvironment(rng.fork('environment'))
-  return { seed, durationMs, clients, kinds: STORM_FAULT_KINDS, storm: true, environment, actions }
+  return { seed, durationMs, clients, kinds: STORM_FAULT_KINDS, storm: true, environment, actions: faults }
 }
 
 const RANDOM_FAULT_KINDS = [
@@ -45,6 +45,8 @@ interface DrawContext {
   readonly durationMs: number
 }
 
+/** The time at which the first scripted fault begins. */
+const SCRIPTED_START_MS = 500
 /** Time between the starts of two scenarios. An `old-leader` fault is skipped while another one runs. */
 const SCENARIO_GAP_MS = [500, 4_000] as const
 
@@ -56,10 +58,14 @@ function drawScriptedFaults(rng: Rng, options: FaultGeneratorOptions): Scheduled
 }
 
 function drawScenarios(rng: Rng, durationMs: number): ScheduledFault[] {
-  const actions: ScheduledFault[] = []
-  for (let atMs = 500; atMs < durationMs * FAULT_PERIOD_SHARE; atMs += rng.scale(...SCENARIO_GAP_MS))
-    actions.push(...drawScenario(rng, Math.round(atMs)))
-  return actions
+  const faults: ScheduledFault[] = []
+  for (
+    let atMs = SCRIPTED_START_MS;
+    atMs < durationMs * FAULT_PERIOD_SHARE;
+    atMs += rng.scale(...SCENARIO_GAP_MS)
+  )
+    faults.push(...drawScenario(rng, Math.round(atMs)))
+  return faults
 }
 
 function drawScenario(rng: Rng, atMs: number): ScheduledFault[] {
@@ -87,32 +93,32 @@ function drawDuplicatedMessages(
 ): ScheduledFault[] {
   const lateUs = rng.scale(200_000, 3_000_000)
   const model = { duplicate: 0.8, late: 0, lateUs, lose: 0 }
-  const actions: ScheduledFault[] = [
-    { kind: 'harsh-raft', atMs: 500, fault: { type: 'harsh-raft', model, forMs: durationMs } },
+  const faults: ScheduledFault[] = [
+    { kind: 'harsh-raft', atMs: SCRIPTED_START_MS, fault: { type: 'harsh-raft', model, forMs: durationMs } },
   ]
   const meanGapMs = rng.scale(50, 500)
   for (let atMs = 1_000; atMs < durationMs * FAULT_PERIOD_SHARE; atMs += 2 * meanGapMs * rng.fraction()) {
     const client: FaultTargetSelector = { role: 'client', index: rng.below(clients) }
     for (const name of coordinators) {
       const fault: Fault = { type: 'link-break', a: client, b: { role: 'process', name } }
-      actions.push({ kind: 'link-break', atMs: Math.round(atMs), fault })
+      faults.push({ kind: 'link-break', atMs: Math.round(atMs), fault })
     }
   }
-  return actions
+  return faults
 }
 
 function drawRandomFaults(context: DrawContext, gapRangeMs: readonly [number, number]): ScheduledFault[] {
   const { rng, durationMs } = context
   const meanGapMs = rng.scale(...gapRangeMs)
   const kinds = RANDOM_FAULT_KINDS.filter(() => rng.chance(0.6))
-  const actions: ScheduledFault[] = []
-  if (kinds.length === 0) return actions
+  const faults: ScheduledFault[] = []
+  if (kinds.length === 0) return faults
   for (let atMs = 0; ; ) {
     // Exponentially distributed gaps make the faults a Poisson process.
     atMs += -Math.log(1 - rng.fraction()) * meanGapMs
-    if (atMs > durationMs * FAULT_PERIOD_SHARE) return actions
+    if (atMs > durationMs * FAULT_PERIOD_SHARE) return faults
     const kind = rng.pick(kinds)
-    actions.push({ kind, atMs: Math.round(atMs), fault: DRAW_FAULT_BY_KIND[kind](context) })
+    faults.push({ kind, atMs: Math.round(atMs), fault: DRAW_FAULT_BY_KIND[kind](context) })
   }
 }
 

@@ -53,7 +53,7 @@ interface DrawContext extends FaultGeneratorOptions {
   readonly rng: Rng
 }
 
-/** Faults begin only in this share of a run. The rest is left for recovery. */
+/** Faults begin only in this first share of a run. The rest is left for recovery. */
 export const FAULT_PERIOD_SHARE = 0.95
 /** Share of the runs that have no faults. */
 const FAULT_FREE_SHARE = 0.04
@@ -87,17 +87,17 @@ export function generateFaultPlan(rng: Rng, options: FaultGeneratorOptions): Fau
   const kinds =
     options.everyKind === true ? allowed : withAtMostOneDataLoss(drawn, rng.fork('losses'), lossShare)
   const environment = drawEnvironment({ ...context, rng: rng.fork('environment') }, kinds)
-  const actions: ScheduledFault[] = []
+  const faults: ScheduledFault[] = []
   for (const kind of kinds)
-    actions.push(...drawFaultsOfKind({ ...context, rng: rng.fork(kind) }, kind, kinds.length))
+    faults.push(...drawFaultsOfKind({ ...context, rng: rng.fork(kind) }, kind, kinds.length))
   if (kinds.includes('crash') || kinds.includes('pause'))
-    actions.push(...drawFollowUpFaults({ ...context, rng: rng.fork('aftershocks') }, kinds, actions))
+    faults.push(...drawFollowUpFaults({ ...context, rng: rng.fork('aftershocks') }, kinds, faults))
   if (kinds.includes('full-disk'))
-    actions.push(...drawFullDisksAtReturns({ ...context, rng: rng.fork('returns') }, actions))
-  actions.push(...drawLastingFaults({ ...context, rng: rng.fork('lasting') }, kinds))
-  actions.sort((a, b) => a.atMs - b.atMs)
+    faults.push(...drawFullDisksAtReturns({ ...context, rng: rng.fork('returns') }, faults))
+  faults.push(...drawLastingFaults({ ...context, rng: rng.fork('lasting') }, kinds))
+  faults.sort((a, b) => a.atMs - b.atMs)
   const { seed, durationMs, clients } = options
-  return { seed, durationMs, clients, kinds, environment, actions }
+  return { seed, durationMs, clients, kinds, environment, actions: faults }
 }
 
 /**
@@ -180,15 +180,15 @@ function drawFaultsOfKind(context: DrawContext, kind: FaultKind, kindCount: numb
     faultsPerSecond === undefined
       ? rng.scale(...MEAN_GAP_RANGES_MS[kind])
       : (1000 * kindCount) / faultsPerSecond
-  const actions: ScheduledFault[] = []
+  const faults: ScheduledFault[] = []
   // In half of the runs, faults begin only after the cluster has had time to start. No faults are scheduled
   // near the end of a run, which leaves time for recovery.
   let atMs = rng.chance(0.5) ? 0 : Math.min(3_000, durationMs * 0.1)
   for (;;) {
     // Exponentially distributed gaps make the faults a Poisson process.
     atMs += -Math.log(1 - rng.fraction()) * meanGapMs
-    if (atMs > durationMs * FAULT_PERIOD_SHARE) return actions
-    actions.push({ kind, atMs: Math.round(atMs), fault: DRAW_FAULT_BY_KIND[kind](context) })
+    if (atMs > durationMs * FAULT_PERIOD_SHARE) return faults
+    faults.push({ kind, atMs: Math.round(atMs), fault: DRAW_FAULT_BY_KIND[kind](context) })
   }
 }
 
@@ -199,28 +199,28 @@ function drawFaultsOfKind(context: DrawContext, kind: FaultKind, kindCount: numb
 function drawFollowUpFaults(
   context: DrawContext,
   kinds: readonly FaultKind[],
-  actions: readonly ScheduledFault[],
+  faults: readonly ScheduledFault[],
 ): ScheduledFault[] {
   const { rng, durationMs } = context
   const share = rng.pick([0, 0.1, 0.3])
-  const scheduled: ScheduledFault[] = []
+  const followUps: ScheduledFault[] = []
   const followUpKinds = (['crash', 'pause'] as const).filter((kind) => kinds.includes(kind))
-  for (const { atMs } of actions) {
+  for (const { atMs } of faults) {
     if (!rng.chance(share)) continue
     const kind = rng.pick(followUpKinds)
     const followUpMs = Math.round(atMs + rng.scale(1, 3_000))
     if (followUpMs < durationMs * FAULT_PERIOD_SHARE)
-      scheduled.push({ kind, atMs: followUpMs, fault: DRAW_FAULT_BY_KIND[kind](context) })
+      followUps.push({ kind, atMs: followUpMs, fault: DRAW_FAULT_BY_KIND[kind](context) })
   }
-  return scheduled
+  return followUps
 }
 
 /**
  * Fills the disks of some processes just before they return from a long absence. A server that has lost its
  * session must then store a new incarnation. Two independent faults would too rarely coincide in this way.
  */
-function drawFullDisksAtReturns(context: DrawContext, actions: readonly ScheduledFault[]): ScheduledFault[] {
-  return actions.flatMap(({ kind, atMs, fault }): ScheduledFault[] => {
+function drawFullDisksAtReturns(context: DrawContext, faults: readonly ScheduledFault[]): ScheduledFault[] {
+  return faults.flatMap(({ kind, atMs, fault }): ScheduledFault[] => {
     if ((kind !== 'long-pause' && kind !== 'cut-off') || !('forMs' in fault)) return []
     // A `long-pause` names its target directly, and a `cut-off` names it in the shape of its partition.
     const absent = 'shape' in fault ? fault.shape : fault
@@ -255,6 +255,7 @@ function drawLastingFaults(context: DrawContext, kinds: readonly FaultKind[]): S
   })
 }
 
+/** Draws a duration on a logarithmic scale. */
 const drawMs = ({ rng }: DrawContext, minMs: number, maxMs: number) => rng.scale(minMs, maxMs)
 
 /**
@@ -328,6 +329,7 @@ function anyPair(context: DrawContext): readonly [FaultTargetSelector, FaultTarg
 
 const fromTo = ([from, to]: readonly [FaultTargetSelector, FaultTargetSelector]) => ({ from, to })
 
+/** plan.ts explains the fields of each fault, and the roles of targets, such as `asker` and `mover`. */
 const DRAW_FAULT_BY_KIND: { readonly [K in FaultKind]: (context: DrawContext) => Fault } = {
   crash: (context) => ({
     type: 'crash',

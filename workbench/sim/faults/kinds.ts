@@ -1,10 +1,10 @@
 /** Every kind of fault that a run may draw, with its description. */
 export const FAULT_KIND_DESCRIPTIONS = {
   crash: 'a process dies and starts again a while later',
-  'crash-pair': 'two processes die at nearly the same time',
+  'crash-pair': 'two processes die at the same time',
   'crash-with-leader': "a member of a chain dies together with the coordinators' leader",
   vanish: 'a machine disappears for a while: its connections are not reset, and new ones get no answer',
-  'power-cut': 'everything dies at once; what was not synced is gone',
+  'power-cut': 'all coordinators and data servers die at once; what was not synced is gone',
   pause: 'a process stops for 10 to 500 ms while its clock runs on',
   'long-pause': 'a process stops for longer than its session lasts',
   stalls: 'several data servers stop again and again, each time for 0.6 to 3 s',
@@ -88,7 +88,7 @@ export const CLIENT_CACHE_FAULT_KINDS: readonly FaultKind[] = [
 
 /**
  * Kinds of faults that need chains whose configurations can change: they move members or slots, or lose data
- * of a server or of the coordinators. They are off for a protocol with fixed members (the quorum protocol).
+ * of a server or of the coordinators. They are off for a protocol with fixed members, such as Raft.
  */
 export const MEMBERSHIP_FAULT_KINDS: readonly FaultKind[] = [
   'operator',

@@ -45,8 +45,8 @@ const ROTATION_CRASH_DOWN_MS = 500
 /**
  * The fault injector. It applies the faults of a plan to a cluster at the planned times, and `heal` ends them
  * all. Every fault is one line of the trace. Faults may overlap: a process restarts when its last crash is
- * over, and a link recovers when its last cut has ended. An action can be removed from the plan without a
- * change to the others.
+ * over, and a link recovers when its last cut has ended. A fault can be removed from the plan without a
+ * change to the others. plan.ts explains the types of faults, and the roles of targets, such as `asker`.
  *
  * @example
  * const nemesis = new Nemesis(cluster, plan)
@@ -92,20 +92,20 @@ export class Nemesis {
     this.#damagedRows = new DamagedRows(cluster)
   }
 
-  /** Sets the clock rates from the plan, and schedules all its actions relative to now. */
+  /** Sets the clock rates from the plan, and schedules all its faults relative to now. */
   begin(): void {
-    const { environment, actions } = this.#plan
+    const { environment, actions: faults } = this.#plan
     for (const [name, rate] of Object.entries(environment.clockRates))
       this.#cluster.process(name)?.setClockRate(rate)
-    for (const action of actions) this.#after(action.atMs, () => this.do(action))
+    for (const scheduled of faults) this.#after(scheduled.atMs, () => this.do(scheduled))
   }
 
-  /** Performs one action now, ignoring its planned time. */
-  do(action: ScheduledFault): void {
+  /** Applies one fault now, ignoring its planned time. */
+  do(scheduled: ScheduledFault): void {
     if (this.#isHealing) return
-    if (this.#restoresOldBackup && !FAULTS_ALLOWED_AFTER_OLD_RESTORE.includes(action.kind)) return
-    this.#cluster.note(describeScheduledFault(action))
-    const { fault } = action
+    if (this.#restoresOldBackup && !FAULTS_ALLOWED_AFTER_OLD_RESTORE.includes(scheduled.kind)) return
+    this.#cluster.note(describeScheduledFault(scheduled))
+    const { fault } = scheduled
     if (fault.type === 'ambush' || ('target' in fault && fault.target.role === 'asker'))
       this.#applyWhenRoleExists(
         fault,
@@ -115,7 +115,7 @@ export class Nemesis {
     else this.#apply(fault)
   }
 
-  /** Makes the active faults last until `heal`, and cancels the actions that have not begun. */
+  /** Makes the active faults last until `heal`, and cancels the faults that have not begun. */
   keepFaults(): void {
     this.#cluster.note('the faults last')
     this.#cancelTimers()
@@ -135,8 +135,9 @@ export class Nemesis {
 
   /**
    * Ends all faults: links work, disks have space and normal speed, processes run, and no server is drained.
-   * A clock that drifts more than leases tolerate is reset to the rate 1. Corrupt disks are wiped, and an
-   * emptied coordinator is replaced (see `isHealed`). From now on the cluster must make progress.
+   * If the plan lets clocks drift more than leases tolerate, all clocks get the rate 1. Corrupt disks are
+   * wiped, and an emptied coordinator is replaced (see `isHealed`). From then on the cluster must make
+   * progress. While an old backup is being restored, all this is postponed.
    */
   heal(): void {
     if (this.#isHealing) return
@@ -294,6 +295,7 @@ export class Nemesis {
     else if (heads[0] !== heads[1]) this.#networkFaults.cutFor(bothWays(...heads), forMs)
   }
 
+  /** Pauses each target `times` times. The first pauses of the targets are spread evenly over one round. */
   #stalls({ targets, pauseMs, runMs, times }: Extract<Fault, { type: 'stalls' }>): void {
     const names = targets.flatMap((target) => this.#resolve(target) ?? [])
     for (const [i, name] of names.entries())
@@ -497,6 +499,7 @@ export class Nemesis {
     )
   }
 
+  /** Crashes a process for `downMs`. Also copies a server's files, if a `lost-files` fault may need them. */
   #crash(name: string, downMs: number): void {
     const process = this.#cluster.process(name)
     if (process === null) return
@@ -617,6 +620,7 @@ export class Nemesis {
     if (copy !== undefined) this.#fileCopies.set(name, [...(this.#fileCopies.get(name) ?? []), copy])
   }
 
+  /** Copies a server's files now. After `copyAgeMs` it crashes, perhaps with others, and suffers `loss`. */
   #lostFiles(name: string, fault: Extract<Fault, { type: 'lost-files' }>): void {
     const { loss, dying, copyAgeMs, downMs, spreadMs } = fault
     const server = this.#cluster.repairableServer(name)
@@ -669,7 +673,7 @@ export class Nemesis {
     if (!this.#mayLoseCoordinatorData || !isDiskLossTolerable(this.#cluster, name, this.#corruptDisks))
       return this.#noteSkipped(name)
     const wipeAfterMs = Math.ceil(this.#rng('bit-rot').scale(1, downMs + 1))
-    this.#crash(name, wipeAfterMs / 2)
+    this.#crash(name, wipeAfterMs / 2) // so it tries to start with the corrupt log before the wipe
     this.#emptiedCoordinator = { name, isReplaced: null }
     this.#corruptDisks.add(name)
     this.#cluster.flipBitOnDisk(name)
@@ -678,7 +682,7 @@ export class Nemesis {
   }
 
   #corruptServerDisk(name: string, downMs: number): void {
-    this.#crash(name, downMs + 1)
+    this.#crash(name, downMs + 1) // so it is still down when its log is corrupted
     this.#after(downMs, () => {
       if (!isDiskLossTolerable(this.#cluster, name, this.#corruptDisks)) return this.#noteSkipped(name)
       this.#corruptDisks.add(name)

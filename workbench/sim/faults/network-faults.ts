@@ -5,12 +5,13 @@ import { NarrowLinks } from './narrow-links.ts'
 import type { Fault, FaultTargetSelector, NetworkPartitionShape } from './plan.ts'
 import { resolveFaultTarget } from './targets.ts'
 
-/** A narrow link also gets this many times its latency, so that the checks do not count it as healthy. */
+/** A narrow (low-bandwidth) link also gets this many times its latency, so that no check calls it healthy. */
 const NARROW_LINK_LATENCY_FACTOR = 2
 
 /** The functions that the nemesis provides. The nemesis cancels the timers when it heals the cluster. */
 interface NetworkFaultTools {
   after(ms: number, run: () => void): void
+  /** Returns a random number generator for the purpose with this name. */
   rng(name: string): Rng
   allProcessNames(): string[]
 }
@@ -81,6 +82,7 @@ export class NetworkFaultInjector {
     return shuffled.slice(0, oneSideCount).flatMap((a) => otherSide.flatMap((b) => bothWays(a, b)))
   }
 
+  /** Cuts the links from the target, or those to it, for a random share of the other processes. */
   oneWay({ target, mute, share, forMs }: Extract<Fault, { type: 'one-way' }>): void {
     const name = this.#resolve(target)
     if (name === null) return
@@ -90,6 +92,7 @@ export class NetworkFaultInjector {
     this.cutFor(links, forMs)
   }
 
+  /** Cuts the target off from the data server `peer`, or from all other data servers. */
   serverCut({ target, peer, mute, forMs }: Extract<Fault, { type: 'server-cut' }>): void {
     const name = this.#resolve(target)
     if (name === null) return
@@ -101,6 +104,7 @@ export class NetworkFaultInjector {
     this.cutFor(links, forMs)
   }
 
+  /** Makes the round trips between the server `name` and the other data servers `extraMs` longer. */
   distance(name: string, { extraMs, forMs }: Extract<Fault, { type: 'distance' }>): void {
     const links = this.#otherServers(name).flatMap((other) => bothWays(name, other))
     const oneWayUs = Math.round((extraMs * 1000) / 2)
@@ -125,6 +129,7 @@ export class NetworkFaultInjector {
     return this.#cluster.view.servers.map((server) => server.name).filter((other) => other !== name)
   }
 
+  /** Breaks the connections between two processes, or slows or narrows the link from one to the other. */
   applyToLink(fault: Extract<Fault, { type: 'link-break' | 'slow-link' | 'narrow-link' }>): void {
     const [a, b] =
       fault.type === 'link-break'

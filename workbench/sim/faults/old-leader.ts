@@ -38,8 +38,8 @@ const STALL_FACTOR = 10_000
  *
  * 1. A leader A is cut off while clients keep writing, so only A holds some entries of its term.
  * 2. The others elect C. Either C commits an entry in its term while A has the longer log (Raft §5.4.1), or
- *    none of C's messages as leader reaches another member (Raft Figure 8).
- * 3. C is cut off, and A is reconnected to just enough members for a majority.
+ *    none of C's messages as leader reaches another coordinator (Raft Figure 8).
+ * 3. C is cut off, and A is reconnected to just enough coordinators for a majority.
  * 4. In the case of Figure 8, A is elected again while its disk stalls. So a majority holds A's old entries
  *    before A's disk holds the entry of A's new term. A then crashes, and restarts on C's side.
  */
@@ -47,6 +47,7 @@ export class OldLeaderScenario {
   readonly #tools: OldLeaderTools
   readonly #fault: OldLeaderFault
   readonly #coordinators: readonly string[]
+  /** Whether the scenario has ended, after its last step or because it has given up. */
   isOver = false
   #currentCuts: readonly Link[] = []
 
@@ -56,6 +57,7 @@ export class OldLeaderScenario {
     this.#coordinators = tools.cluster.view.coordinators.map(({ name }) => name)
   }
 
+  /** Runs step 1. The scenario needs a leader and at least two other coordinators. */
   begin(): void {
     const { cluster } = this.#tools
     const oldLeader = findRaftLeader(cluster.view)
@@ -69,10 +71,10 @@ export class OldLeaderScenario {
     )
     const { tail: uncommittedEntriesWanted } = this.#fault
     for (const client of cluster.clients) cluster.burst(client, uncommittedEntriesWanted)
-    const hasUncommittedEntries = () => raft.log.last - raft.commit >= uncommittedEntriesWanted
+    const hasEnoughUncommitted = () => raft.log.last - raft.commit >= uncommittedEntriesWanted
     // The scenario goes on even if there are fewer entries than wanted.
     const awaitNewLeader = () => this.#awaitNewLeader(oldLeader, term)
-    this.#when(hasUncommittedEntries, UNCOMMITTED_WITHIN_MS, awaitNewLeader, awaitNewLeader)
+    this.#when(hasEnoughUncommitted, UNCOMMITTED_WITHIN_MS, awaitNewLeader, awaitNewLeader)
   }
 
   /** Waits for a leader of a later term, and also for its first commit if the fault asks for that. */
@@ -87,7 +89,7 @@ export class OldLeaderScenario {
     this.#when(isReady, ELECTED_WITHIN_MS, () => this.#reconnectOldLeader(oldLeader, this.#leaderAbove(term)))
   }
 
-  /** Reconnects the old leader to just enough coordinators to form a majority. */
+  /** Runs step 3. Then it waits for the next election, or in the case of Figure 8 begins step 4. */
   #reconnectOldLeader(oldLeader: string, newLeader: string | null): void {
     if (newLeader === null) return this.#end()
     this.#tools.cluster.note(`old leader ${oldLeader} returns, ${newLeader} is cut off`)
@@ -112,6 +114,7 @@ export class OldLeaderScenario {
     )
   }
 
+  /** Stalls the old leader's disk, and waits for its re-election. It crashes later in either case. */
   #stallDisk(oldLeader: string, term: number, majority: readonly string[]): void {
     this.#setDiskSlowness(oldLeader, STALL_FACTOR)
     this.#when(

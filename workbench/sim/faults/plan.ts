@@ -76,8 +76,8 @@ const messageFaults = v.object({
 })
 
 /**
- * One fault. A fault that lasts includes its duration, instead of being ended by a second action. So any
- * single action can be removed from a plan.
+ * One fault. A fault that lasts includes its duration, instead of being ended by a second fault. So any
+ * single fault can be removed from a plan.
  */
 const fault = v.variant('type', [
   // All targets crash at the same moment. Each restarts after its own delay in `downMs`.
@@ -190,7 +190,9 @@ const fault = v.variant('type', [
     downMs: nonNegativeSchema,
     spreadMs: nonNegativeSchema,
   }),
+  // The target's clock runs at `rate` times the true speed.
   v.object({ type: v.literal('clock-rate'), target, rate: positiveNumberSchema }),
+  // The target's wall clock jumps forward by `ms`, or back if that is negative.
   v.object({ type: v.literal('wall-jump'), target, ms: finiteNumberSchema }),
   v.object({ type: v.literal('coordinator-outage'), downMs: nonNegativeSchema }),
   v.object({ type: v.literal('other-coordinators'), forMs: nonNegativeSchema }),
@@ -221,6 +223,7 @@ const fault = v.variant('type', [
     downMs: nonNegativeSchema,
   }),
   v.object({ type: v.literal('add-server') }),
+  // The target is drained: its replicas move to other servers. It is undrained after `forMs`.
   v.object({ type: v.literal('drain'), target, forMs: nonNegativeSchema }),
   // Changes the replication factor of all chains for a while.
   v.object({ type: v.literal('scale'), replicas: positiveNumberSchema, forMs: nonNegativeSchema }),
@@ -234,6 +237,7 @@ const fault = v.variant('type', [
     share: fractionSchema,
     forMs: nonNegativeSchema,
   }),
+  // Changes the number of chains to `chains`.
   v.object({ type: v.literal('scale-chains'), chains: positiveNumberSchema }),
   // Waits until some process has the target's role, and crashes it `afterMs` later.
   v.object({ type: v.literal('ambush'), target, afterMs: nonNegativeSchema, downMs: nonNegativeSchema }),
@@ -254,9 +258,11 @@ const fault = v.variant('type', [
     cutMs: v.exactOptional(nonNegativeSchema),
     crashes: v.exactOptional(target),
   }),
+  // An operator orders members to move, so that the servers are balanced.
   v.object({ type: v.literal('balance') }),
   // An operator resets a dead chain, and restarts it from the running server with the newest data.
   v.object({ type: v.literal('override'), chain: stringSchema }),
+  // In the next two faults, `client` is the number of a client.
   v.object({ type: v.literal('client-crash'), client: countSchema, downMs: nonNegativeSchema }),
   v.object({ type: v.literal('client-burst'), client: countSchema, requests: countSchema }),
 ])
@@ -264,11 +270,11 @@ export type Fault = SchemaOutput<typeof fault>
 
 const kind = v.picklist(ALL_FAULT_KINDS)
 /**
- * An action: a fault and its time from the start of the run. `kind` is what was drawn (see kinds.ts), and
+ * A fault and its time from the start of the run. `kind` is what was drawn (see kinds.ts), and
  * `fault.type` is what the nemesis does. Several kinds may share a type, as `pause` and `long-pause` do.
  */
-const action = v.object({ kind, atMs: nonNegativeSchema, fault })
-export type ScheduledFault = SchemaOutput<typeof action>
+const scheduledFault = v.object({ kind, atMs: nonNegativeSchema, fault })
+export type ScheduledFault = SchemaOutput<typeof scheduledFault>
 
 /** Conditions that stay the same for a whole run. */
 const environment = v.object({
@@ -290,8 +296,8 @@ const plan = v.object({
   // Kinds of faults that are on in this run.
   kinds: v.array(kind),
   environment,
-  // Actions in order of time.
-  actions: v.array(action),
+  // The scheduled faults, in order of time.
+  actions: v.array(scheduledFault),
   // True for an election storm: a run with only coordinators and frequent Raft elections (see
   // `generateElectionStormPlan`).
   storm: v.exactOptional(booleanSchema),
@@ -307,7 +313,7 @@ export function validateFaultPlan(data: unknown, where: string): FaultPlan {
   return validated
 }
 
-/** Describes an action in one line of a trace. */
+/** Describes a scheduled fault in one line of a trace. */
 export function describeScheduledFault({ fault }: ScheduledFault): string {
   const details = Object.entries(fault)
     .filter(([name]) => name !== 'type')

@@ -1,12 +1,13 @@
 /**
- * Restores a node (a data server and a coordinator) from an old copy, and starts it together with a node that
- * has missed the newest writes (coordinator/manager/restore/set-back.ts).
- * 1. The disks of one node are copied, and a second node then commits a later write.
- * 2. The second node dies. The chains drop it, and go on.
- * 3. All processes die. The two nodes return first, the first node with its old disks.
+ * Sets a node (a data server and a coordinator) back, which means that it is *restored* from old copies of
+ * its disks. It starts together with an *absent* node, which has missed the newest writes
+ * (coordinator/manager/restore/set-back.ts).
+ * 1. The disks of the node to restore are copied, and the absent node then commits a later write.
+ * 2. The absent node dies. The chains drop it, and go on.
+ * 3. All processes die. The two nodes return first, the restored node with its old disks.
  * 4. The others return before the chains give up waiting for them, and an operator recovers the tree.
  *
- * All coordinators except that of the second node get old disks. For those that return late, this simulates
+ * All coordinators except that of the absent node get old disks. For those that return late, this simulates
  * an operator who replaces them, because they hold entries that the new majority has lost. The fault is
  * skipped if the cluster could not detect it (docs/using/GUARANTEES.md).
  */
@@ -130,7 +131,7 @@ export class SetBackNodeScenario {
     nodes.putCoordinatorsBack()
   }
 
-  /** Whether the cluster is healthy, and each chain can lose the second node and keep enough members. */
+  /** Whether the cluster is healthy, and each chain can lose the absent node and keep enough members. */
   #isStable(): boolean {
     const areAllUp = this.#processes.every((name) => this.#isUp(name))
     const canLoseMember = this.#allChainsHaveMembers(MEMBERS_AT_SET_BACK_MIN + 1)

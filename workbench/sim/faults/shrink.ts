@@ -1,4 +1,4 @@
-import type { FaultPlan, ScheduledFault } from './plan.ts'
+import type { FaultPlan } from './plan.ts'
 
 interface ShrinkOptions {
   /** The greatest number of candidate plans to run. Default: 400. */
@@ -86,7 +86,7 @@ async function removeActions(shrinker: PlanShrinker): Promise<void> {
     const size = Math.ceil(shrinker.best.actions.length / partCount)
     let hasRemoved = false
     for (let start = 0; start < shrinker.best.actions.length; ) {
-      const remaining: ScheduledFault[] = [...shrinker.best.actions]
+      const remaining = [...shrinker.best.actions]
       remaining.splice(start, size)
       if (await shrinker.tryChanges({ actions: remaining })) hasRemoved = true
       else start += size

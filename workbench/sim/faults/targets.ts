@@ -7,7 +7,7 @@ import { findMemberByIncarnation } from '../rules/configurations.ts'
 import type { FaultTargetSelector } from './plan.ts'
 
 /**
- * Finds the process that a symbolic target refers to now. Returns null if there is none: the fault is
+ * Finds the process that a fault's target refers to now. Returns null if there is none: the fault is
  * skipped.
  */
 export function resolveFaultTarget(cluster: ClusterFaults, target: FaultTargetSelector): string | null {
@@ -32,6 +32,7 @@ export function resolveFaultTarget(cluster: ClusterFaults, target: FaultTargetSe
       )
     case 'yielder':
       // This role is a head that has yielded its position, but has not received the new configuration yet.
+      // While the newest configuration is still `yielding`, that new configuration does not exist.
       if (cluster.config(target.chain)?.yielding) return null
       return findServerWithReplica(cluster.view, target.chain, ({ reportState }) => reportState === 'yielded')
     default: {
@@ -41,6 +42,7 @@ export function resolveFaultTarget(cluster: ClusterFaults, target: FaultTargetSe
   }
 }
 
+/** Finds the manager, or the head of the source or the destination chain. Null if no slots are moving. */
 function findSlotMoveParticipant(cluster: ClusterFaults, part: 'manager' | 'from' | 'to'): string | null {
   const [move] = cluster.chains.flatMap((chain) => cluster.config(chain)?.moving ?? [])
   if (move === undefined) return null

@@ -8,6 +8,9 @@ import type { NetworkTimingModel, TransmissionCostModel } from './network-model.
 import type { SimProcess } from './process.ts'
 import type { VirtualTimeScheduler } from './scheduler.ts'
 
+/** The share of crashes after which the reset cannot overtake the messages that the process has sent. */
+const ORDERLY_RESET_SHARE = 0.5
+
 /** The reason why a connection has ended, or was never opened. */
 export type DisconnectReason = 'no answer' | 'refused' | 'timed out' | 'reset' | 'closed by the peer'
 
@@ -144,6 +147,7 @@ export class SimConnection {
   }
 
   #createEndpoint(end: End, peer: string): SimConnectionEndpoint {
+    // A forgotten connection is broken, but its ends do not know that.
     const isOpen = () => this.#opened && (!this.#broken || this.#isForgotten) && !end.closed
     const isForgotten = () => this.#isForgotten
     return {
@@ -278,7 +282,7 @@ export class SimConnection {
       number: ++from.lastSentNumber,
       payload,
       sentUs: this.#scheduler.nowUs,
-      dueUs: -1,
+      dueUs: -1, // it has not left yet
       manualChangeCount: 0,
       isHeldByUser: false,
       dropped: false,
@@ -492,9 +496,15 @@ export class SimConnection {
   #onProcessCrash(end: End): void {
     if (end.closed) return
     end.closed = true
-    this.#notifyPeerOfClose(end, 'reset', { afterSentMessages: this.#network.chance(0.5) })
+    const afterSentMessages = this.#network.chance(ORDERLY_RESET_SHARE)
+    this.#notifyPeerOfClose(end, 'reset', { afterSentMessages })
   }
 
+  /**
+   * Tells the other end that `end` has closed. During a cut, it starts the timeout of the cut instead.
+   *
+   * @param options.afterSentMessages - if false, the notification may overtake messages, which are then lost.
+   */
   #notifyPeerOfClose(
     end: End,
     reason: DisconnectReason,

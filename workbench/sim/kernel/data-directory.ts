@@ -59,7 +59,7 @@ export class SimDataDirectory {
     this.#atRest = this.inspect()
   }
 
-  /** Opens the directory for the running incarnation of the process. */
+  /** Opens the directory for the running incarnation, whose crash may then lose unsynced writes. */
   open(): DataDirectory {
     const disk = this.#disk
     const { process } = disk
@@ -100,7 +100,7 @@ export class SimDataDirectory {
     return new SimFileReader(this.#root, 'durable')
   }
 
-  /** Returns the space that other programs and the log leave, or undefined if the disk was never filled. */
+  /** Returns the space that other software and the log leave, or undefined if the disk was never filled. */
   space(): DiskSpace | undefined {
     const { space } = this.#disk
     if (space === null) return undefined
@@ -132,9 +132,9 @@ export class SimDataDirectory {
       path: '/',
       kind: this.#kind,
       id: process.name,
-      version: 'simulated',
+      release: 'simulated',
       segmentBytesMax: this.#segmentBytesMax,
-      release: () => {},
+      unlock: () => {},
     })
   }
 
@@ -199,7 +199,8 @@ export class SimDataDirectory {
   /**
    * Cuts the log off in the middle of a record. `keptShare` of the records remain.
    *
-   * @param extent - `lost` also deletes the extent file, so that nothing shows that the log was longer.
+   * @param extent - `lost` also deletes the extent file (storage/wal/extent.ts), so that nothing shows that
+   * the log was longer.
    */
   cutLogShort(keptShare: number, extent: 'kept' | 'lost'): void {
     const { environment, wal } = this.#atRest
@@ -237,6 +238,7 @@ export class SimDataDirectory {
     endSync()
   }
 
+  /** Returns all parts of the log, and the position of the last record that a sync mark covers. */
   #readLog() {
     const parts = [...new LogFileReader(this.#atRest.environment.files, this.#atRest.wal).readNew()]
     const marks = parts.filter(({ type }) => type === 'sync-mark')

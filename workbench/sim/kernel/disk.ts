@@ -19,7 +19,7 @@ const SYNC_US_MAX = 20_000_000
  * run reach the limits that depend on it.
  */
 const RESERVE_BYTES = 64 * 1024
-/** The free space of a disk that no other program fills. */
+/** The free space of a disk that no other software fills. */
 const CAPACITY_BYTES = 2 ** 40
 
 export const SLOW_SYNC_FACTOR_MAX = 50
@@ -34,7 +34,7 @@ export class SimDisk {
   readonly model: DiskLatencyModel
   /** Whether every write fails. This is a fault of its own: `fill` does not set it. */
   full = false
-  /** The free space that other programs leave, or null if `fill` was never called. */
+  /** The free space that other software leaves, or null if `fill` was never called. */
   space: { readonly freeBytes: number; readonly reserveBytes: number } | null = null
   /**
    * Which unsynced writes survive a crash. `all`: only the process dies. `none`: a power cut loses the
@@ -86,7 +86,7 @@ export class SimDisk {
     return hasSpace && !this.isHung && this.slowness === 1 && this.extraUs === 0
   }
 
-  /** Lets another program fill the disk, until at most `freeReserves` times the reserve is free. */
+  /** Lets other software fill the disk, until at most `freeReserves` times the reserve is free. */
   fill(freeReserves: number): void {
     const freeBytes = Math.min(
       this.space?.freeBytes ?? CAPACITY_BYTES,

@@ -32,6 +32,7 @@ export class SimFileReader implements Pick<FileSystem, 'read' | 'size' | 'list'>
     return this.file(path)[this.#state].bytes
   }
 
+  /** Returns a file's length in bytes, 0 for a directory, or null if the path does not exist. */
   size(path: string): number | null {
     const inode = this.find(path)
     if (inode === undefined) return null
@@ -86,6 +87,7 @@ export class SimFileSystem extends SimFileReader implements FileSystem {
     this.#add(path, new SimDirectory())
   }
 
+  /** Renames a file within its directory. A move to another directory is not simulated. */
   rename(from: string, to: string): void {
     if (this.#access.hasProcessEnded) return
     const file = this.file(from)

@@ -62,14 +62,15 @@ export class Network {
   }
 
   /**
-   * Resolves an address to the process that answers there. A fault can reassign an address to another
-   * process.
+   * Returns the process that answers when `from` dials the address of `to`. A fault can reassign an address
+   * to another process. `dial` does not call this function: a caller that such a fault should hit does.
    */
   resolveAddress: (from: string, to: string) => string = (_, to) => to
 
   /**
    * Connects to a listener of another process. That process sees `from` as `diallerName`. Messages
-   * that are sent before the connection is open wait until it is.
+   * that are sent before the connection is open wait until it is. If `to` is in `deadNames`, the dial gets no
+   * answer, unless this incarnation of `from` already knows the address.
    */
   dial(
     from: SimProcess,
@@ -154,7 +155,7 @@ export class Network {
     return [...this.#connections].flatMap((connection) => connection.messagesInFlight())
   }
 
-  /** Lists the links that `cut` or `slow` has affected. It ignores `delay`. */
+  /** Lists the links that `cut` or `slow` has affected, with the factor of `slow`. It ignores `delay`. */
   faults(): { from: string; to: string; cut: boolean; slow: number }[] {
     return [...new Set([...this.#cuts, ...this.#slowFactors.keys()])].sort().map((link) => {
       const [from, to] = parseLinkKey(link)
@@ -172,12 +173,13 @@ export class Network {
     return 'it is no longer on its way'
   }
 
+  // Connections use the following methods.
+
   isCut(a: string, b: string): boolean {
     return this.#cuts.size > 0 && this.#cuts.has(linkKey(a, b))
   }
 
-  // Connections use the following methods.
-
+  /** Draws the latency of one message from `a` to `b`. */
   latencyUs(a: string, b: string): number {
     return this.#localLatencyUs(a, b) + (this.model.distanceUs?.(a, b) ?? 0)
   }

@@ -1,6 +1,6 @@
 /**
- * The files and directories of a simulated disk. Each has two states: the one that programs see, and the one
- * that would survive a power cut. The changes between them wait for a sync.
+ * The files and directories of a simulated disk. Each has two states: processes see the `cached` one, and
+ * the `durable` one would survive a power cut. The changes between them wait for a sync.
  */
 import type { Rng } from './rng.ts'
 

@@ -70,8 +70,8 @@ export class SimProcess {
   #clockSinceUs = 0
   #wallSkewMs = 0
   /**
-   * The furthest that a wall time used by this process has ever been behind `unskewedWallMs`, as a negative
-   * number. It is 0 if no such time was behind.
+   * The lowest skew of any wall time that this process has used, compared with `unskewedWallMs`. It is
+   * negative if such a time was behind, and otherwise 0.
    */
   leastWallSkewMs = 0
   readonly #iterationUs: number
@@ -173,6 +173,7 @@ export class SimProcess {
     this.pause('suspend')
   }
 
+  /** Ends a suspension, if there is one. */
   wake(): void {
     if (this.#suspendedSinceUs === null) return
     // The clock gains a microsecond, so that observers can tell the times before and after the suspension.
@@ -384,6 +385,7 @@ export class SimProcess {
     this.leastWallSkewMs = Math.min(this.leastWallSkewMs, this.#wallSkewMs - Math.ceil(offsetMs))
   }
 
+  /** Makes the wall clock jump forward by `ms`, or back if that is negative. */
   skewWallClock(ms: number): void {
     this.#wallSkewMs += Math.round(ms)
     this.leastWallSkewMs = Math.min(this.leastWallSkewMs, this.#wallSkewMs)

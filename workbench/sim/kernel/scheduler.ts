@@ -45,7 +45,7 @@ export class VirtualTimeScheduler {
    * An optional function that waits until no promise callback is left to run. If null, the scheduler waits
    * for a fixed number of callbacks (`PROMISE_CHAIN_MAX`).
    */
-  settle: (() => Promise<void>) | null = null
+  drainPromises: (() => Promise<void>) | null = null
 
   get nowUs(): number {
     return this.#nowUs
@@ -113,9 +113,10 @@ export class VirtualTimeScheduler {
     return this.#hasPromises
   }
 
+  /** Lets the pending promise callbacks run, and then calls the functions given to `expectPromises`. */
   async runPromises(): Promise<void> {
     this.#hasPromises = false
-    if (this.settle !== null) await this.settle()
+    if (this.drainPromises !== null) await this.drainPromises()
     else for (let hop = 0; hop < PROMISE_CHAIN_MAX; hop++) await null
     if (this.#afterPromises.length > 0) for (const then of this.#afterPromises.splice(0)) then()
   }

@@ -10,7 +10,7 @@ export type TraceLineCallback = (atUs: number, who: string, what: string) => voi
  */
 export class HashedEventTrace {
   #hashHigh = FNV_OFFSET_BASIS
-  #hashLow = 0x1b873593
+  #hashLow = 0x1b873593 // a constant of MurmurHash3, as are those in `#mix`
   readonly #idsByName = new Map<string, number>()
   #onLine: TraceLineCallback | null
 
@@ -49,8 +49,8 @@ export class HashedEventTrace {
   }
 
   /**
-   * Gives each name a numeric id, in order of first appearance. Hashing the id is deterministic, and cheaper
-   * than hashing the name's letters.
+   * Gives each name a numeric id, in order of first appearance. The letters of a name are added to the hash
+   * only at that first appearance. Later events add just the id, which is cheaper.
    */
   #idOfName(name: string): number {
     let id = this.#idsByName.get(name)

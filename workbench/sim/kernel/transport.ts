@@ -50,7 +50,7 @@ export class AdjustableMessageFaultRates implements MessageFaultRates {
 
   /**
    * Drops all delayed and duplicated messages in flight. Call it when coordinators' disks are replaced,
-   * because Raft tolerates such messages only if its members keep their disks.
+   * because Raft tolerates such messages only if the coordinators keep their disks.
    */
   dropLate(): void {
     this.dropLateCount++
@@ -158,6 +158,7 @@ export class SimTransport {
     })
   }
 
+  /** Returns the connection for a message that is sent now, and dials if there is none. */
   #connectionTo(to: string): SimConnectionEndpoint {
     let connection = this.#dialled.get(to)
     if (connection === undefined) {
@@ -170,6 +171,7 @@ export class SimTransport {
     return connection
   }
 
+  /** Returns the detector that closes this connection if it stays silent. It is created on first use. */
   #silenceDetectorOf(connection: SimConnectionEndpoint): SilenceDetector {
     const loop = { timers: this.#process.timers, nextIteration: (run: () => void) => run() }
     const detector =

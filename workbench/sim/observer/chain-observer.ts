@@ -1,4 +1,4 @@
-import type { WriteAheadLogRecord } from '../../../chain/events.ts'
+import type { ReplicaRecord } from '../../../chain/events.ts'
 import {
   decodeStoredSlotMoveState,
   SLOT_HANDOVER_KEY,
@@ -44,7 +44,7 @@ import {
 } from './observed-replica-state.ts'
 import type { InvariantObserverOptions, ObservedCluster, ObservedServer } from './view.ts'
 
-/** One chain: its history, its configurations, and its replicas as they were seen last. */
+/** One chain: its committed log, its configurations, and its replicas as they were seen last. */
 interface ObservedChain {
   readonly log: CommittedLog
   /** Every configuration that the coordinators committed, by epoch. */
@@ -64,6 +64,7 @@ interface ObservedChain {
   beganInEpoch: number
   /** Servers that have lost files, and have not served this chain since. */
   readonly wiped: Set<string>
+  /** Set once a configuration has removed the whole chain. */
   isRemoved?: true
 }
 
@@ -88,6 +89,7 @@ export class ChainInvariantObserver {
 
   // Events that are reported to this observer.
 
+  /** Called when the coordinators commit a configuration. Records it, and checks the change. */
   onConfig(before: ChainConfig | null, config: ChainConfig): void {
     const chain = this.#chain(config.chain)
     checkConfigTransition(before, config, chain.isBeingReset)
@@ -102,7 +104,7 @@ export class ChainInvariantObserver {
     if (config.removed) chain.isRemoved = true
     else chain.newest = config
     if (!isRepeated) this.#checkMovedSlots(before, config)
-    if (!this.#hasSyncDurability && before !== null) this.#resetHistoryAfterOutage(chain, before, config)
+    if (!this.#hasSyncDurability && before !== null) this.#resetLogAfterOutage(chain, before, config)
   }
 
   /** Returns how many members a chain has dropped since it was created. */
@@ -111,16 +113,16 @@ export class ChainInvariantObserver {
     return lengths.reduce((sum, length, i) => sum + Math.max(0, (lengths[i - 1] ?? 0) - length), 0)
   }
 
-  /** Coordinators that were set back have used an epoch again. The chain's history does not change. */
+  /** Coordinators that were set back have used an epoch again. The committed log does not change. */
   onConfigInLostEpoch(config: ChainConfig): void {
     this.#chain(config.chain).configsInLostEpochs.add(describeChainConfig(config))
   }
 
   /**
-   * Without `sync`, an outage may lose entries. If a restarted member restores the chain, the history is
-   * reset to that member's log.
+   * Without `sync`, an outage may lose entries. If a restarted member restores the chain, the committed log
+   * is reset to that member's log.
    */
-  #resetHistoryAfterOutage(chain: ObservedChain, before: ChainConfig, config: ChainConfig): void {
+  #resetLogAfterOutage(chain: ObservedChain, before: ChainConfig, config: ChainConfig): void {
     const restorer = config.members.find(
       (one) => one.serving && findMemberByIncarnation(before, one) === null,
     )
@@ -151,8 +153,8 @@ export class ChainInvariantObserver {
     )
   }
 
-  /** A server has written this record to its log. */
-  wrote(server: string, chain: string, record: WriteAheadLogRecord): void {
+  /** A server has written this record to its log. Checks its entries, and keeps them until they commit. */
+  wrote(server: string, chain: string, record: ReplicaRecord): void {
     const { receivedEntries, replica } = this.#chain(chain).seen.get(server) ?? {}
     if (record.type === 'entries')
       for (const entry of record.entries) {
@@ -198,7 +200,7 @@ export class ChainInvariantObserver {
     for (const { wiped } of this.#chains.values()) wiped.add(server)
   }
 
-  /** The committed history of a chain so far. */
+  /** The committed log of a chain so far. */
   committed(chain: string): CommittedLog {
     return this.#chain(chain).log
   }
@@ -237,8 +239,8 @@ export class ChainInvariantObserver {
       seen = createObservedReplicaState(replica)
       chain.seen.set(server.name, seen)
     }
-    // The order matters. The start of serving may shorten the history, a commit then extends it, and the
-    // later checks compare the replica with the result.
+    // The order matters. The start of serving may shorten the committed log, a commit then extends it, and
+    // the later checks compare the replica with the result.
     if (replica.config !== seen.config) this.#checkConfig(chain, seen, replica)
     if (replica.serving && (!seen.serving || replica.incarnation !== seen.incarnation))
       this.#checkStartOfServing(chain, replica)
@@ -250,8 +252,8 @@ export class ChainInvariantObserver {
   }
 
   /**
-   * Checks the rows of a snapshot whenever its transfer resumes after a restart or on a new link. This is
-   * slow.
+   * Checks the rows that a snapshot has copied so far. This is slow, so it is done only when the transfer
+   * begins, or resumes after a restart or on a new link.
    */
   #checkSnapshot({ log }: ObservedChain, { stores, name }: ObservedServer, incoming: IncomingSnapshot): void {
     if (this.#checkedSnapshots.has(incoming)) return
@@ -320,8 +322,8 @@ export class ChainInvariantObserver {
   }
 
   /**
-   * Removes from the history the entries that a replica lacks when it begins to serve, if their loss is
-   * allowed. It is allowed after an operator's reset, and after a power cut without `sync`.
+   * Removes from the committed log the entries that a replica lacks when it begins to serve, if their loss
+   * is allowed. It is allowed after an operator's reset, and after a power cut without `sync`.
    */
   #acceptAllowedLoss(chain: ObservedChain, replica: Replica): void {
     const { config } = replica
@@ -337,7 +339,7 @@ export class ChainInvariantObserver {
     chain.isBeingReset = false
   }
 
-  /** Appends to the chain's history the entries that this replica commits first, and checks the others. */
+  /** Appends to the committed log the entries that this replica commits first, and checks the others. */
   #recordAndCheckCommit(chain: ObservedChain, seen: ObservedReplicaState, replica: Replica): void {
     const { log, self } = replica
     const upTo = log.commit.seq
@@ -370,6 +372,7 @@ export class ChainInvariantObserver {
     if (first !== null) this.#checkFirstCommit(chain, seen, replica, first)
   }
 
+  /** Checks that an entry that a replica has committed is the same as in the committed log. */
   #checkSame(chain: ObservedChain, entry: Entry, self: string): void {
     assertInvariant('CleanMeansCommitted', chain.log.isSame(entry), self, () => {
       const known = chain.log.at(entry.seq)
@@ -378,7 +381,7 @@ export class ChainInvariantObserver {
   }
 
   /**
-   * Checks that the epoch and seq of a committed entry match the chain's history. Used when the entries
+   * Checks that the epoch and seq of a committed entry match the committed log. Used when the entries
    * themselves are not available, because they were trimmed or came in a snapshot.
    */
   #checkPosition(chain: ObservedChain, position: LogPosition, self: string): void {
@@ -556,8 +559,9 @@ function checkTail({ last }: CommittedLog, replica: Replica): void {
 }
 
 /**
- * Checks the invariant RecallBeforeAppend. The head's own deletions of expired keys may hit a delegated key
- * after a jump of its clock, so a deletion is checked only if it comes from a client's session.
+ * Checks the invariant RecallBeforeAppend: the head appends no write of a key that a client still caches. The
+ * head's own deletions of expired keys may hit a delegated key after a jump of its clock, so a deletion is
+ * checked only if it comes from a client's session.
  */
 function checkRecalled(replica: Replica, { writes, origin, copied }: Entry): void {
   const { delegations } = replica

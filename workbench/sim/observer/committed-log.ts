@@ -10,7 +10,7 @@ import { assertInvariant } from '../rules/violation.ts'
 const ALL_KEYS = { prefix: asKey(''), after: null, limit: Number.MAX_SAFE_INTEGER }
 
 /**
- * The single true history of a chain: every entry that any replica has ever committed, and the resulting
+ * The single true log of a chain: every entry that any replica has ever committed, and the resulting
  * state. It only grows, unless a run allows a loss of committed entries (`forgetAbove`, `returnTo`).
  */
 export class CommittedLog {
@@ -20,8 +20,8 @@ export class CommittedLog {
   /** The seq of each committed write, by client session and request number. */
   #requests = new Map<number, Map<number, Seq>>()
   #store = new MemoryStore()
-  /** The history as it was before each loss. */
-  readonly #historiesBeforeLoss: Entry[][] = []
+  /** The entries as they were before each loss. */
+  readonly #logsBeforeLoss: Entry[][] = []
 
   constructor(chain: string) {
     this.chain = chain
@@ -43,11 +43,13 @@ export class CommittedLog {
 
   /** Whether any committed entries were ever lost. */
   get hasLosses(): boolean {
-    return this.#historiesBeforeLoss.length > 0
+    return this.#logsBeforeLoss.length > 0
   }
 
   /**
    * Appends the next committed entry. Checks the invariant ExactlyOnce: no client request is committed twice.
+   *
+   * @param who - the name that a violation blames.
    */
   push(entry: Entry, who: string): void {
     assertInvariant(
@@ -88,28 +90,27 @@ export class CommittedLog {
     this.#replaceBy(this.#entries.slice(0, seq))
   }
 
-  /** Whether this position was committed once, and is no longer part of the history. */
+  /** Whether this position was committed once, and is no longer part of this log. */
   isLost(position: LogPosition): boolean {
     return (
-      !hasPosition(this.#entries, position) &&
-      this.#historiesBeforeLoss.some((one) => hasPosition(one, position))
+      !hasPosition(this.#entries, position) && this.#logsBeforeLoss.some((one) => hasPosition(one, position))
     )
   }
 
   /**
-   * Makes the history end at this position, which may be one that was lost before.
+   * Makes this log end at this position, which may be one that was lost before.
    *
    * @returns false, and changes nothing, if the position was never committed.
    */
   returnTo(position: LogPosition): boolean {
-    const history = [this.#entries, ...this.#historiesBeforeLoss].find((one) => hasPosition(one, position))
-    if (history === this.#entries) this.forgetAbove(position.seq)
-    else if (history !== undefined) this.#replaceBy(history.slice(0, position.seq))
-    return history !== undefined
+    const source = [this.#entries, ...this.#logsBeforeLoss].find((one) => hasPosition(one, position))
+    if (source === this.#entries) this.forgetAbove(position.seq)
+    else if (source !== undefined) this.#replaceBy(source.slice(0, position.seq))
+    return source !== undefined
   }
 
   #replaceBy(kept: readonly Entry[]): void {
-    this.#historiesBeforeLoss.push(this.#entries)
+    this.#logsBeforeLoss.push(this.#entries)
     this.#entries = []
     this.#requests = new Map()
     this.#store = new MemoryStore()
@@ -139,7 +140,7 @@ export class CommittedLog {
   }
 
   /**
-   * Checks that a replica's store of committed values matches this history: keys, versions, values and expiry
+   * Checks that a replica's store of committed values matches this log: keys, versions, values and expiry
    * times. The store must have applied the newest entry. This is slow.
    */
   checkStore(store: CleanStore, who: string): void {
@@ -180,5 +181,5 @@ function sameWrites(a: Entry, b: Entry): boolean {
   })
 }
 
-const hasPosition = (history: readonly Entry[], { epoch, seq }: LogPosition): boolean =>
-  seq === 0 || history[seq - 1]?.epoch === epoch
+const hasPosition = (entries: readonly Entry[], { epoch, seq }: LogPosition): boolean =>
+  seq === 0 || entries[seq - 1]?.epoch === epoch

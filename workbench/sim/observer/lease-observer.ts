@@ -29,7 +29,7 @@ export class LeaseInvariantObserver {
   readonly #tree: CommittedTreeQueries
   readonly #leasesHold: boolean
   /** The latest time at which each server's lease may end, by that server's own clock. */
-  readonly #statedUntilMs = new Map<string, number>()
+  readonly #latestLeaseEndMs = new Map<string, number>()
   readonly #lastSeenLeaseUntil = new WeakMap<Replica, number>()
 
   constructor(view: ObservedCluster, tree: CommittedTreeQueries, options: InvariantObserverOptions = {}) {
@@ -39,14 +39,15 @@ export class LeaseInvariantObserver {
   }
 
   /**
-   * Called when the coordinators commit the lease length that a server has stated. Checks that no replica's
-   * lease is longer, that a length of 0 leaves no delegation, and that a fenced server does not renew.
+   * Called when a server has *stated* the length of its lease: the coordinators have committed its write of
+   * that length. Records when the lease must end. Checks that no replica's lease is longer, that a length of
+   * 0 leaves no delegation, and that a fenced server does not renew.
    */
   onLeaseStated(name: string, leaseMs: number, isRenewal: boolean): void {
     const server = this.#view.servers.find((one) => one.name === name)
     if (server === undefined || !this.#leasesHold) return
     const nowMs = server.nowMs()
-    this.#statedUntilMs.set(name, nowMs + leaseMs * (1 - DRIFT_BOUND))
+    this.#latestLeaseEndMs.set(name, nowMs + leaseMs * (1 - DRIFT_BOUND))
     const renewsWhileFenced = isRenewal && leaseMs > 0 && this.#tree.isFenced(name)
     assertInvariant(
       'ReadUnderLease',
@@ -68,8 +69,8 @@ export class LeaseInvariantObserver {
   }
 
   /**
-   * Called before the committed tree changes, because a server may no longer be able to renew its lease by a
-   * read after that.
+   * Called before the committed tree changes. A server can renew its lease by reading the tree, and the
+   * change may forbid that. So this records the latest lease that each server could have got until now.
    */
   beforeTreeChanges(): void {
     for (const server of this.#view.servers) this.#allowRenewalByRead(server)
@@ -78,7 +79,7 @@ export class LeaseInvariantObserver {
   /** Extends the latest end of a server's lease, if the server could renew it now by reading the tree. */
   #allowRenewalByRead(server: ObservedServer): void {
     const leaseMs = this.#tree.renewableLeaseMs(server.name)
-    if (leaseMs > 0) this.#statedUntilMs.set(server.name, server.nowMs() + leaseMs * (1 - DRIFT_BOUND))
+    if (leaseMs > 0) this.#latestLeaseEndMs.set(server.name, server.nowMs() + leaseMs * (1 - DRIFT_BOUND))
   }
 
   /** Checks that each member that a configuration drops has no lease. */
@@ -115,7 +116,7 @@ export class LeaseInvariantObserver {
    * replica that was dropped must not get a lease while it still serves in its old configuration.
    */
   #checkRenewed(name: string, replica: Replica): void {
-    const endMs = this.#statedUntilMs.get(name) ?? 0
+    const endMs = this.#latestLeaseEndMs.get(name) ?? 0
     assertInvariant(
       'ReadUnderLease',
       replica.leaseUntil <= endMs + EPSILON_MS,

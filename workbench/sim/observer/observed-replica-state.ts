@@ -10,8 +10,11 @@ export interface ObservedReplicaState {
   config: ChainConfig | null
   incarnation: number
   serving: boolean
+  /** The replica's commit point. */
   commit: number
+  /** The number of strong reads that the replica has answered by itself. */
   localReads: number
+  /** The version queries and barriers that wait for a reply. */
   queries: readonly ReadQueryInFlight[]
   /** The arrival time of the newest read that has waited for the tail, by the replica's clock. */
   waitingSince: number
@@ -20,6 +23,7 @@ export interface ObservedReplicaState {
    * replica's log may already have dropped an entry when the observer sees its commit.
    */
   readonly receivedEntries: Map<number, Entry>
+  /** The seq of the newest entry in the replica's log. */
   last: number
   /**
    * The replica's view of its neighbours. `sent`: the last seq that it has sent to its successor. `received`:

@@ -26,6 +26,7 @@ import type {
  */
 export class ClusterInvariantObserver {
   readonly #view: ObservedCluster
+  // `coordinatorsSetBack` replaces the next two observers.
   raft: RaftInvariantObserver
   tree: CommittedZnodeTreeObserver
   readonly chains: ChainInvariantObserver
@@ -77,7 +78,7 @@ export class ClusterInvariantObserver {
   }
 
   /** Replaces the usual check that follows each event of the process `name`. */
-  watch(name: string, checkAfterEvent: () => void): void {
+  replaceCheck(name: string, checkAfterEvent: () => void): void {
     this.#checksByProcess.set(name, checkAfterEvent)
   }
 
@@ -134,7 +135,7 @@ export class ClusterInvariantObserver {
   /**
    * Called when all coordinators have lost data, and keep only their first `keptCount` committed entries.
    * `configOnServers` returns the newest configuration of a chain that any data server knows. The chain's
-   * history continues from that configuration.
+   * next configuration is checked against that one.
    */
   coordinatorsSetBack(keptCount: number, configOnServers: (chain: string) => ChainConfig | null): void {
     this.leases.beforeTreeChanges()

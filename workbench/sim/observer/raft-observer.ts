@@ -22,13 +22,13 @@ interface LastSeenMember {
   commit: number
   /** The term of the entry at each index, as last checked. */
   readonly terms: number[]
-  last: number
+  lastIndex: number
   lastTerm: number
   /**
    * The term in which this member was the leader, and the last entry of its log at that time. Null if it was
    * not the leader.
    */
-  leadership: { readonly term: Term; readonly last: LogEntry | null; readonly lastIndex: number } | null
+  leadership: { readonly term: Term; readonly lastEntry: LogEntry | null; readonly lastIndex: number } | null
 }
 
 /**
@@ -39,7 +39,7 @@ interface LastSeenMember {
 export class RaftInvariantObserver {
   readonly #view: ObservedCluster
   readonly #seen = new Map<string, LastSeenMember>()
-  readonly #leaders = new Map<number, string>()
+  readonly #leadersByTerm = new Map<number, string>()
   /** The first entry that the observer saw in any member's log, by index and then by term. */
   readonly #firstSeenEntries = new Map<number, Map<number, EntryWithPreviousTerm>>()
   /** `#committed[i]` has index i + 1. */
@@ -51,7 +51,7 @@ export class RaftInvariantObserver {
   #members: readonly RaftMember[] = []
   readonly #onCommitted: (entry: LogEntry, who: string) => void
 
-  /** `onCommitted` is called once for each entry, in order, when the first member commits it. */
+  /** `onCommitted` is called once for each entry, in order, with the first member that commits it. */
   constructor(
     view: ObservedCluster,
     onCommitted: (entry: LogEntry, who: string) => void = () => {},
@@ -108,7 +108,7 @@ export class RaftInvariantObserver {
         votedFor: raft.votedFor,
         commit: 0,
         terms: [],
-        last: 0,
+        lastIndex: 0,
         lastTerm: -1,
         leadership: null,
       }
@@ -159,16 +159,17 @@ export class RaftInvariantObserver {
       return
     }
     const { term, log } = raft
-    const known = this.#leaders.get(term)
+    const known = this.#leadersByTerm.get(term)
     checkElectionSafety(name, term, known)
     if (known === undefined) {
-      this.#leaders.set(term, name)
+      this.#leadersByTerm.set(term, name)
       checkLeaderCompleteness(name, term, this.#committed, (entry) => hasEntry(raft, entry))
     }
     if (seen.leadership?.term === term) {
-      const { last, lastIndex } = seen.leadership
+      const { lastEntry, lastIndex } = seen.leadership
       const held = entryAt(raft, lastIndex)
-      const keepsLastEntry = lastIndex <= log.base.lastIndex || last === null || isSameRaftEntry(last, held)
+      const keepsLastEntry =
+        lastIndex <= log.base.lastIndex || lastEntry === null || isSameRaftEntry(lastEntry, held)
       assertInvariant(
         'LeaderAppendOnly',
         log.last >= lastIndex && keepsLastEntry,
@@ -177,7 +178,7 @@ export class RaftInvariantObserver {
           `led term ${term} with ${lastIndex} entries, of which the last is no longer in its log (${log.last})`,
       )
     }
-    seen.leadership = { term, last: entryAt(raft, log.last) ?? null, lastIndex: log.last }
+    seen.leadership = { term, lastEntry: entryAt(raft, log.last) ?? null, lastIndex: log.last }
   }
 
   /** Checks each entry that is new in this log. */
@@ -188,12 +189,12 @@ export class RaftInvariantObserver {
       const term = log.termAt(asLogIndex(index))
       if (term === null) break
       // Stop at an entry that was already checked: by LogMatching, the entries below it are unchanged too.
-      if (index <= seen.last && terms[index] === term) break
+      if (index <= seen.lastIndex && terms[index] === term) break
       terms[index] = term
       this.#checkEntry(name, raft, index, term)
     }
     terms.length = Math.min(terms.length, log.last + 1)
-    seen.last = log.last
+    seen.lastIndex = log.last
   }
 
   #checkEntry(name: string, raft: RaftNodeState, index: number, term: Term): void {
@@ -221,7 +222,7 @@ export class RaftInvariantObserver {
           'StateMachineSafety',
           term === null || term === known.term,
           name,
-          () => `commits entry ${index} of term ${term}; committed before: that of term ${known.term}`,
+          () => `commits entry ${index} of term ${term}, but that of term ${known.term} was committed`,
         )
       } else this.#onFirstCommit(name, raft, index)
     }
@@ -242,8 +243,6 @@ export class RaftInvariantObserver {
         checkLeaderCompleteness(other, leader.term, [committed], () => hasEntry(leader, entry))
     this.#committed.push(committed)
     this.#members = decodeMembership(entry.command) ?? this.#members
-    // The entry is final, so report it as committed. A lagging member may still hold an entry of another term
-    // at this index, but no member can append one any more.
     this.#onCommitted(entry, name)
   }
 
@@ -282,7 +281,7 @@ export class RaftInvariantObserver {
 const isUnchanged = (seen: LastSeenMember, raft: RaftNodeState): boolean =>
   seen.raft === raft &&
   seen.commit === raft.commit &&
-  seen.last === raft.log.last &&
+  seen.lastIndex === raft.log.last &&
   seen.lastTerm === raft.log.lastTerm &&
   seen.term === raft.term &&
   seen.votedFor === raft.votedFor &&

@@ -30,8 +30,8 @@ interface LastSeenReplica {
   lastSeqWhenLinked: number
 }
 
-/** The queries that this observer makes about what is committed. */
-interface ChainQueries {
+/** What this observer needs to know about the committed state of the chains. */
+interface CommittedChains {
   /** The newest seq that any replica has ever committed. */
   committed(chain: string): number
   /** Newest configuration that the coordinators have committed. */
@@ -45,14 +45,14 @@ interface ChainQueries {
  */
 export class ReplicaRuleObserver {
   readonly #view: ObservedCluster
-  readonly #chains: ChainQueries
+  readonly #chains: CommittedChains
   readonly #hasSyncDurability: boolean
   readonly #leasesHold: boolean
   readonly #seen = new WeakMap<Replica, LastSeenReplica>()
   /** Chains that an operator has ordered to be reset. Their committed entries no longer count. */
   readonly #resetChains = new Set<string>()
 
-  constructor(view: ObservedCluster, chains: ChainQueries, options: InvariantObserverOptions = {}) {
+  constructor(view: ObservedCluster, chains: CommittedChains, options: InvariantObserverOptions = {}) {
     this.#view = view
     this.#chains = chains
     this.#hasSyncDurability = (options.durability ?? 'sync') === 'sync'
@@ -142,8 +142,7 @@ export class ReplicaRuleObserver {
       'AckAfterDurable',
       server.durablyHolds(replica.chain, position) !== null,
       server.name,
-      () =>
-        `calls ${position.epoch}/${position.seq} of ${replica.chain} durable; a power cut would take it from its disk`,
+      () => `calls ${position.epoch}/${position.seq} of ${replica.chain} durable; a power cut would lose it`,
     )
   }
 
@@ -187,19 +186,20 @@ export class ReplicaRuleObserver {
       mayLagBehindCommit,
       self,
       () =>
-        `serves in ${describeChainConfig(newest)} and knows only ${durableSeqFromHeadToHere(replica)} to be durable here and above ` +
-        `(${replica.walDurable} here); committed is up to ${committed}: as the tail it would know less than was shown`,
+        `serves in ${describeChainConfig(newest)} and knows only ${durableSeqFromHeadToHere(replica)} to be durable from the head to here ` +
+        `(${replica.walDurable} here); as the tail it would fall behind the commit point ${committed}`,
     )
   }
 
   /**
-   * ReadUnderLease: the tail answers a version query only under its own lease, and not after it was asked to
-   * leave (docs/internals/leases.md).
+   * Called when a replica has answered a version query of `epoch`. Checks ReadUnderLease: the tail answers
+   * only under its own lease, and not after it was asked to leave (docs/internals/leases.md).
    */
   versionAnswered(replica: Replica, epoch: number): void {
     // Skip the check if the replica has adopted another epoch since it answered. Its current state then says
     // nothing about the answer.
     if (!this.#leasesHold || replica.config?.epoch !== epoch || !replica.alive) return
+    // The lease that was last seen counts too, because the replica may have given it up since it answered.
     assertInvariant(
       'ReadUnderLease',
       replica.nowMs < Math.max(replica.leaseUntil, this.#seen.get(replica)?.leaseUntil ?? 0),
@@ -215,15 +215,15 @@ export class ReplicaRuleObserver {
   }
 
   /**
-   * Checks that a message of an older epoch changes nothing (EpochFence), and that a reply answers no read of
-   * a later query.
+   * Checks that a message of an older epoch changes nothing (EpochFence), and that the reply to a version
+   * query or barrier does not release the reads that wait for a later one.
    *
    * @returns a check to call after the message was handled, or null if there is nothing to check.
    */
   beforeMessage(replica: Replica, message: ChainMessage): (() => void) | null {
     const { config } = replica
     const isReply = message.type === 'version-reply' || message.type === 'barrier-reply'
-    if (isReply && message.epoch === config?.epoch) return watchLaterQuery(replica, message.query)
+    if (isReply && message.epoch === config?.epoch) return prepareLaterQueryCheck(replica, message.query)
     if (config === null || message.type === 'config' || message.epoch >= config.epoch) return null
     if (message.type.startsWith('slots-')) return null // slot moves carry another chain's epoch
     const before = fencedState(replica)
@@ -268,7 +268,7 @@ function checkRightToServe({ chain, self, incarnation, alive, config }: Replica)
     alive && config !== null && findMemberByIncarnation(config, { server: self, incarnation }) !== null,
     self,
     () =>
-      `incarnation ${incarnation} serves ${chain} ${alive ? 'by' : 'after its session, by'} ${describeChainConfig(config)}`,
+      `incarnation ${incarnation} serves ${chain} ${alive ? 'in' : 'after its session has ended, in'} ${describeChainConfig(config)}`,
   )
 }
 
@@ -292,10 +292,11 @@ function checkVersionQueryIsFresh({ queries, chain, self }: Replica): void {
 }
 
 /**
- * Returns a check that the reply to the query `id` has answered no read of a later query. The reply counts as
- * an ack, so the check leaves out the reads that acks may answer.
+ * Returns a check that the reply to the version query `id` has not released a read that waits for a later
+ * query, or null if there is no later query. The reply also acts as an ack, so it may release a read whose
+ * dirty versions it commits.
  */
-function watchLaterQuery(replica: Replica, id: number): (() => void) | null {
+function prepareLaterQueryCheck(replica: Replica, id: number): (() => void) | null {
   const later = replica.queries.at(-1)
   if (later === undefined || later.id <= id) return null
   const { reads } = later
@@ -312,9 +313,9 @@ function watchLaterQuery(replica: Replica, id: number): (() => void) | null {
 }
 
 /**
- * Checks that the newest read which acks may answer waits for every version of its keys that the replica had
- * before the read arrived. The tail may have committed such a version, and shown it to a client, before the
- * read began.
+ * Checks the newest waiting read, if an ack may answer it (it has a `newestDirtySeq`). It must wait for every
+ * version of its keys that the replica had before the read arrived. The tail may have committed such a
+ * version, and shown it to a client, before the read began.
  */
 function checkReadAwaitsDirtyVersions({ waitingReads, queries, log, chain, self }: Replica): void {
   const read = waitingReads.at(-1) ?? queries.at(-1)?.reads.at(-1)
@@ -328,7 +329,8 @@ function checkReadAwaitsDirtyVersions({ waitingReads, queries, log, chain, self 
       'ReadUnderLease',
       missed === undefined,
       self,
-      () => `${chain}: a read of ${key} has met entry ${missed?.seq}, and waits only for ${newestDirtySeq}`,
+      () =>
+        `${chain}: a read of ${key} arrived after entry ${missed?.seq}, but waits only for ${newestDirtySeq}`,
     )
   }
 }

@@ -3,6 +3,7 @@ import type {
   CoordinatorSocketEvents,
   SessionPlatform,
 } from '../../../client/coordinator/platform.ts'
+import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
 import { RESERVED_XIDS, WATCH_EVENT_TYPES, type ZkRequest } from '../../../protocol/zookeeper/ops.ts'
 import { PacketSplitter } from '../../../protocol/zookeeper/packet-splitter.ts'
 import {
@@ -17,7 +18,7 @@ import type { ReplyHeader, WatcherEvent } from '../../../protocol/zookeeper/reco
 import { assertInvariant } from '../rules/violation.ts'
 import type { WatchKind } from './tree-observer.ts'
 
-/** The queries that a session's observer makes about the committed tree. */
+/** What a session's observer needs to know about the committed tree. */
 export interface CommittedZnodeTreeHistory {
   /** The zxid of the newest committed change. */
   readonly zxid: number
@@ -45,6 +46,7 @@ interface SentRequest {
 export class SessionGuaranteeObserver {
   readonly name: string
   readonly #tree: CommittedZnodeTreeHistory
+  /** The id of the session, or 0 until the first one is opened. */
   #session = 0n
   /** Newest zxid that this session has seen. */
   #zxid = 0
@@ -178,13 +180,13 @@ export class SessionGuaranteeObserver {
     // A sync must catch up with everything that was committed when it was sent (Raft §8).
     assertInvariant(
       'ZxidMonotone',
-      sent.request.type !== 'sync' || err !== 0 || zxid >= sent.committedZxid,
+      sent.request.type !== 'sync' || err !== ZK_ERRORS.Ok || zxid >= sent.committedZxid,
       this.name,
       () => `sync is answered at ${zxid}, and ${sent.committedZxid} was committed when it was sent`,
     )
     this.#checkWatches(sent, zxid)
     this.#recordWatch(sent, err, zxid)
-    if (err === 0 && reply.stat !== null) this.#checkStat(sent, reply.stat, zxid)
+    if (err === ZK_ERRORS.Ok && reply.stat !== null) this.#checkStat(sent, reply.stat, zxid)
   }
 
   /**
@@ -211,7 +213,7 @@ export class SessionGuaranteeObserver {
       request.type === 'getData' || request.type === 'getChildren' || request.type === 'getChildren2'
     if (!isGet && request.type !== 'exists') return
     // Only `exists` sets a watch on an absent znode.
-    if (!request.watch || (err !== 0 && request.type !== 'exists')) return
+    if (!request.watch || (err !== ZK_ERRORS.Ok && request.type !== 'exists')) return
     const kind = request.type === 'getData' || request.type === 'exists' ? 'data' : 'child'
     const path = request.path ?? ''
     if (!this.#watches[kind].has(path)) this.#watches[kind].set(path, zxid)
@@ -250,6 +252,7 @@ export class SessionGuaranteeObserver {
 
 const REPLY_BYTES_MAX = 64 * 1024 * 1024
 
+/** The znode that a reply describes, and the zxid of its last change. */
 interface ObservedStat {
   readonly path: string
   readonly mzxid: number
@@ -335,7 +338,7 @@ class ObservedConnection {
     const { request } = next
     let stat: ObservedStat | null = null
     if (
-      header.err === 0 &&
+      header.err === ZK_ERRORS.Ok &&
       (request.type === 'getData' || request.type === 'exists' || request.type === 'setData')
     ) {
       const { mzxid } = decodeResponseBody(request.type, body).stat

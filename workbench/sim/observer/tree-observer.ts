@@ -1,7 +1,7 @@
 import { CoordinatorStateMachine } from '../../../coordinator/process/state-machine.ts'
 import type { LogEntry } from '../../../coordinator/raft/entry.ts'
 import type { ZnodeCommandResult } from '../../../coordinator/znodes/apply.ts'
-import type { ZnodeCommand } from '../../../coordinator/znodes/command.ts'
+import { NO_SESSION, type ZnodeCommand } from '../../../coordinator/znodes/command.ts'
 import { encodeTreeSnapshot } from '../../../coordinator/znodes/snapshot.ts'
 import type { SessionOwnerConnection, ZnodeChange, ZnodeTree } from '../../../coordinator/znodes/tree.ts'
 import { type ChainConfig, parseChainConfigJson } from '../../../protocol/chain-config.ts'
@@ -48,8 +48,8 @@ export class CommittedZnodeTreeObserver {
 
   /**
    * The state of each session. `owner`: the client connection that uses the session now. `order`: the
-   * sequence number of that connection's last write. `newestByMember`: for each coordinator, the newest
-   * connection there that has used the session.
+   * `order` of that connection's last write, which counts its writes from 1. `newestByMember`: for each
+   * member of the ensemble, the newest connection there that has used the session.
    */
   readonly #sessions = new Map<
     bigint,
@@ -112,10 +112,10 @@ export class CommittedZnodeTreeObserver {
     return zxids[low] ?? null
   }
 
-  /** Applies the next entry of the committed log. */
+  /** Applies and checks the next entry of the committed log. `who` is the coordinator that committed it. */
   commit(entry: LogEntry, who: string): void {
     const { command, result } = this.#machine.apply(entry)
-    this.#checkOrder(command, result, who)
+    this.#recordAndCheckOrder(command, result, who)
     for (const change of result.changes) this.#onChange(change, result.zxid)
     if (result.changes.length > 0 || result.closed.length > 0) checkEphemeralOwners(this.tree, who)
   }
@@ -125,11 +125,11 @@ export class CommittedZnodeTreeObserver {
    * connection must take effect in the order of sending. Once the session has moved to another connection, no
    * write from the old one may take effect, because a session never returns to an earlier connection.
    */
-  #checkOrder(command: ZnodeCommand, result: ZnodeCommandResult, who: string): void {
+  #recordAndCheckOrder(command: ZnodeCommand, result: ZnodeCommandResult, who: string): void {
     const { owner, order } = command
     for (const session of result.closed) this.#sessions.delete(session)
     if (owner === null || result.status !== 'applied' || result.err === ZK_ERRORS.SessionMoved) return
-    if (result.opened !== 0n) return this.#checkOwner(result.opened, owner, who)
+    if (result.opened !== NO_SESSION) return this.#recordAndCheckOwner(result.opened, owner, who)
     const current = this.#sessions.get(command.session)
     if (current === undefined || result.err === ZK_ERRORS.SessionExpired) return
     assertInvariant(
@@ -143,7 +143,7 @@ export class CommittedZnodeTreeObserver {
   }
 
   /** Records a session's new owner, which must not be a connection that the session has left. */
-  #checkOwner(session: bigint, owner: SessionOwnerConnection, who: string): void {
+  #recordAndCheckOwner(session: bigint, owner: SessionOwnerConnection, who: string): void {
     const current = this.#sessions.get(session)
     if (current !== undefined && isSameConnection(current.owner, owner)) return
     const newestByMember = current?.newestByMember ?? new Map<number, number>()
@@ -153,7 +153,7 @@ export class CommittedZnodeTreeObserver {
       owner.connection > newest,
       who,
       () =>
-        `${describeConnection(owner)} gets session ${session.toString(16)} back, which went on to its connection ${newest}`,
+        `${describeConnection(owner)} gets session ${session.toString(16)} back after it moved to connection ${newest}`,
     )
     newestByMember.set(owner.member, owner.connection)
     this.#sessions.set(session, { owner, order: 0, newestByMember })
@@ -163,6 +163,7 @@ export class CommittedZnodeTreeObserver {
     return decoder.decode(this.tree.nodes.get(path)?.data ?? new Uint8Array(0))
   }
 
+  /** Records which watches a change would fire, and reports a new lease or configuration to the listener. */
   #onChange({ type, path }: ZnodeChange, zxid: number): void {
     this.#recordChange('data', path, zxid)
     if (type === 'deleted') this.#recordChange('child', path, zxid)
@@ -228,7 +229,7 @@ const describeConnection = ({ member, connection }: SessionOwnerConnection) =>
 /** EphemeralOwner: in every committed state, the session that owns an ephemeral exists. */
 export function checkEphemeralOwners(tree: ZnodeTree, who: string): void {
   for (const [path, { ephemeralOwner }] of tree.nodes) {
-    if (ephemeralOwner === 0n) continue
+    if (ephemeralOwner === NO_SESSION) continue
     const owner = tree.sessions.get(ephemeralOwner)
     assertInvariant(
       'EphemeralOwner',

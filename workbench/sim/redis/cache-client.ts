@@ -27,13 +27,15 @@ interface CachedRead {
   expectedNotification: ExpectedNotification | null
 }
 
+/** The options of CLIENT TRACKING ON. The prefix `{` matches the keys that begin with a hash tag. */
 const TRACKING_MODES = [[], ['OPTIN'], ['OPTOUT'], ['BCAST'], ['BCAST', 'PREFIX', '{']]
 const READS_PER_ROUND = 2
+const TRANSACTION_SHARE = 0.3
 
 export class SimCacheClient extends NotificationClient {
   protected readonly rule = 'a cached key that changes is invalidated'
   /**
-   * The pings take longer than 3 s. After 3 s without contact with the cluster, a server must tell its
+   * These pings take longer than 3 s. After 3 s without contact with the cluster, a server must tell its
    * clients to flush their caches.
    */
   protected readonly pingsMax = 11
@@ -45,7 +47,7 @@ export class SimCacheClient extends NotificationClient {
 
   constructor(context: RedisWorkloadContext, name: string) {
     super(context, name)
-    context.changeListeners.push(({ key }) => this.#onChange(key))
+    context.changeCallbacks.push(({ key }) => this.#onChange(key))
   }
 
   protected greet(connection: SimRedisClientConnection): void {
@@ -67,6 +69,7 @@ export class SimCacheClient extends NotificationClient {
     })
   }
 
+  /** Drops the cached reads of the named keys. A null in place of the names flushes the whole cache. */
   #invalidate(names: RespReply | undefined): void {
     const keys = new Set(stringsInArrayReply(names).map((name) => databaseKeyPrefix(this.#database) + name))
     this.#cache =
@@ -76,7 +79,7 @@ export class SimCacheClient extends NotificationClient {
   protected async work(connection: SimRedisClientConnection): Promise<readonly ExpectedNotification[]> {
     if (this.#trackedConnection === connection && this.context.phase !== 'ending')
       for (let i = 0; i < READS_PER_ROUND; i++)
-        this.#read(connection, this.#drawReads(this.rng.chance(0.3) ? 2 : 1))
+        this.#read(connection, this.#drawReads(this.rng.chance(TRANSACTION_SHARE) ? 2 : 1))
     for (const cached of this.#cache) cached.expectedNotification ??= this.#expectedNotificationFor(cached)
     return this.#cache.flatMap(({ expectedNotification }) => expectedNotification ?? [])
   }
@@ -139,6 +142,7 @@ export class SimCacheClient extends NotificationClient {
     return reads
   }
 
+  /** Returns the invalidation that is due if the read would now have other replies, or else null. */
   #expectedNotificationFor({ input, keys, replies, askedUs }: CachedRead): ExpectedNotification | null {
     const { committed, model } = this.context
     if (!keys.some((key) => committed.changedSince(key, askedUs))) return null
@@ -147,7 +151,7 @@ export class SimCacheClient extends NotificationClient {
     const asked = input.commands.map(({ words }) => words.join(' ')).join('; ')
     return {
       pings: 0,
-      what: `that ${asked}, asked at ${(askedUs / 1e6).toFixed(6)}, is no longer ${replies}`,
+      what: `the invalidation of ${asked}, asked at ${(askedUs / 1e6).toFixed(6)} and cached as ${replies}`,
     }
   }
 }

@@ -15,6 +15,8 @@ import {
 /** Range of the time without a reply after which a client closes its connection. */
 const REPLY_TIMEOUT_MS = [1_000, 15_000] as const
 export const SIM_REDIS_RETRY_DELAY_MS = 200
+const DELAY_AFTER_RECONFIGURATION_MS = [1, 200] as const
+const REPLICA_PORT_SHARE = 0.3
 
 /** A simulated process that speaks to Redis listeners. It works in rounds until the run ends. */
 export abstract class SimRedisClient implements PluggableSimClient {
@@ -39,9 +41,10 @@ export abstract class SimRedisClient implements PluggableSimClient {
     this.#processAndNetwork = { process, network: cluster.network }
     this.#incarnation = new SimIncarnation(this.#processAndNetwork)
     this.#replyTimeoutMs = this.rng.scale(...REPLY_TIMEOUT_MS)
-    context.reconfigurationListeners.push(() => this.#endPauseSoon())
+    context.reconfigurationCallbacks.push(() => this.#endPauseSoon())
   }
 
+  /** Sends one round of requests, and checks the replies. */
   protected abstract round(): Promise<void>
   /**
    * Checks that the client's requests succeed again after the faults. If this check never finishes, the run
@@ -81,8 +84,8 @@ export abstract class SimRedisClient implements PluggableSimClient {
    * Pauses between two rounds of requests. The pause ends early when a chain is reconfigured, because most
    * bugs appear during a reconfiguration.
    */
-  protected pause([from, to]: readonly [number, number]): Promise<void> {
-    const ms = this.rng.scale(from, to)
+  protected pause([fromMs, toMs]: readonly [number, number]): Promise<void> {
+    const ms = this.rng.scale(fromMs, toMs)
     return new Promise((resolve) => {
       this.#endPause = resolve
       this.after(ms, resolve)
@@ -90,15 +93,15 @@ export abstract class SimRedisClient implements PluggableSimClient {
   }
 
   #endPauseSoon(): void {
-    if (this.#endPause !== null) this.after(this.rng.scale(1, 200), this.#endPause)
+    if (this.#endPause !== null) this.after(this.rng.scale(...DELAY_AFTER_RECONFIGURATION_MS), this.#endPause)
     this.#endPause = null
   }
 
-  /** Draws the main port of a proxy (`proxy`) or of any server (`master`), or either port of any server. */
-  protected drawAddress(which: 'proxy' | 'master' | 'any port'): string {
+  /** Draws the address of a proxy's main port, of any server's main port, or of either port of any server. */
+  protected drawAddress(which: 'proxy' | 'main port' | 'any port'): string {
     const { servers, isProxy } = this.context
     const server = this.rng.pick(which === 'proxy' ? servers.filter(isProxy) : servers)
-    const usesReplicaPort = which === 'any port' && this.rng.chance(0.3)
+    const usesReplicaPort = which === 'any port' && this.rng.chance(REPLICA_PORT_SHARE)
     return `${server}:${usesReplicaPort ? SIM_REDIS_REPLICA_PORT : SIM_REDIS_PORT}`
   }
 

@@ -59,6 +59,7 @@ export class SimRedisClientConnection {
     if (this.#replyCallbacks.length === 1) this.#restartTimeout()
   }
 
+  /** Sends a request, and resolves to its reply, or to null if the connection closes first. */
   ask(words: CommandWords): Promise<RespReply | null> {
     return new Promise((resolve) => this.send(words, resolve))
   }
@@ -106,7 +107,8 @@ export class SimRedisClientConnection {
 
   #onReply(reply: RespReply): void {
     const onReply = this.#replyCallbacks.shift()
-    if (onReply === undefined) throw new Error(`${this.address} answers no request: ${JSON.stringify(reply)}`)
+    if (onReply === undefined)
+      throw new Error(`${this.address} has sent a reply without a request: ${JSON.stringify(reply)}`)
     this.#restartTimeout()
     onReply(reply)
   }

@@ -45,9 +45,10 @@ export class RedisWorkloadContext {
    * it, or to null until then.
    */
   readonly commits = new Map<string, ObservedCommit | null>()
-  readonly changeListeners: ((change: CommittedKeyChange) => void)[] = []
+  /** Functions that are called with each committed change of a key. */
+  readonly changeCallbacks: ((change: CommittedKeyChange) => void)[] = []
   /** Functions that are called when a chain has a new epoch or moves slots. */
-  readonly reconfigurationListeners: (() => void)[] = []
+  readonly reconfigurationCallbacks: (() => void)[] = []
   readonly #epochs = new Map<string, number>()
 
   constructor(cluster: SimCluster, rng: Rng, isProxy: (server: string) => boolean) {
@@ -78,10 +79,10 @@ export class RedisWorkloadContext {
     for (const change of this.committed.add(chain, entry, atUs)) {
       const value = Buffer.from(change.value ?? []).toString('latin1')
       if (this.commits.get(value) === null) this.commits.set(value, { atUs, chain, seq: entry.seq })
-      for (const listener of this.changeListeners) listener(change)
+      for (const callback of this.changeCallbacks) callback(change)
     }
     if (entry.copied === undefined && entry.epoch === this.#epochs.get(chain)) return
     this.#epochs.set(chain, entry.epoch)
-    for (const listener of this.reconfigurationListeners) listener()
+    for (const callback of this.reconfigurationCallbacks) callback()
   }
 }

@@ -8,7 +8,7 @@ const PROCESS_FACTS = {
   uptimeSeconds: 0,
   residentBytes: 0,
   heapUsedBytes: 0,
-  heapBytes: 0,
+  machineMemoryBytes: 0,
   userCpuSeconds: 0,
   systemCpuSeconds: 0,
 }

@@ -36,10 +36,13 @@ interface ExpiryWindow {
 
 export class KeyGroupStateMachine implements ModelStateMachine {
   readonly start: number
+  /** The memory of the states is not counted. The search is bounded by the number of its states instead. */
   readonly bytes = 0
   readonly #model: RedisReferenceModel
   readonly #operations: readonly RedisOperation[]
+  /** The keys of each operation. */
   readonly #keys: readonly (readonly Key[])[]
+  /** For each operation, the index of the one that must take effect before it, or `NO_OPERATION`. */
   readonly #prerequisites: readonly number[]
   /**
    * Maps each expiry time that the model stores with a key to the interval of the run in which the key may

@@ -40,10 +40,13 @@ const BURST_MAX = 40
 /** The multi-key commands of the templates that a proxy may split by chain. */
 const SPLITTABLE_COMMANDS = ['mget', 'exists', 'unlink']
 
+/** Share of the connections of a `cluster` client that may read at replicas. */
 const READONLY_CONNECTION_SHARE = 0.8
 const CHECK_AND_SET_SHARE = 0.1
 const DISCONNECT_SHARE = 0.02
+/** Share of the rounds in which the client draws another default server. */
 const NEW_ADDRESS_SHARE_BY_MODE = { plain: 0.05, cluster: 0.3 }
+/** Share of the rounds that go to the server that `MOVED` has named, and not to the default server. */
 const KNOWN_MASTER_SHARE = 0.8
 const MIXED_SLOTS_SHARE = 0.1
 const KEYLESS_SHARE = 0.1
@@ -82,6 +85,7 @@ export class KeyClient extends SimRedisClient {
   protected async round(): Promise<void> {
     const { rng } = this
     await this.pause(this.#options.thinkMs)
+    // The round uses the server of one of a group's two hash tags.
     const tagIndex = rng.below(2)
     const connection = this.#connectionFor(this.#groupWithRoom().tags[tagIndex] ?? '')
     const length = Math.max(this.#nextBurstLength, rng.scale(1, PIPELINE_MAX))
@@ -179,6 +183,7 @@ export class KeyClient extends SimRedisClient {
     return Array.from({ length: count }, () => this.#draw(drawTemplate(), target))
   }
 
+  /** Sends a random request: a command without keys, a command on keys, or a transaction. */
   #sendAny(connection: SimRedisClientConnection, tagIndex: number): Promise<unknown> {
     if (this.rng.chance(KEYLESS_SHARE)) return this.#sendKeyless(connection)
     const group = this.#groupWithRoom()
@@ -203,6 +208,7 @@ export class KeyClient extends SimRedisClient {
     return isProxy ? PROXY_ONLY_COMMAND_TEMPLATES : CLUSTER_ONLY_COMMAND_TEMPLATES
   }
 
+  /** Sends a command without keys, and checks that it gets an error only if it is unsupported. */
   async #sendKeyless(connection: SimRedisClientConnection): Promise<void> {
     const templates = this.#drawKeylessTemplates(connection)
     const { words } = this.#draw(this.rng.pick(templates), { database: 0, tags: [] })
@@ -245,7 +251,7 @@ export class KeyClient extends SimRedisClient {
     await connection.ask(['unwatch'])
   }
 
-  /** Sends one command, or several as a transaction, and records the operation. */
+  /** Sends one command, or several as a transaction. Records the operation, and any `MOVED` redirect. */
   #perform(
     connection: SimRedisClientConnection,
     group: RedisKeyGroup,

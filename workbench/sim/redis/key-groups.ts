@@ -45,6 +45,7 @@ const OPERATIONS_MAX = 80
 const OPEN_OPERATIONS_MAX = 7
 /** An underscore in a template, except in a command name such as `eval_ro`. */
 const WORD_SEPARATOR = /_(?!ro$)/
+/** The names of a group's keys, after the hash tag. templates.ts says what each one holds. */
 const KEY_NAMES = ['a', 'b', 's', 'n']
 const TYPES = Object.keys(COMMAND_TEMPLATES_BY_KEY_TYPE) as (keyof typeof COMMAND_TEMPLATES_BY_KEY_TYPE)[]
 /**
@@ -111,6 +112,7 @@ export class RedisKeyGroupPool {
     const name = token.slice(1)
     const script = LUA_SCRIPT_TEMPLATES[name] ?? ''
     if (token.startsWith('@')) return { word: script }
+    // The model loads no scripts, so it runs EVAL with the text in place of EVALSHA with the hash.
     if (token.startsWith('#')) return { word: sha1(script), modelWord: script }
     if (token.startsWith('evalsha')) return { word: token, modelWord: token.replace('sha', '') }
     if (!token.startsWith('$')) return { word: token }

@@ -13,7 +13,7 @@ const MOVE_COUNT_KEY = '{ledger}moves'
 const LOCK_KEY = '{ledger}lock'
 /** The prefix of the *mark*: a single key whose name ends with the number of moves so far. */
 const MARK_PREFIX = '{ledger}mark:'
-/** The number of fields in the ledger. It is more than one page of a long read holds. */
+/** The number of fields in the ledger. They do not fit in one page of a long read. */
 const FIELD_COUNT = 300
 
 /**
@@ -28,7 +28,8 @@ const MOVE_SCRIPT = `
   redis.call('del', '${MARK_PREFIX}' .. moves - 1) redis.call('set', '${MARK_PREFIX}' .. moves, '')`
 const LIST_MARKS_SCRIPT = `return redis.call('keys', '${MARK_PREFIX}*')`
 /**
- * The longest loop takes 2.4 s at the slowest simulated server, which is longer than most session timeouts.
+ * The most passes of the loop in a long script. They take 2.4 s at the slowest simulated server, which is
+ * longer than most session timeouts.
  */
 const LOOPS_MAX = 6_000_000
 
@@ -41,7 +42,7 @@ export class LedgerClient extends SimRedisClient {
 
   constructor(context: RedisWorkloadContext, name: string) {
     super(context, name)
-    context.changeListeners.push(({ key }) => {
+    context.changeCallbacks.push(({ key }) => {
       if (key === MOVE_COUNT_KEY) this.after(0, this.#onMoveCommitted)
     })
   }
@@ -70,7 +71,7 @@ export class LedgerClient extends SimRedisClient {
   /** Sends a request, and follows one redirect. */
   async #ask(
     words: CommandWords,
-    address = this.#master ?? this.drawAddress('master'),
+    address = this.#master ?? this.drawAddress('main port'),
   ): Promise<RespReply | null> {
     const reply = await this.connectionTo(address).ask(words)
     const master = parseMovedAddress(reply)
@@ -91,14 +92,16 @@ export class LedgerClient extends SimRedisClient {
     })
   }
 
+  /** Keeps a server busy. `RedisWorkload.onHealed` checks that this gets no member dropped. */
   async #runLongScript(): Promise<void> {
     const loop = `for i = 1, ${Math.round(LOOPS_MAX * this.rng.fraction())} do end`
     await this.#ask([this.rng.pick(['eval', 'eval_ro']), loop, '1', LOCK_KEY], this.drawAddress('any port'))
   }
 
+  /** Reads the whole ledger while four moves are under way, and checks that the reply shows one moment. */
   async #readLedger(): Promise<void> {
     const address = this.drawAddress('any port')
-    await this.connectionTo(address).ask(['ping'])
+    await this.connectionTo(address).ask(['ping']) // connect now, so that the read is not delayed
     const moving = [0, 1, 2, 3].map((i) => this.sleep(i * this.rng.scale(1, 20)).then(() => this.#move()))
     await this.#untilMoveCommitted(Promise.all(moving))
     const movesBeforeRead = this.#committedMoves
@@ -111,7 +114,7 @@ export class LedgerClient extends SimRedisClient {
     if (Array.isArray(reply) && (sum !== 0 || moves < movesBeforeRead))
       this.fail(
         'a long read answers as of one moment',
-        `the sum is ${sum}, after ${moves} of ${movesBeforeRead} moves`,
+        `the sum is ${sum} after ${moves} moves; ${movesBeforeRead} had committed before the read`,
       )
     await Promise.all(moving)
   }
@@ -119,7 +122,7 @@ export class LedgerClient extends SimRedisClient {
   /** Lists the marks just after a move has committed, while only the tail knows of the commit. */
   async #listMarks(): Promise<void> {
     const address = this.drawAddress('any port')
-    await this.connectionTo(address).ask(['ping'])
+    await this.connectionTo(address).ask(['ping']) // connect now, so that the read is not delayed
     const moving = this.#move()
     await this.#untilMoveCommitted(moving)
     const movesBeforeRead = this.#committedMoves
@@ -135,7 +138,7 @@ export class LedgerClient extends SimRedisClient {
 
   /** Checks that WATCH notices a key that was created and deleted again. */
   async #watchLock(): Promise<void> {
-    const watcher = this.connectionTo(this.#master ?? this.drawAddress('master'))
+    const watcher = this.connectionTo(this.#master ?? this.drawAddress('main port'))
     if ((await watcher.ask(['watch', LOCK_KEY])) !== '+OK') return
     const watchedAtUs = this.context.nowUs
     await this.#ask(['set', LOCK_KEY, 'held'])

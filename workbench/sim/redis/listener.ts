@@ -53,7 +53,7 @@ export function createSimRedisServerExtension(
       redisReplicaPort: SIM_REDIS_REPLICA_PORT,
       isRedisProxy: isProxy,
     },
-    isMember: (client) => client.startsWith(PROXY_NAME_PREFIX),
+    isClusterProcess: (client) => client.startsWith(PROXY_NAME_PREFIX),
     open: (server) => {
       programs.onWork = (units) => {
         process.occupy(Math.round(units * usPerUnit))

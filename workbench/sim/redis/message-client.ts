@@ -11,7 +11,7 @@ const ORDER_RULE = 'a message that is published after another was acknowledged a
 
 export class MessageClient extends NotificationClient {
   protected readonly rule = 'a subscriber that stays connected hears every acknowledged message'
-  /** The pings take longer than 10 s, after which a server that is cut off disconnects its subscribers. */
+  /** These pings take longer than 10 s, after which a server that is cut off disconnects its subscribers. */
   protected readonly pingsMax = 40
   /** The time at which the present subscription was confirmed. */
   #subscribedUs = Number.POSITIVE_INFINITY
@@ -23,7 +23,7 @@ export class MessageClient extends NotificationClient {
 
   protected greet(): void {}
 
-  protected override onListening(connection: SimRedisClientConnection): void {
+  protected override onNotificationConnection(connection: SimRedisClientConnection): void {
     this.#subscribedUs = Number.POSITIVE_INFINITY
     this.#received = new Set()
     this.#expected = new Map()

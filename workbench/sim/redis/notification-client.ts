@@ -32,7 +32,7 @@ export abstract class NotificationClient extends SimRedisClient {
   protected abstract work(connection: SimRedisClientConnection): Promise<readonly ExpectedNotification[]>
 
   /** Called with each new connection on which the client expects notifications. */
-  protected onListening(_connection: SimRedisClientConnection): void {}
+  protected onNotificationConnection(_connection: SimRedisClientConnection): void {}
 
   override start(): void {
     this.#connection = null
@@ -48,12 +48,15 @@ export abstract class NotificationClient extends SimRedisClient {
     while (expectedCount > 0) expectedCount = await this.#pingAndCheck()
   }
 
-  /** Pings the server and does one round of work. Returns how many notifications are still expected. */
+  /**
+   * Pings the server, does one round of work, and fails the run if a notification is overdue. Returns how
+   * many notifications are still expected.
+   */
   async #pingAndCheck(): Promise<number> {
     await this.sleep(PING_INTERVAL_MS)
     if (!this.#connection?.isOpen) {
       this.#connection = this.connectionTo(this.drawAddress('any port'))
-      this.onListening(this.#connection)
+      this.onNotificationConnection(this.#connection)
     }
     const connection = this.#connection
     if ((await connection.ask(['ping'])) === null) return 0
@@ -64,7 +67,7 @@ export abstract class NotificationClient extends SimRedisClient {
       if (notification.pings <= this.pingsMax) continue
       this.fail(
         this.rule,
-        `${connection.address} has answered ${this.pingsMax} pings and not told ${notification.what}`,
+        `${connection.address} has answered ${this.pingsMax} pings, but has not sent ${notification.what}`,
       )
       break
     }

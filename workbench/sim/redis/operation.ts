@@ -39,8 +39,9 @@ export interface RedisOperation {
    */
   readonly connection: object
   readonly callUs: number
+  /** The time of the reply. It is infinite until a reply tells the outcome. */
   returnUs: number
-  /** `open` means that the outcome is unknown. It stays so unless a reply arrives. */
+  /** `open` means that the outcome is unknown. `refused` means that the operation had no effect. */
   outcome: 'open' | 'done' | 'refused'
   /** One reply for each command, once it is done. */
   replies: readonly RespReply[]

@@ -24,7 +24,7 @@ export class PipelinedWriteClient extends SimRedisClient {
     await this.pause(THINK_MS)
     const keys = rng.chance(0.5) ? [this.#drawKey()] : [this.#drawKey(), this.#drawKey()]
     const address = this.drawAddress(
-      context.servers.some(context.isProxy) && rng.chance(0.7) ? 'proxy' : 'master',
+      context.servers.some(context.isProxy) && rng.chance(0.7) ? 'proxy' : 'main port',
     )
     // This write only finds out whether the server redirects the key to another master.
     const master = parseMovedAddress(await this.connectionTo(address).ask(['del', keys[0] ?? '']))
@@ -39,6 +39,7 @@ export class PipelinedWriteClient extends SimRedisClient {
     return keys.find((key) => rangesContainSlot(moving, slotOfKey(key))) ?? keys[0] ?? ''
   }
 
+  /** Pipelines writes, and checks that none is answered before its commit, and that they commit in order. */
   async #stream(connection: SimRedisClientConnection, keys: readonly string[]): Promise<void> {
     const { rng, context } = this
     const gapMs = rng.scale(3, 60)
@@ -61,7 +62,7 @@ export class PipelinedWriteClient extends SimRedisClient {
       }
       await this.sleep(gapMs)
     }
-    await connection.ask(['ping'])
+    await connection.ask(['ping']) // replies come in order, so this waits for those of all writes
   }
 }
 

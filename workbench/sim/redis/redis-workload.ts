@@ -19,6 +19,7 @@ import { KeyClient } from './key-client.ts'
 import { LedgerClient } from './ledger-client.ts'
 import { createSimRedisServerExtension } from './listener.ts'
 import { MessageClient } from './message-client.ts'
+import type { RedisOperation } from './operation.ts'
 import { PipelinedWriteClient } from './pipelined-write-client.ts'
 import { ScanClient } from './scan-client.ts'
 import { KeyspaceSubscriber } from './subscriber.ts'
@@ -88,7 +89,7 @@ export class RedisWorkload {
       new LedgerClient(context, LEDGER_CLIENT_NAME),
     ]
     cluster.pluggableClients.push(...this.#clients)
-    cluster.scheduler.settle = drainMicrotasks
+    cluster.scheduler.drainPromises = drainMicrotasks
   }
 
   /** Called when the faults begin. */
@@ -96,7 +97,10 @@ export class RedisWorkload {
     this.#initialConfigsText = this.#configsText
   }
 
-  /** Called when the faults are over. If there were none, long requests must not have changed any chain. */
+  /**
+   * Called when the faults are over. If there were none, it checks that long requests have not changed any
+   * chain. With bad disks or links, it allows `FUTILE_DROPS_MAX` dropped members in each chain.
+   */
   onHealed({ actions }: FaultPlan): void {
     const { cluster } = this.#context
     this.#context.phase = 'healed'
@@ -163,7 +167,8 @@ export class RedisWorkload {
       cluster.failure = { kind: 'history', what, details: verdict.details, atSeconds: null, verdict: null }
     }
     const all = groups.all.flatMap(({ operations }) => operations)
-    const count = (wanted: string) => all.filter(({ outcome }) => outcome === wanted).length
+    const count = (wanted: RedisOperation['outcome']) =>
+      all.filter(({ outcome }) => outcome === wanted).length
     const operations = { ok: count('done'), failed: count('refused'), unknown: count('open') }
     return { operations, undecided, commands: [...sentCommands].sort() }
   }
@@ -174,6 +179,7 @@ export class RedisWorkload {
       (sum, { fault }) => sum + (fault.type === 'wall-jump' ? Math.abs(fault.ms) : 0),
       0,
     )
+    // The fault `clock-rate` makes a clock fast or slow by less than half of the tolerated drift.
     const driftUs = kinds.includes('clock-rate') ? (this.#context.nowUs * CLOCK_DRIFT_FRACTION_MAX) / 2 : 0
     return CLOCK_STEP_US + jumpsMs * 1000 + driftUs
   }

@@ -28,6 +28,7 @@ const LOST_SLOTS_ERROR = /^-ERR (invalid cursor|some slots have left)/
 
 /** The keys that a request covers. */
 interface Scope {
+  /** The time at which the request began. */
   readonly sinceUs: number
   /** Converts a key name from a reply to its name in the store. */
   keyOf(name: string): Key
@@ -41,7 +42,7 @@ export class ScanClient extends SimRedisClient {
   protected async round(): Promise<void> {
     const { rng, context } = this
     await this.pause(THINK_MS)
-    const address = this.drawAddress('master')
+    const address = this.drawAddress('main port')
     const bulk = context.committed.now.newestFrom({
       prefix: databaseKeyPrefix(BULK_DATABASE),
       after: null,
@@ -76,7 +77,10 @@ export class ScanClient extends SimRedisClient {
     }
   }
 
-  /** Deletes all keys, through one proxy if there is one. No other client may write meanwhile. */
+  /**
+   * Waits for `afterMs`, deletes all keys, and checks that none is left. It uses a proxy if there is one. No
+   * other client may write meanwhile.
+   */
   async flushAll(afterMs: number): Promise<void> {
     const { servers, isProxy, cluster } = this.context
     this.waitsFor = 'FLUSHALL'
@@ -120,6 +124,7 @@ export class ScanClient extends SimRedisClient {
     await Promise.all(Array.from({ length: count }, () => change(draw())))
   }
 
+  /** Returns the connection to an address. At a proxy, it selects the database first. */
   #inDatabase(address: string, database: number): SimRedisClientConnection {
     const connection = this.connectionTo(address)
     if (this.context.isProxy(connection.server)) connection.send(['select', `${database}`])
@@ -148,7 +153,7 @@ export class ScanClient extends SimRedisClient {
     return true
   }
 
-  /** @returns null if the request did not succeed. */
+  /** Returns the reply, or null if the request did not succeed. An unexpected error fails the run. */
   async #ask(connection: SimRedisClientConnection, words: CommandWords): Promise<RespReply | null> {
     const reply = await connection.ask(words)
     if (reply !== null && !isErrorReply(reply)) return reply
@@ -161,6 +166,7 @@ export class ScanClient extends SimRedisClient {
     return null
   }
 
+  /** Scans to the end, and checks the listed keys. Returns false if it gave up before the end. */
   async #scan(connection: SimRedisClientConnection, scope: Scope): Promise<boolean> {
     const count = `${this.rng.scale(8, 200)}`
     const gapMs = this.rng.pick([0, 10, 100])

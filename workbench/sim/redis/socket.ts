@@ -10,7 +10,7 @@ export class SimRedisServerSocket implements ClientSocket, ConnectionEndpointHan
   destroyed = false
   readonly #endpoint: SimConnectionEndpoint
   readonly #nextIteration: (run: () => void) => void
-  readonly #listeners = new Map<string, (chunk: Buffer) => void>()
+  readonly #handlers = new Map<string, (chunk: Buffer) => void>()
   readonly #unread: string[] = []
   #isPaused = false
 
@@ -20,8 +20,8 @@ export class SimRedisServerSocket implements ClientSocket, ConnectionEndpointHan
     this.#nextIteration = nextIteration
   }
 
-  on(event: string, listener: (chunk: Buffer) => void): void {
-    this.#listeners.set(event, listener)
+  on(event: string, handler: (chunk: Buffer) => void): void {
+    this.#handlers.set(event, handler)
   }
 
   onReceive(payload: unknown): void {
@@ -46,6 +46,7 @@ export class SimRedisServerSocket implements ClientSocket, ConnectionEndpointHan
     this.#nextIteration(() => this.#deliver())
   }
 
+  /** Does nothing: a simulated connection never times out for being idle. */
   setTimeout(): void {}
 
   end(): void {
@@ -56,11 +57,11 @@ export class SimRedisServerSocket implements ClientSocket, ConnectionEndpointHan
     if (this.destroyed) return
     this.destroyed = true
     this.#endpoint.close()
-    this.#nextIteration(() => this.#listeners.get('close')?.(Buffer.alloc(0)))
+    this.#nextIteration(() => this.#handlers.get('close')?.(Buffer.alloc(0)))
   }
 
   #deliver(): void {
     if (this.#isPaused || this.destroyed || this.#unread.length === 0) return
-    this.#listeners.get('data')?.(Buffer.from(this.#unread.splice(0).join(''), 'latin1'))
+    this.#handlers.get('data')?.(Buffer.from(this.#unread.splice(0).join(''), 'latin1'))
   }
 }

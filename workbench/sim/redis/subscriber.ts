@@ -23,8 +23,8 @@ interface ExpectedEvent extends ExpectedNotification {
 export class KeyspaceSubscriber extends NotificationClient {
   protected readonly rule = 'a subscriber that stays connected hears every event'
   /**
-   * The pings take longer than 6 s. After 6 s without contact with the cluster, a server must disconnect its
-   * subscribers.
+   * These pings take longer than 6 s. After 6 s without contact with the cluster, a server must disconnect
+   * its subscribers.
    */
   protected readonly pingsMax = 20
   /** The connection whose subscription was confirmed. */
@@ -40,7 +40,7 @@ export class KeyspaceSubscriber extends NotificationClient {
 
   constructor(context: RedisWorkloadContext, name: string) {
     super(context, name)
-    context.changeListeners.push((change) => this.#onChange(change))
+    context.changeCallbacks.push((change) => this.#onChange(change))
   }
 
   protected greet(connection: SimRedisClientConnection): void {
@@ -49,6 +49,7 @@ export class KeyspaceSubscriber extends NotificationClient {
     this.#subscribed = null
     connection.onPush = (message) => this.#onMessage(message)
     connection.send(['hello', this.rng.pick(['2', '3'])])
+    // The commands in templates.ts publish to these two channels.
     connection.send(['subscribe', 'news'])
     connection.send(['ssubscribe', 'shard-news'])
     const slotsBefore = this.#slotsPublishedBy(connection.server)
@@ -60,6 +61,7 @@ export class KeyspaceSubscriber extends NotificationClient {
   }
 
   protected async work(connection: SimRedisClientConnection): Promise<readonly ExpectedNotification[]> {
+    // Sometimes subscribe to another channel and leave it again. That must not disturb the keyspace events.
     if (this.rng.chance(0.05)) {
       const prefix = this.rng.pick(['', 'p', 's'])
       connection.send([`${prefix}subscribe`, 'other'])
@@ -107,6 +109,7 @@ export class KeyspaceSubscriber extends NotificationClient {
     this.#expected.set(channel, [...(this.#expected.get(channel) ?? []), { event, what, pings: 0 }])
   }
 
+  /** Marks an expected keyspace event as received, or checks that a published message arrives only once. */
   #onMessage(message: readonly RespReply[]): void {
     const [channel = '', text = ''] = stringsInArrayReply(message).slice(-2)
     if (message[0] === '$pmessage') {

@@ -1,14 +1,16 @@
 /**
- * The commands that simulated clients draw. In a template, `A|B` is a choice, `_` joins the words of one
- * choice, and these words are filled in:
+ * The commands that simulated clients draw. In a template, `A|B` is a choice, `A|` is an optional word, and
+ * `_` joins the words of one alternative. These words are filled in:
  *
- * - `$a`, `$b`: keys of the group's type; `$s`: a string; `$n`: a counter; `$k`: any of them;
+ * - `$a`, `$b`: keys of the group's type; `$s`: the key of a string; `$n`: that of a counter; `$k`: any key;
  * - `$v`: a value that no other command has; `$m`: a member or field; `$dump`: a payload of DUMP;
  * - `$many`, `$manyFields`, `$manyScores`: about as many members as a packed collection can have, alone, with
  *   values, or with scores;
  * - `$i`: a small integer; `$c`: a small positive one;
  * - `$ms`, `$seconds`: a time to live that ends during the run;
  * - `@name`: a script of `LUA_SCRIPT_TEMPLATES`; `#name`: its hash.
+ *
+ * A count of 1000 covers a whole collection, so that no random choice or cursor decides the reply.
  */
 
 const splitTemplates = (text: string): readonly string[] =>
@@ -55,7 +57,7 @@ export const FREQUENT_COMMAND_TEMPLATES = splitTemplates(`
   get $s; get $s; get $n; set $s $v; set $s $v; set $s $v; set $s $v PX_$ms|KEEPTTL; incr $n; decr $n
   incrby $n $i; decrby $n $c`)
 
-/** Commands on keys of any type, and scripts. */
+/** Commands on keys of any type, and scripts. The Unix time 4102444800 is in the year 2100. */
 export const ANY_KEY_TYPE_COMMAND_TEMPLATES = splitTemplates(`
   del $k; unlink $a $b; exists $k $k; touch $k; type $k; ttl $k; pttl $k; expiretime $k; pexpiretime $k
   expire $k $seconds NX|XX|; pexpire $k $ms; expireat $k 1|4102444800; pexpireat $k 4102444800000; persist $k

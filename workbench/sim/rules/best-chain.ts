@@ -19,9 +19,11 @@ export interface WorkingServer {
 
 export interface TrueCluster {
   readonly working: readonly WorkingServer[]
+  /** Whether the link between two servers is cut. */
   readonly isCut: (a: string, b: string) => boolean
   /** The number of members that the chain should have. */
   readonly wanted: number
+  /** The number of members that the chain should have in each site. */
   readonly placement: readonly { readonly site: string; readonly members: number }[]
 }
 
@@ -41,7 +43,7 @@ export function flawsOf(cluster: TrueCluster, names: readonly string[]): Flaws {
     'is slow': members.some(({ isSlow }) => isSlow),
     'has the wrong number of members': Math.abs(wanted - names.length),
     'has drained members': members.filter(({ isDrained }) => isDrained).length,
-    'has no right clock': members.every(({ hasWrongClock }) => hasWrongClock),
+    'has only wrong clocks': members.every(({ hasWrongClock }) => hasWrongClock),
     'lacks members in its sites': placement.reduce(
       (sum, one) => sum + Math.max(0, one.members - inSite(one.site)),
       0,

@@ -14,14 +14,19 @@ import { asKey, type Key } from '../../../protocol/ids.ts'
 import { iterateListItems } from '../../../protocol/list-layout.ts'
 import { RuleViolation } from './violation.ts'
 
-const RULE = {
+const NO_STORED_HINTS = {
+  rule: 'a changefeed hint travels in the log, and is never stored',
+  page: 'docs/internals/collections.md',
+}
+const NO_LEAKED_PARTS = {
   rule: 'each part of a collection belongs to a living root, or a tombstone or a trim record covers it',
   page: 'docs/internals/collections.md',
 }
 
 /**
  * Checks for leaked storage. Each part of a collection (a hash, a set and so on) is stored under its own key.
- * Each part must be in use by a collection that still exists, or be scheduled for deletion.
+ * Each part must be in use by a collection that still exists, or be scheduled for deletion. A changefeed hint
+ * in the store is a leak too, because nothing would delete it.
  */
 export function checkNoLeakedCollectionParts(store: CleanStore, who: string): void {
   if (!store.hasParts) return
@@ -31,7 +36,8 @@ export function checkNoLeakedCollectionParts(store: CleanStore, who: string): vo
   )
   const checked = new Set<Key>()
   for (const { key } of store.scan({ ...all, prefix: RESERVED_KEYS_START })) {
-    if (isChangefeedHintKey(key)) throw new RuleViolation(RULE, `${who}: a changefeed hint was stored`)
+    if (isChangefeedHintKey(key))
+      throw new RuleViolation(NO_STORED_HINTS, `${who}: a changefeed hint was stored`)
     const part = decodeCollectionPartKey(key)
     if (part === null || prefixesToDelete.has(part.partKeyPrefix) || checked.has(part.partKeyPrefix)) continue
     checked.add(part.partKeyPrefix)
@@ -41,7 +47,11 @@ export function checkNoLeakedCollectionParts(store: CleanStore, who: string): vo
     const isLeaked =
       !isAlive ||
       (hasUnusedParts(store, root, part.partKeyPrefix) && !store.get(trimRecordKey(part.key, root.born)))
-    if (isLeaked) throw new RuleViolation(RULE, `${who}: a part of ${JSON.stringify(part.key)} is lost`)
+    if (isLeaked)
+      throw new RuleViolation(
+        NO_LEAKED_PARTS,
+        `${who}: nothing uses or will delete a part of ${JSON.stringify(part.key)}`,
+      )
   }
 }
 
@@ -49,6 +59,7 @@ export function checkNoLeakedCollectionParts(store: CleanStore, who: string): vo
 function hasUnusedParts(store: CleanStore, root: CollectionRoot, prefix: Key): boolean {
   const parts = store.scan({ prefix, after: null, limit: Number.MAX_SAFE_INTEGER })
   const [memberCount = 0] = root.counts
+  // Only the parts that hold members have a `type`.
   if (root.type !== 'list')
     return parts.filter(({ key }) => decodeCollectionPartKey(key)?.type != null).length > memberCount
   let used = 0

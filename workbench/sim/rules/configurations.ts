@@ -26,6 +26,7 @@ interface Transition {
 export function checkConfigTransition(before: ChainConfig | null, after: ChainConfig, isReset = false): void {
   const who = after.chain
   const describe = () => `${describeChainConfig(before)} is followed by ${describeChainConfig(after)}`
+  // A chain may be removed only after it has given up all its slots.
   if (after.removed) {
     assertInvariant(
       'OneOwner',
@@ -51,6 +52,10 @@ export function checkConfigTransition(before: ChainConfig | null, after: ChainCo
   checkMemberOrder(transition)
 }
 
+/**
+ * Checks that a serving member goes on serving, or else that a last member restores the chain in a new
+ * history. A cluster that may still go back to release 0.4 need not begin a new history.
+ */
 function checkServingMembers({ before, after, who, describe }: Transition): void {
   const hasServingSurvivor = servingMembers(before).some(
     (member) => findMemberByIncarnation(after, member)?.serving === true,

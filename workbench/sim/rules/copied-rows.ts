@@ -5,8 +5,9 @@ import { asKey } from '../../../protocol/ids.ts'
 import { assertInvariant } from './violation.ts'
 
 /**
- * Checks the invariant CopiedRowsAreRight in a store that receives a snapshot. It checks nothing if the
- * store's last applied entry is no longer in the committed log, as after a reset.
+ * Checks the invariant CopiedRowsAreRight in a store that receives a snapshot: its rows up to `rightUpTo`
+ * must equal those that the committed log produces. It checks nothing if the store's last applied entry is
+ * no longer in the committed log, as after a reset.
  *
  * @param committedAt - returns the chain's committed entry at a seq.
  */

@@ -50,7 +50,7 @@ function checkInprocessRequests(predecessor: Replica, successor: Replica): void 
       downstream.sent <= predecessor.log.last,
     `${predecessor.chain}: ${predecessor.self} to ${successor.self}`,
     () =>
-      `received ${downstream.received} <= held ${successor.log.last} <= sent ${downstream.sent} <= held above ${predecessor.log.last} does not hold`,
+      `received ${downstream.received} <= held ${successor.log.last} <= sent ${downstream.sent} <= predecessor's last ${predecessor.log.last} does not hold`,
   )
 }
 

@@ -91,6 +91,7 @@ function sizeOfStore({ store }: Replica): StoreSize {
   return { bytes, collections }
 }
 
+/** Whether the disk is down to its reserve, and the server has registered the chain as full. */
 function isFull({ disk: { space }, server }: SimDataServer, chain: ChainId): boolean {
   if (space === null || space.freeBytes > space.reserveBytes) return false
   return isSpaceAtOrBelow(server?.space.registered?.chains[chain]?.level ?? 'ample', 'full')

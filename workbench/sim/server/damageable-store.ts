@@ -57,6 +57,7 @@ export class DamageableStore extends MemoryStore {
     return this.#damage?.kind ?? (this.damagedValues.size > 0 ? 'item' : null)
   }
 
+  /** The ids of all client sessions, from which a fault draws one. */
   get sessionsToDamage(): SessionId[] {
     return super.sessionsAfter(asSessionId(0), Infinity).map(({ session }) => session)
   }
@@ -125,6 +126,7 @@ export class DamageableStore extends MemoryStore {
   override apply(entry: Entry): void {
     for (const { key, value } of entry.writes) {
       checkNotFlipped(key, value)
+      // A write replaces a damaged row, but the damage is still reported.
       if (this.damagedValues.delete(key)) this.#report(key, key)
       if (this.#damage?.row === key && this.damage !== 'file') this.#damage = null
     }
@@ -165,6 +167,7 @@ export class DamageableStore extends MemoryStore {
     super.repairSession(record)
   }
 
+  /** Checks that a repair restores the true content of a row, and then marks the row as intact. */
   #checkRepair(row: RowId, repaired: unknown, original: unknown): void {
     const found = JSON.stringify(repaired)
     const wanted = JSON.stringify(original)

@@ -35,12 +35,14 @@ export class DurableEntryIndex {
     for (const next of readChainRecords(this.#reader)) {
       const replayer = this.#replayers.get(next.chain) ?? new WalRecoveryReplayer()
       this.#replayers.set(next.chain, replayer)
+      // A `copy` record only marks where the log has copied older records forward. It holds no entry.
       if (next.record.type !== 'copy') replayer.add(next.record)
     }
     return this.#replayers.get(chain)?.holds(position) ?? null
   }
 }
 
+/** Decodes the records that `reader` has not returned yet, each with the id of its chain. */
 export function* readChainRecords(reader: LogFileReader): Generator<ChainWalRecord, void> {
   for (const { type, bytes, position } of reader.readNew()) {
     if (type !== 'record') continue

@@ -8,10 +8,12 @@ import type { DataServer } from '../../../server/data/data-server.ts'
  */
 export interface SimServerExtension {
   readonly programRunner: ProgramRunner
+  /** The fields that the extension adds to the server's registration at the coordinators. */
   readonly registration: Pick<ServerRegistration, 'redisPort' | 'redisReplicaPort' | 'isRedisProxy'>
   /** The clock with which the server measures how long its clients' requests take. */
   readonly stopwatchMs: () => number
   /** Whether this client is itself a process of the cluster, such as a Redis proxy that forwards requests. */
-  isMember(client: string): boolean
+  isClusterProcess(client: string): boolean
+  /** Starts the extension, once the server has recovered its data. */
   open(server: DataServer): void
 }

@@ -1,4 +1,4 @@
-import type { WriteAheadLogRecord } from '../../../chain/events.ts'
+import type { ReplicaRecord } from '../../../chain/events.ts'
 import type { Epoch, LogPosition, Seq } from '../../../protocol/ids.ts'
 
 /** Replays the log records of one chain, to find the entries that a replica would recover from them. */
@@ -13,7 +13,7 @@ export class WalRecoveryReplayer {
    */
   base = 0
 
-  add(record: WriteAheadLogRecord): void {
+  add(record: ReplicaRecord): void {
     if (record.type === 'entries') {
       for (const { epoch, seq } of record.entries) {
         this.epochs.set(seq, epoch)

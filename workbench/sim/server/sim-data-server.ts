@@ -1,4 +1,4 @@
-import type { WriteAheadLogRecord } from '../../../chain/events.ts'
+import type { ReplicaRecord } from '../../../chain/events.ts'
 import type { Replica } from '../../../chain/state.ts'
 import { CLUSTER_MEMBER_PRINCIPAL, type Principal, sessionOwnerName } from '../../../protocol/access.ts'
 import { findMember } from '../../../protocol/chain-config.ts'
@@ -57,6 +57,12 @@ export const DATA_SERVER_LISTENER_NAME = 'store'
 
 /** The cluster that simulated servers belong to, unless another one is named. */
 export const DEFAULT_SIM_CLUSTER_ID = 'simulated'
+
+/** The time that a stopping server gets to close its session, before its process exits. */
+const STOP_MS = 200
+/** The simulated network finds a listener by its name, so the ports in a registration mean nothing. */
+const UNUSED_PORT = 1
+const EMPTY_STORE_META = { applied: { epoch: 0, seq: 0 }, receivingSnapshot: false } as const
 
 interface SimDataServerOptions {
   readonly network: Network
@@ -119,10 +125,13 @@ interface SimDataServerOptions {
  */
 interface ServerHooks {
   /** A record was written to the log. It is not synced yet. */
-  onAppended?(server: SimDataServer, chain: ChainId, record: WriteAheadLogRecord): void
+  onAppended?(server: SimDataServer, chain: ChainId, record: ReplicaRecord): void
   /** An entry was applied to the clean store, perhaps not for the first time. */
   onCommitted?(server: SimDataServer, chain: ChainId, entry: Entry): void
-  /** A tail has answered a version query with its commit point. `epoch` is the epoch of the query. */
+  /**
+   * A replica has handled a version query of the epoch `epoch`. The hook throws a violation if the replica
+   * may not answer with its commit point now. That counts only if the reply does name the commit point.
+   */
   onVersionAnswered?(server: SimDataServer, replica: Replica, epoch: number): void
   /**
    * Called when the server sends a version reply in which `onVersionAnswered` has found a violation. Without
@@ -158,6 +167,7 @@ export class SimDataServer {
   #server: DataServer | null = null
   #membership: ClusterMembershipAgent | null = null
   #extension: SimServerExtension | undefined
+  /** A cache for the getter `replicas`. */
   #replicas: Map<ChainId, Replica> = new Map()
   readonly #versionReplies = new VersionReplyChecker()
   /** The request of each `listen` message, by its client and call. */
@@ -214,7 +224,7 @@ export class SimDataServer {
 
   /** Wipes the disk of a process that is down. The server restarts as a new, empty one. */
   wipe(): void {
-    if (this.process.alive) throw new Error(`${this.id} runs: only the disk of one that is down is emptied`)
+    if (this.process.alive) throw new Error(`cannot wipe the disk of ${this.id} while it runs`)
     this.process.note('wipe')
     this.#directory.wipe()
     this.#durableEntries.reset()
@@ -234,8 +244,8 @@ export class SimDataServer {
   }
 
   /**
-   * Copies the files as they are on the disk now. Returns functions that put the log, the stores or all files
-   * back. Call them only while the process is down.
+   * Copies the files as they are on the disk now. Returns functions that put back the `log`, the `stores`, or
+   * all files of the `machine`. Call them only while the process is down.
    */
   copyFiles(): Readonly<Record<'log' | 'stores' | 'machine', () => void>> {
     const files = this.#directory.copy()
@@ -312,6 +322,7 @@ export class SimDataServer {
     return this.#server
   }
 
+  /** Whether the server is running and connected to the coordinators. */
   get hearsCoordinators(): boolean {
     return this.#server?.replicas.registrationState === 'connected'
   }
@@ -407,8 +418,8 @@ export class SimDataServer {
       steadyLeaseMs: this.#options.steadyLeaseMs,
       registration: {
         host: this.id,
-        port: 1,
-        httpPort: 1,
+        port: UNUSED_PORT,
+        httpPort: UNUSED_PORT,
         zone: this.#options.zone ?? 'zone',
         ...(this.#options.site !== undefined && { site: this.#options.site }),
         ...this.#extension?.registration,
@@ -533,15 +544,16 @@ export class SimDataServer {
     const intrude = () => {
       if (forged !== null) deliver(INTRUDER_USER_NAME, forged, createSimUserPrincipal(INTRUDER_USER_NAME))
     }
-    const isMember = this.#options.trustsClients === true || this.#extension?.isMember(client) === true
+    const isTrusted =
+      this.#options.trustsClients === true || this.#extension?.isClusterProcess(client) === true
     // The intruder sends at the moment when it could do harm. Of two writes with one request number the first
     // wins, but of two `listen` requests the last wins.
     if (message.type !== 'listen') intrude()
-    deliver(client, message, isMember ? CLUSTER_MEMBER_PRINCIPAL : createSimUserPrincipal(client))
+    deliver(client, message, isTrusted ? CLUSTER_MEMBER_PRINCIPAL : createSimUserPrincipal(client))
     if (message.type === 'listen') intrude()
   }
 
-  #watchEarlyAnswers(to: string, messages: readonly ServerToClientMessage[]): void {
+  #reportEarlyAnswers(to: string, messages: readonly ServerToClientMessage[]): void {
     for (const answer of messages) {
       if (answer.type !== 'early-answer') continue
       const listen = this.#listens.get(`${to} ${answer.call}`)
@@ -563,7 +575,7 @@ export class SimDataServer {
         sendToPeer(to, items)
       },
       toClient: (to, messages) => {
-        this.#watchEarlyAnswers(to, messages)
+        this.#reportEarlyAnswers(to, messages)
         transport.sendToClient(to, codec ? encodeServerToClientBatch(messages) : { type: 'server', messages })
         return true
       },
@@ -575,6 +587,7 @@ export class SimDataServer {
     }
   }
 
+  /** Checks that a member sends messages only under a configuration that is already on its disk. */
   #checkConfigsStored(): void {
     for (const [chain, { config }] of this.replicas ?? []) {
       if (config === null || findMember(config, this.id) === null) continue
@@ -586,6 +599,7 @@ export class SimDataServer {
     }
   }
 
+  /** Reports each outgoing version reply that names a commit point although it was not allowed to. */
   #checkVersionReplies(to: string, items: readonly PeerMessageWithChainId[]): void {
     for (const { chain, message } of items) {
       if (message.type !== 'version-reply') continue
@@ -596,7 +610,3 @@ export class SimDataServer {
     }
   }
 }
-
-/** The time that a stopping server gets to close its session, before its process exits. */
-const STOP_MS = 200
-const EMPTY_STORE_META = { applied: { epoch: 0, seq: 0 }, receivingSnapshot: false } as const

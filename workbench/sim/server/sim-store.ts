@@ -28,9 +28,11 @@ export class SimStore extends CrashableStore implements DurableStore {
   #timer: TimerHandle | null = null
   #hasFailed = false
   #snapshotRowCount = 0
+  /** The calls of `flush` that wait until the batch with this number is on the disk. */
   #waiters: { readonly number: number; readonly resolve: () => void }[] = []
+  /** The callbacks of the running incarnation. Null while the process is down. */
   #callbacks: DurableStoreCallbacks | null = null
-  /** The number of the first batch after `startOver`, or 0. */
+  /** The number of the first batch after `startOver`, which stands for a new file. 0 if there was none. */
   #firstBatchOfNewFile = 0
 
   /** @param hasSmallCopies - tells whether a batch ends after `BATCH_SNAPSHOT_ROWS` rows of a snapshot. */
@@ -140,6 +142,7 @@ export class SimStore extends CrashableStore implements DurableStore {
     return this.sealed.length
   }
 
+  /** The simulation does not count the memory that unwritten changes use. */
   get overlayBytes(): number {
     return 0
   }

@@ -15,6 +15,7 @@ interface SoakOptions {
   readonly seeds: number
   /** No run begins after this time, which is a value of `performance.now()`. */
   readonly untilMs: number
+  /** Number of worker threads. */
   readonly workers: number
   /** Whether to continue after the first failure. */
   readonly goOn: boolean

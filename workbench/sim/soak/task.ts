@@ -8,7 +8,7 @@ export interface SoakWorkerTask {
   readonly options: Omit<SimulationOptions, 'seed' | 'trace'>
 }
 
-/** The answer of a worker: the result without its histories. */
+/** The answer of a worker: a `SimulationResult`, which explains the fields, without its histories. */
 export interface SoakRunReport {
   readonly seed: number
   readonly failure: Omit<SimulationFailure, 'verdict'> | null
@@ -23,6 +23,7 @@ export interface SoakRunReport {
   readonly undecided: number
   /** The fault plan if the run failed, or null if it passed. */
   readonly plan: FaultPlan | null
+  /** The real time that the run took. */
   readonly wallMs: number
 }
 
@@ -34,7 +35,7 @@ function withoutVerdict({
 }
 
 export function toSoakRunReport(result: SimulationResult, wallMs: number): SoakRunReport {
-  const { failure, plan, history: _history, znodeHistory: _znodeHistory, ...numbers } = result
+  const { failure, plan, history: _history, znodeHistory: _znodeHistory, ...rest } = result
   const reportedFailure = failure === null ? null : withoutVerdict(failure)
-  return { ...numbers, failure: reportedFailure, plan: failure === null ? null : plan, wallMs }
+  return { ...rest, failure: reportedFailure, plan: failure === null ? null : plan, wallMs }
 }

@@ -13,12 +13,13 @@ export type ReplayedKeyValueState = Map<string, ModelKeyState>
 
 const KEY_LENGTH_MAX = 24
 const VALUE_LENGTH_MAX = 80
+const STATE_LENGTH_MAX = 160
 
 /** Whether the states of this model can be replayed. */
 export const canReplayModel = (model: CheckerModelName): boolean => model !== 'znodes'
 
 /**
- * Applies one operation.
+ * Applies one operation to `state`. If its answer does not fit, `state` stays as it is.
  *
  * @returns why its answer does not fit the state before it; null if it fits.
  */
@@ -45,7 +46,10 @@ export function replayOperation(state: ReplayedKeyValueState, operation: History
 }
 
 /** Formats the whole state as one line of at most `max` characters. */
-export function formatReplayedState(state: ReadonlyMap<string, ModelKeyState>, max = 160): string {
+export function formatReplayedState(
+  state: ReadonlyMap<string, ModelKeyState>,
+  max = STATE_LENGTH_MAX,
+): string {
   const keys = [...state.keys()].sort()
   if (keys.length === 0) return 'nothing written yet'
   const entries = keys.map((key) =>

@@ -11,19 +11,23 @@ export interface ExplanationStep {
   readonly operation: HistoryOperation
   /** The position in the order that was found, from 1. Null: the operation is not in that order. */
   readonly position: number | null
+  /** Whether the operation is one of those that make the history fail. */
   readonly isCulprit: boolean
   /** The state after the operation, or the reason why it is not in the order. */
   readonly remark: string
 }
 
-/** The limits of the second search, which `explainShrunkHistory` runs. */
+/**
+ * The limits of the second search, which `explainShrunkHistory` runs. A *configuration* here is a state of
+ * that search (see ../checker/search.ts).
+ */
 const SEARCHED_OPERATIONS_MAX = 24
 const SEARCHED_CONFIGURATIONS_MAX = 20_000
 
 /**
- * Explains all operations of one part of a history, and marks the smallest subset that fails, if there is
- * one. The order in the verdict would mislead here: the search stops as soon as a failure is certain, so that
- * order can end long before the operation with the wrong answer.
+ * Explains all operations of one part of a history, in the order that the verdict names. But if the verdict
+ * has a smallest failing subset, this only marks that subset. The order would mislead then: the search stops
+ * as soon as a failure is certain, which can be long before the operation with the wrong answer.
  */
 export function explainFullHistory(model: CheckerModelName, part: HistoryPartVerdict): ExplanationStep[] {
   if (part.smallest !== null) return unorderedSteps(part.operations, part.smallest)
@@ -48,7 +52,7 @@ export function explainShrunkHistory(
 
 /**
  * Appends operations to a valid order as long as one fits, so that the order ends just before the wrong
- * answer.
+ * answer. An order is a list of the operations' ids.
  */
 function extendOrder(operations: readonly HistoryOperation[], order: readonly number[]): readonly number[] {
   const state: ReplayedKeyValueState = new Map()

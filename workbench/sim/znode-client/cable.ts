@@ -18,6 +18,7 @@ export class SimNetworkCable {
       ...platform,
       dial: (address, events) => {
         if (this.#isUnplugged) {
+          // The attempt fails a moment later, because the caller must get its socket first.
           platform.timers.after(1, () => events.onClose('nobody hears'))
           return { write: () => {}, destroy: () => {} }
         }

@@ -37,6 +37,7 @@ const OPERATION_PERCENTAGES = {
 const SUCCESS = { error: null }
 const decoder = new TextDecoder()
 
+/** Whether the operation leaves the tree unchanged. `f` is the name of an operation in a history. */
 const isRead = ({ f }: ZnodeInput) => f === 'read' || f === 'children' || f === 'sync'
 
 /**
@@ -48,6 +49,7 @@ export function drawZnodeOperation(
   { value, watch }: { readonly value: string; readonly watch: WatchCallback },
 ): DrawnZnodeOperation {
   const path = subtree.pick(rng)
+  // Half of the writes are conditional. A tenth of those expect a version that no client has seen yet.
   const version = rng.chance(0.5) ? ANY_VERSION : subtree.versionOf(path) + (rng.chance(0.1) ? 1 : 0)
   const watchOption = rng.chance(0.5) ? { watch } : {}
   const operations: Record<keyof typeof OPERATION_PERCENTAGES, () => DrawnZnodeOperation> = {
@@ -143,13 +145,15 @@ const children = (path: string, watchOption: WatchOption): DrawnZnodeOperation =
 
 /** An operation that has begun and not ended. If its client crashes, its outcome is unknown. */
 export interface PendingZnodeOperation {
+  /** The operation's id in the history. */
   readonly op: number
   readonly input: ZnodeInput
   readonly subtree: WorkloadSubtree
 }
 
 /**
- * Runs the operation with the client, and records the answer.
+ * Runs the operation with the client, and records the answer in the history. It also updates the subtree's
+ * counts, and the znodes and versions that it knows.
  *
  * @param context.addPending - adds the operation to the pending ones.
  * @param context.removePending - removes the operation again. Returns false if the client has crashed.
@@ -191,7 +195,10 @@ export async function runAndRecordZnodeOperation(
   subtree.learn(input, received)
 }
 
-/** Records that a write may have happened, or may still happen. A read has no effect, so it just fails. */
+/**
+ * Records that a write may have happened, or may still happen (`info` in a history). A read has no effect, so
+ * it just fails.
+ */
 export function recordUnknownOutcome(
   { op, input, subtree }: PendingZnodeOperation,
   history: HistoryRecorder,

@@ -12,7 +12,7 @@ const ROOT = '/ephemerals'
 export class EphemeralOwnerChecker {
   /** Sessions that their clients know to have ended. */
   readonly #ended = new Set<bigint>()
-  #count = 0
+  #createdCount = 0
 
   onSessionEnded(sessionId: bigint): void {
     this.#ended.add(sessionId)
@@ -20,7 +20,8 @@ export class EphemeralOwnerChecker {
 
   /** Creates an ephemeral, and checks that its session sees it, unless the session has ended meanwhile. */
   async create(session: ZnodeSession): Promise<void> {
-    const path = `${ROOT}/${session.name.replaceAll('/', '-')}-${++this.#count}`
+    const path = `${ROOT}/${session.name.replaceAll('/', '-')}-${++this.#createdCount}`
+    // Each new session has a new `nameInHistory`, so a change of it shows that this session has ended.
     const { nameInHistory } = session
     await session.attempt((client) => client.create(ROOT, null))
     const created = await session.attempt((client) => client.create(path, null, { ephemeral: true }))
@@ -54,7 +55,7 @@ export class EphemeralOwnerChecker {
         throw new Violation(
           'EphemeralOwner',
           session.name,
-          `sees ${ROOT}/${name} of session ${hex(found.value.ephemeralOwner)}, whose client was told before that it is over`,
+          `sees ${ROOT}/${name} of session ${hex(found.value.ephemeralOwner)}, although its client has already learned that the session has ended`,
         )
     }
   }

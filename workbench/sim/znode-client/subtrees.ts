@@ -30,6 +30,7 @@ export class WorkloadSubtree {
     this.#fixed = [root, `${root}/a`, `${root}/b`, `${root}/a/x`]
   }
 
+  /** Draws the path of the znode for the next operation. */
   pick(rng: Rng): string {
     // While the subtree's root does not exist, all requests for its children fail in the same way, which
     // tests little. So choose the root itself more often.
@@ -38,7 +39,7 @@ export class WorkloadSubtree {
     return rng.pick([...this.#fixed, ...this.#fixed, ...this.#sequential])
   }
 
-  /** The version that a client saw last. */
+  /** The data version of a znode that a client saw last, or 0 if none is known. */
   versionOf(path: string): number {
     return this.#versions.get(path) ?? 0
   }

@@ -26,6 +26,7 @@ export class SharedZnodeWorkloadState {
   readonly history: HistoryRecorder
   readonly subtrees: WorkloadSubtreeSequence
   readonly ephemerals = new EphemeralOwnerChecker()
+  /** The outcomes of the reads in the "ready znode" recipe. */
   readonly readings = emptyConfigReadOutcomeCounts()
 
   constructor(history: HistoryRecorder, rng: Rng) {
@@ -46,6 +47,7 @@ interface ZnodeWorkloadOptions extends SimProcessAndNetwork {
    * clients read what it writes.
    */
   readonly writesConfiguration: boolean
+  /** Creates the observer that checks the session guarantees of the client with this name. */
   readonly observe: (name: string) => SessionGuaranteeObserver
 }
 
@@ -65,10 +67,13 @@ const PIPELINED_REQUESTS_MAX = 6
 /** The share of sessions that rarely write (see `#isReader`), and the share of their actions that only read. */
 const READER_SHARE = 0.4
 const READER_READ_SHARE = 0.98
+/** The share of those reads that read the configuration of the "ready znode" recipe. */
+const READER_CONFIG_SHARE = 0.3
 /** The share of clients that raise the zxid now and then, and the share of their actions that do it. */
 const ZXID_RAISING_CLIENT_SHARE = 0.2
 const ZXID_RAISING_ACTION_SHARE = 0.02
 const FINAL_READ_RETRY_MS = 100
+/** The amount by which `#raiseZxid` raises the zxid. */
 const ZXID_JUMP = 1e6
 
 /**
@@ -114,7 +119,7 @@ export class ZnodeWorkload {
   start(): void {
     const { process } = this.#options
     process.start(() => {
-      process.onCrash(() => this.#abandon())
+      process.onCrash(() => this.#onCrash())
       this.#openSession()
       this.#think()
     })
@@ -139,8 +144,8 @@ export class ZnodeWorkload {
   }
 
   /**
-   * Checks at the end of a run that the client still works: it retries an up-to-date read until one succeeds.
-   * A client whose session has expired must open a new session to pass.
+   * Checks at the end of a run that the client still works: it retries a `sync` until one succeeds, and then
+   * looks for ephemerals of ended sessions. A client whose session has expired must open a new one to pass.
    */
   runFinalRead(done: () => void): void {
     const { process } = this.#options
@@ -173,7 +178,7 @@ export class ZnodeWorkload {
     this.#writer = this.#options.writesConfiguration ? new ReadyZnodeConfigWriter(this.#session) : null
   }
 
-  #abandon(): void {
+  #onCrash(): void {
     for (const pending of this.#pending)
       recordUnknownOutcome(pending, this.#options.shared.history, 'the client crashed')
     this.#pending.clear()
@@ -181,6 +186,7 @@ export class ZnodeWorkload {
     this.#runningActionCount = 0
   }
 
+  /** Pauses for a random time, and then runs the next action. */
   #think(): void {
     const [min, max] = this.#options.thinkMs
     this.#session?.incarnation.timers.after(min + this.#rng.fraction() * (max - min), () => this.#next())
@@ -208,7 +214,7 @@ export class ZnodeWorkload {
     const { shared } = this.#options
     if (this.#raiseRng?.chance(ZXID_RAISING_ACTION_SHARE)) return this.#raiseZxid(session)
     if (this.#isReader && this.#rng.chance(READER_READ_SHARE))
-      return this.#writer === null && this.#rng.chance(0.3)
+      return this.#writer === null && this.#rng.chance(READER_CONFIG_SHARE)
         ? this.#readOrWriteConfig(session)
         : this.#syncAndRead(session)
     const actions: Record<keyof typeof ACTIONS_PER_MILLE, () => Promise<unknown>> = {
@@ -226,6 +232,7 @@ export class ZnodeWorkload {
   }
 
   #draw(): DrawnZnodeOperation {
+    // The value is unique in the run: it holds the client's number and a counter.
     const value = `${this.#options.process.name.replace(/\D+/g, '')}.${++this.#valueCount}`
     const subtree = this.#options.shared.subtrees.advanceIfUsedUp()
     return drawZnodeOperation(this.#rng, subtree, { value, watch: () => {} })

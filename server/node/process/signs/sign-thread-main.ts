@@ -11,7 +11,7 @@ import { HELD_AFTER_MS } from '../../../data/health/work-signs.ts'
 import type { FromSignThread, SignThreadOptions, ToSignThread } from './messages.ts'
 
 /** A sign of life or a ping is repeated for five seconds at most. */
-const REPEATS = 25
+const REPEATS_MAX = 25
 const REPEAT_EVERY_MS = 200
 /** The CPU time that the process must have used for a sign to be repeated. A hung disk uses none. */
 const REPEAT_CPU_MS_MIN = 10
@@ -31,8 +31,11 @@ const post = (message: FromSignThread) => parentPort?.postMessage(message)
 
 type Sign = Extract<ToSignThread, { type: 'sign' }>
 
-/** @param to - the name of a server, or the number of a socket. A new call replaces its earlier repeats. */
-function repeatLater(to: string | number, send: () => void, repeatsLeft = REPEATS): void {
+/**
+ * Calls `send` after each of the next `repeatsLeft` intervals, if the process has used the CPU during it.
+ * @param to - the name of a server, or the number of a socket. A new call replaces its earlier repeats.
+ */
+function repeatLater(to: string | number, send: () => void, repeatsLeft = REPEATS_MAX): void {
   clearTimeout(repeatTimers.get(to))
   if (repeatsLeft === 0) return void repeatTimers.delete(to)
   const before = process.cpuUsage()
@@ -44,6 +47,7 @@ function repeatLater(to: string | number, send: () => void, repeatsLeft = REPEAT
   repeatTimers.set(to, setTimeout(repeat, REPEAT_EVERY_MS))
 }
 
+/** Whether long work holds the main thread: its count of ticks has not changed for `HELD_AFTER_MS`. */
 function isMainThreadHeld(): boolean {
   const sample = { ticks: Atomics.load(ticks, 0), atMs: performance.now() }
   if (sample.ticks !== lastTick.ticks) lastTick = sample

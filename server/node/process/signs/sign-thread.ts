@@ -1,11 +1,13 @@
 /**
  * A thread that sends a server's signs of life while long work holds the main thread
- * (docs/internals/health.md#long-work). It has connections of its own to the other servers, and repeats the
- * last sign while the process uses the CPU, because the main thread makes none during a garbage collection.
+ * (docs/internals/health.md#long-work). It has connections of its own to the other servers. The main thread
+ * makes no signs during a garbage collection, so this thread repeats the last one while the process uses the
+ * CPU.
  *
  * A plain TCP socket takes any number of writes from a busy main thread. But Node.js sends only one write of
- * a TLS socket in each iteration of the event loop, and the NATS client none. So with TLS the thread also
- * carries the session's only connection to the coordinators, on which the pings must be sent.
+ * a TLS socket in each iteration of the event loop, and the NATS client sends nothing while that loop is
+ * held. A session's pings must go over its only connection to the coordinators. So with TLS this thread also
+ * carries that connection.
  */
 
 import { Worker } from 'node:worker_threads'
@@ -29,7 +31,7 @@ export class SignThread {
   #lastSentTls: TlsOptions | null = null
   readonly #addresses = new Map<string, Address>()
   readonly #sockets = new Map<number, CoordinatorSocketEvents>()
-  #lastSocket = 0
+  #lastSocketNumber = 0
   readonly #ticks = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
 
   /** @param tls - returns the present certificates of this process. Null without TLS. */
@@ -55,7 +57,7 @@ export class SignThread {
 
   /** Opens a connection to a coordinator. */
   readonly dial: SessionPlatform['dial'] = (address, events) => {
-    const socket = ++this.#lastSocket
+    const socket = ++this.#lastSocketNumber
     this.#sockets.set(socket, events)
     this.#post({ type: 'dial', socket, address })
     return {
@@ -71,6 +73,7 @@ export class SignThread {
     await this.#worker?.terminate()
   }
 
+  /** Posts a message. It first starts the thread if necessary, and sends it any new certificates. */
   #post(message: ToSignThread): void {
     if (this.#isClosed) return
     const tls = this.#tlsSource?.() ?? null

@@ -6,7 +6,7 @@
  * All leaves have the same depth. Each leaf except the top node has a member, and each inner node has at
  * least two children. The id of a node is never used again.
  *
- * An object of this class serves one batch of commands. It reads each node once, and `flush` writes each
+ * An object of this class serves one program. It reads each node once, and `flush` writes each
  * changed node once.
  */
 
@@ -40,6 +40,7 @@ export interface RankRangeRemovalResult {
   readonly subtrees: number[]
 }
 
+/** The placeholder for the separator of an inner node's first entry, which is never compared. */
 const NO_SEPARATOR: ScoredMember = { name: '', score: 0 }
 
 export class CountedTree {
@@ -155,7 +156,7 @@ export class CountedTree {
     if (first > 0) this.#rebalanceChild(node, Math.min(first, node.count) - 1)
   }
 
-  /** Deletes the top node of a removed subtree, and returns it. The caller goes on with its children. */
+  /** Deletes one node, and returns it. The caller must keep its children elsewhere, or dismantle them too. */
   dismantle(id: number): TreeNode {
     const node = this.#edit(id)
     this.#nodes.delete(id)

@@ -18,7 +18,7 @@ interface Bound<T> {
 }
 
 export type SortedSetRange =
-  /** A negative rank counts from the end. */
+  /** Both ranks are included. A negative rank counts from the end. */
   | { readonly type: 'rank'; readonly first: number; readonly last: number }
   | { readonly type: 'score'; readonly min: Bound<number>; readonly max: Bound<number> }
   /** A range by member name. A bound of null is greater than any name. */
@@ -42,7 +42,7 @@ export function parseRangeArguments(
 function scoreBound(text: string): Bound<number> {
   const isOpen = text.startsWith('(')
   const number = isOpen ? text.slice(1) : text
-  const at = number === '' ? 0 : parseFloatOrNaN(number)
+  const at = number === '' ? 0 : parseFloatOrNaN(number) // Redis reads an empty bound as 0
   if (Number.isNaN(at)) throw new NotFloatError('ERR min or max is not a float')
   return { at, isOpen }
 }
@@ -137,7 +137,10 @@ function byName(zset: SortedSet, { min, max }: SortedSetRange & { type: 'name' }
   }
 }
 
-/** Finds the first rank from `from` on whose member passes a test, or else the size of the set. */
+/**
+ * Finds the first rank from `from` on whose member passes a test, or else the size of the set. In a large set
+ * it bisects, which assumes that all later members pass too.
+ */
 function firstRank(zset: SortedSet, from: number, passes: (member: ScoredMember) => boolean): number {
   let low = from
   for (let high = zset.size; low < high; ) {

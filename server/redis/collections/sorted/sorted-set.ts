@@ -1,7 +1,7 @@
 /**
  * Redis's sorted sets. The members are ordered by a tree (counted-tree.ts). Its top node is the body of the
- * set's root, and its other nodes are parts. Until that node is first split, the set is packed. From then on,
- * each member also has a *score part*, which finds its score by its name.
+ * set's root, and its other nodes are parts. Until the top node is first split, the set is packed. From then
+ * on, each member also has a *score part*, which finds its score by its name.
  *
  * The tree alone decides which names are members. A large trim takes whole subtrees out of it, and leaves the
  * score parts of their members to be deleted in the background. Until then these parts are *stale*, so each
@@ -55,7 +55,8 @@ export interface ScannedMember extends PackedCollectionMember {
 
 /**
  * Each change writes one node of each level to the log, so nodes are small. Leaves are smaller still, because
- * a command with thousands of members may change two leaves for each of them, and must fit into one entry.
+ * a command with thousands of members may change two leaves for each of them, and must fit into one
+ * log entry.
  */
 const LIMITS: TreeNodeSizeLimits = {
   leafBytesMax: 768,
@@ -83,7 +84,7 @@ export function compareByScore(a: ScoredMember, b: ScoredMember): number {
   return a.name < b.name ? -1 : 1
 }
 
-/** A sorted set, as one command reads and changes it. */
+/** A sorted set, as one command reads and changes it. Call `close` after `set` or `delete`. */
 export class SortedSet {
   /** Number of members. */
   size: number
@@ -96,6 +97,7 @@ export class SortedSet {
   #isCompact: boolean
   /** Whether score parts may be stale, or undefined until `#mayHaveStale` has looked up the trim record. */
   #hasStale: boolean | undefined
+  /** How many members this command has removed one by one. */
   #deletedCount = 0
 
   constructor(keyspace: ProgramKeyspace, key: Key, root: CollectionRoot) {
@@ -196,7 +198,7 @@ export class SortedSet {
     }
   }
 
-  /** Returns all members in the order of a scan. */
+  /** Returns all members in the order of a scan: by *position*, which is the hash of a member's name. */
   #byPosition(): readonly ScoredMember[] {
     return this.slice({ from: 0, to: this.size })
       .map(({ name, score }) => ({ name, score, position: hashMemberName(name) }))
@@ -365,7 +367,7 @@ export class SortedSet {
 
   /**
    * Writes the root, or deletes an empty set. Call this after any change, when the command can no longer
-   * fail. The changed nodes are written at the end of the batch of commands.
+   * fail. The changed nodes are written at the end of the program.
    */
   close(): void {
     if (this.size > 0) return this.#keyspace.putRoot(this.#key, this.#newRoot(), this.#tree)
@@ -392,7 +394,7 @@ export class SortedSet {
   #recordScore(name: string, score: number, change: 'added' | 'changed'): void {
     const part = this.#scorePartKey(name)
     const existed = change === 'changed'
-    if (this.#isPacked) this.#keyspace.note(part, encodeScore(score), existed)
+    if (this.#isPacked) this.#keyspace.showChange(part, encodeScore(score), existed)
     else this.#keyspace.putPart(part, encodeScore(score))
     if (existed) return
     this.size++
@@ -402,7 +404,7 @@ export class SortedSet {
   /** Deletes a member's score part, or tells watchers if the set is packed. It also lowers `size`. */
   #recordRemoval(name: string): void {
     const part = this.#scorePartKey(name)
-    if (this.#isPacked) this.#keyspace.note(part, null, true)
+    if (this.#isPacked) this.#keyspace.showChange(part, null, true)
     else this.#keyspace.deletePart(part)
     this.#deletedCount++
     this.size--

@@ -17,7 +17,9 @@ import { decodeLatin1, encodeLatin1 } from '../../resp/latin1.ts'
  * than it, and no member of this child is. The separator of a node's first entry has no meaning.
  */
 export interface InnerNodeEntry extends ScoredMember {
+  /** The id of the child node. */
   readonly child: number
+  /** The number of members below the child. */
   readonly size: number
 }
 

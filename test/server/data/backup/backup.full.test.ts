@@ -1,4 +1,7 @@
-/** Tests backups of two chains on one server during writes, and the handling of corrupt backup files. */
+/**
+ * Tests backups and restores with single servers that need no coordinators: concurrent writes, failed
+ * downloads, damaged files and rows, collections, and stale backups.
+ */
 
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer, get } from 'node:http'
@@ -29,6 +32,8 @@ import { type HttpListener, openHttpListener } from '../../../../runtime/http/li
 import { backupRoute } from '../../../../server/data/backup/backup-route.ts'
 import {
   BACKUP_BUSY_STATUS,
+  BACKUP_FORMAT_VERSION,
+  BACKUP_FORMAT_WITH_WARNINGS,
   BACKUP_MAGIC_BYTES,
   collectionMemberNameOfItem,
   decodeItemBlock,
@@ -43,10 +48,12 @@ import { CRAQ } from '../../../support/protocols.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'catenary-backup-'))
 const SILENT: Logger = pino({ level: 'silent' })
+/** Each chain of the shared server has this many accounts. An account's value is its balance and `FILLER`. */
 const ACCOUNTS = 120
 const OPENING_BALANCE = 100
 /** The shared server has the accounts of two chains, an expiring key and a binary key. */
 const KEY_COUNT = 2 * ACCOUNTS + 2
+/** This makes the values large, so that a backup lasts long enough for transfers to happen meanwhile. */
 const FILLER = 'x'.repeat(9000)
 const LATER = new Date(Date.now() + 3_600_000)
 
@@ -58,7 +65,10 @@ interface RunningServer {
   close(): Promise<void>
 }
 
-/** Starts one server that is the only member of every chain, without coordinators. */
+/**
+ * Starts one server that is the only member of every chain, without coordinators. `name` is its directory.
+ * A server that is not admitted gets no lease, no configurations and no client.
+ */
 async function startServer(
   name: string,
   clusterId: string,
@@ -167,8 +177,11 @@ function hashTagOfChain(chainIndex: number): string {
   }
 }
 
-const TAGS = [0, 1].map(hashTagOfChain)
+const TAG_OF_C0 = hashTagOfChain(0)
+const TAG_OF_C1 = hashTagOfChain(1)
+const TAGS = [TAG_OF_C0, TAG_OF_C1]
 const account = (tag: string, i: number) => `{${tag}}/${String(i).padStart(4, '0')}`
+const balanceIn = (value: string | undefined) => Number(value?.split(' ')[0])
 
 /**
  * Moves money between the accounts of one chain in transactions, until `stop`. `versions` gets the version of
@@ -177,20 +190,22 @@ const account = (tag: string, i: number) => `{${tag}}/${String(i).padStart(4, '0
 function startTransfers({ client }: RunningServer, tag: string) {
   let stopped = false
   const versions: number[] = []
-  const amount = (text: string | undefined) => Number(text?.split(' ')[0])
   const run = async (worker: number) => {
     for (let n = worker; !stopped; n += 2) {
       // The prime factors scatter the transfers over the accounts.
-      const pair = [account(tag, (n * 37) % ACCOUNTS), account(tag, (n * 53 + 1) % ACCOUNTS)] as const
-      const values = await client.getMany([...pair])
-      if (pair[0] === pair[1]) continue
-      const [a, b] = values
-      const moved = 1 + (n % 7)
+      const payer = account(tag, (n * 37) % ACCOUNTS)
+      const payee = account(tag, (n * 53 + 1) % ACCOUNTS)
+      const [ofPayer, ofPayee] = await client.getMany([payer, payee])
+      if (payer === payee) continue
+      const amount = 1 + (n % 7)
       const outcome = await client.transaction({
-        compare: pair.map((key, i) => ({ key, ifVersion: values[i]?.version ?? 0 })),
+        compare: [
+          { key: payer, ifVersion: ofPayer?.version ?? 0 },
+          { key: payee, ifVersion: ofPayee?.version ?? 0 },
+        ],
         write: [
-          { key: pair[0], value: `${amount(a?.text()) - moved} ${FILLER}` },
-          { key: pair[1], value: `${amount(b?.text()) + moved} ${FILLER}` },
+          { key: payer, value: `${balanceIn(ofPayer?.text()) - amount} ${FILLER}` },
+          { key: payee, value: `${balanceIn(ofPayee?.text()) + amount} ${FILLER}` },
         ],
       })
       if (outcome.applied) versions.push(outcome.version)
@@ -204,6 +219,7 @@ function startTransfers({ client }: RunningServer, tag: string) {
   return { versions, stop }
 }
 
+/** Reads and verifies a backup file. Returns its items by key, and its summary. */
 async function itemsOf(file: string) {
   const items = new Map<string, { text: string; expiresAtWallMs: number; version: number }>()
   const summary = await readAndVerifyBackup(await openBackup(file), {
@@ -219,27 +235,29 @@ async function itemsOf(file: string) {
 describe('a backup', () => {
   test('holds each chain at one seq despite concurrent writes, and can be restored into an empty cluster', async () => {
     const file = join(folder, 'whole.backup')
-    const loads = TAGS.map((tag) => startTransfers(shared, tag))
-    await expect.poll(() => loads.every(({ versions }) => versions.length > 0)).toBe(true)
+    const transfers = TAGS.map((tag) => startTransfers(shared, tag))
+    await expect.poll(() => transfers.every(({ versions }) => versions.length > 0)).toBe(true)
     const taken = await takeBackup(file, async () => shared.metadata)
     const commits = shared.server.status().replicas.map(({ commit }) => commit)
-    await Promise.all(loads.map(({ stop }) => stop()))
+    await Promise.all(transfers.map(({ stop }) => stop()))
 
     const { items, summary } = await itemsOf(file)
     expect(summary).toMatchObject({ end: taken.end, chains: taken.chains, bytes: taken.bytes })
     expect(items.size).toBe(KEY_COUNT)
+    // `TAGS`, `transfers`, `commits` and `taken.chains` all list c0 first, and then c1.
     for (const [i, tag] of TAGS.entries()) {
       let sum = 0
-      for (let n = 0; n < ACCOUNTS; n++) sum += Number(items.get(account(tag, n))?.text.split(' ')[0])
+      for (let n = 0; n < ACCOUNTS; n++) sum += balanceIn(items.get(account(tag, n))?.text)
       expect(sum, `money in ${tag}`).toBe(OPENING_BALANCE * ACCOUNTS)
       const backupSeq = taken.chains[i]?.seq ?? 0
       expect(commits[i], 'the chain was written during the backup').toBeGreaterThan(backupSeq)
-      // The entry at that seq may be a transfer whose comparison has failed, and which has written nothing.
-      const before = loads[i]?.versions.filter((version) => version <= backupSeq) ?? []
+      // The backup has the last transfer up to its seq, and no later one. That transfer may have a lower
+      // seq, because a transfer whose comparison fails takes a seq but writes nothing.
+      const versionsUpToSeq = transfers[i]?.versions.filter((version) => version <= backupSeq) ?? []
       const savedVersions = [...items]
         .filter(([key]) => key.startsWith(`{${tag}}`))
         .map(([, { version }]) => version)
-      expect(Math.max(...savedVersions)).toBe(Math.max(...before))
+      expect(Math.max(...savedVersions)).toBe(Math.max(...versionsUpToSeq))
     }
 
     const target = await startServer('to', 'cluster-2')
@@ -270,9 +288,9 @@ describe('a backup', () => {
 
   test('leaves no partial file if it fails', async () => {
     const [chain] = shared.metadata.chains
-    const lost = { ...shared.metadata, chains: [{ ...chain, chain: 'c7' }] } as ClusterMetadata
+    const withUnknownChain = { ...shared.metadata, chains: [{ ...chain, chain: 'c7' }] } as ClusterMetadata
     const before = readdirSync(folder)
-    await expect(takeBackup(join(folder, 'lost'), async () => lost)).rejects.toThrow(
+    await expect(takeBackup(join(folder, 'failed'), async () => withUnknownChain)).rejects.toThrow(
       /no replica of the chain "c7"/,
     )
     expect(readdirSync(folder)).toEqual(before)
@@ -320,40 +338,47 @@ describe('a backup', () => {
     await takeBackup(file, async () => shared.metadata)
     const intact = readFileSync(file)
     const bad = join(folder, 'bad.backup')
-    const expectRefused = async (bytes: Buffer, what: string) => {
+    const expectRefused = async (bytes: Buffer, what: string, reason: string) => {
       writeFileSync(bad, bytes)
       await expect(openBackup(bad).then(readAndVerifyBackup), what).rejects.toThrow(
-        /bad\.backup.*(damaged|incomplete|after its end|first bytes are wrong|it is empty|SHA-256)/,
+        new RegExp(`bad\\.backup.*(${reason})`),
       )
     }
-    const positionCount = 24
+    const positionCount = 24 // spread evenly over the file
     for (let n = 0; n < positionCount; n++) {
       const at = Math.floor((intact.length * n) / positionCount)
       const flipped = Buffer.from(intact)
       flipped.writeUInt8(flipped.readUInt8(at) ^ 0x10, at)
-      await expectRefused(flipped, `a bit of byte ${at}`)
-      await expectRefused(intact.subarray(0, at), `cut at byte ${at}`)
+      // A flipped bit in the length of a block can make the file look incomplete.
+      await expectRefused(
+        flipped,
+        `a bit of byte ${at}`,
+        at === 0 ? 'first bytes are wrong' : 'damaged|incomplete',
+      )
+      await expectRefused(intact.subarray(0, at), `cut at byte ${at}`, at === 0 ? 'empty' : 'incomplete')
     }
     const blocks = intact.subarray(BACKUP_MAGIC_BYTES.length)
-    await expectRefused(Buffer.concat([intact, blocks]), 'all blocks twice')
-    await expectRefused(Buffer.concat([intact, Buffer.from('x')]), 'one byte more')
+    await expectRefused(Buffer.concat([intact, blocks]), 'all blocks twice', 'data after its end')
+    await expectRefused(Buffer.concat([intact, Buffer.from('x')]), 'one byte more', 'incomplete')
   })
 
   test('is refused to an earlier build, which would misread it', async () => {
     // An earlier build names no format in its request.
     const response = await fetch(`http://127.0.0.1:${shared.http.port}/backup?chain=c0`)
     expect(response.status).toBe(400)
-    expect(await response.text()).toContain('of format 3')
+    expect(await response.text()).toContain(`of format ${BACKUP_FORMAT_VERSION}`)
   })
 
   test('is taken from a server without a lease only if the whole chain answers that server', async () => {
     const { server, http, metadata, close } = await startServer('without-lease', 'cluster-7')
     onTestFinished(close)
-    server.renewLease(0)
+    server.renewLease(0) // the lease has expired
     const requestBackup = async () => {
-      const response = await fetch(`http://127.0.0.1:${http.port}/backup?chain=c0&format=3`)
+      const query = `chain=c0&format=${BACKUP_FORMAT_VERSION}`
+      const response = await fetch(`http://127.0.0.1:${http.port}/backup?${query}`)
       return { status: response.status, text: (await response.text()).slice(0, 80) }
     }
+    // This server is the whole chain, so it can answer by itself.
     expect(await requestBackup()).toEqual({ status: 200, text: expect.stringContaining('"chain":"c0"') })
     // Add an unreachable member. It might continue the chain without this server, so the backup must be
     // refused.
@@ -406,7 +431,8 @@ async function writeCollections(client: Client): Promise<void> {
   await fillHash('large', 20_000, 'x')
   await fillHash('{tag}:a', 3, 'y')
   await client.hash('{tag}:b').set([[Buffer.from([0, 255]), 'binary']])
-  for (const field of ['a', 'b', 'c']) await client.hash('large values').set(field, field.repeat(2 << 20))
+  for (const field of ['a', 'b', 'c'])
+    await client.hash('large values').set(field, field.repeat(2 * 1024 * 1024))
   for (const key of ['\0 sorts before all fields', 'expires']) {
     await fillHash(key, 10, 'z')
     await client.expire(key, { at: LATER })
@@ -467,18 +493,19 @@ test('collections are restored unchanged into a cluster with other data, other s
 test('a restore that overwrites keeps a live key whose copy has expired', async () => {
   const { client, metadata, close } = await startServer('renewed', 'cluster-6', { chains: 1 })
   try {
-    await client.put('lease', 'old', { expiresAt: LATER })
+    await client.put('expiring', 'old', { expiresAt: LATER })
     await client.put('plain', 'old')
     const file = join(folder, 'renewed.backup')
     await takeBackup(file, async () => metadata)
-    for (const key of ['lease', 'plain']) await client.put(key, 'new')
+    for (const key of ['expiring', 'plain']) await client.put(key, 'new')
     const backup = await openBackup(file)
+    // The restore runs at the time at which the copy of `expiring` expires.
     const clock = vi.spyOn(Date, 'now').mockReturnValue(Number(LATER))
     const restored = await restoreKeys(backup, client, { overwrite: true, outstandingMax: 64 }).finally(() =>
       clock.mockRestore(),
     )
     expect(restored).toEqual({ stored: 1, expired: 1 })
-    expect((await client.get('lease'))?.text()).toBe('new')
+    expect((await client.get('expiring'))?.text()).toBe('new')
     expect((await client.get('plain'))?.text()).toBe('old')
   } finally {
     await close()
@@ -491,6 +518,8 @@ test.each(['list', 'zset'] as const)(
     const { client, server, close } = await startServer(`trimmed-${type}`, 'cluster-5', { chains: 1 })
     try {
       const commands = Client.commandsOn(client, 'k')
+      // The collection gets 12,000 members in this order, a few of them large. The trim removes most.
+      const trimmedCount = 11_000
       const names = Array.from({ length: 12_000 }, (_, i) =>
         i % 1000 === 0 ? `${i}${'x'.repeat(3000)}` : `${i}`,
       )
@@ -499,7 +528,7 @@ test.each(['list', 'zset'] as const)(
           [
             type === 'list'
               ? ['RPUSH', ...some]
-              : ['ZADD', ...some.flatMap((name) => [`${parseInt(name, 10)}`, name])],
+              : ['ZADD', ...some.flatMap((name) => [`${parseInt(name, 10)}`, name])], // score, member
           ],
           {},
         )
@@ -508,10 +537,15 @@ test.each(['list', 'zset'] as const)(
       const store = server.hosted(asChainId('c0'))?.store
       if (store === undefined) throw new Error('c0 is not hosted')
       const trimmed = commands.write(
-        [type === 'list' ? ['LTRIM', '11000', '-1'] : ['ZREMRANGEBYRANK', '0', '10999']],
+        [
+          type === 'list'
+            ? ['LTRIM', `${trimmedCount}`, '-1']
+            : ['ZREMRANGEBYRANK', '0', `${trimmedCount - 1}`],
+        ],
         {},
       )
-      // The background work takes several iterations, so this loop cannot miss its record.
+      // The store has a trim record while the members are removed in the background. That takes several
+      // iterations, so this loop cannot miss the record.
       while (store.scan({ prefix: TRIM_RECORD_KEY_PREFIX, after: null, limit: 1 }).length === 0)
         await nextIteration()
       const snapshot = store.openSnapshot()
@@ -529,7 +563,7 @@ test.each(['list', 'zset'] as const)(
         if (saved.length === 30) await store.flush()
       }
       snapshot.close()
-      expect(saved).toEqual(names.slice(11_000))
+      expect(saved).toEqual(names.slice(trimmedCount))
     } finally {
       await close()
     }
@@ -598,11 +632,12 @@ test('a server with the only replica logs each damaged key that stops a backup, 
 // A backup is stale if it comes from a replica that cannot confirm that it has all writes.
 describe('a stale backup', () => {
   const C0 = asChainId('c0')
+  /** Returns the options with which `takeBackup` may take a stale backup from this server. */
   const allowStale = ({ server, http }: RunningServer) => ({
     findSurvivors: async () => [{ ...server.status(), httpPort: http.port }],
   })
   /** Returns a reader of the metadata of a cluster that runs at this protocol version. */
-  const withVersion =
+  const withProtocolVersion =
     ({ metadata }: RunningServer, protocolVersion: number) =>
     async () => ({
       ...metadata,
@@ -611,11 +646,11 @@ describe('a stale backup', () => {
 
   test('has the entries of the log, also after a restart, and leaves the store alone', async () => {
     const survivor = await startServer('last', 'cluster-10')
-    const key = (name: string) => `{${TAGS[0]}}${name}`
+    const key = (name: string) => `{${TAG_OF_C0}}${name}`
     const fields = Object.fromEntries(Array.from({ length: 300 }, (_, i) => [`field ${i}`, 'old']))
     for (const name of ['changed', 'deleted', 'kept']) await survivor.client.put(key(name), 'old')
     await survivor.client.hash(key('hash')).set(fields)
-    await survivor.client.put(`{${TAGS[1]}}`, 'of c1')
+    await survivor.client.put(`{${TAG_OF_C1}}`, 'of c1')
 
     // The tail of c0 never answers, so these writes stay dirty.
     const config = survivor.metadata.chains[0]?.config ?? expect.fail()
@@ -631,18 +666,19 @@ describe('a stale backup', () => {
     void Promise.allSettled(writes)
     await expect.poll(() => survivor.server.hosted(C0)?.status.dirty).toBe(writes.length)
 
-    /** Takes a stale backup and checks its restore. Returns whether each chain was stale or current. */
-    const backUpAndRestore = async (running: RunningServer, name: string) => {
-      const file = join(folder, `${name}.backup`)
+    /** Takes a stale backup and checks its restore. Returns, by chain, whether its copy is stale. */
+    const backUpAndRestore = async (running: RunningServer, label: string) => {
+      const file = join(folder, `${label}.backup`)
       await expect(takeBackup(file, async () => running.metadata)).rejects.toThrow('c0 could not be copied')
       await takeBackup(file, async () => running.metadata, allowStale(running))
+      // The backup has neither committed the dirty writes, nor put them into the store.
       expect(running.server.hosted(C0)?.status.dirty).toBe(writes.length)
       expect(running.server.hosted(C0)?.store.get(asKey(key('added')))).toBeNull()
 
-      const { client, close } = await startServer(name, name, { chains: 1 })
+      const { client, close } = await startServer(label, label, { chains: 1 })
       onTestFinished(close)
       const restored = await restoreKeys(await openBackup(file), client, { outstandingMax: 8 })
-      expect(restored.stored).toBe(['added', 'changed', 'kept', 'last', 'hash', 'the key of c1'].length)
+      expect(restored.stored).toBe(6) // added, changed, kept, last, hash, and the key of c1
       const expectedValues = { added: 'new', changed: 'new', deleted: undefined, kept: 'old', last: 'new' }
       for (const [name, value] of Object.entries(expectedValues))
         expect((await client.get(key(name)))?.text(), name).toBe(value)
@@ -650,28 +686,35 @@ describe('a stale backup', () => {
       for (const [field, value] of Object.entries(expectedFields))
         expect(String(await client.hash(key('hash')).get(field)), field).toBe(value)
 
-      const { head, chains } = await readAndVerifyBackup(await openBackup(file))
-      expect(head.isStale).toBe(true)
-      return chains.map(({ isStale }) => (isStale ? 'stale' : 'current'))
+      const { head: header, chains } = await readAndVerifyBackup(await openBackup(file))
+      expect(header.isStale).toBe(true)
+      return Object.fromEntries(chains.map(({ chain, isStale }) => [chain, isStale ? 'stale' : 'current']))
     }
 
     // Without a session, the replica refuses strong reads at once, so the test need not wait for timeouts.
     survivor.server.replicas.stepChain(C0, { type: 'session-lost' })
-    expect(await backUpAndRestore(survivor, 'from-running')).toEqual(['stale', 'current'])
+    expect(await backUpAndRestore(survivor, 'from-running')).toEqual({ c0: 'stale', c1: 'current' })
 
+    // The restarted server gets no configurations, so it cannot confirm c1 either.
     await survivor.close()
     const restarted = await startServer('last', 'cluster-10', { isAdmitted: false })
     onTestFinished(restarted.close)
-    expect(await backUpAndRestore(restarted, 'from-restarted')).toEqual(['stale', 'stale'])
+    expect(await backUpAndRestore(restarted, 'from-restarted')).toEqual({ c0: 'stale', c1: 'stale' })
   })
 
   test('is not taken if a member confirms that it has all writes, or is only busy', async () => {
     const intact = await startServer('intact', 'cluster-11', { chains: 1 })
     onTestFinished(intact.close)
-    const { head } = await takeBackup(join(folder, 'confirmed'), withVersion(intact, 11), allowStale(intact))
-    expect(head.format).toBe(3)
-    expect(head.isStale).toBeUndefined()
+    // At protocol version 11, a stale backup would have `BACKUP_FORMAT_WITH_WARNINGS`.
+    const { head: header } = await takeBackup(
+      join(folder, 'confirmed'),
+      withProtocolVersion(intact, 11),
+      allowStale(intact),
+    )
+    expect(header.format).toBe(BACKUP_FORMAT_VERSION)
+    expect(header.isStale).toBeUndefined()
 
+    // Now n1 only answers that it is busy. The backup fails, and does not fall back to a stale copy.
     let refusal = { status: BACKUP_BUSY_STATUS, headers: {} }
     const busy = createServer((_, response) =>
       response.writeHead(refusal.status, refusal.headers).end('busy'),
@@ -689,22 +732,24 @@ describe('a stale backup', () => {
     )
   })
 
-  // Release 0.4.0 refuses format 4. A cluster at protocol version 10 may still go back to that release, so its
-  // backup keeps format 3, and has the field `znodesLeftOut`, which 0.4.0 reads as incomplete.
+  // Release 0.4.0 refuses the format with warnings. A cluster at protocol version 10 may still go back to
+  // that release, so its backup keeps the usual format. It gets the field `znodesLeftOut` instead, which
+  // 0.4.0 reads as incomplete.
   test.each([
-    { version: 10, formatFields: { format: 3, znodesLeftOut: 0 } },
-    { version: 11, formatFields: { format: 4 } },
+    { protocolVersion: 10, formatFields: { format: BACKUP_FORMAT_VERSION, znodesLeftOut: 0 } },
+    { protocolVersion: 11, formatFields: { format: BACKUP_FORMAT_WITH_WARNINGS } },
   ])(
-    'names a chain without a copy, and does not look complete to release 0.4.0, in protocol version $version',
-    async ({ version, formatFields }) => {
-      const survivor = await startServer(`half-${version}`, 'cluster-12')
+    'names a chain without a copy, and does not look complete to release 0.4.0, in protocol version $protocolVersion',
+    async ({ protocolVersion, formatFields }) => {
+      const survivor = await startServer(`half-${protocolVersion}`, 'cluster-12')
       onTestFinished(survivor.close)
+      // The server reports that it has no data of c0 on its disk.
       vi.spyOn(survivor.server.hosted(C0) ?? expect.fail(), 'held', 'get').mockReturnValue(null)
       survivor.server.loseSession()
-      const file = join(folder, `half-${version}.backup`)
-      await takeBackup(file, withVersion(survivor, version), allowStale(survivor))
-      const { head } = await readAndVerifyBackup(await openBackup(file))
-      expect(head).toMatchObject({ isStale: true, chains: ['c1'], chainsLeftOut: ['c0'], ...formatFields })
+      const file = join(folder, `half-${protocolVersion}.backup`)
+      await takeBackup(file, withProtocolVersion(survivor, protocolVersion), allowStale(survivor))
+      const { head: header } = await readAndVerifyBackup(await openBackup(file))
+      expect(header).toMatchObject({ isStale: true, chains: ['c1'], chainsLeftOut: ['c0'], ...formatFields })
     },
   )
 })
@@ -713,7 +758,9 @@ test('a backup names a restore that begins while the chains are copied', async (
   const { metadata, close } = await startServer('restoring', 'cluster-13', { chains: 1 })
   onTestFinished(close)
   const restore = { backup: 'monday', takenAt: '2030-01-01', part: { type: 'keys', prefix: null } }
+  // The first look finds no restore, and every later one finds it. So the backup has to begin again.
   const readRestores = vi.fn().mockResolvedValueOnce([]).mockResolvedValue([restore])
-  const { head } = await takeBackup(join(folder, 'restoring.backup'), async () => metadata, { readRestores })
-  expect(head.unfinishedRestores).toEqual([restore])
+  const file = join(folder, 'restoring.backup')
+  const { head: header } = await takeBackup(file, async () => metadata, { readRestores })
+  expect(header.unfinishedRestores).toEqual([restore])
 })

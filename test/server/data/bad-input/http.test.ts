@@ -4,6 +4,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { type HttpListener, openHttpListener } from '../../../../runtime/http/listener.ts'
 
 let listener: HttpListener
+/** Why the process is unhealthy, or null if it is healthy. */
 let problem: string | null = null
 
 beforeAll(async () => {
@@ -88,6 +89,7 @@ test('idle connections are closed to make room for a new request, and a busy con
   // them, because its answer never finishes.
   const busy = connect(small.port, '127.0.0.1')
   busy.write('GET /metrics HTTP/1.1\r\nhost: localhost\r\n\r\n')
+  // In each round, an idle connection takes the other one, and must then make room for a request.
   const idle: Socket[] = []
   for (let n = 0; n < 5; n++) {
     const socket = connect(small.port, '127.0.0.1').on('error', () => {})
@@ -101,10 +103,11 @@ test('idle connections are closed to make room for a new request, and a busy con
   await small.close()
 })
 
-test('a client that keeps sending requests without reading is disconnected', async () => {
+test('a client that sends many requests without waiting for their answers is disconnected', async () => {
   const socket = connect(listener.port, '127.0.0.1')
   socket.on('error', () => {})
   const closed = new Promise<void>((resolve) => socket.once('close', () => resolve()))
+  // A connection may have only eight unanswered requests.
   socket.write('GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n'.repeat(50))
   await closed
   expect(await get('/healthz')).toBe('HTTP/1.1 200 OK')

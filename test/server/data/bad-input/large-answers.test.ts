@@ -14,19 +14,19 @@ import {
 } from '../../../../protocol/ids.ts'
 
 const MIB = 1024 * 1024
-const NEVER = asMillis(0)
+const NO_EXPIRY = asMillis(0)
 
-describe('a page', () => {
+describe('a page of a scan', () => {
   const SMALL_VALUES = 500
   const LARGE_VALUES = 100
   const store = new MemoryStore()
   for (let n = 0; n < SMALL_VALUES + LARGE_VALUES; n++) {
     const value = new Uint8Array(n < SMALL_VALUES ? 1 : MIB)
     store.putSnapshotItem({
-      key: asKey(`key/${1000 + n}`),
+      key: asKey(`key/${1000 + n}`), // four digits each, so that the keys sort like the numbers
       value,
       version: asSeq(n + 1),
-      expiresAtWallMs: NEVER,
+      expiresAtWallMs: NO_EXPIRY,
     })
   }
 
@@ -47,13 +47,16 @@ describe('a page', () => {
       after = items.at(-1)?.key ?? null
       if (!more) break
     }
-    expect(pageLengths.reduce((sum, length) => sum + length, 0)).toBe(SMALL_VALUES + LARGE_VALUES)
-    expect(pageLengths.length).toBeGreaterThanOrEqual((LARGE_VALUES * MIB) / bytesMax)
+    // The fourth large value fills a page. The first page also has all the small values.
+    const largePerPage = 4
+    const [firstPage, ...laterPages] = pageLengths
+    expect(firstPage).toBe(SMALL_VALUES + largePerPage)
+    expect(laterPages).toEqual(Array(LARGE_VALUES / largePerPage - 1).fill(largePerPage))
   })
 })
 
 test('the size of an entry includes the values in its result', () => {
-  const current = { value: new Uint8Array(MIB), version: asSeq(1), expiresAtWallMs: NEVER }
+  const current = { value: new Uint8Array(MIB), version: asSeq(1), expiresAtWallMs: NO_EXPIRY }
   const entry = (result: NonNullable<Entry['origin']>['result']): Entry => ({
     epoch: asEpoch(1),
     seq: asSeq(2),
@@ -66,9 +69,11 @@ test('the size of an entry includes the values in its result', () => {
       result,
     },
   })
+  // A write whose condition has failed returns the current value of its key.
   expect(entryBytes(entry({ type: 'unmatched', current }))).toBeGreaterThan(MIB)
+  expect(entryBytes(entry({ type: 'unmatched', current: null }))).toBeLessThan(1000)
+  // This write has also read three keys, of which two exist.
   const reads = [current, null, current]
   const readBack = { type: 'read-back', applied: true, version: asSeq(2), reads } as const
   expect(entryBytes(entry(readBack))).toBeGreaterThan(2 * MIB)
-  expect(entryBytes(entry({ type: 'unmatched', current: null }))).toBeLessThan(1000)
 })

@@ -1,6 +1,9 @@
 /**
  * Tests that no command's cost grows faster than Redis documents for it. The cost is the number of items and
  * bytes that the store reads and writes. Each case runs on collections of 1,000 and of 100,000 members.
+ *
+ * A case is the text of one request, or of several that are separated by `;`. cases.ts puts the cases into
+ * groups, and gives each group a bound: constant, logarithmic or linear.
  */
 import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
@@ -10,10 +13,10 @@ import { type Bound, CHANGES, contents, type Group, groupsFor } from './cases.ts
 import { type Cost, type CountedServer, startCountedServer } from './counted-server.ts'
 
 const [SMALL, LARGE] = [1000, 100_000]
-/** A case that is refused at `LARGE` is measured at this size instead. */
+/** A case that is refused at `LARGE` must keep its bound at this size. */
 const MEDIUM = 4000
 
-/** The factor by which a cost may grow when the size grows from `SMALL` to `size`. */
+/** The factor by which a cost may grow when the size grows from `SMALL` to `size`, with a margin. */
 const GROWTH: Readonly<Record<Bound, (size: number) => number>> = {
   constant: () => 1.25,
   logarithmic: (size) => (1.5 * Math.log(size)) / Math.log(SMALL),
@@ -75,6 +78,7 @@ function inTransaction(text: string): string | null {
   if (others.length > 0 || command?.run === undefined || command.isAllowedInTransaction !== undefined)
     return null
   const changes = [...new Set(words)].flatMap((word) => CHANGES[word] ?? [])
+  // The SET makes the transaction a write even if the case uses no collection.
   return ['MULTI', 'SET changed 1', ...changes, text, 'EXEC'].join(';')
 }
 
@@ -87,6 +91,7 @@ function measure(text: string, size: number, { leavesGarbage }: Pick<Group, 'lea
 /**
  * Measures the cases of a group at `SMALL` and at `size`. @returns for each case how it fails its bound, or
  * null. An error fails every bound, because a refusal is cheap only by not doing the work.
+ * @param wrap - rewrites each case before it is measured, or returns null to skip it.
  */
 async function verdictsOf(group: Group, size: number, wrap = (text: string): string | null => text) {
   const verdicts = new Map<string, string | null>()
@@ -111,16 +116,20 @@ const failuresIn = (verdicts: Awaited<ReturnType<typeof verdictsOf>>): string[] 
 
 const GROUPS = groupsFor(LARGE)
 const BOUNDED = GROUPS.filter(({ isException, isRefused }) => !isException && !isRefused)
+/** The groups that are documented to cost more than in Redis. */
 const EXCEPTIONS = GROUPS.filter(({ isException }) => isException)
+/** The groups whose cases are more than one request may do at `LARGE`. */
 const REFUSED = GROUPS.filter(({ isRefused }) => isRefused)
 
-test.each([{}, { leavesGarbage: true } as const])(
-  'a write is counted, and then undone: %o',
-  async (group) => {
-    expect((await measure('SETRANGE new 50000 x', SMALL, group)).bytes).toBeGreaterThan(50_000)
-    expect((await measure('GET new', SMALL, group)).bytes).toBeLessThan(100)
-  },
-)
+// This checks the measurement itself, with and without the head's background work.
+test.each([
+  { background: 'counted', group: {} },
+  { background: 'not counted', group: { leavesGarbage: true } as const },
+])('a measured write is counted, and then undone; background work is $background', async ({ group }) => {
+  expect((await measure('SETRANGE new 50000 x', SMALL, group)).bytes).toBeGreaterThan(50_000)
+  // The key is missing again, so this reads none of those bytes.
+  expect((await measure('GET new', SMALL, group)).bytes).toBeLessThan(100)
+})
 
 test.each(BOUNDED)('$title: the cost is $bound at most', async (group) => {
   expect(failuresIn(await verdictsOf(group, LARGE))).toEqual([])
@@ -134,15 +143,16 @@ test.each(BOUNDED.filter(({ bound }) => bound !== 'linear'))(
   },
 )
 
+/** The errors of the limits that a request can reach: on its work, on sizes, and on the members it adds. */
+const LIMIT_REACHED = /too much at once|more than|one request may add/
+
 test.each(REFUSED)('$title: the cost is $bound until the request is refused', async (group) => {
   expect(failuresIn(await verdictsOf(group, MEDIUM))).toEqual([])
   const verdicts = await verdictsOf(group, LARGE)
-  expect(
-    verdicts.filter(([, failure]) => !/too much at once|more than|one request may add/.test(failure ?? '')),
-  ).toEqual([])
+  expect(verdicts.filter(([, failure]) => !LIMIT_REACHED.test(failure ?? ''))).toEqual([])
 })
 
-test.each(EXCEPTIONS)('$title: each case of this exception exceeds its bound', async (group) => {
+test.each(EXCEPTIONS)('$title: no case of this exception keeps its bound', async (group) => {
   expect((await verdictsOf(group, LARGE)).filter(([, failure]) => failure === null)).toEqual([])
 })
 
@@ -153,6 +163,7 @@ const namesIn = (group: Group): string[] =>
 test('docs/using/REDIS-COMMANDS.md lists exactly the exceptions, and the commands that are refused', () => {
   const page = readFileSync(new URL('../../../../docs/using/REDIS-COMMANDS.md', import.meta.url), 'utf8')
   const section = /\n## Costs\n(.*?)\n## /s.exec(page)?.[1] ?? ''
+  // A row has a group's title, its commands in backticks, and an explanation.
   const rows = [...section.matchAll(/^\| ([^|]+) \| (`[^|]*) \| [^|]+ \|$/gm)].map(
     ([, title, commands = '']) => [title, [...new Set(commands.match(/(?<=`)[A-Z_]+/g))].sort()],
   )
@@ -172,7 +183,7 @@ function wordsByCommand(): Map<string, Set<string>> {
   return words
 }
 
-test('every command of the table that uses the store has a case', () => {
+test('every command that uses the store has a case', () => {
   expect([...wordsByCommand().keys(), ...WITHOUT_STORE].sort()).toEqual(
     [...REDIS_COMMANDS_BY_NAME.keys()].sort(),
   )
@@ -185,14 +196,15 @@ test('every option that Redis documents for a command on keys has a case', async
   const missing: string[] = []
   const documented: string[] = []
   for (const [name, words] of wordsByCommand()) {
-    if (name === 'cluster' || name === 'script') continue
+    if (name === 'cluster' || name === 'script') continue // not commands on keys
     const docsReply = await wire.ask('COMMAND', 'DOCS', name)
+    // COMMAND DOCS gives the keyword of each option under the name `token`.
     for (const [, option = ''] of docsReply.matchAll(/\ntoken\r\n\$\d+\r\n(\w+)/g)) {
       documented.push(`${name} ${option}`)
       if (!words.has(option)) missing.push(`${name} ${option}`)
     }
   }
   wire.close()
-  expect(documented).toContain('set NX')
+  expect(documented).toContain('set NX') // the pattern above has found options
   expect(missing).toEqual([])
 })

@@ -27,9 +27,10 @@ const STEPS_PER_ROUND = 40
 /** A round that uses only the writes among its steps draws more of them. */
 const STEPS_PER_WRITE_ROUND = 4 * STEPS_PER_ROUND
 const TIMEOUT_MS = 60_000 + 1000 * ROUNDS
-/** A known difference hides the rest of its round, so most rounds must have none. */
+/** A known difference (see differences.ts) hides the rest of its round, so most rounds must have none. */
 const KNOWN_DIFFERENCES_MAX = 5 + ROUNDS / 3
 
+/** Returns the seeds of this many rounds. Each round has one seed. */
 const seeds = (count: number) => Array.from({ length: Math.ceil(count) }, (_, i) => FIRST_SEED + i)
 
 let real: RealRedis
@@ -88,6 +89,7 @@ async function repliesOf(wire: RedisWire, steps: readonly Step[]): Promise<strin
   for (const { sent, commands } of steps) {
     let reply = ''
     for (const _ of sent) reply = await wire.reply()
+    // If a transaction is refused as a whole, its error counts as the reply to each of its commands.
     const isExecArray = sent.length > 1 && reply.startsWith('*')
     replies.push(...(isExecArray ? elementsOf(reply) : commands.map(() => reply)))
   }
@@ -113,10 +115,13 @@ function areSame({ request: [name = ''], ours, theirs }: Answered): boolean {
 /**
  * Sends the requests of one seed to both servers, and returns the first pair of replies that differ. Later
  * differences are ignored, because the servers' data may differ from then on.
+ *
+ * @param wires - a connection to our server, and one to Redis.
  */
 async function firstDifference(wires: readonly RedisWire[], seed: number): Promise<Answered | null> {
   const rng = new Rng(seed)
-  await Promise.all(wires.map((wire) => wire.ask('HELLO', seed % 2 === 0 ? '2' : '3')))
+  const respVersion = seed % 2 === 0 ? '2' : '3'
+  await Promise.all(wires.map((wire) => wire.ask('HELLO', respVersion)))
   const steps = [
     ...[['FLUSHALL'], ['CLIENT', 'SETNAME', ''], ...firstRequests(rng)].map(plain),
     ...Array.from({ length: STEPS_PER_ROUND }, () => randomStep(rng)),
@@ -133,28 +138,28 @@ test(`${ROUNDS} rounds of generated requests get the same replies as from Redis`
   timeout: TIMEOUT_MS,
 }, async () => {
   const wires = await Promise.all([solo.listener.port, real.port].map((port) => RedisWire.open(port)))
-  const unknown: string[] = []
-  let known = 0
+  const unexplained: string[] = []
+  let knownCount = 0
   for (const seed of seeds(ROUNDS)) {
     if (wires.some(({ closed }) => closed)) {
-      unknown.push(`a server has closed its connection before seed ${seed}`)
+      unexplained.push(`a server has closed its connection before seed ${seed}`)
       break
     }
     const found = await firstDifference(wires, seed)
     if (found === null) continue
     // Show a script from its last return statement on.
     const request = found.request.map((word) => word.replace(/^.*\nreturn/s, 'return'))
-    if (Object.values(DIFFERENCES).some((explains) => explains(found))) known++
-    else unknown.push(`seed ${seed}: ${JSON.stringify([request.join(' '), found.ours, found.theirs])}`)
+    if (Object.values(DIFFERENCES).some((explains) => explains(found))) knownCount++
+    else unexplained.push(`seed ${seed}: ${JSON.stringify({ ...found, request: request.join(' ') })}`)
   }
   for (const wire of wires) wire.close()
-  expect(unknown.join('\n')).toBe('')
-  expect(known).toBeLessThanOrEqual(KNOWN_DIFFERENCES_MAX)
+  expect(unexplained.join('\n')).toBe('')
+  expect(knownCount).toBeLessThanOrEqual(KNOWN_DIFFERENCES_MAX)
 })
 
 /** A BITFIELD with OVERFLOW FAIL may fail and still lengthen its string. Only we report that change. */
-const isFailedOverflow = ({ request }: Answered): boolean =>
-  request[0] === 'BITFIELD' && request[3] === 'FAIL'
+const hasOverflowFail = ({ request: [name, , , overflowMode] }: Answered): boolean =>
+  name === 'BITFIELD' && overflowMode === 'FAIL'
 
 const isWrite = ([name = '']: readonly string[]): boolean =>
   REDIS_COMMANDS_BY_NAME.get(name.toLowerCase())?.flags.includes('write') === true
@@ -201,9 +206,9 @@ async function compareSideEffects(servers: readonly ObservedServer[], seed: numb
       ours: ours?.replies[at] ?? '',
       theirs: theirs?.replies[at] ?? '',
     }))
-    // The test above checks the replies. The data of the servers may differ from here on.
+    // The first test checks the replies. The data of the servers may differ from here on.
     if (!answered.every(areSame)) break
-    if (answered.some(isFailedOverflow)) continue
+    if (answered.some(hasOverflowFail)) continue
     comparedCount++
     if (ours?.effects !== theirs?.effects)
       differences.push(`seed ${seed}: ${abbreviate(step.sent)}\n  ${ours?.effects}\n  ${theirs?.effects}`)
@@ -234,6 +239,7 @@ test('generated requests cause the same events, aborts and invalidations as in R
 
 /**
  * Runs the writes of one seed at both servers.
+ * @param mode - the options of CLIENT TRACKING ON.
  * @returns our misplaced invalidations, and how many invalidations Redis has sent.
  */
 async function compareInvalidations(mode: string, seed: number) {
@@ -244,36 +250,39 @@ async function compareInvalidations(mode: string, seed: number) {
   const steps = Array.from({ length: STEPS_PER_WRITE_ROUND }, () => randomStep(rng))
   const writes = steps.filter(({ commands }) => commands.some(isWrite))
 
-  const faults: string[] = []
+  const misplaced: string[] = []
   let invalidationCount = 0
   for (const step of [...writes, plain([rng.pick(['FLUSHALL', 'FLUSHDB'])])]) {
     // A transaction first reads all keys, so that its reply carries their older values.
     const sent = step.sent.flatMap((words) => (words[0] === 'MULTI' ? [words, ['EXISTS', ...KEYS]] : [words]))
-    const readKeys = sent.length > 1 && mode !== 'OPTIN' ? KEYS : []
+    // With OPTIN, the client caches nothing from that read, because no CLIENT CACHING YES precedes it.
+    const isTransaction = sent.length > 1
+    const readKeys = isTransaction && mode !== 'OPTIN' ? KEYS : []
+    // Sometimes the client first watches a key that another client deletes, before or after the WATCH.
     const watch = rng.chance(0.2) ? { key: rng.pick(KEYS), isChangedFirst: rng.chance(0.5) } : null
     const [ours, theirs] = await Promise.all(clients.map((client) => client.run(sent, watch)))
     // The first test checks the replies. If they differ, the request may have changed other keys.
     if (ours === undefined || ours.lastReply !== theirs?.lastReply) continue
     invalidationCount += theirs.invalidations.length
-    const misplaced = [
+    const problems = [
       ...findLateInvalidations(ours, theirs),
       ...findEarlyInvalidations(ours, theirs, readKeys),
     ]
-    faults.push(...misplaced.map((fault) => `seed ${seed}: ${fault}: ${abbreviate(sent)}`))
+    misplaced.push(...problems.map((problem) => `seed ${seed}: ${problem}: ${abbreviate(sent)}`))
   }
 
   for (const client of clients) client.close()
-  return { faults, invalidationCount }
+  return { misplaced, invalidationCount }
 }
 
 test.each(['', 'OPTIN', 'OPTOUT', 'BCAST', 'NOLOOP', 'BCAST NOLOOP'])(
-  'generated requests get their invalidations no later than from Redis: CLIENT TRACKING ON %s',
+  'generated requests get no invalidation too early or too late, compared with Redis: CLIENT TRACKING ON %s',
   { timeout: TIMEOUT_MS },
   async (mode) => {
     const rounds = []
     for (const seed of seeds(ROUNDS / 20)) rounds.push(await compareInvalidations(mode, seed))
 
-    expect(rounds.flatMap(({ faults }) => faults).join('\n')).toBe('')
+    expect(rounds.flatMap(({ misplaced }) => misplaced).join('\n')).toBe('')
     expect(rounds.some(({ invalidationCount }) => invalidationCount > 0)).toBe(true)
   },
 )

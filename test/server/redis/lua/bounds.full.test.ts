@@ -10,6 +10,7 @@ import { SmallStore } from './small-store.ts'
 const interpreter = new LuaScriptInterpreter()
 const store = new SmallStore()
 
+/** Runs a script in the shared interpreter. @returns its raw reply. */
 function run(source: string): string {
   const reply = new ReplyWriter()
   interpreter.run(
@@ -21,6 +22,13 @@ function run(source: string): string {
   return reply.written.toString('latin1')
 }
 
+/** Checks that the shared interpreter still runs scripts. */
+const expectInterpreterWorks = () => expect(run('return 7')).toBe(':7\r\n')
+
+/** Stands for `redis.call` in scripts whose commands do not matter. */
+const emptyReply = () => Buffer.from('')
+
+/** Scripts that never end, or that build a huge string or reply. Some try to catch their own abort. */
 const EXCESSIVE_SCRIPTS = [
   'while true do end',
   'while true do pcall(function() while true do end end) end',
@@ -45,23 +53,24 @@ const EXCESSIVE_SCRIPTS = [
 
 test.each(EXCESSIVE_SCRIPTS)('a script that needs too much is stopped: %s', (source) => {
   expect(() => run(source)).toThrow(BatchAbortedError)
-  expect(run('return 7')).toBe(':7\r\n')
+  expectInterpreterWorks()
 })
 
 test('a script that exceeds the memory limit gets an error, which pcall can catch', () => {
   const small = new LuaScriptInterpreter({ memoryBytesMax: 20 * 1024 * 1024 })
   const allocate25Megabytes = 'local t = {} for i = 1, 25 do t[i] = ("x"):rep(1000000 + i) end'
   const reply = new ReplyWriter()
-  const emptyReply = () => Buffer.from('')
   expect(() =>
     small.run({ source: allocate25Megabytes, keys: [], args: [] }, emptyReply, reply, luaMeter()),
   ).toThrow('not enough memory')
+
+  // pcall returns false, which becomes a null in the reply, and the error.
   const source = `return {pcall(function() ${allocate25Megabytes} end)}`
   small.run({ source, keys: [], args: [] }, emptyReply, reply, luaMeter())
   expect(reply.written.toString()).toBe('*2\r\n$-1\r\n$17\r\nnot enough memory\r\n')
 })
 
-test('what a command throws reaches the caller, and the next script runs', () => {
+test('an exception in a command reaches the caller in spite of pcall, and the next script runs', () => {
   const reply = new ReplyWriter()
   const fail = () => {
     throw new Error('from the command')
@@ -71,7 +80,7 @@ test('what a command throws reaches the caller, and the next script runs', () =>
     'from the command',
   )
   expect(reply.length).toBe(0)
-  expect(run('return 7')).toBe(':7\r\n')
+  expectInterpreterWorks()
 })
 
 test('a full cache keeps the newest script, and the oldest is compiled again for its next run', () => {
@@ -120,7 +129,8 @@ const STATE_CHANGING_SCRIPTS = [
 ]
 
 /**
- * A script that returns all state that scripts share: every global, every library entry, and some settings.
+ * A script that returns the state that scripts share: every global and library entry, and then some values
+ * that show changes of KEYS, of the strings' metatable, of cjson's settings and of the RESP version.
  */
 const DUMP_SHARED_STATE = `
   local seen = {}
@@ -139,13 +149,13 @@ test.each(STATE_CHANGING_SCRIPTS)('a script leaves nothing behind: %s', (source)
   const fresh = new LuaScriptInterpreter()
   const dumpSharedState = () => {
     const reply = new ReplyWriter()
-    fresh.run({ source: DUMP_SHARED_STATE, keys: ['k'], args: [] }, () => Buffer.from(''), reply, luaMeter())
+    fresh.run({ source: DUMP_SHARED_STATE, keys: ['k'], args: [] }, emptyReply, reply, luaMeter())
     return reply.written.toString('latin1')
   }
   const before = dumpSharedState()
   expect(before).toContain('string.upper function')
   try {
-    fresh.run({ source, keys: [], args: [] }, () => Buffer.from(''), new ReplyWriter(), luaMeter())
+    fresh.run({ source, keys: [], args: [] }, emptyReply, new ReplyWriter(), luaMeter())
   } catch (error) {
     // The attempt may fail, but it must have compiled and run.
     expect(error).toBeInstanceOf(ReplyError)

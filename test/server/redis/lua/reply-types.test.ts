@@ -6,7 +6,10 @@ import { luaMeter } from '../../../support/program-host.ts'
 
 const interpreter = new LuaScriptInterpreter()
 
-/** Runs a script whose commands all have the same reply. */
+/**
+ * Runs a script whose commands all get `commandReply`.
+ * @returns the script's own reply, in the RESP version `protocol`.
+ */
 function run(source: string, commandReply: string, protocol: 2 | 3): string {
   const reply = new ReplyWriter()
   reply.protocol = protocol
@@ -15,7 +18,10 @@ function run(source: string, commandReply: string, protocol: 2 | 3): string {
   return reply.written.toString('latin1')
 }
 
-/** The reply to a command, and the Lua value that the script gets. Redis 7.0.15 gives the same values. */
+/**
+ * The reply to a command, and the Lua value that the script gets. Redis 7.0.15 gives the same values. A value
+ * is written as `type:value`, and a table as `{key=value,key=value}`.
+ */
 const REPLIES = [
   [':12345\r\n', 'number:12345'],
   [':-9007199254740992\r\n', 'number:-9.007199254741e+15'],

@@ -14,7 +14,7 @@ function replyFromInterpreter(script: RecordedScript, protocol: 2 | 3): string {
   reply.protocol = protocol
   const store = new SmallStore()
   try {
-    interpreter.run(script, (args, version) => store.call(args, version), reply, luaMeter())
+    interpreter.run(script, (args, scriptProtocol) => store.call(args, scriptProtocol), reply, luaMeter())
   } catch (error) {
     if (!(error instanceof ReplyError)) throw error
     reply.error(error.message)

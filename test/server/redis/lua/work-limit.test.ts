@@ -14,7 +14,7 @@ function run(source: string, meter = luaMeter(), args: string[] = []): string {
   return reply.written.toString('latin1')
 }
 
-/** Creates a meter that has only a little work left. */
+/** Creates a meter that has only 400 units of work left. */
 function nearlySpent(): WorkMeter {
   const meter = luaMeter()
   meter.spend(WORK_UNITS_MAX - 400)
@@ -58,11 +58,13 @@ function slowMeter({ msPerReport }: { msPerReport: number }): WorkMeter {
 }
 
 test('a script finishes on a slow machine, and gets TRYAGAIN only on an extremely slow one', () => {
+  // The script is stopped after 30 s. That is 300 reports at the first speed, and 3 at the second.
   const source = 'for i = 1, 1e7 do end return 1'
   expect(run(source, slowMeter({ msPerReport: 100 }))).toBe(':1\r\n')
   expect(() => run(source, slowMeter({ msPerReport: 10_000 }))).toThrow(/^TRYAGAIN .* delayed the request/)
 })
 
+// A string may have 9 MiB. The first script needs 10 MiB, and the others need 12 MiB.
 test.each([
   "return #('x'):rep(10 * 2^20)",
   "local s = ('x'):rep(4 * 2^20) return #cjson.encode({s, s, s})",
@@ -73,7 +75,8 @@ test.each([
   expect(() => run(source)).toThrow('needs a string of more than')
 })
 
-test('the sandbox does not keep the meter of a refused script', () => {
+test('the Lua VM does not keep the meter of a script that does not compile', () => {
+  // The VM is private to the interpreter. The spy reveals it, as the `this` of the call.
   const begin = vi.spyOn(LuaVm.prototype, 'begin')
   onTestFinished(() => begin.mockRestore())
   expect(() => run('return (')).toThrow('Error compiling script')

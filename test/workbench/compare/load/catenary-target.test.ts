@@ -38,33 +38,33 @@ describe('a load on the store', () => {
     expect(writes.map(({ identity }) => identity?.requestNumber)).toEqual([undefined, 1, 2])
   })
 
+  // On the fast path, the client sends a read without submitting it to its `ClientEngine`.
   test.each(['spread', 'nearest', 'head', 'tail'] as const)(
     'calls the public `get`, and each read takes the fast path with the policy %s',
-    async (reads) => {
+    async (readPolicy) => {
       const { spec } = await startFakeServer(1)
-      const target = await openLoadTarget({ ...spec, reads })
+      const target = await openLoadTarget({ ...spec, reads: readPolicy })
       onTestFinished(() => target.close())
       const get = vi.spyOn(Client.prototype, 'get')
-      const submitToStateMachine = vi.spyOn(ClientEngine.prototype, 'submit')
+      const submitToEngine = vi.spyOn(ClientEngine.prototype, 'submit')
       onTestFinished(() => void vi.restoreAllMocks())
 
       const operations = Array.from({ length: 64 }, (_, i) => read(`user${i}`))
       expect(await submitAll(target, operations)).toEqual(operations.map(() => null))
-      expect(get).toHaveBeenCalledTimes(64)
-      expect(submitToStateMachine).toHaveBeenCalledTimes(0)
+      expect(get).toHaveBeenCalledTimes(operations.length)
+      expect(submitToEngine).toHaveBeenCalledTimes(0)
 
       // A write has no fast path, so it shows that the spy sees the other path.
       await submitAll(target, [update('a')])
-      expect(submitToStateMachine).toHaveBeenCalledTimes(1)
+      expect(submitToEngine).toHaveBeenCalledTimes(1)
     },
   )
 
   test('spreads its keys over the chains', async () => {
     const { heard, target } = await openTarget({ chainCount: 2 })
     const keys = Array.from({ length: 20 }, (_, i) => `user${i}`)
-    expect(new Set(await submitAll(target, [...keys.map(read), ...keys.map(update)]))).toEqual(
-      new Set([null]),
-    )
+    const errors = await submitAll(target, [...keys.map(read), ...keys.map(update)])
+    expect(errors.filter((error) => error !== null)).toEqual([])
     expect(new Set(heard.map(({ chain }) => chain))).toEqual(new Set(['c0', 'c1']))
   })
 
@@ -78,10 +78,10 @@ describe('a load on the store', () => {
   })
 
   test('reports a refused request as an error', async () => {
-    const failure = { type: 'failure', code: 'BAD_ARGUMENT', message: 'refused' } as const
+    const failure = { type: 'failure', code: 'BAD_ARGUMENT', message: 'the server says no' } as const
     const { target } = await openTarget({
       answer: ({ call }) => ({ type: 'failed', call, failure, map: null }),
     })
-    expect(await submitAll(target, [read('a')])).toEqual([expect.stringContaining('refused')])
+    expect(await submitAll(target, [read('a')])).toEqual([expect.stringContaining(failure.message)])
   })
 })

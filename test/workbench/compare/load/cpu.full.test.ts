@@ -1,3 +1,4 @@
+/** Tests how a comparison reads the CPU time of a process, and limits it with a control group of Linux. */
 import { spawn } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -44,16 +45,19 @@ describe('a CPU quota', () => {
     try {
       quota = openCpuQuotaGroups()
     } catch (error) {
+      // Not every machine lets us create control groups.
       expect(String(error)).toMatch(/control group/)
       return skip(String(error))
     }
     onTestFinished(() => quota.close())
     const pid = startBusyProcess()
 
-    quota.limit('spinning', pid, 20)
-    const folder = join(groupRoot(quota.version), ownGroup(pid, quota.version))
-    expect(folder).toContain('spinning')
-    // The quota is 20 % of a core. The threshold allows for the coarse accounting of CPU time.
+    const groupName = 'spinning'
+    const percentOfCore = 20
+    quota.limit(groupName, pid, percentOfCore)
+    const folder = join(groupRoot(quota.version), groupOfProcess(pid, quota.version))
+    expect(folder).toContain(groupName)
+    // The threshold is above the quota, because the accounting of CPU time is coarse.
     expect(await measureCpuShare(pid)).toBeLessThan(0.35)
 
     quota.close()
@@ -92,7 +96,7 @@ function groupRoot(version: 1 | 2): string {
 }
 
 /** Returns the path of a process's control group, relative to that mount. */
-function ownGroup(pid: number, version: 1 | 2): string {
+function groupOfProcess(pid: number, version: 1 | 2): string {
   for (const line of readFileSync(`/proc/${pid}/cgroup`, 'utf8').split('\n')) {
     const [hierarchyId, controllers, path] = line.split(':')
     const hasCpu = version === 1 ? controllers?.split(',').includes('cpu') : hierarchyId === '0'

@@ -1,3 +1,4 @@
+/** Tests the filling of a store with its first records, and the load that follows, on fake targets. */
 import { expect, test } from 'vitest'
 import { insertInitialRecords } from '../../../../workbench/compare/load/initial-records.ts'
 import { runLoad } from '../../../../workbench/compare/load/run-load.ts'
@@ -8,6 +9,7 @@ import { shortLoad } from './short-load.ts'
 test('a load uses only the records that were inserted before it', async () => {
   const keys = new Set<string>()
   const target: LoadTarget = {
+    // Every request for a key that has not been inserted fails.
     submit({ type, key }, done) {
       if (type === 'insert') keys.add(key)
       setImmediate(() => done(keys.has(key) ? null : `${key} is missing`))
@@ -19,7 +21,7 @@ test('a load uses only the records that were inserted before it', async () => {
   expect(keys.size).toBe(300)
   const { figures } = await runLoad(shortLoad({ workload }), [target])
   expect(figures.errors).toBe(0)
-  expect(figures.all?.count).toBeGreaterThan(100)
+  expect(figures.all?.count, 'the load has made many requests').toBeGreaterThan(100)
 })
 
 test('a load reports the first error of a target that fails from its tenth request on', async () => {

@@ -1,6 +1,8 @@
 /**
  * Tests the load of a slice, which is one period of measurement, in virtual time. Unless a test says
  * otherwise, the load is a closed loop of 4 outstanding reads, measured for 200 ms after a lead-in of 50 ms.
+ * A closed loop sends a new request when one ends. An open loop sends requests at a given rate, but holds
+ * them back while `outstandingMax` are in flight.
  */
 import { describe, expect, test } from 'vitest'
 import { createPreciseHistogram, summarizeLatencies } from '../../../../workbench/compare/load/latencies.ts'
@@ -11,7 +13,7 @@ import { readWriteWorkload, ycsbWorkload } from '../../../../workbench/compare/w
 import { VirtualTimeScheduler } from '../../../../workbench/sim/kernel/scheduler.ts'
 import { shortLoad } from './short-load.ts'
 
-/** Returns when a request is answered, and with which error. Null means never. */
+/** Returns the time of a request's answer, and its error if it fails. Returns null if no answer comes. */
 type FakeStore = (
   operation: SingleRequestLoadOperation,
   nowMs: number,
@@ -24,6 +26,7 @@ const openLoop = (perSecond: number, { outstandingMax = 1000 } = {}) =>
   ({ type: 'open', perSecond, outstandingMax }) as const
 const halfWrites = readWriteWorkload(50, { valueBytes: 10, recordCount: 10 })
 
+/** Runs the default load with `change` until it has ended. Returns its figures, and what each client sent. */
 function run(change: Partial<LoadSpec>, store: FakeStore, { clientCount = 1 } = {}) {
   const scheduler = new VirtualTimeScheduler()
   const now = () => scheduler.nowUs / 1000
@@ -52,6 +55,7 @@ function run(change: Partial<LoadSpec>, store: FakeStore, { clientCount = 1 } = 
   )
 
   const load = new SliceLoadRunner(shortLoad(change), targets, { now, after })
+  // Sends an open loop's requests when they are due. Each wait is at least 1 µs, so that time advances.
   const tick = () => {
     load.issueDue()
     if (Number.isFinite(load.nextDueMs)) after(Math.max(0.001, load.nextDueMs - now()), tick)
@@ -72,14 +76,17 @@ test('`startGapMs` spaces out the first requests of a closed loop, and later one
     return { atMs: nowMs + 20 }
   }
   run({ loop: { type: 'closed', outstanding: 4 }, startGapMs: 5 }, store, { clientCount: 2 })
-  expect(sentMs.slice(0, 7)).toEqual([0, 5, 10, 15, 20, 25, 30])
+  const firstRequestsMs = [0, 5, 10, 15]
+  // Each answer comes after 20 ms, and causes the next request.
+  const nextRequestsMs = firstRequestsMs.map((ms) => ms + 20)
+  expect(sentMs.slice(0, 8)).toEqual([...firstRequestsMs, ...nextRequestsMs])
 })
 
 describe.each([{ type: 'closed', outstanding: 1 } as const, openLoop(100)])(
   'a slice of a $type loop',
   (loop) => {
     const load = { workload: readWriteWorkload(90, { valueBytes: 10, recordCount: 10 }), loop }
-    // The slice is extended until it has this many reads and writes, but to at most `msMax`.
+    // The slice is extended until it has this many reads and writes. If it reaches `msMax`, it is *capped*.
     const enough = { reads: 20, writes: 20, msMax: 5000 }
     // Both loops make 100 requests a second, of which 10 are writes. So 20 writes take about 2 s.
 
@@ -99,7 +106,8 @@ describe.each([{ type: 'closed', outstanding: 1 } as const, openLoop(100)])(
     })
 
     test('does not count failed requests as samples', () => {
-      expect(run({ ...load, enough }, (_, nowMs) => ({ atMs: nowMs + 1, error: 'no' })).isCapped).toBe(true)
+      const failing: FakeStore = (_, nowMs) => ({ atMs: nowMs + 1, error: 'refused' })
+      expect(run({ ...load, enough }, failing).isCapped).toBe(true)
     })
 
     test('ends at its cap, and says so', () => {
@@ -114,7 +122,7 @@ describe.each([{ type: 'closed', outstanding: 1 } as const, openLoop(100)])(
   },
 )
 
-test('percentiles are right to 0.2 %', () => {
+test('the percentiles of a slice’s histogram are right to 0.2 %', () => {
   const latencies = createPreciseHistogram()
   expect(summarizeLatencies(latencies)).toBeNull()
   // The latencies are 1, 2, ..., 10,000 µs. The histogram takes them in milliseconds.
@@ -171,7 +179,7 @@ describe('a closed loop', () => {
 
   test('goes on after errors, without flooding a dead store', () => {
     const result = run({}, (_, nowMs) => ({ atMs: nowMs, error: 'it is dead' }))
-    // Each of the 4 outstanding requests fails once in 10 ms, for 200 ms.
+    // The load pauses for 10 ms after an error, so each of the 4 outstanding requests fails 20 times.
     expect(result).toMatchObject({ perSecond: 0, errors: 80, firstError: 'it is dead', all: null })
   })
 
@@ -191,7 +199,10 @@ describe('an open loop', () => {
   })
 
   test('counts a stall for every request that was due meanwhile, also for those that it held back', () => {
-    const stalling: FakeStore = (_, nowMs) => ({ atMs: nowMs >= 60 && nowMs < 210 ? 210 : nowMs + 0.01 })
+    const stall = { fromMs: 60, untilMs: 210 }
+    const stalling: FakeStore = (_, nowMs) => ({
+      atMs: nowMs >= stall.fromMs && nowMs < stall.untilMs ? stall.untilMs : nowMs + 0.01,
+    })
     const result = run({ loop: openLoop(1000, { outstandingMax: 10 }) }, stalling)
     expect(result.clients[0]?.inFlightMax).toBe(10)
     expect(result.all?.count).toBe(200)
@@ -203,6 +214,7 @@ describe('an open loop', () => {
     const result = run({ loop: openLoop(20_000, { outstandingMax: 10 }) }, answeringAfterMs(20))
     // 4,000 requests are due in the 200 ms, but only 10 are answered every 20 ms. So most are never sent.
     expect(result).toMatchObject({ perSecond: 500, all: { count: 4000 } })
+    // The load gives them up at 350 ms, 100 ms after the measurement. The median one was due at 150 ms.
     expect(result.all?.p50Us).toBeGreaterThan(190_000)
     expect(result.endedMs).toBeLessThan(400)
   })
@@ -217,6 +229,7 @@ describe('an open loop', () => {
     const { timeline } = run(load, ({ type }, nowMs) =>
       type === 'read' || nowMs < 550 ? { atMs: nowMs + 1 } : null,
     )
+    /** Returns the beginnings of the intervals whose requests took far longer than the usual 1 ms. */
     const slowIntervalsMs = (kind: 'reads' | 'writes') =>
       timeline?.filter((one) => (one[kind]?.p99Us ?? 0) > 2000).map(({ atMs }) => atMs)
     // Each interval of 250 ms has 500 requests. The writes are blocked from 550 ms, which is 500 ms after the

@@ -16,11 +16,13 @@ function hashOf(value: number): Hash64 {
 
 const asBigInt = ({ high, low }: Hash64) => (BigInt(high) << 32n) | BigInt(low)
 
-/** A slow reference version that follows the definition directly. */
+const FNV_OFFSET_BASIS = 0xcbf29ce484222325n
+const FNV_PRIME = 1099511628211n
+
+/** A slow reference: FNV-1a of the eight bytes, lowest first. Like YCSB, it returns the absolute value. */
 function slowHash(value: bigint): bigint {
-  let hash = 0xcbf29ce484222325n
-  for (let i = 0n; i < 8n; i++)
-    hash = BigInt.asUintN(64, (hash ^ ((value >> (8n * i)) & 0xffn)) * 1099511628211n)
+  let hash = FNV_OFFSET_BASIS
+  for (let i = 0n; i < 8n; i++) hash = BigInt.asUintN(64, (hash ^ ((value >> (8n * i)) & 0xffn)) * FNV_PRIME)
   const signed = BigInt.asIntN(64, hash)
   return signed < 0n ? -signed : signed
 }
@@ -42,7 +44,7 @@ describe('FNV-1a of a number', () => {
     )
   })
 
-  test('remainders are exact', () => {
+  test('has an exact remainder for any count up to 2^37, the limit of hashModulo', () => {
     fc.assert(
       fc.property(fc.maxSafeNat(), fc.integer({ min: 1, max: 2 ** 37 }), (value, count) => {
         expect(hashModulo(hashOf(value), count)).toBe(Number(slowHash(BigInt(value)) % BigInt(count)))

@@ -11,11 +11,15 @@ import {
 import { Rng } from '../../../../workbench/sim/kernel/rng.ts'
 
 const DRAWS = 20_000
+const RECORD_COUNT = 100
+
+/** Returns YCSB's read-only workload C, with some fields changed. */
 const spec = (change: Partial<WorkloadSpec>): WorkloadSpec => ({
-  ...ycsbWorkload('C', { recordCount: 100, valueBytes: 10 }),
+  ...ycsbWorkload('C', { recordCount: RECORD_COUNT, valueBytes: 10 }),
   ...change,
 })
 
+/** Draws `count` operations, and tells the generator at once that each insert has succeeded. */
 function draw(workload: WorkloadSpec, { count = DRAWS, seed = 5 } = {}): LoadOperation[] {
   const generator = new WorkloadOperationGenerator(workload, new Rng(seed))
   return Array.from({ length: count }, () => {
@@ -52,7 +56,7 @@ describe('the operations of a workload', () => {
     expect(drawWithSeed(1)).not.toEqual(drawWithSeed(2))
   })
 
-  test('scan lengths range from 1 to 100, with their mean in the middle', () => {
+  test('in workload E, scan lengths range from 1 to 100, with their mean in the middle', () => {
     const scans = draw(ycsbWorkload('E', { recordCount: 100, valueBytes: 1 })).flatMap((operation) =>
       operation.type === 'scan' ? [operation.limit] : [],
     )
@@ -74,11 +78,10 @@ describe('the operations of a workload', () => {
   })
 
   test('a zipfian scan starts only at records that exist, while inserts add more', () => {
-    const operations = draw(spec({ shares: { scan: 0.5, insert: 0.5 }, scanLengthMax: 5 }), {
-      count: 5000,
-      seed: 1,
-    })
-    const existingKeys = new Set(Array.from({ length: 100 }, (_, i) => ycsbKeyName(i)))
+    const count = 5000
+    const workload = spec({ shares: { scan: 0.5, insert: 0.5 }, scanLengthMax: 5 })
+    const operations = draw(workload, { count, seed: 1 })
+    const existingKeys = new Set(Array.from({ length: RECORD_COUNT }, (_, i) => ycsbKeyName(i)))
     let scanCount = 0
     for (const { type, key } of operations) {
       if (type === 'insert') existingKeys.add(key)
@@ -87,7 +90,7 @@ describe('the operations of a workload', () => {
         expect(existingKeys.has(key), key).toBe(true)
       }
     }
-    expect(scanCount).toBe(5000 / 2)
+    expect(scanCount).toBe(count / 2)
   })
 
   test('writes can have another skew than reads', () => {
@@ -102,11 +105,12 @@ describe('the operations of a workload', () => {
       new Set(operations.filter(({ type }) => type === wanted).map(({ key }) => key)).size
     // A skew of 4 puts nearly all reads on a few of the 100 records. A skew of 0 is uniform.
     expect(keyCountOf('read')).toBeLessThan(30)
-    expect(keyCountOf('update')).toBe(100)
+    expect(keyCountOf('update')).toBe(RECORD_COUNT)
   })
 
   test('uniform draws find every record', () => {
-    expect(new Set(draw(spec({ keys: { type: 'uniform' } })).map(({ key }) => key)).size).toBe(100)
+    const drawnKeys = new Set(draw(spec({ keys: { type: 'uniform' } })).map(({ key }) => key))
+    expect(drawnKeys.size).toBe(RECORD_COUNT)
   })
 
   test('a repeated read of a record reuses its operation object', () => {
@@ -114,17 +118,16 @@ describe('the operations of a workload', () => {
     expect(reads[0]).toBe(reads[1])
   })
 
-  test('shares that do not add up are refused', () => {
+  test('shares that do not add up to 1 are refused', () => {
     expect(() => draw(spec({ shares: { read: 0.5 } }))).toThrow('add up to 0.5')
   })
 })
 
 test('every hundred operations have the shares of the workload, at other positions each time', () => {
   const generator = new WorkloadOperationGenerator(ycsbWorkload('B', { recordCount: 10 }), new Rng(1))
-  // Each block lists the positions of its updates. Workload B has 5 % updates.
-  const blocks = Array.from({ length: 20 }, () =>
-    Array.from({ length: 100 }, (_, i) => (generator.next().type === 'update' ? [i] : [])).flat(),
-  )
-  expect(new Set(blocks.map(({ length }) => length))).toEqual(new Set([5]))
-  expect(new Set(blocks.map(String)).size).toBe(20)
+  const drawUpdatePositions = () =>
+    Array.from({ length: 100 }, (_, i) => (generator.next().type === 'update' ? [i] : [])).flat()
+  const positionsByBlock = Array.from({ length: 20 }, drawUpdatePositions)
+  for (const positions of positionsByBlock) expect(positions, 'workload B has 5 % updates').toHaveLength(5)
+  expect(new Set(positionsByBlock.map(String)).size, 'no two blocks are equal').toBe(positionsByBlock.length)
 })

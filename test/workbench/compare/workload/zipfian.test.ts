@@ -1,3 +1,7 @@
+/**
+ * Tests the distributions of keys. In YCSB's generator the skew is called `constant`, and is 0.99 by default.
+ * Zeta is the sum of the weights 1 / rank^skew of all items. Items count from 0, and ranks from 1.
+ */
 import { describe, expect, test } from 'vitest'
 import {
   createScrambledZipfianPicker,
@@ -34,11 +38,12 @@ describe('zeta', () => {
     let sum = 0
     for (let i = 1; i <= 2_000_000; i++) sum += 1 / i ** 0.99
     expect(zipfianZetaSum(2_000_000, 0.99)).toBeCloseTo(sum, 8)
+    // A third argument leaves out that many of the first terms.
     expect(zipfianZetaSum(300_000, 0.99) + zipfianZetaSum(2_000_000, 0.99, 300_000)).toBeCloseTo(sum, 8)
   })
 
-  test('matches YCSB’s constant for ten billion items', () => {
-    // YCSB's constant is a sum of ten billion rounded terms, so it is only approximately equal.
+  test('matches YCSB’s value for ten billion items', () => {
+    // YCSB's value is a sum of ten billion rounded terms, so it is only approximately equal.
     expect(zipfianZetaSum(SCRAMBLED_ZIPFIAN_ITEM_COUNT, 0.99)).toBeCloseTo(SCRAMBLED_ZIPFIAN_ZETA, 6)
   })
 })
@@ -62,14 +67,14 @@ describe('an exact Zipf distribution', () => {
   })
 })
 
-describe('zipfian', () => {
+describe('YCSB’s approximate generator', () => {
   test('frequencies follow 1 / rank^0.99', () => {
     const rng = new Rng(7)
     const zipfian = new ZipfianGenerator(1000)
     const found = shares(1000, () => zipfian.next(rng))
     const zetaSum = zipfianZetaSum(1000, 0.99)
-    // The first two frequencies are exact, apart from sampling noise. Gray's approximation of the rest is
-    // known to be off by a few percent.
+    // The first two frequencies are exact, apart from sampling noise. The generator approximates the rest,
+    // and is known to be off by a few percent.
     expect(found[0]).toBeCloseTo(1 / zetaSum, 2)
     expect(found[1]).toBeCloseTo(0.5 ** 0.99 / zetaSum, 2)
     const topTenShare = found.slice(0, 10).reduce((sum, share) => sum + share, 0)
@@ -91,14 +96,14 @@ describe('zipfian', () => {
   })
 
   test('a generator that has grown draws like one that was created at that size', () => {
-    const [grown, made] = [new ZipfianGenerator(10), new ZipfianGenerator(5000)]
+    const [grown, created] = [new ZipfianGenerator(10), new ZipfianGenerator(5000)]
     for (const count of [11, 500, 4999, 5000]) grown.grow(count)
-    expect(grown.zeta).toBeCloseTo(made.zeta, 10)
-    const [a, b] = [new Rng(3), new Rng(3)]
-    for (let i = 0; i < 100; i++) expect(grown.next(a)).toBe(made.next(b))
+    expect(grown.zeta).toBeCloseTo(created.zeta, 10)
+    const [grownRng, createdRng] = [new Rng(3), new Rng(3)]
+    for (let i = 0; i < 100; i++) expect(grown.next(grownRng)).toBe(created.next(createdRng))
   })
 
-  test('refuses zero items, and a constant of 1', () => {
+  test('refuses zero items, and a skew of 1', () => {
     expect(() => new ZipfianGenerator(0)).toThrow('at least 1')
     expect(() => new ZipfianGenerator(10, { constant: 1 })).toThrow('not 1')
   })
@@ -109,17 +114,17 @@ describe('scrambled zipfian', () => {
     const rng = new Rng(11)
     const draw = createScrambledZipfianPicker(1000)
     const found = shares(1000, () => draw(rng))
-    // Item 0 gets 1/26.47 of all draws, and item 1 about half as many. Their records are chosen by the FNV
+    // Item 0 gets 1 / zeta of all draws, and item 1 about half as many. Their records are chosen by the FNV
     // hashes of 0 and 1, which are the long numbers below. The other items are spread over all records.
-    const first = Number(6284781860667377211n % 1000n)
-    const second = Number(8517097267634966620n % 1000n)
-    expect(found.indexOf(Math.max(...found))).toBe(first)
-    expect(found[first]).toBeCloseTo(1 / SCRAMBLED_ZIPFIAN_ZETA, 2)
-    expect(found[second]).toBeCloseTo(0.5 ** 0.99 / SCRAMBLED_ZIPFIAN_ZETA, 2)
+    const recordOfItem0 = Number(6284781860667377211n % 1000n)
+    const recordOfItem1 = Number(8517097267634966620n % 1000n)
+    expect(found.indexOf(Math.max(...found))).toBe(recordOfItem0)
+    expect(found[recordOfItem0]).toBeCloseTo(1 / SCRAMBLED_ZIPFIAN_ZETA, 2)
+    expect(found[recordOfItem1]).toBeCloseTo(0.5 ** 0.99 / SCRAMBLED_ZIPFIAN_ZETA, 2)
     expect(Math.min(...found)).toBeGreaterThan(0)
   })
 
-  test('a smaller constant spreads the draws almost evenly', () => {
+  test('a skew of 0.5 spreads the draws almost evenly', () => {
     const rng = new Rng(2)
     const draw = createScrambledZipfianPicker(100, 0.5)
     const found = shares(100, () => draw(rng))

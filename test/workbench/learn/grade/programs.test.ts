@@ -1,5 +1,6 @@
 /** Tests students' replicas that run as real processes, and the grader's messages when they misbehave. */
 import { existsSync, readFileSync } from 'node:fs'
+import nodeModule from 'node:module'
 import { expect, test } from 'vitest'
 import { formatGrade } from '../../../../workbench/learn/grade/grade.ts'
 import { gradeFile, handIn } from './students.ts'
@@ -7,8 +8,11 @@ import { gradeFile, handIn } from './students.ts'
 const SEED_COUNT = 2
 const grade = (file: string, timeoutMs?: number) => gradeFile(file, SEED_COUNT, timeoutMs)
 
-/** Creates a program that runs these shell commands when its first event arrives. */
-const script = (commands: string) =>
+/**
+ * Writes a student's program for lab 1, and returns its path. The program greets the grader, runs these shell
+ * commands when its first event arrives, and then sleeps.
+ */
+const shellProgram = (commands: string) =>
   handIn('replica', `#!/bin/sh\necho '{"type":"hello","lab":1}'\nread event\n${commands}\nsleep 600\n`)
 
 test.each([
@@ -21,31 +25,37 @@ test.each([
   ['prints for ever', 'yes >&2', /lines are left out.*more than a million characters/s],
   ['writes a line without an end', 'cat /dev/zero', /more than a million characters/],
 ])('the grade of a program that %s names the problem', async (_, commands, message) => {
-  const result = await grade(script(commands))
-  expect(result).toMatchObject({ points: 0, runs: 1 })
+  const result = await grade(shellProgram(commands))
+  expect(result, 'the grading ends after the first run').toMatchObject({ points: 0, runs: 1 })
   expect(formatGrade(result)).toMatch(message)
 })
 
 test('the grade of a program that hangs names the unfinished event', async () => {
   const timeoutMs = 50
-  expect(formatGrade(await grade(script(''), timeoutMs))).toMatch(/did not finish the event "start".*flush/s)
+  expect(formatGrade(await grade(shellProgram(''), timeoutMs))).toMatch(
+    /did not finish the event "start".*flush/s,
+  )
 })
 
 test('a background process that a program has started ends with the program', async () => {
-  const file = script('sleep 600 & echo $! > "$0.pid"; echo garbage')
+  // The program saves the pid of its child. Its invalid output then ends the grading.
+  const file = shellProgram('sleep 600 & echo $! > "$0.pid"; echo garbage')
   await grade(file)
   const pid = readFileSync(`${file}.pid`, 'utf8').trim()
   const isRunning = () => existsSync(`/proc/${pid}`) && readFileSync(`/proc/${pid}/cmdline`, 'utf8') !== ''
   await expect.poll(isRunning).toBe(false)
 })
 
-test('a file that is missing, cannot be started, or names an unknown lab is not graded', async () => {
+test('a file that is missing, cannot start, has an unknown lab or a syntax error is not graded', async () => {
   await expect(grade('none.ts')).rejects.toThrow('there is no file')
-  await expect(grade('docs')).rejects.toThrow('there is no file')
+  await expect(grade('docs'), 'a folder').rejects.toThrow('there is no file')
   await expect(grade(handIn('replica', '#!/no/such/interpreter\n'))).rejects.toThrow('cannot be started')
   await expect(grade(handIn('replica', `#!/bin/sh\necho '{"type":"hello","lab":9}'`))).rejects.toThrow(
     '1, 2, 3 or 4',
   )
   const unfinished = handIn('open.ts', 'export const lab: number = 1\nexport function createReplica() {')
-  await expect(grade(unfinished)).rejects.toThrow(/TypeScript cannot read it|open.ts cannot be loaded/)
+  // A newer Node removes the types itself. With an older one, the grader calls the TypeScript compiler.
+  await expect(grade(unfinished)).rejects.toThrow(
+    'stripTypeScriptTypes' in nodeModule ? 'open.ts cannot be loaded' : 'TypeScript cannot read it',
+  )
 })

@@ -9,6 +9,7 @@ import {
 const trace = {
   title: 'lab 3, failures',
   failure: 'an acknowledged write is at every member: put #1 was acknowledged, and n2 does not hold it',
+  // These are lines of the grader's report. It indents what a replica does in response to an event.
   steps: [
     'client-2 asks n1: put y=v1 (#1)',
     'n1 -> n2: {"kind":"append"}',
@@ -34,6 +35,7 @@ describe('the trace of a graded run', () => {
   })
 
   test('that is too long keeps its end', () => {
+    // These 400,000 characters are twice as many as a URL may have.
     const steps = Array.from({ length: 400 }, (_, i) => `${i} ${'x'.repeat(1000)}`)
     const decoded = decodeRunTraceFromUrl(encodeRunTraceForUrl({ ...trace, steps }))
     if ('error' in decoded) throw new Error(decoded.error)
@@ -55,15 +57,14 @@ describe('the trace of a graded run', () => {
   test('is drawn with its messages, its dead servers, and the failure at the end', () => {
     const frames = runTraceToSlideshowFrames(trace)
     // Each step has a frame, and the failure has one more.
-    expect(frames.map(({ arrows }) => arrows)).toMatchObject([
-      [{ from: 'client-2', to: 'n1' }],
-      [{ from: 'n1', to: 'n2' }],
-      [], // n3 learns of the epoch
-      [], // n2 crashes
-      [{ from: 'n1', to: 'client-2' }],
-      [],
+    expect(frames).toMatchObject([
+      { caption: '1. client-2 asks n1: put y=v1 (#1)', arrows: [{ from: 'client-2', to: 'n1' }] },
+      { caption: '2. n1 -> n2: {"kind":"append"}', arrows: [{ from: 'n1', to: 'n2' }] },
+      { caption: '3. n3 learns of epoch 2: n1 n2', arrows: [] },
+      { caption: '4. n2 crashes; what it had sent is lost', arrows: [] },
+      { caption: '5. n1 answers #1', arrows: [{ from: 'n1', to: 'client-2' }] },
+      { caption: trace.failure, arrows: [], tone: 'bad' },
     ])
-    expect(frames.at(-1)).toMatchObject({ tone: 'bad', caption: trace.failure })
     expect(frames.at(-1)?.nodes.map(({ id, state }) => `${id} ${state}`)).toEqual([
       'client-2 up',
       'n1 up',

@@ -52,8 +52,8 @@ function flawsOf(
   return flaws
 }
 
-describe.each([true, false])('narrow: %s', (isNarrow) => {
-  test.each([true, false])('small and large clusters fit, with details: %s', (isDetailed) => {
+describe.each([true, false])('on a narrow screen: %s', (isNarrow) => {
+  test.each([true, false])('the boxes of any cluster fit and do not overlap (details: %s)', (isDetailed) => {
     for (const servers of [1, 2, 3, 4, 7, 10])
       for (const coordinators of [0, 1, 3, 5])
         for (const clients of [0, 1, 2, 8]) {
@@ -86,6 +86,7 @@ describe('messages', () => {
       isNarrow: false,
     },
   )
+  /** Builds a message that is halfway from the client to the second server. */
   const message = (id: number, overrides: Partial<Message> = {}): Message => ({
     id,
     from: 'client-1',
@@ -96,24 +97,28 @@ describe('messages', () => {
     ...overrides,
   })
 
-  test('at the same position of a link are drawn as one, unless the reader has chosen one', () => {
-    const chosen = message(3, { control: { label: '', isOn: true, press: () => {} } })
-    const back = message(4, { from: 'server-2', to: 'client-1' })
-    const placed = placeMessages({ messages: [message(1), message(2), chosen, back], links: [] }, layout)
+  /** The control of a message that the reader has selected. Such a message is never hidden. */
+  const selectedControl = { label: '', isOn: true, press: () => {} }
+
+  test('at one position and with one direction are drawn as one, unless the reader has selected one', () => {
+    const first = message(1)
+    const hidden = message(2)
+    const selected = message(3, { control: selectedControl })
+    const opposite = message(4, { from: 'server-2', to: 'client-1' })
+    const placed = placeMessages({ messages: [first, hidden, selected, opposite], links: [] }, layout)
     // `coveredCount` counts the messages that are hidden behind this one.
-    expect(placed.map(({ message, coveredCount }) => ({ id: message.id, coveredCount }))).toEqual([
-      { id: 1, coveredCount: 1 },
-      { id: 3, coveredCount: 0 },
-      { id: 4, coveredCount: 0 },
+    expect(placed).toMatchObject([
+      { message: first, coveredCount: 1 },
+      { message: selected, coveredCount: 0 },
+      { message: opposite, coveredCount: 0 },
     ])
   })
 
   test('get labels on free sides, and none if no side is free', () => {
-    const control = { label: '', isOn: true, press: () => {} }
-    const placed = placeMessages(
-      { messages: [1, 2, 3].map((id) => message(id, { label: 'put x', control })), links: [] },
-      layout,
-    )
+    // All three are selected, so they are all drawn at the same position, and compete for the room around it.
+    const messages = [1, 2, 3].map((id) => message(id, { label: 'put x', control: selectedControl }))
+    const placed = placeMessages({ messages, links: [] }, layout)
+    // A label's position is relative to its message.
     const [right, left, none] = placed.map(({ label }) => label?.x)
     expect(right).toBeGreaterThan(MESSAGE_RADIUS)
     expect(left).toBeLessThan(-MESSAGE_RADIUS)
@@ -124,10 +129,12 @@ describe('messages', () => {
 test('the timer of a Raft follower runs down while its leader is dead', () => {
   const leaderlessFrame = leaderCrashSlideshow().find(({ caption }) => caption.includes('heartbeats stop'))
   if (leaderlessFrame === undefined) throw new Error('the slideshow has changed')
-  // The first server's timeout is 15 ticks. `played` is the share of the frame's animation that has run.
-  const ticksLeft = (played?: number) =>
-    Math.round(15 * (framePicture(leaderlessFrame, played).machines[0]?.timer ?? 0))
-  expect(ticksLeft(0)).toBe(15)
-  expect(ticksLeft(0.5)).toBe(8)
-  expect(ticksLeft()).toBe(1)
+  // The first machine is the follower S1. Its `timer` is the share of its election timeout that is left.
+  const timeoutTicks = 15
+  const ticksLeft = (wavesPlayed?: number) =>
+    Math.round(timeoutTicks * (framePicture(leaderlessFrame, wavesPlayed).machines[0]?.timer ?? 0))
+  // An animation consists of parts that are called waves. This frame has one, in which 14 ticks pass.
+  expect(ticksLeft(0), 'at the start of the frame').toBe(timeoutTicks)
+  expect(ticksLeft(0.5), 'halfway').toBe(timeoutTicks - 7)
+  expect(ticksLeft(), 'at the end of the frame').toBe(timeoutTicks - 14)
 })

@@ -1,4 +1,7 @@
-/** Checks the first screen and the essay in a browser. The tests wait for frames, not for fixed times. */
+/**
+ * Checks the teaching page's first screen, and its essay (`#five-minutes`), in a browser. Pages have reduced
+ * motion unless a test turns it off. The class `.letter` marks a drawn message.
+ */
 import type { Locator, Page } from 'playwright-core'
 import { expect, test } from 'vitest'
 import { PAGE_DOCUMENTS } from '../../../../workbench/learn/page/documents.ts'
@@ -73,6 +76,8 @@ test('the race against a quorum shows no result before the reader has guessed', 
   expect(await figure.textContent()).not.toMatch(/wins|takes/)
   await figure.getByRole('button', { name: 'I guess CRAQ' }).press('Enter')
   await figure.getByText('a read takes').first().waitFor()
+
+  // The second race asks for a new guess. With reduced motion, its result is shown without an animation.
   await page.emulateMedia({ reducedMotion: 'reduce' })
   await figure.getByRole('button', { name: 'A few writes' }).click()
   await figure.getByText('Whose writes are done sooner?').waitFor()
@@ -83,6 +88,7 @@ test('the race against a quorum shows no result before the reader has guessed', 
 test('the keyboard moves the slider, and more writes make more reads dirty and the gain smaller', async () => {
   const page = await open({ hash: '#five-minutes', ...PHONE })
   const figure = page.locator('figure.gain')
+  /** Presses a key on the slider. The gain is how many times faster CRAQ is than the plain chain. */
   const resultAfter = async (key: string) => {
     await figure.getByRole('slider', { name: 'Writes' }).press(key)
     const text = (await page.locator('figure.gain[aria-busy=false]').textContent()) ?? ''
@@ -90,25 +96,30 @@ test('the keyboard moves the slider, and more writes make more reads dirty and t
     return { text, dirtyPercent: Number(/(\d+) %/.exec(text)?.[1]), gain: chainMs / craqMs }
   }
   await scrollToCentre(figure)
-  const some = await resultAfter('ArrowRight')
-  const none = await resultAfter('Home')
-  const many = await resultAfter('End')
-  expect(some.text).toContain('3 a second')
-  expect([none.dirtyPercent, many.dirtyPercent]).toEqual([0, 100])
-  expect(some.dirtyPercent).toBeGreaterThan(0)
-  expect(some.gain).toBeLessThan(none.gain)
-  expect(many.gain).toBeLessThan(some.gain)
+  // The slider starts at 2 writes a second. Home selects no writes, and End the most.
+  const fewWrites = await resultAfter('ArrowRight')
+  const noWrites = await resultAfter('Home')
+  const manyWrites = await resultAfter('End')
+  expect(fewWrites.text).toContain('3 a second')
+  expect(noWrites.dirtyPercent).toBe(0)
+  expect(fewWrites.dirtyPercent).toBeGreaterThan(0)
+  expect(manyWrites.dirtyPercent).toBe(100)
+  expect(fewWrites.gain).toBeLessThan(noWrites.gain)
+  expect(manyWrites.gain).toBeLessThan(fewWrites.gain)
   expect(await figure.locator('.letter.is-query').count()).toBeGreaterThan(0)
   expect(await isMoving(figure), 'with reduced motion').toBe(false)
 })
 
 test('on a phone with reduced motion, nothing moves, and the keyboard steps to a stale read', async () => {
   const page = await open({ hash: '#five-minutes', ...PHONE })
+  // The opening figure offers Play, so it is paused.
   expect(await page.locator('.opening button').textContent()).toBe('Play')
   const load = figureWith(page, '100 reads a second')
   await scrollToCentre(load)
   await load.getByText('The tail keeps up').waitFor()
   expect(await isMoving(load)).toBe(false)
+
+  // In this figure, a server answers with its old clean value. So A is read after B was written.
   const figure = figureWith(page, 'The clean value')
   await scrollToCentre(figure)
   await figure.getByText('link to the tail').waitFor()

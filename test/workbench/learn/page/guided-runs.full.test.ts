@@ -1,6 +1,9 @@
 /**
  * Tests the guided runs of the teaching page in a browser. A guided run follows a script of actions, and
  * pauses at stops, each with one sentence. An address is `chapter/scenario/stop`.
+ *
+ * Most tests use the run `7/old-clean`, which has six stops. Its script writes x = A (version 5) and x = B
+ * (version 6), and then reads x at n3 and at n1. Because of a deliberate bug, n1 answers with A.
  */
 import type { Page } from 'playwright-core'
 import { expect, test } from 'vitest'
@@ -14,11 +17,11 @@ const leaveGuidedRun = (page: Page) => act(page, { type: 'skew', node: 'n3', rat
 const waitForSentence = (page: Page, hasText: string) => page.locator('.sentence', { hasText }).waitFor()
 const waitForAddress = (page: Page, hash: string) => page.waitForFunction(`location.hash === '${hash}'`)
 
-test('a student follows chapter 7: the question, the stops, the violation, and only then the answer', async () => {
+test('a visitor follows chapter 7: the question, the stops, the violation, and only then the answer', async () => {
   const page = await goTo('7')
   expect(await page.getByLabel('slide').textContent()).not.toContain('Ask the tail')
 
-  // The student makes a prediction, which is not graded yet.
+  // The visitor predicts the fourth choice. That is not graded yet.
   await page.getByRole('button', { name: 'B, and then A' }).click()
   await waitForSentence(page, 'You predict (4)')
   expect(await page.locator('.right, .wrong, .summary:visible, .prose:visible').count()).toBe(0)
@@ -47,7 +50,7 @@ test('a student follows chapter 7: the question, the stops, the violation, and o
   await page.keyboard.press('ArrowLeft')
   await page.getByText('Linearizable so far').waitFor()
 
-  // Single steps lead to the violation again.
+  // Single steps lead to the last stop again. Only there does the page offer `Next: The answer`.
   await page.getByRole('button', { name: 'Step', exact: true }).focus()
   for (let i = 0; i < 50 && (await page.locator('.client .is-bad').count()) === 0; i++)
     await page.keyboard.press('Enter')
@@ -63,6 +66,7 @@ test('Step skips no scripted action, in a guided run or after the visitor has le
   for (const leavesGuidedRun of [false, true]) {
     const page = await goTo('7/old-clean', { details: true })
     if (leavesGuidedRun) await leaveGuidedRun(page)
+    /** Lists the answers that the reading client has got. The drawing may repeat one. */
     const answers = () =>
       page
         .locator('[data-node=client-2] title', { hasText: '→' })
@@ -92,6 +96,9 @@ test('the banner of a deliberate bug does not stay in the next chapter', async (
   expect(await page.locator('.mutant').count()).toBe(0)
 })
 
+/** At the second stop of `7/old-clean`, the two reads of the script are still to come. */
+const ACTIONS_AFTER_STOP_2 = 2
+
 test('a share link has no file path, opens in its chapter, and plays the remaining actions', async () => {
   const page = await goTo('7/old-clean/2', { details: true })
   await press(page, 'Step', 'Share')
@@ -101,8 +108,7 @@ test('a share link has no file path, opens in its chapter, and plays the remaini
 
   const sharedPage = await open({ hash: link.slice(link.indexOf('#')) })
   expect.soft(await sharedPage.getByLabel('chapter').inputValue()).toBe('7')
-  // The two reads of the script are still to come.
-  expect(await sharedPage.evaluate('window.catenary.player.scriptLeft')).toBe(2)
+  expect(await sharedPage.evaluate('window.catenary.player.scheduledActionCount')).toBe(ACTIONS_AFTER_STOP_2)
   await sharedPage.getByRole('group', { name: 'Answer the old clean value' }).waitFor()
   await sharedPage.evaluate('window.catenary.player.setSpeed(100); window.catenary.player.play()')
   await sharedPage.getByText('✕ Not linearizable').waitFor()
@@ -116,9 +122,10 @@ test('Share keeps the rest of the script after the visitor has left the guided r
   await press(page, 'Share')
   const link = await page.getByLabel('link to this run').inputValue()
   await press(page, 'close')
+  // Go to the last stop, where no action is left, so that only the link can bring the actions back.
   await goTo('7/old-clean/6')
   await goTo(link.slice(link.indexOf('#') + 1))
-  expect(await page.evaluate('window.catenary.player.scriptLeft')).toBe(2)
+  expect(await page.evaluate('window.catenary.player.scheduledActionCount')).toBe(ACTIONS_AFTER_STOP_2)
 })
 
 test('an embedded scenario opens at its stop, has no toolbars, and does not lead to the next scenario', async () => {
@@ -126,6 +133,8 @@ test('an embedded scenario opens at its stop, has no toolbars, and does not lead
   const page = await open({ hash: '?embed#1/memory/99', width: 800, height: 450 })
   await page.locator('.sentence.is-bad').waitFor()
   expect(await page.locator('.next').isDisabled()).toBe(true)
+
+  // In this scenario the coordinators matter, so they are drawn. Stop 3 shows a lease message, and 4 none.
   await page.evaluate("location.hash = '#9/no-lease/4'")
   await waitForSentence(page, 'Client 1 has written x = B')
   expect(await page.locator('.top-bar, .reading, .time-bar, .tabs').count()).toBe(0)
@@ -135,7 +144,10 @@ test('an embedded scenario opens at its stop, has no toolbars, and does not lead
   await page.locator('.letter.is-lease').first().waitFor({ state: 'attached' })
 })
 
-/** A browser script that collects the end points of all diagonal lines that are drawn from now on. */
+/**
+ * A browser script that collects the diagonal lines that are drawn on a canvas from now on. In a space-time
+ * diagram, they are the arrows of the messages, and x is the time.
+ */
 const WATCH_ARROWS = `{
   const drawing = CanvasRenderingContext2D.prototype
   let path = []
@@ -160,7 +172,7 @@ test('in the diagram of a slideshow, a reply leaves after its request has arrive
   await waitForAddress(page, '#13/stale/3')
 })
 
-test('no elements overlap in the scenario of the lock with a herd effect', async () => {
+test('the scenario of the lock with a herd effect has no flaw of layout, such as an overlap', async () => {
   const desktop = { width: 1280, height: 800, textPx: 10, lecture: false }
   expect(await flawsAt(await goTo('13'), ['13/herd'], desktop)).toEqual([])
 })

@@ -1,4 +1,4 @@
-/** Checks the map of chapter 15 in a browser, and runs the commands that it shows. */
+/** Checks chapter 15's map of workloads in a browser, and runs the commands that it shows. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -11,14 +11,15 @@ import { pagesFromDisk } from './open-page.ts'
 
 const { open } = pagesFromDisk()
 
-const PROGRAM = join(import.meta.dirname, '../../../../dist/cli/main.js')
+const CLI_MAIN = join(import.meta.dirname, '../../../../dist/cli/main.js')
+/** The command prints these words below the table of its estimate. */
 const END_OF_ESTIMATE = 'The formulas count only the network'
 
 /** Runs a command that the page shows until it has printed its estimate. Returns the cells of each row. */
 async function printedEstimate(command: string): Promise<string[][]> {
   const cwd = mkdtempSync(join(tmpdir(), 'catenary-map-'))
   const words = command.replace(/^npx catenary /, '').split(' ')
-  const child = spawn(process.execPath, [PROGRAM, ...words], { cwd, stdio: ['ignore', 'pipe', 'inherit'] })
+  const child = spawn(process.execPath, [CLI_MAIN, ...words], { cwd, stdio: ['ignore', 'pipe', 'inherit'] })
   const ended = once(child, 'exit')
   let output = ''
   for await (const text of child.stdout.setEncoding('utf8')) {
@@ -40,7 +41,7 @@ async function printedEstimate(command: string): Promise<string[][]> {
 async function expectEstimateOfCommand(page: Page): Promise<string> {
   const command = (await page.locator('.estimate code').textContent()) ?? ''
   const shownRows = (await page.locator('.estimate tbody tr').allInnerTexts()).map((row) => row.split('\t'))
-  expect(shownRows).toHaveLength(3)
+  expect(shownRows, 'the rows of the page’s estimate').toHaveLength(3)
   expect(await printedEstimate(command)).toEqual(expect.arrayContaining(shownRows))
   return command
 }
@@ -49,6 +50,7 @@ test('the estimate is what its command prints, for a published workload and at b
   const page = await open({ hash: '#15/map' })
   await page.getByLabel('region 3').selectOption('Virginia')
   await page.getByLabel('workload', { exact: true }).selectOption('twitter-2')
+  // The default regions begin with us-east-1 and eu-west-1, and Virginia is us-east-1.
   expect(await expectEstimateOfCommand(page)).toContain(
     '--workload twitter-2 --regions us-east-1,eu-west-1,us-east-1',
   )
@@ -68,8 +70,8 @@ test('the map counts the wins of CRAQ against the chosen rival, and a click on a
     const [wins, ties, losses] = legend.match(/(?<=: )\d+/g)?.map(Number) ?? []
     return { wins, ties, losses }
   }
-  // docs/comparing/MAP.md has these numbers in the first row of its table.
-  expect(await resultsOfCraq()).toEqual({ wins: 31, ties: 6, losses: 14 })
+  // Each workload counts once. docs/comparing/MAP.md has both results in the first row of its table.
+  expect(await resultsOfCraq(), 'against Raft').toEqual({ wins: 31, ties: 6, losses: 14 })
   await page.getByLabel('rival').selectOption('raft-quorum-leases')
   expect(await resultsOfCraq()).toEqual({ wins: 0, ties: 48, losses: 3 })
   await page.locator('.workload', { hasText: /^twitter-17$/ }).click()

@@ -1,3 +1,8 @@
+/**
+ * Tests the teaching page's controls, share links and chapters in a browser. The board is the simulated
+ * cluster that a visitor operates. In its drawing, `.machine` is a server, a coordinator or a client, and
+ * `.letter` is a message. `press` clicks buttons by name, and `step` simulates a number of events.
+ */
 import type { Page } from 'playwright-core'
 import { describe, expect, test } from 'vitest'
 import { Board } from '../../../../workbench/learn/page/board/board.ts'
@@ -6,6 +11,8 @@ import { encodeRunTraceForUrl } from '../../../../workbench/learn/page/slideshow
 import { act, hashOf, pagesFromDisk, press, ready, step } from './open-page.ts'
 
 const { open, goTo } = pagesFromDisk()
+
+/** Builds the action with which a visitor lets client 1 write x. */
 const put = (value: string) => ({ type: 'client', client: 'client-1', op: { type: 'put', key: 'x', value } })
 
 /** A browser script that finds the controls without an accessible name for screen readers. */
@@ -14,18 +21,18 @@ const FIND_UNNAMED_CONTROLS = `[...document.querySelectorAll('button, input, sel
   .map((element) => element.outerHTML)`
 
 /**
- * A browser script that clicks every choice of every menu. The page refuses some choices with a message,
- * because they would change nothing.
+ * A browser script that clicks every button of four dialogs, and every choice of every fault menu. It returns
+ * the number of clicks. The page refuses some choices with a message, because they would change nothing.
  */
 const CLICK_ALL = `(async () => {
   const nextTask = () => new Promise((resolve) => setTimeout(resolve))
-  const settle = async () => {
+  const seekToEnd = async () => {
     await nextTask()
     await window.catenary.player.seek(Infinity)
     await nextTask()
   }
   let clicked = 0
-  const click = async (element) => { element.click(); clicked++; await settle() }
+  const click = async (element) => { element.click(); clicked++; await seekToEnd() }
   for (const dialog of ['setup', 'share', 'shortcuts', 'source']) {
     window.catenary.set({ dialog })
     await nextTask()
@@ -92,9 +99,11 @@ describe('controls', () => {
     await sendCasAndBoundedRead(page)
 
     await press(page, 'What happened')
+    // Go back to an event in the list, and then return to the present.
     await page.locator('.story button').last().click()
     await page.getByRole('button', { name: 'To now' }).click()
 
+    // The button for the colours is named after the current theme, and each press selects the next one.
     await press(
       page,
       'Space and time',
@@ -127,17 +136,18 @@ describe('controls', () => {
   test('in the fault menus and in four dialogs can all be clicked, and the run goes on', async () => {
     const page = await open({ details: true })
     const clicked = await page.evaluate<number>(CLICK_ALL)
-    expect(clicked).toBeGreaterThan(50)
+    expect(clicked, 'the script has found the controls').toBeGreaterThan(50)
     await step(page, 3)
     expect(await page.locator('.machine.server').count(), 'a choice has added a server').toBeGreaterThan(3)
   })
 
   test('for a new run refuse 999 servers, and start a large cluster that leaves out a rule', async () => {
-    const page = await open({ dark: true, width: 820, details: true })
+    const width = 820
+    const page = await open({ dark: true, width, details: true })
     await press(page, 'New run')
     await page.locator('input[name=servers]').fill('999')
     await page.getByRole('button', { name: 'Start', exact: true }).click()
-    expect(await page.locator('dialog').isVisible()).toBe(true)
+    expect(await page.locator('dialog').isVisible(), 'the dialog stays open').toBe(true)
 
     await page.locator('input[name=servers]').fill('5')
     await page.locator('input[name=replicationFactor]').fill('5')
@@ -147,7 +157,7 @@ describe('controls', () => {
     await press(page, 'Start')
     await page.waitForSelector('[data-node=n5]')
     expect(await page.getByLabel('leave out a rule').inputValue()).toBe('Answer with the dirty value')
-    expect(await page.evaluate<number>('document.documentElement.scrollWidth')).toBeLessThanOrEqual(820)
+    expect(await page.evaluate<number>('document.documentElement.scrollWidth')).toBeLessThanOrEqual(width)
 
     // Even with six writes in flight, no label is covered.
     await ready(page)
@@ -156,7 +166,7 @@ describe('controls', () => {
       await step(page, steps)
       expect(await page.evaluate(FIND_OVERLAPS)).toEqual([])
     }
-    expect(await page.locator('.letter.several').count()).toBeGreaterThan(0)
+    expect(await page.locator('.letter.several').count(), 'stacks of messages').toBeGreaterThan(0)
   })
 })
 
@@ -206,6 +216,7 @@ describe('a share link', () => {
     await step(page, 6)
     await act(page, { type: 'crash', node: 'n3' })
     await act(page, { type: 'client', client: 'client-2', op: { type: 'get', key: 'x', at: 'n1' } })
+    // This button runs on until the chain is reconfigured.
     await page.getByRole('button', { name: 'reconfiguration' }).click()
     await page.waitForFunction(
       "window.catenary.player.timeline.marks.some(({ kind }) => kind === 'reconfiguration')",
@@ -228,16 +239,21 @@ describe('a share link', () => {
 
   test('that is broken shows a message and a usable run', async () => {
     const page = await goTo('#run=nonsense')
-    const dismissExplanation = async () => {
-      await page.getByRole('alert').waitFor()
-      const explanation = await page.getByRole('alert').textContent()
-      expect(explanation?.length, 'the length of a whole sentence').toBeGreaterThan(30)
+    const dismissExplanation = async (hasText: string) => {
+      await page.getByRole('alert').filter({ hasText }).waitFor()
       await page.getByRole('button', { name: 'All right' }).click()
     }
-    await dismissExplanation()
-    for (const hash of ['#run=', `#run=${'A'.repeat(5000)}`, '#99', '#7/nothing', '#trace=1.x']) {
+    const noFormatVersion = 'is of another version of the page, or was cut'
+    await dismissExplanation(noFormatVersion)
+    for (const { hash, explanation } of [
+      { hash: '#run=', explanation: noFormatVersion },
+      { hash: `#run=${'A'.repeat(5000)}`, explanation: noFormatVersion },
+      { hash: '#99', explanation: 'There is no such chapter' },
+      { hash: '#7/nothing', explanation: 'Chapter 7 has no such slide' },
+      { hash: '#trace=1.x', explanation: 'This link to a run is damaged' },
+    ]) {
       await page.evaluate(`location.hash = ${JSON.stringify(hash)}`)
-      await dismissExplanation()
+      await dismissExplanation(explanation)
     }
 
     await step(page, 1)
@@ -248,16 +264,20 @@ describe('a share link', () => {
     const steps = ['client-1 asks n1: put x=v1 (#1)', '  n1 answers #1']
     const trace = encodeRunTraceForUrl({ title: 'lab 1', failure: 'too early', steps })
     const page = await goTo(`#trace=${trace}`)
+    // The trace has two steps, and the failure is shown at its end.
     const next = page.getByRole('button', { name: 'Next ›' })
     await next.click()
     await next.click()
     expect(await page.locator('.sentence').textContent()).toContain('too early')
-    expect(await page.locator('.machine').allTextContents()).toHaveLength(2)
+    expect(await page.locator('.machine').allTextContents(), 'client-1 and n1').toHaveLength(2)
     await page.getByRole('img', { name: 'space-time diagram' }).waitFor()
   })
 })
 
-/** A browser script that opens the first scenario of each kind in each chapter. It returns all notices. */
+/**
+ * A browser script that opens the first scenario of each kind in each chapter. It throws if one is not drawn,
+ * and returns the error notices that the page has shown.
+ */
 const OPEN_ALL = `(async (chapters) => {
   const until = async (what, isThere) => {
     for (let i = 0; i < 2000; i++) {

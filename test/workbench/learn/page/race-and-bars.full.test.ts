@@ -15,6 +15,7 @@ const waitForText = (page: Page, words: string) => page.locator('main').getByTex
 const waitForAddress = (page: Page, hash: string) => page.waitForFunction(`location.hash === '${hash}'`)
 
 test('the checker answers while a bar is dragged and after a read is added, and a key moves a bar', async () => {
+  // In this history, A and then B are written, and the client R1 reads B and then A.
   const page = await goTo('14/history-2')
   await waitForText(page, 'Decide first')
   await page.keyboard.press('PageDown')
@@ -23,9 +24,11 @@ test('the checker answers while a bar is dragged and after a read is added, and 
   const bar = page.getByRole('slider', { name: 'R(A) by R1', exact: true })
   await bar.hover()
   await page.mouse.down()
+  // Drag the read to the left edge, so that it comes before the write of B.
   await page.mouse.move(0, 300)
   await waitForText(page, 'in the order W(A), R(A), W(B), R(B)')
   await page.mouse.up()
+  // The key moves the whole bar from the time 0 to 0.5.
   await bar.press('ArrowRight')
   await page.locator('[data-handle=whole][aria-valuenow="0.5"]').waitFor()
   await page.getByRole('button', { name: 'Add a read' }).click()
@@ -38,11 +41,16 @@ test('a race plays to its next stop, and its address follows the sliders and the
   await page.keyboard.press('Space')
   await waitForAddress(page, '#15/slow/2')
   await waitForLanes(page)
+  // A lane shows one protocol, and `mark` highlights the best times.
   expect(await page.locator('.lane:has(mark) h3').allTextContents()).toEqual(['Raft, leader reads'])
+
+  // In a race of two protocols, crash the last replica, and wait until both lanes show it as dead.
   await goTo('15/healthy?protocols=craq,raft-lease', { details: true })
   await waitForText(page, 'your own conditions')
   await page.getByRole('button', { name: 'last replica', exact: true }).click()
   await page.locator('[aria-label^=dead]').nth(1).waitFor()
+
+  // A change during a pause shows the end of the race, which is stop 2. The crash was at the time 0.
   await page.getByRole('button', { name: 'stop 1' }).click()
   await page.getByRole('slider', { name: 'Replicas' }).press('ArrowRight')
   await waitForAddress(page, '#15/healthy/2?protocols=craq,raft-lease&replicas=4&crash=last@0')
@@ -68,7 +76,8 @@ test('the last stop of a race is shown before its simulations have run, and they
     for (let i = 0; i < 20; i++) await null
     return document.querySelector('.lanes[aria-busy=false]')?.textContent
   })()`)
-  // A time just before the last stop has no precomputed picture, so the simulations must run.
+  // The last stop is at 5000 ms. A time just before it has no precomputed picture, so the simulations must
+  // run. PageDown then returns to the last stop.
   await page.getByRole('slider', { name: 'time' }).fill('4999')
   await waitForLanes(page)
   await page.keyboard.press('PageDown')

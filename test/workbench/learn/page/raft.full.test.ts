@@ -1,9 +1,14 @@
-/** Drives the live Raft servers of chapter 12 in a browser, and solves both challenges as their hints say. */
+/**
+ * Drives the live Raft servers of chapter 12 in a browser, and solves both challenges as their hints say.
+ * On the slide `#12/live`, S1 leads term 1 at first, and all five servers have its entry 1.
+ */
 import type { Page } from 'playwright-core'
 import { expect, test } from 'vitest'
 import { pagesFromDisk, press } from './open-page.ts'
 
 const { open } = pagesFromDisk()
+
+const STEPS_MAX = 60
 
 const textOf = async (page: Page, selector: string) =>
   (await page.locator(selector).textContent())?.trim() ?? ''
@@ -12,7 +17,7 @@ const countServers = (page: Page, name: RegExp) => page.getByRole('group', { nam
 
 async function stepUntil(page: Page, isReached: () => Promise<boolean>): Promise<void> {
   for (let steps = 0; !(await isReached()); steps++) {
-    expect(steps, await sentenceOf(page)).toBeLessThan(60)
+    expect(steps, await sentenceOf(page)).toBeLessThan(STEPS_MAX)
     await press(page, 'step')
   }
 }
@@ -23,7 +28,7 @@ const untilSentence = (page: Page, words: RegExp) =>
 const untilTask = (page: Page, words: RegExp) =>
   stepUntil(page, async () => words.test(await textOf(page, '.task')))
 
-/** Returns the terms in a server's log, as they are drawn. */
+/** Returns the terms of the entries in a server's log, as they are drawn, such as `1 2`. */
 const logOf = async (page: Page, server: string) =>
   new RegExp(`${server} ([\\d ]*)`)
     .exec((await page.locator('.logs text').allTextContents()).join(' '))?.[1]
@@ -36,34 +41,39 @@ test('a command is committed, and outlives its leader', async () => {
   await page.getByRole('button', { name: 'choose S1' }).click()
   await page.getByRole('button', { name: 'Stop S1' }).click()
   expect(await sentenceOf(page)).toContain('You stop the leader S1')
+  // The next leader appends an entry 3 of its own term. It commits that after entry 2, so entry 2 has stayed.
   await untilSentence(page, /S[2-5] commits entr.* 3:/)
 })
 
 test('Back and the keys step through an election, and Back at its start or the key n leaves the slide', async () => {
   const page = await open({ hash: '#12/live' })
-  const shown = async () => [await sentenceOf(page), await textOf(page, '.drawing')]
-  const steps = [await shown()]
-  for (const names of [['choose S1', 'Stop S1'], ['step'], ['step'], ['step']]) {
+  const shown = async () => ({ sentence: await sentenceOf(page), drawing: await textOf(page, '.drawing') })
+  const shownAfter = async (...names: readonly string[]) => {
     await press(page, ...names)
-    steps.push(await shown())
+    return shown()
   }
-  expect(await sentenceOf(page)).toMatch(/^S\d wins term 2/)
+  const start = await shown()
+  const leaderStopped = await shownAfter('choose S1', 'Stop S1')
+  const firstStep = await shownAfter('step')
+  const secondStep = await shownAfter('step')
+  const thirdStep = await shownAfter('step')
+  expect(thirdStep.sentence).toMatch(/^S\d wins term 2/)
 
   await page.getByRole('button', { name: 'back' }).click()
-  expect(await shown()).toEqual(steps[3])
+  expect(await shown()).toEqual(secondStep)
   expect(await countServers(page, /, leader,/)).toBe(0)
-  const keys = [
-    ['PageUp', 2],
-    ['ArrowLeft', 1],
-    ['PageUp', 0],
-    ['PageDown', 1],
-    ['ArrowRight', 2],
-  ] as const
-  for (const [key, stepIndex] of keys) {
+  for (const { key, expected } of [
+    { key: 'PageUp', expected: firstStep },
+    { key: 'ArrowLeft', expected: leaderStopped },
+    { key: 'PageUp', expected: start },
+    { key: 'PageDown', expected: leaderStopped },
+    { key: 'ArrowRight', expected: firstStep },
+  ]) {
     await page.keyboard.press(key)
-    expect(await shown(), key).toEqual(steps[stepIndex])
+    expect(await shown(), key).toEqual(expected)
   }
 
+  // Two presses lead to the start, and the third to the last stop of the previous slide.
   await press(page, 'back', 'back', 'back')
   await page.waitForURL(/#12\/pre-vote\/6$/)
   await page.keyboard.press('PageDown')
@@ -78,6 +88,8 @@ test('one message is dropped by the keyboard and one by a finger, and nextIndex 
   const page = await open({ hash: '#12/live', width: 390, height: 844, hasTouch: true })
   await page.getByRole('checkbox', { name: 'Show nextIndex' }).tap()
   await press(page, 'Submit a command')
+  // A message with the label `append 1` carries one entry.
+  // The first Enter selects the message, and the second drops it.
   await page.getByRole('button', { name: 'S1 to S2: append 1' }).press('Enter')
   await page.keyboard.press('Enter')
   expect(await sentenceOf(page)).toBe('You drop entry 2 of S1 on its way to S2.')
@@ -109,12 +121,16 @@ test('the challenge of two leaders is solved by cutting off the first leader', a
 
 test('an entry on a majority is lost, unless an entry of the leader’s own term follows it', async () => {
   const page = await open({ hash: '#12/figure-8', width: 390, height: 844 })
+  // At first, S1 and S2 have an entry of term 2. S5 has one of term 3 at the same index, and is down.
+  // If S1 stays the leader, an entry of its own term commits the entry of term 2 (Raft §5.4.2).
   await press(page, 'choose S1', 'Let its timer run out')
   await untilTask(page, /safe for ever/)
 
+  // This time S1 stops as soon as the entry of term 2 is on a majority: S1, S2 and S3.
   await press(page, 'Start again', 'choose S1', 'Let its timer run out')
   await stepUntil(page, async () => (await logOf(page, 'S3')) === '1 2')
   await press(page, 'choose S1', 'Stop S1', 'choose S5', 'Start S5')
+  // S5 loses term 4, in which the others have voted for S1. It wins term 5, and replaces the entry.
   await press(page, 'choose S5', 'Let its timer run out', 'step', 'step')
   expect(await countServers(page, /S5, candidate/)).toBe(1)
   await press(page, 'choose S5', 'Let its timer run out')

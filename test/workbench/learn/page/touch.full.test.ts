@@ -1,4 +1,8 @@
-/** Tests the interactive cluster of the teaching page, on a phone's screen and by keyboard in the essay. */
+/**
+ * Tests the interactive cluster of the teaching page, on a phone's screen and by keyboard in the essay. It
+ * begins as the chain n1, n2, n3 with the value A. "The reader" is its reading client, `client-2`. Buttons
+ * such as "Go back in time" start a challenge, which says "Solved." when its goal is reached.
+ */
 import type { Page } from 'playwright-core'
 import { expect, test } from 'vitest'
 import { pagesFromDisk, press, ready } from './open-page.ts'
@@ -17,7 +21,7 @@ async function pressAndWait(page: Page, ...names: readonly string[]): Promise<vo
   }
 }
 
-/** Presses a button as soon as it is drawn. An observer in the page sees even a short-lived button. */
+/** Returns at once, and presses a button later, as soon as it is drawn. That catches a short-lived one. */
 const pressWhenDrawn = (page: Page, selector: string) =>
   page.evaluate(`void new MutationObserver((_, observer) => {
     const found = document.querySelector(${JSON.stringify(selector)})
@@ -49,6 +53,7 @@ test('during a held write, dirty reads return B and then A, which the correct ch
     '✕ Not linearizable: the reader got B at n1, and later the reader got A at n3.',
   )
 
+  // Release the held write.
   await pressAndWait(page, 'Let it go')
   await waitForText(page, 'wrote B')
 })
@@ -82,6 +87,7 @@ test('in the essay, the keyboard reads at a server and holds a message', async (
   await page.getByRole('button', { name: 'read at n2' }).press('Enter')
   await waitForText(page, 'got A at n2')
   await waitUntilPaused(page)
+  // Pause as soon as a message (`.letter`) is drawn, so that there is time to reach it with Tab.
   await pressWhenDrawn(page, '.touch:has(.letter) .pause-touch')
   await page.getByRole('button', { name: 'Write B', exact: true }).press('Enter')
   await page.getByRole('button', { name: 'Go on' }).focus()
@@ -92,7 +98,7 @@ test('in the essay, the keyboard reads at a server and holds a message', async (
   await waitForText(page, 'You hold a message')
 })
 
-test('the focus stays on a button while its server gains and loses rows', async () => {
+test('the focus stays on a button while its server is killed and restarted', async () => {
   const page = await open(PHONE)
   await page.getByRole('button', { name: 'kill n2' }).press('Enter')
   await page.locator('[aria-label="restart n2"]:focus').waitFor()
@@ -107,5 +113,6 @@ test('a chain whose servers are all dead says so, and serves again when they are
   await press(page, 'Write B', 'restart n1', 'restart n2')
   await pressAndWait(page, 'restart n3', 'read at n2')
   await waitForText(page, 'at n2')
+  // Both values are right, because the write that was sent during the outage may or may not have happened.
   expect(await page.locator('[data-node=client-2]').textContent()).toMatch(/got [AB] at n2/)
 })

@@ -1,4 +1,7 @@
-/** Random walks over bare ABD cores, with lost, late and repeated messages, power cuts and lost disks. */
+/**
+ * Random walks over bare ABD cores, with lost, late and repeated messages, power cuts and lost disks. A walk
+ * is a sequence of random steps. Members are numbered from 0, and `group.wire` holds the messages in flight.
+ */
 import { expect, test } from 'vitest'
 import type { RequestId } from '../../../../protocol/ids.ts'
 import { Rng } from '../../../../workbench/sim/kernel/rng.ts'
@@ -8,15 +11,15 @@ const WALKS = Number(process.env['WALKS'] ?? 200)
 const STEPS = 400
 const REQUESTS_MAX = 20
 const TICK_MS = 20
-const SETTLING_ROUNDS = 6
-const SETTLING_TICK_MS = 100
+const FAULT_FREE_TICK_COUNT = 6
+const FAULT_FREE_TICK_MS = 100
 
-/** Lets time pass without faults. */
-function settle(group: AbdGroup, members: readonly number[]): void {
-  for (let i = 0; i < SETTLING_ROUNDS; i++)
+/** Lets each member sync and tick several times, and delivers every message. */
+function runWithoutFaults(group: AbdGroup, members: readonly number[]): void {
+  for (let i = 0; i < FAULT_FREE_TICK_COUNT; i++)
     for (const member of members) {
       group.sync(member)
-      group.tick(member, SETTLING_TICK_MS)
+      group.tick(member, FAULT_FREE_TICK_MS)
       while (group.wire.length > 0) group.deliverLate(group.wire.splice(0))
     }
 }
@@ -30,7 +33,7 @@ function walk(seed: number, { writesBack }: { readonly writesBack: boolean }): n
   const members = Array.from({ length: memberCount }, (_, member) => member)
   /** The chance of delivery on each link. The links differ, so that members fall behind. */
   const deliveryChances = members.map(() => members.map(() => 0.05 + rng.fraction() ** 2))
-  /** The requests whose member has not restarted since. */
+  /** For each member, the requests that it got since its last start. It must answer all of them. */
   const awaitedRequests = members.map((): RequestId[] => [])
   let requestCount = 0
   let hasLostDisk = false
@@ -42,6 +45,7 @@ function walk(seed: number, { writesBack }: { readonly writesBack: boolean }): n
     requestCount++
     awaitedRequests[member]?.push(event.request)
     group.step(member, event)
+    // Otherwise the iteration stays open, so that the request shares a round with later ones.
     if (rng.chance(0.6)) group.iterate(member)
   }
   const deliver = () => {
@@ -72,18 +76,20 @@ function walk(seed: number, { writesBack }: { readonly writesBack: boolean }): n
     else deliver()
   }
 
-  // Once the faults have ended, every operation must succeed long before its member would give up.
-  settle(group, members)
+  // Once the faults have ended, every request must end long before its member would give up.
+  runWithoutFaults(group, members)
   group.assertLinearizable()
   let successCount = 0
   for (const member of members) {
     const core = group.core(member)
     const label = `seed ${seed}, member ${member}`
+    // The core has no unfinished work.
     expect(core, label).toMatchObject({ waiting: 0, waitingBytes: 0 })
     expect(core.rounds.size, label).toBe(0)
     expect(core.ownAcks.size, label).toBe(0)
     for (const request of awaitedRequests[member] ?? []) {
       const result = group.resultOf(request) ?? expect.fail(`${label}: request ${request} has no reply`)
+      // `core.refusal` says why a member does not serve, for example because it has lost its disk.
       const hasFailed = result.type === 'failure'
       expect(hasFailed, `${label}: a request fails exactly if its member refuses to serve`).toBe(
         core.refusal !== null,
@@ -94,7 +100,7 @@ function walk(seed: number, { writesBack }: { readonly writesBack: boolean }): n
   return successCount
 }
 
-test('random walks are linearizable, and every operation ends', () => {
+test('random walks are linearizable, and every request ends', () => {
   let successCount = 0
   for (let seed = 1; seed <= WALKS; seed++) successCount += walk(seed, { writesBack: true })
   expect(successCount, 'the walks have done some work').toBeGreaterThan(WALKS)

@@ -2,6 +2,15 @@
  * Tests ABD cores whose messages and disk syncs are driven by hand. A to E are the members. An operation
  * first queries a majority for the key's tag (its version), and then stores a value at a majority. A query
  * "widens" when it is sent to further peers. A probe is a query without keys, which measures a peer's delay.
+ *
+ * A group has the three members A, B and C, unless a test says otherwise.
+ * - `group.put(member, value, key)` and `group.get(member, key)` begin an operation. The default key is `k`.
+ * - `group.iterate(member, ...events)` gives a member several events in one iteration. `group.reading(key)`
+ *   and `group.writing(value, key)` build such events.
+ * - `group.tick(member, ms)` lets that time pass, and gives the member a tick.
+ * - `group.wire` holds the messages in flight. `group.take(A, B)` removes those from A to B.
+ * - `group.ask(A, B)` lets a second pass, and completes a round trip from A to B.
+ * - `group.finish(A, B)` carries A's operations to their end with B alone.
  */
 import { describe, expect, test } from 'vitest'
 import { ABD_LIMITS } from '../../../../workbench/protocols/abd/core/limits.ts'
@@ -16,8 +25,8 @@ const requestsOf = ({ wire }: AbdGroup) =>
       : [],
   )
 
-/** Delivers and syncs everything at these members, for more rounds than any operation needs. */
-function settle(group: AbdGroup, members: readonly number[] = [A, B, C]): void {
+/** Delivers and syncs everything at these members, more often than any operation needs. */
+function deliverAndSync(group: AbdGroup, members: readonly number[] = [A, B, C]): void {
   for (let i = 0; i < 8; i++) {
     for (const from of members) for (const to of members) group.deliver(from, to)
     for (const member of members) group.sync(member)
@@ -36,11 +45,13 @@ describe('what an operation costs', () => {
   test('the operations of an iteration share one query to one peer, and one store request to each peer', () => {
     const group = new AbdGroup()
     group.iterate(A, group.reading('a'), group.reading('a'), group.writing('1', 'b'), group.writing('2', 'c'))
+    // The four operations have three distinct keys.
     expect(requestsOf(group)).toEqual(['query 3 to B'])
     group.roundTrip(A, B)
     expect(requestsOf(group)).toEqual(['store 2 to B', 'store 2 to C'])
-    expect(group.wire.at(-1)?.message).toEqual(group.wire.at(-2)?.message)
-    settle(group)
+    const [storeToB, storeToC] = group.wire.slice(-2)
+    expect(storeToC?.message).toEqual(storeToB?.message)
+    deliverAndSync(group)
     expect(group.core(A)).toMatchObject({
       counters: { writes: 2, oneRoundReads: 2, writeBackReads: 0 },
       waiting: 0,
@@ -65,6 +76,7 @@ describe('what an operation costs', () => {
     // A has missed the write.
     const read = group.get(A)
     expect(valuesSent()).toBe(1)
+    // A also writes the value back to C, but need not wait for it: B and A itself are a majority.
     expect(requestsOf(group)).toEqual(['store 1 to C'])
     group.sync(A)
     expect(group.valueOf(read)).toBe('value')
@@ -84,8 +96,9 @@ describe('what an operation costs', () => {
     const reads = keys.map((key) => group.reading(key))
     group.iterate(A, ...reads)
     group.roundTrip(A, B)
+    // One value of ten bytes has filled the answer.
     expect(requestsOf(group)).toContain('query 2 to B')
-    settle(group)
+    deliverAndSync(group)
     expect(reads.map(({ request }) => group.valueOf(request))).toEqual(keys.map((key) => key.repeat(10)))
   })
 
@@ -124,6 +137,7 @@ describe('a slow or dead minority', () => {
   test('a query widens at the first tick after its answer was due, and later ones avoid the silent peer', () => {
     const group = new AbdGroup()
     const read = group.get(A)
+    // No delay has been measured yet, so the answer of B is due after a margin of 2 ms.
     group.tick(A, 1)
     expect(requestsOf(group)).toEqual(['query 1 to B'])
     group.tick(A, 10)
@@ -145,7 +159,7 @@ describe('a slow or dead minority', () => {
     const group = new AbdGroup({ memberCount: 5 })
     /** Runs a read in which B answers after this delay, and the others at once. Returns its first queries. */
     const queriesOfRead = ({ delayOfBMs }: { delayOfBMs: number }) => {
-      group.nowMs += 100
+      group.nowMs += 100 // after this time, the peers that get no query get a probe
       group.get(A)
       const firstQueries = requestsOf(group)
       for (const peer of [C, D, E]) group.roundTrip(A, peer)
@@ -155,6 +169,7 @@ describe('a slow or dead minority', () => {
     }
     queriesOfRead({ delayOfBMs: 20 })
     expect(queriesOfRead({ delayOfBMs: 20 })).toEqual(['query 1 to C', 'query 1 to D'])
+    // The estimate of B's delay is an average, so it needs several fast answers to fall.
     for (let i = 0; i < 10; i++) queriesOfRead({ delayOfBMs: 0 })
     expect(queriesOfRead({ delayOfBMs: 0 })).toEqual(['query 1 to B', 'query 1 to C'])
   })
@@ -163,15 +178,15 @@ describe('a slow or dead minority', () => {
     const group = new AbdGroup({ limits: { inFlightBytesMax: 5000 } })
     for (let i = 0; i < 30; i++) {
       group.put(A, `${i}`)
-      settle(group, [A, B])
+      deliverAndSync(group, [A, B])
     }
     expect(group.core(A).counters.writes).toBe(30)
-    // C has answered nothing, and five requests fill its window of `inFlightBytesMax`.
+    // C has answered nothing. A request counts as a little over 1 KiB, so five fill C's window of 5000 bytes.
     expect(requestsOf(group)).toHaveLength(5)
     group.wire = []
     const put = group.put(A, 'last')
     group.ask(A, C)
-    settle(group, [A, C])
+    deliverAndSync(group, [A, C])
     expect(group.resultOf(put)).toMatchObject({ type: 'written' })
   })
 
@@ -185,7 +200,8 @@ describe('a slow or dead minority', () => {
       group.deliver(peer, A)
     }
     expect(group.resultOf(put)).toMatchObject({ type: 'written' })
-    expect(group.core(A).ownAcks.size).toBe(0)
+    expect(group.core(A).ownAcks.size, 'A no longer waits for its own sync').toBe(0)
+    // A has never synced, and that one write has used up its 100 bytes.
     expect(group.resultOf(group.put(A, '2'))).toMatchObject({ code: 'OVERLOADED' })
   })
 
@@ -204,7 +220,7 @@ describe('a slow or dead minority', () => {
 })
 
 describe('without a majority', () => {
-  test('only a write that has its tag fails with an indefinite error, and excess requests are refused', () => {
+  test('only a write that has its tag fails with an indefinite error, and excess operations are refused', () => {
     const group = new AbdGroup({ limits: { waitingMax: 3 } })
     const tagged = group.put(A, '1')
     group.roundTrip(A, B)
@@ -229,6 +245,6 @@ describe('without a majority', () => {
     group.iterate(B, read, { type: 'storage-failed', reason: 'EIO' })
     group.sync(B)
     expect(group.resultOf(read.request)).toMatchObject({ code: 'NOT_SERVING' })
-    expect(group.take(B, A)).toEqual([])
+    expect(group.take(B, A), 'B does not acknowledge the store request of A').toEqual([])
   })
 })

@@ -1,5 +1,7 @@
 /**
- * Random walks over bare Hermes cores, with lost, late and repeated messages, drops, joins and power cuts.
+ * Random walks over bare Hermes cores, with lost, late and repeated messages, changes of members and power
+ * cuts. A walk is a sequence of random actions. `group.wire` holds the messages in flight, and
+ * `group.tell(name)` gives a server the newest configuration.
  */
 import { expect, test } from 'vitest'
 import { findMember, type Member } from '../../../../protocol/chain-config.ts'
@@ -33,24 +35,29 @@ function drawInput(rng: Rng, serial: number): KvInput {
   ])
 }
 
-/** Does what the manager would do next for a server: lets it join, lets it serve, or drops it. */
+/**
+ * Does what the manager would do next for a server: lets it join, lets it serve, or drops it. No server
+ * learns of the new configuration until a later `group.tell`.
+ */
 function manage(group: HermesGroup, name: string, { mayDrop }: { mayDrop: boolean }): void {
   const { members, epoch } = group.config
   const member = findMember(group.config, asServerId(name))
   const others = members.filter((other) => other !== member)
   const { lastReport } = group.core(name)
+  const configure = (list: readonly string[]) => group.configure(list.join(' '), /* told */ [])
   if (member === null) {
-    if (members.some(({ serving }) => !serving)) return
+    if (members.some(({ serving }) => !serving)) return // only one server joins at a time
     group.tell(name) // a joiner reports that it knows the configuration
-    group.configure([...members.map(formatMember), `${name}*`].join(' '), [])
+    configure([...members.map(formatMember), `${name}*`])
   } else if (!member.serving && lastReport?.state === 'serving' && lastReport.epoch === epoch)
-    group.configure(members.map((one) => (one === member ? name : formatMember(one))).join(' '), [])
-  else if (mayDrop && others.some(({ serving }) => serving))
-    group.configure(others.map(formatMember).join(' '), [])
+    configure(members.map((one) => (one === member ? name : formatMember(one))))
+  else if (mayDrop && others.some(({ serving }) => serving)) configure(others.map(formatMember))
 }
 
 interface Action {
+  /** How often the action is drawn, relative to the others. */
   readonly weight: number
+  /** Performs the action at this server, which is drawn at random. */
   readonly run: (name: string) => void
 }
 
@@ -99,10 +106,11 @@ function walk(seed: number): void {
     if (keepsOrder || rng.chance(0.97)) group.wire.splice(group.wire.indexOf(parcel), 1)
     if (!rng.chance(lossShare)) group.deliverLate([parcel])
   }
+  /** Restarts all servers but the joiners. The next configuration has only this member and the joiners. */
   const cutPower = (name: string) => {
     if (findMember(group.config, asServerId(name))?.serving !== true) return
     const joiners = group.config.members.filter(({ serving }) => !serving).map(({ server }) => server)
-    awaitedRequests = []
+    awaitedRequests = [] // a server that restarts never answers its earlier requests
     group.cutPower(name, joiners)
   }
   const sendRequest = (name: string) => {
@@ -123,6 +131,7 @@ function walk(seed: number): void {
     { weight: 0.1, run: cutPower },
   ])
 
+  // The faults end. All servers learn the newest configuration, and get time to repeat what was lost.
   for (const name of names) group.tell(name)
   group.heal()
   group.heal()

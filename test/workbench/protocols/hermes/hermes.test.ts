@@ -1,7 +1,14 @@
 /**
  * Tests Hermes cores whose messages and disk syncs are driven by hand. A write sends an INV (invalidation) to
- * all members, and a VAL (validation) once all have acknowledged it. Section numbers refer to the Hermes
- * paper. In a configuration, `n3*` is a member that does not serve yet.
+ * all members, and a VAL (validation) once all have acknowledged it. A round is one such exchange, and
+ * several read-modify-writes (RMWs) of a key may share it. Section numbers refer to the Hermes paper.
+ *
+ * A group has the members n1, n2 and n3, each with a lease, unless a test says otherwise.
+ * - `group.put(member, value, key)` and `group.get(member, key)` begin a request. The default key is `k`.
+ * - `group.resultOf(request)` is null until the request is answered.
+ * - `group.settle(isLost)` delivers messages and syncs disks until nothing is left to do.
+ * - `group.configure('n1 n2*', told)` begins an epoch. A star marks a member that does not serve yet. `told`
+ *   lists the servers that learn of it, by default its members.
  */
 import { describe, expect, test } from 'vitest'
 import { asKey, type RequestId } from '../../../../protocol/ids.ts'
@@ -13,6 +20,9 @@ describe('ValidMeansSynced, OneValuePerTag: each rule keeps a history linearizab
   for (const [title, story] of Object.entries(HERMES_STORIES)) test(title, story)
 })
 
+const THREE_MEMBERS = ['n1', 'n2', 'n3']
+
+/** Lists the INVs that are in flight. */
 const invsOn = ({ wire }: HermesGroup) =>
   wire.flatMap(({ message }) => (message.type === 'batch' ? message.invs : []))
 
@@ -30,13 +40,14 @@ function versionOf(group: HermesGroup, request: RequestId): number {
 test('§3.2: any member answers a write after one round trip, and a read without a message', () => {
   const group = new HermesGroup()
   for (const name of group.names) {
-    const put = group.put(name, 7, name)
-    hop(group)
+    const key = name
+    const put = group.put(name, 7, key)
+    hop(group) // INV
     expect(group.resultOf(put)).toBeNull()
-    hop(group)
+    hop(group) // ACK
     expect(group.resultOf(put)?.type).toBe('written')
-    hop(group)
-    for (const reader of group.names) expect(group.valueOf(group.get(reader, name))).toBe('7')
+    hop(group) // VAL
+    for (const reader of group.names) expect(group.valueOf(group.get(reader, key))).toBe('7')
     expect(group.wire).toEqual([])
   }
 })
@@ -45,15 +56,15 @@ test('waiting reads are answered at the VAL, although the next INV is in the sam
   const group = new HermesGroup()
   group.put('n1', 1)
   group.put('n1', 2)
-  hop(group)
+  hop(group) // the INV of the first write
   const read = group.get('n2')
-  hop(group)
+  hop(group) // its ACK
   expect(group.resultOf(read)).toBeNull()
   // One batch carries both the VAL of the first write and the INV of the second.
   expect(group.wire.filter(({ to }) => to === 'n2')).toHaveLength(1)
   hop(group)
   expect(group.valueOf(read)).toBe('1')
-  expect(group.core('n2').keys.get(asKey('k'))?.isValid).toBe(false)
+  expect(group.core('n2').keys.get(asKey('k'))?.isValid, 'the second INV has arrived').toBe(false)
 })
 
 test('the waiting writes of a hot key share one INV, and each gets a version of its own', () => {
@@ -79,7 +90,8 @@ test('an aborted increment succeeds soon, although another member keeps sending 
   )
   group.iterate('n3', ...backlog)
   const competingIncrement = group.increment('n1', 1)
-  // Six hops are three rounds, so n3 is still far from the end of its twenty rounds.
+  // The increment of n1 races with a round of n3, is aborted, and is tried again. A VAL travels with the next
+  // INV, so six hops are three rounds, and n3 is still far from the end of its twenty rounds.
   for (let i = 0; i < 6; i++) hop(group)
   expect(group.resultOf(competingIncrement)?.type).toBe('written')
   group.settle()
@@ -89,14 +101,15 @@ test('an aborted increment succeeds soon, although another member keeps sending 
 test('§8: without a lease, a read and a failed condition are answered once all peers confirm the epoch', () => {
   const group = new HermesGroup()
   group.endLease('n1')
-  const requests = [
-    group.get('n1'),
-    group.ask('n1', { f: 'cas', key: 'k', expect: { value: 'a' }, value: 'b' }),
-  ]
+  const read = group.get('n1')
+  // The key is absent, so this condition fails.
+  const cas = group.ask('n1', { f: 'cas', key: 'k', expect: { value: 'a' }, value: 'b' })
   group.roundTrip('n1', 'n2')
-  expect(requests.map((request) => group.resultOf(request))).toEqual([null, null])
+  expect(group.resultOf(read)).toBeNull()
+  expect(group.resultOf(cas)).toBeNull()
   group.roundTrip('n1', 'n3')
-  expect(requests.map((request) => group.resultOf(request)?.type)).toEqual(['values', 'unmatched'])
+  expect(group.resultOf(read)?.type).toBe('values')
+  expect(group.resultOf(cas)?.type).toBe('unmatched')
 })
 
 test('§3.4: a slow link gets no INV twice, and nobody replays while the writing member is alive', () => {
@@ -113,6 +126,7 @@ test('§3.4: a slow link gets no INV twice, and nobody replays while the writing
     for (const name of group.names) group.tick(name)
   }
 
+  // The slow link now delivers. A repetition by n1, or a replay by n2, would be a second INV.
   group.wire.unshift(...heldBack)
   expect(invsOn(group)).toHaveLength(1)
   group.settle()
@@ -120,7 +134,7 @@ test('§3.4: a slow link gets no INV twice, and nobody replays while the writing
 })
 
 test('a peer that does not answer is reported, and the writes that wait for it are bounded', () => {
-  const group = new HermesGroup(undefined, { dirtyEntriesMax: 2 })
+  const group = new HermesGroup(THREE_MEMBERS, { dirtyEntriesMax: 2 })
   const [first, second, third] = [group.put('n1', 1, 'a'), group.put('n1', 1, 'b'), group.put('n1', 1, 'c')]
   expect(group.resultOf(first), 'the first write waits').toBeNull()
   expect(group.resultOf(second), 'the second write waits').toBeNull()
@@ -136,7 +150,8 @@ test('a peer that does not answer is reported, and the writes that wait for it a
 })
 
 test('a new member copies in bounded pages while writes go on, and keeps tombstones', () => {
-  const group = new HermesGroup(undefined, { snapshotPageBytes: 100 })
+  const group = new HermesGroup(THREE_MEMBERS, { snapshotPageBytes: 100 })
+  // Drop n3, so that it can join later.
   group.configure('n1 n2', group.names)
   const keys = Array.from({ length: 100 }, (_, i) => `key ${i}`)
   for (const key of keys) group.put('n1', 0, key)
@@ -166,6 +181,7 @@ test('a new member copies in bounded pages while writes go on, and keeps tombsto
 
 test('if an operator resets the group to a joining member, that member serves although its copy is incomplete', () => {
   const group = new HermesGroup(['n1', 'n2'])
+  // n2 is dropped, and joins again. No message is delivered, so it has copied nothing at the reset.
   group.configure('n1', group.names)
   group.configure('n1 n2*')
   group.configure('n2', ['n2'])

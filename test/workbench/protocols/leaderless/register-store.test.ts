@@ -1,3 +1,7 @@
+/**
+ * Tests the storage of ABD and Hermes. A register is the value of a key with its tag, the logical timestamp
+ * that orders the key's writes. The member epoch is the newest epoch in which the replica has served.
+ */
 import { expect, test } from 'vitest'
 import { MemoryStore } from '../../../../chain/store/memory-store.ts'
 import { asEpoch, asKey, type Key } from '../../../../protocol/ids.ts'
@@ -25,7 +29,7 @@ const KEY = asKey('k')
 const LARGE_INCARNATION = 1_800_000_000_000
 
 /** Builds a register with a value of one byte, or a tombstone. Odd counters are read-modify-writes. */
-const registerOf = (counter: number, value: number | null): TaggedRegister => ({
+const registerOf = ({ counter, value }: { counter: number; value: number | null }): TaggedRegister => ({
   tag: { counter, incarnation: LARGE_INCARNATION, member: 2 },
   value: value === null ? null : Uint8Array.of(value),
   isRmw: counter % 2 === 1,
@@ -46,14 +50,14 @@ test('different tags never tie, and a higher tag never has a lower version', () 
 
 test('the encoding tells an empty value from a tombstone, and keeps large numbers', () => {
   for (const value of [null, new Uint8Array(0), new Uint8Array(5000).fill(7)]) {
-    const register = { ...registerOf(2 ** 36 + 1, null), value }
+    const register = { ...registerOf({ counter: 2 ** 36 + 1, value: null }), value }
     expect(decodeStoredRegister(encodeStoredRegister(register))).toEqual(register)
   }
 })
 
 test('a put is accepted only if its tag is higher than the stored one', () => {
   const registers = new RegisterStore(new MemoryStore())
-  const acceptsCounter = (counter: number) => registers.put(KEY, registerOf(counter, 1))
+  const acceptsCounter = (counter: number) => registers.put(KEY, registerOf({ counter, value: 1 }))
   expect(acceptsCounter(2)).toBe(true)
   expect(acceptsCounter(3)).toBe(true)
   expect(acceptsCounter(3)).toBe(false)
@@ -63,27 +67,29 @@ test('a put is accepted only if its tag is higher than the stored one', () => {
 // Log records are numbered from 1. The sync point of a key is the record that holds its newest write.
 test('the writes of an iteration share one record, and count as synced only when that record is durable', () => {
   const registers = new RegisterStore(new MemoryStore())
-  registers.put(KEY, registerOf(2, 1))
-  registers.put(KEY, registerOf(3, 1))
-  registers.put(asKey('other'), registerOf(1, 1))
+  registers.put(KEY, registerOf({ counter: 2, value: 1 }))
+  registers.put(KEY, registerOf({ counter: 3, value: 1 }))
+  registers.put(asKey('other'), registerOf({ counter: 1, value: 1 }))
   expect(registers.takeRecords().map(({ number }) => number)).toEqual([1])
   expect(registers.synced(KEY)).toEqual(UNWRITTEN_REGISTER)
   expect(registers.syncPointOf(KEY)).toBe(1)
 
   // A newer write belongs to record 2, so the sync of record 1 does not cover it.
-  registers.put(KEY, registerOf(4, 2))
+  registers.put(KEY, registerOf({ counter: 4, value: 2 }))
   registers.onDurable(1)
-  expect(registers.synced(KEY)).toEqual(registerOf(3, 1))
-  expect(registers.newest(KEY)).toEqual(registerOf(4, 2))
+  expect(registers.synced(KEY)).toEqual(registerOf({ counter: 3, value: 1 }))
+  expect(registers.newest(KEY)).toEqual(registerOf({ counter: 4, value: 2 }))
   expect(registers.durable).toBe(1)
   expect(registers.syncPointOf(KEY)).toBe(2)
 })
 
+/** What a `RegisterStore` should hold. */
 interface Content {
   readonly keys: ReadonlyMap<Key, TaggedRegister>
   readonly memberEpoch: number
 }
 
+/** Reads all registers, in pages that are so small that there are several. */
 function allPages(registers: RegisterStore): [Key, TaggedRegister][] {
   const bytesMax = 5
   const found: [Key, TaggedRegister][] = []
@@ -95,8 +101,9 @@ function allPages(registers: RegisterStore): [Key, TaggedRegister][] {
 
 test('a member that has lost its store ignores its trimmed log, but recovers what it writes afterwards', () => {
   const log: RegisterLogRecord[] = []
+  /** Logs one record, in which this number is the tag's counter, the value and the member epoch. */
   const write = (registers: RegisterStore, counter: number) => {
-    registers.put(KEY, registerOf(counter, counter))
+    registers.put(KEY, registerOf({ counter, value: counter }))
     registers.setMemberEpoch(asEpoch(counter))
     log.push(...registers.takeRecords())
   }
@@ -111,13 +118,13 @@ test('a member that has lost its store ignores its trimmed log, but recovers wha
   write(first, 1)
   write(first, 2)
   const second = restartWithoutStore()
-  expect(second.memberEpoch).toBe(0)
+  expect(second.memberEpoch, 'the value of a new store').toBe(0)
   expect(second.newest(KEY)).toEqual(UNWRITTEN_REGISTER)
 
   write(second, 3)
   const third = restartWithoutStore()
   expect(third.memberEpoch).toBe(3)
-  expect(third.synced(KEY)).toEqual(registerOf(3, 3))
+  expect(third.synced(KEY)).toEqual(registerOf({ counter: 3, value: 3 }))
 })
 
 test.each([1, 2, 3, 4, 5])(
@@ -135,7 +142,7 @@ test.each([1, 2, 3, 4, 5])(
       put() {
         const key = asKey(`k${rng.below(8)}`)
         const counter = (expected.keys.get(key)?.tag.counter ?? 0) + 1
-        const register = registerOf(counter, rng.chance(0.4) ? null : rng.below(256))
+        const register = registerOf({ counter, value: rng.chance(0.4) ? null : rng.below(256) })
         registers.put(key, register)
         expected = { ...expected, keys: new Map(expected.keys).set(key, register) }
       },
@@ -159,7 +166,7 @@ test.each([1, 2, 3, 4, 5])(
         // One record that was not yet synced may survive.
         const lastKept = registers.durable + rng.below(2)
         log = log.filter(({ number }) => number <= lastKept)
-        store.forget(0)
+        store.forget(0) // the store keeps none of its unflushed writes
         registers = new RegisterStore(store)
         registers.restore(log)
         expect(registers.durable).toBeGreaterThanOrEqual(lastKept - 1)
@@ -177,6 +184,7 @@ test.each([1, 2, 3, 4, 5])(
 
       expect(allPages(registers)).toEqual([...expected.keys].sort(([a], [b]) => (a < b ? -1 : 1)))
       expect(registers.memberEpoch).toBe(expected.memberEpoch)
+      // `keyCount` counts only synced keys, and no tombstones.
       const synced = [...(contentAfterRecord.get(registers.durable)?.keys.values() ?? [])]
       expect(registers.keyCount).toBe(synced.filter(({ value }) => value !== null).length)
       if (registers.durable === registers.syncPoint) expect(registers.unsyncedBytes).toBe(0)

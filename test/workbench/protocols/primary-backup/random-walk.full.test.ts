@@ -1,3 +1,4 @@
+/** Random walks over bare primary/backup cores. A walk is a seeded sequence of requests and faults. */
 import { describe, expect, test } from 'vitest'
 import { walk } from '../../../support/chain-walk.ts'
 import { primaryBackup } from './stories.ts'
@@ -13,6 +14,8 @@ const SERIES = [
   { firstSeed: 1, count: 400, steps: 120 },
   { firstSeed: 10_001, count: 600, steps: 300 },
 ]
+/** The number of walks with a factor of 1. */
+const WALK_COUNT = SERIES.reduce((sum, { count }) => sum + count, 0)
 
 /** Runs a walk. If it fails, this runs it again with a trace, so that the error shows each step. */
 function walkAndExplainFailure(options: Parameters<typeof walk>[0]) {
@@ -43,11 +46,11 @@ describe.each([
           total.snapshots += snapshots
         }
       }
-      // Walks in which nothing happens would pass too. So require two reads and two writes in an average walk,
-      // and a snapshot in every tenth.
-      expect(total.strongReads).toBeGreaterThan(2_000)
-      expect(total.acknowledged).toBeGreaterThan(2_000)
-      expect(total.snapshots).toBeGreaterThan(100)
+      // Walks in which nothing happens would pass too. So require two reads and two writes in an average
+      // walk, and a snapshot in every tenth.
+      expect(total.strongReads).toBeGreaterThan(2 * WALK_COUNT)
+      expect(total.acknowledged).toBeGreaterThan(2 * WALK_COUNT)
+      expect(total.snapshots).toBeGreaterThan(WALK_COUNT / 10)
     },
   )
 

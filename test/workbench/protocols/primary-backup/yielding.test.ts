@@ -26,18 +26,19 @@ test('a primary that fails to yield its role carries out its held writes before 
     const command = { type: 'delete', key: asKey(key), condition: null } as const
     handle({ type: 'write', request, owner: '', identity: null, command })
   }
-  /** Returns the keys of the writes that the primary has carried out. None commits, because n2 never answers. */
-  const startedWrites = () =>
+  /** Lists the keys of the writes that were carried out. None commits, because n2 never answers. */
+  const carriedOutWrites = () =>
     state.replica.writesAwaitingCommit.map(({ request }) => keysByRequest.get(request))
 
   handle({ type: 'config', config: config(1, 'n1 n2') })
   // In epoch 2, the primary n1 is told to yield its role, so it holds new writes back.
   handle({ type: 'config', config: { ...config(2, 'n1 n2'), yielding: true } })
   write('held')
-  expect(startedWrites()).toEqual([])
-  // A second passes without a new primary, so n1 takes writes again.
+  expect(carriedOutWrites()).toEqual([])
+  // A second passes without a new primary, so n1 takes writes again. It releases the held write only at its
+  // next tick, and a newer write arrives before that.
   handle({ type: 'clock', nowMs: asMillis(1_000), wallMs: asMillis(1_000) })
   write('newer')
   handle({ type: 'tick' })
-  expect(startedWrites()).toEqual(['held', 'newer'])
+  expect(carriedOutWrites()).toEqual(['held', 'newer'])
 })

@@ -2,15 +2,18 @@ import { expect, test } from 'vitest'
 import { CommandApplier } from '../../../../workbench/protocols/quorum/command-applier.ts'
 import { handScheduler } from '../../../support/scheduler.ts'
 
+/** This is more than the time that the scheduler gives to one iteration. */
+const LONG_COMMAND_MS = 90
+
 test('long commands run one in each iteration of the event loop, and short ones do not overtake them', () => {
   const { scheduler, clock, iterate } = handScheduler()
   const applier = new CommandApplier(scheduler)
   const ran: string[] = []
   const commitShort = (name: string) => applier.run(() => void ran.push(name), { mayBeLong: false })
-  /** Commits a command, such as a Redis script, that uses up all the time of an iteration. */
+  /** Commits a slow command, such as a Redis script. */
   const commitLong = (name: string) => {
     const command = () => {
-      clock.ms += 90
+      clock.ms += LONG_COMMAND_MS
       ran.push(name)
     }
     applier.run(command, { mayBeLong: true })

@@ -1,3 +1,8 @@
+/**
+ * Tests the replacement of a failed leader in a simulated Raft group of three. `groupWithKey` returns a group
+ * that has just written the key `k`. `world.pass` lets milliseconds pass, and `world.cutOnly` isolates one
+ * member. `silenceMs` is the time after which a silent server counts as failed.
+ */
 import { describe, expect, test } from 'vitest'
 import { QUORUM_TIMING } from '../../../../workbench/protocols/quorum/limits.ts'
 import { groupWithKey, leaderAmong, QUORUM_STORIES } from './lease-stories.ts'
@@ -10,9 +15,9 @@ const ELECTION_AFTER_CRASH_MS_MAX = 100
 const TICK_SLACK_MS = 50
 
 /** Returns the simulated time until another member leads. */
-async function electionMs(world: QuorumWorld, old: Node): Promise<number> {
+async function electionMs(world: QuorumWorld, oldLeader: Node): Promise<number> {
   let ms = 0
-  while (leaderAmong(othersOf(world, old)) === undefined) {
+  while (leaderAmong(othersOf(world, oldLeader)) === undefined) {
     if (ms >= 10_000) throw new Error('no other member leads after 10 s')
     await world.pass(10)
     ms += 10
@@ -20,7 +25,7 @@ async function electionMs(world: QuorumWorld, old: Node): Promise<number> {
   return ms
 }
 
-describe('PromiseKept', () => {
+describe('PromiseKept: no member votes while a leader’s lease may rest on its promise', () => {
   test.each(Object.entries(QUORUM_STORIES))('%s', (_, story) => story())
 })
 
@@ -31,7 +36,7 @@ describe('the time in which a Raft group replaces a failed leader', () => {
       const options = savedState.options ?? expect.fail('a server does not know the options of its cluster')
       savedState.learnOptions({ ...options, silenceMs })
     }
-    await world.pass(300)
+    await world.pass(300) // the members adopt the new timeout at their next tick
     // The lease that this read begins is too short to delay the election.
     await get(world, leader, 'k')
     expect(leader.host.status.leaseMs).toBeLessThan(silenceMs / 2)
@@ -45,11 +50,11 @@ describe('the time in which a Raft group replaces a failed leader', () => {
 
   test.each([
     // A read gives the leader a lease, and the followers do not vote until it has expired.
-    { readers: false, msMax: ELECTION_AFTER_CRASH_MS_MAX },
-    { readers: true, msMax: leaseMs + ELECTION_AFTER_CRASH_MS_MAX },
-  ])('a killed leader is replaced within $msMax ms (readers: $readers)', async ({ readers, msMax }) => {
+    { hasLease: false, msMax: ELECTION_AFTER_CRASH_MS_MAX },
+    { hasLease: true, msMax: leaseMs + ELECTION_AFTER_CRASH_MS_MAX },
+  ])('a killed leader is replaced within $msMax ms (lease: $hasLease)', async ({ hasLease, msMax }) => {
     const { world, leader } = await groupWithKey()
-    if (readers) await get(world, leader, 'k')
+    if (hasLease) await get(world, leader, 'k')
     world.server(leader.name).crash()
     expect(await electionMs(world, leader)).toBeLessThan(msMax)
   })
@@ -62,6 +67,7 @@ describe('the time in which a Raft group replaces a failed leader', () => {
       await world.pass(ms)
       world.server(leader.name).crash()
       expect(await electionMs(world, leader)).toBeLessThan(ELECTION_AFTER_CRASH_MS_MAX)
+      // A split vote would have used up one more term.
       expect(leaderAmong(othersOf(world, leader))?.host.raft?.term).toBe(term + 1)
     },
   )

@@ -8,7 +8,7 @@ test.each(['sync', 'interval', 'memory'] as const)(
     const world = new QuorumWorld({ durability })
     const findLeader = () => leaderAmong([...world.nodes.values()])
     // The power fails as soon as a member has won the election.
-    await world.until(() => findLeader() !== undefined, 10)
+    await world.until(() => findLeader() !== undefined, /* seconds */ 10)
     const leader = findLeader() ?? expect.fail('nobody was elected within 10 s')
     const term = leader.host.raft?.term
     expect(term).toBeGreaterThan(0)

@@ -13,6 +13,7 @@ import { LeaderGarbageCollector } from '../../../../workbench/protocols/quorum/g
 import { raftCommandToStoreEntry } from '../../../../workbench/protocols/quorum/state-machine.ts'
 import { runProgram } from '../../../support/program-host.ts'
 
+/** The Redis commands of one program, each as its name and its arguments. */
 type Requests = readonly (readonly string[])[]
 
 const RULES = { limits: CHAIN_LIMITS, programRunner: runProgram }
@@ -24,7 +25,7 @@ const programOf = (requests: Requests) =>
     { keys: [asKey('k')], protocol: 3, watched: new Map() },
   )
 
-/** Applies these programs on a new member. @returns its store, and the result of the last program. */
+/** Applies these programs on a new member. Returns its store, and as `last` the last program's outcome. */
 function memberAfter(...programs: readonly Requests[]) {
   const store = new MemoryStore()
   const outcomes = programs.map((requests, index) => {
@@ -59,28 +60,29 @@ function expectRefused(member: Member): void {
 afterEach(() => void vi.restoreAllMocks())
 
 describe('all members get the same result', () => {
-  test('for scripts that write, which they refuse however fast their clocks run', () => {
+  test('a fast and a slow member both refuse scripts that write', () => {
     const scripts = Array<string[]>(5).fill(['EVAL', "return redis.call('INCR', KEYS[1])", '1', 'k'])
     const fast = memberAfter(scripts)
     expectRefused(fast)
 
+    // The second member is slow: 200 ms pass whenever it reads its clock.
     let nowMs = 0
     vi.spyOn(performance, 'now').mockImplementation(() => (nowMs += 200))
     expect(memberAfter(scripts).last).toEqual(fast.last)
   })
 
-  test('for a script that would store a memory address, which they refuse', () => {
+  test('two members both refuse a script that would store a memory address', () => {
     const script = [['EVAL', "return redis.call('SET', KEYS[1], tostring({}))", '1', 'k']]
     const member = memberAfter(script)
     expectRefused(member)
     expect(memberAfter(script).last).toEqual(member.last)
   })
 
-  test('for a program that draws random members of a set, if it is sent as a write', () => {
+  test('two members draw the same random elements of a set, if the program is sent as a write', () => {
     const add = [['SADD', 'k', ...Array.from({ length: 100 }, (_, i) => `m${i}`)]]
-    const draw = [['SRANDMEMBER', 'k', '-20']]
+    const draw = [['SRANDMEMBER', 'k', '-20']] // a negative count allows repetitions
     const member = memberAfter(add, draw)
-    expect(repliesOf(lastAnswerOf(member)), 'an array of 20 members').toMatch(/^\*20\r\n/)
+    expect(repliesOf(lastAnswerOf(member)), 'an array of 20 elements').toMatch(/^\*20\r\n/)
     expect(memberAfter(add, draw).last).toEqual(member.last)
   })
 })
@@ -94,7 +96,7 @@ describe('a Raft group', () => {
     expect(storedItemCount(), 'the trim has left garbage').toBeGreaterThan(1)
 
     const collector = new LeaderGarbageCollector()
-    // The two programs have used seq 1 and 2.
+    // Ask the collector several times, and apply its commands. The two programs have used seq 1 and 2.
     for (let seq = 3; seq < 10; seq++)
       for (const command of collector.takeDueCommands(store, CHAIN_LIMITS, wallMs, wallMs)) {
         const at = { epoch: asEpoch(1), seq: asSeq(seq) }
@@ -122,6 +124,6 @@ describe('a Raft group', () => {
     const { store } = memberAfter([['SET', 'k', 'v']])
     const call = programOf([['EVAL_RO', "return redis.call('GET', KEYS[1])", '1', 'k']])
     const { reply } = runReadOnlyProgram(call, { ...RULES, store, wallMs }, { at: asSeq(1) })
-    expect(repliesOf(decodeProgramAnswer(reply))).toBe('$1\r\nv\r\n')
+    expect(repliesOf(decodeProgramAnswer(reply)), 'the string v, of length 1').toBe('$1\r\nv\r\n')
   })
 })

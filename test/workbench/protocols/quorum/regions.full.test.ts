@@ -27,6 +27,7 @@ const TIMER_MS = QUORUM_TIMING.heartbeatMsMax + QUORUM_TIMING.timerSlackMs
 /** An allowance for disk syncs and the network's own latency. */
 const MARGIN_MS = 15
 
+/** Starts a leader and two followers at these distances. The key `k` has the value `one`. */
 async function groupInRegions(leases: LeaseHolders, roundTrips: RoundTrips) {
   const group = await groupWithKey(leases)
   const { world, leader, first, second } = group
@@ -44,14 +45,14 @@ async function groupInRegions(leases: LeaseHolders, roundTrips: RoundTrips) {
 }
 
 /** Repeats a piece of work for some virtual seconds. */
-async function repeat(world: QuorumWorld, seconds: number, work: () => Promise<unknown>): Promise<void> {
+async function repeat(world: QuorumWorld, { seconds }: { seconds: number }, work: () => Promise<unknown>) {
   const untilUs = world.scheduler.nowUs + seconds * 1e6
   while (world.scheduler.nowUs < untilUs) await work()
 }
 
 describe.each(ROUND_TRIPS)('with round trips of $toFirstMs, $toSecondMs and $betweenMs ms', (roundTrips) => {
   test.each(['leader', 'quorum'] as const)(
-    'the leader stays, and all reads of an unwritten key are local (leases: %s)',
+    'the leader stays, and reads stay local while another key is written (leases: %s)',
     async (leases) => {
       const { world, leader, first, second } = await groupInRegions(leases, roundTrips)
       const term = leader.host.raft?.term
@@ -62,11 +63,12 @@ describe.each(ROUND_TRIPS)('with round trips of $toFirstMs, $toSecondMs and $bet
         for (const node of readers) values.push(await get(world, node, 'k'))
         return values
       }
+      // A read without a lease must ask another member, and is counted as a version query.
       const remoteReadCounts = () => readers.map(({ host }) => host.status.counters.versionQueryReads)
 
-      await repeat(world, 3, writeOtherKeyAndRead) // the readers get their leases
+      await repeat(world, { seconds: 3 }, writeOtherKeyAndRead) // the readers get their leases
       const before = remoteReadCounts()
-      await repeat(world, 20, async () =>
+      await repeat(world, { seconds: 20 }, async () =>
         expect(await writeOtherKeyAndRead()).toEqual(readers.map(() => 'one')),
       )
       expect(remoteReadCounts()).toEqual(before)
@@ -75,20 +77,21 @@ describe.each(ROUND_TRIPS)('with round trips of $toFirstMs, $toSecondMs and $bet
     },
   )
 
-  test('a dead holder stops writes for about the length of its lease', async () => {
+  test('a dead lease holder stops writes for about the length of its lease', async () => {
     const { world, leader, second } = await groupInRegions('quorum', roundTrips)
-    await repeat(world, 4, () => get(world, second, 'k'))
+    await repeat(world, { seconds: 4 }, () => get(world, second, 'k')) // the second follower gets a lease
     const leaseMs = QUORUM_TIMING.leaseMs + QUORUM_TIMING.leaseRoundTrips * roundTrips.toSecondMs
     world.server(second.name).crash()
     const diedAtUs = world.scheduler.nowUs
     await put(world, leader, 'k', 'two')
+    // `put` waits only briefly, so wait for the commit here. `dirty` counts the leader's uncommitted entries.
     for (let ms = 0; ms < 5_000 && leader.host.status.dirty !== 0; ms++) await world.pass(1)
     const stallMs = (world.scheduler.nowUs - diedAtUs) / 1000
     // The holder may have died just before its next renewal.
     expect(stallMs).toBeGreaterThan(leaseMs - TIMER_MS)
     // The holder's last request may be in flight. The leader allows for drift, and notices the end at a tick.
-    const lastRequestMs = roundTrips.toSecondMs / 2
+    const requestInFlightMs = roundTrips.toSecondMs / 2
     const leaseWithDriftMs = leaseMs / (1 - CLOCK_DRIFT_BOUND)
-    expect(stallMs).toBeLessThan(lastRequestMs + leaseWithDriftMs + TIMER_MS + MARGIN_MS)
+    expect(stallMs).toBeLessThan(requestInFlightMs + leaseWithDriftMs + TIMER_MS + MARGIN_MS)
   })
 })

@@ -72,12 +72,14 @@ describe('simulated clusters with Raft or plain chain replication under faults',
   })
 })
 
+// In `staleLeaderRun`, a leader is cut off from its group but keeps its clients, while another is elected.
 describe('the linearizability checker', () => {
   test('finds no violation with real leases, under the faults that expose a stale leader', {
     timeout: TIMEOUT_MS,
   }, async () => {
+    const seedCount = 3
     expect(
-      await firstFailure(3, (seed) => ({ ...staleLeaderRun(seed), replication: 'raft-lease' })),
+      await firstFailure(seedCount, (seed) => ({ ...staleLeaderRun(seed), replication: 'raft-lease' })),
     ).toBeNull()
   })
 

@@ -11,17 +11,22 @@ import {
   asSeq,
   asSessionId,
   asSessionRequestNumber,
+  NEVER_EXPIRES,
   type SessionId,
 } from '../../../../protocol/ids.ts'
 import type { QuorumCommand } from '../../../../workbench/protocols/quorum/commands.ts'
 import { raftCommandToStoreEntry } from '../../../../workbench/protocols/quorum/state-machine.ts'
 
 const KEY = asKey('k')
+/** The id of a session is the index of the entry that has opened it, which in these tests is the first. */
+const session = asSessionId(1)
+/** A Raft entry without a command. */
+const NO_OP = null
 const value = (text: string) => new TextEncoder().encode(text)
 
 interface SessionRequest {
   readonly session: SessionId
-  readonly number: number
+  readonly requestNumber: number
   /** The client has the answers to all requests with lower numbers. */
   readonly answeredBelow?: number
   /** The number of a write that must take effect before this one. */
@@ -33,6 +38,7 @@ class Machine {
   readonly store = new MemoryStore()
   #index = 0
 
+  /** Applies a command at the next log index, and returns the answer for its client. */
   apply(command: QuorumCommand | null, limits = CHAIN_LIMITS) {
     const at = { epoch: asEpoch(1), seq: asSeq(++this.#index) }
     const { entry, answer } = raftCommandToStoreEntry(this.store, at, command, {
@@ -53,7 +59,7 @@ class Machine {
         ? null
         : {
             session: request.session,
-            requestNumber: asSessionRequestNumber(request.number),
+            requestNumber: asSessionRequestNumber(request.requestNumber),
             answeredBelow: asSessionRequestNumber(request.answeredBelow ?? 1),
             ...(request.after !== undefined && { after: [asSessionRequestNumber(request.after)] }),
           }
@@ -67,49 +73,46 @@ class Machine {
   }
 }
 
-const put = (text: string, { expiresAtWallMs = 0 } = {}): WriteCommand => ({
+const put = (text: string, { expiresAtWallMs }: { expiresAtWallMs?: number } = {}): WriteCommand => ({
   type: 'put',
   key: KEY,
   value: value(text),
-  expiry: { type: 'set', atWallMs: asMillis(expiresAtWallMs) },
+  expiry: { type: 'set', atWallMs: asMillis(expiresAtWallMs ?? NEVER_EXPIRES) },
   condition: null,
 })
 
 describe('the state machine of a Raft group', () => {
-  test('WriteOrder: a write takes effect only after the write that it names', () => {
+  test('WriteOrder: a write takes effect only after the write that its `after` names', () => {
     const machine = new Machine()
     machine.write({ type: 'open-session' })
-    const session = asSessionId(1)
-    expect(machine.write(put('2'), { request: { session, number: 2, after: 1 } })).toMatchObject({
+    expect(machine.write(put('2'), { request: { session, requestNumber: 2, after: 1 } })).toMatchObject({
       code: 'OUT_OF_ORDER',
     })
     expect(machine.store.get(KEY)).toBeNull()
-    machine.write(put('1'), { request: { session, number: 1 } })
-    machine.write(put('2'), { request: { session, number: 2, after: 1 } })
+    machine.write(put('1'), { request: { session, requestNumber: 1 } })
+    machine.write(put('2'), { request: { session, requestNumber: 2, after: 1 } })
     expect(machine.store.get(KEY)?.value).toEqual(value('2'))
   })
 
   test('versions are log indexes, and no-ops advance the applied position', () => {
     const machine = new Machine()
-    machine.apply(null)
+    machine.apply(NO_OP)
     expect(machine.write(put('a'))).toEqual({ type: 'written', version: 2, number: null })
     expect(machine.store.get(KEY)?.version).toBe(2)
-    machine.apply(null)
+    machine.apply(NO_OP)
     expect(machine.store.meta.applied).toEqual({ epoch: 1, seq: 3 })
   })
 
   test('a request that comes twice takes effect once, and gets the same answer', () => {
     const machine = new Machine()
     machine.write({ type: 'open-session' })
-    const session = asSessionId(1)
     const addFive: WriteCommand = { type: 'increment', key: KEY, by: 5 }
-    const first = machine.write(addFive, { request: { session, number: 1 } })
-    expect(machine.write(addFive, { request: { session, number: 1 } })).toEqual(first)
-    expect(machine.write(addFive, { request: { session, number: 2, answeredBelow: 2 } })).toMatchObject({
-      number: 10,
-    })
+    const first = machine.write(addFive, { request: { session, requestNumber: 1 } })
+    expect(machine.write(addFive, { request: { session, requestNumber: 1 } })).toEqual(first)
+    const second = machine.write(addFive, { request: { session, requestNumber: 2, answeredBelow: 2 } })
+    expect(second, 'each of the two requests has added five once').toMatchObject({ number: 10 })
     // The client has confirmed the answer to request 1, so it must not send that request again.
-    expect(machine.write(addFive, { request: { session, number: 1 } })).toMatchObject({
+    expect(machine.write(addFive, { request: { session, requestNumber: 1 } })).toMatchObject({
       code: 'BAD_ARGUMENT',
     })
   })
@@ -117,8 +120,8 @@ describe('the state machine of a Raft group', () => {
   test('an expired session cannot be resumed', () => {
     const machine = new Machine()
     machine.write({ type: 'open-session' })
-    machine.apply({ type: 'expire-sessions', sessions: [asSessionId(1)] })
-    const answer = machine.write(put('a'), { request: { session: asSessionId(1), number: 1 } })
+    machine.apply({ type: 'expire-sessions', sessions: [session] })
+    const answer = machine.write(put('a'), { request: { session, requestNumber: 1 } })
     expect(answer).toMatchObject({ code: 'SESSION_EXPIRED' })
     expect(machine.store.get(KEY)).toBeNull()
   })
@@ -126,15 +129,15 @@ describe('the state machine of a Raft group', () => {
   test('a session beyond the limit is refused', () => {
     const machine = new Machine()
     machine.write({ type: 'open-session' })
-    const full = { ...CHAIN_LIMITS, sessionsMax: 1 }
-    const open: QuorumCommand = {
+    const oneSessionOnly = { ...CHAIN_LIMITS, sessionsMax: 1 }
+    const openSecondSession: QuorumCommand = {
       type: 'write',
       wallMs: asMillis(0),
       owner: NON_USER_SESSION_OWNER,
       identity: null,
       command: { type: 'open-session' },
     }
-    expect(machine.apply(open, full)).toMatchObject({ code: 'OVERLOADED' })
+    expect(machine.apply(openSecondSession, oneSessionOnly)).toMatchObject({ code: 'OVERLOADED' })
     expect(machine.store.sessionCount).toBe(1)
   })
 
@@ -150,6 +153,7 @@ describe('the state machine of a Raft group', () => {
     const machine = new Machine()
     machine.write(put('old', { expiresAtWallMs: 2_000 }))
     machine.write(put('new', { expiresAtWallMs: 9_000 }))
+    // The leader has ordered this deletion when the key still had its old value.
     machine.apply({ type: 'expire', wallMs: asMillis(3_000), keys: [KEY] })
     expect(machine.store.get(KEY)?.value).toEqual(value('new'))
     machine.apply({ type: 'expire', wallMs: asMillis(9_000), keys: [KEY] })

@@ -23,6 +23,7 @@ const write = (command: WriteCommand): QuorumCommand => ({
   command,
 })
 
+/** Builds a log with one entry for each command. The first has the index 1. */
 const logOf = (...commands: QuorumCommand[]) =>
   new RaftLog(
     EMPTY_SNAPSHOT_META,
@@ -44,9 +45,9 @@ describe('the keys that an unapplied entry may write', () => {
   test.each<[string, QuorumCommand, Key[]]>([
     ['a transaction, which deletes the expired keys that it reads', transaction, [a, b, c]],
     ['a program', write({ type: 'call', keys: [a, d], payload }), [a, d]],
-    ['a new time to live', write({ type: 'expire-in', key: b, ms: wallMs }), [b]],
+    ['a new time to live', write({ type: 'expire-in', key: b, ms: asMillis(1) }), [b]],
     ['the deletion of expired keys', { type: 'expire', wallMs, keys: [c] }, [c]],
-    ['the cleanup after a trim', { type: 'finish-trims' }, [a, b, c, d]],
+    ['the cleanup after a trim, which may write any key', { type: 'finish-trims' }, [a, b, c, d]],
     ['a new session', write({ type: 'open-session' }), []],
   ])('%s', (_, command, expected) => {
     const log = logOf(command)
@@ -62,7 +63,7 @@ describe('the keys that an unapplied entry may write', () => {
     const writes = new UnappliedWrites()
     // Entry 3 is the newest that writes one of the two keys.
     for (const appliedIndex of [0, 1, 2]) expect(writes.newestWriteOf([a, b], log, appliedIndex)).toBe(3)
-    expect(writes.newestWriteOf([a, b], log, 3)).toBeNull()
+    expect(writes.newestWriteOf([a, b], log, /* appliedIndex */ 3)).toBeNull()
   })
 
   test('WritesOnlyNamedKeys: applying a program that writes an undeclared key throws', () => {

@@ -70,24 +70,33 @@ describe('messages of Raft', () => {
   // A payload begins with `promiseMs` and `isIdle`. The third byte is the kind of the message.
   const HEADER = [0, 0]
   const KIND = { other: 0, append: 1, unknown: 9 }
+  // In a message of the kind `other`, a tag byte precedes each value.
   const TAG = { count: 3, list: 5 }
-  // The term, the round, the previous index and term, and the commit index.
-  const APPEND_FIELDS = [1, 1, 0, 0, 0]
-  const TWO_HUNDRED = [200, 1] // as a varint
+  const APPEND_FIELDS = Object.values({ term: 1, round: 1, prevIndex: 0, prevTerm: 0, commit: 0 })
+  // The last byte, 0, says that the entry has no command.
+  const ENTRY_AT_INDEX_7 = Object.values({ index: 7, term: 1, command: 0 })
+  const UNKNOWN_MESSAGE_CODE = [200, 1] // 200 as a varint
 
   test.each([
-    { what: 'an empty payload', payload: bytes() },
-    { what: 'an unknown kind of message', payload: bytes(...HEADER, KIND.unknown) },
+    { what: 'an empty payload', payload: bytes(), says: 'expected a byte' },
+    {
+      what: 'an unknown kind of message',
+      payload: bytes(...HEADER, KIND.unknown),
+      says: 'unknown message kind',
+    },
     {
       what: 'a list whose only item is not the code of a message',
-      payload: bytes(...HEADER, KIND.other, TAG.list, 1, TAG.count, ...TWO_HUNDRED),
+      payload: bytes(...HEADER, KIND.other, TAG.list, /* length */ 1, TAG.count, ...UNKNOWN_MESSAGE_CODE),
+      says: 'not a message of Raft',
     },
     {
-      what: 'an append with three bytes of garbage as its entries',
-      payload: bytes(...HEADER, KIND.append, ...APPEND_FIELDS, 3, 7, 1, 0),
+      what: 'an append whose entry does not follow its previous index',
+      payload: bytes(...HEADER, KIND.append, ...APPEND_FIELDS, ENTRY_AT_INDEX_7.length, ...ENTRY_AT_INDEX_7),
+      says: 'not a message of Raft',
     },
-  ])('refuses $what', ({ payload }) => {
+  ])('refuses $what', ({ payload, says }) => {
     expect(() => decodeQuorumMessage(payload)).toThrow(CodecError)
+    expect(() => decodeQuorumMessage(payload)).toThrow(says)
   })
 
   test('a payload with extra bytes after its message is refused', () => {

@@ -5,10 +5,12 @@ import { WriteDependentsFinder } from '../../../../workbench/sim/checker/explain
 import { extractOperationFacts } from '../../../../workbench/sim/checker/explain/facts.ts'
 import type { HistoryOperation, KvInput, KvOutput } from '../../../../workbench/sim/checker/operations.ts'
 import { isLinearizable } from './brute-force.ts'
+import { historyOf, op } from './histories.ts'
 import { type Call, callsOf, record } from './workload.ts'
 
 /** Chooses the operation whose answer `record` falsifies. With null, the history stays correct. */
 const falsifiedIndexes = fc.option(fc.nat(20), { nil: null })
+/** With `partition`, the checker treats independent keys separately. That must not change its conclusion. */
 const conclusionFor = (operations: readonly HistoryOperation[], { partition = true } = {}) =>
   checkLinearizability(operations, { model: 'transactions', partition }).conclusion
 
@@ -30,6 +32,7 @@ const leavesVersionsOpen = ({ input, output }: HistoryOperation) =>
   new Set((input as Extract<KvInput, { f: 'txn' }>).writes.map(({ key }) => key)).size > 1 &&
   !(output !== null && 'version' in (output as KvOutput))
 
+/** Compares the checker with the brute-force `isLinearizable` on random histories, some of them wrong. */
 function expectAgreement({ severalKeys, isVersioned }: { severalKeys: boolean; isVersioned: boolean }): void {
   const runs = isVersioned ? 300 : 800 // fewer runs, because guessing the versions is slow
   const count = { linearizable: 0, 'not-linearizable': 0 }
@@ -40,9 +43,9 @@ function expectAgreement({ severalKeys, isVersioned }: { severalKeys: boolean; i
       (calls, falsifiedIndex) => {
         const operations = record(isVersioned ? calls : withoutVersions(calls), {
           isVersioned,
-          twist: falsifiedIndex,
+          falsifiedIndex,
         })
-        const expected = isLinearizable(operations, null) ? 'linearizable' : 'not-linearizable'
+        const expected = isLinearizable(operations, /* initial */ null) ? 'linearizable' : 'not-linearizable'
         const mayBeMissed =
           isVersioned && expected === 'not-linearizable' && operations.some(leavesVersionsOpen)
         if (mayBeMissed) return
@@ -53,7 +56,7 @@ function expectAgreement({ severalKeys, isVersioned }: { severalKeys: boolean; i
     ),
     { numRuns: runs },
   )
-  // Both verdicts must be common among the compared histories, or the comparison would prove little.
+  // Both conclusions must be common among the compared histories, or the comparison would prove little.
   expect(count.linearizable).toBeGreaterThan(runs / 5)
   expect(count['not-linearizable']).toBeGreaterThan(runs / 20)
 }
@@ -64,55 +67,38 @@ describe('the checker agrees with a search of every order', () => {
   test('for transactions without versions', () => expectAgreement({ severalKeys: true, isVersioned: false }))
   test('for transactions with versions', () => expectAgreement({ severalKeys: true, isVersioned: true }))
 
-  test('a transaction is newer than each key that it replaces, also if no answer revealed its version', () => {
+  test('a transaction without an answer has a higher version than each key that it replaces', () => {
     const writes = [
       { key: 'x', value: null },
       { key: 'y', value: '5' },
     ]
-    const history = (version: number): readonly HistoryOperation[] => [
-      {
-        id: 0,
-        process: 'b',
-        input: { f: 'append', key: 'x', value: '1' },
-        output: { version: 2 },
-        call: 0,
-        return: 1,
-      },
-      {
-        id: 1,
-        process: 'a',
-        input: { f: 'txn', compares: [], reads: [], writes },
-        output: null,
-        call: 1,
-        return: Number.POSITIVE_INFINITY,
-      },
-      {
-        id: 2,
-        process: 'c',
-        input: { f: 'multi-get', keys: ['x', 'y'] },
-        output: { values: [null, { value: '5', version }] },
-        call: 2,
-        return: 3,
-      },
-    ]
+    // An operation is `op(client, call time, return time, input, output)`. The transaction gets no answer.
+    const history = ({ versionOfY }: { versionOfY: number }) => {
+      const found = { values: [null, { value: '5', version: versionOfY }] }
+      return historyOf([
+        op('b', 0, 1, { f: 'append', key: 'x', value: '1' }, { version: 2 }),
+        op('a', 1, Number.POSITIVE_INFINITY, { f: 'txn', compares: [], reads: [], writes }),
+        op('c', 2, 3, { f: 'multi-get', keys: ['x', 'y'] }, found),
+      ])
+    }
     // The transaction deleted x, which had version 2. So the version that it gave y must be higher.
-    expect(conclusionFor(history(3))).toBe('linearizable')
-    expect(conclusionFor(history(2))).toBe('not-linearizable')
+    expect(conclusionFor(history({ versionOfY: 3 }))).toBe('linearizable')
+    expect(conclusionFor(history({ versionOfY: 2 }))).toBe('not-linearizable')
   })
 })
 
 describe('explanations', () => {
-  test('removing a write and all operations that may have seen it keeps a history linearizable', () => {
+  test('a history stays linearizable without some operations and all that may have seen their writes', () => {
     fc.assert(
       fc.property(
         callsOf({ severalKeys: true, maxLength: 9 }),
         fc.boolean(),
         fc.array(fc.nat(8), { minLength: 1, maxLength: 3 }),
-        (calls, isVersioned, removedIndexes) => {
+        (calls, isVersioned, chosenIndexes) => {
           const operations = record(isVersioned ? calls : withoutVersions(calls), { isVersioned })
-          const dependence = new WriteDependentsFinder(operations.map(extractOperationFacts))
-          const dropped = dependence.closure(removedIndexes, () => true)
-          const rest = operations.filter((_, i) => !dropped.has(i))
+          const finder = new WriteDependentsFinder(operations.map(extractOperationFacts))
+          const removed = finder.closure(chosenIndexes, /* isPresent */ () => true)
+          const rest = operations.filter((_, i) => !removed.has(i))
           expect(conclusionFor(rest)).toBe('linearizable')
         },
       ),
@@ -120,11 +106,12 @@ describe('explanations', () => {
     )
   })
 
-  test('the shrunk history is not linearizable, is part of the whole, and comes with a reason', () => {
+  test('a violation is shrunk to a part of the history that is not linearizable, and has a reason', () => {
+    const runs = 600
     let violationCount = 0
     fc.assert(
       fc.property(callsOf({ severalKeys: false, maxLength: 12 }), fc.nat(20), (calls, falsifiedIndex) => {
-        const operations = record(withoutVersions(calls), { isVersioned: false, twist: falsifiedIndex })
+        const operations = record(withoutVersions(calls), { isVersioned: false, falsifiedIndex })
         for (const part of checkLinearizability(operations, { model: 'key-value' }).parts) {
           if (part.conclusion !== 'not-linearizable') continue
           violationCount++
@@ -135,9 +122,9 @@ describe('explanations', () => {
           expect(part.reason).not.toBeNull()
         }
       }),
-      { numRuns: 600 },
+      { numRuns: runs },
     )
-    // At least a tenth of the runs must have had a violation to shrink.
-    expect(violationCount).toBeGreaterThan(60)
+    // Violations must be common, or too few histories were shrunk.
+    expect(violationCount).toBeGreaterThan(runs / 10)
   })
 })

@@ -3,12 +3,15 @@ import { checkLinearizability } from '../../../../workbench/sim/checker/check.ts
 import { HistoryError } from '../../../../workbench/sim/checker/formats/history.ts'
 import { parseHistoryInAnyFormat } from '../../../../workbench/sim/checker/formats/parse-history.ts'
 
+// Our format has a header, and then one line for each call (`invoke`) and each answer. `op` pairs the two.
 const HEADER = '{"format":"catenary-history","version":1,"model":"key-value"}'
 const PUT = '{"type":"invoke","op":0,"process":"a","time":1,"input":{"f":"put","key":"k","value":"v"}}'
 const DONE = '{"type":"ok","op":0,"time":2,"output":{"version":1}}'
+const invoke = (input: object) => JSON.stringify({ type: 'invoke', op: 0, process: 'a', time: 1, input })
 const catenaryHistory = (...lines: string[]) => `${[HEADER, ...lines].join('\n')}\n`
 const withModel = (model: string, ...lines: string[]) =>
   `${[HEADER.replace('key-value', model), ...lines].join('\n')}\n`
+/** Builds a log of Jepsen. A line is `process type function value`, separated by tabs or spaces. */
 const jepsen = (...lines: string[]) => lines.map((line) => `INFO  jepsen.util - ${line}\n`).join('')
 
 describe('our format', () => {
@@ -58,13 +61,17 @@ describe('our format', () => {
   })
 
   test.each([
-    ['text that is not JSON', catenaryHistory('{"type":"inv', DONE), 'line 2: no JSON: "{\\"type\\":\\"inv"'],
+    [
+      'text that is not JSON',
+      catenaryHistory('{"type":"inv', DONE),
+      'line 2: not valid JSON: "{\\"type\\":\\"inv"',
+    ],
     ['no header', `${PUT}\n${DONE}\n`, 'line 1, format: is missing'],
     ['the header of another format', '{"format":"x"}', 'line 1, format: "x" is not catenary-history'],
     [
       'a newer version',
       HEADER.replace('"version":1', '"version":2'),
-      'line 1, version: 2 is not 1, the only version that is known here',
+      'line 1, version: 2 is not 1, the only supported version',
     ],
     [
       'an unknown model',
@@ -122,16 +129,14 @@ describe('our format', () => {
     ['a line that is not an object', catenaryHistory('[]'), 'line 2: [] is not an object'],
     [
       'several keys in a model of single keys',
-      catenaryHistory(
-        '{"type":"invoke","op":0,"process":"a","time":1,"input":{"f":"multi-get","keys":["a"]}}',
-      ),
-      'line 2, input.f: multi-get joins several keys: the model of such a history is "transactions"',
+      catenaryHistory(invoke({ f: 'multi-get', keys: ['a'] })),
+      'line 2, input.f: multi-get uses several keys, so the model must be "transactions"',
     ],
     [
       'a list with an invalid item',
       withModel(
         'transactions',
-        '{"type":"invoke","op":0,"process":"a","time":1,"input":{"f":"txn","compares":[{"key":"a","expect":{"version":"1"}}],"reads":[],"writes":[]}}',
+        invoke({ f: 'txn', compares: [{ key: 'a', expect: { version: '1' } }], reads: [], writes: [] }),
       ),
       'line 2, input.compares.0.expect.version: "1" is not a whole number from 0 on',
     ],
@@ -139,14 +144,14 @@ describe('our format', () => {
       'fewer values than keys',
       withModel(
         'transactions',
-        '{"type":"invoke","op":0,"process":"a","time":1,"input":{"f":"multi-get","keys":["a","b"]}}',
+        invoke({ f: 'multi-get', keys: ['a', 'b'] }),
         '{"type":"ok","op":0,"time":2,"output":{"values":[null]}}',
       ),
       'line 3, output.values: 1 values for 2 keys',
     ],
     [
       'an invalid znode path',
-      withModel('znodes', '{"type":"invoke","op":0,"process":"a","time":1,"input":{"f":"read","path":"a"}}'),
+      withModel('znodes', invoke({ f: 'read', path: 'a' })),
       'line 2, input.path: "a" is not a path: it begins with /',
     ],
   ])('refuses %s', (_, text, message) => {
@@ -169,6 +174,12 @@ describe('Jepsen’s logs', () => {
     expect(parseHistoryInAnyFormat(text).operations).toMatchObject([
       { input: { f: 'write', value: '3' }, output: null },
     ])
+  })
+
+  test('operations have different ids, also after one has failed', () => {
+    const text = jepsen('0 :invoke :write 1', '1 :invoke :write 2', '0 :fail :write 1', '2 :invoke :write 3')
+    // The calls are numbered from 0. The first has failed, and is left out.
+    expect(parseHistoryInAnyFormat(text).operations.map(({ id }) => id)).toEqual([1, 2])
   })
 
   test('a cas may fail although the register has the value that it expects', () => {
@@ -208,32 +219,37 @@ describe('Jepsen’s logs', () => {
 })
 
 describe('the variants of Jepsen’s files', () => {
-  // Each line is split into process, type, function, value and an optional error.
   const events = [
-    '0 :invoke :write 3',
-    ':nemesis :info :start nil',
-    '1 :invoke :read nil',
-    '0 :ok :write 3',
-    '1 :ok :read 3',
-    '1 :invoke :cas [3 4]',
-    '2 :invoke :cas [3 5]',
-    '1 :fail :cas [3 4]',
-    '2 :fail :cas [3 5] :timed-out',
-  ].map((line) => /^(\S+) (\S+) (\S+) (nil|\d|\[.*?\]) ?(.*)$/.exec(line)?.slice(1) ?? [])
-  const maps = events.map(([process, type, f, value, error], i) => {
-    const errorField = error === '' ? '' : `, :error ${error}`
-    return `:index ${i}, :time ${i}000000000000, :type ${type}, :process ${process}, :f ${f}, :value ${value}${errorField}`
+    { process: '0', type: ':invoke', f: ':write', value: '3' },
+    { process: ':nemesis', type: ':info', f: ':start', value: 'nil' },
+    { process: '1', type: ':invoke', f: ':read', value: 'nil' },
+    { process: '0', type: ':ok', f: ':write', value: '3' },
+    { process: '1', type: ':ok', f: ':read', value: '3' },
+    { process: '1', type: ':invoke', f: ':cas', value: '[3 4]' },
+    { process: '2', type: ':invoke', f: ':cas', value: '[3 5]' },
+    { process: '1', type: ':fail', f: ':cas', value: '[3 4]' },
+    { process: '2', type: ':fail', f: ':cas', value: '[3 5]', error: ':timed-out' },
+  ]
+  /** Writes each event as a row of columns. */
+  const rows = (separator: string) =>
+    events.map(({ process, type, f, value, error = '' }) => [process, type, f, value, error].join(separator))
+  /** Each event as an EDN map, without its braces. */
+  const maps = events.map(({ process, type, f, value, error }, i) => {
+    const when = `:index ${i}, :time ${i}000000000000`
+    const errorField = error === undefined ? '' : `, :error ${error}`
+    return `${when}, :type ${type}, :process ${process}, :f ${f}, :value ${value}${errorField}`
   })
-  const log = (prefix: string, separator = '\t') => {
-    const eventLines = events.map((event) => `${prefix}jepsen.util: ${event.join(separator)}`)
+  /** Builds a log in which the events stand between other lines. */
+  const log = (prefix: string, { separator = '\t' } = {}) => {
+    const eventLines = rows(separator).map((row) => `${prefix}jepsen.util: ${row}`)
     return [`${prefix}jepsen.core: Running test`, ...eventLines, 'Analysis invalid!', ''].join('\n')
   }
 
   test.each([
-    ['history.txt', `${events.map((event) => event.join('\t')).join('\n')}\n`],
+    ['history.txt', `${rows('\t').join('\n')}\n`],
     ['jepsen.log of 2026', log('2026-01-02 03:04:05,678{GMT}\tINFO\t[jepsen worker 0] ')],
     ['jepsen.log of 2018', log('INFO [2018-06-07 13:14:12,057] jepsen worker 0 - ')],
-    ['a log with spaces instead of tabs', log('INFO  ', '   ')],
+    ['a log with spaces instead of tabs', log('INFO  ', { separator: ' '.repeat(3) })],
     ['history.edn', maps.map((map) => `{${map}}\n`).join('')],
     ['one vector', `[${maps.map((map) => `{${map}}`).join('\n ')}]\n`],
     ['records', maps.map((map) => `#jepsen.history.Op{${map}}\n`).join('')],
@@ -241,20 +257,25 @@ describe('the variants of Jepsen’s files', () => {
   ])('the same operations are read from: %s', (_, text) => {
     const { model, operations, isTruncated } = parseHistoryInAnyFormat(text)
     expect({ model, isTruncated }).toEqual({ model: 'register', isTruncated: false })
-    expect(operations.map(({ process, input, output }) => [process, input, output])).toEqual([
-      ['0', { f: 'write', value: '3' }, {}],
-      ['1', { f: 'read' }, { value: '3' }],
+    // The event of the nemesis and the two failed cas operations are left out.
+    expect(operations.map(({ process, input, output }) => ({ process, input, output }))).toEqual([
+      { process: '0', input: { f: 'write', value: '3' }, output: {} },
+      { process: '1', input: { f: 'read' }, output: { value: '3' } },
     ])
   })
 
   test('a history of several registers is read as a key-value history', () => {
+    // Each value is a pair: the register (7 or 8), and what it would be in a history of one register.
     const text =
-      '0\t:invoke\t:cas\t[7 [4 1]]\n0\t:ok\t:cas\t[7 [4 1]]\n0\t:invoke\t:read\t[8 nil]\n0\t:ok\t:read\t[8 2]\n'
+      '0\t:invoke\t:cas\t[7 [4 1]]\n' +
+      '0\t:ok\t:cas\t[7 [4 1]]\n' +
+      '0\t:invoke\t:read\t[8 nil]\n' +
+      '0\t:ok\t:read\t[8 2]\n'
     const { model, operations } = parseHistoryInAnyFormat(text)
     expect(model).toBe('key-value')
-    expect(operations.map(({ input, output }) => [input, output])).toEqual([
-      [{ f: 'cas', key: '7', expect: { value: '4' }, value: '1' }, { matched: true }],
-      [{ f: 'get', key: '8' }, { found: { value: '2' } }],
+    expect(operations.map(({ input, output }) => ({ input, output }))).toEqual([
+      { input: { f: 'cas', key: '7', expect: { value: '4' }, value: '1' }, output: { matched: true } },
+      { input: { f: 'get', key: '8' }, output: { found: { value: '2' } } },
     ])
   })
 
@@ -271,7 +292,7 @@ describe('the variants of Jepsen’s files', () => {
   })
 })
 
-describe('EDN', () => {
+describe('EDN, the data notation of Clojure, in which Jepsen writes histories', () => {
   const call = '{:process 0, :type :invoke, :f :get, :key "a", :value nil}\n'
 
   test('strings may contain quotes, commas, colons and backslashes', () => {
@@ -288,7 +309,7 @@ describe('EDN', () => {
     expect(parseHistoryInAnyFormat(text).operations).toMatchObject([{ input: { f: 'write', value } }])
   })
 
-  test('a key of nil is read like a missing key', () => {
+  test('an event whose key is nil has no key, so the history is that of one register', () => {
     expect(parseHistoryInAnyFormat(call.replace('"a"', 'nil'))).toMatchObject({
       model: 'register',
       initial: null,
@@ -323,8 +344,8 @@ describe('EDN', () => {
 })
 
 test.each([
-  ['an empty text', '', 'line 1: nothing is there'],
-  ['a poem', 'Roses are red\n', 'line 1: no format that is known begins like this: "Roses are red"'],
+  ['an empty text', '', 'line 1: the history is empty'],
+  ['a poem', 'Roses are red\n', 'line 1: no known format begins like this: "Roses are red"'],
 ])('%s is refused as a history', (_, text, message) =>
   expect(() => parseHistoryInAnyFormat(text)).toThrow(message),
 )

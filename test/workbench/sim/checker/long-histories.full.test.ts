@@ -4,6 +4,11 @@ import type { KvInput, KvOutput } from '../../../../workbench/sim/checker/operat
 import { historyOf, op } from './histories.ts'
 
 const CLIENTS = 10
+const WRITE_SHARE = 0.4
+/** The share of writes that are never answered. */
+const OPEN_SHARE = 0.01
+/** What the key holds before the clients begin. */
+const FIRST = { value: 'first', version: 1 }
 
 /**
  * Builds a long history of ten clients on one key. Some writes are never answered. From the operation with
@@ -28,33 +33,35 @@ function longHistory(count: number, { staleReadsFrom = Number.POSITIVE_INFINITY 
       end,
       // The operation takes effect at this time.
       at: call + random() * (end - call),
-      isWrite: random() < 0.4,
-      isOpen: random() < 0.01,
+      isWrite: random() < WRITE_SHARE,
+      isOpen: random() < OPEN_SHARE,
     }
   }).sort((a, b) => a.at - b.at)
-  let [value, version] = ['none', 0]
-  const first = op<KvInput, KvOutput>('first', -2, -1, { f: 'put', key: 'k', value }, { version: ++version })
+  let { value, version } = FIRST
+  // An operation is `op(client, call time, return time, input, output)`. Without an output, it stays open.
+  const firstWrite = op<KvInput, KvOutput>('setup', -2, -1, { f: 'put', key: 'k', value }, { version })
   const others = planned.map(({ client, call, end, isWrite, isOpen }, i) => {
     const who = `p${client}`
     if (!isWrite) {
-      const shown = i >= staleReadsFrom ? { value: 'none', version: 1 } : { value, version }
+      const shown = i >= staleReadsFrom ? FIRST : { value, version }
       return op<KvInput, KvOutput>(who, call, end, { f: 'get', key: 'k' }, { found: shown })
     }
     value = `v${i}`
     version++
     const input: KvInput = { f: 'put', key: 'k', value }
+    // A client has only one call at a time, so an open write gets a client of its own.
     return isOpen
       ? op<KvInput, KvOutput>(`${who}-${i}`, call, end, input)
       : op(who, call, end, input, { version })
   })
-  return historyOf([first, ...others])
+  return historyOf([firstWrite, ...others])
 }
 
 test('the checker accepts 5,000 correct operations of ten clients on one key', () => {
   expect(checkLinearizability(longHistory(5000), { model: 'key-value' }).conclusion).toBe('linearizable')
 })
 
-test('the checker finds stale reads at the end of 5,000 operations, and shrinks the history to fewer than ten', () => {
+test('stale reads at the end of 5,000 operations are found, and shrunk to under ten operations', () => {
   const history = longHistory(5000, { staleReadsFrom: 4900 })
   const { conclusion, parts } = checkLinearizability(history, { model: 'key-value' })
   expect(conclusion).toBe('not-linearizable')

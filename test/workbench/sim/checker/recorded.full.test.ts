@@ -10,9 +10,10 @@ import { checkLinearizability } from '../../../../workbench/sim/checker/check.ts
 import { parseHistoryInAnyFormat } from '../../../../workbench/sim/checker/formats/parse-history.ts'
 
 const FOLDER = process.env['CATENARY_TEST_HISTORIES'] ?? ''
-/** The etcd histories that Porcupine's own tests call linearizable. The folder must have none above 050. */
+/** The etcd histories up to 050 that Porcupine calls linearizable. The folder must have no later one. */
 const LINEARIZABLE_ETCD = ['002', '005', '007', '018', '025', '031', '038', '045', '048', '049']
 
+/** Lists a folder. Without the histories it returns one name, under which the skipped test is reported. */
 const filesIn = (folder: string) =>
   FOLDER === '' ? ['CATENARY_TEST_HISTORIES is not set'] : readdirSync(join(FOLDER, folder))
 
@@ -23,13 +24,14 @@ function conclusionFor(path: string, options: { partition?: boolean } = {}) {
 
 describe.skipIf(FOLDER === '')('recorded by Jepsen: one register of etcd', () => {
   test.each(filesIn('jepsen-etcd'))('%s', (name) => {
-    const isGood = LINEARIZABLE_ETCD.some((number) => name === `etcd_${number}.log`)
-    expect(conclusionFor(`jepsen-etcd/${name}`)).toBe(isGood ? 'linearizable' : 'not-linearizable')
+    const isLinearizable = LINEARIZABLE_ETCD.some((number) => name === `etcd_${number}.log`)
+    expect(conclusionFor(`jepsen-etcd/${name}`)).toBe(isLinearizable ? 'linearizable' : 'not-linearizable')
   })
 })
 
 describe.skipIf(FOLDER === '')('recorded from key-value stores', () => {
   const files = filesIn('kv')
+  // The name of a file says whether its history is correct.
   const expected = (name: string) => (name.includes('-ok') ? 'linearizable' : 'not-linearizable')
   test.each(files)('%s, key by key', (name) => expect(conclusionFor(`kv/${name}`)).toBe(expected(name)))
   test.each(files)('%s, all keys together', (name) =>

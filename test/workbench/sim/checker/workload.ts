@@ -84,12 +84,12 @@ export function callsOf(options: {
 /**
  * Runs calls on one correct store and records what clients see. With `isVersioned`, answers contain versions,
  * which grow with every write.
- * @param twist - changes the answer of the nth answered operation. The history may then be wrong, or still
- * right.
+ * @param falsifiedIndex - changes the answer of the nth answered operation. The history may then be wrong,
+ * or still right.
  */
 export function record(
   calls: readonly Call[],
-  options: { readonly isVersioned: boolean; readonly twist?: number | null },
+  options: { readonly isVersioned: boolean; readonly falsifiedIndex?: number | null },
 ): readonly KvOperation[] {
   const free = new Map<string, number>()
   const planned = calls.map((call, id) => {
@@ -104,8 +104,9 @@ export function record(
   for (const { id, input, at } of [...planned].sort((a, b) => a.at - b.at || a.id - b.id))
     if (at < Number.POSITIVE_INFINITY) outputs.set(id, store.run(input))
   const answered = planned.filter(({ fate }) => fate === 'answered')
-  const { twist = null } = options
-  const twisted = twist === null ? undefined : answered[twist % Math.max(1, answered.length)]
+  const { falsifiedIndex = null } = options
+  const falsified =
+    falsifiedIndex === null ? undefined : answered[falsifiedIndex % Math.max(1, answered.length)]
   return planned.map(({ id, who, start, end, input, fate }) => {
     const isOpen = fate !== 'answered'
     const output = isOpen ? null : (outputs.get(id) ?? null)
@@ -113,14 +114,14 @@ export function record(
       id,
       process: isOpen ? `${who}-${id}` : who,
       input,
-      output: output !== null && id === twisted?.id ? twistedOutput(output) : output,
+      output: output !== null && id === falsified?.id ? falsifyOutput(output) : output,
       call: start,
       return: isOpen ? Number.POSITIVE_INFINITY : end,
     }
   })
 }
 
-function twistedOutput(output: KvOutput): KvOutput {
+function falsifyOutput(output: KvOutput): KvOutput {
   if ('found' in output) return { found: output.found === null ? { value: '1' } : null }
   if ('values' in output) return { values: [...output.values].reverse() }
   if ('matched' in output) return { matched: !output.matched }

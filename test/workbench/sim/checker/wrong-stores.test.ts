@@ -14,9 +14,11 @@ type OperationWithoutId = Omit<HistoryOperation<KvInput, KvOutput>, 'id'>
 
 /** A history that a store with one bug produces. */
 interface WrongStore {
-  readonly mistake: string
+  readonly bug: string
   /** The text that the checker's explanation must match. */
   readonly says: RegExp
+  /** Replaces `says` if the answers have versions. */
+  readonly saysWithVersions?: RegExp
   readonly story: (answers: AnswerBuilders) => readonly OperationWithoutId[]
 }
 
@@ -25,7 +27,8 @@ interface AnswerBuilders {
   /** Builds the answer of a `get`. */
   readonly found: (value: string, version: number) => KvOutput
   /** Builds one item in the answer of a `multi-get`. */
-  readonly shown: (value: string, version: number) => KvVersionedValue
+  readonly item: (value: string, version: number) => KvVersionedValue
+  /** Builds the answer of a write. */
   readonly done: (version: number) => KvOutput
 }
 
@@ -46,7 +49,7 @@ const setBoth = (value: string): KvInput => ({
 // An operation is `op(client, call time, return time, input, output)`. Without an output, it stays open.
 const WRONG_STORES: readonly WrongStore[] = [
   {
-    mistake: 'a read is stale after a write has ended',
+    bug: 'a read is stale after a write has ended',
     says: /found old.*although put k=new.*had ended before and nothing wrote old.* again/,
     story: ({ found, done }) => [
       op('a', 0, 1, put('k', 'old'), done(1)),
@@ -55,7 +58,7 @@ const WRONG_STORES: readonly WrongStore[] = [
     ],
   },
   {
-    mistake: 'an update is lost: two compare-and-sets on the same value',
+    bug: 'an update is lost: two compare-and-sets on the same value',
     says: /one of the two updates is lost/,
     story: ({ done }) => [
       op('a', 0, 1, put('k', 'base'), done(1)),
@@ -64,15 +67,15 @@ const WRONG_STORES: readonly WrongStore[] = [
     ],
   },
   {
-    mistake: 'an update is lost: two increments give the same number',
-    says: /both made 1/,
+    bug: 'an update is lost: two increments give the same number',
+    says: /both returned 1/,
     story: ({ done }) => [
       op('a', 0, 4, increment('k'), { ...done(1), number: 1 }),
       op('b', 1, 3, increment('k'), { ...done(2), number: 1 }),
     ],
   },
   {
-    mistake: 'a read of a value that was never written',
+    bug: 'a read of a value that was never written',
     says: /found ghost.*which nothing wrote/,
     story: ({ found, done }) => [
       op('a', 0, 1, put('k', 'real'), done(1)),
@@ -80,7 +83,7 @@ const WRONG_STORES: readonly WrongStore[] = [
     ],
   },
   {
-    mistake: 'a read of a value before its write began',
+    bug: 'a read of a value before its write began',
     says: /before anything wrote it/,
     story: ({ found, done }) => [
       op('b', 0, 2, get('k'), found('later', 1)),
@@ -88,7 +91,7 @@ const WRONG_STORES: readonly WrongStore[] = [
     ],
   },
   {
-    mistake: 'a value goes backwards while a write is in progress',
+    bug: 'a value goes backwards while a write is in progress',
     says: /although get k .* had found/,
     story: ({ found, done }) => [
       op('a', 0, 1, put('k', 'old'), done(1)),
@@ -98,7 +101,7 @@ const WRONG_STORES: readonly WrongStore[] = [
     ],
   },
   {
-    mistake: 'an increment is done twice by a retry',
+    bug: 'an increment is done twice by a retry',
     says: /found 2.*which nothing wrote/,
     story: ({ found, done }) => [
       op('a', 0, 10, increment('k'), { ...done(1), number: 1 }),
@@ -106,7 +109,7 @@ const WRONG_STORES: readonly WrongStore[] = [
     ],
   },
   {
-    mistake: 'a dirty value is read and later undone',
+    bug: 'a dirty value is read and later undone',
     says: /although get k .* had found/,
     story: ({ found, done }) => [
       op('a', 0, 1, put('k', 'old'), done(1)),
@@ -116,9 +119,9 @@ const WRONG_STORES: readonly WrongStore[] = [
     ],
   },
   {
-    mistake: 'two replicas disagree about the order of two writes',
-    // The first explanation is given without versions, and the second with them.
-    says: /the other way round|found version 1, although get k .* had found version 2/,
+    bug: 'two replicas disagree about the order of two writes',
+    says: /the other way round/,
+    saysWithVersions: /found version 1, although get k .* had found version 2/,
     story: ({ found, done }) => [
       op('a', 0, 20, put('k', 'one'), done(1)),
       op('b', 0, 20, put('k', 'two'), done(2)),
@@ -129,16 +132,16 @@ const WRONG_STORES: readonly WrongStore[] = [
     ],
   },
   {
-    mistake: 'a read sees only a part of a transaction',
+    bug: 'a read sees only a part of a transaction',
     says: /no order of these operations explains them/,
-    story: ({ shown, done }) => [
+    story: ({ item, done }) => [
       op('a', 0, 1, setBoth('old'), { applied: true, reads: [], ...done(1) }),
       op('a', 2, 9, setBoth('new'), { applied: true, reads: [], ...done(2) }),
-      op('b', 3, 4, getBoth, { values: [shown('new', 2), shown('old', 1)] }),
+      op('b', 3, 4, getBoth, { values: [item('new', 2), item('old', 1)] }),
     ],
   },
   {
-    mistake: 'an acknowledged write is lost',
+    bug: 'an acknowledged write is lost',
     says: /found kept.*although put k=lost.*had ended before/,
     story: ({ found, done }) => [
       op('a', 0, 1, put('k', 'kept'), done(1)),
@@ -151,16 +154,19 @@ const WRONG_STORES: readonly WrongStore[] = [
 
 const VERSIONED: AnswerBuilders = {
   found: (value, version) => ({ found: { value, version } }),
-  shown: (value, version) => ({ value, version }),
+  item: (value, version) => ({ value, version }),
   done: (version) => ({ version }),
 }
 const PLAIN: AnswerBuilders = {
   found: (value) => ({ found: { value } }),
-  shown: (value) => ({ value }),
+  item: (value) => ({ value }),
   done: () => ({}),
 }
 
-/** Embeds the story in a correct history of other clients and keys, shifted by `at` and scaled in time. */
+/**
+ * Mixes the story with `noise`, a correct history of other clients and keys. The story's times are multiplied
+ * by `stretch`, and shifted by `at`.
+ */
 function embedInNoise(
   story: readonly OperationWithoutId[],
   noise: readonly HistoryOperation[],
@@ -181,21 +187,23 @@ function recordCorrectHistory(calls: readonly Call[], { isVersioned }: { isVersi
   return record(isVersioned ? calls : calls.filter((call) => !comparesVersion(call)), { isVersioned })
 }
 
-const noise = callsOf({ severalKeys: true, maxLength: 12 })
-const position = fc.record({ at: fc.nat(20), stretch: fc.constantFrom(0.5, 1, 3) })
+const noiseCalls = callsOf({ severalKeys: true, maxLength: 12 })
+const timing = fc.record({ at: fc.nat(20), stretch: fc.constantFrom(0.5, 1, 3) })
 
 describe.each([
   { history: 'with versions', answers: VERSIONED, isVersioned: true },
   { history: 'without versions', answers: PLAIN, isVersioned: false },
 ])('the checker catches wrong stores, $history', ({ answers, isVersioned }) => {
-  test.each(WRONG_STORES)('$mistake', ({ story, says }) => {
+  test.each(WRONG_STORES)('$bug', ({ story, says, saysWithVersions = says }) => {
     const alone = checkLinearizability(historyOf(story(answers)), { model: 'transactions' })
     expect(alone.conclusion).toBe('not-linearizable')
-    expect(alone.parts.find(({ conclusion }) => conclusion === 'not-linearizable')?.reason).toMatch(says)
+    const reason = alone.parts.find(({ conclusion }) => conclusion === 'not-linearizable')?.reason
+    expect(reason).toMatch(isVersioned ? saysWithVersions : says)
+    // Among other operations, the violation is still found, and is shrunk to at most the story's length.
     fc.assert(
-      fc.property(noise, position, fc.boolean(), (calls, { at, stretch }, partition) => {
-        const others = recordCorrectHistory(calls, { isVersioned })
-        const operations = embedInNoise(story(answers), others, at, stretch)
+      fc.property(noiseCalls, timing, fc.boolean(), (calls, { at, stretch }, partition) => {
+        const noise = recordCorrectHistory(calls, { isVersioned })
+        const operations = embedInNoise(story(answers), noise, at, stretch)
         const verdict = checkLinearizability(operations, { model: 'transactions', partition })
         expect(verdict.conclusion).toBe('not-linearizable')
         const wrong = verdict.parts.find(({ conclusion }) => conclusion === 'not-linearizable')
@@ -206,8 +214,8 @@ describe.each([
   })
 })
 
-describe('correct stores with operations that stay open for long', () => {
-  test('are accepted, whether or not those operations took effect', () => {
+describe('operations that stay open for long', () => {
+  test('are accepted from a correct store, whether or not they took effect', () => {
     fc.assert(
       fc.property(callsOf({ severalKeys: true, maxLength: 60 }), fc.boolean(), (calls, isVersioned) => {
         const operations = recordCorrectHistory(calls, { isVersioned })
@@ -217,49 +225,52 @@ describe('correct stores with operations that stay open for long', () => {
     )
   })
 
-  const late = [
-    op('a', 0, 1, put('k', 'one'), { version: 1 }),
+  // The write of `two` is never answered, and a read long afterwards still finds `one`.
+  const OPEN_WRITE_UNSEEN = [
+    op('a', 0, 1, put('k', 'one'), VERSIONED.done(1)),
     op('b', 2, 3, put('k', 'two')),
-    op('c', 50, 51, get('k'), { found: { value: 'one', version: 1 } }),
-    op('c', 90, 91, get('k'), { found: { value: 'two', version: 7 } }),
+    op('c', 50, 51, get('k'), VERSIONED.found('one', 1)),
   ]
+  const conclusionWith = (...laterReads: OperationWithoutId[]) =>
+    checkLinearizability(historyOf([...OPEN_WRITE_UNSEEN, ...laterReads]), { model: 'key-value' }).conclusion
+  const readOfTwo = (client: string, { at, version }: { at: number; version: number }) =>
+    op(client, at, at + 1, get('k'), VERSIONED.found('two', version))
 
   test('a write takes effect long after its client gave up', () => {
-    expect(checkLinearizability(historyOf(late), { model: 'key-value' }).conclusion).toBe('linearizable')
+    expect(conclusionWith(readOfTwo('c', { at: 90, version: 7 }))).toBe('linearizable')
   })
 
   test('the first read that shows the version of an open write fixes that version', () => {
-    const again = op('d', 95, 96, get('k'), { found: { value: 'two', version: 8 } })
-    expect(checkLinearizability(historyOf([...late, again]), { model: 'key-value' }).conclusion).toBe(
-      'not-linearizable',
-    )
+    const reads = [readOfTwo('c', { at: 90, version: 7 }), readOfTwo('d', { at: 95, version: 8 })]
+    expect(conclusionWith(...reads)).toBe('not-linearizable')
   })
 
   test('the version of an open write is newer than that of any write before it', () => {
-    const story = [...late.slice(0, 3), op('c', 90, 91, get('k'), { found: { value: 'two', version: 1 } })]
-    expect(checkLinearizability(historyOf(story), { model: 'key-value' }).conclusion).toBe('not-linearizable')
+    expect(conclusionWith(readOfTwo('c', { at: 90, version: 1 }))).toBe('not-linearizable')
   })
 })
 
+// Here a configuration is a state of the search: the operations ordered so far, and the store after them.
 describe('limits', () => {
   /**
    * A history that is very slow to check: twenty concurrent writes, a read of each value, and then a read of
    * a value that was never written. The checker must try every order before it can reject the history.
    */
-  const operations = historyOf([
+  const slowHistory = historyOf([
     ...Array.from({ length: 20 }, (_, i) => op(`p${i}`, 0, 100, put('k', `v${i}`), {})),
     ...Array.from({ length: 20 }, (_, i) => op(`q${i}`, 0, 100, get('k'), { found: { value: `v${i}` } })),
     op('r', 101, 102, get('k'), { found: { value: 'nothing of these' } }),
   ])
 
-  test('a violation at one key is found, although the search at another would never end', () => {
+  test('a violation at one key is found, although the search at another reaches its limit', () => {
     const wrongRead = op('s', 0, 1, get('z'), { found: { value: 'never written' } })
-    const { conclusion, parts } = checkLinearizability(historyOf([...operations, wrongRead]), {
+    const { conclusion, parts } = checkLinearizability(historyOf([...slowHistory, wrongRead]), {
       model: 'key-value',
       limits: { configurationsMax: 100_000 },
     })
     expect(conclusion).toBe('not-linearizable')
-    expect(parts.map((part) => part.conclusion)).toEqual(['unknown', 'not-linearizable'])
+    const [ofKeyK, ofKeyZ] = ['unknown', 'not-linearizable']
+    expect(parts.map((part) => part.conclusion)).toEqual([ofKeyK, ofKeyZ])
   })
 
   test('fifty concurrent appends that nobody reads are decided within 1000 configurations', () => {
@@ -278,10 +289,10 @@ describe('limits', () => {
 
   test.each([
     ['configurations', { configurationsMax: 1000 }, /limit of 1000 configurations/],
-    ['memory', { cacheBytesMax: 100_000 }, /what is remembered/],
-    ['time', { expired: () => true }, /time was over/],
-  ] as const)('the limit on %s makes the verdict unknown, with the reason', (_, limits, reason) => {
-    const { conclusion, parts } = checkLinearizability(operations, { model: 'key-value', limits })
+    ['memory', { cacheBytesMax: 100_000 }, /for the caches/],
+    ['time', { expired: () => true }, /time limit was reached/],
+  ] as const)('the limit on %s makes the conclusion unknown, with the reason', (_, limits, reason) => {
+    const { conclusion, parts } = checkLinearizability(slowHistory, { model: 'key-value', limits })
     expect(conclusion).toBe('unknown')
     expect(parts[0]?.reason).toMatch(reason)
     expect(parts[0]?.longestPrefix.length).toBeGreaterThan(0)

@@ -15,14 +15,15 @@ import {
 } from '../../../../workbench/sim/checker/znodes/tree.ts'
 import { historyOf, op } from './histories.ts'
 
-type Draft = Omit<HistoryOperation<ZnodeInput, ZnodeOutput>, 'id'>
+type OperationWithoutId = Omit<HistoryOperation<ZnodeInput, ZnodeOutput>, 'id'>
 
 const create = (path: string, data = ''): ZnodeInput => ({ f: 'create', path, data })
-const set = (path: string, data: string, version = ANY_VERSION): ZnodeInput => ({
+const createSequential = (path: string): ZnodeInput => ({ f: 'create', path, data: '', sequential: true })
+const set = (path: string, data: string, { ifVersion }: { ifVersion?: number } = {}): ZnodeInput => ({
   f: 'set',
   path,
   data,
-  version,
+  version: ifVersion ?? ANY_VERSION,
 })
 const remove = (path: string): ZnodeInput => ({ f: 'remove', path, version: ANY_VERSION })
 const read = (path: string): ZnodeInput => ({ f: 'read', path })
@@ -33,7 +34,7 @@ const done = (zxid: number, more: object = {}): ZnodeOutput => ({ zxid, error: n
 const found = (data: string, { zxid, version }: { zxid: number; version: number }): ZnodeOutput =>
   done(zxid, { data, version })
 const failed = (zxid: number, error: string): ZnodeOutput => ({ zxid, error })
-const checkStory = (story: readonly Draft[], { partition = true } = {}) =>
+const checkStory = (story: readonly OperationWithoutId[], { partition = true } = {}) =>
   checkLinearizability(historyOf(story), { model: 'znodes', partition })
 
 // An operation is `op(session, call time, return time, input, output)`. Without an output, it stays open.
@@ -41,7 +42,7 @@ const CREATE_A = op('s1', 0, 1, create('/a', 'one'), done(5, { path: '/a' }))
 const SET_A = op('s1', 2, 3, set('/a', 'two'), done(7, { version: 1 }))
 
 describe('the znode checker accepts', () => {
-  test.each<[string, readonly Draft[]]>([
+  test.each<[string, readonly OperationWithoutId[]]>([
     [
       'a stale read in another session',
       [CREATE_A, SET_A, op('s2', 10, 11, read('/a'), found('one', { zxid: 5, version: 0 }))],
@@ -51,7 +52,7 @@ describe('the znode checker accepts', () => {
       [op('s2', 0, 9, read('/a'), failed(3, 'NO_NODE')), CREATE_A, SET_A],
     ],
     [
-      'two replicas at one zxid',
+      'two reads that find the same data at one zxid',
       [
         CREATE_A,
         op('s2', 4, 5, read('/a'), found('one', { zxid: 6, version: 0 })),
@@ -81,6 +82,7 @@ describe('the znode checker accepts', () => {
       [CREATE_A, op('s2', 2, 3, remove('/a')), op('s3', 4, 5, set('/a', 'x'), failed(9, 'NO_NODE'))],
     ],
     [
+      // The model hides the built-in `/zookeeper`, but it must not hide other znodes of that name.
       'NOT_EMPTY for a znode whose only child is named zookeeper',
       [
         CREATE_A,
@@ -92,21 +94,9 @@ describe('the znode checker accepts', () => {
       'a sequential name whose number also counts removed children',
       [
         CREATE_A,
-        op(
-          's1',
-          2,
-          3,
-          { f: 'create', path: '/a/n', data: '', sequential: true },
-          done(7, { path: '/a/n0000000000' }),
-        ),
+        op('s1', 2, 3, createSequential('/a/n'), done(7, { path: '/a/n0000000000' })),
         op('s1', 4, 5, remove('/a/n0000000000'), done(8)),
-        op(
-          's1',
-          6,
-          7,
-          { f: 'create', path: '/a/n', data: '', sequential: true },
-          done(9, { path: '/a/n0000000001' }),
-        ),
+        op('s1', 6, 7, createSequential('/a/n'), done(9, { path: '/a/n0000000001' })),
         op('s2', 8, 9, children('/a'), done(9, { children: ['n0000000001'] })),
         op('s2', 10, 11, remove('/a'), failed(10, 'NOT_EMPTY')),
       ],
@@ -119,8 +109,9 @@ describe('the znode checker accepts', () => {
   })
 })
 
+// The pattern must match the checker's reason. There, the right answer follows the words "the tree says".
 describe('the znode checker rejects', () => {
-  test.each<[string, RegExp, readonly Draft[]]>([
+  test.each<[string, RegExp, readonly OperationWithoutId[]]>([
     [
       'a session that goes back in time',
       /its session had seen zxid 7/,
@@ -152,7 +143,7 @@ describe('the znode checker rejects', () => {
       [CREATE_A, SET_A, op('s2', 2, 3, create('/b'), done(7, { path: '/b' }))],
     ],
     [
-      'an answer from the future',
+      'a read that sees a write which has not begun yet',
       /set .a.* had been seen before it began, by read/,
       [CREATE_A, op('s2', 1.2, 1.8, read('/a'), found('two', { zxid: 7, version: 1 })), SET_A],
     ],
@@ -171,8 +162,8 @@ describe('the znode checker rejects', () => {
       /tree says BAD_VERSION/,
       [
         CREATE_A,
-        op('s1', 2, 3, set('/a', 'x', 0), done(6, { version: 1 })),
-        op('s2', 2, 4, set('/a', 'y', 0), done(8, { version: 1 })),
+        op('s1', 2, 3, set('/a', 'x', { ifVersion: 0 }), done(6, { version: 1 })),
+        op('s2', 2, 4, set('/a', 'y', { ifVersion: 0 }), done(8, { version: 1 })),
       ],
     ],
     [
@@ -186,7 +177,7 @@ describe('the znode checker rejects', () => {
       [CREATE_A, op('s2', 2, 3, set('/a', 'x'), failed(6, 'NO_NODE'))],
     ],
     [
-      'two replicas that differ at one zxid',
+      'two reads that find different data at one zxid',
       /tree says/,
       [
         CREATE_A,
@@ -196,6 +187,7 @@ describe('the znode checker rejects', () => {
       ],
     ],
     [
+      // The open write would need a zxid above 5 and at most 6, but the create of `/a/b` has 6.
       'a value of an open write for which no zxid is free',
       /tree says/,
       [
@@ -236,9 +228,9 @@ describe('the znode checker rejects', () => {
 
 const inputs: fc.Arbitrary<ZnodeInput> = fc.oneof(
   fc.constantFrom(create('/a', '1'), create('/a/b', '2'), create('/c', '3'), remove('/a'), remove('/a/b')),
-  fc.constantFrom(set('/a', 'x'), set('/a', 'y', 1), set('/c', 'z'), { f: 'sync' as const }),
+  fc.constantFrom(set('/a', 'x'), set('/a', 'y', { ifVersion: 1 }), set('/c', 'z'), { f: 'sync' as const }),
   fc.constantFrom<ZnodeInput>(read('/a'), read('/a/b'), children('/a'), children('/'), read('/c')),
-  fc.constant<ZnodeInput>({ f: 'create', path: '/a/q', data: '', sequential: true }),
+  fc.constant(createSequential('/a/q')),
 )
 const calls = fc.array(
   fc.record({
@@ -254,7 +246,7 @@ const calls = fc.array(
 interface Call {
   readonly session: string
   readonly input: ZnodeInput
-  /** The number of writes by which the replica that serves a read is behind. */
+  /** The number of writes by which the coordinator that serves a read is behind. */
   readonly lag: number
   /** Whether the answer to a write may be lost. */
   readonly mayLoseAnswer: boolean
@@ -262,16 +254,18 @@ interface Call {
   readonly takesEffectIfLost: boolean
 }
 
-/** Runs the calls on the model, one after the other. */
-function recordCorrectHistory(drawnCalls: readonly Call[]): Draft[] {
+/** Runs the calls on the model, one after the other. Each write that reaches it gets the next zxid. */
+function recordCorrectHistory(drawnCalls: readonly Call[]): OperationWithoutId[] {
   const treesByZxid: ModelZnodeTree[] = [INITIAL_MODEL_ZNODE_TREE]
   const seenZxids = new Map<string, number>()
-  return drawnCalls.map(({ session, input, lag, mayLoseAnswer, takesEffectIfLost }, i): Draft => {
+  return drawnCalls.map((call, i): OperationWithoutId => {
+    const { session, input, lag, mayLoseAnswer, takesEffectIfLost } = call
     const callTime = 2 * i
     const isWrite = input.f === 'create' || input.f === 'set' || input.f === 'remove'
     // Only every third call may lose its answer, so that few writes stay open.
     const isLost = isWrite && mayLoseAnswer && i % 3 === 0
-    const unanswered = (): Draft => op(`${session}-${i}`, callTime, 0, input)
+    const unanswered = (): OperationWithoutId =>
+      op(`${session}-${i}`, callTime, Number.POSITIVE_INFINITY, input)
     if (isLost && !takesEffectIfLost) return unanswered()
 
     const newestZxid = treesByZxid.length - 1
@@ -291,7 +285,7 @@ function recordCorrectHistory(drawnCalls: readonly Call[]): Draft[] {
   })
 }
 
-test('the histories of a correct ensemble are accepted, with lagging replicas and lost answers', () => {
+test('the histories of a correct ensemble are accepted, with lagging coordinators and lost answers', () => {
   fc.assert(
     fc.property(calls, fc.boolean(), (drawnCalls, partition) => {
       const verdict = checkStory(recordCorrectHistory(drawnCalls), { partition })

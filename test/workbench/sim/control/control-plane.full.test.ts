@@ -9,6 +9,11 @@ async function startCoordinator(): Promise<ControlWorld> {
   return world
 }
 
+/** Whether the tree of the only coordinator has this znode. */
+const hasZnode = (world: ControlWorld, path: string) => world.trees[0]?.nodes.has(path)
+/** Lists the members of the chain, from head to tail. A member that does not serve has a `*` in its name. */
+const membersOf = (world: ControlWorld) => world.chain().split(' ')
+
 describe('a session', () => {
   test('opens, gets answers, and is notified of changes', async () => {
     const world = await startCoordinator()
@@ -25,7 +30,7 @@ describe('a session', () => {
       await session.ask<unknown>(write)
     }
     await world.runForSeconds(0.1)
-    expect(seen).toEqual([null, 'one', 'two'])
+    expect(seen).toEqual([null, 'one', 'two']) // at first the znode does not exist
     expect(world.text('/a')).toBe('two')
   })
 
@@ -57,7 +62,7 @@ describe('a session', () => {
     const asked = session.ask((client) => client.getData('/here'))
     await expect(asked).rejects.toMatchObject({ code: 'CONNECTION_LOSS' })
     await world.runForSeconds(10)
-    expect(world.trees[0]?.nodes.has('/here')).toBe(false)
+    expect(hasZnode(world, '/here')).toBe(false)
     expect(states).toEqual(['disconnected'])
     world.heal()
     await world.runForSeconds(5)
@@ -69,19 +74,20 @@ describe('a session', () => {
     const session = world.session('client-1', { timeoutMs: SESSION_TIMEOUT_MS })
     await session.ask((client) => client.create('/here', null, { ephemeral: true }))
     session.process.crash()
-    expect(world.trees[0]?.nodes.has('/here')).toBe(true)
+    expect(hasZnode(world, '/here')).toBe(true)
     await world.runForSeconds(10)
-    expect(world.trees[0]?.nodes.has('/here')).toBe(false)
+    expect(hasZnode(world, '/here')).toBe(false)
     expect(world.bugs).toEqual([])
   })
 })
 
-describe('membership', () => {
-  test('an unexpected error ends the simulated process, and that one only', async () => {
+describe('a server', () => {
+  test('an unexpected error ends its simulated process, and no other', async () => {
     const world = new ControlWorld()
     const manager = world.startManager('manager')
     await world.runForSeconds(5)
     const server = world.startServer('n1')
+    // This is called when the server learns an address.
     server.onServer = () => {
       throw new Error('nobody expects this')
     }
@@ -96,6 +102,7 @@ describe('membership', () => {
 describe('the manager', () => {
   const names = ['n1', 'n2', 'n3']
 
+  /** Runs a world that records its trace in `lines`. */
   async function runWithThreeServers(seed: number): Promise<ControlWorld> {
     const world = new ControlWorld(seed, { verbose: true })
     world.startManager('manager-1')
@@ -110,17 +117,17 @@ describe('the manager', () => {
     const first = world.startManager('manager-1')
     await world.runForSeconds(5)
     const second = world.startManager('manager-2')
-    const servers = names.map((name) => world.startServer(name))
+    const [n1] = names.map((name) => world.startServer(name))
     await world.runForSeconds(20)
-    expect(world.chain().split(' ').sort()).toEqual(names)
+    expect(membersOf(world).sort()).toEqual(names)
     expect(first.manager.status().leads).toBe(true)
     expect(second.manager.status().leads).toBe(false)
 
     first.process.crash()
-    servers[0]?.process.crash()
+    n1?.process.crash()
     world.startServer('n4')
     await world.runForSeconds(20)
-    expect(world.chain().split(' ').sort()).toEqual(['n2', 'n3', 'n4'])
+    expect(membersOf(world).sort()).toEqual(['n2', 'n3', 'n4'])
     expect(second.manager.status().leads).toBe(true)
     expect(world.bugs).toEqual([])
   })
@@ -143,14 +150,14 @@ describe('the manager', () => {
     const servers = ['n1', 'n2', 'n3', 'n4'].map((name) => world.startServer(name))
     await world.runForSeconds(30)
     expect(manager.status()).toMatchObject({ leads: true, waiting: [] })
-    const head = world.chain().split(' ')[0] ?? ''
-    const { changes } = manager.status()
+    const [head = ''] = membersOf(world)
+    const configChangesBefore = manager.status().changes
     servers.find(({ process }) => process.name === head)?.process.crash()
     // The manager must react as soon as the session expires. It must not wait for its next regular round,
     // which is seconds away.
     await world.runForSeconds(SESSION_TIMEOUT_MS / 1000 + 1)
-    expect(manager.status().changes).toBeGreaterThan(changes)
-    expect(world.chain().split(' ')).not.toContain(head)
+    expect(manager.status().changes).toBeGreaterThan(configChangesBefore)
+    expect(membersOf(world)).not.toContain(head)
     expect(world.bugs).toEqual([])
   })
 

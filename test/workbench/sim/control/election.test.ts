@@ -18,13 +18,13 @@ function startSession(world: ControlWorld, name: string) {
   }
 }
 
-const rolesOf = (...all: ManagerProcess[]) =>
-  all.map(({ manager }) => (manager.status().leads ? 'leads' : 'waits'))
+const roleOf = ({ manager }: ManagerProcess) => (manager.status().leads ? 'leads' : 'waits')
 
-test('a leader that is cut off resigns by its own clock, but with `keepWhileCutOff` only when it learns that its session has expired', async () => {
+test('a cut-off leader resigns, but with `keepWhileCutOff` only on SESSION_EXPIRED', async () => {
   const world = new ControlWorld()
   const inSession = startSession(world, 'candidate')
   await world.runForSeconds(1)
+  // One session wins two elections. The signal of a leadership is aborted when its leader resigns.
   const usual = await inSession((client) => becomeLeader(client, '/usual'))
   const kept = await inSession((client) => becomeLeader(client, '/kept', { keepWhileCutOff: true }))
   world.cut('candidate', 'coordinator-1')
@@ -36,7 +36,7 @@ test('a leader that is cut off resigns by its own clock, but with `keepWhileCutO
   expect(kept.signal.reason).toMatchObject({ code: 'SESSION_EXPIRED' })
 })
 
-test('a manager stays the leader through an outage of the coordinators that its session survives', async () => {
+test('a manager keeps leading through an outage of the coordinator that its session survives', async () => {
   const world = new ControlWorld()
   const first = world.startManager('manager-1')
   await world.runForSeconds(2)
@@ -46,7 +46,8 @@ test('a manager stays the leader through an outage of the coordinators that its 
   await world.runForSeconds(5)
   world.at('coordinator-1').start()
   await world.runForSeconds(5)
-  expect(rolesOf(first, second)).toEqual(['leads', 'waits'])
+  expect(roleOf(first)).toBe('leads')
+  expect(roleOf(second)).toBe('waits')
 })
 
 test.each([
@@ -57,18 +58,20 @@ test.each([
   const first = world.startManager('manager-1')
   const inSession = startSession(world, 'operator')
   await world.runForSeconds(2)
-  const [own] = await inSession((client) => client.getChildren(CLUSTER_ZNODE_PATHS.manager))
+  const [znodeOfFirst] = await inSession((client) => client.getChildren(CLUSTER_ZNODE_PATHS.manager))
   const second = world.startManager('manager-2')
   await world.runForSeconds(1)
-  await inSession<unknown>((client) => changeZnode(client, `${CLUSTER_ZNODE_PATHS.manager}/${own}`))
-  expect(rolesOf(first, second)).toEqual(['waits', 'leads'])
+  const path = `${CLUSTER_ZNODE_PATHS.manager}/${znodeOfFirst}`
+  await inSession<unknown>((client) => changeZnode(client, path))
+  expect(roleOf(first)).toBe('waits')
+  expect(roleOf(second)).toBe('leads')
   second.process.crash()
   await world.runForSeconds(5)
-  expect(rolesOf(first)).toEqual(['leads'])
+  expect(roleOf(first)).toBe('leads')
   expect(world.bugs).toEqual([])
 })
 
-test('a waiting manager takes over once an ACL that kept it from reading the candidates is lifted', async () => {
+test('a waiting manager takes over only once an ACL lets it read the candidates again', async () => {
   const world = new ControlWorld()
   const first = world.startManager('manager-1')
   const inSession = startSession(world, 'operator')
@@ -79,11 +82,11 @@ test('a waiting manager takes over once an ACL that kept it from reading the can
       client.setAcl(CLUSTER_ZNODE_PATHS.manager, [{ perms, id: { scheme: 'world', id: 'anyone' } }]),
     )
   await world.runForSeconds(1)
-  await allow(ACL_PERMISSION_BITS.admin)
+  await allow(ACL_PERMISSION_BITS.admin) // nobody may read, but the ACL can still be changed
   first.process.crash()
   await world.runForSeconds(5)
-  expect(rolesOf(second)).toEqual(['waits'])
+  expect(roleOf(second)).toBe('waits')
   await allow(ACL_PERMISSION_BITS.all)
   await world.runForSeconds(5)
-  expect(rolesOf(second)).toEqual(['leads'])
+  expect(roleOf(second)).toBe('leads')
 })

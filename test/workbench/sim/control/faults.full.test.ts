@@ -4,21 +4,24 @@ import { Rng } from '../../../../workbench/sim/kernel/rng.ts'
 import { ControlWorld, type ManagerProcess, type PretendServer } from './control-world.ts'
 
 const FAULT_COUNT = 40
+const RECOVERY_SECONDS_MAX = 30
 /** Rates that keep two clocks within the drift bound of 10 % of each other. */
 const CLOCK_RATES = [0.955, 1.045] as const
+/** The extra CPU time that each event may cost a process. 0 restores its normal speed. */
+const EVENT_COSTS_US = [0, 1_000, 50_000]
 
 /** A cluster whose faults are drawn from a seed. */
 class FaultyWorld extends ControlWorld {
   readonly managers: readonly ManagerProcess[]
   readonly servers: readonly PretendServer[]
   readonly #rng: Rng
-  /** The newest epoch so far. The coordinators that are up may know only an older one. */
+  /** The newest epoch that was checked. The coordinators that are up may know only an older one. */
   #epoch = 0
   /** How often a member with a lease has been checked. */
   leaseCheckCount = 0
 
-  constructor(seed: number, size: number) {
-    super(seed, { size })
+  constructor(seed: number, coordinatorCount: number) {
+    super(seed, { size: coordinatorCount })
     this.#rng = new Rng(seed).fork('faults')
     this.managers = ['manager-1', 'manager-2'].map((name) => this.startManager(name))
     this.servers = ['n1', 'n2', 'n3', 'n4'].map((name) => this.startServer(name))
@@ -33,24 +36,25 @@ class FaultyWorld extends ControlWorld {
     return [...coordinators, ...this.managers, ...this.servers]
   }
 
+  /** Begins or ends one fault of a random process, or of its link to a random coordinator. */
   injectRandomFault(): void {
     const victim = this.#rng.pick(this.participants)
     const { process } = victim
     const { name } = process
-    const other = this.#rng.pick(this.members)
+    const coordinator = this.#rng.pick(this.members)
     this.#rng.pick([
-      () => this.network.cut(name, other),
-      () => this.network.cut(other, name),
+      () => this.network.cut(name, coordinator),
+      () => this.network.cut(coordinator, name),
       () => this.heal(),
-      () => this.network.break(name, other),
+      () => this.network.break(name, coordinator),
       () => process.pause(),
       () => process.resume(),
-      () => process.slowDown(this.#rng.pick([0, 1_000, 50_000])),
+      () => process.slowDown(this.#rng.pick(EVENT_COSTS_US)),
       () => (process.alive ? process.crash() : victim.start()),
     ])()
   }
 
-  /** Lets up to two seconds pass, and checks the invariants ten times meanwhile. */
+  /** Lets up to two seconds pass, and checks ten times for bugs and wrong leases. */
   async runAndCheck(): Promise<void> {
     for (let i = 0; i < 10; i++) {
       await this.runForSeconds(this.#rng.fraction() * 0.2)
@@ -77,7 +81,7 @@ class FaultyWorld extends ControlWorld {
     }
   }
 
-  /** Whether all servers have leases, one manager leads, and the chain has three members again. */
+  /** Whether all servers have leases, one manager leads, and the chain has three serving members again. */
   get hasRecovered(): boolean {
     return (
       this.servers.every(({ hasLease }) => hasLease) &&
@@ -89,20 +93,21 @@ class FaultyWorld extends ControlWorld {
 
 describe('under random faults of processes, links and clocks', () => {
   test.each([
-    { size: 1, who: 'one coordinator', seeds: 15 },
-    { size: 3, who: 'an ensemble of three', seeds: 6 },
+    { coordinatorCount: 1, who: 'one coordinator', seedCount: 15 },
+    { coordinatorCount: 3, who: 'an ensemble of three', seedCount: 6 },
   ])(
-    'no member is dropped under its lease, and the chain recovers after the faults: $who, $seeds seeds',
-    async (run) => {
+    'no member is dropped under its lease, and the chain recovers after the faults: $who, $seedCount seeds',
+    async ({ coordinatorCount, seedCount }) => {
       let leaseCheckCount = 0
-      for (let seed = 1; seed <= run.seeds; seed++) {
-        const world = new FaultyWorld(seed, run.size)
+      for (let seed = 1; seed <= seedCount; seed++) {
+        const world = new FaultyWorld(seed, coordinatorCount)
         for (let i = 0; i < FAULT_COUNT; i++) {
           world.injectRandomFault()
           await world.runAndCheck()
         }
         world.healEverything()
-        for (let second = 0; second < 30 && !world.hasRecovered; second++) await world.runForSeconds(1)
+        for (let second = 0; second < RECOVERY_SECONDS_MAX && !world.hasRecovered; second++)
+          await world.runForSeconds(1)
         expect(world.hasRecovered, `seed ${seed}, chain ${world.chain()}`).toBe(true)
         leaseCheckCount += world.leaseCheckCount
       }

@@ -12,8 +12,10 @@ const incarnationIn = (world: ControlWorld): number | null => {
 }
 
 describe('a write of a registration that arrives late', () => {
-  // A coordinator with a slow link to the leader delays a server's write. The server is killed,
-  // restarts, and connects to another coordinator.
+  // 1. The server writes its registration through a follower, whose slow link to the leader delays the write.
+  // 2. The server is killed, restarts, and registers its next incarnation through another coordinator.
+  // 3. The delayed write arrives.
+  // The server chooses its coordinators at random, so only some seeds produce this race.
   test('does not bring back an incarnation that has ended', async () => {
     for (let seed = 1; seed <= SEED_COUNT; seed++) {
       const world = new ControlWorld(seed, { size: 3 })
@@ -23,21 +25,21 @@ describe('a write of a registration that arrives late', () => {
       const leader = await world.elected()
       const follower = world.members.find((name) => name !== leader) ?? ''
 
-      // Messages on this link now take 6,000 times as long.
+      // Messages from the follower to the leader now take 6,000 times as long.
       world.network.slow(follower, leader, 6_000)
       // An idle server does not write its registration, so change the log position that it reports.
       server.holds = { [asChainId('c0')]: { epoch: asEpoch(1), last: 2, commit: 2 } }
 
       // Each seed crashes the server at one of ten different times after that.
       await world.runForSeconds(0.2 + (seed % 10) / 10)
-      const first = incarnationIn(world) ?? expect.fail(`seed ${seed}: n1 is not registered`)
-      expect(first, `seed ${seed}`).toBeGreaterThan(0)
+      const beforeCrash = incarnationIn(world) ?? expect.fail(`seed ${seed}: n1 is not registered`)
+      expect(beforeCrash, `seed ${seed}`).toBeGreaterThan(0)
       server.process.crash()
       await world.runForSeconds(0.02)
       server.start()
 
-      // Sample the registration for four seconds, during which the delayed write arrives.
-      let newest = first
+      // Sample the registration for four seconds. Its incarnation must never go back.
+      let newest = beforeCrash
       for (let i = 0; i < 400; i++) {
         await world.runForSeconds(0.01)
         const incarnation = incarnationIn(world)
@@ -48,7 +50,7 @@ describe('a write of a registration that arrives late', () => {
 
       world.heal()
       await world.runForSeconds(5)
-      expect(incarnationIn(world), `seed ${seed}`).toBeGreaterThan(first)
+      expect(incarnationIn(world), `seed ${seed}`).toBeGreaterThan(beforeCrash)
       expect(world.bugs).toEqual([])
     }
   })

@@ -1,4 +1,7 @@
-/** The coordinators' leader dies, and with it the manager in its process. */
+/**
+ * Every coordinator has a manager in its process, and only that of the Raft leader is active. These tests
+ * kill the leader, freeze it, and reset its connections.
+ */
 
 import { expect, test } from 'vitest'
 import { SimCluster } from '../../../../workbench/sim/cluster.ts'
@@ -38,7 +41,7 @@ test.each([
 )
 
 test('a leader that freezes is replaced together with its manager, which resigns when it wakes', async () => {
-  const { cluster, leader, activeManagers, processOf } = await startCluster(4)
+  const { cluster, leader, activeManagers, processOf } = await startCluster(/* seed */ 4)
   const frozen = leader()
   processOf(frozen).pause()
   await cluster.runForSeconds(1.5)
@@ -50,14 +53,15 @@ test('a leader that freezes is replaced together with its manager, which resigns
 })
 
 test('connection resets change neither the leader nor the manager', async () => {
-  const { cluster, leader, activeManagers } = await startCluster(5)
-  const first = leader()
+  const { cluster, leader, activeManagers } = await startCluster(/* seed */ 5)
+  const firstLeader = leader()
   const terms = () => cluster.coordinators.map(({ raft }) => raft?.term)
-  const before = terms()
+  const termsBefore = terms()
   for (let round = 0; round < 10; round++) {
-    for (const name of cluster.coordinatorNames) if (name !== first) cluster.network.break(first, name)
-    await cluster.runForSeconds(0.13)
+    for (const name of cluster.coordinatorNames)
+      if (name !== firstLeader) cluster.network.break(firstLeader, name)
+    await cluster.runForSeconds(0.13) // much less than an election timeout
   }
-  expect(terms()).toEqual(before)
-  expect(activeManagers()).toEqual([first])
+  expect(terms()).toEqual(termsBefore)
+  expect(activeManagers()).toEqual([firstLeader])
 })

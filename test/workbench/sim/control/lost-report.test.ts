@@ -30,8 +30,8 @@ test('a server repeats its reports to coordinators that come back with an old co
   expect(world.text(REPORT_PATH), 'the old copy lacks the report').toBeNull()
   manager.start()
   await world.runForSeconds(20)
-  // Another server may have seen too much of the lost history, and joined again. n3 must keep its session,
-  // because with a new session it would send the report anyway.
+  // The order may differ, because n1 or n2 may have lost its session and joined again.
   expect(world.chain().split(' ').sort()).toEqual(['n1', 'n2', 'n3'])
+  // n3 must keep its session, because with a new session it would send the report anyway.
   expect(n3.lostSessions).toBe(0)
 })

@@ -1,4 +1,7 @@
-/** A member finds a damaged row while clients work, in virtual time (docs/internals/damage.md). */
+/**
+ * Tests how simulated servers repair damaged rows and logs (docs/internals/damage.md), and how a scrub finds
+ * damage. A server *marks* a chain whose store is damaged, and *sets* the old files *aside* during a rebuild.
+ */
 
 import { describe, expect, test } from 'vitest'
 import { DamagedRowError } from '../../../../chain/store/clean-store.ts'
@@ -14,6 +17,8 @@ import { begin as beginRestoreStory } from './restore-stories.ts'
 import { SCRUB_STORIES } from './scrub-stories.ts'
 
 const C0 = asChainId('c0')
+/** A member that is down for this long is replaced by the spare. */
+const DOWN_UNTIL_REPLACED_MS = 8_000
 
 /** Waits until `holds`. It checks more often than `cluster.until`, because a rebuild is very short. */
 async function waitUntilByMillisecond(bench: Bench, holds: () => boolean): Promise<void> {
@@ -30,6 +35,10 @@ async function damageMember(bench: Bench, position: Position): Promise<SimDataSe
   victim.stores.get(C0)?.damageRow('file')
   await waitUntilByMillisecond(bench, () => victim.damage.marks().has(C0))
   return victim
+}
+
+function crash(bench: Bench, { name }: SimDataServer, { downMs }: { downMs: number }): void {
+  bench.inject({ type: 'crash', targets: [{ role: 'process', name }], downMs: [downMs] })
 }
 
 /** Waits until the chain is whole again, and checks that no trace of the damage is left. */
@@ -53,7 +62,8 @@ describe.each([
     await bench.runForSeconds(1)
     expect(bench.dropped).toEqual([victim.name])
     expect(victim.server?.damage.status.repairs).toBe(1)
-    expect(bench.latenciesMs('read', 0).at(-1)).toBeLessThan(1_000)
+    const slowestReadMs = bench.latenciesMs('read', /* fromMs */ 0).at(-1)
+    expect(slowestReadMs).toBeLessThan(1_000)
     expect(bench.longestStallMs).toBeLessThan(1_000)
     await bench.check()
   })
@@ -63,29 +73,31 @@ test('a member that dies during its rebuild still knows of its damage, and begin
   const bench = await Bench.begin({ shape: { servers: 3 } })
   const victim = await damageMember(bench, 'tail')
   await waitUntilByMillisecond(bench, () => victim.damage.listAside().length > 0)
-  bench.inject({ type: 'crash', targets: [{ role: 'process', name: victim.name }], downMs: [500] })
+  crash(bench, victim, { downMs: 500 })
   expect(victim.damage.marks().has(C0)).toBe(true)
   await expectRepaired(bench, victim)
   expect(victim.server?.damage.status.repairs).toBe(1)
   await bench.check()
 })
 
-test('a rebuild begins again if the new store is damaged, too (seed 760002637)', async () => {
+// The simulator found this case with seed 760002637.
+test('a rebuild begins again if the new store is damaged, too', async () => {
   const bench = await Bench.begin({ shape: { servers: 3 } })
   const victim = await damageMember(bench, 'tail')
   await waitUntilByMillisecond(bench, () => victim.damage.listAside().length > 0)
   const store = victim.stores.get(C0) ?? expect.fail('no store')
   store.damageRow('file')
+  // The server notices the damage only when it reads a row.
   victim.process.run(() => expect(() => store.get(asKey('any'))).toThrow(DamagedRowError))
   await expectRepaired(bench, victim)
   expect(victim.server?.damage.status).toMatchObject({ found: 2, repairs: 1 })
   await bench.check()
 })
 
-test('a damaged server deletes its data if a spare has taken its place', async () => {
+test('a damaged server deletes its data if a spare has replaced it', async () => {
   const bench = await Bench.begin()
   const victim = await damageMember(bench, 'tail')
-  bench.inject({ type: 'crash', targets: [{ role: 'process', name: victim.name }], downMs: [8_000] })
+  crash(bench, victim, { downMs: DOWN_UNTIL_REPLACED_MS })
   await expectRepaired(bench, victim)
   expect(bench.cluster.members()).not.toContain(victim)
   expect(victim.stores.get(C0)?.keyCount ?? 0).toBe(0)
@@ -108,16 +120,19 @@ test('a replaced server deletes its data if its chain wants fewer members than t
   expect(await cluster.until(() => cluster.servers.every(knowsNewDefault), 10)).toBe(true)
 
   const victim = await damageMember(bench, 'tail')
-  bench.inject({ type: 'crash', targets: [{ role: 'process', name: victim.name }], downMs: [8_000] })
+  crash(bench, victim, { downMs: DOWN_UNTIL_REPLACED_MS })
   expect(await cluster.until(() => victim.damage.marks().size === 0, 20)).toBe(true)
   expect(cluster.members()).toHaveLength(3)
   expect(cluster.members()).not.toContain(victim)
   expect(victim.stores.get(C0)?.keyCount ?? 0).toBe(0)
 })
 
-/** Damages the value of one of the keys of a restore story, and lets the server read it. */
+/** Returns one of the keys that `beginRestoreStory` writes to its chain of three, which has no spare. */
+const storyKey = (index: number) => asKey(`key 1 ${index}`)
+
+/** Damages the value of one such key, and lets the server read it. */
 function damageValue(server: SimDataServer, index: number): void {
-  const [store, key] = [server.stores.get(C0), asKey(`key 1 ${index}`)]
+  const [store, key] = [server.stores.get(C0), storyKey(index)]
   store?.damageRow('item', key)
   server.process.run(() => expect(() => store?.get(key)).toThrow(DamagedRowError))
 }
@@ -131,7 +146,7 @@ test('three members that know of three different damaged values restore their ch
   cluster.cut(head.name, middle.name)
   cluster.cut(head.name, tail.name)
   cluster.cut(middle.name, tail.name)
-  servers.forEach(damageValue)
+  for (const [index, server] of servers.entries()) damageValue(server, index)
   await cluster.runForSeconds(0.2)
   await story.outage()
   for (const { stores } of servers) expect(stores.get(C0)?.meta.damagedRows).toHaveLength(1)
@@ -148,11 +163,12 @@ test('three members that know of three different damaged values restore their ch
 
 test('a restorer whose damaged value holds up a copy gets that row when a sound member returns', async () => {
   // The restorer is the server from whose data the chain restarts after an outage; here it is the head.
+  // It waits this long for the other members.
   const restoreAloneAfterMs = 6_000
   const { story, cluster, head, middle, tail } = await beginRestoreStory('craq', restoreAloneAfterMs)
-  await cluster.runForSeconds(6)
+  await cluster.runForSeconds(6) // the stores write their rows
   await story.outage()
-  head.stores.get(C0)?.damageRow('item', asKey('key 1 3'))
+  head.stores.get(C0)?.damageRow('item', storyKey(3))
   middle.wipe()
   head.boot()
   middle.boot()
@@ -165,12 +181,14 @@ test('a restorer whose damaged value holds up a copy gets that row when a sound 
   expect(head.damage.marks().size).toBe(0)
 })
 
+// Each story is a short simulation that throws if one rule of the scrub is broken.
 test.each(Object.entries(SCRUB_STORIES))('%s', (_, story) => story())
 
 test('a spare deletes its damaged log by itself', async () => {
   const { cluster } = await Bench.begin({ shape: { coordinators: 1 } })
   const spare = cluster.servers.find((one) => !cluster.members().includes(one)) ?? expect.fail('no spare')
   spare.crash()
+  // The log is deleted, but its extent file is kept, from which the server can tell that a log is missing.
   spare.damageLog((log) => log.deleteLog('kept'))
   spare.boot()
   expect(spare.damage.listAside().map(({ cause }) => cause)).toEqual(['log'])
@@ -178,7 +196,7 @@ test('a spare deletes its damaged log by itself', async () => {
   expect(await cluster.until(() => spare.damage.listAside().length === 0, 5)).toBe(true)
 })
 
-// A restarted member of Hermes gets a new copy, so it has no scrub to continue.
+// Hermes is left out: a restarted member gets a new copy, so it has no scrub to continue.
 test.each(['craq', 'raft', 'abd'] as const)(
   'a scrub of %s continues after all servers restart',
   async (replication) => {

@@ -1,11 +1,14 @@
-/** Disks fill gradually. The simulator checks ReserveKept meanwhile, and that no refused write took effect. */
+/**
+ * Disks fill gradually, and into their reserve: the space that a server keeps free. Meanwhile the simulator
+ * checks the invariant ReserveKept, and that no refused write took effect.
+ */
 import { expect, test } from 'vitest'
 import { Bench, FOR_EVER, type Position } from './bench.ts'
 
 /** A log segment is a sixteenth of the disk's reserve, as on a real disk. */
 const SEGMENT_BYTES = 4096
 
-/** Fills one member's disk, or all disks, until 90 % of the reserve is free. Returns that member's name. */
+/** Fills one member's disk, or all disks, until 90 % of the reserve is free. Returns the member's name. */
 function fill(bench: Bench, position: Position, { isEverywhere = false } = {}): string {
   const target = bench.at(position)
   bench.inject({
@@ -33,10 +36,11 @@ test.for([
     const bench = await Bench.begin({ shape: { servers: 3, replication, segmentBytes: SEGMENT_BYTES } })
     const name = fill(bench, position)
     await bench.runForSeconds(4)
-    const epoch = bench.cluster.config('c0')?.epoch
+    const epochAfterLeaving = bench.cluster.config('c0')?.epoch
     await bench.runForSeconds(6)
     expect(bench.dropped).toEqual([name])
-    expect(bench.cluster.config('c0')?.epoch).toBe(epoch)
+    // The chain does not change again while the disk is full.
+    expect(bench.cluster.config('c0')?.epoch).toBe(epochAfterLeaving)
     expect(refusalCount(bench)).toBe(0)
 
     bench.heal()
@@ -58,12 +62,15 @@ test.for(['craq', 'primary-backup'] as const)(
     bench.inject({ type: 'crash', targets: [bench.at('head')], downMs: [1000] })
     await bench.runForSeconds(6)
     expect(servingMembersOf(bench)).toHaveLength(3)
-    expect(bench.writeRate(4000)).toBeGreaterThan(0) // deletes and failed conditions are still answered
+    // From 4 s after the crash on, the chain answers the writes that add no data, such as deletes.
+    expect(bench.writeRate(4000)).toBeGreaterThan(0)
+
+    // Once the disks have room again, no more writes are refused.
     bench.heal()
     await bench.runForSeconds(1)
-    const before = refusalCount(bench)
+    const refusalsBefore = refusalCount(bench)
     await bench.runForSeconds(2)
-    expect(refusalCount(bench)).toBe(before)
+    expect(refusalCount(bench)).toBe(refusalsBefore)
     await bench.check()
   },
 )

@@ -7,7 +7,10 @@ import { Bench, FOR_EVER } from './bench.ts'
 const forMs = FOR_EVER
 const processNamed = (name: string) => ({ role: 'process', name }) as const
 
-/** Makes the tail's disk hang, injects the other faults, and returns the failure that the check finds. */
+/**
+ * Makes the tail's disk hang, injects the other faults, and returns the failure that the check finds. Without
+ * a manager, nobody removes the tail, so the chain stalls.
+ */
 async function failureOf(
   { hasManager }: { hasManager: boolean },
   otherFaults: (bench: Bench) => Fault[],
@@ -19,12 +22,13 @@ async function failureOf(
   return bench.cluster.failure?.what
 }
 
-test('a chain that goes on without the faulty member passes', async () => {
+test('the check passes if the chain goes on without the faulty member', async () => {
   expect(await failureOf({ hasManager: true }, () => [])).toBeUndefined()
 })
 
-test('a chain that waits for the faulty member fails, even if one coordinator is paused', async () => {
+test('the check fails if the chain waits for the faulty member, even with a paused follower', async () => {
   const pauseFollower = (): Fault[] => [{ type: 'pause', target: { role: 'follower' }, forMs }]
+  // A viable member is one with which the chain could go on. Two of three coordinators are enough for that.
   expect(await failureOf({ hasManager: false }, pauseFollower)).toMatch(/is a viable member of c0/)
 })
 
@@ -37,9 +41,10 @@ test.each<[string, (bench: Bench) => Fault[]]>([
     'a healthy member that reaches the coordinators',
     (bench) => [
       { type: 'pause', target: bench.at('head'), forMs },
+      // This partition cuts the middle member off from all coordinators.
       { type: 'partition', shape: { type: 'control', target: bench.at('middle') }, forMs },
     ],
   ],
-])('a stalled chain passes if it lacks %s', async (_, otherFaults) => {
+])('the check passes if the stalled chain lacks %s', async (_, otherFaults) => {
   expect(await failureOf({ hasManager: false }, otherFaults)).toBeUndefined()
 })

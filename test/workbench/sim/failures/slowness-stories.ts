@@ -272,7 +272,7 @@ export const SLOWNESS_STORIES = {
     assert.ok((await secondsToReplaceSlowHead()) < 10)
     assert.ok((await secondsToReplaceSlowHead()) > 30, 'the third replacement has not waited')
     const fourth = await secondsToReplaceSlowHead(async () => {
-      await secondsUntil(() => /gained c0 nothing.* 60 s/.test(reasons()), 10)
+      await secondsUntil(() => /did not make c0 faster.* 60 s/.test(reasons()), 10)
       cluster.coordinators
         .find(({ name }) => cluster.managers.get(name)?.status().leads)
         ?.disk.process.crash()

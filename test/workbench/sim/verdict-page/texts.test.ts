@@ -11,7 +11,7 @@ import { found, get, put } from './verdicts.ts'
 describe('the label of a bar shows the operation and its result', () => {
   const rows: [input: unknown, output: unknown, label: string][] = [
     [put('x', '1'), {}, 'put x=1'],
-    [get('x'), found('1', 7), 'get x → 1 (v7)'],
+    [get('x'), found('1', /* version */ 7), 'get x → 1 (v7)'],
     [get('x'), null, 'get x → ?'],
     [get('x'), found(null), 'get x → absent'],
     [{ f: 'cas', expect: 1, value: 2 }, { matched: false }, 'cas 1→2 ✗'],
@@ -34,7 +34,7 @@ describe('the label of a bar shows the operation and its result', () => {
     ],
     [{ f: 'read' }, { value: 3 }, 'read → 3'],
     [{ f: 'read', path: '/a' }, { zxid: 2, error: 'NO_NODE' }, 'read /a ✗ NO_NODE'],
-    [{ f: 'dance' }, {}, '{"f":"dance"}'],
+    [{ f: 'dance' }, {}, '{"f":"dance"}'], // an unknown operation is shown as JSON
   ]
   test.each(rows.map(([input, output, label]) => ({ input, output, label })))(
     '$label',
@@ -46,10 +46,10 @@ describe('the label of a bar shows the operation and its result', () => {
 
 describe('texts', () => {
   test('bytes are shown as text if they are text, and are escaped otherwise', () => {
-    expect(escapeUnprintable('gr\xc3\xbcn')).toBe('grün')
+    expect(escapeUnprintable('gr\xc3\xbcn')).toBe('grün') // one character for each byte of UTF-8
     expect(escapeUnprintable('\xff\n\0')).toBe('\\xff\\n\\x00')
-    expect(escapeUnprintable('\u202e')).toBe('\\u{202e}')
-    expect(escapeUnprintable('\\x41')).toBe('\\\\x41')
+    expect(escapeUnprintable('\u202e')).toBe('\\u{202e}') // it would reverse the direction of the text
+    expect(escapeUnprintable('\\x41')).toBe('\\\\x41') // a backslash must not look like an escape
   })
 
   test('a long value is cut to the given length, including its ellipsis', () => {

@@ -17,8 +17,8 @@ export const INCOMPLETE = -1
 const RECONNECT_MS = 100
 const TICK_MS = 1000
 /**
- * Timeouts for an operation or a handshake. The short one applies if the caller goes on after an error, as it
- * does when it measures failures. Otherwise the long one applies.
+ * Timeouts for an operation or a handshake, in ticks of `TICK_MS`. A caller that measures failures sends new
+ * operations after an error (`retries`), so it must learn of the error soon.
  */
 const TIMEOUT_TICKS = { withoutRetries: 15, withRetries: 2 } as const
 
@@ -26,8 +26,8 @@ const TIMEOUT_TICKS = { withoutRetries: 15, withRetries: 2 } as const
 export interface StoreProtocolDriver {
   /** Writes the handshake. Operations follow after the driver has called `DriverConnection.ready`. */
   begin(): void
-  /** Writes a request. `call` is the operation's number, which counts up from 0. */
-  request(call: number, operation: SingleRequestLoadOperation): void
+  /** Writes a request. The ids of a connection's operations count up from 0. */
+  request(operationId: number, operation: SingleRequestLoadOperation): void
   /**
    * Parses the message that begins at offset `at`.
    *
@@ -40,7 +40,7 @@ export interface StoreProtocolDriver {
    * order. Later requests would then be stuck behind the timed-out request, so the connection is closed
    * instead.
    */
-  cancel?(call: number): void
+  cancel?(operationId: number): void
   /** Called before the requests of one event-loop iteration are sent. */
   onFlush?(): void
   /** Called once a second, to keep the connection alive. */
@@ -52,11 +52,11 @@ export interface DriverConnection {
   readonly out: ByteQueue
   /** Reports that the handshake is complete. */
   ready(): void
-  /** Completes the operation with this number. It does nothing if the operation has timed out already. */
-  answer(call: number, error: string | null): void
+  /** Completes the operation with this id. It does nothing if the operation has timed out already. */
+  answer(operationId: number, error: string | null): void
   /** Completes the oldest operation, for protocols that answer in order. */
   answerOldest(error: string | null): void
-  operationOf(call: number): SingleRequestLoadOperation | undefined
+  operationOf(operationId: number): SingleRequestLoadOperation | undefined
   /** Sends the contents of `out` at the end of this event-loop iteration. */
   flushSoon(): void
 }
@@ -73,7 +73,7 @@ interface PendingOperation {
 }
 
 interface ConnectionOptions {
-  /** Whether the caller goes on after an error. It chooses one of `TIMEOUT_TICKS`. */
+  /** Whether the caller tries again after an error. It chooses one of `TIMEOUT_TICKS`. */
   readonly retries: boolean
   /** The path prefix of this client's sockets at the relay. Default: none. */
   readonly via?: string | undefined
@@ -98,8 +98,9 @@ export class ThirdPartyStoreConnection implements DriverConnection {
   readonly #partialMessage = new ByteQueue()
   #isReady = false
   #isClosed = false
-  #nextCall = 0
-  #oldestCall = 0
+  #nextOperationId = 0
+  /** The operation that `answerOldest` completes next. */
+  #oldestOperationId = 0
   #tick = 0
   #dialledTick = 0
   #isFlushScheduled = false
@@ -133,9 +134,9 @@ export class ThirdPartyStoreConnection implements DriverConnection {
 
   /** Submits an operation. Call it only while the connection is ready. */
   submit(operation: SingleRequestLoadOperation, done: LoadOperationCallback): void {
-    const call = this.#nextCall++
-    this.#pending.set(call, { operation, done, beganTick: this.#tick })
-    this.#driver?.request(call, operation)
+    const operationId = this.#nextOperationId++
+    this.#pending.set(operationId, { operation, done, beganTick: this.#tick })
+    this.#driver?.request(operationId, operation)
     this.flushSoon()
   }
 
@@ -149,20 +150,21 @@ export class ThirdPartyStoreConnection implements DriverConnection {
     this.#isReady = true
   }
 
-  answer(call: number, error: string | null): void {
-    const pending = this.#pending.get(call)
+  answer(operationId: number, error: string | null): void {
+    const pending = this.#pending.get(operationId)
     if (pending === undefined) return
-    this.#pending.delete(call)
+    this.#pending.delete(operationId)
     pending.done(error)
   }
 
   answerOldest(error: string | null): void {
-    if (this.#oldestCall === this.#nextCall) throw new StoreProtocolError('a reply without a request')
-    this.answer(this.#oldestCall++, error)
+    if (this.#oldestOperationId === this.#nextOperationId)
+      throw new StoreProtocolError('a reply without a request')
+    this.answer(this.#oldestOperationId++, error)
   }
 
-  operationOf(call: number): SingleRequestLoadOperation | undefined {
-    return this.#pending.get(call)?.operation
+  operationOf(operationId: number): SingleRequestLoadOperation | undefined {
+    return this.#pending.get(operationId)?.operation
   }
 
   /**
@@ -225,12 +227,12 @@ export class ThirdPartyStoreConnection implements DriverConnection {
     this.#tick++
     const overdueTick = this.#tick - this.#timeoutTicks
     if (!this.#isReady && this.#dialledTick < overdueTick)
-      this.#dropConnection(this.#socket, 'no greeting in time')
-    for (const [call, { beganTick }] of this.#pending) {
+      this.#dropConnection(this.#socket, 'no handshake in time')
+    for (const [operationId, { beganTick }] of this.#pending) {
       if (beganTick > overdueTick) break
       if (this.#driver?.cancel === undefined) return this.#dropConnection(this.#socket, 'no answer in time')
-      this.#driver.cancel(call)
-      this.answer(call, `${this.endpoint}: no answer in time`)
+      this.#driver.cancel(operationId)
+      this.answer(operationId, `${this.endpoint}: no answer in time`)
     }
     if (this.#isReady) this.#driver?.onTick?.()
     this.flushSoon()
@@ -242,7 +244,7 @@ export class ThirdPartyStoreConnection implements DriverConnection {
     this.#driver = null
     this.#socket = null
     this.lastError = reason
-    this.#oldestCall = this.#nextCall
+    this.#oldestOperationId = this.#nextOperationId
     this.out.drop()
     socket.destroy()
     if (!this.#isClosed) setTimeout(() => this.#connect(), RECONNECT_MS).unref()

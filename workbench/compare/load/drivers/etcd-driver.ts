@@ -14,6 +14,7 @@ import {
 import {
   encodeGrpcHeaders,
   encodeUint32BigEndian,
+  HTTP2_CONNECTION_STREAM_ID,
   HTTP2_FRAME_FLAGS,
   HTTP2_FRAME_HEADER_BYTES,
   HTTP2_FRAME_TYPES,
@@ -41,12 +42,13 @@ const TAG = { key: 0x0a, valueOrRangeEnd: 0x12, limit: 0x18, serializable: 0x38 
 interface UnsentRequest {
   readonly streamId: number
   bytes: Uint8Array
+  /** The flow-control window of the stream: how many more bytes the server accepts on it. */
   window: number
 }
 
 /** A client's streams have odd ids (RFC 9113 §5.1.1). */
-const streamOf = (call: number) => 2 * call + 1
-const callOf = (streamId: number) => (streamId - 1) / 2
+const streamIdOf = (operationId: number) => 2 * operationId + 1
+const operationIdOf = (streamId: number) => (streamId - 1) / 2
 
 export class EtcdDriver implements StoreProtocolDriver {
   readonly #connection: DriverConnection
@@ -61,6 +63,7 @@ export class EtcdDriver implements StoreProtocolDriver {
   #connectionWindow = HTTP2_WINDOW_BYTES_DEFAULT
   #initialStreamWindow = HTTP2_WINDOW_BYTES_DEFAULT
   #frameBytesMax = HTTP2_MAX_FRAME_BYTES_DEFAULT
+  /** The bytes of replies that have arrived since our last window update. */
   #receivedBytes = 0
 
   constructor(
@@ -78,8 +81,8 @@ export class EtcdDriver implements StoreProtocolDriver {
     writeConnectionPreface(this.#connection.out)
   }
 
-  request(call: number, operation: SingleRequestLoadOperation): void {
-    const streamId = streamOf(call)
+  request(operationId: number, operation: SingleRequestLoadOperation): void {
+    const streamId = streamIdOf(operationId)
     const headers = 'value' in operation ? this.#putHeaders : this.#rangeHeaders
     writeHttp2Frame(
       this.#connection.out,
@@ -92,15 +95,15 @@ export class EtcdDriver implements StoreProtocolDriver {
     this.#send()
   }
 
-  cancel(call: number): void {
+  cancel(operationId: number): void {
     writeHttp2Frame(
       this.#connection.out,
       HTTP2_FRAME_TYPES.resetStream,
-      0,
-      streamOf(call),
+      HTTP2_FRAME_FLAGS.none,
+      streamIdOf(operationId),
       encodeUint32BigEndian(CANCEL_ERROR_CODE),
     )
-    this.#unsent = this.#unsent.filter(({ streamId }) => streamId !== streamOf(call))
+    this.#unsent = this.#unsent.filter(({ streamId }) => streamId !== streamIdOf(operationId))
   }
 
   parse(bytes: Buffer, at: number): number {
@@ -166,7 +169,7 @@ export class EtcdDriver implements StoreProtocolDriver {
         this.#frameBytesMax,
       )
       if (frameBytes <= 0) return
-      const flags = frameBytes === request.bytes.length ? HTTP2_FRAME_FLAGS.endStream : 0
+      const flags = frameBytes === request.bytes.length ? HTTP2_FRAME_FLAGS.endStream : HTTP2_FRAME_FLAGS.none
       writeHttp2Frame(
         this.#connection.out,
         HTTP2_FRAME_TYPES.data,
@@ -184,7 +187,7 @@ export class EtcdDriver implements StoreProtocolDriver {
     switch (type) {
       case HTTP2_FRAME_TYPES.data:
         this.#streamsWithData.add(streamId)
-        this.#onReceived(payload.length)
+        this.#replenishWindowIfDue(payload.length)
         if ((flags & HTTP2_FRAME_FLAGS.endStream) !== 0) this.#onStreamEnd(streamId)
         return
       case HTTP2_FRAME_TYPES.headers:
@@ -192,7 +195,7 @@ export class EtcdDriver implements StoreProtocolDriver {
         return
       case HTTP2_FRAME_TYPES.resetStream:
         return this.#connection.answer(
-          callOf(streamId),
+          operationIdOf(streamId),
           `${this.#authority} reset the stream with code ${payload.readUInt32BE()}`,
         )
       case HTTP2_FRAME_TYPES.settings:
@@ -200,7 +203,13 @@ export class EtcdDriver implements StoreProtocolDriver {
         return
       case HTTP2_FRAME_TYPES.ping:
         if ((flags & HTTP2_FRAME_FLAGS.ack) === 0)
-          writeHttp2Frame(this.#connection.out, HTTP2_FRAME_TYPES.ping, HTTP2_FRAME_FLAGS.ack, 0, payload)
+          writeHttp2Frame(
+            this.#connection.out,
+            HTTP2_FRAME_TYPES.ping,
+            HTTP2_FRAME_FLAGS.ack,
+            HTTP2_CONNECTION_STREAM_ID,
+            payload,
+          )
         return this.#connection.flushSoon()
       case HTTP2_FRAME_TYPES.goAway:
         throw new StoreProtocolError('the server is going away')
@@ -211,7 +220,7 @@ export class EtcdDriver implements StoreProtocolDriver {
     }
   }
 
-  #onReceived(bytes: number): void {
+  #replenishWindowIfDue(bytes: number): void {
     this.#receivedBytes += bytes
     if (this.#receivedBytes < REPLENISH_BYTES) return
     writeWindowUpdate(this.#connection.out, this.#receivedBytes)
@@ -221,9 +230,13 @@ export class EtcdDriver implements StoreProtocolDriver {
 
   #onStreamEnd(streamId: number): void {
     const hasData = this.#streamsWithData.delete(streamId)
-    this.#connection.answer(callOf(streamId), hasData ? null : `${this.#authority} refused: see its log`)
+    this.#connection.answer(
+      operationIdOf(streamId),
+      hasData ? null : `${this.#authority} refused: see its log`,
+    )
   }
 
+  /** Applies and acknowledges the server's settings. Its first SETTINGS frame completes the handshake. */
   #onSettings(settings: Buffer): void {
     for (let at = 0; at + SETTING_BYTES <= settings.length; at += SETTING_BYTES) {
       const id = settings.readUInt16BE(at)
@@ -238,7 +251,7 @@ export class EtcdDriver implements StoreProtocolDriver {
       this.#connection.out,
       HTTP2_FRAME_TYPES.settings,
       HTTP2_FRAME_FLAGS.ack,
-      0,
+      HTTP2_CONNECTION_STREAM_ID,
       new Uint8Array(0),
     )
     this.#connection.ready()
@@ -246,7 +259,7 @@ export class EtcdDriver implements StoreProtocolDriver {
   }
 
   #onWindowUpdate(streamId: number, bytes: number): void {
-    if (streamId === 0) this.#connectionWindow += bytes
+    if (streamId === HTTP2_CONNECTION_STREAM_ID) this.#connectionWindow += bytes
     for (const request of this.#unsent) if (request.streamId === streamId) request.window += bytes
     this.#send()
   }

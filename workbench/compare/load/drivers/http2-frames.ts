@@ -14,9 +14,11 @@ export const HTTP2_FRAME_TYPES = {
   windowUpdate: 8,
 } as const
 
-export const HTTP2_FRAME_FLAGS = { endStream: 1, ack: 1, endHeaders: 4 } as const
+export const HTTP2_FRAME_FLAGS = { none: 0, endStream: 1, ack: 1, endHeaders: 4 } as const
 export const HTTP2_SETTING_IDS = { enablePush: 2, initialWindow: 4, maxFrame: 5 } as const
 
+/** The stream id of a frame that concerns the whole connection. */
+export const HTTP2_CONNECTION_STREAM_ID = 0
 export const HTTP2_FRAME_HEADER_BYTES = 9
 /** HTTP/2's default sizes, which apply until the two sides have agreed on other values. */
 export const HTTP2_MAX_FRAME_BYTES_DEFAULT = 16_384
@@ -34,7 +36,13 @@ export function writeConnectionPreface(out: ByteQueue): void {
     encodeSetting(HTTP2_SETTING_IDS.enablePush, 0),
     encodeSetting(HTTP2_SETTING_IDS.initialWindow, WINDOW_BYTES_MAX),
   ])
-  writeHttp2Frame(out, HTTP2_FRAME_TYPES.settings, 0, 0, settings)
+  writeHttp2Frame(
+    out,
+    HTTP2_FRAME_TYPES.settings,
+    HTTP2_FRAME_FLAGS.none,
+    HTTP2_CONNECTION_STREAM_ID,
+    settings,
+  )
   writeWindowUpdate(out, WINDOW_BYTES_MAX - HTTP2_WINDOW_BYTES_DEFAULT)
 }
 
@@ -56,7 +64,13 @@ export function writeHttp2Frame(
 
 /** Enlarges the flow-control window of the whole connection by `bytes`. */
 export const writeWindowUpdate = (out: ByteQueue, bytes: number): void =>
-  writeHttp2Frame(out, HTTP2_FRAME_TYPES.windowUpdate, 0, 0, encodeUint32BigEndian(bytes))
+  writeHttp2Frame(
+    out,
+    HTTP2_FRAME_TYPES.windowUpdate,
+    HTTP2_FRAME_FLAGS.none,
+    HTTP2_CONNECTION_STREAM_ID,
+    encodeUint32BigEndian(bytes),
+  )
 
 export const encodeUint32BigEndian = (value: number): Uint8Array =>
   Uint8Array.of(value >>> 24, value >>> 16, value >>> 8, value)

@@ -46,12 +46,12 @@ export class JetStreamDriver implements StoreProtocolDriver {
     this.#connection.out.text(`CONNECT ${JSON.stringify(options)}\r\nSUB ${this.#inbox}* 1\r\nPING\r\n`)
   }
 
-  request(call: number, operation: SingleRequestLoadOperation): void {
+  request(operationId: number, operation: SingleRequestLoadOperation): void {
     const { out } = this.#connection
     const token = keyToNatsSubjectToken(operation.key)
     if (!('value' in operation))
-      return out.text(`PUB ${this.#getPrefix}${token} ${this.#inbox}${call} 0\r\n\r\n`)
-    out.text(`PUB ${this.#putPrefix}${token} ${this.#inbox}${call} ${operation.value.length}\r\n`)
+      return out.text(`PUB ${this.#getPrefix}${token} ${this.#inbox}${operationId} 0\r\n\r\n`)
+    out.text(`PUB ${this.#putPrefix}${token} ${this.#inbox}${operationId} ${operation.value.length}\r\n`)
     out.put(operation.value)
     out.text('\r\n')
   }
@@ -79,25 +79,26 @@ export class JetStreamDriver implements StoreProtocolDriver {
     const [kind, subject = '', ...words] = line.split(' ')
     const end = from + Number(words.at(-1))
     if (bytes.length < end + CRLF_BYTES) return INCOMPLETE
-    const call = Number(subject.slice(this.#inbox.length))
-    if (kind === 'HMSG') this.#onHeaders(call, bytes, from)
+    const operationId = Number(subject.slice(this.#inbox.length))
+    if (kind === 'HMSG') this.#onHeaders(operationId, bytes, from)
     else {
       const isAcknowledged = bytes.toString('latin1', from, from + PUB_ACK_PREFIX.length) === PUB_ACK_PREFIX
-      this.#connection.answer(call, isAcknowledged ? null : bytes.toString('utf8', from, end))
+      this.#connection.answer(operationId, isAcknowledged ? null : bytes.toString('utf8', from, end))
     }
     return end + CRLF_BYTES
   }
 
-  #onHeaders(call: number, bytes: Buffer, from: number): void {
+  /** Handles a reply with headers: a stored value, or a status. A read of a missing key is a success. */
+  #onHeaders(operationId: number, bytes: Buffer, from: number): void {
     const statusAt = from + HEADER_VERSION.length
     const hasStatus = bytes[statusAt] === SPACE
     const status = hasStatus ? bytes.toString('latin1', statusAt + 1, bytes.indexOf(CR, statusAt)) : ''
-    if (!hasStatus || status.startsWith(STATUS.notFound)) this.#connection.answer(call, null)
+    if (!hasStatus || status.startsWith(STATUS.notFound)) this.#connection.answer(operationId, null)
     else if (!status.startsWith(STATUS.noResponders))
-      this.#connection.answer(call, `jetstream answers ${status}`)
+      this.#connection.answer(operationId, `jetstream answers ${status}`)
     else
       setTimeout(
-        () => this.#connection.answer(call, 'jetstream has no responders (503)'),
+        () => this.#connection.answer(operationId, 'jetstream has no responders (503)'),
         NO_RESPONDERS_PAUSE_MS,
       )
   }

@@ -29,21 +29,25 @@ export class RedisDriver implements StoreProtocolDriver {
   #isGreeted = false
 
   /**
-   * @param replicas - how many replicas must have synced each write (WAITAOF). If above 0, the connection
-   * takes only writes.
+   * @param requiredReplicas - how many replicas must have synced each write (WAITAOF). If above 0, the
+   * connection takes only writes.
    * @param greeting - the first command. A replica of a cluster answers reads only after READONLY.
    */
-  constructor(connection: DriverConnection, replicas: number, greeting: 'PING' | 'READONLY' = 'PING') {
+  constructor(
+    connection: DriverConnection,
+    requiredReplicas: number,
+    greeting: 'PING' | 'READONLY' = 'PING',
+  ) {
     this.#connection = connection
     this.#greeting = greeting
-    this.#requiredReplicas = replicas
+    this.#requiredReplicas = requiredReplicas
   }
 
   begin(): void {
     this.#connection.out.text(encodeCommand(this.#greeting))
   }
 
-  request(_: number, operation: SingleRequestLoadOperation): void {
+  request(_operationId: number, operation: SingleRequestLoadOperation): void {
     const { out } = this.#connection
     const { key } = operation
     if (!('value' in operation)) return out.text(`*2\r\n$3\r\nGET\r\n$${key.length}\r\n${key}\r\n`)
@@ -61,6 +65,7 @@ export class RedisDriver implements StoreProtocolDriver {
   onFlush(): void {
     if (this.#writesSinceWaitAof === 0) return
     const limits = [String(this.#requiredReplicas), String(WAIT_TIMEOUT_MS)]
+    // The first argument of WAITAOF, 1, asks that the master has synced too.
     this.#connection.out.text(encodeCommand('WAIT', ...limits) + encodeCommand('WAITAOF', '1', ...limits))
     this.#writesPerWaitAof.push(this.#writesSinceWaitAof)
     this.#writesSinceWaitAof = 0

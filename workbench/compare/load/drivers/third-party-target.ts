@@ -15,11 +15,11 @@ import { ZooKeeperDriver } from './zookeeper-driver.ts'
  * run in a busy loop, because it sends a new operation whenever one ends.
  */
 const REFUSAL_DELAY_MS = 10
-/** How often the start checks whether all connections are ready. */
+/** How often `openThirdPartyLoadTarget` checks whether all connections are ready. */
 const READY_POLL_MS = 5
 /** Number of connections for writes with Redis's WAITAOF, which blocks its connection. */
 const WAITAOF_WRITER_COUNT = 64
-/** A Redis connection whose writes wait for this number of replicas sends no WAITAOF. */
+/** Tells a Redis driver that writes wait for no replica, so it sends no WAITAOF. */
 const NO_REPLICAS = 0
 
 /** Returns the connection for the next operation, or undefined if none is available. */
@@ -34,7 +34,7 @@ interface Connections {
 /**
  * Opens all connections to a store, and waits until they are ready.
  *
- * @param options.retries - whether the caller goes on after an error. The timeouts are then shorter.
+ * @param options.retries - whether the caller tries again after an error. The timeouts are then shorter.
  * @throws if a connection fails before all are ready. All connections are then closed.
  */
 export async function openThirdPartyLoadTarget(

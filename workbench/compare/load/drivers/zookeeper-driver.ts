@@ -1,7 +1,12 @@
 /** One ZooKeeper session. Requests are buffered for one event-loop iteration; replies come in order. */
 
 import { OPEN_ACL } from '../../../../coordinator/znodes/acl.ts'
-import { ANY_VERSION, RESERVED_XIDS, type ZkRequest } from '../../../../protocol/zookeeper/ops.ts'
+import {
+  ANY_VERSION,
+  CREATE_FLAGS,
+  RESERVED_XIDS,
+  type ZkRequest,
+} from '../../../../protocol/zookeeper/ops.ts'
 import { encodeConnectRequest, encodeRequest } from '../../../../protocol/zookeeper/packets.ts'
 import type { SingleRequestLoadOperation } from '../target.ts'
 import {
@@ -43,18 +48,31 @@ export class ZooKeeperDriver implements StoreProtocolDriver {
 
   begin(): void {
     this.#connection.out.put(encodeNewSessionRequest(SESSION_TIMEOUT_MS))
-    this.#send(HELPER_XID, { type: 'create', path: PARENT, data: new Uint8Array(0), acl: OPEN_ACL, flags: 0 })
+    this.#send(HELPER_XID, {
+      type: 'create',
+      path: PARENT,
+      data: new Uint8Array(0),
+      acl: OPEN_ACL,
+      flags: CREATE_FLAGS.persistent,
+    })
   }
 
-  request(call: number, operation: SingleRequestLoadOperation): void {
+  request(operationId: number, operation: SingleRequestLoadOperation): void {
     const path = keyToZnodePath(operation.key)
-    const xid = call + 1 // 0 is HELPER_XID
+    const xid = operationId + 1 // 0 is HELPER_XID
     if (!('value' in operation)) {
       if (this.#syncsBeforeRead) this.#send(HELPER_XID, { type: 'sync', path })
       this.#send(xid, { type: 'getData', path, watch: false })
     } else if (operation.type === 'update')
       this.#send(xid, { type: 'setData', path, data: operation.value, version: ANY_VERSION })
-    else this.#send(xid, { type: 'create', path, data: operation.value, acl: OPEN_ACL, flags: 0 })
+    else
+      this.#send(xid, {
+        type: 'create',
+        path,
+        data: operation.value,
+        acl: OPEN_ACL,
+        flags: CREATE_FLAGS.persistent,
+      })
   }
 
   parse(bytes: Buffer, at: number): number {
@@ -90,15 +108,19 @@ export class ZooKeeperDriver implements StoreProtocolDriver {
     this.#connection.ready()
   }
 
-  #onOperationReply(call: number, err: number): void {
-    if (err === ERR.ok) return this.#connection.answer(call, null)
-    const operation = this.#connection.operationOf(call)
+  #onOperationReply(operationId: number, err: number): void {
+    if (err === ERR.ok) return this.#connection.answer(operationId, null)
+    const operation = this.#connection.operationOf(operationId)
+    // An operation that is unknown has timed out already. A read of a missing key is a success.
     if (operation === undefined || (err === ERR.noNode && operation.type === 'read'))
-      return this.#connection.answer(call, null)
+      return this.#connection.answer(operationId, null)
     if (err !== ERR.nodeExists || operation.type !== 'insert')
-      return this.#connection.answer(call, `${operation.type} ${keyToZnodePath(operation.key)}: error ${err}`)
+      return this.#connection.answer(
+        operationId,
+        `${operation.type} ${keyToZnodePath(operation.key)}: error ${err}`,
+      )
     // The key exists already, because the store is being filled again. Overwrite it, as the other stores do.
-    this.request(call, { ...operation, type: 'update' })
+    this.request(operationId, { ...operation, type: 'update' })
     this.#connection.flushSoon()
   }
 

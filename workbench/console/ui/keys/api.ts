@@ -1,8 +1,11 @@
-/** Calls the HTTP API (docs/using/HTTP.md) of the page's web server, which logs in to the store itself. */
+/**
+ * Calls the HTTP API (docs/using/HTTP.md) of the page's web server, which logs in to the store itself. Names
+ * and values are strings with one character for each byte (see bytes.ts).
+ */
 import { getJson, requestOrThrow } from '../request.ts'
 import { SEPARATORS } from '../route.ts'
 import { counted } from '../words.ts'
-import { fromJsonField, percentEncodeBytes, toBytes } from './bytes.ts'
+import { fromJsonField, percentEncodeBytes, toUint8Array } from './bytes.ts'
 import { isJsonText } from './value-text.ts'
 
 type Json = Readonly<Record<string, unknown>>
@@ -10,6 +13,7 @@ type Json = Readonly<Record<string, unknown>>
 export interface StoredKey {
   readonly name: string
   readonly type: string
+  /** The number of bytes of a string, or of members of a collection. */
   readonly size: number
   readonly version: number
   readonly etag: string
@@ -32,6 +36,7 @@ export interface KeyContent extends StoredKey {
 
 export interface KeyChange {
   readonly key: string
+  /** The member that has changed, if the key is a collection. */
   readonly field: string | null
   readonly seq: number
   readonly deleted: boolean
@@ -51,7 +56,7 @@ const toStoredKey = (item: Json): StoredKey => ({
   ...(typeof item['expiresAt'] === 'string' && { expiresAt: item['expiresAt'] }),
 })
 
-/** Reads one page of the keys and the groups of a prefix. */
+/** Reads one page of the keys and groups of a prefix. `after` is the last name of the previous page. */
 export async function listKeys(prefix: string, after: string | null) {
   const from = after === null ? '' : `&after=${percentEncodeBytes(after)}`
   const url = `/kv?keysOnly&separators=${percentEncodeBytes(SEPARATORS)}&prefix=${percentEncodeBytes(prefix)}${from}`
@@ -93,7 +98,7 @@ export async function writeKey(name: string, value: string | null, etag: string 
     : requestOrThrow(`/kv/${percentEncodeBytes(name)}?keepExpiry`, {
         method: 'PUT',
         headers,
-        body: toBytes(value),
+        body: toUint8Array(value),
       }))
   return response.ok
 }

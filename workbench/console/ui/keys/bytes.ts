@@ -1,9 +1,10 @@
 /** Converts keys and values for display and editing. They are strings with one character for each byte. */
 import { percentEncode } from '../../../../protocol/percent-encoding.ts'
 
-export const toBytes = (bytes: string): Uint8Array<ArrayBuffer> =>
+export const toUint8Array = (bytes: string): Uint8Array<ArrayBuffer> =>
   Uint8Array.from(bytes, (char) => char.charCodeAt(0))
 
+/** Returns the UTF-8 bytes of a text. */
 export const fromText = (text: string): string =>
   Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join('')
 
@@ -29,7 +30,7 @@ const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 /** Returns null if the bytes are not UTF-8. */
 export function toText(bytes: string): string | null {
   try {
-    return UTF8.decode(toBytes(bytes))
+    return UTF8.decode(toUint8Array(bytes))
   } catch {
     return null
   }
@@ -44,7 +45,7 @@ export const toLine = (bytes: string): string =>
   toText(bytes)?.replace(/[\p{Cc}\p{Cf}]/gu, (char) => escaped(fromText(char))) ??
   bytes.replace(/[^ -~]/g, escaped)
 
-export const percentEncodeBytes = (bytes: string): string => percentEncode(toBytes(bytes))
+export const percentEncodeBytes = (bytes: string): string => percentEncode(toUint8Array(bytes))
 
 /** Reads a part of a URL. A `%` without two hexadecimal digits stands for itself, as people may type it. */
 export const percentDecodeBytes = (text: string): string =>

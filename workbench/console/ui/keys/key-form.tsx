@@ -4,7 +4,10 @@ import { useEffect, useRef, useState } from 'preact/hooks'
 
 const EDITOR_ROWS = { min: 8, max: 20 }
 
-/** Runs a conditional write, and keeps the sentence that says why it has failed. */
+/**
+ * Runs a conditional write, and keeps the sentence that says why it has failed. `attempt` returns false if
+ * its condition does not hold. `write` returns whether the write is known to be applied.
+ */
 export function useWrite() {
   const [problem, setProblem] = useState<string | null>(null)
   const [isBusy, setIsBusy] = useState(false)

@@ -18,6 +18,7 @@ interface ReadState<Value> {
 
 /**
  * Reads something, and reads it again after each call of the returned function. One read runs at a time.
+ * A read that fails is retried.
  *
  * @param id - names what is read. When it changes, the old value is dropped.
  */
@@ -55,7 +56,7 @@ export function useFresh<Value>(id: string, read: () => Promise<Value>): [ReadSt
 }
 
 /**
- * Follows the changes of a prefix while the page is visible.
+ * Follows the changes of a prefix while the page is visible, and reconnects when the stream ends.
  *
  * @param onChanges - gets null when changes may have been missed, so that everything must be read again.
  * @returns whether the stream of changes is connected.

@@ -68,6 +68,7 @@ export function describeVisitorAction(action: VisitorAction): string {
     case 'add-server':
       return 'add a server'
     default:
+      // The other actions, such as `crash`, only name a process.
       return `${action.type} ${action.node}`
   }
 }

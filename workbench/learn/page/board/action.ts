@@ -16,6 +16,7 @@ export const EVENT_OR_MESSAGE_NUMBER_MAX = 1e9
 
 export const DEFAULT_MESSAGE_DELAY_MS = 100
 
+/** The name of any simulated process: a server, a coordinator or a client. */
 const node = stringMatchingSchema(
   /^(n|coordinator-|client-)[1-9][0-9]?$/,
   'must name a process, as n1, coordinator-1 or client-1',
@@ -71,6 +72,7 @@ const ACTION = v.variant('type', [
   variant('restart', { node }),
   variant('pause', { node }),
   variant('resume', { node }),
+  /** Unlike `crash`, this also loses the writes that the disk has not synced. */
   variant('power-cut', { node }),
   /** All servers and coordinators lose power at once. */
   variant('blackout', {}),
@@ -78,12 +80,14 @@ const ACTION = v.variant('type', [
   variant('slow', { node, costMs: numberInRangeSchema(0, 5_000) }),
   /** Sets the rate of the process's clock. A correct clock has rate 1. */
   variant('skew', { node, rate: numberInRangeSchema(0.2, 5) }),
+  /** With `both`, the link is also cut or healed in the opposite direction. */
   variant('cut', { ...LINK, both: v.boolean() }),
   variant('heal', { ...LINK, both: v.boolean() }),
   /** Cuts a process off from all servers and coordinators. Clients still reach it. */
   variant('isolate', { node }),
   variant('rejoin', { node }),
   variant('heal-all', {}),
+  /** Multiplies the latency of a link by `factor`. */
   variant('slow-link', { ...LINK, factor: numberInRangeSchema(1, 1_000) }),
   variant('message', {
     id: integerInRangeSchema(1, EVENT_OR_MESSAGE_NUMBER_MAX),

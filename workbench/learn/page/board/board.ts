@@ -78,7 +78,7 @@ export class Board {
    * @param yieldToBrowser - called regularly during long runs, so that the page can draw. It may return a
    * promise of the next animation frame.
    * @param isGuided - true for a guided run. The run then starts with `skipsCoordinatorEvents` set, and the
-   * linearizability result is stored for each recorded moment.
+   * checker's verdict is stored in each frame.
    * @throws {RangeError} the options or actions are invalid. `parseBoardOptions` and `fromLink` report this
    * without throwing.
    */
@@ -106,6 +106,7 @@ export class Board {
     return board
   }
 
+  /** Decodes the text of `toLink`. Pass the recording to `open` to replay it. */
   static fromLink(text: string): RunRecording | ValidationFailure {
     return decodeRunRecordingFromUrl(text)
   }
@@ -137,7 +138,7 @@ export class Board {
   }
 
   /**
-   * The linearizability checker's result for the whole run so far. In a guided run, it is the result at the
+   * The linearizability checker's verdict on the whole run so far. In a guided run, it is the verdict at the
    * displayed moment.
    */
   get verdict(): SimulationCheckerVerdict {
@@ -303,6 +304,7 @@ export class Board {
 
   // Helpers.
 
+  /** Boots the run, performs each action at its moment, and runs on until `untilMs`. */
   async #replay(actions: readonly TimedVisitorAction[], untilMs: number): Promise<void> {
     await this.#run.boot()
     this.#recordFrame()
@@ -331,6 +333,7 @@ export class Board {
     else await run.advanceClock(Math.max(atUs, scheduler.nowUs))
   }
 
+  /** Advances the run, and records the frames that become due. @returns whether `stop` has ended it. */
   #advance(untilUs: number, stop: () => boolean): Promise<boolean> {
     const run = this.#run
     if (this.#isFrameDue) this.#recordFrame()

@@ -7,6 +7,7 @@ import type { DisplayedMessagePlane } from './view.ts'
 interface HandlerCaption {
   readonly handler: string
   readonly file: string
+  /** The sections of papers, or the file of our docs, that explain the handler. */
   readonly paper: string | null
 }
 

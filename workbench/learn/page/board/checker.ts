@@ -14,8 +14,8 @@ const SEARCH_STATES_MAX = 100_000
 export class IncrementalHistoryChecker {
   readonly #events: readonly HistoryEvent[]
   /**
-   * The cached linearizability result of each key. `counts` holds the key's numbers of started and finished
-   * operations at the time of the check. If they are unchanged, the cached result is still valid.
+   * The cached verdict of each key. `counts` holds the key's numbers of started and finished
+   * operations at the time of the check. If they are unchanged, the cached verdict is still valid.
    */
   readonly #verdictsByKey = new Map<string, { readonly counts: string; readonly part: HistoryPartVerdict }>()
   #checkedEventCount = -1
@@ -34,6 +34,8 @@ export class IncrementalHistoryChecker {
   /**
    * Returns whether the history is linearizable so far, together with the violated invariants. It returns the
    * same object as long as nothing has changed.
+   *
+   * @param startUs - the virtual time that the page displays as 0.
    */
   verdict(violations: readonly InvariantViolationView[], startUs: number): SimulationCheckerVerdict {
     if (this.#checkedEventCount !== this.#events.length) {

@@ -23,6 +23,7 @@ import {
 
 const ZNODE_DATA_LENGTH_MAX = 400
 
+/** @param manages - whether the elected manager of the chains runs in this coordinator. */
 export function buildCoordinatorView(
   coordinator: SimCoordinator,
   process: SimProcess,
@@ -109,6 +110,7 @@ export const buildSessionViews = (tree: ZnodeTree): CoordinatorSessionView[] =>
     }
   })
 
+/** Returns the name of a manager's process, which is the data of its ephemeral znode. */
 const managerOf = (tree: ZnodeTree, path: string): string | null =>
   bytesToDisplayText(tree.nodes.get(path)?.data ?? null)
 

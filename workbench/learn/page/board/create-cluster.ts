@@ -17,6 +17,7 @@ import { type BoardOptions, SLOW_MOTION_LEASE_MS } from './options.ts'
 
 /** The longest link latency that the usual timeouts allow for. Slower links stretch them in proportion. */
 const LATENCY_MS_AT_PACE_1 = 10
+/** The page runs in slow motion, so the timeouts are stretched by at least this factor. */
 const PACE_MIN = 2
 const SPARES_MAX = 3
 
@@ -85,11 +86,12 @@ function shapeOf(options: BoardOptions): Partial<SimClusterShape> {
     snapshotEntries,
     serversMax: servers + SPARES_MAX,
     thinkMs: [200, 1500],
+    // This is a share: either no client writes without a session, or all do.
     plainClients: options.exactlyOnce ? 0 : 1,
     // Clients listen at the tail from the start. A real client would begin after three writes this slow.
     listens: 'always',
     ...(options.mirror && {
-      cachingClients: 1 / clients,
+      cachingClients: 1 / clients, // the share that equals one client
       mirroringClients: 1,
       // Without this, every mirror would count as late, because the page runs in slow motion.
       trustedCaches: true,

@@ -6,7 +6,7 @@ import type { SimulatedClusterView, SimulationCheckerVerdict } from './view.ts'
 export interface TimeSliderFrame {
   readonly view: SimulatedClusterView
   readonly actions: number
-  /** The linearizability checker's result at that moment. It is recorded only for guided runs. */
+  /** The linearizability checker's verdict at that moment. It is recorded only for guided runs. */
   readonly verdict?: SimulationCheckerVerdict | null
 }
 

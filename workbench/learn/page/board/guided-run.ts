@@ -90,6 +90,8 @@ export const stopIndexAt = (stops: readonly { readonly atMs: number }[], nowMs: 
  * Returns the simulated time to display after `realMs` of playback. It never passes the next stop.
  * Long waits play faster than `speed`, so that one speed suits both a message of 20 ms and a timeout of four
  * seconds.
+ *
+ * @param options.speed - simulated milliseconds for each real one.
  */
 export function advancePlaybackTime(
   run: GuidedRun,

@@ -23,6 +23,7 @@ export class TimelineMarkDetector {
   readonly #cluster: SimCluster
   readonly #onMark: TimelineMarkListener
   readonly #wasAlive = new Map<string, boolean>()
+  /** The newest term in which each coordinator was the leader. */
   readonly #ledTerms = new Map<string, number>()
   readonly #epochs = new Map<string, number>()
   /**
@@ -38,7 +39,10 @@ export class TimelineMarkDetector {
     this.#onMark = onMark
   }
 
-  /** @returns the process that has changed since the last call, or null if none has. */
+  /**
+   * Reports a mark for each crash, restart, election, dirty read and reconfiguration since the last call.
+   * @returns the process that has changed since then, or null if none has.
+   */
   detectChanges(): ChangedProcessAndCause | null {
     let changed: ChangedProcessAndCause | null = null
     for (const coordinator of this.#cluster.coordinators) {

@@ -26,13 +26,17 @@ export interface MessageDescription extends MessageLook {
   readonly plane: DisplayedMessagePlane
   readonly kind: string
   readonly label: string
+  /** True for a message that carries no news, such as a heartbeat. */
   readonly routine: boolean
 }
 
 const LABELS_PER_BATCH_MAX = 3
 
 const COORDINATOR_MESSAGE_LOOK: MessageLook = { tone: 'lease', sign: '' }
-/** The messages whose look does not depend on their content. A message without any look is a grey dot. */
+/**
+ * The messages whose look does not depend on their content. A message without any look is a grey dot. In
+ * all looks, the sign `∅` stands for no value, and `≡` for data that is not one plain value.
+ */
 const LOOKS: Readonly<Record<string, MessageLook>> = {
   'write-reply': { tone: 'ack', sign: '✓' },
   'early-answer': { tone: 'ack', sign: '✓' },
@@ -112,19 +116,16 @@ export class MessageDescriber {
         tone: 'ack',
         sign: bytesToDisplayText(change.value) ?? '∅',
       }
-    const [dirty] = message.result.mirror?.delegation?.dirty ?? []
-    if (dirty === undefined) return routine(type)
+    const [dirtyKey] = message.result.mirror?.delegation?.dirty ?? []
+    if (dirtyKey === undefined) return routine(type)
     this.#clientsWithUnconfirmedNotice.add(to)
-    return { ...significant(type, `notice of ${dirty}`), tone: 'query', sign: '!' }
+    return { ...significant(type, `notice of ${dirtyKey}`), tone: 'query', sign: '!' }
   }
 
-  #describeChainMessage(subject: string, message: ChainMessage): PartialDescription {
+  #describeChainMessage(link: string, message: ChainMessage): PartialDescription {
     const { type } = message
     if (type === 'append') {
-      const hasChanged = this.#recordContent(
-        `${subject} append`,
-        `${message.upstreamDurable} ${message.commit}`,
-      )
+      const hasChanged = this.#recordContent(`${link} append`, `${message.upstreamDurable} ${message.commit}`)
       const entries = [...message.entries]
       const first = entries[0]?.seq
       const last = entries.at(-1)?.seq
@@ -140,14 +141,14 @@ export class MessageDescriber {
       return { kind: type, label: `append, on disk ${message.upstreamDurable}`, routine: !hasChanged }
     }
     if (type === 'ack') {
-      const hasChanged = this.#recordContent(`${subject} ack`, `${message.commit} ${message.received}`)
+      const hasChanged = this.#recordContent(`${link} ack`, `${message.commit} ${message.received}`)
       // An ack that reports no new commit only says what has arrived.
-      const commits = this.#recordContent(`${subject} commit`, `${message.commit}`) && message.commit > 0
+      const hasNewCommit = this.#recordContent(`${link} commit`, `${message.commit}`) && message.commit > 0
       return {
         kind: type,
         label: `ack ${message.commit}`,
         routine: !hasChanged,
-        ...(commits && { tone: 'ack', sign: '✓' }),
+        ...(hasNewCommit && { tone: 'ack', sign: '✓' }),
       }
     }
     if (type === 'version-reply') return significant(type, `version-reply ${message.commit ?? 'none'}`)
@@ -156,22 +157,22 @@ export class MessageDescriber {
     return significant(type, type)
   }
 
-  #describeCoordinatorMessage(subject: string, message: CoordinatorMessage): PartialDescription {
+  #describeCoordinatorMessage(link: string, message: CoordinatorMessage): PartialDescription {
     if (message.type === 'heard' || message.type === 'address')
       return { kind: message.type, label: message.type, routine: true }
     if (message.type === 'forward')
       return significant('forward', `forward ${describeRaftCommand(message.command)}`)
     if (message.type === 'rejected') return significant('rejected', 'rejected')
-    return this.#describeRaftMessage(subject, message.message)
+    return this.#describeRaftMessage(link, message.message)
   }
 
-  #describeRaftMessage(subject: string, message: RaftMessage): PartialDescription {
+  #describeRaftMessage(link: string, message: RaftMessage): PartialDescription {
     const { type, term } = message
     switch (type) {
       case 'append-entries': {
         const first = message.entries[0]?.index
         const last = message.entries.at(-1)?.index
-        const hasChanged = this.#recordContent(`${subject} append`, `${term} ${message.commit}`)
+        const hasChanged = this.#recordContent(`${link} append`, `${term} ${message.commit}`)
         if (first !== undefined)
           return significant(type, `append ${first === last ? first : `${first}..${last}`} term ${term}`)
         return { kind: type, label: `heartbeat commit ${message.commit}`, routine: !hasChanged }
@@ -179,7 +180,7 @@ export class MessageDescriber {
       case 'append-reply': {
         const { outcome } = message
         if (outcome.type === 'conflict') return significant(type, `conflict at ${outcome.prevIndex}`)
-        const hasChanged = this.#recordContent(`${subject} reply`, `${term} ${outcome.index}`)
+        const hasChanged = this.#recordContent(`${link} reply`, `${term} ${outcome.index}`)
         return { kind: type, label: `matched ${outcome.index}`, routine: !hasChanged }
       }
       case 'vote-reply':

@@ -95,6 +95,7 @@ function moveSlot(cluster: SimCluster, slot: number): string | null {
   return null
 }
 
+/** Returns the servers and the coordinators. Unlike the clients, they have disks. */
 const machines = (cluster: SimCluster): readonly { readonly name: string }[] => [
   ...cluster.servers,
   ...cluster.coordinators,
@@ -164,7 +165,7 @@ function changeLink(
       const { type } = action
       const change = (sender: string, receiver: string) => {
         cluster.network[type](sender, receiver)
-        if (type === 'heal') cluster.network.slow(sender, receiver, 1)
+        if (type === 'heal') cluster.network.slow(sender, receiver, 1) // also ends a slowdown
       }
       change(from, to)
       if (action.both) change(to, from)

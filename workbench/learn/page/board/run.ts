@@ -47,8 +47,10 @@ const BOOT_TIMEOUT_US = 120_000_000
 const WARM_UP_US = 1_000_000
 const EVENTS_PER_YIELD = 512
 const MARKS_MAX = 5_000
+const MARKS_DROPPED_AT_ONCE = MARKS_MAX / 4
 /** Only the first violations are kept. Later ones mostly follow from them. */
 const VIOLATIONS_MAX = 50
+/** At this many descriptions, those of messages that are no longer in flight are deleted. */
 const DESCRIPTIONS_MAX = 20_000
 /** Linearizability is checked after every answer up to this count, and then once per this many answers. */
 const ANSWERS_PER_CHECK = 50
@@ -80,6 +82,7 @@ export class SimulationRun {
    * workload are added only when the history is checked, so the number may lag by `ANSWERS_PER_CHECK`.
    */
   answers = 0
+  /** Describes the newest significant event, and names the function that has handled it. */
   caption: HandlerCaptionView | null = null
   /** If true, stepping does not stop at events of the coordinators, and no caption describes them. */
   skipsCoordinatorEvents = false
@@ -89,6 +92,7 @@ export class SimulationRun {
   #weakReadCount = 0
   #hasBooted = false
   #sawSignificantEvent = false
+  /** The message that the current event has delivered, if any. */
   #handled: HandledMessage | null = null
   #isHistoryViolated = false
 
@@ -139,6 +143,7 @@ export class SimulationRun {
     return (this.cluster.scheduler.nowUs - this.startUs) / 1000
   }
 
+  /** The number of simulator events since `startUs`. */
   get events(): number {
     return this.cluster.scheduler.count - this.startEventCount
   }
@@ -198,7 +203,11 @@ export class SimulationRun {
     return false
   }
 
-  /** Runs to the next significant event. @returns whether one came within `atMostUs`. */
+  /**
+   * Runs to the next significant event, such as one that adds a mark, changes the caption or ends an
+   * operation of the visitor. With `stopsAtAnyEvent`, it runs only one event.
+   * @returns whether it stopped at an event within `atMostUs`.
+   */
   async step(stopsAtAnyEvent: boolean, atMostUs: number): Promise<boolean> {
     const { scheduler } = this.cluster
     this.#sawSignificantEvent = false
@@ -234,10 +243,11 @@ export class SimulationRun {
 
   // The state that the page displays.
 
+  /** Adds a mark to the timeline. This makes the current event significant. */
   mark(kind: TimelineMarkKind, text: string): void {
     if (!this.#hasBooted) return
     this.#sawSignificantEvent = true
-    const kept = this.marks.length >= MARKS_MAX ? this.marks.slice(MARKS_MAX / 4) : this.marks
+    const kept = this.marks.length >= MARKS_MAX ? this.marks.slice(MARKS_DROPPED_AT_ONCE) : this.marks
     this.marks = [...kept, { atMs: this.atMs, kind, text }]
   }
 
@@ -277,6 +287,7 @@ export class SimulationRun {
     const description = this.#describer.describe(inFlight)
     if (this.descriptions.size >= DESCRIPTIONS_MAX) this.#forgetLostMessages()
     this.descriptions.set(inFlight.id, description)
+    // Stepping must stop at this message even if a skipped event of the coordinators has caused it.
     if (this.skipsCoordinatorEvents && !description.routine && !isCoordinatorMessage(description))
       this.#sawSignificantEvent = true
     if (this.#hasBooted) this.arrows.sent(inFlight, description, this.atMs)

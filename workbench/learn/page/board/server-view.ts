@@ -110,6 +110,7 @@ function roleOf(replica: Replica): ReplicaRole {
   const { config, self } = replica
   if (config === null) return 'outside'
   if (isJoiner(replica)) return 'joining'
+  // The configuration may list this server, but with another incarnation. The replica is then `outside`.
   if (ownMemberRecord(replica) === null) return memberIndex(config, self) >= 0 ? 'outside' : 'removed'
   const position = memberIndex(config, self)
   if (config.members.length === 1) return 'only'

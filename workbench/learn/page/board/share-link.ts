@@ -18,13 +18,13 @@ export interface RunRecording {
   readonly untilMs: number
 }
 
-const VERSION = '1'
+const FORMAT_VERSION = '1'
 const LENGTH_MAX = 200_000
 
 /**
  * Encodes a run for a URL, as `1.` followed by base64url of JSON. The JSON has the options that differ from
- * the defaults, and one row for each action. A row holds the microseconds since the previous action, the
- * number of simulator events since then, and the action itself.
+ * the defaults, one row for each action, and the end time in microseconds. A row holds the microseconds since
+ * the previous action, the number of simulator events since then, and the action itself.
  */
 export function encodeRunRecordingForUrl({ options, actions, untilMs }: RunRecording): string {
   const changedOptions = Object.fromEntries(
@@ -41,17 +41,17 @@ export function encodeRunRecordingForUrl({ options, actions, untilMs }: RunRecor
     lastAfter = after ?? lastAfter
     return row
   })
-  return `${VERSION}.${encodeBase64UrlJson([changedOptions, rows, Math.round(untilMs * 1000)])}`
+  return `${FORMAT_VERSION}.${encodeBase64UrlJson([changedOptions, rows, Math.round(untilMs * 1000)])}`
 }
 
 /** Decodes a link. It accepts any text and never throws. */
 export function decodeRunRecordingFromUrl(text: string): RunRecording | ValidationFailure {
   if (text.length > LENGTH_MAX)
     return { error: `This link is ${text.length} characters long; at most ${LENGTH_MAX} are possible.` }
-  const [version, payload = ''] = text.split('.', 2)
-  if (version !== VERSION)
+  const [version, base64url = ''] = text.split('.', 2)
+  if (version !== FORMAT_VERSION)
     return { error: 'This link is of another version of the page, or was cut: it must begin with “1.”.' }
-  const data = decodeBase64UrlJson(payload)
+  const data = decodeBase64UrlJson(base64url)
   if (!Array.isArray(data) || data.length !== 3)
     return { error: 'This link is damaged: a part of it may be missing. Copy it again, whole.' }
   const [changedOptions, rows, untilUs] = data

@@ -38,7 +38,7 @@ export function parseBoardOptions(input: unknown): BoardOptions | ValidationFail
     (options.mutant !== null || options.exactlyOnce || options.workload)
   )
     return {
-      error: 'a quorum has no rule of a chain to leave out, no exactly-once writes, and no random requests',
+      error: `replication ${options.replication} cannot be combined with mutant, exactlyOnce or workload`,
     }
   if (sessionTimeoutMs < LATENCIES_PER_SESSION_TIMEOUT_MIN * latencyMs)
     return {

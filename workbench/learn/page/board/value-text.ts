@@ -2,6 +2,7 @@
 import { SLOT_HANDOVER_KEY, SLOT_MOVE_STATE_KEY } from '../../../../chain/extensions/slots/slot-records.ts'
 import type { Entry } from '../../../../protocol/entry.ts'
 
+/** The most characters that are shown of one value, of a list or an object, and of an operation's answer. */
 const LENGTH_MAX = 60
 const LIST_LENGTH_MAX = 200
 export const ANSWER_LENGTH_MAX = 120
@@ -20,6 +21,7 @@ export const bytesToDisplayText = (bytes: Uint8Array | null): string | null =>
 export const truncateForDisplay = (text: string, max = LENGTH_MAX): string =>
   text.length <= max ? text : `${text.slice(0, max - 1)}…`
 
+/** Says what an entry does, such as `x=5, delete y` or `open session`. */
 export function describeChainLogEntry({ writes, sessions }: Entry): string {
   const words = writes.map(
     ({ key, value }) =>
@@ -31,7 +33,7 @@ export function describeChainLogEntry({ writes, sessions }: Entry): string {
   return truncateForDisplay(words.length === 0 ? 'nothing' : words.join(', '))
 }
 
-/** Writes any value in one line. */
+/** Writes any value in one line, and shortens it if it is long. A bigint is written in hexadecimal. */
 export function formatOnOneLine(value: unknown): string {
   if (value === null || value === undefined) return 'none'
   if (value instanceof Uint8Array) return bytesToDisplayText(value) ?? ''

@@ -40,16 +40,16 @@ export class SimulatedClusterViewBuilder {
 
   build(): SimulatedClusterView {
     const run = this.#run
-    const before = this.#view
-    const { atMs, events, actions } = run
+    const previous = this.#view
+    const { atMs, events, actions: actionCount } = run
     if (
-      before !== null &&
-      before.atMs === atMs &&
-      before.events === events &&
-      this.#lastActionCount === actions
+      previous !== null &&
+      previous.atMs === atMs &&
+      previous.events === events &&
+      this.#lastActionCount === actionCount
     )
-      return before
-    this.#lastActionCount = actions
+      return previous
+    this.#lastActionCount = actionCount
     const { cluster } = run
     const messages = this.#buildMessageViews()
     const next: SimulatedClusterView = {
@@ -62,12 +62,12 @@ export class SimulatedClusterViewBuilder {
       messages: messages.shown,
       messagesHidden: messages.hidden,
       links: cluster.network.faults(),
-      ...this.#buildTreeViews(before),
+      ...this.#buildTreeViews(previous),
       watches: buildWatchCountViews(cluster),
       answers: run.session.answers.slice(-ANSWERS_SHOWN_MAX),
       caption: run.caption,
     }
-    this.#view = reuseUnchangedParts(before, next)
+    this.#view = reuseUnchangedParts(previous, next)
     return this.#view
   }
 
@@ -104,11 +104,11 @@ export class SimulatedClusterViewBuilder {
    * Builds the views of the coordinators' znodes and sessions. The tree is large and seldom changes, so the
    * previous views are reused if possible.
    */
-  #buildTreeViews(before: SimulatedClusterView | null): Pick<SimulatedClusterView, 'znodes' | 'sessions'> {
+  #buildTreeViews(previous: SimulatedClusterView | null): Pick<SimulatedClusterView, 'znodes' | 'sessions'> {
     const tree = newestZnodeTree(this.#run.cluster)
-    if (tree === null) return { znodes: before?.znodes ?? [], sessions: before?.sessions ?? [] }
-    if (before !== null && tree.zxid === this.#lastZxid)
-      return { znodes: before.znodes, sessions: before.sessions }
+    if (tree === null) return { znodes: previous?.znodes ?? [], sessions: previous?.sessions ?? [] }
+    if (previous !== null && tree.zxid === this.#lastZxid)
+      return { znodes: previous.znodes, sessions: previous.sessions }
     this.#lastZxid = tree.zxid
     return { znodes: buildZnodeViews(tree), sessions: buildSessionViews(tree) }
   }
@@ -131,6 +131,7 @@ export class SimulatedClusterViewBuilder {
     return nonRoutine.slice(0, MESSAGES_SHOWN_MAX)
   }
 
+  /** Only a message's time of arrival and its `held` can change, so the rest of its view is built once. */
   #buildMessageView(inFlight: InFlightMessageView): MessageView {
     const { startUs, descriptions } = this.#run
     const held = inFlight.held === 'user' ? 'visitor' : inFlight.held

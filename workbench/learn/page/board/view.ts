@@ -68,7 +68,11 @@ export interface LeaseView {
 export const remainingLeaseFraction = (lease: LeaseView | null, atMs: number): number =>
   lease === null ? 0 : Math.max(0, Math.min(1, (lease.untilMs - atMs) / lease.lengthMs))
 
-/** `member`: a member of a quorum without a leader (ABD). */
+/**
+ * `only`: the single member of a chain, which is both head and tail. `removed`: the configuration does not
+ * list the server. `outside`: the replica has no configuration, or one that lists another incarnation of its
+ * server. `member`: a member of a quorum without a leader (ABD).
+ */
 export type ReplicaRole = 'only' | 'head' | 'middle' | 'tail' | 'joining' | 'removed' | 'outside' | 'member'
 
 export interface ReplicaView {
@@ -85,8 +89,9 @@ export interface ReplicaView {
   readonly epoch: number
   /** True if the replica believes that it is a serving member. */
   readonly serving: boolean
+  /** True if the manager is about to remove this member from the chain. */
   readonly leaving: boolean
-  /** Positions in the replica's log: the last entry, the last durable entry, and the last committed entry. */
+  /** The seqs of the replica's last entry, its last durable entry, and its last committed entry. */
   readonly last: number
   readonly durable: number
   readonly commit: number
@@ -147,6 +152,7 @@ export interface RaftStateView {
   readonly leader: string | null
   /** The members that have voted for this coordinator in the present election. */
   readonly votes: readonly string[]
+  /** The log index of the last entry, and the commit index. */
   readonly last: number
   readonly commit: number
   /** The newest entries, oldest first: at most `LOG_ENTRIES_SHOWN_MAX`. */
@@ -170,6 +176,7 @@ export interface ChainConfigView {
     readonly serving: boolean
     readonly leaving: boolean
   }[]
+  /** The joiner, which copies the chain's data and is not a member yet. */
   readonly joining: string | null
 }
 
@@ -251,6 +258,7 @@ export interface ZnodeView {
   readonly path: string
   readonly data: string
   readonly dataVersion: number
+  /** The zxid of the last change of its data. */
   readonly mzxid: number
   /**
    * The session that owns this ephemeral znode, as in `CoordinatorSessionView.id`. Null if the znode is not
@@ -274,6 +282,7 @@ export interface CoordinatorWatchCountView {
   readonly count: number
 }
 
+/** A request of the visitor to the coordinators, or a fired watch. An open request has no answer yet. */
 export interface ZnodeOperationResultView {
   readonly text: string
   readonly calledMs: number
@@ -333,6 +342,7 @@ export interface SimulationTimeline {
 /** The checker's verdict on the clients' history so far. */
 export interface SimulationCheckerVerdict {
   readonly conclusion: 'linearizable' | 'not-linearizable' | 'unknown'
+  /** The number of operations in the history. */
   readonly operations: number
   /** The explanation of a negative verdict, or null if the history is correct. */
   readonly reason: string | null

@@ -72,7 +72,10 @@ export class VisitorClient {
     this.#nextWeakReadId = options.nextWeakReadId
   }
 
-  /** Must be called after each start or restart of the client's process. */
+  /**
+   * Forgets the old connections, and arranges that a crash ends all open operations as `unknown`. Must be
+   * called after each start or restart of the client's process.
+   */
   begin(): void {
     this.#connections = new Map()
     this.client.process.onCrash(() => {
@@ -81,7 +84,10 @@ export class VisitorClient {
     })
   }
 
-  /** Deletes an absent key, so that the visitor's first write does not have to open the session. */
+  /**
+   * Opens the client's session, so that the visitor's first write does not have to. Any write opens it, so
+   * this deletes the key x, which does not exist yet.
+   */
   openSession(): void {
     const { command } = toCommandAndCheckerInput({ type: 'delete', key: 'x' })
     const destination = { type: 'slot', slot: slotOfKey(asKey('x')) } as const
@@ -164,6 +170,7 @@ export class VisitorClient {
     else this.#finish(id, 'ok', answerText(result), output)
   }
 
+  /** Ends an open operation in `operations`, and in the checked history unless it is a weak read. */
   #finish(id: number, state: ClientOperationView['state'], answer: string, output: KvOutput = {}): void {
     const index = this.#indexById.get(id)
     const operation = index === undefined ? undefined : this.operations[index]
@@ -229,6 +236,7 @@ export class VisitorClient {
             if (waiting.server === server) waiting.done(null)
         },
       },
+      // The name under which the server sees this connection. `at` is the field that asks for a direct read.
       `${process.name}.${process.incarnation}-at`,
     )
     this.#connections.set(server, connection)

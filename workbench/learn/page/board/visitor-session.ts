@@ -19,6 +19,7 @@ interface Options {
  * The visitor's own session with the coordinators. It uses the real client, and opens at the first request.
  */
 export class VisitorCoordinatorSession {
+  /** The requests with their answers, and the watches that have fired. The newest is last. */
   readonly answers: ZnodeOperationResultView[] = []
   readonly #options: Options
   #session: CoordinatorClient | null = null
@@ -27,6 +28,7 @@ export class VisitorCoordinatorSession {
     this.#options = options
   }
 
+  /** Sends a request, and lists it in `answers` as `text`. If it fails, the error's code is its answer. */
   do(operation: ZnodeOperation, text: string): void {
     const { process, nowMs } = this.#options
     const pending = { text, calledMs: nowMs(), returnedMs: null, answer: null }
@@ -45,6 +47,7 @@ export class VisitorCoordinatorSession {
       })
   }
 
+  /** Returns the session. The first call opens it, and starts the visitor's process if necessary. */
   #ensureSession(): CoordinatorClient {
     if (this.#session !== null) return this.#session
     const { process, network, coordinators: servers, sessionTimeoutMs } = this.#options

@@ -6,6 +6,12 @@ import { type ClientOperationView, OPERATIONS_SHOWN_MAX } from './view.ts'
 /** The view is built often, so it searches only this many events at the end of the history. */
 const EVENTS_MAX = 600
 
+/**
+ * Returns the newest operations of one client, oldest first. A client runs several callers, which the history
+ * names `client-1/0`, `client-1/1` and so on.
+ *
+ * @param startUs - the simulator's time at which the run began.
+ */
 export function buildWorkloadOperationViews(
   events: readonly HistoryEvent[],
   client: string,
@@ -28,11 +34,11 @@ function operationView(
   end: HistoryEvent | undefined,
   startUs: number,
 ): ClientOperationView {
-  const { f, ...rest } = input as KvInput
+  const { f: operationName, ...operands } = input as KvInput
   return {
     id: op,
-    text: truncateForDisplay(`${f} ${formatValues(rest)}`),
-    key: 'key' in rest ? rest.key : '',
+    text: truncateForDisplay(`${operationName} ${formatValues(operands)}`),
+    key: 'key' in operands ? operands.key : '',
     calledMs: (time - startUs) / 1000,
     returnedMs: end === undefined ? null : (end.time - startUs) / 1000,
     state: end === undefined ? 'open' : finalState(end),

@@ -10,6 +10,7 @@ import type { InFlightMessageView } from '../../../sim/kernel/in-flight-message.
 import { formatOnOneLine } from './value-text.ts'
 import type { MessageFieldView } from './view.ts'
 
+/** The fields of a `MessageView` that are read from its packets. */
 interface PartialDescription {
   readonly kind: string
   readonly label: string
@@ -38,6 +39,7 @@ function packetsOf(payload: unknown): Uint8Array[] {
   return packets
 }
 
+/** Describes all packets of one message. Pings and pongs are left out, unless it holds nothing else. */
 export function describeZooKeeperMessage(inFlight: InFlightMessageView): PartialDescription {
   const all = packetsOf(inFlight.payload).map((packet) => describePacket(inFlight, packet))
   const shown = all.filter(({ routine }) => !routine)
@@ -52,6 +54,7 @@ export function describeZooKeeperMessage(inFlight: InFlightMessageView): Partial
 
 function describePacket(inFlight: InFlightMessageView, packet: Uint8Array): PartialDescription {
   try {
+    // The client dials, so the dialler's packets are the requests.
     return inFlight.byDialler ? describeRequest(packet) : describeReply(packet)
   } catch {
     return UNDECODABLE

@@ -38,12 +38,12 @@ const LATE_ANSWER_STOP = createStop({
 
 interface MemberDeath extends Pick<BoardScenario, 'id' | 'title' | 'outcome'> {
   /** The crash and the actions that surround it. */
-  readonly fault: readonly TimedVisitorAction[]
+  readonly crashActions: readonly TimedVisitorAction[]
   /** The scenario's own stops. All three scenarios share a first and a last stop, which are added. */
   readonly stops: readonly Stop[]
 }
 
-const memberDeathScenario = ({ id, title, fault, outcome, stops }: MemberDeath): BoardScenario =>
+const memberDeathScenario = ({ id, title, crashActions, outcome, stops }: MemberDeath): BoardScenario =>
   createBoardScenario({
     id,
     title,
@@ -56,7 +56,7 @@ const memberDeathScenario = ({ id, title, fault, outcome, stops }: MemberDeath):
     actions: [
       timedPutAction(0, 'client-1', 'x', 'A'),
       timedPutAction(1000, 'client-1', 'x', 'B'),
-      ...fault,
+      ...crashActions,
       timedGetAction(6000, 'client-2', 'x'),
     ].toSorted((a, b) => a.atMs - b.atMs),
     untilMs: SCENARIO_START_MS + 7000,
@@ -81,8 +81,8 @@ const HEAD_CRASH = [timedLinkSlowdownAction(900, 'n1', 'n2', 500), timedCrashAct
 /** n1 and n2 have the write when n2 crashes. */
 const MIDDLE_CRASH = [timedLinkSlowdownAction(900, 'n2', 'n3', 500), timedCrashAction(1150, 'n2')]
 /**
- * The tail n3 commits the write, returns it to a reader, and crashes. Its ack to n2 is on a slow link, and is
- * lost in the crash.
+ * The tail n3 commits the write, returns it to a reader, and crashes. Its ack to n2 is on a slow link, so no
+ * other server knows of the commit at the time of the crash.
  */
 const TAIL_CRASH = [
   timedLinkSlowdownAction(900, 'n3', 'n2', 300),
@@ -157,7 +157,7 @@ export const MEMBERS_DIE_CHAPTER: Chapter = {
     memberDeathScenario({
       id: 'head',
       title: 'The head dies',
-      fault: HEAD_CRASH,
+      crashActions: HEAD_CRASH,
       outcome: 'n2 becomes the head. The client tries again, the write happens once, and the reader gets B.',
       stops: [
         createStop({
@@ -192,7 +192,7 @@ export const MEMBERS_DIE_CHAPTER: Chapter = {
     memberDeathScenario({
       id: 'middle',
       title: 'The middle dies',
-      fault: MIDDLE_CRASH,
+      crashActions: MIDDLE_CRASH,
       outcome: 'n1 sends n3 what it lacks, the write is answered, and the reader gets B.',
       stops: [
         createStop({
@@ -230,7 +230,7 @@ export const MEMBERS_DIE_CHAPTER: Chapter = {
     memberDeathScenario({
       id: 'tail',
       title: 'The tail dies',
-      fault: TAIL_CRASH,
+      crashActions: TAIL_CRASH,
       outcome:
         'n3 had committed the write, answered it and shown it to a reader, and no other server knew this. n2 becomes the tail and commits the write before it answers anything. The reader gets B again.',
       stops: [

@@ -233,6 +233,7 @@ export const WHO_DECIDES_MEMBERSHIP_CHAPTER: Chapter = {
             'The delay has lasted for seconds, and the chain would be much faster without n2. So the manager marks n2 as leaving.',
           highlights: ['n2'],
           when: replicasHaveFields('n2', { leaving: true }),
+          // The links became slow at 900 ms, so this is at least two seconds later.
           claims: [({ atMs }) => atMs >= SCENARIO_START_MS + 2900, chainHasMembers('n1 n2 n3')],
         }),
         createStop({

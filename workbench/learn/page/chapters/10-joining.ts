@@ -158,7 +158,7 @@ export const JOINING_A_CHAIN_CHAPTER: Chapter = {
         }),
         createStop({
           sentence:
-            'n2 has learnt of epoch 5, and has handed over all that it committed. Only now does n3 serve.',
+            'n2 has learnt of epoch 5, and has sent n3 all that it committed. Only now does n3 serve.',
           highlights: ['n2', 'n3'],
           when: replicasHaveFields('n3', { serving: true }),
           claims: [

@@ -24,6 +24,7 @@ import {
 /**
  * The disks are slow, so that the reader can see the time before a write is durable. The clients have no
  * sessions, so the log holds only the writes of the scenario, and no client repeats a write.
+ * `sessionTimeoutMs` is about other sessions: those that the coordinators keep.
  */
 const SLOW_DISKS = { fsyncMs: 200, sessionTimeoutMs: 2000, exactlyOnce: false }
 
@@ -39,6 +40,7 @@ const ACTIONS = [
 
 const chainHasAtLeastTwoMembers: StopCondition = ({ configs }) => (configs[0]?.members.length ?? 0) >= 2
 
+/** The write of A has seq 1, and the write of B has seq 2. */
 const noServerHasSecondWrite: StopCondition = ({ servers }) =>
   servers.every(({ replicas }) => replicas.every(({ last }) => last < 2))
 

@@ -21,13 +21,19 @@ import {
 import type { Chapter } from './chapter.ts'
 import { createSlideshowScenario } from './create-scenario.ts'
 
+/** The terms of the entries in each log, as in the quiz question. */
 const INITIAL_LOGS = { S1: '5 6 7', S2: '5 8', S3: '5 8' }
 
+/**
+ * The hints of the three scenarios on "fast backup", in which a leader skips back over many entries after one
+ * refusal. That name, XTerm, XIndex and XLen come from MIT 6.824, and the chapter's text explains them.
+ */
 const WATCH_THE_REFUSAL = [
   'What does the follower send when it refuses?',
   'From which entry does the leader continue?',
 ]
 
+/** Creates a scenario in which the reader controls the Raft servers. Its only frame shows their start. */
 const liveScenario = (id: string, title: string, live: LiveRaftSetup) => ({
   ...createSlideshowScenario({
     id,
@@ -156,7 +162,7 @@ export const RAFT_CHAPTER: Chapter = {
       title: 'A late snapshot',
       outcome: 'S3 takes the snapshot. A copy of it that arrives later changes nothing.',
       frames: lateSnapshotSlideshow,
-      watch: ['The slots that the snapshot replaces.'],
+      watch: ['The entries that the snapshot replaces.'],
     }),
     createSlideshowScenario({
       id: 'pre-vote',

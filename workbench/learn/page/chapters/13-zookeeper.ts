@@ -109,7 +109,7 @@ export const ZOOKEEPER_CHAPTER: Chapter = {
       id: 'master',
       title: 'A master and its workers',
       outcome:
-        'The task moves from the dead worker to Dan. Bob replaces the dead master, and finds that out.',
+        'The task moves from the dead worker to Dan. Bob replaces the dead master, and reads who has the task.',
       frames: masterAndWorkersSlideshow,
       watch: ['Which znodes end with a session, and which stay?'],
     }),

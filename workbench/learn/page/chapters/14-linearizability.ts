@@ -29,7 +29,7 @@ export const LINEARIZABILITY_CHAPTER: Chapter = {
     'A history is correct if a single copy, which does one operation at a time, could have given the same answers.',
   question: {
     text: 'In both histories, the first write sets x to A, and the second one sets it to B. In history 1, two reads overlap, and return B and A. In history 2, one read returns B, and a read that begins after its end returns A. Which history is linearizable?',
-    choices: ['only history 1', 'only history 2', 'both', 'none'],
+    choices: ['only history 1', 'only history 2', 'both', 'neither'],
     answer: 0,
     shownBy: 'history-2',
     because:

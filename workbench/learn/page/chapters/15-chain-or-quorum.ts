@@ -14,6 +14,7 @@ import {
 /** The time for one message between two machines: the typical time, and the range that a claim accepts. */
 const MESSAGE_MS = { typical: 20, min: 15, max: 26 }
 
+/** Creates a scenario that follows one write through a chain with this number of servers. */
 const chainLengthScenario = (servers: number, id: string, title: string, outcome: string): BoardScenario =>
   createBoardScenario({
     id,
@@ -77,6 +78,7 @@ export const CHAIN_OR_QUORUM_CHAPTER: Chapter = {
       'it takes as long as before in a chain, and much longer in a quorum',
     ],
     answer: 1,
+    // This is the race with a slow server, from `PROTOCOL_RACE_SCENARIOS`.
     shownBy: 'slow',
     because:
       'A chain waits for every member. A quorum waits only for the fastest majority, unless the leader’s CPU or link is the slow one.',

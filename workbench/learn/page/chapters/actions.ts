@@ -1,4 +1,7 @@
-/** Helpers for writing the actions of a scenario. Each `ms` argument counts from `SCENARIO_START_MS`. */
+/**
+ * Helpers for writing the actions of a scenario. Each `ms` argument counts from `SCENARIO_START_MS`. It is
+ * negative for an action that comes earlier, such as a write that only prepares the scenario.
+ */
 import type { ClientOperation, TimedVisitorAction, VisitorAction } from '../board/action.ts'
 
 /**
@@ -26,9 +29,11 @@ export const timedGetAction = (ms: number, client: string, key: string, server?:
     server === undefined ? { type: 'get', key } : { type: 'get', key, at: server },
   )
 
-export const timedCrashAction = (ms: number, node: string) => timedAction(ms, { type: 'crash', node })
+export const timedCrashAction = (ms: number, processName: string) =>
+  timedAction(ms, { type: 'crash', node: processName })
 
-export const timedRestartAction = (ms: number, node: string) => timedAction(ms, { type: 'restart', node })
+export const timedRestartAction = (ms: number, processName: string) =>
+  timedAction(ms, { type: 'restart', node: processName })
 
 /** Cuts a link in both directions. */
 export const timedLinkCutAction = (ms: number, from: string, to: string) =>

@@ -7,6 +7,7 @@ export interface OperationTimeBar {
   readonly kind: 'read' | 'write'
   /** The value that is written, or that the read returns. */
   readonly value: string
+  /** The call and the return of the operation, on an axis without a unit from 0 to `TIME_AXIS_END`. */
   readonly from: number
   readonly to: number
 }
@@ -55,11 +56,13 @@ export interface OperationBarsVerdict {
 }
 
 export function checkBarsLinearizable(bars: readonly OperationTimeBar[]): OperationBarsVerdict {
+  // The checker gives a verdict for each part of a history. One register makes one part.
   const [part] = checkLinearizability(barsToCheckerOperations(bars), { model: 'register' }).parts
   if (part !== undefined && part.conclusion !== 'linearizable') {
     const why = (part.reason ?? '').replaceAll('(process ', '(').replaceAll('"', '')
     return { isLinearizable: false, why, culprits: (part.smallest ?? []).map(({ id }) => id), points: [] }
   }
+  // In a linearizable history, the longest prefix that has a valid order holds all operations.
   const order = part?.longestPrefix ?? []
   const ordered = order.flatMap((index) => bars[index] ?? [])
   // A point cannot come before the start of an earlier bar, or after the end of a later one. Within these

@@ -32,7 +32,7 @@ export interface QuizQuestion {
   readonly answer: number
   /** The id of the scenario after which the answer is revealed. Default: the first one. */
   readonly shownBy?: string
-  /** The picture beside the question, as the index of a stop or frame of `shownBy`. Default: 0. */
+  /** The index of the stop or frame of `shownBy` that is drawn beside the question. Default: 0. */
   readonly picturedAt?: number
   /** The reason for the answer. */
   readonly because: string
@@ -118,6 +118,7 @@ export interface MapScenario extends ScenarioBase {
   readonly kind: 'map'
 }
 
+/** A moment at which a race pauses and shows a sentence. */
 export interface RaceStop {
   readonly atMs: number
   readonly sentence: string

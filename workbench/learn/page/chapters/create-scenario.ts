@@ -6,17 +6,20 @@ export const createSlideshowScenario = (
   scenario: Omit<SlideshowScenario, 'kind' | 'expect'>,
 ): SlideshowScenario => ({ kind: 'slideshow', expect: null, ...scenario })
 
+/** Most scenarios begin with a write that only prepares them. It is done within this time. */
+const PREPARATION_MS = 800
+
 type FieldWithDefault = 'options' | 'fromMs' | 'expect'
 
 /**
  * Creates a scenario that runs in a simulated cluster. By default its clients have sessions, and it is
- * expected to be linearizable. By default the display also skips the first 800 ms of the scenario's actions.
+ * expected to be linearizable. By default the display also begins after `PREPARATION_MS`.
  */
 export const createBoardScenario = (
   scenario: Omit<BoardScenario, 'kind' | FieldWithDefault> & Partial<Pick<BoardScenario, FieldWithDefault>>,
 ): BoardScenario => ({
   kind: 'board',
-  fromMs: SCENARIO_START_MS + 800,
+  fromMs: SCENARIO_START_MS + PREPARATION_MS,
   expect: { verdict: 'linearizable' },
   ...scenario,
   options: { exactlyOnce: true, ...scenario.options },

@@ -1,5 +1,6 @@
 /**
  * The guide as one sequence of slides, and the URL fragment of each slide: `7`, `7/old-clean/4`, `7/answer`.
+ * A fragment counts the stops from 1, and a `GuidePosition` counts them from 0.
  */
 import type { Chapter, ChapterScenario } from './chapter.ts'
 import { CHAPTERS } from './chapters.ts'
@@ -69,7 +70,7 @@ export function parseGuideUrlFragment(fragment: string): ParsedGuideUrlFragment 
   if (slide === undefined)
     return {
       type: 'invalid',
-      error: `Chapter ${chapter.number} has no such part. Its parts are: ${slides.map(idOf).join(', ')}.`,
+      error: `Chapter ${chapter.number} has no such slide. Its slides are: ${slides.map(idOf).join(', ')}.`,
     }
   const stop = Math.max(0, (Number.parseInt(stopNumber ?? '', 10) || 1) - 1)
   return { type: 'valid', position: { chapter, slide, stop, ...(changes && { changes }) } }

@@ -29,6 +29,7 @@ export const allConditionsHold =
 const serverOf = ({ servers }: SimulatedClusterView, wanted: string) =>
   servers.find(({ name }) => name === wanted)
 
+/** True if each named server has a replica that satisfies the predicate. */
 export const replicasSatisfy =
   (names: string, predicate: (replica: ReplicaView) => boolean): StopCondition =>
   (view) =>
@@ -80,11 +81,13 @@ export const messageIsInFlight =
       ({ from, to, label, routine }) => !routine && `${from}>${to}` === direction && label.includes(words),
     )
 
+/** True if a direction, such as `n1>n2`, has this fault. A link that is cut does not count as slow. */
 export const linkHasFault =
   (direction: string, fault: 'cut' | 'slow'): StopCondition =>
   ({ links }) =>
     links.some(({ from, to, cut }) => `${from}>${to}` === direction && cut === (fault === 'cut'))
 
+/** True if a client has an operation with exactly this text, and it satisfies the predicate. */
 const operationSatisfies =
   (text: string, predicate: (operation: ClientOperationView) => boolean): StopCondition =>
   ({ clients }) =>

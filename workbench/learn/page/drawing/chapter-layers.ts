@@ -4,7 +4,10 @@ import { highlightsCoordinators } from '../board/stop.ts'
 import { clusterPicture, type Layers } from './cluster-picture.ts'
 import type { Picture } from './picture.ts'
 
-/** A chapter shows a layer only if its text mentions it. The reader can switch on all other layers. */
+/**
+ * Every chapter shows `names` and `dirty`. It shows another layer only if its text mentions it. The reader
+ * can switch on the rest.
+ */
 const EXTRA_LAYERS_BY_CHAPTER: Readonly<Record<number, Layers>> = {
   3: { versions: true },
   6: { versions: true },

@@ -31,8 +31,9 @@ import {
 export interface Layers {
   /** Without names, a server shows only its role. */
   readonly names?: boolean
-  /** Without this, a server shows only its newest value. */
+  /** Whether a server shows all values of a key, as clean or dirty. Otherwise it shows only the newest. */
   readonly dirty?: boolean
+  /** The version beneath each value, the waiting reads, and the labels of highlighted messages. */
   readonly versions?: boolean
   readonly epochs?: boolean
   readonly leases?: boolean
@@ -40,7 +41,7 @@ export interface Layers {
   readonly disks?: boolean
   /** `one`: a single box stands for all coordinators. */
   readonly coordinators?: 'one' | 'all'
-  /** The logs, all messages with their labels, and the clients' operations in full. */
+  /** The full detail: the logs, all messages with their labels, and the clients' operations in full. */
   readonly logs?: boolean
 }
 
@@ -119,6 +120,7 @@ export function clusterPicture(view: DrawnCluster, options: ClusterPictureOption
       (machine.kind === 'coordinator' && highlights.includes('coordinators')),
   }))
   const messages = buildMessages(view.messages, context)
+  // A highlighted message, and a read or query with a sign, gets a dotted line that shows where it goes.
   const trails = messages.flatMap(({ from, to, tone, sign, isHighlighted }): Link[] =>
     isHighlighted || (sign !== '' && (tone === 'query' || tone === 'read'))
       ? [{ from, to, tone, shape: 'trail' }]
@@ -128,7 +130,7 @@ export function clusterPicture(view: DrawnCluster, options: ClusterPictureOption
   return { layout: 'chain', isDetailed: layers.logs === true, machines, links, messages }
 }
 
-/** Sorts the members from head to tail. All other servers keep their places. */
+/** Sorts the members from head to tail. All other servers keep their positions. */
 function inChainOrder(servers: readonly ServerView[], configs: readonly ChainConfigView[]): ServerView[] {
   const members = configs
     .flatMap(membersAndJoiner)
@@ -209,6 +211,7 @@ function keyRow({ key, versions, slot }: KeyView, { layers, showsKeys }: Context
   ]
 }
 
+/** Returns the rows that the layers add beneath the keys. An epoch below `newestEpoch` is marked as bad. */
 function replicaDetailRows(replica: ReplicaView, newestEpoch: number, layers: Layers): Row[] {
   const { role, epoch, log, last, durable, commit, waitingReads, serving, leaving } = replica
   const entries = log.slice(last < 100 ? -ENTRIES_MAX : -THREE_DIGIT_ENTRIES_MAX).map(
@@ -299,6 +302,7 @@ function clientMachine(client: ClientView, context: Context): Machine {
   const { layers, culprits = [], titles } = context
   const { name, operations, mirror } = client
   const title = titles?.[name] ?? name.replace('-', ' ')
+  // The newest operations are shown, and also any older one that the checker blames.
   const shown = operations.filter(
     ({ id }, i) => i >= operations.length - OPERATIONS_MAX || culprits.includes(id),
   )
@@ -346,10 +350,11 @@ export function operationInWords(
   const at = (layers.names && / at \S+/.exec(text)?.[0]) || ''
   if (state === 'open') return `reads${showsKeys ? ` ${key}` : ''}${at}…`
   if (state === 'ok') return `got ${keyed(answer?.replace(/ \(version.*/, '') ?? '')}${at}`
+  // A failed read is called refused only if the text names the server, and that server has answered.
   return at === '' || answer?.startsWith('no answer') ? `no answer${at}` : `refused${at}`
 }
 
-/** Returns the fault that all links between a process and the coordinators have, or null if they differ. */
+/** Returns the fault that all links between a process and the coordinators have in common, or null. */
 function commonFault(name: string, { links, coordinators }: DrawnCluster): 'cut' | 'slow' | null {
   const faults = coordinators.map((coordinator) =>
     links.find(

@@ -14,6 +14,13 @@ export type MakeElement<Node> = (
 
 const SERVER_CORNER_RADIUS = 10
 const PILL_RADIUS_MAX = 22
+const ITEM_CORNER_RADIUS = { value: 6, entry: 4, bar: 3, button: 12 }
+/** The space between a round box and the ring that shows its timer. */
+const TIMER_RING_GAP = 4
+/** The distance from the centre of a value down to its note. */
+const NOTE_DROP = 22
+/** A branch comes down `inset` before the right edge of its item, and then runs right for `length`. */
+const BRANCH = { inset: 10, length: 11 }
 const SIGN_LENGTH_MAX = 4
 /** The longest sign that fits into a circle. A longer one widens its message. */
 const ROUND_SIGN_LENGTH_MAX = 2
@@ -46,6 +53,7 @@ export function drawPicture<Node>(
   )
 }
 
+/** Rounds to one decimal place, which keeps the markup short. */
 const round = (value: number): number => Math.round(10 * value) / 10
 const movedTo = ({ x, y }: Point): string => `translate(${round(x)} ${round(y)})`
 const centred = (width: number, height: number) => ({
@@ -91,7 +99,7 @@ function drawMachine<Node>(h: MakeElement<Node>, box: Box, isRound: boolean): No
   const { name, kind, label, tone, isOut, isHighlighted, timer, control } = box.machine
   const cornerRadius = kind === 'server' ? SERVER_CORNER_RADIUS : Math.min(PILL_RADIUS_MAX, box.height / 2)
   const rx = isRound ? box.width / 2 : cornerRadius
-  const timerRing = { r: box.width / 2 + 4, pathLength: 1, transform: 'rotate(-90)' }
+  const timerRing = { r: box.width / 2 + TIMER_RING_GAP, pathLength: 1, transform: 'rotate(-90)' }
   const content = box.items.filter(({ item }) => item.type !== 'button')
   const buttons = box.items.filter(({ item }) => item.type === 'button')
   return h(
@@ -130,19 +138,19 @@ function drawItem<Node>(h: MakeElement<Node>, placed: PlacedItem): Node {
       return group(
         `value is-${item.tone}`,
         {},
-        h('rect', { ...centred(width, VALUE_SIZE), rx: 6 }),
+        h('rect', { ...centred(width, VALUE_SIZE), rx: ITEM_CORNER_RADIUS.value }),
         h('text', {}, item.text),
-        ...(item.note === undefined ? [] : [h('text', { class: 'note', y: 22 }, item.note)]),
+        ...(item.note === undefined ? [] : [h('text', { class: 'note', y: NOTE_DROP }, item.note)]),
       )
     case 'entry':
       return group(
         `entry ${item.mark} is-${item.tone}`,
         {},
-        h('rect', { ...centred(width, height), rx: 4 }),
+        h('rect', { ...centred(width, height), rx: ITEM_CORNER_RADIUS.entry }),
         h('text', {}, item.text),
       )
     case 'bar': {
-      const whole = { ...centred(width, height - 1), rx: 3 }
+      const whole = { ...centred(width, height - 1), rx: ITEM_CORNER_RADIUS.bar }
       // Every rectangle starts at the left edge. The longest is drawn first, and the shorter ones over it.
       const parts = item.parts.map(({ tone }, i) => {
         const share = item.parts.slice(0, i + 1).reduce((sum, part) => sum + part.share, 0)
@@ -154,11 +162,11 @@ function drawItem<Node>(h: MakeElement<Node>, placed: PlacedItem): Node {
       return group(
         `button is-${item.tone}`,
         controlAttributes(item.control),
-        h('rect', { ...centred(width, height - 2), rx: 12 }),
+        h('rect', { ...centred(width, height - 2), rx: ITEM_CORNER_RADIUS.button }),
         h('text', {}, item.text),
       )
     case 'branch': {
-      const d = `M${round(width / 2 - 10)} ${round(-rise)}V0h11`
+      const d = `M${round(width / 2 - BRANCH.inset)} ${round(-rise)}V0h${BRANCH.length}`
       return group('branch', {}, ...(item.depth === 0 ? [] : [h('path', { d })]))
     }
   }
@@ -187,6 +195,7 @@ function drawLink<Node>(h: MakeElement<Node>, link: Link, layout: Layout): Node[
   ]
 }
 
+/** In drawing.css, `letter` is a message, `several` one that covers others, and `reach` its hit area. */
 function drawMessage<Node>(h: MakeElement<Node>, placement: PlacedMessage): Node {
   const { id, tone, sign, hint, isHeld, isHighlighted, control } = placement.message
   const isDot = sign === ''

@@ -1,6 +1,6 @@
 /** Makes the picture of one frame of a slideshow, such as an election of Raft. */
 import {
-  assignCausalRoundsToMessages,
+  assignWavesToMessages,
   type SlideshowFrame,
   type SlideshowLogEntry,
   type SlideshowMessageArrow,
@@ -29,13 +29,16 @@ const RESTING_SHARE = 0.78
 /** The share of its curve after which a lost message turns into a cross. */
 const LOST_SHARE = 0.62
 
-/** Returns the waves in which a frame is played. By default, each round of messages is one wave. */
+/**
+ * Returns the waves in which a frame is played. The messages of one wave travel at the same time. By default,
+ * a message is in the first wave after those that its sender has received.
+ */
 export function wavesOf({ waves, nodes, arrows }: SlideshowFrame): readonly SlideshowWave[] {
   if (waves !== undefined) return waves
-  const rounds = assignCausalRoundsToMessages(arrows)
-  return Array.from({ length: Math.max(-1, ...rounds) + 1 }, (_, round) => ({
+  const waveIndexes = assignWavesToMessages(arrows)
+  return Array.from({ length: Math.max(-1, ...waveIndexes) + 1 }, (_, waveIndex) => ({
     nodes,
-    arrows: arrows.filter((_, i) => rounds[i] === round),
+    arrows: arrows.filter((_, i) => waveIndexes[i] === waveIndex),
     ticks: {},
   }))
 }
@@ -48,7 +51,7 @@ export function wavesOf({ waves, nodes, arrows }: SlideshowFrame): readonly Slid
  */
 export function framePicture(frame: SlideshowFrame, wavesPlayed = Infinity): Picture {
   const wave = wavesOf(frame)[Math.floor(wavesPlayed)]
-  const share = wave === undefined ? 0 : wavesPlayed % 1
+  const waveShare = wave === undefined ? 0 : wavesPlayed % 1
   const nodes = wave?.nodes ?? frame.nodes
   const isTree = nodes.some(({ znodes }) => znodes !== undefined)
   const isOnSameCurve = (a: SlideshowMessageArrow, b: SlideshowMessageArrow) =>
@@ -61,7 +64,7 @@ export function framePicture(frame: SlideshowFrame, wavesPlayed = Infinity): Pic
   const messages = arrows.map((arrow, i): Message => {
     const { from, to, sign, outcome, label, fields } = arrow
     const end = outcome === 'lost' ? LOST_SHARE : deliveredShare
-    const travelled = wave === undefined ? end : Math.min(end, share)
+    const travelled = wave === undefined ? end : Math.min(end, waveShare)
     const isLost = outcome === 'lost' && travelled === end
     const look = isLost ? ({ tone: 'bad', sign: '✕' } as const) : { tone: toneOf(arrow), sign }
     return { id: i, from, to, ...look, share: travelled, hint: [label, ...fields].join('\n') }
@@ -70,12 +73,13 @@ export function framePicture(frame: SlideshowFrame, wavesPlayed = Infinity): Pic
   const arrowLinks = messages.map(({ from, to, tone }): Link => ({ from, to, tone, shape: 'arrow' }))
   const wires = frame.links.map(({ from, to, isCut }): Link => ({ from, to, isCut, shape: 'wire' }))
   const hasWire = (link: Link) => wires.some((wire) => haveSameEnds(wire, link))
+  // Only Raft servers have a term, and they are drawn in a ring.
   const isRing = nodes.some(({ term }) => term !== null)
   const rowLayout = isTree ? 'tree' : 'chain'
   return {
     layout: isRing ? 'ring' : rowLayout,
     machines: nodes.map((node) =>
-      isRing ? raftMachine(node, share * (wave?.ticks[node.id] ?? 0), frame) : plainMachine(node),
+      isRing ? raftMachine(node, waveShare * (wave?.ticks[node.id] ?? 0), frame) : plainMachine(node),
     ),
     links: [...wires, ...arrowLinks.filter((link) => isRing || !hasWire(link))],
     messages,
@@ -91,6 +95,7 @@ export interface Phrase {
   readonly tone: Tone
 }
 
+/** Returns the messages of a frame in words, in their order. */
 export function transcriptOf({ arrows }: SlideshowFrame): readonly Phrase[] {
   const groups: {
     readonly from: Set<string>
@@ -114,8 +119,11 @@ export function transcriptOf({ arrows }: SlideshowFrame): readonly Phrase[] {
 }
 
 const KIND_BY_ROLE: Readonly<Record<string, Machine['kind']>> = { client: 'client', manager: 'coordinator' }
+/** The start of the note of a Raft server that has stopped because it has violated an invariant. */
+const VIOLATION_NOTE_PREFIX = 'stopped'
 const ROOT: Item = { type: 'branch', depth: 0 }
 
+/** Returns the box of any machine that is not a Raft server. */
 function plainMachine({ id, role, state, values, notes, znodes }: SlideshowNode): Machine {
   const kind = KIND_BY_ROLE[role] ?? 'server'
   const isDown = state === 'down'
@@ -141,14 +149,14 @@ function plainMachine({ id, role, state, values, notes, znodes }: SlideshowNode)
   }
 }
 
-function znodeRow({ path, value, version, owner, watchers }: SlideshowZnode): Row {
+function znodeRow({ path, value, dataVersion, owner, watchers }: SlideshowZnode): Row {
   const names = path.split('/')
   return [
     { type: 'branch', depth: names.length - 1 },
     boldText(names.at(-1) ?? ''),
     ...(value === null ? [plainText('(absent)')] : []),
     ...(value ? [{ type: 'value', text: value, tone: 'clean' } as const] : []),
-    ...(version === null ? [] : [plainText(`version ${version}`)]),
+    ...(dataVersion === null ? [] : [plainText(`version ${dataVersion}`)]),
     ...(owner === null ? [] : [plainText(`${owner}’s session`, 'lease')]),
     ...(watchers.length === 0
       ? []
@@ -156,18 +164,18 @@ function znodeRow({ path, value, version, owner, watchers }: SlideshowZnode): Ro
   ]
 }
 
-/** Returns the box of a Raft server. Its timer has run for `ticks` more than `node` says. */
-function raftMachine(node: SlideshowNode, ticks: number, { showsNextIndex }: SlideshowFrame): Machine {
-  const { id, role, state, term, log, dropped, notes, timer, nextIndexes = [] } = node
+/** Returns the box of a Raft server. `extraTicks` have passed since its timer had the value in `node`. */
+function raftMachine(node: SlideshowNode, extraTicks: number, { showsNextIndex }: SlideshowFrame): Machine {
+  const { id, role, state, term, log, deletedEntries, notes, timer, nextIndexes = [] } = node
   const tone = toneOfTerm(term ?? 0)
   const roleText = role === 'leader' ? boldText(role) : plainText(role)
   const title = state === 'down' ? boldText('dead', 'bad') : roleText
   const logItems =
     log.length === 0 ? [plainText('empty log')] : log.map((entry) => logEntryItem(entry, entry.mark))
   const deleted =
-    dropped.length === 0
+    deletedEntries.length === 0
       ? []
-      : [plainText(' deleted', 'bad'), ...dropped.map((entry) => logEntryItem(entry, 'dropped'))]
+      : [plainText(' deleted', 'bad'), ...deletedEntries.map((entry) => logEntryItem(entry, 'dropped'))]
   const nextIndexItems = (showsNextIndex ? nextIndexes : []).map(({ leader, index }) =>
     plainText(`${leader}’s nextIndex: ${index}`, 'plain'),
   )
@@ -178,12 +186,15 @@ function raftMachine(node: SlideshowNode, ticks: number, { showsNextIndex }: Sli
     isOut: state === 'down',
     isHighlighted: role === 'leader',
     ...(term !== 0 && { tone }),
-    ...(timer && { timer: Math.max(0, 1 - (timer.elapsed + ticks) / timer.timeout) }),
+    ...(timer && { timer: Math.max(0, 1 - (timer.elapsed + extraTicks) / timer.timeout) }),
     rows: [[boldText(id)], [title], [plainText(`term ${term}`, term === 0 ? 'soft' : tone)]],
     logRows: [
       [boldText(id), ...logItems, ...deleted, ...nextIndexItems],
       notes.map((note, i) =>
-        plainText(i < notes.length - 1 ? `${note},` : note, note.startsWith('stopped') ? 'bad' : 'soft'),
+        plainText(
+          i < notes.length - 1 ? `${note},` : note,
+          note.startsWith(VIOLATION_NOTE_PREFIX) ? 'bad' : 'soft',
+        ),
       ),
     ],
   }
@@ -196,6 +207,7 @@ const MARK_WORDS: Readonly<Record<LogEntryMark, string>> = {
   snapshot: 'snapshot',
 }
 
+/** The text of a Raft entry is its term, which also decides its colour. */
 function logEntryItem({ index, text }: SlideshowLogEntry, mark: LogEntryMark): Item {
   return {
     type: 'entry',

@@ -63,6 +63,7 @@ interface Shape {
   readonly perRow: number
 }
 
+/** The shape of a kind of machine that a layout never has. */
 const UNUSED_SHAPE: Shape = { width: 0, gap: 0, perRow: 1 }
 
 function shapesOf({ layout, isDetailed, machines }: Picture, isNarrow: boolean): Record<MachineKind, Shape> {
@@ -201,6 +202,7 @@ function placeGrid(
   const boxWidth = Math.min(shape.width, (room - reservedWidth - (perRow - 1) * shape.gap) / perRow)
   const contents = machines.map((machine) => ({ machine, ...placeRows(machine.rows, boxWidth - PADDING) }))
   const boxHeight = Math.max(boxHeightMin, ...contents.map((content) => content.height + 2 * PADDING))
+  // The pitch is the distance between the centres of two neighbours.
   const pitch = perRow === 1 ? 0 : (room - boxWidth) / (perRow - 1)
   const boxes = contents.map(({ machine, items, height: used }, i): Box => {
     const row = Math.floor(i / perRow)
@@ -235,24 +237,38 @@ function plainCoordinatorBox(machine: Machine, centre: Point): Box {
   return { machine, ...centre, width, height: HEIGHTS_MIN.coordinator, column: 0, items }
 }
 
-const RING = { server: 88, radius: 98, radiusPerServer: 26, margin: 10, endGap: 7, endOffsetRadians: 0.26 }
+/**
+ * The servers are circles whose centres lie on a ring. The ring grows beyond `radius` if there are many. A
+ * curve ends `endGap` outside a circle, and `endOffsetRadians` beside the line between the two centres.
+ */
+const RING = {
+  serverDiameter: 88,
+  radius: 98,
+  radiusPerServer: 26,
+  margin: 10,
+  endGap: 7,
+  endOffsetRadians: 0.26,
+}
 const LOG_TABLE = { width: 250, gap: 30, gapAbove: 12, rowGap: 8 }
 
 function layOutRing({ machines }: Picture, { isNarrow, heights = HEIGHTS_MIN }: LayoutOptions): Layout {
   const radius = Math.max(RING.radius, RING.radiusPerServer * machines.length)
   const angles = machines.map((_, i) => (2 * Math.PI * i) / machines.length)
-  const edge = RING.server / 2 + RING.margin
+  const edge = RING.serverDiameter / 2 + RING.margin
   const ringWidth = 2 * (edge + radius * Math.max(...angles.map(Math.sin)))
   const ringHeight = 2 * edge + radius * (1 - Math.min(...angles.map(Math.cos)))
   const tableWidth = isNarrow ? NARROW_WIDTH - 2 * RING.margin : LOG_TABLE.width
   const width = isNarrow ? Math.max(NARROW_WIDTH, ringWidth) : ringWidth + LOG_TABLE.gap + tableWidth
   const boxes = machines.map((machine, column): [string, Box] => {
-    const { items, height } = placeRows(machine.rows, RING.server)
+    const { items, height } = placeRows(machine.rows, RING.serverDiameter)
     const angle = angles[column] ?? 0
     const x = (isNarrow ? width : ringWidth) / 2 + radius * Math.sin(angle)
     const y = edge + radius * (1 - Math.cos(angle))
     const content = items.map((item) => ({ ...item, y: item.y - height / 2 }))
-    return [machine.name, { machine, x, y, width: RING.server, height: RING.server, column, items: content }]
+    return [
+      machine.name,
+      { machine, x, y, width: RING.serverDiameter, height: RING.serverDiameter, column, items: content },
+    ]
   })
   const logs = machines.map(({ logRows = [] }) => placeRows(logRows, tableWidth, true))
   const pitch = Math.max(heights.logRows, ...logs.map(({ height }) => height + LOG_TABLE.rowGap))
@@ -277,13 +293,14 @@ function layOutRing({ machines }: Picture, { isNarrow, heights = HEIGHTS_MIN }: 
 const CURVE_END_INSET = 80
 /** The curve between neighbours. Its drop is the distance from the top of the boxes to its ends. */
 const WIRE = { dropMax: 34, dropPerHeight: 0.45, sagMax: 26, sagPerLength: 0.5 }
+/** The curve that passes other boxes of a row. Its rise grows with its length, up to `riseMax`. */
 const ARCH = { riseMax: 58, risePerLength: 0.22 }
 
 export const areNeighbours = (a: Box, b: Box): boolean => a.y === b.y && Math.abs(a.column - b.column) === 1
 
 /**
- * Returns the curve of a message. It sags between neighbouring servers, and arches over any boxes that stand
- * between its ends in one row. All other curves are straight.
+ * Returns the curve of a link or a message. It sags between neighbouring servers. If other boxes of a row
+ * stand between its ends, it passes above servers, and beneath other machines. All other curves are straight.
  */
 export function curveBetween({ isRing }: Layout, a: Box, b: Box): Curve {
   const withSag = (from: Point, to: Point, sag: number) => ({

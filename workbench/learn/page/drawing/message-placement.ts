@@ -19,6 +19,10 @@ interface Rect extends Point {
 export const MESSAGE_RADIUS = 11
 const LABEL_WIDTH_MAX = 120
 const LABEL_LINES_MAX = 3
+/** The space between a label and its message, and in total between a label and two neighbouring boxes. */
+const LABEL_GAP = { x: 3, y: 1, toBoxes: 2 }
+/** The side of the square around a message that no label may cover. */
+const MESSAGE_SQUARE_SIZE = 2 * MESSAGE_RADIUS - 2
 /** The largest share of a curve that a message leaves free at each end. */
 const END_MARGIN_MAX = 0.3
 /** A message covers another one whose centre is nearer than this. */
@@ -47,11 +51,10 @@ export function placeMessages(
       placed.push({ message, x, y, coveredCount: 0, label: null })
     else covering.coveredCount++
   }
-  const size = 2 * MESSAGE_RADIUS - 2
   const taken: Rect[] = [
     ...layout.boxes.values(),
     ...links.flatMap((link) => placeLinkTexts(link, layout)),
-    ...placed.map(({ x, y }) => ({ x, y, width: size, height: size })),
+    ...placed.map(({ x, y }) => ({ x, y, width: MESSAGE_SQUARE_SIZE, height: MESSAGE_SQUARE_SIZE })),
   ]
   for (const each of placed) each.label = claimRoomForLabel(each, layout, taken)
   return placed
@@ -90,13 +93,15 @@ function claimRoomForLabel(placed: PlacedMessage, layout: Layout, taken: Rect[])
   const to = layout.boxes.get(message.to)
   if (message.label === undefined || from === undefined || to === undefined) return null
   const isBetweenNeighbours = areNeighbours(from, to)
-  const widthMax = isBetweenNeighbours ? Math.abs(from.x - to.x) - from.width - 2 : LABEL_WIDTH_MAX
+  const widthMax = isBetweenNeighbours
+    ? Math.abs(from.x - to.x) - from.width - LABEL_GAP.toBoxes
+    : LABEL_WIDTH_MAX
   const text = coveredCount === 0 ? message.label : `${message.label} +${coveredCount}`
   const lines = wrapText(text, widthMax).slice(0, LABEL_LINES_MAX)
   const width = Math.max(...lines.map((line) => textWidth(line)))
   const height = LINE_HEIGHT * lines.length
-  const right = MESSAGE_RADIUS + 3 + width / 2
-  const down = MESSAGE_RADIUS + 1 + height / 2
+  const right = MESSAGE_RADIUS + LABEL_GAP.x + width / 2
+  const down = MESSAGE_RADIUS + LABEL_GAP.y + height / 2
   const middle = (from.x + to.x) / 2 - placed.x
   const candidateOffsets = isBetweenNeighbours
     ? [

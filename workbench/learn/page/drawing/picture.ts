@@ -70,6 +70,7 @@ export type Item = { readonly hint?: string } & (
   | { readonly type: 'branch'; readonly depth: number }
 )
 
+/** `open`: not known to be committed. `dropped`: just deleted. `snapshot`: replaced by a snapshot. */
 export type LogEntryMark = 'committed' | 'open' | 'dropped' | 'snapshot'
 
 export interface Link {
@@ -121,6 +122,7 @@ export interface Control {
   hover?(isOver: boolean): void
 }
 
+/** Returns a text that is not bold. Its default tone is `soft`, and that of a bold text is `plain`. */
 export const plainText = (text: string, tone: Tone = 'soft'): Item => ({ type: 'text', text, tone })
 export const boldText = (text: string, tone: Tone = 'plain'): Item => ({
   type: 'text',

@@ -35,6 +35,7 @@ const SATURATED_SHARE = 0.92
 export const racePicture = (moment: Omit<RaceMoment, 'clients'> & Pick<LaneView, 'clients'>): Picture =>
   raceMomentPicture({ ...moment, clients: { type: 'separate', newestAnswers: moment.clients } })
 
+/** Makes a picture in which `moment.clients` says whether the clients have separate boxes or share one. */
 export function raceMomentPicture(moment: RaceMoment): Picture {
   const { protocol, conditions, nowMs, members, flying, busy, clients } = moment
   const { replicas } = conditions
@@ -89,14 +90,19 @@ export const flightMessage = (
   share: Math.max(0, Math.min(1, (nowMs - sentMs) / (arrivesMs - sentMs))),
 })
 
-function roleOf({ protocol, conditions, nowMs, members }: RaceMoment, replica: number): string {
+/** The titles of a replica that has crashed, and of one that runs but is not a member. */
+const DEAD_TITLE = 'dead'
+const NON_MEMBER_TITLE = 'out'
+
+/** Returns the title of a replica's box: its role or its name, unless it is dead or not a member. */
+function replicaTitle({ protocol, conditions, nowMs, members }: RaceMoment, replica: number): string {
   const { crash } = conditions
   const { writerRole } = RACE_PROTOCOLS[protocol]
   if (crash !== null && crash.atMs <= nowMs && replicaIndexAtPosition(crash.position, conditions) === replica)
-    return 'dead'
+    return DEAD_TITLE
   if (writerRole !== null && members[0] === replica) return writerRole
   if (writerRole === 'head' && members.at(-1) === replica) return 'tail'
-  if (members.length > 0 && !members.includes(replica)) return 'out'
+  if (members.length > 0 && !members.includes(replica)) return NON_MEMBER_TITLE
   // With more than three replicas, many would have the same role, so they show their names instead.
   if (conditions.replicas > 3) return `n${replica + 1}`
   return writerRole === null
@@ -104,9 +110,11 @@ function roleOf({ protocol, conditions, nowMs, members }: RaceMoment, replica: n
     : { head: 'middle', leader: 'follower', primary: 'backup' }[writerRole]
 }
 
+/** @param shares - the shares of its time that the replica spends on each purpose. */
 function replicaMachine(moment: RaceMoment, replica: number, shares: RaceMoment['busy'][number]): Machine {
   const { conditions, clients } = moment
-  const role = roleOf(moment, replica)
+  const title = replicaTitle(moment, replica)
+  const isDead = title === DEAD_TITLE
   const percent = (share: number) => `${Math.round(100 * Math.min(1, share))} %`
   const total = shares.read + shares.write + shares.other
   const isSlow = conditions.slowness > 1 && replicaIndexAtPosition(conditions.slow, conditions) === replica
@@ -118,13 +126,13 @@ function replicaMachine(moment: RaceMoment, replica: number, shares: RaceMoment[
   return {
     name: String(replica),
     kind: 'server',
-    label: `${role}, ${percent(total)} busy`,
-    isOut: role === 'dead' || role === 'out',
+    label: `${title}, ${percent(total)} busy`,
+    isOut: isDead || title === NON_MEMBER_TITLE,
     ...(isFar && { tone: 'soft' }),
     rows: [
-      [role === 'dead' ? boldText(role, 'bad') : plainText(role)],
-      [{ type: 'bar', parts: role === 'dead' ? [] : parts, hint }],
-      [role === 'dead' ? plainText('–') : plainText(load, loadTone)],
+      [isDead ? boldText(title, 'bad') : plainText(title)],
+      [{ type: 'bar', parts: isDead ? [] : parts, hint }],
+      [isDead ? plainText('–') : plainText(load, loadTone)],
       ...rowIfAny([isSlow && boldText('slow', 'bad')]),
       ...rowIfAny([isFar && plainText('site B')]),
     ],

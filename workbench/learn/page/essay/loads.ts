@@ -1,6 +1,6 @@
 /**
- * The loads of the essay. test/workbench/learn/page/chapters/essay.full.test.ts checks each verdict against
- * its numbers.
+ * The loads, or mixes of requests, under which the essay's figures run a race.
+ * test/workbench/learn/page/chapters/essay.full.test.ts checks each `verdict` against the simulated run.
  */
 import type { YieldToBrowser } from '../board/run.ts'
 import { LOAD_START_MS, type RaceConditions, type RaceProtocolName } from '../race/conditions.ts'
@@ -16,6 +16,7 @@ export interface EssayLoad {
   readonly shows: 'read' | 'write'
   /** The reader guesses the winner before the load plays. */
   readonly quiz?: { readonly question: string; readonly winner: RaceProtocolName }
+  /** The sentence that tells the reader the outcome, once the load has played. */
   readonly verdict: string
 }
 

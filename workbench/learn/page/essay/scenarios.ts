@@ -54,11 +54,14 @@ const PREPARATION = [
   ),
 ]
 const WRITE = timedPutAction(STORY_START_MS, WRITING_CLIENT_NAME, 'x', 'B')
+/** Reads x at a server, `afterMs` after the story's start. */
 const read = (afterMs: number, server: string) =>
   timedGetAction(STORY_START_MS + afterMs, READING_CLIENT_NAME, 'x', server)
+/** Slows one direction of a link shortly before the story starts. */
 const slowLink = (from: string, to: string, factor: number) =>
   timedLinkSlowdownAction(STORY_START_MS - 100, from, to, factor)
 
+/** @param story - the actions that follow the preparation. */
 function essayScenario(
   title: string,
   story: readonly TimedVisitorAction[],
@@ -245,7 +248,7 @@ export const INCORRECT_READ_SCENARIOS = [
   ]),
 ]
 
-function memberDeathScenario(role: string, server: string, repair: string): EssayScenario {
+function memberDeathScenario(role: string, server: string, repairSentence: string): EssayScenario {
   const others = SERVERS.filter((other) => other !== server).join(' ')
   return essayScenario(
     `Kill the ${role}`,
@@ -262,7 +265,7 @@ function memberDeathScenario(role: string, server: string, repair: string): Essa
         claims: [processesAreDown(server)],
       }),
       createStop({
-        sentence: `The coordinator removes it. ${repair}`,
+        sentence: `The coordinator removes it. ${repairSentence}`,
         highlights: ['coordinator-1'],
         when: chainHasMembers(others),
         claims: [operationHasState('put x=B', 'open')],

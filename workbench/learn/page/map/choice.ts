@@ -12,7 +12,7 @@ import { buildEstimateTables, type ReportTable } from '../../../compare/report/t
 
 /** The reader's choice: the regions, the kind of Raft to compare with (`rival`), and the workload. */
 export interface MapChoice extends MapSubject {
-  /** The name of a published workload, or the figures of the reader's own. */
+  /** The name of a published workload, or the rate, reads and skew of the reader's own. */
   readonly load: MapWorkload
 }
 

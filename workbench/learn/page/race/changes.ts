@@ -27,6 +27,7 @@ const fieldsOf = ({ crash, ...others }: RaceConditions): string[] => [
   `crash=${crash === null ? 'none' : `${crash.position}@${crash.atMs}`}`,
 ]
 
+/** Returns the settings in which `to` differs from `from`, as a part of a URL. */
 export function encodeRaceSettingChanges({ from, to }: { from: RaceConditions; to: RaceConditions }): string {
   const before = fieldsOf(from)
   return fieldsOf(to)

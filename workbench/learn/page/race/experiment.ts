@@ -50,6 +50,7 @@ export function experimentToRaceConditions(description: ExperimentDescription): 
     readPercent: Math.round(100 * (workload.shares.read ?? 0)),
     valueBytes: workload.valueBytes,
     slowness: slow?.times ?? 1,
+    // If no replica is slow, this is the one that the reader's slider slows down.
     slow: slow === undefined ? 'second' : positionAtIndex(slow.replica),
     distanceMs: firstToLastLink.delayMs - RACE_MACHINE_AND_NETWORK_TIMINGS.delayMs,
     crash: kill === undefined ? null : { position: positionAtIndex(kill.replica), atMs: kill.atMs },

@@ -81,7 +81,7 @@ export const PROTOCOL_RACE_SCENARIOS: readonly ProtocolRaceScenario[] = [
   race('slow', slow, [
     stop(
       0,
-      'The processor and the disk of the second replica are ten times slower. Whose writes have to wait for it?',
+      'The CPU and the disk of the second replica are ten times slower. Whose writes have to wait for it?',
     ),
     stop(
       60,
@@ -114,11 +114,11 @@ export const PROTOCOL_RACE_SCENARIOS: readonly ProtocolRaceScenario[] = [
   race('writes', writes, [
     stop(
       LOAD_START_MS,
-      'With five replicas, a single write takes 50% longer in a chain. Who wins at 72 writes a second?',
+      'With five replicas, a single write takes 50% longer in a chain than in Raft. Who wins at 80 requests a second, of which 72 are writes?',
     ),
     stop(
       RACE_BASE_DURATION_MS,
-      'At 80 requests a second and 1000 bytes, the chains win: a leader has no time to send each value four times. At 60, or at 300 bytes, Raft wins.',
+      'At 80 requests a second and 1000 bytes, the chains win: a leader has no time to send each value four times. At 60 requests a second, or with 300 bytes, Raft wins.',
       'chain',
       'craq',
     ),
@@ -176,7 +176,8 @@ export const PROTOCOL_RACE_SCENARIOS: readonly ProtocolRaceScenario[] = [
     ),
     stop(
       62,
-      'CRAQ, Hermes and the primary have answered after one round. ABD needs two, because it first asks a majority for their timestamps.',
+      'CRAQ, Hermes and the primary have answered. ABD needs two round trips, because it first asks a majority for their timestamps.',
+      'craq',
       'primary-backup-local',
       'hermes',
     ),

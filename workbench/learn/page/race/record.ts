@@ -40,6 +40,7 @@ export interface LaneRecord {
   /** Every batch that was sent, including those that have arrived. */
   readonly flights: MessageBatchInFlight[]
   readonly answers: AnsweredRequest[]
+  /** The times at which the replicas were busy. */
   readonly work: BusyInterval[]
   /** The members, sampled at each step of the simulation. The first member of a list takes the writes. */
   readonly memberSamples: { readonly atMs: number; readonly members: readonly number[] }[]
@@ -70,6 +71,7 @@ export interface LaneStatistics {
  * in flight.
  */
 export interface LaneTraffic {
+  /** The numbers of the replicas that are members. The first one takes the writes. */
   readonly members: readonly number[]
   readonly flying: readonly MessageBatchInFlight[]
 }
@@ -133,6 +135,7 @@ export function laneStatisticsAtTime(
   }
 }
 
+/** Computes the latencies of all answers, and of each site: client 0 is at site A, and client 1 at site B. */
 function summarizeLatencies(answers: readonly AnsweredRequest[]): LaneLatencies {
   const fastestFirst = answers.toSorted((a, b) => a.tookMs - b.tookMs)
   const percentileMs = (sorted: readonly AnsweredRequest[], share: number) =>

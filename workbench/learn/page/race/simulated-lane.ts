@@ -50,6 +50,7 @@ export class SimulatedLane implements RaceLane {
   readonly protocol: RaceProtocolName
   readonly conditions: RaceConditions
   readonly record: LaneRecord
+  /** The clients' calls and answers, for the linearizability checker. */
   readonly history: HistoryRecorder
   /** The simulation has been recorded up to this time. The value is negative until the cluster is ready. */
   recordedMs = -1
@@ -72,7 +73,7 @@ export class SimulatedLane implements RaceLane {
     this.#testbed = new SimulatedTestbed({
       ...raceConditionsToTestbedOptions(protocol, conditions),
       rng: new Rng(conditions.seed).fork('race'),
-      // A real client listens for the tail's answers only after three writes, and a race may have just one.
+      // By default, a client listens for early answers only after several writes. A race may have just one.
       listens: 'always',
     })
     this.history = new HistoryRecorder(this.#testbed.cluster.scheduler)
@@ -134,7 +135,10 @@ export class SimulatedLane implements RaceLane {
     return this.#testbed.nowMs - (this.#startMs ?? 0)
   }
 
-  /** Writes every key, opens all connections, and lets the clients learn which replica is near. */
+  /**
+   * Applies the speeds of the machines and links. Then it writes every key and reads it twice, which opens
+   * all connections, and lets the clients learn which replica is near.
+   */
   async *#warmUp(): AsyncGenerator<void> {
     const testbed = this.#testbed
     testbed.applyConditions(this.#machineWatcher)
@@ -189,6 +193,7 @@ export class SimulatedLane implements RaceLane {
     })
   }
 
+  /** Sends a request through its client, and records it in `history`. */
   #submit(request: RaceWorkloadRequest, onAnswer: () => void): void {
     const { history } = this
     const { cluster, clients } = this.#testbed

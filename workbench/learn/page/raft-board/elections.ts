@@ -35,7 +35,7 @@ export function simulateElectionPerCandidate(
   const electionFrames = Object.keys(logs).flatMap((id) => {
     const cluster = new ScriptedRaftCluster({ logs })
     cluster.startElection(id)
-    // The first wave holds the requests for votes, and the second one the replies.
+    // Deliver two waves of messages: the requests for votes, and then the replies.
     const voters = cluster
       .deliver(2)
       .flatMap(({ from, message }) => (message.type === 'vote-reply' && message.granted ? [from] : []))

@@ -34,6 +34,7 @@ export class LiveRaftCluster {
   readonly #cluster: ScriptedRaftCluster
   readonly #narrator = new RaftNarrator()
   readonly #challenge: LiveRaftSetup['challenge']
+  /** How many of the challenge's goals the reader has reached, in their order. */
   #reachedGoalCount = 0
 
   constructor({ logs, preVotes = false, opening, prepare, challenge }: LiveRaftSetup) {

@@ -48,6 +48,7 @@ interface ScriptedRaftOptions {
   readonly showsNextIndex?: boolean
   /** Whether the frames show lastApplied, and a state machine in which each command adds 1 to x. */
   readonly showsStateMachine?: boolean
+  /** Is told of each handled event and each lost message. A live run, which the reader drives, has one. */
   readonly observer?: RaftObserver
 }
 
@@ -65,13 +66,13 @@ const bytesOf = (text: string) => new TextEncoder().encode(text)
 
 export class ScriptedRaftCluster {
   readonly frames: SlideshowFrame[] = []
-  /** The invariant that has stopped a server's Raft code, by server. */
+  /** The name of the violated invariant that has stopped a server, by server. */
   readonly #violations = new Map<string, string>()
   readonly #servers = new Map<string, RaftNode>()
   /** Both directions of each cut link, written as `from to`. */
   readonly #cutDirections = new Set<string>()
   #inFlight: RaftMessageInFlight[] = []
-  /** An entry that is in these logs, but no longer in the server's, is drawn as deleted. */
+  /** Each server's log as it was last drawn. An entry that has left it since then is drawn as deleted. */
   #lastDrawnLogs = new Map<string, readonly SlideshowLogEntry[]>()
   #lastProposalId = 0
   /** The entries that each server's core has passed to its state machine since the server started. */
@@ -153,8 +154,8 @@ export class ScriptedRaftCluster {
   }
 
   /**
-   * Restarts a server from the state on its disk. With `forgetful`, it loses its term and its vote (Raft
-   * §5.1).
+   * Restarts a server from the state on its disk. With `forgetful`, it loses its vote, and its term falls
+   * back to that of its last entry (Raft §5.1).
    */
   restart(id: string, { forgetful = false }: { readonly forgetful?: boolean } = {}): void {
     const server = this.#server(id)
@@ -284,7 +285,7 @@ export class ScriptedRaftCluster {
   beginLiveStep(): void {
     this.#waves.length = 0
     for (const id of this.#servers.keys())
-      if (this.#node(id).dropped.length === 0 || this.raft(id).commit === this.raft(id).log.last)
+      if (this.#node(id).deletedEntries.length === 0 || this.raft(id).commit === this.raft(id).log.last)
         this.#lastDrawnLogs.set(id, this.#logEntries(id))
   }
 
@@ -349,7 +350,10 @@ export class ScriptedRaftCluster {
     return arrow
   }
 
-  /** Passes an event to a server, followed by the completions of the disk writes that it causes. */
+  /**
+   * Passes an event to a server, followed by the completions of the disk writes that it causes, and tells the
+   * observer. A server that violates an invariant is stopped instead.
+   */
   #step(id: string, event: RaftEvent): void {
     const server = this.#server(id)
     if (!server.up) return
@@ -426,7 +430,7 @@ export class ScriptedRaftCluster {
       state: up ? 'up' : 'down',
       term: raft.term,
       log,
-      dropped: lastDrawnLog.filter((entry) => !isStillInLog(entry)),
+      deletedEntries: lastDrawnLog.filter((entry) => !isStillInLog(entry)),
       values: [],
       notes,
       nextIndexes: this.leaders.flatMap((leader) => {

@@ -1,6 +1,8 @@
 /**
  * The Raft slideshows of chapter 12. test/workbench/learn/page/chapters/slideshow-captions.test.ts checks
  * every caption against the cores' state.
+ *
+ * `deliver(n)` delivers n waves of messages. One wave is all that is in flight, so two make a round trip.
  */
 import type { SlideshowFrame } from '../slideshow/frame.ts'
 import { ScriptedRaftCluster } from './scripted-raft-cluster.ts'
@@ -64,7 +66,7 @@ export function leaderCrashSlideshow(): readonly SlideshowFrame[] {
 
   cluster.deliverUndrawn()
   cluster.crash('S2')
-  cluster.tick(14)
+  cluster.tick(14) // One tick less than the timeout of S1.
   cluster.draw('S2 crashes, and the heartbeats stop. The followers hear nothing, so their timers run on.')
 
   cluster.tick(1)

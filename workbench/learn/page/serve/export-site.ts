@@ -34,6 +34,8 @@ const LEGEND: Readonly<Record<string, string>> = {
 /**
  * Writes the site. Existing files with the same names are replaced, and other files are kept.
  *
+ * @param options.pageDirectory - the folder of the built page.
+ * @param options.chapters - the chapters whose scenarios are drawn. The others get only their text.
  * @param options.umask - the permission bits to clear. Unlike a process's umask, it also applies to existing
  * files and folders.
  * @returns the number of files written.
@@ -76,6 +78,7 @@ async function setMode(path: string, permissions: number): Promise<void> {
   if (uid === process.getuid?.()) await chmod(path, (mode & 0o7000) | permissions)
 }
 
+/** Returns one HTML file of the guide. A chapter also gets links to the previous and the next chapter. */
 function renderPage(
   { title, body }: { readonly title: string; readonly body: string },
   chapter?: Chapter,
@@ -100,6 +103,7 @@ ${nav}
 `
 }
 
+/** Returns the HTML of a chapter's scenarios: a legend, and a sentence and a picture for each stop. */
 async function renderScenarios(chapter: Chapter, stills: Stills): Promise<string> {
   let html = ''
   for (const scenario of chapter.scenarios) {

@@ -20,6 +20,7 @@ const CONTENT_TYPES: Readonly<Record<string, string>> = {
 }
 const PLAIN_TEXT_HEADERS = { 'content-type': 'text/plain; charset=utf-8' }
 
+/** Returns the HTTP response for the `path` of a URL, such as `/index.html`, from the page in `directory`. */
 export async function readPageFileResponse(directory: string, path: string): Promise<PageFileResponse> {
   const wanted = path === '/' ? 'index.html' : path.slice(1)
   // Serve only the names in this listing, so that a path with `..` can never match. A folder that cannot be

@@ -2,27 +2,27 @@ import type { KvInput, KvOutput } from '../../../sim/checker/operations.ts'
 import type { MessageLook } from '../drawing/picture.ts'
 
 /**
- * One frame of a slideshow: machines, their state, the messages between them, and a
- * caption. It is plain data, which the page draws.
+ * One frame of a slideshow: its nodes, their state, the messages between them, and a caption. It is plain
+ * data, which the page draws.
  */
 export interface SlideshowFrame {
   readonly caption: string
   /** A citation such as `Raft §5.4.1`, or null if no paper applies. */
   readonly cites: string | null
-  /** The nodes from left to right. Every frame of a scenario has the same ids. */
+  /** The nodes from left to right. Every frame of a slideshow has the same ids. */
   readonly nodes: readonly SlideshowNode[]
   readonly arrows: readonly SlideshowMessageArrow[]
   /** The connections that are drawn, such as that of a client's session. */
   readonly links: readonly SlideshowLink[]
-  /** The waves that lead to this frame, if the scenario knows the state before each of them. */
+  /** The waves that lead to this frame, if the slideshow knows the state before each of them. */
   readonly waves?: readonly SlideshowWave[]
   /** Whether the `nextIndexes` of the nodes are drawn. Default: false. */
   readonly showsNextIndex?: boolean
   /** Whether the frame shows a failure (`bad`), its fix (`good`), or neither. */
   readonly tone: GoodBadOrPlainTone
   /**
-   * The client operations so far, for the space-time diagram below the picture. Empty if the scenario has no
-   * clients.
+   * The client operations so far, for the space-time diagram below the picture. Empty if the slideshow has
+   * no clients.
    */
   readonly operations: readonly SlideshowClientOperation[]
 }
@@ -47,17 +47,18 @@ export type SlideshowFrameOptions = Partial<Pick<SlideshowFrame, 'arrows' | 'ton
 
 export type GoodBadOrPlainTone = 'plain' | 'good' | 'bad'
 
+/** A box in the picture: a server, a coordinator, a manager or a client. It is not a `catenary node`. */
 export interface SlideshowNode {
   readonly id: string
   /** A label such as `leader`, `primary` or `client`. */
   readonly role: string
   readonly state: 'up' | 'down' | 'cut-off'
-  /** The Raft term, or null in scenarios without Raft. */
+  /** The Raft term, or null in slideshows without Raft. */
   readonly term: number | null
   /** The entries of the node's log, oldest first. Empty if it has no log. */
   readonly log: readonly SlideshowLogEntry[]
   /** The log entries that the node has just deleted. They are drawn struck out. */
-  readonly dropped: readonly SlideshowLogEntry[]
+  readonly deletedEntries: readonly SlideshowLogEntry[]
   /** The values of the key x that the node holds. */
   readonly values: readonly SlideshowValue[]
   /** Lines of text that describe the node's state, such as `has the lock`. */
@@ -76,6 +77,7 @@ export interface SlideshowValue {
   /** Where the value is, such as `disk`. */
   readonly place?: string
   readonly isDirty?: boolean
+  /** A short text that is shown with the value, such as `tag 2`. */
   readonly note?: string
 }
 
@@ -83,8 +85,8 @@ export interface SlideshowZnode {
   readonly path: string
   /** The znode's data, or null for a znode that does not exist, but is watched or has just been deleted. */
   readonly value: string | null
-  /** The znode's dataVersion, or null if the scenario is not about versions. */
-  readonly version: number | null
+  /** The znode's dataVersion, or null if the slideshow does not show it. */
+  readonly dataVersion: number | null
   /** The client whose session owns this ephemeral znode, or null if the znode is not ephemeral. */
   readonly owner: string | null
   /** The clients that watch the znode at this coordinator. */
@@ -124,18 +126,18 @@ export interface SlideshowClientOperation {
 }
 
 /**
- * Groups messages into rounds that are animated one after another, so that a reply follows its request. A
- * message leaves in the first round after its sender has received all that precede it in `arrows`.
+ * Groups messages into waves that are animated one after another, so that a reply follows its request. A
+ * message leaves in the first wave after its sender has received all that precede it in `arrows`.
  *
- * @returns the round of each message, counted from 0.
+ * @returns the wave of each message, counted from 0.
  */
-export function assignCausalRoundsToMessages(
+export function assignWavesToMessages(
   arrows: readonly Pick<SlideshowMessageArrow, 'from' | 'to'>[],
 ): readonly number[] {
-  const nextRoundByNode = new Map<string, number>()
+  const nextWaveByNode = new Map<string, number>()
   return arrows.map(({ from, to }) => {
-    const round = nextRoundByNode.get(from) ?? 0
-    nextRoundByNode.set(to, Math.max(nextRoundByNode.get(to) ?? 0, round + 1))
-    return round
+    const wave = nextWaveByNode.get(from) ?? 0
+    nextWaveByNode.set(to, Math.max(nextWaveByNode.get(to) ?? 0, wave + 1))
+    return wave
   })
 }

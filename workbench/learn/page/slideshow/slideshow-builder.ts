@@ -20,7 +20,7 @@ export const createSlideshowNode = (
   state: 'up',
   term: null,
   log: [],
-  dropped: [],
+  deletedEntries: [],
   values: [],
   notes: [],
   ...overrides,
@@ -98,6 +98,7 @@ export class SlideshowBuilder {
     }
   }
 
+  /** Adds a frame with the current state of the nodes, the links and the operations. */
   draw(caption: string, { arrows = [], tone = 'plain', cites = null }: SlideshowFrameOptions = {}): void {
     const nodes = [...this.#nodes.values()].map((node) => this.#withOperationNotes(node))
     const { links } = this

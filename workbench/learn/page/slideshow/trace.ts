@@ -32,6 +32,7 @@ export function encodeRunTraceForUrl({ title, failure, steps }: RunTrace): strin
   for (;;) {
     const text = `${FORMAT_VERSION}.${encodeBase64UrlJson([title, failure.slice(0, TEXT_LENGTH_MAX), kept])}`
     if (text.length <= URL_LENGTH_MAX || kept.length === 0) return text
+    // Remove the oldest quarter of the steps, and try again.
     kept.splice(0, Math.ceil(kept.length / 4))
   }
 }
@@ -148,6 +149,7 @@ function summarizeJson(text: string): string {
 /** The fields in which a student's message may name its kind. */
 const KIND_FIELDS: ReadonlySet<string> = new Set(['type', 'kind'])
 
+/** Returns a word for each field, with the message's kind first. Nested objects are flattened. */
 const fieldsToWords = (fields: readonly (readonly [string, unknown])[]): string[] =>
   [...fields]
     .sort(([a], [b]) => Number(KIND_FIELDS.has(b)) - Number(KIND_FIELDS.has(a)))
@@ -157,7 +159,7 @@ const fieldsToWords = (fields: readonly (readonly [string, unknown])[]): string[
       return fieldsToWords(Object.entries(value))
     })
 
-/** Returns the names of all nodes from left to right. Each of the two sides is sorted by name. */
+/** Returns the names of all nodes from left to right: sorted by `isOnRightSide`, and then by name. */
 function nodeNamesIn(
   steps: readonly string[],
   arrows: readonly (SlideshowMessageArrow | null)[],

@@ -25,6 +25,7 @@ import {
 import { checkSlideshowLinearizable } from './verdict.ts'
 
 const MEMBER_NAMES = ['n1', 'n2', 'n3']
+/** Returns the name of a member, which the ABD core knows only by its index. */
 const nameOf = (member: number) => MEMBER_NAMES[member] ?? ''
 const KEY = asKey('x')
 

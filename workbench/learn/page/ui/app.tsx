@@ -55,6 +55,7 @@ function fontSizePx({ lecture, embed, route }: PageState): number {
 export function App({ page }: { readonly page: PageStore }) {
   useRedrawOnPageChange(page)
   const { lecture, embed, dialog, route } = page.state
+  // The route `board` also covers every slide of the course.
   const isPresenting = embed || (lecture && route.type === 'board')
   const sizePx = fontSizePx(page.state)
   useLayoutEffect(() => {
@@ -104,7 +105,7 @@ function ErrorNotice() {
   return (
     <p class="notice" role="alert">
       {player.error}{' '}
-      <button type="button" onClick={() => player.dismiss()}>
+      <button type="button" onClick={() => player.dismissError()}>
         All right
       </button>
     </p>

@@ -1,6 +1,7 @@
 import { useLayoutEffect } from 'preact/hooks'
 import type { PageDocument } from '../documents.ts'
 
+/** The start of each key of `TEXTS`. The patterns below repeat it, because Vite needs literals. */
 const REPOSITORY = '../../../../'
 /** The files of `PAGE_DOCUMENTS`, which workbench/learn/page/guide-text.ts converts to HTML. */
 const TEXTS: Readonly<Record<string, string>> = import.meta.glob(

@@ -60,7 +60,7 @@ export function masterAndWorkersSlideshow(): readonly SlideshowFrame[] {
     const assignee = ensemble.sendAndApply(worker, get('/task', { watch: true }))?.text
     ensemble.note(worker, [assignee === worker ? 'does the task' : 'idle worker'])
   }
-  const die = (client: string) => {
+  const crashAndExpire = (client: string) => {
     ensemble.crash(client)
     ensemble.expire(client)
     ensemble.apply('Z1')
@@ -90,7 +90,7 @@ export function masterAndWorkersSlideshow(): readonly SlideshowFrame[] {
     'Ann writes into /task that Cy shall do it. This znode is not ephemeral. Both workers read and watch it.',
   )
 
-  die('Cy')
+  crashAndExpire('Cy')
   ensemble.draw('Cy dies. When his session times out, his znode is deleted, and Ann is told.', {
     tone: 'bad',
   })
@@ -101,7 +101,7 @@ export function masterAndWorkersSlideshow(): readonly SlideshowFrame[] {
     'Ann lists the workers again, and gives the task to Dan. Cy may have begun it, so it must be safe to repeat.',
   )
 
-  die('Ann')
+  crashAndExpire('Ann')
   ensemble.draw('Now the master dies. /master is deleted with her session, and Bob is told.', { tone: 'bad' })
 
   tryToBecomeMaster('Bob')

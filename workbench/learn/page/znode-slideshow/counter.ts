@@ -1,6 +1,6 @@
 /**
  * Two clients add 1 to a counter, each with a loop of `getData` and a `setData` that names the version that
- * it has read (ZooKeeper §2.2).
+ * it has read (ZooKeeper §2.2). A version here is the znode's `dataVersion`.
  */
 import type { SlideshowFrame } from '../slideshow/frame.ts'
 import { ScriptedEnsemble, type ScriptedEnsembleReply, ZK_REQUESTS } from './scripted-ensemble.ts'

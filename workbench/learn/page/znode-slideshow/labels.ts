@@ -1,3 +1,4 @@
+/** The labels (texts) and the looks (colours and signs) of ZooKeeper's messages in a slideshow. */
 import {
   ANY_VERSION,
   WATCH_EVENT_TYPES,
@@ -29,6 +30,7 @@ export function znodeRequestLabel(request: ZkRequest): string {
   }
 }
 
+/** @param withVersion - whether a `getData` response also shows the znode's `dataVersion`. */
 export function znodeResponseLabel(response: ZkResponse | null, withVersion: boolean): string {
   switch (response?.type) {
     case 'getData':
@@ -58,6 +60,7 @@ export function znodeResponseLook(response: ZkResponse | null): MessageLook {
   return { tone: response?.type === 'exists' ? 'read' : 'ack', sign: '✓' }
 }
 
+/** The words for the names in `WATCH_EVENT_TYPES`. The other names are shown as they are. */
 const EVENT_WORDS: Readonly<Record<string, string>> = {
   dataChanged: 'changed',
   childrenChanged: 'has other children',

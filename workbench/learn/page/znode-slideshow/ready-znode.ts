@@ -1,13 +1,16 @@
 /**
- * ZooKeeper's example of a ready znode (ZooKeeper §2.3). A configuration consists of /a and /b, which must be
- * read together. A third znode, /ready, exists only while both are complete.
+ * ZooKeeper's example of a ready znode (ZooKeeper §2.3). An application keeps its settings in /a and /b,
+ * which must be read together. A third znode, /ready, exists only while both are complete.
  */
 import type { SlideshowFrame } from '../slideshow/frame.ts'
 import { ScriptedEnsemble, ZK_REQUESTS } from './scripted-ensemble.ts'
 
 const CITES = 'ZooKeeper §2.3'
 
-/** Connects the writer to the leader Z1, and the reader to the follower Z2. All three znodes exist. */
+/**
+ * Connects the writer to the leader Z1, and the reader to the follower Z2. Creates the three znodes, and
+ * draws the first frame.
+ */
 function createEnsemble(): ScriptedEnsemble {
   const ensemble = new ScriptedEnsemble({ members: ['Z1', 'Z2'], clients: ['writer', 'reader'] })
   for (const request of [
@@ -43,7 +46,8 @@ const takeReaderReply = (ensemble: ScriptedEnsemble): string =>
   ensemble.takeReplies('reader').at(-1)?.text ?? 'nothing'
 
 /**
- * The reader reads /a. Then the writer changes both /a and /b, before the reader gets to /b.
+ * The reader reads /a. Then the writer changes both /a and /b, before the reader gets to /b. Each of
+ * the two steps gets a frame.
  * @returns the old value of /a that was read.
  */
 function readAThenRewrite(ensemble: ScriptedEnsemble): string {
@@ -129,6 +133,7 @@ export function readyZnodeRecreatedSlideshow(): readonly SlideshowFrame[] {
   return readAgain(ensemble)
 }
 
+/** Ends a slideshow: the reader finds /ready, and reads the new /a and /b. Returns all frames. */
 function readAgain(ensemble: ScriptedEnsemble): readonly SlideshowFrame[] {
   ensemble.send('reader', ZK_REQUESTS.exists('/ready', { watch: true }))
   takeReaderReply(ensemble)

@@ -51,6 +51,7 @@ interface EnsembleMember {
 }
 
 interface EnsembleOptions {
+  /** The names of the coordinators. The first one is the leader. */
   readonly members: readonly string[]
   readonly clients: readonly string[]
   /** Whether the frames show the version of each znode. Default: false. */
@@ -63,12 +64,14 @@ interface Client {
   connection: number
   isConnected: boolean
   session: bigint
+  /** The number of the client's latest request. */
   xid: number
   /** The highest zxid that the client has seen in a reply. */
   zxid: number
 }
 
 export interface ScriptedEnsembleReply {
+  /** The label of the reply's arrow: the result, or the name of the error. */
   readonly text: string
   readonly zxid: number
   readonly isError: boolean
@@ -80,6 +83,8 @@ const SESSION_TIMEOUT_MS = 10_000
 const RECONNECTION_ID_STEP = 100
 /** A nominal size, which the request queue counts towards its limit. */
 const REQUEST_BYTES = 50
+/** The session id of a client that has none yet, and so asks for a new session. */
+const NO_SESSION = 0n
 const bytesOf = (text: string) => new TextEncoder().encode(text)
 
 export class ScriptedEnsemble {
@@ -131,7 +136,10 @@ export class ScriptedEnsemble {
     })
   }
 
-  /** Sends a request, lets the client's member apply the whole log, and returns the reply. */
+  /**
+   * Sends a request, lets the client's member apply the whole log, and returns the reply. Earlier replies
+   * that nobody has taken are discarded.
+   */
   sendAndApply(client: string, request: ZkRequest): ScriptedEnsembleReply | undefined {
     this.send(client, request)
     this.apply(this.#client(client).member.name)
@@ -221,6 +229,7 @@ export class ScriptedEnsemble {
     return events
   }
 
+  /** Adds a frame with each member's znodes, the connections, and the messages since the last frame. */
   draw(
     caption: string,
     {
@@ -245,6 +254,7 @@ export class ScriptedEnsemble {
     this.#arrows = []
   }
 
+  /** Replaces the lines of text in the client's box, from the next frame on. */
   note(client: string, notes: readonly string[]): void {
     this.#slideshow.change(client, { notes } satisfies Partial<SlideshowNode>)
   }
@@ -261,19 +271,22 @@ export class ScriptedEnsemble {
     return member
   }
 
-  #addMember(name: string, number: number): void {
+  #addMember(name: string, memberId: number): void {
     const tree = newTreeWithBuiltInZnodes()
     const watches = new ConnectionWatchRegistry()
-    const queue = new RequestQueue({ member: number, tree, watches, out: this.#outbox(name) })
+    const queue = new RequestQueue({ member: memberId, tree, watches, out: this.#outbox(name) })
     this.#members.set(name, { name, tree, watches, queue })
   }
 
-  /** Lists a member's znodes. One that is watched, or was deleted since the last frame, may be absent. */
+  /**
+   * Lists a member's znodes. A path without a znode is listed too, with the value null, if a client watches
+   * it or if the last frame showed its znode.
+   */
   #znodesOf({ name, tree, watches }: EnsembleMember): readonly SlideshowZnode[] {
     const before = this.frames.at(-1)?.nodes.find(({ id }) => id === name)?.znodes ?? []
-    const drawn = before.flatMap(({ path, value }) => (value === null ? [] : [path]))
+    const pathsInLastFrame = before.flatMap(({ path, value }) => (value === null ? [] : [path]))
     const clients = [...this.#clients.values()]
-    const paths = [...new Set([...tree.nodes.keys(), ...this.#paths, ...drawn])].filter(
+    const paths = [...new Set([...tree.nodes.keys(), ...this.#paths, ...pathsInLastFrame])].filter(
       (path) => !BUILT_IN_PATHS.includes(path),
     )
     return paths.sort().flatMap((path) => {
@@ -281,11 +294,11 @@ export class ScriptedEnsemble {
       const watchers = clients
         .filter(({ connection }) => watches.has(WATCHER_TYPES.any, path, connection))
         .map(({ name }) => name)
-      if (node === undefined && watchers.length === 0 && !drawn.includes(path)) return []
+      if (node === undefined && watchers.length === 0 && !pathsInLastFrame.includes(path)) return []
       return {
         path,
         value: node === undefined ? null : znodeDataText(node.data),
-        version: this.#showsVersions ? (node?.dataVersion ?? null) : null,
+        dataVersion: this.#showsVersions ? (node?.dataVersion ?? null) : null,
         owner: clients.find(({ session }) => session === node?.ephemeralOwner)?.name ?? null,
         watchers,
       }
@@ -301,7 +314,7 @@ export class ScriptedEnsemble {
       member,
       connection: i + 1,
       isConnected: true,
-      session: 0n,
+      session: NO_SESSION,
       xid: 0,
       zxid: 0,
     }
@@ -309,7 +322,7 @@ export class ScriptedEnsemble {
     member.queue.step({
       type: 'connect',
       connection: client.connection,
-      session: 0n,
+      session: NO_SESSION,
       passwordMatches: true,
       timeoutMs: SESSION_TIMEOUT_MS,
       lastZxidSeen: 0,

@@ -6,7 +6,7 @@ export const ABD_LIMITS = {
   waitingBytesMax: 256 * MiB,
   /** A member with this many unsynced bytes refuses clients, and ignores `store` requests. */
   unsyncedBytesMax: 256 * MiB,
-  /** A round takes no further operation at this count or size. A query's answer is cut at that size. */
+  /** The most operations in one round, and their size. An answer to a query also ends at `roundBytesMax`. */
   roundOperationsMax: 1024,
   roundBytesMax: MiB,
   /** While requests of this total size await a peer's replies, the peer gets only probes (empty queries). */

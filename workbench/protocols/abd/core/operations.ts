@@ -74,6 +74,7 @@ export function onWrite(
   )
 }
 
+/** Counts a request as waiting and returns true, or refuses it if this member is overloaded. */
 function admit(abd: AbdState, request: RequestId, out: AbdOutbox): boolean {
   const { limits } = abd
   const hasRoom =
@@ -85,6 +86,7 @@ function admit(abd: AbdState, request: RequestId, out: AbdOutbox): boolean {
   return hasRoom
 }
 
+/** Adds an operation to the next round, and begins that round at once if it is full. */
 function addToArrivals(abd: AbdState, operation: AbdOperation, out: AbdOutbox): void {
   const { arrivals, limits } = abd
   arrivals.operations.push(operation)
@@ -118,6 +120,7 @@ function beginQuery(abd: AbdState, operations: AbdOperation[], givesUpAtMs: numb
   else queryFastestPeers(abd, round, out)
 }
 
+/** Keeps the highest register that each operation has found. The query ends once a majority has answered. */
 export function onQueryAnswer(
   abd: AbdState,
   round: AbdQuorumRound,
@@ -147,7 +150,7 @@ export function onQueryAnswer(
 function endQuery(abd: AbdState, query: AbdQuorumRound, out: AbdOutbox): void {
   closeRound(abd, query)
   const unfinished: AbdOperation[] = []
-  let syncPoint = 0
+  let syncPoint = 0 // stays 0 if nothing must wait for this member's disk
   for (const operation of query.operations) {
     const { key, isWrite, value } = operation
     if (isWrite) {
@@ -201,6 +204,7 @@ function nextTag(abd: AbdState, key: Key, highest: LogicalTimestampTag): Logical
 
 // The store phase.
 
+/** Counts a member's ack, and answers the operations whose registers a majority now holds. */
 export function onStoreAck(abd: AbdState, round: AbdQuorumRound, from: number, out: AbdOutbox): void {
   if (bitmaskHasMember(round.replied, from)) return
   round.replied |= singleMemberBitmask(from)

@@ -15,6 +15,7 @@ export class PeerLinkState {
   /** The requests that may still get a reply, oldest first. */
   readonly #inFlight: { readonly serial: number; readonly bytes: number }[] = []
   #inFlightBytes = 0
+  /** Every request up to this serial has had its reply, or will never get one. */
   #endedSerial = 0
   #roundTripMs = 0
   #lastQuery = { serial: 0, sentAtMs: Number.NEGATIVE_INFINITY }
@@ -37,7 +38,7 @@ export class PeerLinkState {
     return serial <= this.#endedSerial
   }
 
-  /** Returns how long an answer is expected to take. */
+  /** Returns how long an answer is expected to take, or infinity if the peer is down or full. */
   delayMs(nowMs: number): number {
     if (this.#isDown || this.isFull) return Number.POSITIVE_INFINITY
     return Math.max(this.#roundTripMs, nowMs - (this.#silentSinceMs ?? nowMs))
@@ -52,7 +53,7 @@ export class PeerLinkState {
       this.#lastQuery = header
       this.#silentSinceMs ??= header.sentAtMs
     }
-    if (bytes === 0) return
+    if (bytes === 0) return // a probe does not count as in flight
     this.#inFlight.push({ serial: header.serial, bytes })
     this.#inFlightBytes += bytes
   }

@@ -55,7 +55,7 @@ export interface AbdOperation {
   readonly requests: RequestId[]
   readonly key: Key
   readonly isWrite: boolean
-  /** The value of a write. */
+  /** The value of a put. It is null for a delete and for a read. */
   readonly value: Uint8Array | null
   /** In the query phase, the register with the highest tag so far. In the store phase, the one to store. */
   register: TaggedRegister

@@ -18,7 +18,7 @@ import { onQuery, onStoreRequest, sendAcksForSyncedWrites } from './replica.ts'
 import { openRound, probeIdlePeers, sendRoundToPendingPeers } from './rounds.ts'
 import { type AbdEvent, type AbdOutbox, type AbdState, bitmaskHasMember, peerLinkAt } from './state.ts'
 
-/** Applies one event. It changes `abd` with its registers, calls `out`, and does nothing else. */
+/** Applies one event. It changes `abd` and its registers, calls `out`, and does nothing else. */
 export function step(abd: AbdState, event: AbdEvent, out: AbdOutbox): void {
   if (abd.refusal !== null) {
     if ('request' in event) out.reply(event.request, newFailure('NOT_SERVING', refusalText(abd)))

@@ -240,7 +240,7 @@ export function onInvalidationAck(
   if (isNewest) {
     // If the key stays invalid below, the wait before a replay starts now (`repair.ts`).
     busy.round = null
-    busy.coordinator = null
+    busy.invalidatedBy = null
     busy.invalidSinceMs = state.nowMs
   }
   // Mutant: hermes-overtaken-write-validates

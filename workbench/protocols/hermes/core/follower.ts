@@ -18,6 +18,7 @@ import {
   type HermesState,
 } from './state.ts'
 
+/** Stores the INV's register if its tag is higher than the key's, and decides whether the INV gets an ACK. */
 export function onInvalidation(
   state: HermesState,
   peer: HermesPeer,
@@ -27,14 +28,15 @@ export function onInvalidation(
   const { number, key, register } = inv
   if (state.registers.put(key, register)) {
     const busy = markKeyInvalid(state, key, register, out)
-    busy.coordinator = peer
-    busy.coordinatorRound = number
+    busy.invalidatedBy = peer
+    busy.invalidatedInRound = number
     if (number !== NO_INVALIDATION_ROUND) acknowledge(state, peer, number)
     return
   }
   if (number === NO_INVALIDATION_ROUND) return
   const own = state.registers.newest(key)
   if (compareTags(register.tag, own.tag) < 0) return onOlderInv(state, peer, inv, own, out)
+  // The tags are equal, so the INV is a repeat or a replay.
   // This member may still abort its own read-modify-write, and evaluate it again. If a replay had committed
   // it meanwhile, it would take effect twice. So only its own round may commit it.
   // Mutant: hermes-own-rmw-replayed
@@ -78,7 +80,7 @@ export function markKeyInvalid(
   busy.register = register
   busy.isValid = false
   busy.round = null
-  busy.coordinator = null
+  busy.invalidatedBy = null
   busy.invalidSinceMs = state.nowMs
   // This member's round for the older register continues only if it is a plain write. A replay is no longer
   // needed, and a read-modify-write is aborted.

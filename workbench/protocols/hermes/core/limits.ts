@@ -1,4 +1,4 @@
-/** The limits of Hermes. For a fair comparison, it takes all others from the chain (chain/limits.ts). */
+/** The limits that only Hermes has. For a fair comparison, all others are the chain's (chain/limits.ts). */
 
 /** A tag has five bits for a member's position, and a round keeps its ACKs in a 32-bit mask. */
 export const MEMBERS_MAX = 32
@@ -13,7 +13,10 @@ export const RMWS_PER_ROUND_MAX = 32
  */
 export const TAG_COUNTER_STEP_PER_WRITE = 2 * RMWS_PER_ROUND_MAX
 
-/** A key whose counter has come this far takes no more writes, because a version must stay below 2^53. */
+/**
+ * A key whose counter has come this far takes no more writes. A version must stay below 2^53, and its low 16
+ * bits break ties, which leaves 37 bits. The margin of 2^24 is for writes that were accepted and still wait.
+ */
 export const TAG_COUNTER_MAX = 2 ** 37 - 2 ** 24
 
 /** The bytes that a request or a round costs in memory and in a message, in addition to its key and value. */

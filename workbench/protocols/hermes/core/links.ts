@@ -1,5 +1,5 @@
 /**
- * Sends a member's messages to its peers: one batch to each in an iteration of the event loop.
+ * Sends a member's messages to its peers: one batch to each in an iteration, or more if a batch is full.
  *
  * Departs: the paper repeats an INV after a timeout. Our links keep the order, and lose messages only when
  * they break. So a member that waits too long sends a small *probe*, and repeats what the peer has not
@@ -51,6 +51,7 @@ export function outgoingBatchForPeer(peer: HermesPeer): OutgoingPeerBatch {
 export const invalidationBytes = ({ key, register }: Invalidation): number =>
   REQUEST_OVERHEAD_BYTES + key.length + (register.value?.length ?? 0)
 
+/** Adds an INV to a peer's batch, and sends the batch at once if it is full. */
 export function sendInvalidation(
   state: HermesState,
   peer: HermesPeer,

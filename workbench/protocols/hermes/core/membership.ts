@@ -61,7 +61,8 @@ function updatePhase(
     beginStoreCopy(state)
   } else if (state.phase === 'copied') state.phase = 'serving'
   else if (state.phase !== 'serving') {
-    // Only an operator's reset makes a member serve while it copies. It then serves the part that it has.
+    // The member must serve without a finished copy: the group is new, the member returns alone, or an
+    // operator's reset has interrupted its copy. After a reset, it serves the part that it has copied.
     stopServing(state, 'ends its copy', out)
     if (!mayServeOwnStore(state, config)) return
     state.phase = 'serving'
@@ -112,7 +113,7 @@ export function stopServing(state: HermesState, reason: string, out: HermesOutbo
   state.rounds.clear()
   state.keysWithNewUpdates = []
   state.waitingReads = 0
-  restartRoundsInNewEpoch(state)
+  restartRoundsInNewEpoch(state) // no rounds or keys are left, so this only empties the queues
 }
 
 export function describeHermesRole(state: HermesState): string {
@@ -145,6 +146,6 @@ function reportedState(state: HermesState): ReplicaReport['state'] | null {
     return state.updateCount + state.waitingReads + state.unconfirmed.length === 0 ? 'left' : 'member'
   if (state.phase === 'out') return 'failed'
   if (state.phase === 'copied' && isCurrentPhaseSyncedToDisk(state)) return 'serving'
-  // The first member has no role of its own, so it has nothing to finish before the order changes.
+  // A rotation waits until the first member has yielded. Hermes has no head, so that member yields at once.
   return state.config?.yielding && state.position === 0 ? 'yielded' : 'member'
 }

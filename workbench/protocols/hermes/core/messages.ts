@@ -20,7 +20,7 @@ export interface Validation {
   readonly tag: LogicalTimestampTag
 }
 
-/** All that one member tells another in one iteration of the event loop. */
+/** The INVs, ACKs, VALs and probes that one member sends to another together. */
 export interface HermesBatch {
   readonly type: 'batch'
   readonly epoch: Epoch
@@ -48,6 +48,7 @@ export interface StoreCopyRequest {
 export interface StoreCopyItem {
   readonly key: Key
   readonly register: TaggedRegister
+  /** Whether the key is valid at the sender. If not, it is invalid at the receiver too. */
   readonly isValid: boolean
 }
 

@@ -55,8 +55,8 @@ function refuseOverload({ waitingReads, unconfirmed, limits, self, chain }: Herm
 }
 
 /**
- * Answers the reads that have waited for a key, at the moment at which it becomes valid. If they looked again
- * later, the next INV of a hot key would always have come first.
+ * Answers the reads that have waited for a key, at the moment at which it becomes valid. If they checked the
+ * key again later, the next INV of a hot key could already have made it invalid, and they would starve.
  */
 export function answerWaitingReads(state: HermesState, busy: BusyKey, out: HermesOutbox): void {
   if (busy.reads.length === 0) return

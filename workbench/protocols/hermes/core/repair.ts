@@ -22,8 +22,8 @@ export function recoverLostMessagesOnTick(state: HermesState): void {
 }
 
 /** Whether no round is known that would validate an invalid key. */
-const isAbandoned = ({ coordinator, coordinatorRound }: BusyKey): boolean =>
-  coordinator === null || coordinator.oldestOpen > coordinatorRound
+const isAbandoned = ({ invalidatedBy, invalidatedInRound }: BusyKey): boolean =>
+  invalidatedBy === null || invalidatedBy.oldestOpen > invalidatedInRound
 
 /** Repeats the INVs that were sent before a probe, and that the peer has not acknowledged before its echo. */
 export function onProbeEcho(state: HermesState, peer: HermesPeer, echo: number, out: HermesOutbox): void {
@@ -40,7 +40,7 @@ export function onProbeEcho(state: HermesState, peer: HermesPeer, echo: number, 
 }
 
 /**
- * Begins all open rounds again in a new epoch, and replays the other invalid keys, whose coordinators may be
+ * Begins all open rounds again in a new epoch, and replays the other invalid keys, whose writers may be
  * gone. The ACKs of the old epoch are forgotten:
  * 1. n1 and n3 each append to the same value. The tag of n3 is higher, so n3 will never acknowledge n1's INV.
  * 2. n2 acknowledges the INV of n1, and then takes the INV of n3.

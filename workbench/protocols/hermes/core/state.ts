@@ -75,14 +75,15 @@ export interface BusyKey {
   isValid: boolean
   /** This member's open round for `register`. */
   round: InvalidationRound | null
-  /** The member whose round has made the key invalid, the number of that round, and when it arrived. */
-  coordinator: HermesPeer | null
-  coordinatorRound: number
+  /** The member whose round has made the key invalid, the number of that round, and when its INV arrived. */
+  invalidatedBy: HermesPeer | null
+  invalidatedInRound: number
   invalidSinceMs: Millis
+  /** The reads that wait until the key is valid, and the updates that wait for their round. */
   reads: RequestId[]
   writes: PendingUpdate[]
   rmws: PendingUpdate[]
-  /** Whether the last round had RMWs. If both kinds of updates wait, they take turns. */
+  /** Whether the last round had RMWs. If both kinds of updates wait, their rounds alternate. */
   hadRmws: boolean
 }
 
@@ -192,9 +193,11 @@ export interface HermesState {
   lastProbe: number
   unconfirmed: UnconfirmedAnswer[]
 
+  /** The number and the size of the updates that have no answer yet. */
   updateCount: number
   updateBytes: number
   waitingReads: number
+  /** The names are the chain's: a barrier is a probe that is sent for reads without a lease. */
   readonly counters: { writes: number; localReads: number; barriers: number; barrierReads: number }
 }
 
@@ -269,8 +272,8 @@ export function beginTrackingKey(state: HermesState, key: Key, register: TaggedR
     register,
     isValid: true,
     round: null,
-    coordinator: null,
-    coordinatorRound: NO_INVALIDATION_ROUND,
+    invalidatedBy: null,
+    invalidatedInRound: NO_INVALIDATION_ROUND,
     invalidSinceMs: state.nowMs,
     reads: [],
     writes: [],

@@ -1,4 +1,4 @@
-/** The core of Hermes: events in, effects out. state.ts says what the protocol is. */
+/** The core of Hermes: events in, effects out. state.ts describes the protocol. */
 import { asMillis, NO_EPOCH, type ServerId } from '../../../../protocol/ids.ts'
 import { unreachable } from '../../../../protocol/invariants.ts'
 import type { ProtocolEvent } from '../../../../server/data/hosting/base-host.ts'
@@ -30,7 +30,8 @@ export type HermesEvent = ProtocolEvent<HermesMessage>
 
 /**
  * Handles one event. The same state and event always give the same effects. After a `flush` event, the
- * caller logs the new records of `state.registers`. Before a `durable` event, it reports the sync there.
+ * caller must log the new records of `state.registers`. Before a `durable` event, it must call
+ * `state.registers.onDurable`.
  */
 export function step(state: HermesState, event: HermesEvent, out: HermesOutbox): void {
   switch (event.type) {
@@ -69,12 +70,13 @@ export function step(state: HermesState, event: HermesEvent, out: HermesOutbox):
       return
     case 'peer-down':
       return // a probe finds out what was lost
-    case 'changes':
     case 'damaged':
+      return // `RegisterHost.step` has already stopped this member
+    case 'changes':
     case 'space':
     case 'returned':
     case 'store-flushed':
-      return // Hermes has no changefeed and no client caches, and never flushes its store
+      return // Hermes has no changefeed, space limits or client caches, and never flushes its store
     default:
       return unreachable(event)
   }

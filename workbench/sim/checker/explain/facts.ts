@@ -50,7 +50,7 @@ const NO_FACTS: OperationFacts = { isRead: false, writes: [], observations: [], 
 
 /**
  * Converts an operation on a single register into a key-value operation on the key ''. Values become text, so
- * 5 and "5" are the same value.
+ * 5 and "5" are the same value. A key-value operation is returned unchanged.
  */
 export function toKeyValueOperation(operation: HistoryOperation): HistoryOperation<KvInput, KvOutput> {
   const input = operation.input as KvInput | RegisterInput
@@ -118,7 +118,7 @@ function casFacts(
   if (output?.matched !== false)
     return {
       ...NO_FACTS,
-      ...factsOfHeldCondition(key, expect),
+      ...factsOfMetCondition(key, expect),
       writes: [{ key, value, isAppend: false, ...versionField }],
     }
   if (output.current !== undefined)
@@ -132,7 +132,7 @@ function transactionFacts(
   output: KvOutput | null,
   versionField: { version?: number },
 ): OperationFacts {
-  const compares = input.compares.map(({ key, expect }) => factsOfHeldCondition(key, expect))
+  const compares = input.compares.map(({ key, expect }) => factsOfMetCondition(key, expect))
   const reads = observedValues(input.reads, output?.reads)
   if (output?.applied === false)
     return {
@@ -150,7 +150,7 @@ function transactionFacts(
   }
 }
 
-function factsOfHeldCondition(
+function factsOfMetCondition(
   key: string,
   expect: KvWriteCondition,
 ): Pick<OperationFacts, 'observations' | 'opaqueKeys'> {

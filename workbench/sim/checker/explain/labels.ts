@@ -111,6 +111,7 @@ function znodeLabel(input: ZnodeInput, output: unknown): string {
   const answer = output as ZnodeOutput | null
   const path = 'path' in input ? ` ${formatLabelValue(input.path)}` : ''
   const data = 'data' in input ? `=${formatLabelValue(input.data)}` : ''
+  // A write with the version -1 is unconditional.
   const condition = 'version' in input && input.version >= 0 ? ` @v${input.version}` : ''
   return `${input.f}${path}${data}${condition}${znodeAnswer(answer)}`
 }

@@ -12,6 +12,9 @@ interface OperationWithFacts {
 /**
  * Explains a failing history in words, if it shows a common kind of bug. Otherwise reports only that no order
  * explains the history.
+ *
+ * @param part - all operations of the failing part of the history.
+ * @param initial - the value of each key before the first operation.
  */
 export function explainLinearizabilityViolation(
   part: readonly HistoryOperation[],
@@ -67,6 +70,7 @@ function writersOf(
   )
 }
 
+/** Describes a read of a value that nothing wrote, or whose first write began after the read had ended. */
 function explainUnwrittenValue(
   reader: OperationWithFacts,
   observed: ObservedKeyValue,
@@ -269,7 +273,7 @@ function explainLostIncrement(shrunk: readonly OperationWithFacts[]): string | n
       const b = two.facts.writes[0]
       const areBothPositive = [one, two].every(({ operation }) => (operation.input as { by: number }).by > 0)
       if (areBothPositive && a?.key === b?.key && a?.value === b?.value)
-        return `${describeCall(one)} and ${describeCall(two)} both made ${describeObserved({ key: '', value: a?.value ?? null })}: one of the two is lost`
+        return `${describeCall(one)} and ${describeCall(two)} both returned ${formatLabelValue(a?.value ?? null)}: one of the two is lost`
     }
   return null
 }

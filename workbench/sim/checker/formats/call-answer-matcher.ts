@@ -1,6 +1,7 @@
 import type { HistoryEvent, HistoryOperation } from '../operations.ts'
 import { HistoryError } from './history.ts'
 
+/** What a history file records about a call, in an event of the type `invoke`. */
 type Invocation = Pick<HistoryOperation, 'id' | 'process' | 'input' | 'call'>
 
 export type OperationAnswer =
@@ -22,49 +23,45 @@ export class CallAnswerMatcher {
     this.#field = field
   }
 
-  get count(): number {
-    return this.#operations.length + this.#pending.size
-  }
-
   /**
-   * Records a call. `key` links it to its answer, and is either an operation id or a process id.
+   * Records a call. `linkId` links it to its answer, and is either an operation id or a process id.
    * An operation id may occur only once. A process id may repeat.
    */
-  invoke(line: number, key: string | number, invocation: Invocation): void {
-    const isKeyUnique = this.#field === 'op'
+  invoke(line: number, linkId: string | number, invocation: Invocation): void {
+    const isLinkIdUnique = this.#field === 'op'
     const where = { line, field: this.#field }
-    const pending = this.#pending.get(key)
-    if (pending !== undefined && isKeyUnique)
-      throw new HistoryError(where, `${key} was invoked before, in line ${pending.line}`)
+    const pending = this.#pending.get(linkId)
+    if (pending !== undefined && isLinkIdUnique)
+      throw new HistoryError(where, `${linkId} was invoked before, in line ${pending.line}`)
     if (pending !== undefined)
       throw new HistoryError(
         where,
-        `${key} calls again, but the call of line ${pending.line} has no answer yet`,
+        `${linkId} calls again, but the call of line ${pending.line} has no answer yet`,
       )
-    if (isKeyUnique && this.#answerLines.has(key))
+    if (isLinkIdUnique && this.#answerLines.has(linkId))
       throw new HistoryError(
         where,
-        `${key} is used a second time; it was answered in line ${this.#answerLines.get(key)}`,
+        `${linkId} is used a second time; it was answered in line ${this.#answerLines.get(linkId)}`,
       )
-    this.#pending.set(key, { invocation, line })
+    this.#pending.set(linkId, { invocation, line })
   }
 
   /** Finds the call that an answer belongs to. The caller checks that the answer fits it. */
-  invocationOf(line: number, key: string | number): Invocation {
-    const pending = this.#pending.get(key)
+  invocationOf(line: number, linkId: string | number): Invocation {
+    const pending = this.#pending.get(linkId)
     if (pending !== undefined) return pending.invocation
-    const answerLine = this.#answerLines.get(key)
+    const answerLine = this.#answerLines.get(linkId)
     const what =
       answerLine === undefined ? 'no invoke' : `no open invoke; its answer was in line ${answerLine}`
-    throw new HistoryError({ line, field: this.#field }, `an answer to ${key}, which has ${what}`)
+    throw new HistoryError({ line, field: this.#field }, `an answer to ${linkId}, which has ${what}`)
   }
 
-  answer(line: number, key: string | number, time: number, answer: OperationAnswer): void {
-    const invocation = this.invocationOf(line, key)
+  answer(line: number, linkId: string | number, time: number, answer: OperationAnswer): void {
+    const invocation = this.invocationOf(line, linkId)
     if (time < invocation.call)
       throw new HistoryError({ line, field: 'time' }, `${time} is before its invoke at ${invocation.call}`)
-    this.#pending.delete(key)
-    this.#answerLines.set(key, line)
+    this.#pending.delete(linkId)
+    this.#answerLines.set(linkId, line)
     if (answer.type === 'ok') this.#operations.push({ ...invocation, output: answer.output, return: time })
     if (answer.type === 'info') this.#operations.push(openOperation(invocation))
   }

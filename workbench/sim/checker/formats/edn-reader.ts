@@ -18,6 +18,7 @@ export type EdnValue = number | string | boolean | null | EdnSymbol | readonly E
 /** A map. Only entries whose key is a keyword or a symbol are kept. */
 export type EdnMap = ReadonlyMap<string, EdnValue>
 
+/** An EDN value together with its position in the text. */
 interface Form {
   /** The number of the line in which this EDN value begins, counted from 1. */
   readonly line: number

@@ -18,7 +18,9 @@ export type JepsenNilReadMeaning = 'absent' | 'unknown'
 interface JepsenEvent {
   readonly line: number
   readonly process: string
+  /** `invoke` for a call. `ok`, `fail` or `info` for an answer. */
   readonly type: string
+  /** The function that was called, such as `read`. */
   readonly f: string
   /** The key, or null if the history has a single register. */
   readonly key: string | null
@@ -75,6 +77,7 @@ export function parseEdnHistory(text: string, nil: JepsenNilReadMeaning): Parsed
   return { ...buildHistory(events, initial, nil), format: 'edn', isTruncated }
 }
 
+/** Returns null for an event that is not a client's. */
 function parseEvent(line: number, fields: EdnMap): JepsenEvent | null {
   const requireField = (name: string): EdnValue => {
     const value = fields.get(name)
@@ -119,12 +122,13 @@ function buildHistory(events: readonly JepsenEvent[], initial: string | null, ni
   const calls = events.filter(({ type }) => type === 'invoke')
   const isKeyed = calls.some(({ key }) => key !== null)
   let nilReads = 0
+  let nextId = 0
   for (const event of events) {
     const { line, process, type, key } = event
     if (type === 'invoke') {
       if (isKeyed && key === null)
         throw new HistoryError({ line }, 'has no key, but other operations have one')
-      matcher.invoke(line, process, { id: matcher.count, process, input: parseInput(event), call: line })
+      matcher.invoke(line, process, { id: nextId++, process, input: parseInput(event), call: line })
       continue
     }
     const answer = parseAnswer(event, matcher.invocationOf(line, process).input as KvInput | RegisterInput)
@@ -142,6 +146,7 @@ function buildHistory(events: readonly JepsenEvent[], initial: string | null, ni
   }
 }
 
+/** Maps each function name that Jepsen's tests use to its kind of operation. */
 const FUNCTIONS = new Map<string, 'read' | 'write' | 'append' | 'cas'>([
   ['read', 'read'],
   ['get', 'read'],

@@ -38,8 +38,9 @@ const SCHEMAS_BY_MODEL = {
 } as const
 
 const headerSchema = v.object({
+  // The second argument of `literal` describes the expected value in an error message.
   format: v.literal('catenary-history', 'catenary-history'),
-  version: v.literal(1, '1, the only version that is known here'),
+  version: v.literal(1, '1, the only supported version'),
   model: v.picklist(CHECKER_MODEL_NAMES),
   initial: v.exactOptional(v.nullable(stringSchema)),
   about: v.exactOptional(recordSchema(stringOrNumberSchema)),
@@ -55,7 +56,7 @@ const eventSchema = v.variant('type', [
 /** Reads our own format: a header, then one JSON object for each call and each answer. */
 export function parseNdjsonHistory(lines: readonly HistoryLine[]): ParsedHistory {
   const [first, ...rest] = lines
-  if (first === undefined) throw new HistoryError({ line: 1 }, 'nothing is there')
+  if (first === undefined) throw new HistoryError({ line: 1 }, 'the history is empty')
   const header = withLineNumber(first, () => validateFields(headerSchema, parseJsonLine(first)))
   const matcher = new CallAnswerMatcher('op')
   let isTruncated = false
@@ -85,7 +86,7 @@ function parseJsonLine(line: HistoryLine): unknown {
   try {
     return JSON.parse(line.text)
   } catch {
-    throw new HistoryError({ line: line.number }, `no JSON: ${truncateForErrorMessage(line.text)}`)
+    throw new HistoryError({ line: line.number }, `not valid JSON: ${truncateForErrorMessage(line.text)}`)
   }
 }
 
@@ -117,7 +118,7 @@ function onEvent(
     if (model === 'key-value' && (input.f === 'multi-get' || input.f === 'txn'))
       throw new FieldValidationError(
         'input.f',
-        `${input.f} joins several keys: the model of such a history is "transactions"`,
+        `${input.f} uses several keys, so the model must be "transactions"`,
       )
     matcher.invoke(number, op, { id: op, process: event.process, input, call: time })
     return
@@ -129,14 +130,14 @@ function onEvent(
     event.output,
     'output',
   )
-  checkCount('values', output.values, input.f === 'multi-get' ? input.keys : [])
+  requireOneValuePerKey('values', output.values, input.f === 'multi-get' ? input.keys : [])
   // The answer of a transaction whose conditions failed need not list the values that it read.
   const omitsReads = output.applied === false && output.reads?.length === 0
-  checkCount('reads', output.reads, input.f === 'txn' && !omitsReads ? input.reads : [])
+  requireOneValuePerKey('reads', output.reads, input.f === 'txn' && !omitsReads ? input.reads : [])
   matcher.answer(number, op, time, { type: 'ok', output })
 }
 
-function checkCount(name: string, values: readonly unknown[] = [], keys: readonly string[]): void {
+function requireOneValuePerKey(name: string, values: readonly unknown[] = [], keys: readonly string[]): void {
   if (values.length !== keys.length)
     throw new FieldValidationError(`output.${name}`, `${values.length} values for ${keys.length} keys`)
 }

@@ -17,12 +17,12 @@ export function parseHistoryInAnyFormat(text: string, nil: JepsenNilReadMeaning 
   const withoutBom = text.startsWith('\uFEFF') ? text.slice(1) : text
   const lines = splitHistoryLines(withoutBom)
   const first = lines[0]
-  if (first === undefined) throw new HistoryError({ line: 1 }, 'nothing is there')
+  if (first === undefined) throw new HistoryError({ line: 1 }, 'the history is empty')
   if (isNdjson(first.text)) return parseNdjsonHistory(lines)
   if (isJepsenLog(lines)) return parseJepsenLog(lines, nil)
   if (isEdn(first.text)) return parseEdnHistory(withoutBom, nil)
   throw new HistoryError(
     { line: first.number },
-    `no format that is known begins like this: ${truncateForErrorMessage(first.text)}`,
+    `no known format begins like this: ${truncateForErrorMessage(first.text)}`,
   )
 }

@@ -11,6 +11,7 @@ export interface ModelKeyState {
   readonly isExact: boolean
 }
 
+/** Returns a text that is the same for two states exactly if they are equal. */
 export const keyStateFingerprint = ({ value, version, isExact }: ModelKeyState): string =>
   `${version}${isExact ? '=' : '<'}${value === null ? '' : `:${value}`}`
 

@@ -23,6 +23,9 @@ export function kvOperationKeys(input: KvInput): readonly string[] {
  * Applies one operation to the states of its keys. Returns null if the recorded answer is impossible. An
  * operation without an answer (`output` is null) is assumed to succeed. The search covers the other case,
  * that it failed, by leaving the operation out.
+ *
+ * @param isVersioned - whether the history records versions.
+ * @returns the new states. A key that has not changed keeps its state object.
  */
 export function stepKeyValueModel(
   keyStates: KeyStates,
@@ -80,6 +83,7 @@ function stepKey(
   }
 }
 
+/** Matches a value that can be incremented. A safe integer has at most 16 digits. */
 const INTEGER_PATTERN = /^-?\d{1,16}$/
 
 function stepTransaction(

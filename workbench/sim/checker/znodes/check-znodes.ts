@@ -23,6 +23,7 @@ import {
 import { parentZnodePath } from './tree.ts'
 import { type ZnodeOperation, ZnodeTreeStateMachine } from './tree-machine.ts'
 
+/** @param partition - whether to check the subtrees below the root separately, which is faster. */
 export function checkZnodeHistory(
   history: readonly HistoryOperation[],
   partition: boolean,
@@ -103,17 +104,17 @@ function inZxidOrder(
         Number(isSuccessfulWrite(b)) - Number(isSuccessfulWrite(a)) ||
         a.call - b.call,
     )
-  // The i-th answered operation lasts from 2i to 2i + 1. An open write is called in the gap before the
-  // first answered operation whose zxid is above the write's lower bound.
-  const sequential = answered.map((operation, i) => ({ ...operation, call: 2 * i, return: 2 * i + 1 }))
-  const open = operations
+  // The i-th answered operation lasts from 2i to 2i + 1. A write with an unknown outcome is called in the
+  // gap before the first answered operation whose zxid is above the write's lower bound.
+  const retimed = answered.map((operation, i) => ({ ...operation, call: 2 * i, return: 2 * i + 1 }))
+  const unknownWrites = operations
     .filter((operation) => operation.output === null && isZnodeWrite(operation))
     .map((operation) => {
       const bound = bounds.get(operation.id)
       const first = bound === undefined ? 0 : countUpTo(answered, operationZxid(bound))
       return { ...operation, call: 2 * first - 0.5, return: Number.POSITIVE_INFINITY }
     })
-  return [...sequential, ...open]
+  return [...retimed, ...unknownWrites]
 }
 
 /** Counts the operations with this zxid or a smaller one. `answered` must be sorted by zxid. */
@@ -183,10 +184,11 @@ function violationVerdict(
   violation: ZxidOrderViolation,
 ): HistoryPartVerdict {
   const ids = new Set(violation.operations.map(({ id }) => id))
-  const first = Math.min(...violation.operations.map(operationZxid))
+  const firstZxid = Math.min(...violation.operations.map(operationZxid))
   const before = operations
     .filter(
-      (operation) => operation.output !== null && !ids.has(operation.id) && operationZxid(operation) < first,
+      (operation) =>
+        operation.output !== null && !ids.has(operation.id) && operationZxid(operation) < firstZxid,
     )
     .sort((a, b) => operationZxid(a) - operationZxid(b))
   return {
@@ -195,7 +197,7 @@ function violationVerdict(
     reason: violation.reason,
     operations,
     longestPrefix: before.map(({ id }) => id),
-    stateAfter: `everything before zxid ${first}`,
+    stateAfter: `everything before zxid ${firstZxid}`,
     smallest: violation.operations,
     configurationsVisited: 0,
   }

@@ -14,6 +14,7 @@ export interface ZxidOrderViolation {
 
 export const isZnodeWrite = ({ input: { f } }: ZnodeOperation): boolean =>
   f === 'create' || f === 'set' || f === 'remove'
+/** The zxid of the answer, or 0 if the operation has no answer. */
 export const operationZxid = ({ output }: ZnodeOperation): number => output?.zxid ?? 0
 export const isSuccessfulWrite = (operation: ZnodeOperation): boolean =>
   isZnodeWrite(operation) && operation.output !== null && operation.output.error === null
@@ -33,7 +34,7 @@ export function findZxidOrderViolation(
 }
 
 /**
- * Maps the id of each operation X to the operation with the greatest zxid among those that were answered
+ * Maps the id of each operation X to the operation with the greatest zxid among those that completed
  * before X was called.
  */
 export type ZxidLowerBounds = ReadonlyMap<number, ZnodeOperation>
@@ -42,16 +43,16 @@ export function computeZxidLowerBounds(operations: readonly ZnodeOperation[]): Z
   const calls = [...operations].sort(byCall)
   const returns = operations.filter(isOperationCompleted).sort((a, b) => a.return - b.return)
   const bounds = new Map<number, ZnodeOperation>()
-  let newestAnswered: ZnodeOperation | null = null
+  let newestCompleted: ZnodeOperation | null = null
   let next = 0
   for (const operation of calls) {
     for (; next < returns.length; next++) {
-      const answered = returns[next]
-      if (answered === undefined || answered.return >= operation.call) break
-      if (newestAnswered === null || operationZxid(answered) > operationZxid(newestAnswered))
-        newestAnswered = answered
+      const completed = returns[next]
+      if (completed === undefined || completed.return >= operation.call) break
+      if (newestCompleted === null || operationZxid(completed) > operationZxid(newestCompleted))
+        newestCompleted = completed
     }
-    if (newestAnswered !== null) bounds.set(operation.id, newestAnswered)
+    if (newestCompleted !== null) bounds.set(operation.id, newestCompleted)
   }
   return bounds
 }
@@ -113,5 +114,6 @@ const violation = (reason: string, ...operations: readonly ZnodeOperation[]): Zx
   operations,
 })
 
+/** Describes an operation by its input, its session, and the times of its call and return. */
 export const describeZnodeOperation = (operation: ZnodeOperation): string =>
   `${operationLabel(operation).split(' → ')[0]} (session ${operation.process}, ${operation.call} to ${operation.return})`

@@ -17,7 +17,7 @@ export type ZnodeOperation = HistoryOperation<ZnodeInput, ZnodeOutput>
  * must have a greater zxid.
  */
 interface State {
-  readonly tree: number
+  readonly treeId: number
   readonly zxid: number
 }
 
@@ -35,7 +35,7 @@ export class ZnodeTreeStateMachine implements ModelStateMachine {
 
   constructor(operations: readonly ZnodeOperation[]) {
     this.#operations = operations
-    this.start = this.#stateId({ tree: this.#treeId(INITIAL_MODEL_ZNODE_TREE), zxid: 0 })
+    this.start = this.#stateId({ treeId: this.#treeId(INITIAL_MODEL_ZNODE_TREE), zxid: 0 })
     const cache = new ModelTransitionCache(operations.length, (state, operation) =>
       this.#step(state, operation),
     )
@@ -67,11 +67,11 @@ export class ZnodeTreeStateMachine implements ModelStateMachine {
   }
 
   describe(state: number): string {
-    const { tree, zxid } = this.#states.value(state)
-    const nodes = [...this.#trees.value(tree)].filter(
+    const { treeId, zxid } = this.#states.value(state)
+    const znodes = [...this.#trees.value(treeId)].filter(
       ([path]) => path !== '/' && !path.startsWith('/zookeeper'),
     )
-    const descriptions = nodes.map(
+    const descriptions = znodes.map(
       ([path, { data, dataVersion }]) => `${path} = ${JSON.stringify(data)} (version ${dataVersion})`,
     )
     return `at zxid ${zxid}: ${descriptions.length === 0 ? 'an empty tree' : descriptions.sort().join(', ')}`
@@ -79,7 +79,7 @@ export class ZnodeTreeStateMachine implements ModelStateMachine {
 
   /** Returns what the operation would do to the tree in this state, and what it would answer. */
   outcome(state: number, operation: ZnodeOperation): ModelZnodeOutcome {
-    return applyToZnodeModel(this.#trees.value(this.#states.value(state).tree), operation.input)
+    return applyToZnodeModel(this.#trees.value(this.#states.value(state).treeId), operation.input)
   }
 
   #step(id: number, index: number): number {
@@ -87,26 +87,27 @@ export class ZnodeTreeStateMachine implements ModelStateMachine {
     if (operation === undefined) return ILLEGAL_MODEL_TRANSITION
     const { input, output } = operation
     const state = this.#states.value(id)
-    const tree = this.#trees.value(state.tree)
+    const tree = this.#trees.value(state.treeId)
     const outcome = applyToZnodeModel(tree, input)
     if (output === null) {
+      // A write with an unknown outcome matters only if it changes the tree. It takes the next zxid.
       if (outcome.tree === tree) return ILLEGAL_MODEL_TRANSITION
-      return this.#stateId({ tree: this.#treeId(outcome.tree), zxid: state.zxid + 1 })
+      return this.#stateId({ treeId: this.#treeId(outcome.tree), zxid: state.zxid + 1 })
     }
     if (!modelOutcomeMatchesAnswer(outcome, output)) return ILLEGAL_MODEL_TRANSITION
     const isWrite = output.error === null && outcome.tree !== tree
     if (isWrite ? output.zxid <= state.zxid : output.zxid < state.zxid) return ILLEGAL_MODEL_TRANSITION
     if (!isWrite && output.zxid === state.zxid) return id
-    return this.#stateId({ tree: isWrite ? this.#treeId(outcome.tree) : state.tree, zxid: output.zxid })
+    return this.#stateId({ treeId: isWrite ? this.#treeId(outcome.tree) : state.treeId, zxid: output.zxid })
   }
 
   #stateId(state: State): number {
-    return this.#states.id(`${state.tree} ${state.zxid}`, state)
+    return this.#states.id(`${state.treeId} ${state.zxid}`, state)
   }
 
   #treeId(tree: ModelZnodeTree): number {
-    const nodes = [...tree].map(([path, node]) => [path, node.data, node.dataVersion, node.createCount])
-    nodes.sort((a, b) => (String(a[0]) < String(b[0]) ? -1 : 1))
-    return this.#trees.id(JSON.stringify(nodes), tree)
+    const znodes = [...tree].map(([path, znode]) => [path, znode.data, znode.dataVersion, znode.createCount])
+    znodes.sort((a, b) => (String(a[0]) < String(b[0]) ? -1 : 1))
+    return this.#trees.id(JSON.stringify(znodes), tree)
   }
 }

@@ -42,19 +42,19 @@ export function applyToZnodeModel(tree: ModelZnodeTree, input: ZnodeInput): Mode
     case 'create':
       return create(tree, input)
     case 'set': {
-      const node = tree.get(input.path)
-      if (node === undefined) return failed(tree, ['NO_NODE'])
-      if (!versionMatches(input.version, node)) return failed(tree, ['BAD_VERSION'])
-      const dataVersion = node.dataVersion + 1
-      const next = new Map(tree).set(input.path, { ...node, data: input.data, dataVersion })
+      const znode = tree.get(input.path)
+      if (znode === undefined) return failed(tree, ['NO_NODE'])
+      if (!versionMatches(input.version, znode)) return failed(tree, ['BAD_VERSION'])
+      const dataVersion = znode.dataVersion + 1
+      const next = new Map(tree).set(input.path, { ...znode, data: input.data, dataVersion })
       return { tree: next, errors: [], answer: { version: dataVersion } }
     }
     case 'remove':
       return remove(tree, input)
     case 'read': {
-      const node = tree.get(input.path)
-      if (node === undefined) return failed(tree, ['NO_NODE'])
-      return { tree, errors: [], answer: { data: node.data, version: node.dataVersion } }
+      const znode = tree.get(input.path)
+      if (znode === undefined) return failed(tree, ['NO_NODE'])
+      return { tree, errors: [], answer: { data: znode.data, version: znode.dataVersion } }
     }
     case 'children':
       if (!tree.has(input.path)) return failed(tree, ['NO_NODE'])
@@ -103,10 +103,10 @@ function remove(
   tree: ModelZnodeTree,
   { path, version }: Extract<ZnodeInput, { f: 'remove' }>,
 ): ModelZnodeOutcome {
-  const node = tree.get(path)
-  if (node === undefined) return failed(tree, ['NO_NODE'])
+  const znode = tree.get(path)
+  if (znode === undefined) return failed(tree, ['NO_NODE'])
   const errors = [
-    ...(versionMatches(version, node) ? [] : ['BAD_VERSION']),
+    ...(versionMatches(version, znode) ? [] : ['BAD_VERSION']),
     ...(childrenOf(tree, path).length === 0 ? [] : ['NOT_EMPTY']),
   ]
   if (errors.length > 0) return failed(tree, errors)
@@ -125,8 +125,8 @@ function childrenOf(tree: ModelZnodeTree, path: string): readonly string[] {
   return names.filter((name) => `${prefix}${name}` !== '/zookeeper').sort()
 }
 
-const versionMatches = (version: number, node: ModelZnode) =>
-  version === ANY_VERSION || version === node.dataVersion
+const versionMatches = (version: number, znode: ModelZnode) =>
+  version === ANY_VERSION || version === znode.dataVersion
 const failed = (tree: ModelZnodeTree, errors: readonly string[]): ModelZnodeOutcome => ({
   tree,
   errors,

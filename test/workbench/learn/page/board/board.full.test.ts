@@ -1,3 +1,4 @@
+/** Tests the board: the teaching page's simulated cluster. By default, its chain is n1 -> n2 -> n3. */
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import type { VisitorAction } from '../../../../../workbench/learn/page/board/action.ts'
@@ -14,29 +15,32 @@ const put = (key: string, value: string, client = 'client-1'): VisitorAction => 
   client,
   op: { type: 'put', key, value },
 })
-const get = (key: string, at?: string, client = 'client-2'): VisitorAction => ({
+const get = (key: string, at: string): VisitorAction => ({
   type: 'client',
-  client,
-  op: { type: 'get', key, ...(at === undefined ? {} : { at }) },
+  client: 'client-2',
+  op: { type: 'get', key, at },
 })
 
 const expectAccepted = (board: Board, action: VisitorAction) => expect(board.act(action)).toBeNull()
 
 /** Returns the answers that each client received, in order. */
-const answers = (board: Board) =>
+const clientAnswers = (board: Board) =>
   board.view.clients.flatMap(({ operations }) => operations.map(({ text, answer }) => `${text}: ${answer}`))
 
 const isFirstOperationOpen = ({ view }: Board) => view.clients[0]?.operations[0]?.state === 'open'
 
-function isDirtyAtMiddle({ view }: Board): boolean {
-  const [, middle] = view.servers
-  const onlyKey = middle?.replicas[0]?.keys[0]
+const serverNamed = ({ view }: Board, server: string) => view.servers.find(({ name }) => name === server)
+
+function isDirtyAtN2(board: Board): boolean {
+  const onlyKey = serverNamed(board, 'n2')?.replicas[0]?.keys[0]
   return onlyKey?.versions[0]?.state === 'dirty'
 }
 
+/** Writes x = 5, crashes n2, and writes x = 6. After n2 was dropped, restarts it and reads x there. */
 async function runCrashAndRestart(): Promise<Board> {
   const board = await Board.open({ seed: 7 })
   expectAccepted(board, put('x', '5'))
+  // A replay must also reproduce single steps, and a time that is not a whole millisecond.
   for (let i = 0; i < 12; i++) await board.step()
   await board.runFor(333.3)
   expectAccepted(board, { type: 'crash', node: 'n2' })
@@ -60,37 +64,39 @@ describe('a run', () => {
       'follower',
       'leader',
     ])
-    const { lease } = board.view.servers[0] ?? {}
-    expect(remainingLeaseFraction(lease ?? null, board.view.atMs)).toBeGreaterThan(0)
+    const lease = serverNamed(board, 'n1')?.lease ?? null
+    expect(remainingLeaseFraction(lease, board.view.atMs)).toBeGreaterThan(0)
   })
 
   test('shows a write as dirty and then as clean, and keeps the unchanged parts of its view', async () => {
     const board = await Board.open({ seed: 1 })
     const before = board.view
     expectAccepted(board, put('x', '5'))
-    let wasDirtyAtMiddle = false
+    let wasDirtyAtN2 = false
     for (let i = 0; i < 60 && isFirstOperationOpen(board); i++) {
       await board.step()
-      if (isDirtyAtMiddle(board)) wasDirtyAtMiddle = true
+      if (isDirtyAtN2(board)) wasDirtyAtN2 = true
     }
-    expect(wasDirtyAtMiddle).toBe(true)
+    expect(wasDirtyAtN2).toBe(true)
 
-    expect(answers(board)[0]).toMatch(/^put x=5: version/)
-    expect(board.view.servers[0]?.replicas[0]?.keys).toEqual([
+    expect(clientAnswers(board)[0]).toMatch(/^put x=5: version/)
+    expect(serverNamed(board, 'n1')?.replicas[0]?.keys).toEqual([
       { key: 'x', versions: [expect.objectContaining({ value: '5', state: 'clean' })] },
     ])
+
+    // The other panels have content too: the znodes, the caption and the diagram of messages.
     expect(board.view.znodes.some(({ path }) => path === '/catenary/chains/c0')).toBe(true)
     expect(board.view.caption?.file).toMatch(/\.ts$/)
     expect(board.arrows(0, board.view.atMs).some(({ label }) => label.startsWith('append'))).toBe(true)
 
     // An unchanged part of the view is still the same object.
     expect(board.view.configs).toBe(before.configs)
-    expect(board.view).toBe(board.view)
+    expect(board.view, 'the getter does not build a new view each time').toBe(board.view)
   })
 
   test('is reproduced exactly from its share link, and from its exported scenario', async () => {
     const board = await runCrashAndRestart()
-    expect(answers(board).at(-1)).toMatch(/^get x at n2: 6/)
+    expect(clientAnswers(board).at(-1)).toMatch(/^get x at n2: 6/)
     expect(board.verdict).toMatchObject({ conclusion: 'linearizable', violations: [] })
 
     const parsedLink = Board.fromLink(board.toLink())
@@ -120,7 +126,7 @@ describe('a run', () => {
     const crashedAtMs = marks.find(({ kind }) => kind === 'crash')?.atMs ?? 0
     board.seek(crashedAtMs + 1000)
     expect(board.isLive).toBe(false)
-    expect(board.view.servers[1]?.state).toBe('crashed')
+    expect(serverNamed(board, 'n2')?.state).toBe('crashed')
     expect(board.act(put('x', '7'))).toMatch(/past/)
 
     // Resuming discards the later part of the run. The rest equals a run that was never rewound.
@@ -134,9 +140,9 @@ describe('a run', () => {
     expect(neverRewound.hash).toBe(board.hash)
     expect(board.timeline.spanMs).toBeLessThan(spanMs)
 
-    // A time beyond the end selects the present.
+    // Time 0 is before the crash, and a time beyond the end selects the present.
     board.seek(0)
-    expect(board.view.servers[1]?.state).toBe('up')
+    expect(serverNamed(board, 'n2')?.state).toBe('up')
     board.seek(1e9)
     expect(board.isLive).toBe(true)
   })
@@ -204,10 +210,12 @@ describe('the actions of a visitor', () => {
     expect(board.actions).toHaveLength(VALID_ACTIONS.length)
     expect(board.view.servers, 'four servers and the added one').toHaveLength(5)
     expect(board.view.znodes.find(({ path }) => path === '/app')?.data).toBe('there')
+    // These answer the create, the watch that the set has triggered, and the delete of /nowhere.
     expect(board.view.answers.map(({ answer }) => answer)).toEqual(
       expect.arrayContaining(['/app', 'data-changed /app', 'NO_NODE']),
     )
-    expect(answers(board)).toContain('cas x 9 to 2: no: it is 1')
+    // The compare-and-set has expected 9 and found 1.
+    expect(clientAnswers(board)).toContain('cas x 9 to 2: no: it is 1')
 
     // A refused action is not recorded.
     for (const [action, reason] of REFUSED_ACTIONS) expect(board.act(action)).toMatch(reason)
@@ -222,6 +230,7 @@ describe('the actions of a visitor', () => {
 
   test('a message can be held, delayed, dropped and delivered', async () => {
     const board = await Board.open({ seed: 5 })
+    // A routine append is a heartbeat.
     const findAppend = (to: string) =>
       board.view.messages.find((one) => one.to === to && one.kind === 'append' && !one.routine)
     const untilAppend = async (to: string) => {
@@ -235,13 +244,13 @@ describe('the actions of a visitor', () => {
     expectAccepted(board, { type: 'message', id, do: 'hold' })
     expect(findAppend('n3')).toMatchObject({ held: 'visitor', dueMs: null })
     await board.runFor(300)
-    expect(isDirtyAtMiddle(board)).toBe(true)
+    expect(isDirtyAtN2(board)).toBe(true)
     expect(isFirstOperationOpen(board)).toBe(true)
     expectAccepted(board, get('x', 'n2'))
     expect(await board.runUntil('dirty-read', 200)).toBe(true)
     expectAccepted(board, { type: 'message', id, do: 'deliver' })
     await board.runFor(500)
-    expect(answers(board)[0]).toMatch(/version/)
+    expect(clientAnswers(board)[0]).toMatch(/^put x=1: version/)
 
     // The write survives a dropped append.
     expectAccepted(board, put('x', '2'))
@@ -256,17 +265,29 @@ describe('the actions of a visitor', () => {
     expect(board.view.atMs - atMs).toBeGreaterThan(700)
     expect(board.verdict).toMatchObject({ conclusion: 'linearizable', violations: [] })
 
+    // A replay repeats these actions on messages exactly.
     const replayed = await Board.open(board.options, board.actions, { untilMs: board.view.atMs })
     expect(replayed.hash).toBe(board.hash)
   })
 })
 
+/** A caption tells the visitor which handler has just run, and in which source file it is. */
+const ALL_CAPTIONS = [
+  ...Object.values(MESSAGE_HANDLER_CAPTIONS).flatMap((kinds) => Object.values(kinds)),
+  ...Object.values(TIMER_AND_DISK_HANDLER_CAPTIONS),
+]
+
+test('the built page has the source of every caption about the chain, Raft or ABD', () => {
+  const page = readFileSync(new URL('../../../../../dist/page/index.html', import.meta.url), 'utf8')
+  const isProtocolFile = (file: string) => /^chain\/|\/raft\/|\/abd\//.test(file)
+  const protocolFiles = ALL_CAPTIONS.map(({ file }) => file).filter(isProtocolFile)
+  expect(protocolFiles).toContain('chain/commit.ts')
+  // A bundled source is stored under a relative path. A caption has the path without the dots.
+  expect(protocolFiles.filter((file) => !page.includes(`../${file}`))).toEqual([])
+})
+
 test('every caption names a function that exists', () => {
-  const captions = [
-    ...Object.values(MESSAGE_HANDLER_CAPTIONS).flatMap((kinds) => Object.values(kinds)),
-    ...Object.values(TIMER_AND_DISK_HANDLER_CAPTIONS),
-  ]
-  for (const { handler, file } of captions) {
+  for (const { handler, file } of ALL_CAPTIONS) {
     const source = readFileSync(new URL(`../../../../../${file}`, import.meta.url), 'utf8')
     expect(source, `${handler} in ${file}`).toMatch(new RegExp(`(function |^  )${handler}\\(`, 'm'))
   }

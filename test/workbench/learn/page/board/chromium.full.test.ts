@@ -11,7 +11,7 @@ type Bundle = typeof import('../../../../../workbench/learn/page/board/board.ts'
 
 const ENTRY = fileURLToPath(new URL('../../../../../workbench/learn/page/board/board.ts', import.meta.url))
 
-/** Bundles only the simulation engine, as one script that defines `page.Board`. */
+/** Bundles the board without the rest of the page, as one script that defines `page.Board`. */
 async function bundle(): Promise<string> {
   const outDir = mkdtempSync(join(tmpdir(), 'page-board-'))
   try {
@@ -33,8 +33,10 @@ async function bundle(): Promise<string> {
 test('a run has the same trace hash and the same view in Chromium as in Node', async () => {
   const inNode = await Board.open({ seed: 11, workload: true })
   await inNode.runFor(700)
-  inNode.act({ type: 'crash', node: 'n3' })
+  expect(inNode.act({ type: 'crash', node: 'n3' }), 'the action is accepted').toBeNull()
   await inNode.runFor(6_000)
+
+  // Chromium replays the run from its share link.
   const source = await bundle()
   const browser = await startBrowser()
   try {

@@ -25,20 +25,22 @@ test('a seek takes less than 200 ms of CPU time in a run with five servers', asy
   const runMs = 8_000
   await board.runFor(runMs)
 
-  const shares = [0.1, 0.9, 0.5, 0.3]
+  const sharesOfRun = [0.1, 0.9, 0.5, 0.3]
   const cpuBefore = process.cpuUsage()
-  for (const share of shares) {
+  for (const share of sharesOfRun) {
+    // A seek shows a recorded frame from shortly before the given time.
     board.seek(runMs * share)
     expect(board.view.atMs).toBeLessThanOrEqual(runMs * share)
     expect(board.view.atMs).toBeGreaterThan(runMs * share - 500)
   }
   // CPU time leaves out the time in which other programs run.
-  const seekMs = process.cpuUsage(cpuBefore).user / 1000 / shares.length
+  const seekMs = process.cpuUsage(cpuBefore).user / 1000 / sharesOfRun.length
   expect(seekMs).toBeLessThan(200)
 })
 
-test('with 1,900 reads in flight, the view shows a bounded number of messages, and counts the rest', async () => {
+test('with 1,900 reads in flight, the view shows only some messages, and counts the rest', async () => {
   const board = await Board.open({ seed: 4 })
+  // The reads stay in flight, because the link to their server is cut.
   expect(board.act({ type: 'cut', from: 'client-1', to: 'n2', both: false })).toBeNull()
   const readCount = 1_900
   const op = { type: 'get', key: 'x', at: 'n2' } as const
@@ -47,8 +49,10 @@ test('with 1,900 reads in flight, the view shows a bounded number of messages, a
   await board.runFor(50)
   expect(board.view.messages.length).toBeLessThanOrEqual(MESSAGES_SHOWN_MAX)
   expect(board.view.messages.length + board.view.messagesHidden).toBeGreaterThanOrEqual(readCount)
+  // The view shows that the cut holds messages back, either on a connection or while one is being opened.
   expect(board.view.messages.some(({ held }) => held === 'connecting' || held === 'cut')).toBe(true)
 
+  // The reads time out after 10 seconds.
   await board.runFor(12_000)
   expect(board.view.messagesHidden).toBe(0)
   expect(board.verdict.conclusion).toBe('linearizable')

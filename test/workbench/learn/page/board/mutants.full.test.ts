@@ -1,3 +1,7 @@
+/**
+ * A mutant leaves out one safety rule. For each mutant that the teaching page offers, a scenario shows that a
+ * visitor can cause a failure. Unless a scenario has other options, the chain is n1 -> n2 -> n3.
+ */
 import { describe, expect, test } from 'vitest'
 import type { VisitorAction } from '../../../../../workbench/learn/page/board/action.ts'
 import { Board } from '../../../../../workbench/learn/page/board/board.ts'
@@ -8,7 +12,7 @@ import type { BoardOptions } from '../../../../../workbench/learn/page/board/opt
 const COORDINATORS = ['coordinator-1', 'coordinator-2', 'coordinator-3']
 
 /** Enough simulated time for the messages in flight to arrive and be answered. */
-const SETTLE_MS = 500
+const DELIVERY_MS = 500
 const READ_TIMEOUT_MS = 11_000
 const RECONFIGURATION_TIMEOUT_MS = 30_000
 const POLLS_MAX = 2_000
@@ -33,9 +37,10 @@ class BoardDriver {
   /** Writes x = 1 as entry 1, and lets it become clean at every replica. */
   async writeFirstValue(): Promise<void> {
     this.put('1')
-    await this.board.runFor(SETTLE_MS)
+    await this.board.runFor(DELIVERY_MS)
   }
 
+  /** Reads x at the server `at`, or at one that the client chooses, and waits for the answer. */
   async get(at?: string): Promise<void> {
     const op = { type: 'get', key: 'x', ...(at === undefined ? {} : { at }) } as const
     this.act({ type: 'client', client: 'client-2', op })
@@ -111,7 +116,7 @@ const SCENARIOS: Record<DemonstratedMutantName, Scenario> = {
       // n2 does not learn that it was dropped, and still answers with the first value.
       driver.act({ type: 'isolate', node: 'n2' })
       await driver.untilDropped()
-      await board.runFor(SETTLE_MS)
+      await board.runFor(DELIVERY_MS)
       driver.put('2')
       await board.runUntil('answer', 15_000)
       await driver.get('n2')
@@ -127,7 +132,7 @@ const SCENARIOS: Record<DemonstratedMutantName, Scenario> = {
 
       // The tail's lease expires, because it cannot be renewed. The tail then gets a version query from n1.
       driver.cutFrom('n3', COORDINATORS)
-      await board.runFor(1_900)
+      await board.runFor(1_900) // nearly the 2,000 ms that a fresh lease lasts
       driver.put('2')
       await driver.hold({ kind: 'ack', seq: 2, to: 'n1' })
       await driver.get('n1')
@@ -138,6 +143,7 @@ const SCENARIOS: Record<DemonstratedMutantName, Scenario> = {
     async run(driver) {
       await driver.writeFirstValue()
 
+      // n2 answers with the uncommitted second value, and the tail then answers with the first.
       driver.put('2')
       await driver.hold({ kind: 'append', seq: 2, to: 'n3' })
       await driver.get('n2')
@@ -149,6 +155,7 @@ const SCENARIOS: Record<DemonstratedMutantName, Scenario> = {
     async run(driver) {
       await driver.writeFirstValue()
 
+      // The tail answers with the second value. n1 lacks the ack, and then answers with the first.
       driver.put('2')
       await driver.hold({ kind: 'ack', seq: 2, to: 'n1' })
       await driver.get('n3')
@@ -162,12 +169,13 @@ const SCENARIOS: Record<DemonstratedMutantName, Scenario> = {
       const { board } = driver
       await driver.writeFirstValue()
 
+      // An ack of epoch 1 reaches n1 after n1 has moved on to epoch 2.
       driver.put('2')
       const id = await driver.hold({ kind: 'ack', seq: 2, to: 'n1' })
       driver.act({ type: 'crash', node: 'n3' })
       await driver.until(() => driver.replicaAt('n1')?.epoch === 2, { stepMs: 50 })
       driver.act({ type: 'message', id, do: 'deliver' })
-      await board.runFor(SETTLE_MS)
+      await board.runFor(DELIVERY_MS)
     },
   },
   'ack-before-durable': {
@@ -175,6 +183,7 @@ const SCENARIOS: Record<DemonstratedMutantName, Scenario> = {
     failure: 'AckAfterDurable',
     async run(driver) {
       const { board } = driver
+      // The write is answered long before the slow disks have it. All machines then lose power.
       driver.put('1')
       await board.runUntil('answer', 3_000)
       driver.act({ type: 'blackout' })
@@ -189,6 +198,7 @@ const SCENARIOS: Record<DemonstratedMutantName, Scenario> = {
       const { board } = driver
       await driver.writeFirstValue()
 
+      // The chain is n1 -> n2, and the spare n3 replaces n2.
       driver.act({ type: 'power-cut', node: 'n2' })
       await driver.untilDropped()
       await driver.untilReconfigured() // n3 begins to join, in epoch 4
@@ -226,6 +236,7 @@ const SCENARIOS: Record<DemonstratedMutantName, Scenario> = {
       const [one = '', other = ''] = COORDINATORS.filter((name) => name !== leader)
       driver.act({ type: 'pause', node: leader }) // after a crash, the followers would campaign one by one
       await board.runFor(200)
+      // Over the slow link, each follower becomes a candidate before it hears from the other.
       driver.act({ type: 'slow-link', from: one, to: other, factor: 20 })
       driver.act({ type: 'slow-link', from: other, to: one, factor: 20 })
       await board.runFor(6_000)
@@ -240,7 +251,7 @@ const SCENARIOS: Record<DemonstratedMutantName, Scenario> = {
       const create = (path: string) => driver.act({ type: 'znode', op: { type: 'create', path, data: 'x' } })
       const oldLeader = driver.leader
       create('/a')
-      await board.runFor(SETTLE_MS)
+      await board.runFor(DELIVERY_MS)
 
       // The isolated leader grows a long log that it cannot commit.
       driver.cutFrom(
@@ -265,7 +276,7 @@ const SCENARIOS: Record<DemonstratedMutantName, Scenario> = {
 /** Number of seeds to try. A scenario does not work with every seed, but it works with one of these. */
 const SEED_COUNT = 12
 
-/** Tries seeds until the scenario of this mutant (a removed safety rule) shows its expected failure. */
+/** Tries seeds until the scenario of this mutant shows its expected failure. */
 async function findFailingRun(
   name: DemonstratedMutantName,
 ): Promise<{ readonly seed: number; readonly board: Board }> {
@@ -292,7 +303,7 @@ function expectWrongReadIsExplained({ verdict, timeline }: Board): void {
   expect(timeline.marks.map(({ kind }) => kind)).toContain('not-linearizable')
 }
 
-describe('a rule that is left out', () => {
+describe('the mutant', () => {
   test.each(DEMONSTRATED_MUTANT_NAMES)('%s causes a visible failure', async (name) => {
     const { options, failure, hasControlRun, run } = SCENARIOS[name]
     const { seed, board } = await findFailingRun(name)

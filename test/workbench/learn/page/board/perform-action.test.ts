@@ -12,14 +12,22 @@ test('healing a link ends its slowdown in each direction that is healed', () => 
     dialTimeoutUs: 1_000,
   })
   const servers = [{ name: 'n1' }, { name: 'n2' }]
+  // This stub has only the parts of a cluster that an action on a link uses.
   const cluster = { network, servers, coordinators: [], clients: [], process: () => ({}) }
   const target = { cluster } as unknown as Parameters<typeof performVisitorAction>[0]
-  performVisitorAction(target, { type: 'slow-link', from: 'n1', to: 'n2', factor: 10 })
-  performVisitorAction(target, { type: 'slow-link', from: 'n2', to: 'n1', factor: 10 })
+  const slowBothDirections = () => {
+    performVisitorAction(target, { type: 'slow-link', from: 'n1', to: 'n2', factor: 10 })
+    performVisitorAction(target, { type: 'slow-link', from: 'n2', to: 'n1', factor: 10 })
+  }
 
+  // `isHealthy` holds only if neither direction is slow.
+  slowBothDirections()
   performVisitorAction(target, { type: 'heal', from: 'n1', to: 'n2', both: false })
   expect(network.isHealthy('n1', 'n2')).toBe(false)
+  performVisitorAction(target, { type: 'heal', from: 'n2', to: 'n1', both: false })
+  expect(network.isHealthy('n1', 'n2')).toBe(true)
 
+  slowBothDirections()
   performVisitorAction(target, { type: 'heal', from: 'n1', to: 'n2', both: true })
   expect(network.isHealthy('n1', 'n2')).toBe(true)
 })

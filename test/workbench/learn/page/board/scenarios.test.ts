@@ -9,7 +9,7 @@ import { runScenario } from './run-scenario.ts'
 const FOLDER = new URL('./scenarios/', import.meta.url)
 
 for (const file of readdirSync(FOLDER).sort())
-  test(file, async () => {
+  test(`the scenario ${file} ends as its "expect" lines say`, async () => {
     const { failures } = await runScenario(readFileSync(new URL(file, FOLDER), 'utf8'))
     expect(failures).toEqual([])
   })

@@ -57,6 +57,7 @@ function toTimedActions(relativeSteps: readonly Step[]): TimedVisitorAction[] {
   })
 }
 
+/** A scenario text also states the run's verdict. Its content does not matter here. */
 const verdict = {
   conclusion: 'linearizable',
   violations: [],
@@ -73,7 +74,7 @@ describe('links and scenarios', () => {
         const recording = {
           options: { ...DEFAULT_BOARD_OPTIONS, seed },
           actions,
-          // A link stores whole microseconds.
+          // The run ends 1.5 ms after its last action. A link stores whole microseconds.
           untilMs: Math.round((actions.at(-1)?.atMs ?? 0) * 1000 + 1500) / 1000,
         }
         expect(decodeRunRecordingFromUrl(encodeRunRecordingForUrl(recording))).toEqual(recording)
@@ -112,22 +113,30 @@ describe('links and scenarios', () => {
 })
 
 describe('the error message', () => {
-  // A link is the format version `1.` and base64url of `[options, actions, end time in µs]`. Each action is
-  // `[µs since the previous one, events since the previous one, action]`.
+  // A link is the format version `1.` and base64url of `[options, rows, end time in µs]`. Each action has a
+  // row `[µs since the previous action, events since the previous action, action]`.
   const linkOf = (data: unknown) =>
     `1.${btoa(JSON.stringify(data)).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '')}`
-  const errorOf = (data: unknown) => (decodeRunRecordingFromUrl(linkOf(data)) as { error?: string }).error
+  const errorOfLink = (link: string) => (decodeRunRecordingFromUrl(link) as { error?: string }).error
+  const errorOfRun = ({ options = {}, rows = [] as unknown[], untilUs = 0 }) =>
+    errorOfLink(linkOf([options, rows, untilUs]))
+  const rowOf = (action: unknown, { elapsedUs = 5, elapsedEvents = 1 } = {}) => [
+    elapsedUs,
+    elapsedEvents,
+    action,
+  ]
 
   test('explains an invalid or unknown option', () => {
-    expect(errorOf([{ servers: 900 }, [], 0])).toBe(
+    expect(errorOfRun({ options: { servers: 900 } })).toBe(
       'This run cannot be shown: servers must be a whole number from 1 to 7.',
     )
-    expect(errorOf([{ seed: 1, __proto__x: 2 }, [], 0])).toMatch(/no option/)
+    expect(errorOfRun({ options: { seed: 1, __proto__x: 2 } })).toMatch(/no option/)
   })
 
   test('names an invalid action and its field', () => {
-    expect(errorOf([{}, [[-5, null, { type: 'heal-all' }]], 0])).toMatch(/action 1: its time/)
-    expect(errorOf([{}, [[5, 1, { type: 'crash', node: '../x' }]], 0])).toMatch(
+    const negativeTime = rowOf({ type: 'heal-all' }, { elapsedUs: -5 })
+    expect(errorOfRun({ rows: [negativeTime] })).toMatch(/action 1: its time/)
+    expect(errorOfRun({ rows: [rowOf({ type: 'crash', node: '../x' })] })).toMatch(
       /action 1: node must name a process/,
     )
     const put = { type: 'put', key: 'x', value: '1' }
@@ -143,22 +152,18 @@ describe('the error message', () => {
         'op key must be a text of 1 to 64 plain characters',
       ],
     ])
-      expect(errorOf([{}, [[5, 1, action]], 0])).toBe(`This run cannot be shown: action 1: ${error}.`)
+      expect(errorOfRun({ rows: [rowOf(action)] })).toBe(`This run cannot be shown: action 1: ${error}.`)
   })
 
   test('says that a run is too large', () => {
-    expect(errorOf([{}, Array(5000).fill([1, 1, { type: 'heal-all' }]), 0])).toMatch(/too many/)
-    expect(errorOf([{}, [], 1e15])).toMatch(/length of the run/)
+    expect(errorOfRun({ rows: Array(5000).fill(rowOf({ type: 'heal-all' })) })).toMatch(/too many/)
+    expect(errorOfRun({ untilUs: 1e15 })).toMatch(/length of the run/)
   })
 
   test('says why a link cannot be decoded', () => {
-    expect(errorOf({ a: 1 })).toMatch(/damaged/)
-    expect(decodeRunRecordingFromUrl('2.abc')).toMatchObject({
-      error: expect.stringMatching(/another version/),
-    })
-    expect(decodeRunRecordingFromUrl(`1.${'A'.repeat(300_000)}`)).toMatchObject({
-      error: expect.stringMatching(/long/),
-    })
+    expect(errorOfLink(linkOf({ a: 1 }))).toMatch(/damaged/)
+    expect(errorOfLink('2.abc')).toMatch(/another version/)
+    expect(errorOfLink(`1.${'A'.repeat(300_000)}`)).toMatch(/characters long/)
   })
 })
 

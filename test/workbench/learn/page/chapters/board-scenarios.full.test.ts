@@ -1,3 +1,7 @@
+/**
+ * Runs each scenario of the guide that has a board (a simulated cluster), and checks what its chapter says.
+ * The chain usually begins as n1 > n2 > n3, and the clients write x = A, then x = B, and sometimes x = C.
+ */
 import { describe, expect, test } from 'vitest'
 import { Board } from '../../../../../workbench/learn/page/board/board.ts'
 import type {
@@ -53,6 +57,7 @@ function cachedOutcome(scenario: BoardScenario): Promise<ScenarioOutcome> {
 async function simulate({ options, actions, untilMs }: BoardScenario): Promise<ScenarioOutcome> {
   const board = await Board.open(options, actions, { untilMs })
   const { view } = board
+  // Calls at the same time are ordered by id. The id of a weak read is negative.
   const operations = view.clients
     .flatMap((client) => client.operations)
     .sort((a, b) => a.calledMs - b.calledMs || Math.abs(a.id) - Math.abs(b.id))
@@ -106,7 +111,8 @@ describe('the boards show what their chapters say', () => {
   test('chapter 3: both writes are answered, and both readers find the last one', async () => {
     const { operations } = await cachedOutcome(scenarioOf(3, 'chain'))
     expect(operations.map(({ state }) => state)).toEqual(['ok', 'ok', 'ok', 'ok'])
-    const [first, second] = operations.slice(2).map(({ answer }) => answer)
+    const reads = operations.filter(({ text }) => text === 'get x')
+    const [first, second] = reads.map(({ answer }) => answer)
     // Entries 1 to 4 open the clients' sessions, so the two writes are 5 and 6.
     expect(first).toContain('version 6')
     expect(second).toBe(first)
@@ -120,13 +126,14 @@ describe('the boards show what their chapters say', () => {
   })
 
   test.each([
-    // The lists count the writes that n1, n2 and n3 hold, and know to be committed, when the member dies.
-    { role: 'head', writesHeld: [2, 1, 1], writesCommitted: [1, 1, 1], finalChain: 'n2 > n3' },
-    { role: 'middle', writesHeld: [2, 2, 1], writesCommitted: [1, 1, 1], finalChain: 'n1 > n3' },
-    { role: 'tail', writesHeld: [2, 2, 2], writesCommitted: [1, 1, 2], finalChain: 'n1 > n2' },
+    // When the member dies, the servers in `holdingB` have the second write, x = B. Those in `sureOfB` also
+    // know that it is committed.
+    { role: 'head', holdingB: ['n1'], sureOfB: [], finalChain: 'n2 > n3' },
+    { role: 'middle', holdingB: ['n1', 'n2'], sureOfB: [], finalChain: 'n1 > n3' },
+    { role: 'tail', holdingB: ['n1', 'n2', 'n3'], sureOfB: ['n3'], finalChain: 'n1 > n2' },
   ])(
     'chapter 4: the $role dies during a write, is marked and dropped, and nothing is lost',
-    async ({ role, writesHeld, writesCommitted, finalChain }) => {
+    async ({ role, holdingB, sureOfB, finalChain }) => {
       const scenario = scenarioOf(4, role)
       const { board, answerTo, tookMs, reconfigurations } = await cachedOutcome(scenario)
       expect(reconfigurations).toHaveLength(2)
@@ -145,19 +152,24 @@ describe('the boards show what their chapters say', () => {
       // Replay the run until just before the crash, to see how far the write had come.
       const crashIndex = scenario.actions.findIndex(({ action }) => action.type === 'crash')
       const untilMs = (scenario.actions[crashIndex]?.atMs ?? 0) - 0.01
-      const { view } = await simulate({
+      const beforeCrash = await simulate({
         ...scenario,
         actions: scenario.actions.slice(0, crashIndex),
         untilMs,
       })
-      const replicas = view.servers.map((server) => server.replicas[0])
-      const sessionEntryCount = 4 // the entries with which the two clients have opened their sessions
-      expect(replicas.map((replica) => (replica?.last ?? 0) - sessionEntryCount)).toEqual(writesHeld)
-      expect(replicas.map((replica) => (replica?.commit ?? 0) - sessionEntryCount)).toEqual(writesCommitted)
+      // Entries 1 to 4 open the clients' sessions.
+      const [seqOfA, seqOfB] = [5, 6]
+      const newestSeqAt = (server: string, serversWithB: readonly string[]) =>
+        serversWithB.includes(server) ? seqOfB : seqOfA
+      for (const server of ['n1', 'n2', 'n3'])
+        expect(beforeCrash.replica(server), server).toMatchObject({
+          last: newestSeqAt(server, holdingB),
+          commit: newestSeqAt(server, sureOfB),
+        })
     },
   )
 
-  test('chapter 5: a read of uncommitted B at the head precedes A at the tail, unless the head refuses reads', async () => {
+  test('chapter 5: the head returns the uncommitted B, unless only the tail answers reads', async () => {
     const unsafe = await cachedOutcome(scenarioOf(5, 'newest'))
     expect(unsafe.answerTo('get x at n1')).toMatch(/^B .*uncommitted/)
     expect(unsafe.answerTo('get x at n3')).toMatch(/^A /)
@@ -167,12 +179,13 @@ describe('the boards show what their chapters say', () => {
     expect(safe.answerTo('get x at n3')).toMatch(/^A /)
   })
 
-  test('chapter 6: the middle refuses reads in chain replication, and with CRAQ only a dirty read asks the tail', async () => {
+  test('chapter 6: the middle answers reads only in CRAQ, and only a dirty read asks the tail', async () => {
     const chain = await cachedOutcome(scenarioOf(6, 'refused'))
     expect(chain.answersTo('get y at n2')).toEqual(['failed'])
 
     const craq = await cachedOutcome(scenarioOf(6, 'craq'))
     expect(craq.answerTo('get y at n2')).toMatch(/^A /)
+    // y is clean. x is dirty, because the write of B is in progress, so either value is right.
     expect(craq.answerTo('get x at n2')).toMatch(/^[AB] /)
     const [cleanMs = 0] = craq.tookMs('get y at n2')
     const [dirtyMs = 0] = craq.tookMs('get x at n2')
@@ -180,7 +193,7 @@ describe('the boards show what their chapters say', () => {
     expect(craq.board.timeline.marks.filter(({ kind }) => kind === 'dirty-read')).toHaveLength(1)
   })
 
-  test('chapter 7: reads return B at the tail and then A at the head, but both return B with a version query', async () => {
+  test('chapter 7: the head returns A after the tail has returned B, unless it asks the tail', async () => {
     const unsafe = await cachedOutcome(scenarioOf(7, 'old-clean'))
     expect(unsafe.answerTo('get x at n3')).toMatch(/^B /)
     expect(unsafe.answerTo('get x at n1')).toMatch(/^A /)
@@ -195,7 +208,7 @@ describe('the boards show what their chapters say', () => {
     const { answerTo, view, reconfigurations } = await cachedOutcome(scenarioOf(8, 'broken-link'))
     expect(answerTo('put x=B')).toMatch(ACKNOWLEDGED)
     expect(view.servers.every(({ state }) => state === 'up')).toBe(true)
-    expect(reconfigurations.at(-1)).toMatch(/: n\d > n\d$/)
+    expect(reconfigurations.at(-1), 'a chain of two members').toMatch(/: n\d > n\d$/)
   })
 
   test('chapter 8: the dropped head cannot commit a write, and the new head completes it', async () => {
@@ -210,7 +223,7 @@ describe('the boards show what their chapters say', () => {
     expect(outcome.tookMs('put x=B')[0]).toBeLessThan(3000)
   })
 
-  test('chapter 9: a read returns A after B was acknowledged, unless a lease ends before the new epoch', async () => {
+  test('chapter 9: a read returns A after B was acknowledged, unless reads need a lease', async () => {
     const unsafe = await cachedOutcome(scenarioOf(9, 'no-lease'))
     expect(unsafe.answerTo('put x=B')).toMatch(ACKNOWLEDGED)
     expect(unsafe.answerTo('get x at n2')).toMatch(/^A /)
@@ -224,7 +237,7 @@ describe('the boards show what their chapters say', () => {
     expect(leaseEndsMs).toBeLessThan(newEpochMs)
   })
 
-  test('chapter 10: a new tail returns the stale B, but with the handoff it first refuses and then returns C', async () => {
+  test('chapter 10: a new tail returns the stale B, unless it waits for the handoff', async () => {
     const unsafe = await cachedOutcome(scenarioOf(10, 'no-handoff'))
     expect(unsafe.answerTo('put x=C')).toMatch(ACKNOWLEDGED)
     expect(unsafe.answerTo('get x at n3')).toMatch(/^B /)
@@ -233,21 +246,23 @@ describe('the boards show what their chapters say', () => {
     const [first, second] = safe.answersTo('get x at n3')
     expect(first).toBe('failed')
     expect(second).toMatch(/^C /)
-    const steps = safe.reconfigurations.slice(-3).map((text) => text.replace(/^.*?: /, ''))
-    expect(steps).toEqual(['n1 > n2, n3 joins', 'n1 > n2 > n3 (not yet serving)', 'n1 > n2 > n3'])
+    const lastThreeChains = safe.reconfigurations.slice(-3).map((text) => text.replace(/^.*?: /, ''))
+    expect(lastThreeChains).toEqual(['n1 > n2, n3 joins', 'n1 > n2 > n3 (not yet serving)', 'n1 > n2 > n3'])
   })
 
-  test('chapter 11: a write that is acknowledged in memory is lost, and one that is on the disks is not', async () => {
+  test('chapter 11: a power cut loses an acknowledged write, unless it is on the disks', async () => {
     const memory = await cachedOutcome(scenarioOf(11, 'memory'))
     expect(memory.answerTo('put x=B')).toMatch(ACKNOWLEDGED)
     expect(memory.answerTo('get x')).toMatch(/^A /)
 
+    // This write is acknowledged before any disk has it. The test of the verdicts checks that violation.
     const early = await cachedOutcome(scenarioOf(11, 'before-disk'))
     expect(early.answerTo('put x=A')).toMatch(ACKNOWLEDGED)
 
     const disk = await cachedOutcome(scenarioOf(11, 'after-disk'))
     expect(disk.answerTo('put x=A')).toMatch(ACKNOWLEDGED)
     expect(disk.answersTo('put x=B')).toEqual(['unknown'])
+    // The outcome of the write of B is unknown, so either value is right.
     expect(disk.answerTo('get x')).toMatch(/^[AB] /)
   })
 

@@ -9,13 +9,16 @@ import {
   togglePlayback,
 } from '../../../../../workbench/learn/page/essay/playback.ts'
 
-/** Returns a timeline with a stop every 1000 ms, which plays at full speed. */
+/** Returns a timeline that plays at full speed. Every 1000 ms it has a stop: a pause with a sentence. */
 const timelineOf = (...sentences: string[]): Timeline => ({
   stops: sentences.map((sentence, i) => ({ sentence, atMs: 1000 * i })),
   advance: ({ nowMs, realMs }) => nowMs + realMs,
 })
 
-/** Plays for at most a minute. In the result, `seen` lists each run and sentence shown, as `run 0: A.` */
+/**
+ * Plays a figure for at most a minute. The figure has two runs with the same timeline, and `chosen` is the
+ * index of the run that is shown. In the result, `seen` lists each run and sentence shown, as `run 0: A.`
+ */
 function play(from: Playback, timeline: Timeline): { playback: Playback; seen: string[] } {
   let playback = from
   const seen: string[] = []
@@ -45,5 +48,6 @@ test('playback waits at a question until the answer is revealed', () => {
   const { playback, seen } = play(startPlayback({ chosen: 0, isPlaying: true, playsAll: true }), timeline)
   expect(seen).toEqual(['run 0: A.', 'run 0: What now?'])
   expect(play(revealAnswer(playback, timeline, { jumps: false }), timeline).seen.at(-1)).toBe('run 0: B.')
+  // With `jumps`, playback skips the animation, and pauses at the stop of the answer.
   expect(revealAnswer(playback, timeline, { jumps: true })).toMatchObject({ ms: 2000, isPlaying: false })
 })

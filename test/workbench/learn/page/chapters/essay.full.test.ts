@@ -22,6 +22,7 @@ import {
 } from '../../../../../workbench/learn/page/race/record.ts'
 import { lateSentences } from './late-sentences.ts'
 
+// The module exports single scenarios, lists of scenarios, and other values.
 const ESSAY_SCENARIOS = Object.values(essay)
   .flat()
   .filter((exported): exported is essay.EssayScenario => typeof exported === 'object' && 'stops' in exported)
@@ -33,17 +34,21 @@ test.each(ESSAY_SCENARIOS)('$title: every sentence is true at its stop', async (
   for (const { sentence, atMs, claims } of stops) {
     board.seek(atMs)
     for (const [i, claim] of claims.entries())
-      expect(claim(board.view, board.verdict), `${sentence} (${i})`).toBe(true)
+      expect(claim(board.view, board.verdict), `claim ${i + 1} of: ${sentence}`).toBe(true)
+    // The essay calls a result wrong exactly where the checker does.
     expect(board.verdict.conclusion === 'not-linearizable', sentence).toBe(sentence.startsWith('Wrong:'))
   }
 })
 
-/** Returns the median latency and the busy shares of each protocol, at the end of the race. */
+/** The numbers of the chain's replicas in the record of a race. */
+const [HEAD, MIDDLE, TAIL] = [0, 1, 2]
+
+/** Simulates a load, and returns the results of each of its protocols, in their order. */
 async function resultsOf(load: EssayLoad) {
   const nowMs = ESSAY_RACE_TIME_RANGE_MS.until
   return (await recordLoad(load)).map(({ record }) => ({
     medianMs: laneStatisticsAtTime(record, nowMs)[load.shows].median ?? Number.NaN,
-    readBusyShares: [0, 1, 2].map((replica) => replicaBusyFractionsAtTime(record, { replica, nowMs }).read),
+    shareBusyWithReads: (replica: number) => replicaBusyFractionsAtTime(record, { replica, nowMs }).read,
   }))
 }
 
@@ -53,13 +58,16 @@ test('the tail keeps up with 100 reads a second but not with 500, and the others
   const [underHeavyLoad] = await resultsOf(heavyLoad)
   expect(underLightLoad?.medianMs).toBeLessThan(30)
   expect(underHeavyLoad?.medianMs).toBeGreaterThan(100)
-  expect(underHeavyLoad?.readBusyShares.slice(0, 2), 'head and middle').toEqual([0, 0])
+  expect(underHeavyLoad?.shareBusyWithReads(HEAD)).toBe(0)
+  expect(underHeavyLoad?.shareBusyWithReads(MIDDLE)).toBe(0)
 })
 
+const [MANY_READS, FEW_WRITES, ONE_SLOW_SERVER] = CRAQ_VERSUS_RAFT_LOADS
+
 test.each([
-  { load: CRAQ_VERSUS_RAFT_LOADS[0], winner: 'CRAQ', factor: 3 },
-  { load: CRAQ_VERSUS_RAFT_LOADS[1], winner: 'Raft', factor: 1.05 },
-  { load: CRAQ_VERSUS_RAFT_LOADS[2], winner: 'Raft', factor: 2 },
+  { load: MANY_READS, winner: 'CRAQ', factor: 3 },
+  { load: FEW_WRITES, winner: 'Raft', factor: 1.05 },
+  { load: ONE_SLOW_SERVER, winner: 'Raft', factor: 2 },
 ])('$load.title: $winner is more than $factor times as fast', async ({ load, winner, factor }) => {
   const [craq = Number.NaN, raft = Number.NaN] = (await resultsOf(load)).map(({ medianMs }) => medianMs)
   expect(load.verdict).toMatch(new RegExp(`^${winner} wins`))
@@ -67,8 +75,8 @@ test.each([
   expect(winner === 'CRAQ' ? raft / craq : craq / raft).toBeGreaterThan(factor)
 })
 
-describe('the figure with the slider', () => {
-  const [HEAD, TAIL] = [0, 2]
+// The gain says how many times as fast CRAQ reads as a plain chain, whose tail is far from the clients.
+describe('the figure with a slider for the write rate', () => {
   const runs: GainRun[] = []
   beforeAll(async () => {
     for (const writesPerSecond of GAIN_WRITE_RATES) runs.push(await recordGainRun(writesPerSecond))
@@ -78,6 +86,7 @@ describe('the figure with the slider', () => {
     const gains = runs.map(({ gain }) => gain)
     const dirtyShares = runs.map(({ dirtyShare }) => dirtyShare)
     const partlyDirtyShares = dirtyShares.filter((share) => share < 1)
+    // A list equals its set only if no value is repeated.
     expect(gains).toEqual([...new Set(gains)].sort((a, b) => b - a))
     expect(dirtyShares).toEqual(dirtyShares.toSorted((a, b) => a - b))
     expect(partlyDirtyShares).toEqual([...new Set(partlyDirtyShares)])

@@ -1,3 +1,7 @@
+/**
+ * Tests the histories of chapter 14. The page draws each read or write as a bar on a time axis, from its call
+ * to its return. The reader can drag the bars, and the checker says whether the history is linearizable.
+ */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
@@ -7,29 +11,30 @@ import {
   checkBarsLinearizable,
   dragOperationBar,
   type OperationTimeBar,
+  TIME_AXIS_STEP,
 } from '../../../../../workbench/learn/page/chapters/bars.ts'
 import { parseHistoryInAnyFormat } from '../../../../../workbench/sim/checker/formats/parse-history.ts'
 
 const EXAMPLES = join(import.meta.dirname, '../../../../../docs/examples')
-const FILES = [
-  'lecture-1-linearizable.ndjson',
-  'lecture-2-cycle.ndjson',
-  'lecture-3-linearizable.ndjson',
-  'lecture-4-two-orders.ndjson',
-]
+const EXAMPLE_FILE_BY_HISTORY: Readonly<Record<string, string>> = {
+  'history-1': 'lecture-1-linearizable.ndjson',
+  'history-2': 'lecture-2-cycle.ndjson',
+  'history-3': 'lecture-3-linearizable.ndjson',
+  'history-4': 'lecture-4-two-orders.ndjson',
+}
+/** The example files have numbers as values, where the page has letters. */
+const NUMBER_BY_LETTER: Readonly<Record<string, number>> = { C: 0, A: 1, B: 2 }
 
-const histories = LINEARIZABILITY_CHAPTER.scenarios
-  .filter(({ kind }) => kind === 'history')
-  .map((scenario, i) => ({ scenario, file: FILES[i] ?? '' }))
+const histories = LINEARIZABILITY_CHAPTER.scenarios.flatMap((scenario) =>
+  scenario.kind === 'history' ? [{ scenario }] : [],
+)
 
-describe.each(histories)('$scenario.title', ({ scenario, file }) => {
-  if (scenario.kind !== 'history') throw new Error('not a history')
-  // The files have the lecture's numbers where the page has letters: C is 0, A is 1, and B is 2.
-  const operations = JSON.parse(JSON.stringify(barsToCheckerOperations(scenario.bars)), (name, value) =>
-    name === 'value' ? 'CAB'.indexOf(value) : value,
-  )
-
+describe.each(histories)('$scenario.title', ({ scenario }) => {
   test('is the same history as in its file in docs/examples', () => {
+    const operations = JSON.parse(JSON.stringify(barsToCheckerOperations(scenario.bars)), (name, value) =>
+      name === 'value' ? NUMBER_BY_LETTER[value] : value,
+    )
+    const file = EXAMPLE_FILE_BY_HISTORY[scenario.id] ?? expect.fail(`no file for ${scenario.id}`)
     const example = parseHistoryInAnyFormat(readFileSync(join(EXAMPLES, file), 'utf8'))
     expect(new Set(operations)).toEqual(new Set(example.operations))
   })
@@ -40,9 +45,11 @@ describe.each(histories)('$scenario.title', ({ scenario, file }) => {
 
   test('after a bar is dragged, the checker marks culprits, or finds ordered linearization points', () => {
     for (const [barIndex, bar] of scenario.bars.entries())
-      for (let by = -16; by <= 16; by += 8) {
+      for (const by of [-16, -8, 0, 8, 16]) {
         const bars = scenario.bars.with(barIndex, dragOperationBar(bar, 'whole', by))
         const { isLinearizable, points, culprits } = checkBarsLinearizable(bars)
+        // A linearizable history has a point inside each bar. Any other has no points, but it has culprits:
+        // the bars that contradict each other.
         const barsWithPoint = bars.filter(({ from, to }, i) =>
           points.some(({ index, at }) => index === i && from <= at && at <= to),
         )
@@ -67,21 +74,21 @@ test.each(['history-1', 'history-2'])(
       return checkBarsLinearizable(bars.with(bars.indexOf(readOfA), dragged)).isLinearizable
     }
 
-    const axisStep = 0.5
-    expect(isLinearizableIfReadOfABeginsAt(readOfB.to - axisStep)).toBe(true)
-    expect(isLinearizableIfReadOfABeginsAt(readOfB.to + axisStep)).toBe(false)
+    expect(isLinearizableIfReadOfABeginsAt(readOfB.to - TIME_AXIS_STEP)).toBe(true)
+    expect(isLinearizableIfReadOfABeginsAt(readOfB.to + TIME_AXIS_STEP)).toBe(false)
   },
 )
 
 // The axis runs from 0 to 24 in steps of 0.5, and a bar is at least 3 long.
 test.each([
-  ['whole', -99, 0, 6],
-  ['whole', 99, 18, 24],
-  ['whole', 0.6, 4.5, 10.5],
-  ['from', 99, 7, 10],
-  ['to', -99, 4, 7],
-  ['to', 99, 4, 24],
-] as const)('a bar from 4 to 10, dragged at "%s" by %d, lasts from %d to %d', (handle, by, from, to) => {
+  { handle: 'whole', by: -99, from: 0, to: 6 },
+  { handle: 'whole', by: 99, from: 18, to: 24 },
+  { handle: 'whole', by: 0.6, from: 4.5, to: 10.5 },
+  { handle: 'from', by: 99, from: 7, to: 10 },
+  { handle: 'to', by: -99, from: 4, to: 7 },
+  { handle: 'to', by: 99, from: 4, to: 24 },
+] as const)('a bar from 4 to 10, dragged at $handle by $by, lasts from $from to $to', (drag) => {
+  const { handle, by, from, to } = drag
   const bar: OperationTimeBar = { client: 'R1', kind: 'read', value: 'A', from: 4, to: 10 }
   expect(dragOperationBar(bar, handle, by)).toEqual({ ...bar, from, to })
 })

@@ -1,3 +1,4 @@
+/** Tests the controls of the teaching page's world map, which estimates latencies between cloud regions. */
 import { expect, test } from 'vitest'
 import { PUBLISHED_WORKLOAD_NAMES } from '../../../../../workbench/compare/description/published-workloads.ts'
 import { REGION_NAMES } from '../../../../../workbench/compare/description/regions.ts'
@@ -21,25 +22,28 @@ const CHANGES: readonly Partial<MapChoice>[] = [
   ),
 ]
 
+const A_TIME = expect.stringMatching(/^[\d.]+ [mµ]s$/)
+
 test('each setting of a control has an estimate for three protocols, and a URL that restores it', () => {
   for (const change of CHANGES) {
     const choice = { ...DEFAULT_MAP_CHOICE, ...change }
-    const text = formatMapChoice(choice)
-    expect(parseMapChoice(text)).toEqual({ type: 'valid', choice })
+    const urlText = formatMapChoice(choice)
+    expect(parseMapChoice(urlText)).toEqual({ type: 'valid', choice })
     const { rows } = estimateChoice(choice)
-    expect(rows.length, text).toBeGreaterThan(0)
-    for (const [, ...cells] of rows) expect(cells.join(), text).toMatch(/^([\d.]+ [mµ]s,?){3}$/)
+    expect(rows.length, urlText).toBeGreaterThan(0)
+    for (const [_metric, ...timeByProtocol] of rows)
+      expect(timeByProtocol, urlText).toEqual([A_TIME, A_TIME, A_TIME])
   }
 })
 
 test.each([
-  'workload=twitter-5',
-  'regions=us-east-1',
-  'regions=a,b,c',
-  'rival=abd',
-  'reads=101',
-  'skew=',
-  'x=1',
-])('a URL with %s gets an error that names it', (field) => {
+  ['an unknown workload', 'workload=twitter-5'],
+  ['too few regions', 'regions=us-east-1'],
+  ['unknown regions', 'regions=a,b,c'],
+  ['a rival that the map does not offer', 'rival=abd'],
+  ['more than 100 percent of reads', 'reads=101'],
+  ['an empty value', 'skew='],
+  ['an unknown field', 'x=1'],
+])('a URL with %s gets an error that quotes %s', (_, field) => {
   expect(parseMapChoice(field)).toEqual({ type: 'invalid', error: expect.stringContaining(field) })
 })

@@ -8,7 +8,10 @@ import {
   parseGuideUrlFragment,
 } from '../../../../../workbench/learn/page/chapters/position.ts'
 
-/** Parses a fragment of the form `chapter/slide/stop`. */
+/**
+ * Parses a URL fragment of the form `chapter/slide/stop`. A stop is a pause within a slide. The examples use
+ * chapter 7, whose slides are `question`, `old-clean`, `answer` and `ask`. `7` alone means its question.
+ */
 function positionOf(fragment: string): GuidePosition {
   const parsed = parseGuideUrlFragment(fragment)
   if (parsed.type === 'invalid') throw new Error(parsed.error)
@@ -24,6 +27,7 @@ test('every slide has a fragment that leads back to it, and every chapter has it
   }
 })
 
+// Case, leading zeros and an invalid stop are ignored, and a chapter can also be named by its id.
 test.each([
   ['7/old-clean/4', '7/old-clean/4'],
   ['07/Old-Clean/', '7/old-clean'],
@@ -41,6 +45,7 @@ test('the error for an unknown slide lists the valid ones, and an unknown chapte
 
 test('the slides continue across chapters', () => {
   expect(adjacentSlidePosition(positionOf('7/ask'), 1)).toEqual(positionOf('8'))
+  // A step backwards leads to the end of the previous slide: an infinite index selects its last stop.
   expect(adjacentSlidePosition(positionOf('8'), -1)).toEqual({ ...positionOf('7/ask'), stop: Infinity })
   expect(adjacentSlidePosition(positionOf('1'), -1)).toBeNull()
 })

@@ -1,3 +1,7 @@
+/**
+ * Checks what the teaching page says about its races. A race simulates several protocols side by side, each
+ * in its own lane. At each stop it pauses and shows a sentence. The last sentence is the race's outcome.
+ */
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import {
@@ -27,6 +31,7 @@ import type { RaceStills } from '../../../../../workbench/learn/page/race/stills
 import { checkLinearizability } from '../../../../../workbench/sim/checker/check.ts'
 import { eventsToOperations } from '../../../../../workbench/sim/client/history-recorder.ts'
 
+/** Simulates one protocol until `untilMs`. */
 async function run(
   protocol: RaceProtocolName,
   conditions: RaceConditions,
@@ -37,8 +42,11 @@ async function run(
   return lane
 }
 
-/** Returns the numbers that the page displays for one protocol at a given time. */
-function viewOf(lane: SimulatedLane, nowMs: number) {
+/**
+ * Returns the facts about one protocol at a given time. `read` and `write` have latencies in milliseconds,
+ * and `waiting` counts the unanswered requests. Replica 0 is the first head, leader or primary.
+ */
+function factsAt(lane: SimulatedLane, nowMs: number) {
   const { record, conditions } = lane
   const { figures, members, busy, flying } = lane.viewAt(nowMs)
   const { replicas } = conditions
@@ -49,7 +57,7 @@ function viewOf(lane: SimulatedLane, nowMs: number) {
     request.kind === kind &&
     request.atMs > Math.max(nowMs - 1100, conditions.crash?.atMs ?? 0) &&
     request.atMs < nowMs - 100
-  const served = (kind: RaceWorkloadRequest['kind']) => {
+  const recentAnswered = (kind: RaceWorkloadRequest['kind']) => {
     const count = answersSoFar.map(({ request }) => request).filter(isRecent(kind)).length
     if (count === 0) return 'none'
     return count === record.requests.filter(isRecent(kind)).length ? 'all' : 'some'
@@ -58,9 +66,10 @@ function viewOf(lane: SimulatedLane, nowMs: number) {
     ...figures,
     conditions,
     members,
-    reads: served('read'),
-    writes: served('write'),
-    busy: busy.map(({ read, write, other }) => read + write + other),
+    readsAnswered: recentAnswered('read'),
+    writesAnswered: recentAnswered('write'),
+    // This list has the share of time for which each replica is busy, beginning with replica 0.
+    busyByReplica: busy.map(({ read, write, other }) => read + write + other),
     // `write 0>1` is a write in flight from replica 0 (the head or leader) to replica 1.
     flying: flying.map(({ from, to, purpose }) => `${purpose} ${from}>${to}`),
     // These replicas have been sent a write directly by replica 0.
@@ -84,12 +93,21 @@ const within = (min: number, max: number) =>
   )
 const about = (ms: number) => within(0.9 * ms, 1.1 * ms)
 const median = (ms: number) => ({ median: about(ms) })
+
 // These matchers are for the share of time for which a replica is busy.
-const [FULL, HALF, IDLE] = [within(0.95, 1.001), within(0.3, 0.7), within(0, 0.28)]
+const FULL = within(0.95, 1.001)
+const HALF = within(0.3, 0.7)
+const IDLE = within(0, 0.28)
+
 // These matchers are for latencies in milliseconds. A failover takes longer if it must wait for a lease.
-const [FAILOVER_MS, FAILOVER_WITH_LEASE_MS] = [within(80, 200), within(250, 500)]
-const [OVERLOADED, PROMPT] = [within(150, 5000), within(20, 60)]
-const [ALL, CHAINS, LEADER_BASED] = ['chain craq raft backup', 'chain craq', 'raft backup']
+const PROMPT_MS = within(20, 60)
+const OVERLOADED_MS = within(150, 5000)
+const FAILOVER_MS = within(80, 200)
+const FAILOVER_WITH_LEASE_MS = within(250, 500)
+
+const CHAINS = 'chain craq'
+const LEADER_BASED = 'raft backup'
+const ALL = 'chain craq raft backup'
 const SHORT_NAMES: Partial<Record<RaceProtocolName, string>> = {
   'raft-lease': 'raft',
   'raft-followers': 'followers',
@@ -104,12 +122,13 @@ function readExperiment(id: string): ExperimentDescription {
 }
 
 /**
- * The claims that the teaching page makes in its races (side-by-side simulations of protocols). For each
- * stop, this table has a phrase of its sentence, and the facts that the sentence claims about each protocol.
- * The innermost keys list the protocols' short names, separated by spaces.
+ * The claims of each stop. The keys are, from the outside in: the id of a race; a phrase of the stop's
+ * sentence; and the short names of some protocols, separated by spaces. Each value must match what `factsAt`
+ * returns for those protocols at that stop.
  */
 const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
   healthy: {
+    // The median is null until the first answer arrives.
     'the same write': { [ALL]: { write: { median: null }, members: [0, 1, 2] } },
     'to all other replicas at once': {
       [LEADER_BASED]: { flying: expect.arrayContaining(['write 0>1', 'write 0>2']) },
@@ -117,6 +136,7 @@ const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
     },
     'after four message delays': {
       [LEADER_BASED]: { write: { median: within(40, 58) } },
+      // The message from replica 1 to replica 0 is the acknowledgement, which is still on its way back.
       [CHAINS]: { write: { median: within(40, 62) }, flying: expect.arrayContaining(['other 1>0']) },
     },
     'about 55 ms instead of 60. Reads take 23 ms': {
@@ -135,52 +155,55 @@ const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
   },
   reads: {
     'more reads than one replica can answer': { craq: { conditions: { rate: 360, readPercent: 95 } } },
-    'busy all the time': { chain: { busy: [IDLE, IDLE, FULL] }, raft: { busy: [FULL, IDLE, IDLE] } },
+    'busy all the time': {
+      chain: { busyByReplica: [IDLE, IDLE, FULL] },
+      raft: { busyByReplica: [FULL, IDLE, IDLE] },
+    },
     'CRAQ wins the reads with 23 ms': {
-      craq: { read: median(23), busy: [HALF, HALF, HALF] },
-      followers: { read: { median: within(40, 100) }, busy: [HALF, HALF, HALF] },
-      'chain raft': { read: { median: OVERLOADED } },
+      craq: { read: median(23), busyByReplica: [HALF, HALF, HALF] },
+      followers: { read: { median: within(40, 100) }, busyByReplica: [HALF, HALF, HALF] },
+      'chain raft': { read: { median: OVERLOADED_MS } },
     },
   },
   writes: {
-    '50% longer in a chain. Who wins at 72 writes': {
+    '50% longer in a chain than in Raft. Who wins at 80 requests': {
       [CHAINS]: { write: median(90), conditions: { replicas: 5, rate: 80, readPercent: 10 } },
       [LEADER_BASED]: { write: { median: within(50, 65) } },
     },
     'no time to send each value four times': {
       [CHAINS]: { write: median(90), writeReceivers: [1] },
       [LEADER_BASED]: {
-        write: { median: OVERLOADED },
+        write: { median: OVERLOADED_MS },
         writeReceivers: [1, 2, 3, 4],
-        busy: [FULL, IDLE, IDLE, IDLE, IDLE],
+        busyByReplica: [FULL, IDLE, IDLE, IDLE, IDLE],
       },
     },
   },
   'head-dies': {
     'crash after one second': { [ALL]: { conditions: { crash: { position: 'first', atMs: 1000 } } } },
     'The head of the plain chain had none. Both chains still answer reads': {
-      chain: { writes: 'all', reads: 'all' },
-      craq: { writes: 'none', reads: 'all' },
-      raft: { writes: 'none', reads: 'none' },
-      backup: { writes: 'none' },
+      chain: { writesAnswered: 'all', readsAnswered: 'all' },
+      craq: { writesAnswered: 'none', readsAnswered: 'all' },
+      raft: { writesAnswered: 'none', readsAnswered: 'none' },
+      backup: { writesAnswered: 'none' },
     },
     'after less than half a second. The chains have answered reads all the time': {
-      'craq raft backup': { writes: 'all', write: { p99: FAILOVER_WITH_LEASE_MS } },
-      chain: { writes: 'all', write: { p99: FAILOVER_MS } },
-      [CHAINS]: { read: { p99: PROMPT } },
+      'craq raft backup': { writesAnswered: 'all', write: { p99: FAILOVER_WITH_LEASE_MS } },
+      chain: { writesAnswered: 'all', write: { p99: FAILOVER_MS } },
+      [CHAINS]: { read: { p99: PROMPT_MS } },
     },
   },
   'tail-dies': {
     'crash after one second': { [ALL]: { conditions: { crash: { position: 'last', atMs: 1000 } } } },
     'Raft has not stopped, and the primary writes again': {
-      [LEADER_BASED]: { writes: 'all', reads: 'all' },
-      craq: { writes: 'none', reads: 'all' },
-      chain: { writes: 'none', reads: 'none' },
+      [LEADER_BASED]: { writesAnswered: 'all', readsAnswered: 'all' },
+      craq: { writesAnswered: 'none', readsAnswered: 'all' },
+      chain: { writesAnswered: 'none', readsAnswered: 'none' },
     },
     'until the dead replica was removed': {
-      raft: { write: { p99: PROMPT } },
-      [CHAINS]: { writes: 'all', write: { p99: FAILOVER_WITH_LEASE_MS }, members: [0, 1] },
-      backup: { writes: 'all', write: { p99: FAILOVER_MS }, members: [0, 1] },
+      raft: { write: { p99: PROMPT_MS } },
+      [CHAINS]: { writesAnswered: 'all', write: { p99: FAILOVER_WITH_LEASE_MS }, members: [0, 1] },
+      backup: { writesAnswered: 'all', write: { p99: FAILOVER_MS }, members: [0, 1] },
     },
   },
   'two-sites': {
@@ -195,7 +218,7 @@ const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
   },
   rivals: {
     'any replica takes a write': { 'hermes abd': { write: { median: null }, members: [0, 1, 2] } },
-    'after one round. ABD needs two': { 'craq local hermes': { waiting: 0 }, abd: { waiting: 1 } },
+    'have answered. ABD needs two round trips': { 'craq local hermes': { waiting: 0 }, abd: { waiting: 1 } },
     'read as fast as CRAQ, and write a little faster. A read of ABD takes twice as long': {
       'local hermes': { read: median(23), write: median(55) },
       craq: { read: median(23), write: median(60) },
@@ -227,7 +250,7 @@ function expectClaimsHold({ id, stops }: ProtocolRaceScenario, lane: SimulatedLa
       protocols.split(' ').includes(shortName),
     )
     for (const [, claim] of claims)
-      expect(viewOf(lane, atMs), `${lane.protocol}: ${sentence}`).toMatchObject(claim)
+      expect(factsAt(lane, atMs), `${lane.protocol}: ${sentence}`).toMatchObject(claim)
   }
 }
 
@@ -236,7 +259,7 @@ function expectLinearizable(lane: SimulatedLane): void {
   expect(checkLinearizability(operations, { model: 'key-value' }).conclusion).toBe('linearizable')
 }
 
-/** The words with which the last stop of each race names its condition, and the settings that they mean. */
+/** The words with which the outcome of each race names its condition, and the settings that they mean. */
 const CONDITIONS: Record<string, readonly [string, Partial<RaceConditions>]> = {
   healthy: ['With three replicas and a light load', { replicas: 3, rate: 30 }],
   slow: ['If a follower is slow', { slow: 'second', slowness: 10 }],
@@ -249,7 +272,7 @@ const CONDITIONS: Record<string, readonly [string, Partial<RaceConditions>]> = {
 }
 
 test.each(PROTOCOL_RACE_SCENARIOS)(
-  '$title: the verdict begins with the condition under which it holds',
+  '$title: the outcome begins with the condition under which it holds',
   ({ id, outcome, conditions }) => {
     const [words, settings] = CONDITIONS[id] ?? expect.fail(`no condition for ${id}`)
     expect(outcome.slice(0, words.length)).toBe(words)
@@ -261,14 +284,14 @@ test.each([
   {
     id: 'writes',
     changes: 'rate=60',
-    phrase: 'At 60, or at 300 bytes, Raft wins',
+    phrase: 'At 60 requests a second, or with 300 bytes, Raft wins',
     kind: 'write',
     mediansMs: { chain: 92, craq: 92, 'raft-lease': 78 },
   },
   {
     id: 'writes',
     changes: 'valueBytes=300',
-    phrase: 'At 60, or at 300 bytes, Raft wins',
+    phrase: 'At 60 requests a second, or with 300 bytes, Raft wins',
     kind: 'write',
     mediansMs: { chain: 73, craq: 73, 'raft-lease': 48 },
   },
@@ -280,7 +303,7 @@ test.each([
     mediansMs: { chain: 21, craq: 21, 'raft-lease': 21, 'raft-followers': 42 },
   },
 ] as const)(
-  '$id with $changes has the result that its verdict predicts for that change',
+  '$id with $changes has the result that its outcome predicts for that change',
   async ({ id, changes, phrase, kind, mediansMs }) => {
     const race = PROTOCOL_RACE_SCENARIOS.find((each) => each.id === id) ?? expect.fail(`no race ${id}`)
     expect(race.outcome).toContain(phrase)
@@ -294,7 +317,7 @@ test.each([
 )
 
 test.each(PROTOCOL_RACE_SCENARIOS)(
-  '$title: each protocol is linearizable, and does what the stops and stills say',
+  '$title: each protocol is linearizable, and does what the stops and the precomputed pictures show',
   async (race) => {
     const { id, conditions } = race
     const lanes: SimulatedLane[] = []
@@ -334,6 +357,7 @@ test.each(['hermes', 'abd'] as const)('%s goes on after a crash with writes in f
 
 test('a slow leader makes Raft slow, too', async () => {
   const { record } = await run('raft-lease', { ...HEALTHY, slowness: 10, slow: 'first' }, 200)
+  // A write takes about 55 ms with a healthy leader.
   expect(laneStatisticsAtTime(record, 200).write.median).toBeGreaterThan(100)
 })
 

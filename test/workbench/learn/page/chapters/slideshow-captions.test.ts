@@ -1,4 +1,4 @@
-/** Checks the caption of each frame of the Raft and ABD slideshows against what the cores do. */
+/** Checks the caption of each frame of the Raft and ABD slideshows against what the frame shows. */
 import { expect, test } from 'vitest'
 import { RAFT_CHAPTER } from '../../../../../workbench/learn/page/chapters/12-raft.ts'
 import { LINEARIZABILITY_CHAPTER } from '../../../../../workbench/learn/page/chapters/14-linearizability.ts'
@@ -13,16 +13,22 @@ const termsOf = (log: readonly SlideshowLogEntry[]) => `[${log.map(({ text }) =>
  * Lists what is true in a frame:
  * - `S2 is leader in term 1`: the role and the term of S2.
  * - `S2 has log [- 1 2]`: the term of each entry. A snapshot has replaced the entries marked `-`.
- * - `S2 to S1: heartbeat`: the label or a field of a message from S2 to S1.
+ * - `S2 drops [6 7]`: the terms of the entries that S2 deletes.
+ * - `S2 commit 3`, `S2 voted for S1 in term 1`: a note that is drawn beside S2.
+ * - `S2 timer 3 of 12`: how much of its election timeout has passed.
+ * - `n1 x = A, tag 1`: the value at an ABD replica, and the tag that orders it among the writes.
+ * - `S2 to S1: heartbeat`: the label or a field of a message from S2 to S1. `append 5 6` lists the terms of
+ *   the entries that are sent, and `have 4` confirms the log up to index 4.
+ * - `Ann put x = B waits`: a client's operation, with `waits` if it has no answer yet.
  * - `S2 has nextIndex 3 at S1`: the leader S1 will send entry 3 to S2 next.
  * - `2 messages`: the number of messages in the frame.
  */
 const factsOf = ({ nodes, arrows, operations }: SlideshowFrame): readonly string[] => [
-  ...nodes.flatMap(({ id, role, term, log, dropped, notes, timer, values, nextIndexes = [] }) =>
+  ...nodes.flatMap(({ id, role, term, log, deletedEntries, notes, timer, values, nextIndexes = [] }) =>
     [
       `is ${role} in term ${term}`,
       `has log ${termsOf(log)}`,
-      `drops ${termsOf(dropped)}`,
+      `drops ${termsOf(deletedEntries)}`,
       `timer ${timer?.elapsed} of ${timer?.timeout}`,
       ...values.map(({ value, note }) => `x = ${value}, ${note}`),
       ...nextIndexes.map(({ leader, index }) => `has nextIndex ${index} at ${leader}`),
@@ -45,6 +51,7 @@ interface ExpectedFrame {
   readonly facts: readonly string[]
 }
 
+/** The first frames of the slideshows `longest` and `last-term`. */
 const BEFORE_THE_VOTE: readonly ExpectedFrame[] = [
   {
     captionPart: 'Only its entry of term 5',
@@ -79,6 +86,7 @@ const BEFORE_THE_VOTE: readonly ExpectedFrame[] = [
 interface BacktrackingCase {
   /** The terms in the follower's log at the start. */
   readonly log: string
+  /** The frame in which the follower refuses. xTerm, xIndex and xLen tell the leader how far to go back. */
   readonly refusal: ExpectedFrame
   /** Words of the caption that says where the leader continues. */
   readonly conclusion: string
@@ -122,6 +130,7 @@ const logBacktrackingFrames = ({
   },
 ]
 
+/** The first frames of the slideshows `forgotten` and `kept`. */
 const BEFORE_THE_RESTART: readonly ExpectedFrame[] = [
   {
     captionPart: 'candidate in term 1',
@@ -143,6 +152,7 @@ const BEFORE_THE_RESTART: readonly ExpectedFrame[] = [
   },
 ]
 
+/** The first frames of the slideshows `no-write-back` and `write-back`. */
 const BEFORE_THE_ANSWER: readonly ExpectedFrame[] = [
   {
     captionPart: 'a number above the highest',
@@ -485,6 +495,7 @@ const EXPECTED_FRAMES_BY_SLIDESHOW: Readonly<Record<string, readonly ExpectedFra
   ],
 }
 
+// The reader controls a live slideshow, so it has no fixed frames to check.
 const slideshows = [...RAFT_CHAPTER.scenarios, ...LINEARIZABILITY_CHAPTER.scenarios].flatMap((scenario) =>
   scenario.kind === 'slideshow' && scenario.live === undefined ? [scenario] : [],
 )

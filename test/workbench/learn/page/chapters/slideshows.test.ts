@@ -8,7 +8,7 @@ import {
   longestLogMustNotWinSlideshow,
 } from '../../../../../workbench/learn/page/raft-board/slideshows.ts'
 import {
-  assignCausalRoundsToMessages,
+  assignWavesToMessages,
   type SlideshowFrame,
 } from '../../../../../workbench/learn/page/slideshow/frame.ts'
 import { checkSlideshowLinearizable } from '../../../../../workbench/learn/page/slideshow/verdict.ts'
@@ -44,6 +44,8 @@ const logOf = (frame: SlideshowFrame, id: string) =>
   nodeOf(frame, id)
     .log.map(({ text }) => text)
     .join(' ')
+const termsDroppedBy = (frames: readonly SlideshowFrame[], id: string) =>
+  frames.flatMap((frame) => nodeOf(frame, id).deletedEntries.map(({ text }) => text))
 const captions = (frames: readonly SlideshowFrame[]) => frames.map(({ caption }) => caption).join('\n')
 
 describe.each(slideshows)('$name', ({ frames, expect: expected }) => {
@@ -51,7 +53,7 @@ describe.each(slideshows)('$name', ({ frames, expect: expected }) => {
     expect(checkSlideshowLinearizable(frames())?.conclusion ?? null).toBe(expected)
   })
 
-  test('every frame has the same nodes, a caption and arrows between nodes, and a second run is equal', () => {
+  test('every frame has the same nodes, a caption and arrows between nodes, and a rerun is equal', () => {
     const all = frames()
     const ids = all[0]?.nodes.map(({ id }) => id) ?? []
     expect(ids.length).toBeGreaterThan(1)
@@ -70,18 +72,21 @@ describe.each(slideshows)('$name', ({ frames, expect: expected }) => {
 })
 
 test('a reply leaves after its request has arrived', () => {
+  // The messages of one wave travel at the same time.
   const arrows = [
-    { from: 'ann', to: 'a' },
-    { from: 'bob', to: 'b' },
-    { from: 'a', to: 'b' },
-    { from: 'b', to: 'a' },
-    { from: 'a', to: 'ann' },
+    { from: 'ann', to: 'a', wave: 0 },
+    { from: 'bob', to: 'b', wave: 0 },
+    { from: 'a', to: 'b', wave: 1 },
+    { from: 'b', to: 'a', wave: 2 },
+    { from: 'a', to: 'ann', wave: 3 },
   ]
-  expect(assignCausalRoundsToMessages(arrows)).toEqual([0, 0, 1, 2, 3])
+  const waves = assignWavesToMessages(arrows.map(({ from, to }) => ({ from, to })))
+  expect(waves).toEqual(arrows.map(({ wave }) => wave))
 })
 
 describe('Raft', () => {
-  test('if the longest log wins, S1 is elected without a committed entry, and S3 stops', () => {
+  // In both slideshows, S1 has the log 5 6 7. S3 has the log 5 8, which is committed.
+  test('if the longest log wins, S1 is elected although it lacks a committed entry, and S3 stops', () => {
     const frames = longestLogMustNotWinSlideshow({ longestLogWins: true })
     const end = lastFrame(frames)
     expect(end.tone).toBe('bad')
@@ -94,23 +99,22 @@ describe('Raft', () => {
   test('if the higher last term wins, S3 is elected, and S1 drops its entries of terms 6 and 7', () => {
     const frames = longestLogMustNotWinSlideshow({ longestLogWins: false })
     expect(frames.some((frame) => nodeOf(frame, 'S1').role === 'leader')).toBe(false)
-    const dropped = frames.flatMap((frame) => nodeOf(frame, 'S1').dropped.map(({ text }) => text))
-    expect(dropped).toEqual(['6', '7'])
+    expect(termsDroppedBy(frames, 'S1')).toEqual(['6', '7'])
     expect(nodeOf(lastFrame(frames), 'S3').role).toBe('leader')
     for (const id of ['S1', 'S3']) expect(logOf(lastFrame(frames), id)).toBe('5 8 10')
   })
 
   test.each([
-    ['leader-lacks-term', ['5', '5']],
-    ['leader-has-term', ['4', '4']],
-    ['log-too-short', []],
+    { variant: 'leader-lacks-term', droppedTerms: ['5', '5'] },
+    { variant: 'leader-has-term', droppedTerms: ['4', '4'] },
+    { variant: 'log-too-short', droppedTerms: [] },
   ] as const)(
-    'fast backup, %s: after one refusal, the follower gets the leader’s whole log',
-    (variant, dropped) => {
+    'fast log backtracking, $variant: after one refusal, the follower S1 has the leader’s log, 4 6 6 7',
+    ({ variant, droppedTerms }) => {
       const frames = fastLogBacktrackingSlideshow(variant)
       const refusals = frames.flatMap(({ arrows }) => arrows.filter(({ outcome }) => outcome === 'refused'))
       expect(refusals).toHaveLength(1)
-      expect(frames.flatMap((frame) => nodeOf(frame, 'S1').dropped.map(({ text }) => text))).toEqual(dropped)
+      expect(termsDroppedBy(frames, 'S1')).toEqual(droppedTerms)
       expect(logOf(lastFrame(frames), 'S1')).toBe('4 6 6 7')
     },
   )
@@ -149,18 +153,19 @@ describe('Raft', () => {
   })
 
   test('the logs that the reader enters decide which servers can win', () => {
-    const winners = (logs: Record<string, string>) => lastFrame(simulateElectionPerCandidate(logs)).caption
-    expect(winners({ S1: '5 6 7', S2: '5 8', S3: '5 8' })).toContain('logs, S2 and S3 can be')
-    expect(winners({ S1: '3', S2: '3 3 4', S3: '3 3 5' })).toContain('logs, S2 and S3 can be')
-    expect(winners({ S1: '', S2: '', S3: '' })).toContain('logs, S1, S2 and S3 can be')
+    // A server can win if its log is at least as up to date as that of one other server.
+    const conclusion = (logs: Record<string, string>) => lastFrame(simulateElectionPerCandidate(logs)).caption
+    expect(conclusion({ S1: '5 6 7', S2: '5 8', S3: '5 8' })).toContain('these logs, S2 and S3 can be')
+    expect(conclusion({ S1: '3', S2: '3 3 4', S3: '3 3 5' })).toContain('these logs, S2 and S3 can be')
+    expect(conclusion({ S1: '', S2: '', S3: '' })).toContain('these logs, S1, S2 and S3 can be')
   })
 
   test.each([
     [{ S1: '5 6 x', S2: '5', S3: '5' }, 'S1: "x" is not a term'],
     [{ S1: '5 4', S2: '5', S3: '5' }, 'terms never decrease along a log'],
-    [{ S1: '5 6 8', S2: '5 8 8', S3: '5' }, 'that cannot happen'],
-    [{ S1: '1 '.repeat(13), S2: '1', S3: '1' }, '13 entries'],
-    [{ S1: '1' }, '1 servers'],
+    [{ S1: '5 6 8', S2: '5 8 8', S3: '5' }, 'both have term 8 at index 3 but differ at index 2'],
+    [{ S1: '1 '.repeat(13), S2: '1', S3: '1' }, '13 entries; the board has room for 12'],
+    [{ S1: '1' }, '1 servers; the board shows 2 to 7'],
   ])('impossible logs are refused: %o', (logs, reason) => {
     expect(() => simulateElectionPerCandidate(logs as Record<string, string>)).toThrow(reason)
   })
@@ -169,7 +174,9 @@ describe('Raft', () => {
 describe('znodes', () => {
   const readerNotes = (frames: readonly SlideshowFrame[]) => nodeOf(lastFrame(frames), 'reader').notes
 
-  test('the reader of the ready znode sees a mixed configuration without a watch, and a whole one with it', () => {
+  // A writer deletes /ready, changes the settings a and b, and creates /ready again. A client named `reader`
+  // reads both settings meanwhile.
+  test('without a watch on /ready the reader sees mixed settings, and with one only new ones', () => {
     expect(readerNotes(readyZnodeUnwatchedSlideshow())).toEqual(['a = old', 'b = new'])
     expect(lastFrame(readyZnodeUnwatchedSlideshow()).tone).toBe('bad')
     expect(readerNotes(readyZnodeWatchedSlideshow())).toEqual(['a = new', 'b = new'])
@@ -188,12 +195,14 @@ describe('znodes', () => {
     expect(newValueFrame).toBeGreaterThan(watchEventFrame)
   })
 
-  test('a member that is behind gives a stale read, which sync prevents', () => {
+  test('a follower that is behind gives a stale read, which sync prevents', () => {
     const frames = staleReadsSlideshow()
+    // /x changes from A to B. Bob reads it at the follower Z2, before and after a sync.
     const valuesRead = frames.flatMap(({ arrows }) =>
       arrows.filter(({ to, label }) => to === 'Bob' && /^[A-Z]$/.test(label)).map(({ label }) => label),
     )
     expect(valuesRead).toEqual(['A', 'B'])
+    // Ann has written B, and then moves to Z2.
     expect(captions(frames)).toContain('Z2 serves her only when it has applied that change')
   })
 

@@ -1,3 +1,7 @@
+/**
+ * Checks the guided run of each board in the guide. A guided run is a simulation that pauses at stops. Each
+ * stop has a sentence, a condition `when` that triggers it, and further `claims` that the sentence makes.
+ */
 import { expect, test } from 'vitest'
 import { recordGuidedRun } from '../../../../../workbench/learn/page/board/guided-run.ts'
 import { CHAPTERS } from '../../../../../workbench/learn/page/chapters/chapters.ts'
@@ -16,11 +20,11 @@ const boards = CHAPTERS.flatMap(({ number, scenarios }) =>
   ),
 )
 
-test.each(boards)('$name: the sentence of each stop is true at that moment', async ({ scenario }) => {
+test.each(boards)('$name: five to eight stops, each with a sentence that is true', async ({ scenario }) => {
   const { board, stops } = await recordGuidedRun(scenario)
   expect(stops.length).toBeGreaterThanOrEqual(5)
   expect(stops.length).toBeLessThanOrEqual(8)
-  // A stop is a pause with a sentence. The sentence is late if its condition already held at the stop before.
+  // A sentence is late if its condition already held at the stop before.
   expect(lateSentences(stops)).toEqual([])
   expect(board.verdict.conclusion).toBe(scenario.expect.verdict)
   // Visit the stops of the guided run from last to first. This checks that going back in time also
@@ -28,8 +32,8 @@ test.each(boards)('$name: the sentence of each stop is true at that moment', asy
   for (const { sentence, highlights, when, claims, atMs } of stops.toReversed()) {
     board.seek(atMs)
     const { view, verdict } = board
-    for (const [i, fact] of [when, ...claims].entries())
-      expect.soft(fact(view, verdict), `fact ${i + 1} of: ${sentence}`).toBe(true)
+    for (const [i, condition] of [when, ...claims].entries())
+      expect.soft(condition(view, verdict), `condition ${i + 1} of: ${sentence}`).toBe(true)
     // Everything that the stop highlights must be in the picture. `n1>n2` names a message.
     const drawn = [
       'coordinators',
@@ -49,6 +53,7 @@ test.each(boards)('$name: the sentence of each stop is true at that moment', asy
 })
 
 test('recording fails if the condition of a stop never becomes true', async () => {
+  // Nobody writes x in this run.
   const stops = [
     createStop({
       sentence: 'x is 5.',

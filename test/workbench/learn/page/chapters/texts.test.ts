@@ -1,3 +1,4 @@
+/** Checks the chapters of the teaching page, and their texts in docs/learning/guide. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
@@ -39,18 +40,18 @@ test('the right choice is not usually the longest or the shortest', () => {
 describe.each(CHAPTERS)('$id', (chapter) => {
   const text = textOf(`${chapter.id}.md`)
 
-  test('the text has its title, a question, and its scenarios by name', () => {
+  test('the text has its title, asks for a prediction, and names its scenarios', () => {
     expect(text.split('\n')[0]).toBe(`# ${chapter.number} ${chapter.title}`)
     expect(text).toMatch(/\*\*Predict\.\*\*|## Predict/)
     for (const { title } of chapter.scenarios) expect(text, title).toContain(`**${title}**`)
   })
 
-  test('the exercises have hidden solutions', () => {
+  test('the exercises have at least two solutions, each folded away', () => {
     const [, exercises = ''] = text.split('## Exercises')
     const solutionCount = exercises.split('<details><summary>Solution</summary>').length - 1
     expect(solutionCount).toBeGreaterThanOrEqual(2)
-    expect(exercises.split('\n</details>\n').length - 1).toBe(solutionCount)
-    expect(text).not.toMatch(/^[ \t]+<\/?details>/m)
+    expect(exercises.split('\n</details>\n').length - 1, 'closing tags').toBe(solutionCount)
+    expect(text, 'no details tag is indented').not.toMatch(/^[ \t]+<\/?details>/m)
   })
 
   test('the text has 300 to 800 words, and cites a source unless it is the first chapter', () => {
@@ -58,6 +59,7 @@ describe.each(CHAPTERS)('$id', (chapter) => {
     expect(words).toBeGreaterThan(300)
     expect(words).toBeLessThan(800)
 
+    // A citation is a section of a paper, where CR is Chain Replication, or the paper by Herlihy and Wing.
     if (chapter.number > 1) expect(text).toMatch(/(CR|CRAQ|Raft|ZooKeeper) §|Herlihy/)
   })
 
@@ -99,9 +101,10 @@ test('the index lists every chapter', () => {
 
 test('the plan for lecturers names only scenarios that exist', () => {
   const titles = CHAPTERS.flatMap(({ scenarios }) => scenarios.map(({ title }) => title))
-  const [, table = ''] = textOf('lecturer.md').split('## 80 minutes')
-  const [plan = ''] = table.split('## How to ask')
+  const [, fromPlanOn = ''] = textOf('lecturer.md').split('## 80 minutes')
+  const [plan = ''] = fromPlanOn.split('## How to ask')
+  // The plan sets the title of a scenario in italics.
   const titlesInItalics = [...plan.matchAll(/\*([A-Z][^*]+)\*/g)].map(([, name = '']) => name)
-  expect(titlesInItalics.length).toBeGreaterThan(8)
+  expect(titlesInItalics.length, 'the plan was found').toBeGreaterThan(8)
   for (const name of titlesInItalics) expect(titles).toContain(name)
 })

@@ -1,4 +1,11 @@
-/** Tests what a student reads in the live Raft simulation of chapter 12, and how a run is rewound. */
+/**
+ * Tests what a student reads in the live Raft simulation of chapter 12, and how a run is rewound. A run
+ * begins with one of these setups:
+ * - `FREE_PLAY`: S1 leads term 1, and all five servers have its first entry.
+ * - `TWO_LEADERS`: the same with three servers. Its name comes from the challenge that starts there.
+ * - `LOST_MAJORITY_ENTRY`: nobody leads, and S5 is down. The terms of the entries are 1, 2 at S1 and S2;
+ *   1 at S3 and S4; and 1, 3 at S5.
+ */
 import { expect, test } from 'vitest'
 import type { LiveRaftAction } from '../../../../../workbench/learn/page/raft-board/live-raft-cluster.ts'
 import { LIVE_STEPS_MAX, LiveRaftRun } from '../../../../../workbench/learn/page/raft-board/live-raft-run.ts'
@@ -10,7 +17,13 @@ import {
   TWO_LEADERS,
 } from '../../../../../workbench/learn/page/raft-board/live-setups.ts'
 
-/** Performs actions such as `stop S1, advance, drop S2 S3`, and returns the sentences of their steps. */
+/**
+ * Performs actions such as `stop S1, advance, drop S2 S3`, and returns the sentences of their steps.
+ * - `advance` delivers the messages in flight. If there are none, it skips to the next timer.
+ * - `stop S1` and `start S1` crash and restart S1, and `submit S1` gives it a client's command.
+ * - `time-out S1` lets the election timer of S1 run out.
+ * - `cut S1 S2` cuts a link, and `drop S1 S2` drops the message that is on its way from S1 to S2.
+ */
 function play(run: LiveRaftRun, script: string): string[] {
   return script.split(', ').flatMap((words) => {
     const [type, server, other] = words.split(' ')
@@ -154,6 +167,7 @@ test('an action at an earlier step replaces the later ones, as if they had never
 
   const run = new LiveRaftRun(FREE_PLAY)
   play(run, 'stop S1, advance, advance, stop S3, advance')
+  // Go back to the state after `stop S1, advance`. At the last step, going forward is an `advance`.
   for (let i = 0; i < 3; i++) run.goBack()
   play(run, 'start S1')
   run.goForward()

@@ -1,6 +1,6 @@
 /**
  * Drives the live Raft simulation at random, and checks its sentences against the cores. The test makes its
- * own record of each core's state around each message, so it does not depend on the code that writes them.
+ * own record of each core's state around each message, so it does not depend on the narrator's code.
  */
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { RaftMessage } from '../../../../../coordinator/raft/messages.ts'
@@ -23,6 +23,7 @@ const SEED_COUNT = 150
 const STEP_COUNT = 80
 const SETUPS = [FREE_PLAY, FREE_PLAY_WITH_PRE_VOTES, LOST_MAJORITY_ENTRY, { ...TWO_LEADERS, preVotes: true }]
 
+/** Copies what the checks need from a core's state, which the core changes in place. */
 const copyState = ({
   role,
   term,
@@ -71,6 +72,7 @@ function recordDeliveries(): Delivery[] {
   return deliveries
 }
 
+/** Draws an action that is possible after this step. The chances only have to give a varied mix. */
 function randomAction(rng: Rng, { frame, canAdvance }: LiveRaftStep): LiveRaftAction {
   const { id: server, state, role } = rng.pick(frame.nodes)
   const other = rng.pick(frame.nodes.filter(({ id }) => id !== server)).id
@@ -157,10 +159,11 @@ class RunChecker {
   readonly #seenKinds: Set<string>
   /** Every request for a vote that has arrived. */
   readonly #requests: Delivery[] = []
-  /** The lost messages, each as its sender, its receiver and the cause: `S1 S2 cut`. */
+  /** The messages that did not arrive, each as its sender, its receiver and the cause: `S1 S2 cut`. */
   readonly #losses = new Set<string>()
   /** The elections that a sentence has reported as lost, such as `S1 3` for the candidate S1 of term 3. */
   readonly #defeats = new Set<string>()
+  /** The elections that were won, in the same form. */
   readonly #victories = new Set<string>()
 
   constructor(seenKinds: Set<string>) {
@@ -204,6 +207,7 @@ class RunChecker {
   #checkVotes({ sentences }: LiveRaftStep, deliveries: readonly Delivery[]): void {
     const requests = deliveries.filter(({ message }) => isVoteRequest(message))
     this.#requests.push(...requests)
+    // A sentence such as "S1 and S2 refuse S3: <reason>." makes one claim for each voter.
     const claims = sentences.flatMap((sentence) => {
       const [, voters = '', verb = '', candidate] =
         /^(.*?) (votes? for|would vote for|(?:refuses?|ignores?)(?: the pre-vote of)?) (S\d):/.exec(
@@ -211,6 +215,7 @@ class RunChecker {
         ) ?? []
       return serversIn(voters).map((voter) => ({ voter, verb, candidate, sentence }))
     })
+    /** Whether a claim names this request, its answer, and for a refusal a reason that is true. */
     const describes = ({ voter, verb, candidate, sentence }: (typeof claims)[number], request: Delivery) => {
       if (request.to !== voter || request.from !== candidate) return false
       if (/would|pre-vote/.test(verb) !== (request.message.type === 'pre-vote-request')) return false
@@ -222,10 +227,13 @@ class RunChecker {
       if (reason !== undefined) this.#seenKinds.add(request.answer === undefined ? 'ignored' : reason.name)
       return reason !== undefined
     }
-    expect(claims.filter((claim) => !requests.some((request) => describes(claim, request)))).toEqual([])
-    expect(requests.filter((request) => !claims.some((claim) => describes(claim, request)))).toEqual([])
+    const falseClaims = claims.filter((claim) => !requests.some((request) => describes(claim, request)))
+    const unreported = requests.filter((request) => !claims.some((claim) => describes(claim, request)))
+    expect(falseClaims).toEqual([])
+    expect(unreported).toEqual([])
   }
 
+  /** Records a defeat for each candidate of a split vote. */
   #noteSplitVote(sentence: string): void {
     const [, split = '', splitTerm] =
       /^The vote is split between (.*), and .* term (\d+)/.exec(sentence) ?? []
@@ -259,12 +267,20 @@ class RunChecker {
       const [, voteCount, reasons] = /(\d) of the \d votes that it needs: (.*)/.exec(explanation) ?? []
       if (reasons === undefined) continue
       const voters = reasons.split('; ').flatMap((reason) => this.#checkMissingVotes(reason, loser, term))
+      // The votes that the loser has, and those that the reasons explain, must add up to all servers.
       expect(Number(voteCount) + voters.length, sentence).toBe(frame.nodes.length)
     }
   }
 
-  /** Checks one of the reasons that a sentence gives for a defeat. Returns the voters that it names. */
+  /**
+   * Checks one of the reasons that a sentence gives for a defeat. Returns the voters that it names. The
+   * reason's last word tells which of three cases it is:
+   * - `down`, `cut` or `dropped`: the request did not reach the voter;
+   * - `lost`: the voter granted its vote, which did not reach the candidate;
+   * - any other: the voter refused.
+   */
   #checkMissingVotes(reason: string, candidate: string, term: string | undefined): readonly string[] {
+    // In "S4 and S5 voted for S2", the last server is not a voter.
     const voters = serversIn(reason.replace(/(for|leader|follows?) S\d$/, ''))
     const cause = /(down|cut|dropped|lost)$/.exec(reason)?.[1]
     if (cause !== undefined) this.#seenKinds.add(cause)
@@ -277,9 +293,9 @@ class RunChecker {
       const requests = this.#requests.filter((request) => request.to === voter && isOfThisElection(request))
       const label = `${candidate}, ${voter}: ${reason}`
       if (cause === undefined) {
-        const reasons = requests.filter((each) => !isGranted(each)).flatMap(trueReasons)
+        const refusals = requests.filter((each) => !isGranted(each)).flatMap(trueReasons)
         expect(
-          reasons.some(({ inDefeat }) => new RegExp(`${inDefeat}$`).test(reason)),
+          refusals.some(({ inDefeat }) => new RegExp(`${inDefeat}$`).test(reason)),
           label,
         ).toBe(true)
       } else if (cause === 'lost') {
@@ -296,6 +312,7 @@ class RunChecker {
     return voters
   }
 
+  /** Checks a sentence that reports a refused append, or a commit, against the deliveries of its step. */
   #checkReplication(sentence: string, deliveries: readonly Delivery[]): void {
     const [, followers = '', leader, found, index, term] =
       /^(.*?) refuses? .* of (S\d): .* (no entry|term \d+) at index (\d+), where the leader has term (\d+)/.exec(
@@ -358,6 +375,7 @@ test(`in ${SEED_COUNT} random runs, every vote and every defeat is reported with
       previous = step
     }
   }
+  // Every kind of sentence must have occurred. Otherwise its check has never run.
   const refusals = ['higherTerm', 'leads', 'hearsLeader', 'ignored', 'voted', 'follows', 'lastTerm', 'length']
   const otherDefeats = ['split', 'no majority', 'down', 'cut', 'dropped', 'lost']
   expect([...seenKinds].sort()).toEqual([...refusals, ...otherDefeats, 'conflict'].sort())

@@ -1,3 +1,7 @@
+/**
+ * Tests two pages of the lab server in a browser: the live page, which shows a running cluster, and the page
+ * on which a student tries out the solution of a lab.
+ */
 import { existsSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import type { Browser, Page } from 'playwright-core'
@@ -15,7 +19,7 @@ const { loadSubmission }: typeof import('../../../../../workbench/learn/grade/lo
     fileURLToPath(new URL('../../../../../dist/workbench/learn/grade/load-submission.js', import.meta.url))
   )
 
-const PAGE = fileURLToPath(new URL('../../../../../dist/page/', import.meta.url))
+const PAGE_DIRECTORY = fileURLToPath(new URL('../../../../../dist/page/', import.meta.url))
 
 /**
  * A browser script that records whether the page ever shows a process's state as unknown. Without the script,
@@ -27,7 +31,7 @@ const WATCH_FOR_UNKNOWN_STATE = `new MutationObserver(() => {
 
 let browser: Browser
 beforeAll(async () => {
-  if (!existsSync(PAGE)) throw new Error('the page is not built: npm run build')
+  if (!existsSync(PAGE_DIRECTORY)) throw new Error('the page is not built: npm run build')
   browser = await startBrowser()
 })
 afterAll(() => browser?.close())
@@ -44,7 +48,7 @@ async function serveFakeCluster() {
   const controlCalls: string[] = []
   const lab = await startLabServer({
     port: 0,
-    pageDirectory: PAGE,
+    pageDirectory: PAGE_DIRECTORY,
     everyMs: 50,
     watch: { addresses: processes.map(({ address }) => address) },
     health: async () => ({
@@ -111,6 +115,7 @@ test('the page shows a live cluster, reports a death, and kills a process by its
   if (process.env['SCREENSHOT'] !== undefined) await page.screenshot({ path: process.env['SCREENSHOT'] })
   await expectLegendHidesLine(page)
 
+  // Only n2 has buttons, because `controls` lists no other process.
   expect(await page.getByRole('button', { name: 'kill n1' }).count()).toBe(0)
   await page.getByRole('button', { name: 'kill n2' }).click()
   await page.getByRole('group', { name: 'server n2, does not answer' }).waitFor()
@@ -118,6 +123,7 @@ test('the page shows a live cluster, reports a death, and kills a process by its
   await page.getByRole('button', { name: 'restart n2' }).click()
   await expect.poll(() => controlCalls).toEqual(['kill n2', 'restart n2'])
 
+  // The page first calls the state of a hanging process unknown, and then counts the process as dead.
   coordinator.hangs = true
   await page.getByText('no coordinator leads').first().waitFor()
   expect(await page.evaluate('window.hasShownUnknownState')).toBe(true)
@@ -141,7 +147,7 @@ async function openStudentPage(file: string) {
   const backend = new LabPageBackend(() => loadSubmission(file, LONG_TIMEOUT_MS), seedCount)
   const lab = await startLabServer({
     port: 0,
-    pageDirectory: `${PAGE}../student-page`,
+    pageDirectory: `${PAGE_DIRECTORY}../student-page`,
     student: (body) => backend.answer(body),
   })
   onTestFinished(() => lab.close().finally(() => backend.close()))
@@ -154,6 +160,7 @@ async function openStudentPage(file: string) {
 }
 
 test('a student delivers messages one by one, sees a stale read, corrects the file, and sees it pass', async () => {
+  // The bug: a replica with a dirty value never asks the tail.
   const file = handIn('replica.py', solved('lab-2.py').replace('if is_dirty:', 'if False:'))
   const { lab, page, box, press } = await openStudentPage(file)
   await page.getByText('55 of 100 points').waitFor()
@@ -166,9 +173,11 @@ test('a student delivers messages one by one, sees a stale read, corrects the fi
   await press('Next')
   await box('n3').locator('.value.is-clean', { hasText: 'x=v1' }).waitFor()
 
+  // The write has committed at n3, but n1 still has it as dirty, and answers with the old value.
   await box('n1').getByRole('button', { name: 'get x' }).click()
   await page.getByText('Step 4 violates “The history is linearizable”: get x (#2)').waitFor()
 
+  // Undo the read. Then open the failing run that the grader has found.
   await page.keyboard.press('ArrowLeft')
   await page.getByText('violated no property').waitFor()
   await press('Show the run that fails')
@@ -195,17 +204,25 @@ export function onAppendEntries(log, { prevIndex, prevTerm, entries }) {
 
 test('lab 4 can be stepped through, and each line of console.log is beside the step that printed it', async () => {
   const { page, box, press } = await openStudentPage(handIn('backup.ts', WRONG_LAB_4_SOLUTION))
+  // The numbers are the terms of the entries. The leader has 4 6 6 6, so its `nextIndex` begins at 5.
   await press('the follower has 4 5 5')
   await press('Deliver from the leader')
   await press('Deliver from the follower')
   await box('leader').getByText('nextIndex 4').waitFor()
+  // `.open` marks an entry that differs from the leader's. Its title has its index and its term.
   expect(await box('follower').locator('.entry.open title').allTextContents()).toEqual([
     '2: term 5',
     '3: term 5',
   ])
-  const printed = 'follower prints: asked for 4\nfollower prints: I have 3'
-  expect(await page.locator('td code').allTextContents()).toEqual(['', printed, '', ''])
+  // The table lists the newest step first.
+  expect(await page.locator('td code').allTextContents()).toEqual([
+    '', // the leader gets the reply
+    'follower prints: asked for 4\nfollower prints: I have 3', // the follower gets the request
+    '', // the logs are chosen
+    '', // the leader is elected
+  ])
 
+  // Five more deliveries repair the follower's log. The next one repeats an old message.
   for (let i = 0; i < 5; i++) await page.keyboard.press('ArrowRight')
   await box('follower').locator('.entry', { hasText: '4: term 6' }).waitFor()
   await press('Next')
@@ -215,8 +232,12 @@ test('lab 4 can be stepped through, and each line of console.log is beside the s
   await page.getByText('Step 1 of').waitFor()
 })
 
-test('a file with a syntax error is reported as unreadable, although the compiler emits a script for it', async () => {
+test('a file with a syntax error is reported, and not graded', async () => {
   // Cut off the closing brace.
   const { page } = await openStudentPage(handIn('backup.ts', WRONG_LAB_4_SOLUTION.slice(0, -1)))
+  // The message depends on the version of Node. An older one leaves the types to the TypeScript compiler,
+  // which "cannot read it" but emits a script anyway. A newer one strips them itself, and the file
+  // "cannot be loaded".
+  // A grade would be in an `h2`, and Playwright fails if a locator finds two elements.
   expect(await page.locator('.notice, h2').textContent()).toMatch(/cannot read it|cannot be loaded/)
 })

@@ -1,3 +1,7 @@
+/**
+ * Tests `catenary lab --export`, which writes the guide as a static site. Each stop (a moment at which a
+ * scenario pauses) becomes a picture with a caption.
+ */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import {
@@ -34,6 +38,7 @@ function modesIn(folder: string): string[] {
   return [...new Set(names.map((name) => (statSync(join(folder, name)).mode & 0o777).toString(8)))].sort()
 }
 
+/** Returns how many pictures the export must have for a scenario. */
 function stopCountOf(scenario: ChapterScenario): number {
   // A history is shown once without its verdict, and once with it.
   if (scenario.kind === 'history') return 2
@@ -75,7 +80,7 @@ describe('the exported site', () => {
       expect(read(name)).not.toContain('<script')
       for (const [, file = '', fragment] of read(name).matchAll(LOCAL_LINK)) {
         expect(existsSync(join(site, 'guide', file)), `${name}: ${file}`).toBe(true)
-        if (fragment) expect(parseGuideUrlFragment(fragment).type).toBe('valid')
+        if (fragment) expect(parseGuideUrlFragment(fragment).type, `${name}: #${fragment}`).toBe('valid')
       }
     }
   })
@@ -87,6 +92,7 @@ describe('the exported site', () => {
     expect(oldClean).toMatch(
       /n3 has committed (\w).*"value is-dirty".*?<text>\1<.*highlighted[^>]*data-node="n3".*"value is-clean".*?<text>\1</,
     )
+    // The caption also speaks of the ack that is on its way. The class `letter` marks a message.
     expect(oldClean).toMatch(/"letter is-ack highlighted".*?<title>ack 6, n2 to n1/)
   })
 
@@ -128,7 +134,7 @@ test('the files and folders follow the umask, even when they replace an earlier 
   expect(modesIn(site)).toEqual(['644', '755'])
 })
 
-test('a private folder with other files stays private', async () => {
+test('an export into a private folder that has other files leaves that folder private', async () => {
   const home = newFolder()
   writeFileSync(join(home, 'diary'), '')
   chmodSync(home, 0o700)
@@ -149,5 +155,5 @@ test('the command uses the umask of the shell, and not the private one of other 
     command.kill('SIGKILL')
     await ended
   }
-  expect(modesIn(parent)).toEqual(['640', '750'])
+  expect(modesIn(parent), 'the modes of files and of folders under umask 027').toEqual(['640', '750'])
 })

@@ -1,3 +1,7 @@
+/**
+ * Tests the lab server over HTTP. Each event of its stream has a snapshot of the cluster, and new lines of
+ * the story, which lists the cluster's changes in words.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { request } from 'node:http'
 import { connect as connectTcp } from 'node:net'
@@ -27,6 +31,7 @@ async function startLab(options: Partial<LabServerOptions>): Promise<RunningLabS
   return lab
 }
 
+/** Starts the chain c0 with n1, n2 and n3 in epoch 3, and one coordinator, which leads term 2. */
 async function startFakeCluster() {
   const processes = {
     n1: await fakeProcess(serverStatus('n1')),
@@ -142,13 +147,16 @@ describe('a cluster', () => {
     await nextEvent(lab)
 
     await n2.kill()
-    const dead = await waitForEvent(lab, ({ snapshot }) => snapshot.servers[1]?.answers === false)
-    expect(dead.snapshot.servers).toHaveLength(3)
+    const dead = await waitForEvent(lab, ({ snapshot }) =>
+      snapshot.servers.some(({ name, answers }) => name === 'n2' && !answers),
+    )
+    expect(dead.snapshot.servers, 'n2 is still listed').toHaveLength(3)
 
     n1.status = serverStatus('n1', { epoch: 4, members: ['n1', 'n3'] })
     n3.status = serverStatus('n3', { epoch: 4, members: ['n1', 'n3'] })
     await waitForEvent(lab, ({ snapshot }) => snapshot.chains[0]?.epoch === 4)
     const { story } = await nextEvent(lab)
+    // A new stream begins with the whole story. Its first two lines describe the healthy cluster.
     expect(story.slice(2).map(({ text }) => text)).toEqual([
       'n2 no longer answers',
       'n2 was dropped; c0 is now n1, n3 at epoch 4',
@@ -163,7 +171,7 @@ describe('a cluster', () => {
     const late = await poller.poll()
     expect(late.snapshot.coordinators).toMatchObject([{ answers: true, isLate: true, role: 'leader' }])
     expect(late.story.filter(({ kind }) => kind === 'bad')).toEqual([])
-    expect((await poller.poll()).story).toEqual([])
+    expect((await poller.poll()).story, 'after the second missed poll').toEqual([])
     const silent = await poller.poll()
     expect(silent.story.map(({ text }) => text)).toContain('coordinator-1 no longer answers')
   })
@@ -187,8 +195,11 @@ describe('a cluster', () => {
       },
     })
     const { snapshot } = await nextEvent(lab)
-    expect(snapshot.unidentified.map(({ answers }) => answers)).toEqual([false, false, false])
-    expect(snapshot.unidentified[2]?.name).toBe('n3')
+    expect(snapshot.unidentified).toMatchObject([
+      { address: wrongTypes.address, answers: false },
+      { address: malformedReplicas.address, answers: false },
+      { address: gone.address, answers: false, name: 'n3' },
+    ])
     expect(snapshot.servers).toEqual([])
   })
 })
@@ -208,7 +219,7 @@ describe('buttons', () => {
       body: typeof body === 'string' ? body : JSON.stringify(body),
     })
 
-  test('kill and restart the processes that were started here, and need the token', async () => {
+  test('kill and restart the processes that were started here, and bad requests are refused', async () => {
     const { addresses } = await startFakeCluster()
     const lab = await startLab({ watch: { addresses }, controls })
     const token = (await nextEvent(lab)).controls?.token
@@ -216,24 +227,28 @@ describe('buttons', () => {
     expect((await post(lab, { token, process: 'n1', do: 'restart' })).status).toBe(204)
     expect(controlCalls).toEqual(['kill n1', 'restart n1'])
 
-    const badRequests: [status: number, body: unknown][] = [
-      [403, { token: 'x', process: 'n1', do: 'kill' }],
-      [404, { token, process: 'n2', do: 'kill' }],
-      [400, { token, process: 'n1', do: 'format' }],
-      [400, '{'],
-      [400, 'null'],
-      [400, 'x'.repeat(5000)],
+    const killN1 = { token, process: 'n1', do: 'kill' }
+    const badRequests = [
+      { flaw: 'a wrong token', status: 403, body: { ...killN1, token: 'x' } },
+      { flaw: 'a process that was not started here', status: 404, body: { ...killN1, process: 'n2' } },
+      { flaw: 'an unknown action', status: 400, body: { ...killN1, do: 'format' } },
+      { flaw: 'broken JSON', status: 400, body: '{' },
+      { flaw: 'JSON that is not an object', status: 400, body: 'null' },
+      { flaw: 'too long a body', status: 400, body: { ...killN1, padding: 'x'.repeat(5000) } },
     ]
-    for (const [status, body] of badRequests) expect((await post(lab, body)).status).toBe(status)
+    for (const { flaw, status, body } of badRequests)
+      expect((await post(lab, body)).status, flaw).toBe(status)
 
-    busy = 'just now'
-    expect((await post(lab, { token, process: 'n1', do: 'kill' })).status).toBe(409)
-    expect(controlCalls).toHaveLength(2)
-    expect((await fetch(`http://127.0.0.1:${lab.port}/live/act`)).status).toBe(405)
+    busy = 'a process is restarting'
+    expect((await post(lab, killN1)).status, 'while the controls are busy').toBe(409)
+    expect(controlCalls, 'no refused request had an effect').toEqual(['kill n1', 'restart n1'])
+    expect((await fetch(`http://127.0.0.1:${lab.port}/live/act`)).status, 'a GET').toBe(405)
   })
 
-  test('are absent for a cluster that was started elsewhere', async () => {
+  test('are refused for a cluster that was started elsewhere', async () => {
     const lab = await startLab({})
-    expect((await post(lab, { token: '', process: 'n1', do: 'kill' })).status).toBe(403)
+    const response = await post(lab, { token: '', process: 'n1', do: 'kill' })
+    expect(response.status).toBe(403)
+    expect(await response.text()).toContain('not started here')
   })
 })

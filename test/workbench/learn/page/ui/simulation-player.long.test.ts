@@ -8,6 +8,7 @@ import { SimulationPlayer } from '../../../../../workbench/learn/page/ui/run/sim
 const FRAME_MS = 50
 /** The longest time for which a visitor should watch before the next stop. */
 const PLAY_MS_MAX = 7000
+/** The callback of the animation frame that the player has requested last. */
 let draw: ((now: number) => void) | null = null
 
 beforeEach(() => {
@@ -31,12 +32,14 @@ async function play(player: SimulationPlayer): Promise<void> {
   }
 }
 
+/** The ways in which a visitor can get from one stop to the next one, which is at `toMs`. */
 const WAYS_TO_ADVANCE: Readonly<Record<string, (player: SimulationPlayer, toMs: number) => Promise<void>>> = {
   played: play,
   stepped: async (player, toMs) => {
     while (player.nowMs < toMs) await player.step()
   },
   rewound: async (player, toMs) => {
+    // Go to the end, then back to an earlier time, and then forward to the stop.
     for (const atMs of [Infinity, toMs / 2, toMs]) await player.seek(atMs)
   },
 }
@@ -55,6 +58,7 @@ const plainRun = ({ options, actions }: BoardScenario, untilMs: number) =>
     { untilMs },
   )
 
+/** The guide's scenarios that run on a board, which is a simulated cluster. */
 const SCENARIOS = CHAPTERS.flatMap(({ id, scenarios }) =>
   scenarios.flatMap((scenario) =>
     scenario.kind === 'board' ? [{ name: `${id}: ${scenario.title}`, scenario }] : [],
@@ -86,6 +90,7 @@ test('a guided run that the visitor changes loses its stops, but still runs its 
   const scenario = SCENARIOS.find((each) => each.scenario.id === 'old-clean')?.scenario
   if (scenario === undefined) throw new Error('chapter 7 has changed')
   const player = new SimulationPlayer()
+  // This caches a recording. The visitor's action changes its board, so the second load must not reuse it.
   player.prepare(scenario)
   await player.loadGuidedRun(scenario, 0)
   // A clock rate of 1 changes nothing, but any action of the visitor ends the guided run.

@@ -22,7 +22,7 @@ afterEach(() => {
 
 test('a run that is paused and played again before the next frame has one frame loop', () => {
   const player = new SimulationPlayer()
-  player.board = {} as Board
+  player.board = {} as Board // a stand-in is enough, because no frame is ever drawn
   player.play()
   player.pause()
   player.play()
@@ -35,5 +35,5 @@ test('a guided run whose recording has failed is recorded again', async () => {
   const player = new SimulationPlayer()
   expect(await player.prepare(script)).toBeNull()
   await player.prepare(script)
-  expect(open).toHaveBeenCalledTimes(2)
+  expect(open, 'each recording opens a board').toHaveBeenCalledTimes(2)
 })

@@ -15,6 +15,7 @@ type Importance = 'decisive' | 'news' | 'routine'
  * template, `{who}` stands for the names of the servers, and `{a|b}` for a singular and a plural.
  */
 interface Statement {
+  /** The name of the server, or '' if the statement is about no particular server. */
   readonly who: string
   readonly template: string
 }

@@ -23,7 +23,10 @@ export function renderOperationHistoryPictures(bars: readonly OperationTimeBar[]
   ]
 }
 
-/** With a verdict, it also marks the operations at fault, and the moments at which operations took effect. */
+/**
+ * Draws a row for each operation. With a verdict, it also marks the operations at fault, and the moments at
+ * which operations took effect.
+ */
 function drawBars(bars: readonly OperationTimeBar[], verdict: OperationBarsVerdict | null): string {
   const rows = bars.map((bar, i) => {
     const { client, kind, value, from, to } = bar

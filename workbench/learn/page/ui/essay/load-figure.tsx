@@ -40,7 +40,7 @@ const useLanes = createRecordingHook((load: EssayLoad) => recordLoad(load, yield
 
 /**
  * A figure with one button for each load. While it is in view, it plays the loads in order. A load with a
- * question plays only after the reader has guessed its winner.
+ * question plays only after the visitor has guessed its winner.
  */
 export function LoadFigure({ loads }: { readonly loads: readonly [EssayLoad, ...EssayLoad[]] }) {
   const { element, isNearViewport, isInView } = useVisibility()
@@ -57,7 +57,7 @@ export function LoadFigure({ loads }: { readonly loads: readonly [EssayLoad, ...
   const load = loads[chosen] ?? loads[0]
   const { conditions, shows, quiz } = load
   const recorded = useLanes(isNearViewport ? load : null)
-  // Just after the reader has chosen another load, `recorded` still belongs to the previous one.
+  // Just after the visitor has chosen another load, `recorded` still belongs to the previous one.
   const lanes = recorded?.input === load ? recorded.recording : null
   const timeline = timelineOf(load)
   const { nowMs, sentence, isAtEnd, isAtQuestion } = playbackPosition(playback, timeline)

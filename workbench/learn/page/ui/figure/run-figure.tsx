@@ -29,7 +29,7 @@ export function RunFigure(props: RunFigureProps) {
   const { layers, withControls = (machine) => machine, messageControl } = props
   const page = usePageStore()
   const { board } = page.player
-  const { pinned: pinnedId, routine } = page.state
+  const { pinned: pinnedId, routine: wantsRoutineMessages } = page.state
   const nowMs = useShownTime()
   const [hoveredId, setHoveredId] = useState<number | null>(null)
   // The name of the process whose fault menu is open.
@@ -43,7 +43,7 @@ export function RunFigure(props: RunFigureProps) {
   const { view, verdict } = board
   // Only the detailed view has the `logs` layer.
   const isDetailed = layers.logs === true
-  const showsRoutine = routine && isDetailed
+  const showsRoutine = wantsRoutineMessages && isDetailed
   const basePicture = clusterPicture(view, { ...props, nowMs, culprits: verdict.culprits, showsRoutine })
 
   /** Makes a client selectable as the sender of requests. Any other machine gets a button for its faults. */

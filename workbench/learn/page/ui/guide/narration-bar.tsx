@@ -242,7 +242,7 @@ function StopSelector({ at, count, onGo }: Required<Pick<NarrationBarProps, 'at'
 }
 
 /** Added to a stop's index to tell `NarrationBar` that playback is between that stop and the next. */
-const BETWEEN_STOPS = 0.5
+export const BETWEEN_STOPS = 0.5
 
 /** The bar with the sentence and the step buttons, for a scenario that runs in the simulated cluster. */
 export function SimulationNarrationBar() {

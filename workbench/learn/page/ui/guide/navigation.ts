@@ -54,7 +54,7 @@ export async function openGuidePosition(
     route: { type: 'board' },
     revealed: quiz === 'answer' ? new Set([...state.revealed, chapter.id]) : state.revealed,
   })
-  player.dismiss()
+  player.dismissError()
   if (scenario?.kind !== 'board') player.pause()
   else if (loadedRun === null) await player.loadGuidedRun(scenario, stop)
   else await player.goTo((loadedRun.stops[stop] ?? loadedRun.stops.at(-1))?.atMs ?? 0)

@@ -1,10 +1,6 @@
 import { useLayoutEffect, useMemo } from 'preact/hooks'
 import type { SpaceTimeArrowView } from '../../board/view.ts'
-import {
-  assignCausalRoundsToMessages,
-  type SlideshowFrame,
-  type SlideshowNode,
-} from '../../slideshow/frame.ts'
+import { assignWavesToMessages, type SlideshowFrame, type SlideshowNode } from '../../slideshow/frame.ts'
 import {
   diagramHeightPx,
   drawSpaceTimeDiagram,
@@ -92,10 +88,10 @@ const rowOf = ({ id, state }: SlideshowNode): SpaceTimeProcessRow => ({
 /** Places the messages of all frames on the time axis. Within a frame, a reply follows its request. */
 function arrowsOf(frames: readonly SlideshowFrame[]): readonly SpaceTimeArrowView[] {
   return frames.flatMap(({ arrows }, frameIndex) => {
-    const rounds = assignCausalRoundsToMessages(arrows)
-    const roundWidth = ARROW_SHARE_OF_FRAME / (Math.max(0, ...rounds) + 1)
+    const waveIndexes = assignWavesToMessages(arrows)
+    const waveWidth = ARROW_SHARE_OF_FRAME / (Math.max(0, ...waveIndexes) + 1)
     return arrows.map(({ from, to, label, tone, outcome }, i): SpaceTimeArrowView => {
-      const sentMs = frameIndex + (rounds[i] ?? 0) * roundWidth
+      const sentMs = frameIndex + (waveIndexes[i] ?? 0) * waveWidth
       return {
         id: frameIndex * ARROW_IDS_PER_FRAME + i,
         from,
@@ -106,7 +102,7 @@ function arrowsOf(frames: readonly SlideshowFrame[]): readonly SpaceTimeArrowVie
         plane: 'chain',
         tone,
         sentMs,
-        receivedMs: sentMs + roundWidth,
+        receivedMs: sentMs + waveWidth,
         lost: outcome === 'lost',
         routine: false,
       }

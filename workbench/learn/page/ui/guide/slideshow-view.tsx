@@ -27,7 +27,7 @@ interface FrameAnimation {
   readonly wavesPlayed: number
 }
 
-/** Displays a precomputed scenario frame by frame, like slides. */
+/** Displays a precomputed scenario frame by frame. Each frame is one stop of the narration bar. */
 export function SlideshowView({ scenario }: { readonly scenario: SlideshowScenario }) {
   const [frames, setFrames] = useState<readonly SlideshowFrame[]>(() => scenario.frames())
   const pictures = useMemo(() => frames.map((each) => framePicture(each)), [frames])

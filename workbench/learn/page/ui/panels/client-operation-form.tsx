@@ -104,7 +104,7 @@ export const ClientOperationForm = memo(({ clients, servers, chosenClient }: Cli
           label="expect"
           value={draft.expect}
           onChange={(expect) => change({ expect })}
-          hint="absent"
+          placeholder="absent"
         />
       )}
       {type !== 'get' && type !== 'delete' && (

@@ -10,9 +10,10 @@ const REPOSITORY_ROOT = '../../../../../'
  */
 const SOURCES: Readonly<Record<string, string>> = import.meta.glob(
   [
-    '../../../../../chain/{link-downstream,link-upstream,read-path,write-path,configuration,step}.ts',
+    '../../../../../chain/{barrier,commit,link-downstream,link-upstream,read-path,write-path,configuration,step}.ts',
     '../../../../../chain/recovery/snapshot-outgoing.ts',
     '../../../../../coordinator/raft/{election,acceptance,replication,snapshot,read-index,step}.ts',
+    '../../../../../workbench/protocols/abd/core/{operations,replica}.ts',
   ],
   { query: '?raw', import: 'default', eager: true },
 )

@@ -18,21 +18,24 @@ import {
   timeAtCanvasX,
 } from './space-time-drawing.ts'
 
-const ZOOM_WIDTHS_MS = [50, 100, 250, 500, 1000, 3000, 10_000, 60_000]
-const DEFAULT_WIDTH_MS = 500
+/** The virtual time that the diagram shows from edge to edge, at each zoom level. */
+const ZOOM_DURATIONS_MS = [50, 100, 250, 500, 1000, 3000, 10_000, 60_000]
+const DEFAULT_DURATION_MS = 500
 /** The share of the width that stays empty to the right of the present. */
 const FUTURE_SHARE = 0.06
 /** The speed of a guided run varies, so its zoom is chosen for this fixed speed. */
 const GUIDED_RUN_ZOOM_SPEED = 0.2
 const ARROWS_LISTED_MAX = 12
+/** A key or a button scrolls by this share of the width. A positive share scrolls into the past. */
 const SCROLL_SHARE_BY_KEY: Readonly<Record<string, number>> = { ArrowLeft: 0.2, ArrowRight: -0.2 }
+const BUTTON_SCROLL_SHARE = 0.5
 
 const SHOWN_REAL_MS = 5000
 
 /** Chooses the zoom level that shows about `SHOWN_REAL_MS` of real time at this playback speed. */
 const zoomFor = (speed: number): number => {
-  const index = ZOOM_WIDTHS_MS.findIndex((width) => width >= speed * SHOWN_REAL_MS)
-  return index < 0 ? ZOOM_WIDTHS_MS.length - 1 : index
+  const index = ZOOM_DURATIONS_MS.findIndex((durationMs) => durationMs >= speed * SHOWN_REAL_MS)
+  return index < 0 ? ZOOM_DURATIONS_MS.length - 1 : index
 }
 
 const timeText = (ms: number): string => (ms < 1000 ? `${ms} ms` : `${ms / 1000} s`)
@@ -53,14 +56,14 @@ interface SpaceTimeProps {
 
 /** The part of the run that the diagram shows. */
 interface VisibleRange {
-  readonly widthMs: number
+  readonly durationMs: number
   /** How far the diagram is scrolled into the past: the time between its right edge and the present. */
   readonly scrollBackMs: number
 }
 
-function spanAt(nowMs: number, { widthMs, scrollBackMs }: VisibleRange): TimeSpan {
-  const toMs = Math.max(widthMs, nowMs + widthMs * FUTURE_SHARE) - scrollBackMs
-  return { fromMs: toMs - widthMs, toMs }
+function spanAt(nowMs: number, { durationMs, scrollBackMs }: VisibleRange): TimeSpan {
+  const toMs = Math.max(durationMs, nowMs + durationMs * FUTURE_SHARE) - scrollBackMs
+  return { fromMs: toMs - durationMs, toMs }
 }
 
 /**
@@ -70,20 +73,20 @@ function spanAt(nowMs: number, { widthMs, scrollBackMs }: VisibleRange): TimeSpa
 export function SpaceTimeDiagram({ view, verdict }: SpaceTimeProps) {
   const { player } = usePageStore()
   // Null means that the zoom follows the playback speed.
-  const [chosenZoom, setZoom] = useState<number | null>(null)
+  const [chosenZoom, setChosenZoom] = useState<number | null>(null)
   const zoom = chosenZoom ?? zoomFor(player.guidedRun === null ? player.speed : GUIDED_RUN_ZOOM_SPEED)
   const [scrollBackMs, setScrollBackMs] = useState(0)
-  const widthMs = ZOOM_WIDTHS_MS[zoom] ?? DEFAULT_WIDTH_MS
-  const { canvas, width, height } = useDiagram({ view, verdict, widthMs, scrollBackMs })
+  const durationMs = ZOOM_DURATIONS_MS[zoom] ?? DEFAULT_DURATION_MS
+  const { canvas, width, height } = useDiagram({ view, verdict, durationMs, scrollBackMs })
   const scrollBack = (ms: number) => setScrollBackMs(Math.max(0, Math.min(player.nowMs, scrollBackMs + ms)))
   const onKey = (event: KeyboardEvent) => {
     const share = SCROLL_SHARE_BY_KEY[event.key]
     if (share === undefined) return
     event.preventDefault()
-    scrollBack(share * widthMs)
+    scrollBack(share * durationMs)
   }
   const onClick = (event: MouseEvent) => {
-    const atMs = timeAtCanvasX(event.offsetX, width, spanAt(player.nowMs, { widthMs, scrollBackMs }))
+    const atMs = timeAtCanvasX(event.offsetX, width, spanAt(player.nowMs, { durationMs, scrollBackMs }))
     if (atMs === null) return
     setScrollBackMs(0)
     void player.goTo(atMs)
@@ -91,10 +94,10 @@ export function SpaceTimeDiagram({ view, verdict }: SpaceTimeProps) {
   return (
     <div class="space-time">
       <Toolbar
-        widthMs={widthMs}
+        durationMs={durationMs}
         isAtPresent={scrollBackMs === 0}
-        onZoom={(by) => setZoom(Math.max(0, Math.min(ZOOM_WIDTHS_MS.length - 1, zoom + by)))}
-        onScrollBack={(by) => scrollBack(by * widthMs)}
+        onZoom={(by) => setChosenZoom(Math.max(0, Math.min(ZOOM_DURATIONS_MS.length - 1, zoom + by)))}
+        onScrollBack={(share) => scrollBack(share * durationMs)}
       />
       <canvas
         ref={canvas}
@@ -106,14 +109,14 @@ export function SpaceTimeDiagram({ view, verdict }: SpaceTimeProps) {
         onClick={onClick}
       />
       {!player.playing && (
-        <RecentMessages arrows={player.board?.arrows(player.nowMs - widthMs, player.nowMs) ?? []} />
+        <RecentMessages arrows={player.board?.arrows(player.nowMs - durationMs, player.nowMs) ?? []} />
       )}
     </div>
   )
 }
 
-/** Keeps the canvas painted. */
-function useDiagram({ view, verdict, widthMs, scrollBackMs }: SpaceTimeProps & VisibleRange) {
+/** Repaints the diagram whenever the shown moment moves. Returns the canvas's ref and its size in pixels. */
+function useDiagram({ view, verdict, durationMs, scrollBackMs }: SpaceTimeProps & VisibleRange) {
   const page = usePageStore()
   const { player } = page
   const { element: canvas, width } = useElementWidth<HTMLCanvasElement>()
@@ -129,7 +132,7 @@ function useDiagram({ view, verdict, widthMs, scrollBackMs }: SpaceTimeProps & V
       // During playback, redraw only every second frame. That is enough for a diagram.
       if (canvas.current === null || board === null || (player.playing && isOddFrame)) return
       colours ??= readDiagramColours(canvas.current)
-      const span = spanAt(nowMs, { widthMs, scrollBackMs })
+      const span = spanAt(nowMs, { durationMs, scrollBackMs })
       const showsCoordinatorMessages = player.guidedRun === null || page.state.routine
       const arrows = board
         .arrows(span.fromMs, Math.min(span.toMs, nowMs))
@@ -155,7 +158,7 @@ function useDiagram({ view, verdict, widthMs, scrollBackMs }: SpaceTimeProps & V
     [
       names.join(),
       width,
-      widthMs,
+      durationMs,
       scrollBackMs,
       page.state.effectiveTheme,
       verdict,
@@ -167,12 +170,13 @@ function useDiagram({ view, verdict, widthMs, scrollBackMs }: SpaceTimeProps & V
 }
 
 function Toolbar(props: {
-  readonly widthMs: number
+  readonly durationMs: number
   readonly isAtPresent: boolean
-  readonly onZoom: (by: number) => void
-  readonly onScrollBack: (by: number) => void
+  /** Receives -1 to zoom in by one level, and 1 to zoom out. */
+  readonly onZoom: (by: -1 | 1) => void
+  readonly onScrollBack: (share: number) => void
 }) {
-  const { widthMs, isAtPresent, onZoom, onScrollBack } = props
+  const { durationMs, isAtPresent, onZoom, onScrollBack } = props
   const page = usePageStore()
   return (
     <div class="space-time-tools">
@@ -182,13 +186,18 @@ function Toolbar(props: {
       <button type="button" onClick={() => onZoom(1)} aria-label="farther">
         −
       </button>
-      <button type="button" onClick={() => onScrollBack(0.5)} aria-label="earlier">
+      <button type="button" onClick={() => onScrollBack(BUTTON_SCROLL_SHARE)} aria-label="earlier">
         ←
       </button>
-      <button type="button" onClick={() => onScrollBack(-0.5)} aria-label="later" disabled={isAtPresent}>
+      <button
+        type="button"
+        onClick={() => onScrollBack(-BUTTON_SCROLL_SHARE)}
+        aria-label="later"
+        disabled={isAtPresent}
+      >
         →
       </button>
-      <span class="hint">{timeText(widthMs)} across; click to go to a moment</span>
+      <span class="hint">{timeText(durationMs)} across; click to go to a moment</span>
       <Checkbox
         text="heartbeats, too"
         on={page.state.routine}

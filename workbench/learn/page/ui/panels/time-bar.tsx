@@ -5,6 +5,7 @@ import { memo } from '../parts/memo.tsx'
 import { Select } from '../parts/select.tsx'
 import { type PageStore, useAnimationPainter, usePageStore } from '../run/page-store.ts'
 
+/** The virtual time that passes in one unit of real time, slowest first. */
 export const PLAYBACK_SPEEDS: readonly (readonly [speed: number, label: string])[] = [
   [0.02, '1/50'],
   [0.05, '1/20'],
@@ -15,37 +16,37 @@ export const PLAYBACK_SPEEDS: readonly (readonly [speed: number, label: string])
   [100, '100'],
 ]
 
-export const JUMP_TO_EVENT_CHOICES: readonly (readonly [
-  kind: JumpTargetEventKind,
-  label: string,
-  key: string,
-])[] = [
-  ['reconfiguration', 'reconfiguration', 'r'],
-  ['dirty-read', 'dirty read', 'd'],
-  ['election', 'election', 'e'],
+interface JumpChoice {
+  readonly kind: JumpTargetEventKind
+  readonly label: string
+  /** The keyboard shortcut. */
+  readonly key: string
+}
+
+export const JUMP_TO_EVENT_CHOICES: readonly JumpChoice[] = [
+  { kind: 'reconfiguration', label: 'reconfiguration', key: 'r' },
+  { kind: 'dirty-read', label: 'dirty read', key: 'd' },
+  { kind: 'election', label: 'election', key: 'e' },
 ]
 
-export async function jumpToNextEvent(
-  page: PageStore,
-  eventKind: JumpTargetEventKind,
-  label: string,
-): Promise<void> {
-  const found = await page.player.jump(eventKind)
+/** Runs to the next event of the chosen kind. If none comes, it tells the visitor how to cause one. */
+export async function jumpToNextEvent(page: PageStore, { kind, label }: JumpChoice): Promise<void> {
+  const found = await page.player.jump(kind)
   if (!found && page.player.error === null)
     page.player.fail(
       `There is no ${label} in the next minute of this run. Cause one: crash a process, or read a key where it is dirty.`,
     )
 }
 
-const MARKS_MAX = 300
-/** The x of a mark at the end of the run. It is just below the SVG's width, so that the mark fits. */
+const MARKS_SHOWN_MAX = 300
+/** The x of a mark at the end of the run. It is a little less than the SVG's width, so the mark fits. */
 const MARK_X_MAX = 996
 
 /**
- * Rounds up the duration of the run to three significant digits, so that the timeline's marks are not redrawn
+ * Rounds up the run's time span to three significant digits, so that the timeline's marks are not redrawn
  * each time the run grows slightly.
  */
-function roundUpDuration(spanMs: number): number {
+function roundUpSpan(spanMs: number): number {
   const stepMs = 10 ** Math.floor(Math.log10(Math.max(1, spanMs))) / 100
   return Math.ceil(spanMs / stepMs) * stepMs
 }
@@ -53,7 +54,7 @@ function roundUpDuration(spanMs: number): number {
 const Marks = memo(
   ({ marks, spanMs }: { readonly marks: readonly TimelineMarkView[]; readonly spanMs: number }) => (
     <svg class="scrub-marks" viewBox="0 0 1000 10" preserveAspectRatio="none" aria-hidden="true">
-      {marks.slice(-MARKS_MAX).map(({ atMs, kind }, i) => (
+      {marks.slice(-MARKS_SHOWN_MAX).map(({ atMs, kind }, i) => (
         <rect
           key={`${atMs} ${kind} ${i}`}
           class={kind}
@@ -74,16 +75,16 @@ function TimeSlider({ timeline }: { readonly timeline: SimulationTimeline }) {
   // The painter remembers here what it last wrote, to skip needless DOM updates. It is registered only once,
   // so it keeps using the variables of the first render.
   let shownSpanMs = -1
-  let shownText = ''
+  let shownValueText = ''
   useAnimationPainter((nowMs) => {
     const { spanMs } = player.timeline
     if (input.current !== null) {
       if (spanMs !== shownSpanMs) input.current.max = String(Math.max(1, spanMs))
       shownSpanMs = spanMs
       input.current.value = String(nowMs)
-      const spoken = `${(nowMs / 1000).toFixed(player.playing ? 0 : 3)} seconds`
-      if (spoken !== shownText) input.current.setAttribute('aria-valuetext', spoken)
-      shownText = spoken
+      const valueText = `${(nowMs / 1000).toFixed(player.playing ? 0 : 3)} seconds`
+      if (valueText !== shownValueText) input.current.setAttribute('aria-valuetext', valueText)
+      shownValueText = valueText
     }
     if (time.current !== null) time.current.textContent = `${(nowMs / 1000).toFixed(3)} s`
   }, [])
@@ -91,7 +92,7 @@ function TimeSlider({ timeline }: { readonly timeline: SimulationTimeline }) {
     <div class="scrub">
       <output ref={time} class="time" aria-label="virtual time" />
       <div class="scrub-track">
-        <Marks marks={timeline.marks} spanMs={roundUpDuration(timeline.spanMs)} />
+        <Marks marks={timeline.marks} spanMs={roundUpSpan(timeline.spanMs)} />
         <input
           ref={input}
           type="range"
@@ -108,6 +109,7 @@ function TimeSlider({ timeline }: { readonly timeline: SimulationTimeline }) {
   )
 }
 
+/** The controls that play, pause and step a simulated run, and that move through its time. */
 export function TimeBar() {
   const page = usePageStore()
   const { player } = page
@@ -145,14 +147,14 @@ export function TimeBar() {
       )}
       <span class="jumps">
         <span class="jumps-label">to the next</span>
-        {JUMP_TO_EVENT_CHOICES.map(([eventKind, label, key]) => (
+        {JUMP_TO_EVENT_CHOICES.map((choice) => (
           <button
-            key={eventKind}
+            key={choice.kind}
             type="button"
-            title={`run to the next ${label} (${key})`}
-            onClick={() => void jumpToNextEvent(page, eventKind, label)}
+            title={`run to the next ${choice.label} (${choice.key})`}
+            onClick={() => void jumpToNextEvent(page, choice)}
           >
-            {label}
+            {choice.label}
           </button>
         ))}
       </span>

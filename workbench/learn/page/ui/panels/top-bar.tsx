@@ -60,12 +60,13 @@ export const TopBar = memo(({ state }: { readonly state: PageState }) => {
   )
 })
 
+/** Lists the chapter's slides. The quiz answer is listed only once it has been seen, or in a lecture. */
 function SlideChoice({ position: { chapter, slide } }: { readonly position: GuidePosition }) {
   const page = usePageStore()
   const { predictions, revealed, lecture } = page.state
   const isRevealed = revealed.has(chapter.id)
   const slides = chapterSlides(chapter).filter((each) => each !== 'answer' || isRevealed || lecture)
-  // The title of a run may give the answer away, so the runs are only numbered until the reader has guessed.
+  // The title of a run may give the answer away, so the runs are only numbered until the visitor has guessed.
   const hidesTitles = slide === 'question' && predictions[chapter.id] === undefined && !isRevealed
   const titleOf = (each: ChapterSlide) =>
     hidesTitles && typeof each !== 'string' ? `Run ${chapter.scenarios.indexOf(each) + 1}` : slideTitle(each)

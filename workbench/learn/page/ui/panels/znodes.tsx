@@ -8,6 +8,7 @@ import { TextField } from '../parts/text-field.tsx'
 import { usePageStore } from '../run/page-store.ts'
 
 const INDENT_REM = 1.1
+const PATH_CHARACTERS_MAX = 80
 
 /** Returns the number of ancestors of a znode, not counting the root. */
 const depthOf = (path: string): number => Math.max(0, path.split('/').length - 2)
@@ -56,11 +57,11 @@ const Sessions = memo(({ sessions, watches }: Pick<SimulatedClusterView, 'sessio
   </div>
 ))
 
-const ANSWERS_SHOWN = 5
+const ANSWERS_SHOWN_MAX = 5
 
 const Answers = memo(({ answers }: Pick<SimulatedClusterView, 'answers'>) => (
   <ol class="znode-answers" aria-label="answers of the coordinators" aria-live="polite">
-    {answers.slice(-ANSWERS_SHOWN).map(({ text, calledMs, answer }) => (
+    {answers.slice(-ANSWERS_SHOWN_MAX).map(({ text, calledMs, answer }) => (
       <li key={`${calledMs} ${text}`}>
         <code>{text}</code>: {answer ?? 'no answer yet'}
       </li>
@@ -97,7 +98,7 @@ function ZnodeOperationForm() {
   return (
     <form class="composer" onSubmit={send} aria-label="a znode operation">
       <Select name="znode operation" value={type} options={OPERATION_TYPES} onChange={setType} />
-      <TextField label="path" value={path} onChange={setPath} wide charactersMax={80} />
+      <TextField label="path" value={path} onChange={setPath} wide charactersMax={PATH_CHARACTERS_MAX} />
       {(type === 'create' || type === 'set') && <TextField label="data" value={data} onChange={setData} />}
       {shownFlags.map((flag) => (
         <Checkbox
@@ -114,7 +115,7 @@ function ZnodeOperationForm() {
   )
 }
 
-/** Shows what the coordinators hold: the tree, and the sessions. */
+/** Shows the coordinators' znodes, sessions and watches, and lets the visitor send a znode operation. */
 export function ZnodesAndSessionsPanel({ view }: { readonly view: SimulatedClusterView }) {
   return (
     <div class="znode-panel">

@@ -52,6 +52,7 @@ export function useAnimationFrames(isOn: boolean, onFrame: (realMs: number) => v
 const SLICE_MS = 8
 let sliceEndMs = 0
 
+/** Lets the browser draw, but only if `SLICE_MS` has passed since the last time. So it is cheap to call. */
 export async function yieldToBrowser(): Promise<void> {
   if (performance.now() < sliceEndMs) return
   await new Promise((resolve) => setTimeout(resolve))

@@ -11,6 +11,7 @@ export function Dialog(props: {
   useEffect(() => {
     const { activeElement } = document
     dialog.current?.showModal()
+    // When the dialog closes, give the focus back to the element that had it before.
     return () => (activeElement as HTMLElement | null)?.focus?.()
   }, [])
   return (

@@ -2,6 +2,7 @@ import type { ComponentChildren } from 'preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 
 interface MenuProps {
+  /** The content of the button. */
   readonly label: ComponentChildren
   /** The name of the menu for screen readers. */
   readonly name: string
@@ -40,7 +41,7 @@ export function MenuPanel({
     const opener = document.activeElement as HTMLElement | null
     root.current?.querySelector('button')?.focus({ preventScroll: true })
     const listening = new AbortController()
-    const close = () => {
+    const closeAndRestoreFocus = () => {
       onClose()
       opener?.focus({ preventScroll: true })
     }
@@ -51,10 +52,10 @@ export function MenuPanel({
       if (!isInside) onClose()
     }
     const onClick = ({ target }: Event) => {
-      if ((target as Element).closest('[data-closes]') !== null) close()
+      if ((target as Element).closest('[data-closes]') !== null) closeAndRestoreFocus()
     }
     document.addEventListener('pointerdown', onPointer, listening)
-    document.addEventListener('keydown', ({ key }) => key === 'Escape' && close(), listening)
+    document.addEventListener('keydown', ({ key }) => key === 'Escape' && closeAndRestoreFocus(), listening)
     root.current?.addEventListener('click', onClick, listening)
     return () => listening.abort()
   }, [])
@@ -65,9 +66,11 @@ export function MenuPanel({
   )
 }
 
+/** A choice in a menu. Its attribute `data-closes` makes `MenuPanel` close after a click on it. */
 export function MenuItem(props: {
   readonly onChoose: () => void
   readonly children: ComponentChildren
+  /** Whether the choice is destructive, and is coloured as a warning. */
   readonly danger?: boolean
 }) {
   return (

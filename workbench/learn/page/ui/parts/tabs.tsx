@@ -1,4 +1,5 @@
 interface TabsProps<Name extends string> {
+  /** The name of the row of tabs for screen readers. */
   readonly label: string
   /** The text of each tab, by its name. */
   readonly tabs: Readonly<Record<Name, string>>

@@ -2,7 +2,7 @@ interface TextFieldProps {
   readonly label: string
   readonly value: string
   readonly onChange: (value: string) => void
-  readonly hint?: string
+  readonly placeholder?: string
   readonly wide?: boolean
   readonly charactersMax?: number
 }
@@ -12,7 +12,7 @@ export function TextField({
   label,
   value,
   onChange,
-  hint = '',
+  placeholder = '',
   wide = false,
   charactersMax = 40,
 }: TextFieldProps) {
@@ -22,7 +22,7 @@ export function TextField({
       <input
         type="text"
         value={value}
-        placeholder={hint}
+        placeholder={placeholder}
         maxLength={charactersMax}
         onInput={(event) => onChange(event.currentTarget.value)}
       />

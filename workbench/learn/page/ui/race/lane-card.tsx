@@ -4,7 +4,7 @@ import { RACE_PROTOCOLS } from '../../race/conditions.ts'
 import type { LaneLatencies, LaneStatistics, LaneView, RaceLane } from '../../race/record.ts'
 import { Figure } from '../figure/figure.tsx'
 import { useShownTime } from '../run/page-store.ts'
-import { drawLatencyMarks } from './latency-chart.ts'
+import { drawLatencyChart } from './latency-chart.ts'
 import { useCanvasSurface } from './use-canvas-surface.ts'
 
 interface Moment {
@@ -16,6 +16,7 @@ interface Moment {
 interface LaneCardProps extends Moment {
   /** The statistics of all protocols in the race. */
   readonly allStatistics: readonly LaneStatistics[]
+  /** Whether the current stop of the race points out this protocol. */
   readonly isHighlighted: boolean
 }
 
@@ -42,7 +43,7 @@ export function LaneCard(props: LaneCardProps) {
   const chart = useMemo((): { drawnMs: number | null } => ({ drawnMs: null }), [chartCanvas.surface, lane])
   useLayoutEffect(() => {
     const drawnMs = chart.drawnMs !== null && chart.drawnMs <= nowMs ? chart.drawnMs : null
-    if (chartCanvas.surface !== null) drawLatencyMarks(chartCanvas.surface, lane, { drawnMs, nowMs })
+    if (chartCanvas.surface !== null) drawLatencyChart(chartCanvas.surface, lane, { drawnMs, nowMs })
     chart.drawnMs = nowMs
   }, [chartCanvas.surface, lane, nowMs, chart])
   return (
@@ -72,6 +73,7 @@ function LaneFigure({ lane, view }: Omit<Moment, 'nowMs'>) {
   )
 }
 
+/** Shows one protocol's statistics. A latency is marked if it is best or ties, unless all protocols tie. */
 function StatisticsTable({ lane, view: { figures: statistics }, allStatistics }: LaneCardProps) {
   const columns = lane.conditions.distanceMs > 0 ? TWO_SITE_COLUMNS : ONE_SITE_COLUMNS
   const cell = (kind: 'read' | 'write', column: keyof LaneLatencies) => {

@@ -16,17 +16,20 @@ export interface CanvasSurface {
 /** The range of the chart, whose scale is logarithmic. */
 const FASTEST_MS = 12
 const SLOWEST_MS = 4000
+/** The latency in ms, and the label, of each horizontal line. */
 const GRID = [
   [20, '20 ms'],
   [200, '200 ms'],
   [2000, '2 s'],
 ] as const
+const WIDEST_GRID_LABEL = '200 ms '
+const GRID_LINE_WIDTH_PX = 0.5
 const RIGHT_MARGIN_PX = 3
 
 const shareFromTop = (latencyMs: number): number =>
   Math.log(SLOWEST_MS / Math.min(latencyMs, SLOWEST_MS)) / Math.log(SLOWEST_MS / FASTEST_MS)
 
-/** Writes are squares, so that they differ from reads by more than their colour. */
+/** Draws a circle for a read and a square for a write, so that they differ by more than their colour. */
 function drawMark(
   { context, colours }: CanvasSurface,
   { x, y }: Point,
@@ -41,16 +44,17 @@ function drawMark(
 }
 
 /**
- * Draws a mark for each answer, with its arrival time on the x axis and its latency on the y axis. Answers up
- * to `drawnMs` are on the canvas already. If `drawnMs` is null, the whole chart is redrawn.
+ * Draws a mark for each answer, with its arrival time on the x axis and its latency on the y axis, and a
+ * progress bar up to `nowMs`. Answers up to `drawnMs` are on the canvas already. If `drawnMs` is null, the
+ * whole chart is redrawn, with its grid and a vertical line at the time of the crash.
  */
-export function drawLatencyMarks(
+export function drawLatencyChart(
   surface: CanvasSurface,
   { record, conditions }: RaceLane,
   { drawnMs, nowMs }: { readonly drawnMs: number | null; readonly nowMs: number },
 ): void {
   const { context, width, height, colours, em } = surface
-  const left = context.measureText('200 ms ').width
+  const left = context.measureText(WIDEST_GRID_LABEL).width
   const verticalMargin = em / 4
   const markRadius = em / 9
   const crashLineWidth = em / 10
@@ -65,7 +69,7 @@ export function drawLatencyMarks(
       context.fillStyle = colours.other
       context.fillText(`${text} `, left, y(ms))
       context.fillStyle = colours.line
-      context.fillRect(left, y(ms), width, 0.5)
+      context.fillRect(left, y(ms), width, GRID_LINE_WIDTH_PX)
     }
     context.fillStyle = colours.bad
     if (conditions.crash !== null) context.fillRect(x(conditions.crash.atMs), 0, crashLineWidth, height)

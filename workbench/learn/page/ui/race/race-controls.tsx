@@ -22,6 +22,7 @@ interface ControlsProps {
   readonly conditions: RaceConditions
 }
 
+/** Lets the visitor change a race's conditions, crash a replica or undo that, and choose the protocols. */
 export const RaceControls = memo(({ player, conditions }: ControlsProps) => (
   <div class="race-controls">
     <div class="race-sliders">

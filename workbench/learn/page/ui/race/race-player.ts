@@ -22,19 +22,30 @@ const STILLS = import.meta.glob<string>('../../race/stills/*', {
   eager: true,
 })
 
+/** Returns a race's stills: precomputed lanes, one for each protocol and stop, which need no simulation. */
 export const stillsOf = (scenario: ProtocolRaceScenario): readonly RaceLane[] =>
   decodeStills(scenario, STILLS[`../../race/stills/${scenario.id}.jsonl`] ?? '')
 
 /** The first write and the first read are played so slowly that the eye can follow each message. */
 const OPENING_SPEED = 1 / 50
 /**
- * Limits on the real time that `advance` takes. A race has two phases: the opening (one write and one read)
- * and the load. Each is sped up to fit its limit. After `total`, playback jumps to the stop, so that a slow
- * simulation cannot delay it.
+ * Limits on the real time that `playQuicklyToNextStop` takes. A race has two phases: the opening (one write
+ * and one read) and the load. Each is sped up to fit its limit. After `total`, playback jumps to the stop, so
+ * that a slow simulation cannot delay it.
  */
-const ADVANCE_MS_MAX = { opening: 1200, load: 4800, total: 6200 }
+const QUICK_PLAY_MS_MAX = { opening: 1200, load: 4800, total: 6200 }
+
+/** How fast one playback runs. A speed is the virtual time that passes in one unit of real time. */
+interface Pace {
+  readonly openingSpeed: number
+  /** The load is played at this speed, or at the visitor's speed if that is higher. */
+  readonly loadSpeedMin: number
+  /** The real time at which playback jumps to its stop. */
+  readonly deadlineMs: number
+}
+
 /** The pace of the Play button, which has no time limit and keeps the speed that the visitor has chosen. */
-const PLAY_PACE = { openingSpeed: OPENING_SPEED, loadSpeed: 0, deadlineMs: Infinity }
+const PLAY_PACE: Pace = { openingSpeed: OPENING_SPEED, loadSpeedMin: 0, deadlineMs: Infinity }
 /**
  * How long the simulation may run, in real time, before it lets the browser draw. `playing` applies during
  * playback, and `waiting` at other times.
@@ -54,11 +65,12 @@ const STATISTICS_EVERY_MS = 160
 export class RacePlayer implements AnimationClock {
   conditions: RaceConditions
   /**
-   * The displayed lane of each protocol. While `#simulations` are behind, these are stills (precomputed
-   * lanes of one stop), or else the lanes that were displayed before.
+   * The displayed lane of each protocol. While `#simulations` are behind, these are stills, or else the lanes
+   * that were displayed before.
    */
   shownLanes: readonly RaceLane[] = []
   playing = false
+  /** The speed that the visitor has chosen for the load. */
   speed = 1
   /** The moment that the visitor wants to see. The simulations may not have reached it yet. */
   #wantedMs = 0
@@ -66,7 +78,6 @@ export class RacePlayer implements AnimationClock {
   /** The encoded changes of the conditions with which `#simulations` were started. */
   #changes: string | null = null
   #frameRequestId = 0
-  /** The lowest speeds of this playback, and the real time at which it jumps to its stop. */
   #pace = PLAY_PACE
   #statisticsDueMs = 0
   readonly #page: PageStore
@@ -83,7 +94,7 @@ export class RacePlayer implements AnimationClock {
     this.conditions = scenario.conditions
   }
 
-  /** Starts to follow the page's state. @returns a function that stops all work of this player. */
+  /** Starts to follow the page's state. Returns a function that ends all work of this player. */
   open(): () => void {
     this.#syncWithPageState()
     const unsubscribe = this.#page.onChange(() => this.#syncWithPageState())
@@ -115,6 +126,7 @@ export class RacePlayer implements AnimationClock {
     return this.isChanged ? [] : this.#stills.filter(({ recordedMs }) => recordedMs === this.#wantedMs)
   }
 
+  /** True if the visitor has changed the scenario's conditions. */
   get isChanged(): boolean {
     return encodeRaceSettingChanges({ from: this.#scenario.conditions, to: this.conditions }) !== ''
   }
@@ -138,6 +150,7 @@ export class RacePlayer implements AnimationClock {
     return () => this.#painters.delete(painter)
   }
 
+  /** Jumps to the given moment and pauses there. */
   goTo(atMs: number): void {
     this.playing = false
     cancelAnimationFrame(this.#frameRequestId)
@@ -153,13 +166,13 @@ export class RacePlayer implements AnimationClock {
   }
 
   /** Plays to the next stop, fast enough to be there in about six seconds. */
-  advance(): void {
+  playQuicklyToNextStop(): void {
     const loadMs = this.#nextStopMs - Math.max(this.#wantedMs, LOAD_START_MS)
     const openingMs = loadMs > 0 ? LOAD_START_MS - this.#wantedMs : 0
     this.#play({
-      openingSpeed: Math.max(OPENING_SPEED, openingMs / ADVANCE_MS_MAX.opening),
-      loadSpeed: loadMs / ADVANCE_MS_MAX.load,
-      deadlineMs: performance.now() + ADVANCE_MS_MAX.total,
+      openingSpeed: Math.max(OPENING_SPEED, openingMs / QUICK_PLAY_MS_MAX.opening),
+      loadSpeedMin: loadMs / QUICK_PLAY_MS_MAX.load,
+      deadlineMs: performance.now() + QUICK_PLAY_MS_MAX.total,
     })
   }
 
@@ -167,7 +180,7 @@ export class RacePlayer implements AnimationClock {
     return this.stops.find(({ atMs }) => atMs > this.#wantedMs)?.atMs ?? this.#wantedMs
   }
 
-  #play(pace: typeof PLAY_PACE): void {
+  #play(pace: Pace): void {
     this.#pace = pace
     this.playing = true
     this.#requestFrame(performance.now())
@@ -239,11 +252,11 @@ export class RacePlayer implements AnimationClock {
   #requestFrame(lastMs: number): void {
     this.#frameRequestId = requestAnimationFrame((realMs) => {
       this.#requestFrame(realMs)
-      const { openingSpeed, loadSpeed, deadlineMs } = this.#pace
+      const { openingSpeed, loadSpeedMin, deadlineMs } = this.#pace
       const stopMs = this.#nextStopMs
       if (realMs >= deadlineMs) return this.goTo(stopMs)
       if (this.isBehind) return
-      const speed = this.#wantedMs < LOAD_START_MS ? openingSpeed : Math.max(this.speed, loadSpeed)
+      const speed = this.#wantedMs < LOAD_START_MS ? openingSpeed : Math.max(this.speed, loadSpeedMin)
       this.#wantedMs += Math.max(0, Math.min(FRAME_MAX_MS, realMs - lastMs)) * speed
       if (this.#wantedMs >= stopMs) this.goTo(stopMs)
       else if (realMs >= this.#statisticsDueMs) this.#publish()

@@ -2,7 +2,7 @@ import { useLayoutEffect, useState } from 'preact/hooks'
 import type { ProtocolRaceScenario } from '../../chapters/chapter.ts'
 import { LOAD_START_MS, RACE_MACHINE_AND_NETWORK_TIMINGS, raceDurationMs } from '../../race/conditions.ts'
 import { ScenarioNotes } from '../guide/chapter-text.tsx'
-import { NarrationBar } from '../guide/narration-bar.tsx'
+import { BETWEEN_STOPS, NarrationBar } from '../guide/narration-bar.tsx'
 import { Select } from '../parts/select.tsx'
 import { AnimationClockContext, usePageStore } from '../run/page-store.ts'
 import { LaneCard } from './lane-card.tsx'
@@ -23,20 +23,20 @@ export function RaceView({ scenario }: { readonly scenario: ProtocolRaceScenario
   const [player] = useState(() => new RacePlayer(page, scenario, () => setRenderCount((count) => count + 1)))
   useLayoutEffect(() => player.open(), [player])
   const { shownLanes, nowMs, stops, stopIndex, isAtStop, isWaiting } = player
-  const rows = shownLanes.map((lane) => ({ lane, view: lane.viewAt(nowMs) }))
-  const allStatistics = rows.map(({ view }) => view.figures)
+  const cards = shownLanes.map((lane) => ({ lane, view: lane.viewAt(nowMs) }))
+  const allStatistics = cards.map(({ view }) => view.figures)
   const highlights = isAtStop ? (stops[stopIndex]?.highlights ?? []) : []
   return (
     <div class="race">
       <AnimationClockContext.Provider value={player}>
         <div class="lanes" aria-busy={isWaiting} data-moves={player.playing}>
-          {rows.map((row) => (
+          {cards.map((card) => (
             <LaneCard
-              key={row.lane.protocol}
-              {...row}
+              key={card.lane.protocol}
+              {...card}
               nowMs={nowMs}
               allStatistics={allStatistics}
-              isHighlighted={highlights.includes(row.lane.protocol)}
+              isHighlighted={highlights.includes(card.lane.protocol)}
             />
           ))}
         </div>
@@ -47,11 +47,11 @@ export function RaceView({ scenario }: { readonly scenario: ProtocolRaceScenario
           : 'A bar shows how busy a replica is. Each dot of a chart is an answer. The best times are framed.'}
       </p>
       <NarrationBar
-        at={isAtStop ? stopIndex : stopIndex + 0.5}
+        at={isAtStop ? stopIndex : stopIndex + BETWEEN_STOPS}
         count={stops.length}
         playing={player.playing}
         onGo={(to) => player.goTo(stops[to]?.atMs ?? 0)}
-        onPlayToNextStop={() => player.advance()}
+        onPlayToNextStop={() => player.playQuicklyToNextStop()}
         detailsTitle="Change the race"
         onTogglePlaying={() => player.toggle()}
       >

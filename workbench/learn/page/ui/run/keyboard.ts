@@ -4,10 +4,11 @@ import { JUMP_TO_EVENT_CHOICES, jumpToNextEvent, PLAYBACK_SPEEDS } from '../pane
 import { setLectureMode } from '../panels/top-bar.tsx'
 import { type PageStore, showsBoard } from './page-store.ts'
 
-function changeSpeed(page: PageStore, by: number): void {
+/** Selects the next slower (-1) or the next faster (1) playback speed. */
+function changeSpeed(page: PageStore, by: -1 | 1): void {
   const index = PLAYBACK_SPEEDS.findIndex(([speed]) => speed >= page.player.speed)
-  const next = PLAYBACK_SPEEDS[Math.max(0, Math.min(PLAYBACK_SPEEDS.length - 1, index + by))]
-  if (next !== undefined) page.player.setSpeed(next[0])
+  const newSpeed = PLAYBACK_SPEEDS[Math.max(0, Math.min(PLAYBACK_SPEEDS.length - 1, index + by))]?.[0]
+  if (newSpeed !== undefined) page.player.setSpeed(newSpeed)
 }
 
 const BUTTON = 'button, [role=button]'
@@ -20,9 +21,10 @@ const DIRECTION_BY_KEY: Readonly<Record<string, -1 | 1>> = {
   PageDown: 1,
 }
 
+/** Handles the keys that control the simulated cluster. Returns whether `key` is one of them. */
 function handleBoardKey(page: PageStore, key: string): boolean {
-  const jump = JUMP_TO_EVENT_CHOICES.find(([, , letter]) => letter === key)
-  if (jump !== undefined) void jumpToNextEvent(page, jump[0], jump[1])
+  const jump = JUMP_TO_EVENT_CHOICES.find((choice) => choice.key === key)
+  if (jump !== undefined) void jumpToNextEvent(page, jump)
   else if (key === ' ') page.player.toggle()
   else if (key === '.') void page.player.step()
   else if (key === '[') changeSpeed(page, -1)
@@ -31,15 +33,15 @@ function handleBoardKey(page: PageStore, key: string): boolean {
   return true
 }
 
-/** @returns whether the key was handled. */
+/** Returns whether the key was handled. An embedded scene handles only the keys for playback. */
 function handleKey(page: PageStore, key: string): boolean {
   const { playbackKeys, state } = page
-  const by = DIRECTION_BY_KEY[key]
+  const direction = DIRECTION_BY_KEY[key]
   if (showsBoard(state) && handleBoardKey(page, key)) return true
-  if (by !== undefined && playbackKeys !== null) playbackKeys.move(by)
+  if (direction !== undefined && playbackKeys !== null) playbackKeys.move(direction)
   else if (key === ' ' && playbackKeys?.toggle) playbackKeys.toggle()
   else if (state.embed) return false
-  else if (by === 1 && state.lecture && state.chapter === null)
+  else if (direction === 1 && state.lecture && state.chapter === null)
     void openChapter(page, CHAPTERS[0]?.id ?? null)
   else if (key === 'n' && playbackKeys !== null) playbackKeys.openNextSlide()
   else if (key === 'f') setLectureMode(page, !state.lecture)
@@ -61,6 +63,7 @@ function controlNeedsKey(control: Element, key: string): boolean {
  * Handles keyboard shortcuts for the whole page, except in text fields and dialogs. The focused control keeps
  * the keys that operate it. The exception is a button that has the focus only because it was clicked: Space
  * then plays or pauses, and does not press that button again.
+ * @returns a function that stops listening.
  */
 export function listenForShortcuts(page: PageStore): () => void {
   let clicked: Element | null = null

@@ -4,7 +4,7 @@ import type { ChapterScenario } from '../../chapters/chapter.ts'
 import type { PageDocument } from '../../documents.ts'
 import { type AnimationPainter, SimulationPlayer } from './simulation-player.ts'
 
-/** The route `board` covers every slide of the course, too. `showsBoard` says whether a cluster is shown. */
+/** The route `board` covers every slide of the guide, too. `showsBoard` says whether a cluster is shown. */
 export type Route =
   | { readonly type: 'essay' | 'board' }
   | { readonly type: 'document'; readonly document: PageDocument }
@@ -18,6 +18,7 @@ export interface PageState {
   readonly theme: Theme
   /** The theme with `system` resolved. Canvas drawings must be redrawn when it changes. */
   readonly effectiveTheme: EffectiveTheme
+  /** Whether the page is in lecture mode, with large text and in full screen. */
   readonly lecture: boolean
   /** If true, the page shows one scene without toolbars, for slides and other sites (`?embed`). */
   readonly embed: boolean
@@ -38,9 +39,9 @@ export interface PageState {
   readonly changes: string
   /** Whether the chapter's question or its answer is shown instead of a scenario. Null if neither is. */
   readonly quiz: 'question' | 'answer' | null
-  /** The choice that the visitor has made in each chapter. */
+  /** The index of the quiz answer that the visitor has chosen, by the chapter's id. */
   readonly predictions: Readonly<Record<string, number>>
-  /** The chapters whose answer the visitor has seen. */
+  /** The ids of the chapters whose quiz answer the visitor has seen. */
   readonly revealed: ReadonlySet<string>
   /** The client that sends the visitor's next request. */
   readonly client: string
@@ -83,6 +84,7 @@ const INITIAL_STATE: PageState = {
 export const showsBoard = ({ route, quiz, scenario }: PageState): boolean =>
   route.type === 'board' && quiz === null && (scenario === null || scenario.kind === 'board')
 
+/** Holds the page's state and its player. `onChange` reports the changes of both. */
 export class PageStore {
   readonly player = new SimulationPlayer()
   state: PageState = INITIAL_STATE

@@ -22,7 +22,7 @@ const BUDGET_MS = 9
 const CHUNK_MS = 25
 /** The playback speed of guided runs, relative to real time. It is slow enough to follow each message. */
 const GUIDED_RUN_SPEED = 0.05
-/** The number of cached recordings: the displayed run, the previous one and the next one. */
+/** The number of cached guided runs: the displayed one, the previous one and the next one. */
 const CACHED_RUNS_MAX = 3
 /** A pacer is asked again after this much virtual time, so that no message passes unseen. */
 const PACED_CHUNK_MS = 4
@@ -30,7 +30,8 @@ const PACED_CHUNK_MS = 4
 const PACED_REMAINDER_MS = 0.01
 /** A step in the recorded past advances by this much virtual time, if no event time is known. */
 const PAST_STEP_MS = 5
-const MICROSECOND_MS = 0.001
+/** A jump ignores the marks within this time, so that it does not find the displayed one again. */
+const SAME_MOMENT_MS = 0.001
 const ROUNDING_ERROR_MS = 1e-6
 /** A jump gives up after this much virtual time. It lets the browser draw after each chunk. */
 const JUMP_MAX_MS = 60_000
@@ -40,9 +41,10 @@ interface RunSetup {
   readonly options: Partial<BoardOptions>
   /** Actions that are replayed immediately when the run is loaded. */
   readonly actions?: readonly TimedVisitorAction[]
+  /** The virtual time up to which the run is simulated when it is loaded. */
   readonly untilMs?: number
   /** Actions that are performed when playback reaches their time, so that the visitor sees them. */
-  readonly script?: readonly TimedVisitorAction[]
+  readonly scheduledActions?: readonly TimedVisitorAction[]
 }
 
 const yieldToBrowser = () => new Promise<void>((resolve) => setTimeout(resolve))
@@ -73,6 +75,7 @@ export class SimulationPlayer {
   /** The reason why something could not be done, in words for the visitor. */
   error: string | null = null
   playing = false
+  /** The virtual time that passes in one unit of real time. */
   speed = 0.1
   /** The moment that is shown. */
   nowMs = 0
@@ -81,12 +84,12 @@ export class SimulationPlayer {
   /** Chooses the speed in place of `speed` after `playAtPace`. */
   #pacer: Pacer | null = null
   /** The actions that are scheduled for later, earliest first. */
-  #script: TimedVisitorAction[] = []
+  #scheduledActions: TimedVisitorAction[] = []
   #queue: Promise<void> = Promise.resolve()
   #pendingLoadCount = 0
   /** The guided runs that were most recently displayed or prepared, oldest first. */
   readonly #guidedRunCache = new Map<GuidedRunScript, Promise<GuidedRun>>()
-  #advancing = false
+  #isAdvancing = false
   #lastYieldMs = 0
   #lastFrameMs = 0
   #isFrameRequested = false
@@ -120,8 +123,8 @@ export class SimulationPlayer {
     return this.guidedRun?.stops[this.stopIndex]?.atMs === this.nowMs
   }
 
-  get scriptLeft(): number {
-    return this.#script.length
+  get scheduledActionCount(): number {
+    return this.#scheduledActions.length
   }
 
   /**
@@ -132,7 +135,7 @@ export class SimulationPlayer {
     const recording = this.board?.recording ?? null
     if (recording === null) return null
     const untilMs = this.guidedRun === null ? recording.untilMs : this.nowMs
-    return { ...recording, untilMs, actions: [...recording.actions, ...this.#script] }
+    return { ...recording, untilMs, actions: [...recording.actions, ...this.#scheduledActions] }
   }
 
   onChange(listener: () => void): () => void {
@@ -146,11 +149,12 @@ export class SimulationPlayer {
     return () => this.#painters.delete(painter)
   }
 
-  load({ options, actions = [], untilMs = 0, script = [] }: RunSetup): Promise<void> {
+  /** Replaces the run with a new one that is not guided, and pauses at its end. */
+  load({ options, actions = [], untilMs = 0, scheduledActions = [] }: RunSetup): Promise<void> {
     return this.#load(async () => {
       this.board = await Board.open(options, actions, { untilMs, yieldToBrowser })
       this.guidedRun = null
-      this.#script = [...script].sort((a, b) => a.atMs - b.atMs)
+      this.#scheduledActions = [...scheduledActions].sort((a, b) => a.atMs - b.atMs)
       this.nowMs = this.timeline.spanMs
     })
   }
@@ -190,7 +194,7 @@ export class SimulationPlayer {
       if (!this.#guidedRunCache.has(runScript)) await yieldToBrowser()
       this.guidedRun = await this.#record(runScript)
       this.board = this.guidedRun.board
-      this.#script = runScript.actions.filter(({ atMs }) => atMs > this.timeline.spanMs)
+      this.#scheduledActions = runScript.actions.filter(({ atMs }) => atMs > this.timeline.spanMs)
       this.speed = GUIDED_RUN_SPEED
       this.#seek(this.board, (this.guidedRun.stops[stopIndex] ?? this.guidedRun.stops.at(-1))?.atMs ?? 0)
     })
@@ -220,7 +224,7 @@ export class SimulationPlayer {
     this.#start()
   }
 
-  /** Performs an action, and plays what follows from it. A paused run stays paused if a message is held. */
+  /** Performs an action, and plays what follows from it. Holding a message does not end a visitor's pause. */
   async actAndPlay(action: VisitorAction): Promise<void> {
     await this.act(action)
     if (!(this.isPausedByVisitor && action.type === 'message' && action.do === 'hold')) this.playAtPace()
@@ -288,7 +292,7 @@ export class SimulationPlayer {
     let found = false
     return this.#enqueueOnBoard(async (board) => {
       const later = board.timeline.marks.find(
-        ({ atMs, kind }) => atMs > this.nowMs + MICROSECOND_MS && kind === target,
+        ({ atMs, kind }) => atMs > this.nowMs + SAME_MOMENT_MS && kind === target,
       )
       if (!board.isLive && later !== undefined) {
         found = true
@@ -328,28 +332,29 @@ export class SimulationPlayer {
         const later = board.actions
           .filter((each) => each.atMs > atMs)
           .map(({ atMs, action }) => ({ atMs, action }))
-        this.#script = this.guidedRun === null ? [] : [...later, ...this.#script]
+        this.#scheduledActions = this.guidedRun === null ? [] : [...later, ...this.#scheduledActions]
         await board.resume()
         this.nowMs = Math.max(atMs, this.timeline.spanMs)
       }
       this.guidedRun = null
-      // A cached run shares its board with this player, so the action makes that recording wrong.
+      // A cached run shares its board with this player, so the action makes the cached run wrong.
       this.#guidedRunCache.clear()
       this.error = board.act(action)
     })
   }
 
-  dismiss(): void {
+  dismissError(): void {
     this.error = null
     this.#notify({ always: true })
   }
 
+  /** Shows an error to the visitor. Playback is not affected. */
   fail(text: string): void {
     this.error = text
     this.#notify({ always: true })
   }
 
-  /** Requests a frame, unless a request from before a pause is still open. Two would start two loops. */
+  /** Requests a frame, unless a request from before a pause is still open and would start a second loop. */
   #requestFrame(): void {
     if (!this.#isFrameRequested) requestAnimationFrame(this.#onFrame)
     this.#isFrameRequested = true
@@ -361,10 +366,10 @@ export class SimulationPlayer {
     this.#requestFrame()
     const passedMs = Math.max(0, Math.min(FRAME_MAX_MS, frameMs - this.#lastFrameMs))
     this.#lastFrameMs = frameMs
-    if (this.#advancing) return
-    this.#advancing = true
+    if (this.#isAdvancing) return
+    this.#isAdvancing = true
     void this.#enqueueOnBoard((board) => this.#advance(board, passedMs)).finally(() => {
-      this.#advancing = false
+      this.#isAdvancing = false
     })
   }
 
@@ -406,14 +411,14 @@ export class SimulationPlayer {
   }
 
   #msUntilNextAction(): number {
-    const next = this.#script[0]
+    const next = this.#scheduledActions[0]
     return next === undefined ? Infinity : Math.max(0, next.atMs - this.timeline.spanMs)
   }
 
   #performDueActions(board: Board): void {
-    for (let next = this.#script[0]; next !== undefined; next = this.#script[0]) {
+    for (let next = this.#scheduledActions[0]; next !== undefined; next = this.#scheduledActions[0]) {
       if (next.atMs > board.timeline.spanMs + ROUNDING_ERROR_MS) return
-      this.#script.shift()
+      this.#scheduledActions.shift()
       board.act(next.action)
     }
   }

@@ -113,8 +113,9 @@ async function openRun(page: PageStore, text: string, scenario: ChapterScenario 
   page.set({ scenario, quiz: null, pinned: null, chain: null, details: true })
   const { options, untilMs, actions } = recording
   const isDone = ({ atMs }: TimedVisitorAction) => atMs <= untilMs
-  const script = actions.filter((action) => !isDone(action))
-  await page.player.load({ options, untilMs, actions: actions.filter(isDone), script })
+  const scheduledActions = actions.filter((action) => !isDone(action))
+  await page.player.load({ options, untilMs, actions: actions.filter(isDone), scheduledActions })
+  // If the run could not be loaded, still give the visitor a run to use.
   if (page.player.board === null) await page.player.load(FIRST_RUN)
 }
 

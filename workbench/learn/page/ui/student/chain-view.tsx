@@ -2,7 +2,7 @@
 import { describeGraderRequest } from '../../../grade/clients.ts'
 import type { ChainLabState } from '../../../grade/lab-page-backend.ts'
 import type { StudentMove } from '../../../grade/run-record.ts'
-import type { StudentNodeState } from '../../../grade/student-cluster.ts'
+import type { StudentReplicaState } from '../../../grade/student-cluster.ts'
 import {
   boldText,
   type Item,
@@ -24,10 +24,10 @@ interface Props {
 const LISTED_MESSAGES_MAX = 12
 
 export function ChainLabView({ state, makeMove }: Props) {
-  const { nodes, config, requests, possible } = state
+  const { nodes: replicas, config, requests, possible } = state
   const chain = [...config.members, ...(config.joining === null ? [] : [config.joining])]
   const links = chain.slice(1).map((to, i): Link => ({ from: chain[i] ?? to, to, shape: 'wire' }))
-  const messages = nodes.flatMap(({ name: to, inbox }) =>
+  const messages = replicas.flatMap(({ name: to, inbox }) =>
     inbox.map(({ from, message }, i): Message => {
       const press = () => makeMove({ type: 'deliver', at: to, from })
       const isTowardsTail = chain.indexOf(from) < chain.indexOf(to)
@@ -45,7 +45,7 @@ export function ChainLabView({ state, makeMove }: Props) {
       }
     }),
   )
-  const machines = nodes.map((node) => replicaMachine(node, { state, makeMove }))
+  const machines = replicas.map((replica) => replicaMachine(replica, { state, makeMove }))
   return (
     <>
       <p class="hint">
@@ -56,8 +56,8 @@ export function ChainLabView({ state, makeMove }: Props) {
         label="Your replicas"
       />
       <div class="inboxes">
-        {nodes.map((node) => (
-          <Inbox key={node.name} node={node} state={state} makeMove={makeMove} />
+        {replicas.map((replica) => (
+          <Inbox key={replica.name} replica={replica} state={state} makeMove={makeMove} />
         ))}
       </div>
       <ul class="transcript" aria-label="requests">
@@ -78,11 +78,13 @@ export function ChainLabView({ state, makeMove }: Props) {
   )
 }
 
+/** Returns a replica's box: its role, the buttons for its moves, its versions, its epoch and its log. */
 function replicaMachine(
-  { name, alive, epoch, role, log, versions }: StudentNodeState,
+  { name, alive, epoch, role, log, versions }: StudentReplicaState,
   { state, makeMove }: Props,
 ): Machine {
   const { config, requests, possible, steps } = state
+  // The log holds the ids of requests, which count from 1.
   const entries = log.map((id): Item => {
     const request = requests[id - 1]
     const text = request?.put ? `#${id} ${request.key}=${request.put}` : `#${id}`
@@ -125,6 +127,10 @@ function toneOf({ type }: StudentMove): 'bad' | 'write' | 'read' {
   return type === 'put' ? 'write' : 'read'
 }
 
+/**
+ * Returns the text of a move's button, or null if the move has no button in the replica's box. In a crash
+ * with `losesSent`, the replica's messages that are still in flight are lost.
+ */
 function labelOf(move: StudentMove): string | null {
   if (move.type === 'crash') return move.losesSent ? 'crash, lose sent' : 'crash'
   return 'key' in move ? `${move.type} ${move.key}` : null
@@ -135,10 +141,10 @@ function labelOf(move: StudentMove): string | null {
  * because links keep their order.
  */
 function Inbox({
-  node: { name: at, configs, inbox },
+  replica: { name: at, configs, inbox },
   state,
   makeMove,
-}: Props & { readonly node: StudentNodeState }) {
+}: Props & { readonly replica: StudentReplicaState }) {
   const waiting = [
     ...configs.map((message) => ({ from: 'the manager', message, move: { type: 'config', at } as const })),
     ...inbox.map(({ from, message }) => ({ from, message, move: { type: 'deliver', at, from } as const })),

@@ -13,6 +13,7 @@ export class LabPlayer {
   state: LabPageState | null = null
   /** All moves of the run, including those after the step that is shown. */
   moves: readonly StudentMove[] = []
+  /** An error or a warning for the student. The next command clears it. */
   notice: string | null = null
   isLoading = false
   isPlaying = false
@@ -24,7 +25,7 @@ export class LabPlayer {
     this.#draw = draw
   }
 
-  /** The number of the step that is shown. */
+  /** The number of the step that is shown. Step 0 is the start of the run, and each move adds a step. */
   get shownStep(): number {
     return (this.state?.steps.length ?? 1) - 1
   }
@@ -58,6 +59,7 @@ export class LabPlayer {
     this.#enqueue(() => this.#show(movesOf(steps)))
   }
 
+  /** Shows a new random run after its first move. */
   openRandom(): void {
     this.#enqueue(async () => this.#show(movesOf(await callBackend('random')), 1))
   }
@@ -90,18 +92,18 @@ export class LabPlayer {
   }
 
   pause(): void {
-    // Every queued action stops the playback, so an empty one is enough.
+    // Every queued command stops the playback, so an empty one is enough.
     this.#enqueue(async () => {})
   }
 
-  /** Runs an action after all earlier ones, so that no quick click is lost. Every action stops playback. */
-  #enqueue(action: () => Promise<void>): void {
+  /** Runs a command after all earlier ones, so that no quick click is lost. Every command stops playback. */
+  #enqueue(command: () => Promise<void>): void {
     clearTimeout(this.#timer)
     this.#queue = this.#queue.then(async () => {
       clearTimeout(this.#timer)
       this.isPlaying = false
       this.notice = null
-      await action().catch((error: Error) => {
+      await command().catch((error: Error) => {
         this.notice = error.message
       })
       this.#draw()

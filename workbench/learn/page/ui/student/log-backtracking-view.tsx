@@ -20,6 +20,7 @@ interface Props {
 }
 
 export function LogBacktrackingLabView({ state: { moment, steps, possible }, makeMove }: Props) {
+  // Until the logs are chosen, `possible` has one move for each test case, in the same order.
   if (moment === null)
     return (
       <div class="inbox">
@@ -40,6 +41,7 @@ export function LogBacktrackingLabView({ state: { moment, steps, possible }, mak
         type: 'entry',
         text: String(term),
         tone: toneOfTerm(term),
+        // The marks only select a solid or a dashed outline here. This lab shows no commits.
         mark: agrees ? 'committed' : 'open',
         hint: `${i + 1}: term ${term}`,
       }

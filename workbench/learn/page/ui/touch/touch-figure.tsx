@@ -33,7 +33,10 @@ const WIDE_ROW_SERVER_COUNT = 4
 /** Each write of the visitor has the next letter as its value. */
 const WRITTEN_VALUES = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ'
 
-/** @param props.isInColumn - whether the figure stands in the essay's column. */
+/**
+ * @param props.isInColumn - whether the figure stands in the essay's column.
+ * @param props.isDetailed - whether it shows all layers, the coordinators' messages and the clients' names.
+ */
 export function TouchFigure({ isInColumn = false, isDetailed = false }) {
   const { player, state } = usePageStore()
   const [challenge, setChallenge] = useState<Challenge | null>(null)
@@ -42,8 +45,8 @@ export function TouchFigure({ isInColumn = false, isDetailed = false }) {
   const { options, view, verdict } = board
   // The page calls every protocol without a leader a quorum.
   const leaderless = isLeaderless(options.replication)
-  const start = (variant: Variant, next: Challenge | null = null) => {
-    setChallenge(next)
+  const start = (variant: Variant, newChallenge: Challenge | null = null) => {
+    setChallenge(newChallenge)
     void player.load(initialRunOf(variant))
   }
   const variants: readonly Variant[] = Object.values(leaderless ? QUORUM_VARIANTS : CHAIN_VARIANTS)
@@ -85,7 +88,7 @@ export function TouchFigure({ isInColumn = false, isDetailed = false }) {
           chain={state.chain}
           showsCoordinatorMessages={isDetailed}
           {...(!isDetailed && { titles: CLIENT_TITLES })}
-          withControls={(machine, shownView) => withButtons(machine, shownView, player)}
+          withControls={(machine, shownView) => withServerControls(machine, shownView, player)}
           messageControl={(message) => holdOrReleaseControl(message, player)}
         />
       </div>
@@ -176,7 +179,8 @@ function Situation({ board, isDetailed }: { readonly board: Board; readonly isDe
   )
 }
 
-function withButtons(machine: Machine, view: SimulatedClusterView, player: SimulationPlayer): Machine {
+/** Adds fault buttons to a server's box, and makes a press on the box read the key at that server. */
+function withServerControls(machine: Machine, view: SimulatedClusterView, player: SimulationPlayer): Machine {
   const server = view.servers.find(({ name }) => name === machine.name)
   if (server === undefined) return machine
   const { name: node, state } = server

@@ -1,14 +1,18 @@
+/**
+ * Tests manual actions on messages in flight: a reader of the teaching page may drop, hold, delay or deliver
+ * each message by hand.
+ */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import type { SimConnectionEndpoint } from '../../../../../workbench/sim/kernel/connection.ts'
-import type { InFlightMessageAction } from '../../../../../workbench/sim/kernel/in-flight-message.ts'
-import { Network } from '../../../../../workbench/sim/kernel/network.ts'
-import { type SimKernelServices, SimProcess } from '../../../../../workbench/sim/kernel/process.ts'
-import { Rng } from '../../../../../workbench/sim/kernel/rng.ts'
-import { VirtualTimeScheduler } from '../../../../../workbench/sim/kernel/scheduler.ts'
-import { HashedEventTrace } from '../../../../../workbench/sim/kernel/trace.ts'
+import type { SimConnectionEndpoint } from '../../../workbench/sim/kernel/connection.ts'
+import type { InFlightMessageAction } from '../../../workbench/sim/kernel/in-flight-message.ts'
+import { Network } from '../../../workbench/sim/kernel/network.ts'
+import { type SimKernelServices, SimProcess } from '../../../workbench/sim/kernel/process.ts'
+import { Rng } from '../../../workbench/sim/kernel/rng.ts'
+import { VirtualTimeScheduler } from '../../../workbench/sim/kernel/scheduler.ts'
+import { HashedEventTrace } from '../../../workbench/sim/kernel/trace.ts'
 
-/** A connection from `a` to `b` that never breaks. It records the delivered messages. */
+/** A connection from `a` to `b` that never breaks. Its messages are the numbers 1, 2, 3 and so on. */
 class TestConnection {
   readonly scheduler = new VirtualTimeScheduler()
   readonly network: Network
@@ -51,13 +55,13 @@ class TestConnection {
     this.#endpoint.send(++this.#sent)
   }
 
-  /** Applies a fault to the message in flight that `index` selects. */
-  applyFault(index: number, fault: InFlightMessageAction): void {
+  /** Applies an action to the message in flight that `index` selects. */
+  applyAction(index: number, action: InFlightMessageAction): void {
     const messagesInFlight = this.network.messagesInFlight()
     const inFlight = messagesInFlight[index % Math.max(1, messagesInFlight.length)]
     if (inFlight === undefined) return
-    // `applyManualAction` returns null if it has applied the fault.
-    if (this.network.applyManualAction(inFlight.id, fault) === null && fault.type === 'drop')
+    // `applyManualAction` returns null if it has applied the action.
+    if (this.network.applyManualAction(inFlight.id, action) === null && action.type === 'drop')
       this.dropped.add(inFlight.payload as number)
   }
 
@@ -66,30 +70,31 @@ class TestConnection {
   }
 }
 
-const arbitraryFault: fc.Arbitrary<InFlightMessageAction> = fc.oneof(
+const arbitraryAction: fc.Arbitrary<InFlightMessageAction> = fc.oneof(
   fc.constantFrom({ type: 'drop' } as const, { type: 'hold' } as const, { type: 'deliver' } as const),
   fc.nat(4_000).map((byUs) => ({ type: 'delay', byUs }) as const),
 )
 const arbitraryStep = fc.oneof(
   fc.record({ type: fc.constant('send' as const) }),
   fc.record({ type: fc.constantFrom('cut' as const, 'heal' as const) }),
-  fc.record({ type: fc.constant('fault' as const), index: fc.nat(20), fault: arbitraryFault }),
+  fc.record({ type: fc.constant('action' as const), index: fc.nat(20), action: arbitraryAction }),
 )
 
-test('with manual or automatic delivery, messages keep their order, arrive once, and are lost only if dropped', async () => {
+test('under manual actions and cuts, each message arrives once and in order, unless dropped', async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.nat(1_000),
-      fc.array(fc.tuple(arbitraryStep, fc.nat(1_500)), { maxLength: 80 }),
+      fc.array(fc.record({ step: arbitraryStep, pauseUs: fc.nat(1_500) }), { maxLength: 80 }),
       async (seed, steps) => {
         const connection = new TestConnection(seed)
-        await connection.runForUs(10_000)
-        for (const [step, pauseUs] of steps) {
+        await connection.runForUs(10_000) // the connection opens
+        for (const { step, pauseUs } of steps) {
           if (step.type === 'send') connection.send()
-          else if (step.type === 'fault') connection.applyFault(step.index, step.fault)
+          else if (step.type === 'action') connection.applyAction(step.index, step.action)
           else connection.network[step.type]('a', 'b')
           await connection.runForUs(pauseUs)
         }
+        // Let everything arrive: heal the cut, and deliver the messages that are still held.
         connection.network.healAll()
         await connection.runForUs(20_000)
         for (const { id } of connection.network.messagesInFlight())
