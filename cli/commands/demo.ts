@@ -12,6 +12,7 @@ export const demoCommand = defineCommand({
     ...inHelpGroup(EXPERIMENT_OPTION_GROUP, {
       cities: {
         type: 'number',
+        requiresArg: true,
         default: Number.POSITIVE_INFINITY,
         describe: 'Number of cities to import',
         defaultDescription: 'all 171,075',

@@ -25,6 +25,7 @@ export const managerCommand = defineCommand({
     ...inHelpGroup(ADVANCED_OPTION_GROUP, {
       name: {
         type: 'string',
+        requiresArg: true,
         default: `manager-${process.pid}`,
         describe: 'Name of this manager in logs and in the election',
         defaultDescription: 'manager-<pid>',

@@ -12,18 +12,18 @@ export const stringOption = (describe: string) => ({ type: 'string', requiresArg
 
 /** A string option with a default. */
 export const stringOptionWithDefault = (value: string, describe: string) =>
-  ({ type: 'string', default: value, describe }) as const
+  ({ type: 'string', requiresArg: true, default: value, describe }) as const
 
 /** A number option. It is `undefined` if it is not given. */
-export const numberOption = (describe: string) => ({ type: 'number', describe }) as const
+export const numberOption = (describe: string) => ({ type: 'number', requiresArg: true, describe }) as const
 
 /** A number option with a default. */
 export const numberOptionWithDefault = (value: number, describe: string) =>
-  ({ type: 'number', default: value, describe }) as const
+  ({ type: 'number', requiresArg: true, default: value, describe }) as const
 
 /** A string that must be given. */
 export const requiredStringOption = (describe: string) =>
-  ({ type: 'string', demandOption: true, describe }) as const
+  ({ type: 'string', requiresArg: true, demandOption: true, describe }) as const
 
 /** A list of strings, of which at least one must be given. */
 export const requiredStringListOption = (describe: string) =>

@@ -28,7 +28,7 @@ export const moveHeadCommand = defineCommand({
   describe: 'Make another member the head of a chain, which takes its writes',
   positionals: { chain: requiredStringOption('The chain, such as c0') },
   options: {
-    to: { ...requiredStringOption('The member that becomes the head'), requiresArg: true },
+    to: requiredStringOption('The member that becomes the head'),
     wait: flagOptionDefaultOn('Wait until it is the head; --no-wait returns at once'),
     ...coordinatorConnectionOptions,
   },

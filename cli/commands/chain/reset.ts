@@ -40,7 +40,7 @@ export const resetChainCommand = defineCommand({
   describe: 'Restart a chain that is down with the data of one server; MAY LOSE DATA',
   positionals: { chain: requiredStringOption('The chain, such as c0') },
   options: {
-    to: { ...requiredStringOption('The server whose data the chain will continue with'), requiresArg: true },
+    to: requiredStringOption('The server whose data the chain will continue with'),
     yes: flagOption('Do not ask for confirmation'),
     ...coordinatorConnectionOptions,
   },
@@ -167,6 +167,7 @@ export function predictChainReset(
   return planForcedChainReset({ ...buildManagerView(metadata), health }, asChainId(chain), chainView, index)
 }
 
+/** Asks the operator to type the chain's name. @throws if the answer differs, or there is no terminal. */
 async function confirm(chain: string): Promise<void> {
   if (!process.stdin.isTTY) throw new UsageError('there is no terminal to ask for confirmation: give --yes')
   const terminal = createInterface({ input: process.stdin, output: process.stderr })

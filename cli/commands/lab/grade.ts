@@ -16,6 +16,7 @@ export const gradeCommand = defineCommand({
   options: {
     lab: {
       type: 'number',
+      requiresArg: true,
       choices: [1, 2, 3, 4],
       describe: 'The lab that was assigned. A file for another one gets no points',
       defaultDescription: 'the one that the file names',
@@ -63,11 +64,16 @@ export const gradeCommand = defineCommand({
         const print = json ? printToStderr : printToStdout
         print(`\n${pathToFileURL(resolvePackageFilePath('dist/page/index.html'))}#trace=${trace}`)
       }
-      if (html !== undefined) await writeVerdict(html, verdict, grade.title)
+      if (html !== undefined) await writeVerdictPage(html, verdict, grade.title)
     }),
 })
 
-async function writeVerdict(
+/**
+ * Writes the page of `--html`.
+ * @param verdict - null if the clients saw nothing wrong.
+ * @param source - the name under which the page shows the checked history.
+ */
+async function writeVerdictPage(
   path: string,
   verdict: LinearizabilityVerdict | null,
   source: string,
