@@ -88,7 +88,7 @@ test('a run with Redis clients gives the same result again after a different run
 })
 
 test('a run with Redis clients is refused under Raft, for which their checks do not apply', async () => {
-  await expect(simulate({ seed: 1, redis: true, replication: 'raft' })).rejects.toThrow('replication craq')
+  await expect(simulate({ seed: 1, redis: true, replication: 'raft' })).rejects.toThrow('protocol craq')
 })
 
 describe('the check of a group of keys', () => {
