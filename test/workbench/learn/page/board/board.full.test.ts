@@ -282,8 +282,8 @@ test('the built page has the source of every caption about the chain, Raft or AB
   const isProtocolFile = (file: string) => /^chain\/|\/raft\/|\/abd\//.test(file)
   const protocolFiles = ALL_CAPTIONS.map(({ file }) => file).filter(isProtocolFile)
   expect(protocolFiles).toContain('chain/commit.ts')
-  // A bundled source is stored under a relative path. A caption has the path without the dots.
-  expect(protocolFiles.filter((file) => !page.includes(`../${file}`))).toEqual([])
+  // A bundled source is stored under a path that begins with `./`. A caption has the path without that.
+  expect(protocolFiles.filter((file) => !page.includes(`./${file}`))).toEqual([])
 })
 
 test('every caption names a function that exists', () => {

@@ -2,20 +2,19 @@ import { useEffect, useRef } from 'preact/hooks'
 import { Dialog } from '../parts/dialog.tsx'
 import { usePageStore } from '../run/page-store.ts'
 
-/** The start of each key of `SOURCES`. The patterns repeat it, because Vite needs literals. */
-const REPOSITORY_ROOT = '../../../../../'
 /**
  * The source files of the protocols that captions refer to. They are bundled with the page, so that they are
  * available offline. The code of clients, listeners and connections is left out, to keep the page small.
+ * Each key is a path from the repository's root, such as `./chain/step.ts`.
  */
 const SOURCES: Readonly<Record<string, string>> = import.meta.glob(
   [
-    '../../../../../chain/{barrier,commit,link-downstream,link-upstream,read-path,write-path,configuration,step}.ts',
-    '../../../../../chain/recovery/snapshot-outgoing.ts',
-    '../../../../../coordinator/raft/{election,acceptance,replication,snapshot,read-index,step}.ts',
-    '../../../../../workbench/protocols/abd/core/{operations,replica}.ts',
+    './chain/{barrier,commit,link-downstream,link-upstream,read-path,write-path,configuration,step}.ts',
+    './chain/recovery/snapshot-outgoing.ts',
+    './coordinator/raft/{election,acceptance,replication,snapshot,read-index,step}.ts',
+    './workbench/protocols/abd/core/{operations,replica}.ts',
   ],
-  { query: '?raw', import: 'default', eager: true },
+  { base: '../../../../../', query: '?raw', import: 'default', eager: true },
 )
 
 /** Returns the index of the line that declares a function or method, or -1. */
@@ -32,7 +31,7 @@ export function SourceDialog({ onClose }: { readonly onClose: () => void }) {
   const { player } = usePageStore()
   const markedLine = useRef<HTMLElement>(null)
   const caption = player.view?.caption ?? null
-  const text = caption === null ? undefined : SOURCES[REPOSITORY_ROOT + caption.file]
+  const text = caption === null ? undefined : SOURCES[`./${caption.file}`]
   const lines = text?.split('\n') ?? []
   const markedIndex = caption === null ? -1 : findDeclarationLine(lines, caption.handler)
   const lineSuffix = markedIndex < 0 ? '' : `, line ${markedIndex + 1}`
