@@ -30,7 +30,7 @@ import { digestOfItem } from './row-digest.ts'
 
 /** A read has met a key whose row is sound here, or absent, but is not known to be the right one. */
 export class DifferingKeyError extends DamagedRowError {
-  /** What the scrub has listed about the key, or null if the key lies in a refused range. */
+  /** The difference that the scrub has found for the key, or null if the key lies in a refused range. */
   readonly difference: ScrubDifference | null
 
   constructor(key: Key, difference: ScrubDifference | null) {

@@ -15,7 +15,7 @@ export interface RestoreTarget {
   readonly usesTls: boolean
 }
 
-/** What a backup says about the *old* cluster, from which it was taken. */
+/** The settings of the *old* cluster, from which the backup was taken. */
 export interface SavedSettings {
   readonly options: ClusterOptions
   readonly hasNodes: boolean

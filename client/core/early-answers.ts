@@ -49,7 +49,7 @@ interface Registration {
   countsFromMs: number
 }
 
-/** What the client has measured and decided about listening at one chain. */
+/** The client's measurements and decisions about listening at one chain. */
 interface ChainListening {
   registration: Registration | null
   /**

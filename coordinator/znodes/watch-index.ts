@@ -21,7 +21,7 @@ interface ConnectionWatches {
  * paths.
  */
 export class WatchIndex {
-  /** For each path, the mode bits of each connection that watches it. */
+  /** Maps each path to the mode bits of each connection that watches it. */
   readonly #byPath = new Map<string, Map<number, number>>()
   readonly #byConnection = new Map<number, ConnectionWatches>()
   #count = 0

@@ -6,7 +6,7 @@ import { beginOwnRead, cancelOwnRead, invalidatesMirror, type MirrorContext } fr
 
 /** The seq that one chain's copy must reach before a listing may show it. */
 interface Goal {
-  /** What the listing is reading at the chain. */
+  /** The listing's current step at the chain. */
   step: 'commit-point' | 'expired-keys' | 'done'
   /** The reads of this step. Their answers raise `seq`. */
   reads: PendingRequest[]

@@ -160,7 +160,7 @@ function groupBySiteAndZone(chosen: readonly ServerRegistration[], loads: Server
   return tailLoadOf(byZone.at(-1)) > tailLoadOf(bySite.at(-1)) ? bySite : byZone
 }
 
-/** For each element of `placementCost`, says what a chain gains if that element falls. */
+/** Says for each element of `placementCost` what a chain gains if that element falls. */
 export const PLACEMENT_GAINS = [
   'its members fit the placement better',
   'its members use more zones',
