@@ -82,9 +82,9 @@ const putGreeting: Step = async (reader) => {
   await reader.type('catenary put greeting hello')
 }
 
-/** Waits up to a minute until exactly this many lines of `catenary health` contain the text. */
-const untilHealthSays = (reader: Reader, text: string, { lines }: { lines: number }) => {
-  const saysIt = `[ "$(catenary health | grep -c '${text}')" = ${lines} ]`
+/** Waits up to a minute until at least this many lines of `catenary health` contain the text. */
+const untilHealthSays = (reader: Reader, text: string, { linesMin }: { linesMin: number }) => {
+  const saysIt = `[ "$(catenary health | grep -c '${text}')" -ge ${linesMin} ]`
   return reader.type(`for _ in $(seq 60); do ${saysIt} && exit; sleep 1; done; false`)
 }
 
@@ -144,7 +144,7 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
   },
   'To let n1 go on alone now': {
     async before(reader) {
-      await untilHealthSays(reader, 'n1 goes on alone', { lines: 1 })
+      await untilHealthSays(reader, 'n1 goes on alone', { linesMin: 1 })
       reader.answer = 'c0' // the example asks for the chain's name as a confirmation
     },
     isUnfinished: true,
@@ -184,9 +184,10 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
     },
     async after(reader) {
       for (const n of [1, 3, 4]) await reader.type(`systemctl start catenary-server@n${n}`, `10.0.0.${n}`)
-      // The two former members have the write that n2 lacks.
-      await untilHealthSays(reader, 'keeps writes', { lines: 2 })
-      // The spare has replaced n2 before, so any two of these three may have set their data aside.
+      // All three have the write that n2 lacks, and set it aside when they begin to join. The chain needs two of
+      // them, but the third may displace a joiner until the chain is whole.
+      await untilHealthSays(reader, 'keeps writes', { linesMin: 2 })
+      await reader.type("while catenary health | grep -q 'start another server'; do sleep 1; done")
       for (const n of [1, 3, 4]) await reader.type(`rm -rf n${n}/aside`, `10.0.0.${n}`)
     },
   },
