@@ -91,7 +91,7 @@ function parseSimOptions(args: SimArguments): SimCommandOptions {
   if (args.seed !== undefined && (args.seeds !== undefined || args.minutes !== undefined))
     throw new UsageError('--seed runs one seed; --seeds and --minutes run many: give one of them')
   if (args.seed === undefined)
-    refuseOptionsIfGiven(['trace', 'shrink', 'plan'], 'is for a single run, so it needs --seed')
+    refuseOptionsIfGiven(['trace', 'shrink', 'plan', 'out'], 'is for a single run, so it needs --seed')
   else refuseOptionsIfGiven(['from', 'workers', 'go-on'], 'is for many runs, and --seed runs one')
   if (args.plan !== undefined)
     refuseOptionsIfGiven(['faults'], 'has no effect with --plan, which names the faults')

@@ -37,6 +37,7 @@ const BAD_COMMANDS: readonly { args: readonly string[]; error: RegExp; status?: 
     args: ['sim', '--seed', '1', '--profile', 'slots', '--chains', '1'],
     error: /--chains cannot be combined with --profile/,
   },
+  { args: ['sim', '--seeds', '1', '--out', DIRECTORY], error: /--out is for a single run/ },
   { args: [...server, '--port', '70000'], error: /--port: .*0 to 65535; not 70000/ },
   { args: [...server, '--http-port', '-1'], error: /--http-port: .*0 to 65535; not -1/ },
   { args: [...server, '--session-timeout', '0'], error: /--session-timeout: .*from 100/ },
