@@ -13,6 +13,9 @@
 import type { Principal } from './access.ts'
 import { fromBase64, toBase64 } from './base64.ts'
 
+/** The size of each SCRAM key, which is that of a SHA-256 hash. */
+export const SCRAM_KEY_BYTES = 32
+
 /** Cryptography that the runtime provides. */
 export interface ScramCrypto {
   hmac(key: Uint8Array, data: Uint8Array): Uint8Array

@@ -4,7 +4,12 @@
  */
 import { pbkdf2Sync } from 'node:crypto'
 import { CLUSTER_MEMBER_PRINCIPAL } from '../../protocol/access.ts'
-import { createScramPasswordRecord, PBKDF2_ITERATIONS_MIN, type UserDirectory } from '../../protocol/scram.ts'
+import {
+  createScramPasswordRecord,
+  PBKDF2_ITERATIONS_MIN,
+  SCRAM_KEY_BYTES,
+  type UserDirectory,
+} from '../../protocol/scram.ts'
 import type { ScramAuthenticatorOptions } from '../../transport/authenticator.ts'
 import { NODE_SCRAM_CRYPTO, type PasswordCredentials } from '../../transport/node-scram.ts'
 import type { Logger } from '../logger.ts'
@@ -21,7 +26,6 @@ export interface LinkAuthentication {
   readonly authenticator: ScramAuthenticatorOptions
 }
 
-const SCRAM_KEY_BYTES = 32
 const MEMBER_SALT = new TextEncoder().encode('catenary member')
 
 /** The login of a process of the cluster, or of a tool of its operator. */

@@ -6,6 +6,7 @@ import { hasGeneratedForm } from '../../protocol/generated-password.ts'
 import {
   createScramPasswordRecord,
   DEFAULT_PBKDF2_ITERATIONS,
+  SCRAM_KEY_BYTES,
   type ScramPasswordRecord,
 } from '../../protocol/scram.ts'
 import { NODE_SCRAM_CRYPTO } from '../../transport/node-scram.ts'
@@ -14,8 +15,6 @@ import { NODE_SCRAM_CRYPTO } from '../../transport/node-scram.ts'
 const pbkdf2Async = promisify(pbkdf2)
 
 const SALT_BYTES = 16
-/** The size of each SCRAM key, which is that of a SHA-256 hash. */
-const SCRAM_KEY_BYTES = 32
 
 /** Returns what is stored for a new password: a SCRAM record with a new random salt. */
 export function newPasswordRecord(

@@ -15,6 +15,7 @@ import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
 import {
   PBKDF2_ITERATIONS_MAX,
   PBKDF2_ITERATIONS_MIN,
+  SCRAM_KEY_BYTES,
   type ScramPasswordRecord,
 } from '../../protocol/scram.ts'
 
@@ -37,8 +38,6 @@ export interface UserZnode {
 export const GRANTS_PER_USER_MAX = 64
 const SALT_BYTES_MIN = 8
 const SALT_BYTES_MAX = 64
-/** The size of each SCRAM key, which is that of a SHA-256 hash. */
-const SCRAM_KEY_BYTES = 32
 /** Bounds the text before it is decoded. It is well above the base64 of the longest salt or key. */
 const BASE64_LENGTH_MAX = 199
 
