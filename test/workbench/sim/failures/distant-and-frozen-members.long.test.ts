@@ -121,7 +121,9 @@ test.each(['pause', 'crash'] as const)(
     const lastEarlyWrite = writes.spans.findLast(({ fromMs }) => fromMs < droppedAtMs - 100)
     await bench.runForSeconds(1)
     expect(bench.dropped).toEqual([target.name])
-    expect((lastEarlyWrite?.toMs ?? Infinity) - droppedAtMs).toBeLessThan(50)
+    const endedAtMs = lastEarlyWrite?.toMs ?? Infinity
+    expect(endedAtMs, 'the write has waited for the failover').toBeGreaterThan(droppedAtMs - 50)
+    expect(endedAtMs).toBeLessThan(droppedAtMs + 50)
   },
 )
 
