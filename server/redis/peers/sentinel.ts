@@ -110,10 +110,11 @@ export class Sentinel {
     const nowMs = this.#timers.nowMs()
     const before = this.#reports.get(from)?.clientHosts
     const hosts = addresses.map(([host, ageMs]) => {
-      // Reports are delayed by varying times. That must not change which proxy has had a host the longest.
-      const known = before?.get(host)
+      // A delay of the report makes this time too late. So of two similar times, the earlier one is better.
       const sinceMs = nowMs - ageMs
-      return [host, known && Math.abs(known.sinceMs - sinceMs) < PAUSE_MS ? known : { sinceMs }] as const
+      const known = before?.get(host)
+      const isKnownBetter = known && known.sinceMs <= sinceMs && sinceMs - known.sinceMs < PAUSE_MS
+      return [host, isKnownBetter ? known : { sinceMs }] as const
     })
     const state = readyMs === null ? null : { readySinceMs: nowMs - readyMs, clientHosts: new Map(hosts) }
     this.#reports.set(from, state)
@@ -137,9 +138,21 @@ export class Sentinel {
     // A proxy that appears for the first time has not failed, so the time in its own report counts.
     const recovered = returned.filter(({ server }) => this.#failureEndedAtMs.has(server))
     for (const { server } of [...failed, ...recovered]) this.#failureEndedAtMs.set(server, nowMs)
+    const self = ready.find(({ server }) => server === this.#store.id)
+    const isIsolated = self === undefined || (ready.length === 1 && this.others.length > 1)
+    if (isIsolated) this.#forgetFailuresOfOthers()
     if (failed.length + returned.length > 0) this.#announce(before, failed, returned)
-    this.#report(ready.find(({ server }) => server === this.#store.id))
+    this.#report(self)
     this.#endWaiting()
+  }
+
+  /**
+   * To a proxy that is cut off, or that hears none of several others, healthy proxies seem to fail. They keep
+   * their clients meanwhile, so only their own reports can tell since when they have been ready.
+   */
+  #forgetFailuresOfOthers(): void {
+    for (const server of this.#failureEndedAtMs.keys())
+      if (server !== this.#store.id) this.#failureEndedAtMs.delete(server)
   }
 
   /** Treats the start of this process, and a long pause of it, as a failure that has just ended. */

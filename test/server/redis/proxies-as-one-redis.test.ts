@@ -4,6 +4,7 @@
  */
 
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
+import { asServerId } from '../../../protocol/ids.ts'
 import { SLOT_COUNT } from '../../../protocol/slots.ts'
 import { isSentinelPattern } from '../../../server/redis/peers/sentinel-channels.ts'
 import { sha1 } from '../../../server/redis/programs/sha1.ts'
@@ -371,6 +372,60 @@ describe('sentinels', () => {
     }
     // The subscriber has got no further event: the next thing that it reads is the reply to its PING.
     expect(await subscriber.ask('PING')).toContain('pong')
+  })
+
+  test.each([
+    { fault: 'hears no other server', silent: ['n2', 'n3'], cutOff: null },
+    { fault: 'is cut off', silent: ['n3'], cutOff: 'it reaches neither n3 nor the coordinators' },
+  ])('a server that $fault names the same master afterwards', async ({ silent, cutOff }) => {
+    const { sentinel } = proxyOf('n1')
+    const onReport = vi.spyOn(sentinel, 'onReport')
+    const untilClientIsReportedBy = async (id: string) => {
+      onReport.mockClear()
+      advanceSeconds(1)
+      await vi.waitUntil(
+        () => onReport.mock.calls.some(([from, { addresses }]) => from === id && addresses.length > 0),
+        WAIT_OPTIONS,
+      )
+    }
+    // This test's address uses n3 first, and n2 some seconds later.
+    await atN3.ask('GET', 'k')
+    advanceSeconds(5)
+    await atN2.ask('GET', 'k')
+    for (const id of ['n2', 'n3']) await untilClientIsReportedBy(id)
+    expect(await masterAt(atN1)).toBe('n3')
+
+    // Only n1 sees a fault.
+    const { health } = cluster.node('n1').server
+    const faults = [
+      vi.spyOn(health, 'presenceOf').mockImplementation((id) => (silent.includes(id) ? 'silent' : 'ready')),
+      vi.spyOn(health, 'cutOff', 'get').mockReturnValue(cutOff),
+    ]
+    advanceSeconds(1)
+    for (const fault of faults) fault.mockRestore()
+
+    for (const id of ['n2', 'n3']) await untilClientIsReportedBy(id)
+    expect(await Promise.all([atN1, atN2, atN3].map(masterAt))).toEqual(['n3', 'n3', 'n3'])
+  })
+
+  test('a late report misleads a sentinel only until the next one arrives', () => {
+    makeAllServersEligible()
+    const report = (from: string, ageMs: number) =>
+      proxyOf('n1').sentinel.onReport(asServerId(from), {
+        type: 'sentinel',
+        readyMs: 10_000,
+        addresses: [['10.0.0.7', ageMs]],
+        wantsReport: false,
+      })
+    // The client has used n3 for 5 s, and n2 for 4.5 s. The first report of n3 has been on its way for 1 s.
+    report('n3', 4000)
+    report('n2', 4500)
+    expect(masterOfAddress('10.0.0.7:5000')).toBe('n2')
+    report('n3', 5000)
+    expect(masterOfAddress('10.0.0.7:5000')).toBe('n3')
+    // Another late report changes nothing.
+    report('n3', 4000)
+    expect(masterOfAddress('10.0.0.7:5000')).toBe('n3')
   })
 
   test('a server that has returned becomes the master of new clients only after 10 s', async () => {
