@@ -147,8 +147,8 @@ export class Sentinel {
   }
 
   /**
-   * To a proxy that is cut off, or that hears none of several others, healthy proxies seem to fail. They keep
-   * their clients meanwhile, so only their own reports can tell since when they have been ready.
+   * Forgets which other proxies have failed, so that their own reports tell since when they have been ready.
+   * While this proxy is isolated, healthy ones seem to fail, although they keep their clients.
    */
   #forgetFailuresOfOthers(): void {
     for (const server of this.#failureEndedAtMs.keys())
