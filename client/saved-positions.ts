@@ -1,7 +1,7 @@
 /**
  * The form in which a watch's positions are saved, for example `{ c0: 18, c0_ihv3k9x2ab: 17 }`. The first
  * field says where chain c0 resumes. The second says that the watch has seen entry 17 of c0 with the stamp
- * `ihv3k9x2ab` (`protocol/history.ts`). Version 0.4.0 takes that field for an unknown chain, and ignores it.
+ * `ihv3k9x2ab` (`protocol/history.ts`).
  */
 import { StoreError } from '../protocol/errors.ts'
 import { asEpoch, asSeq, type ChainId, type LogPosition } from '../protocol/ids.ts'

@@ -235,8 +235,7 @@ export type ChainMessage =
       /**
        * Set by a server whose store is marked as damaged, even if it is not a member. Its earlier votes no
        * longer count, except its votes for undamaged rows that no other server has. If an operator has marked
-       * the store, those votes are withdrawn, too. Such a message answers no request. Its `request` is 0, so
-       * release 0.4.0 drops it.
+       * the store, those votes are withdrawn, too. Such a message answers no request. Its `request` is 0.
        */
       readonly withdraws?: { readonly isOperatorDecision: boolean }
     }

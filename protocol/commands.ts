@@ -189,7 +189,7 @@ export interface ChangefeedCommand {
   readonly after: LogPosition | null
   /**
    * Other committed entries on which the client's state depends, with their stamps. If the log has different
-   * entries there, the request fails with `LOG_SET_BACK`. A server of 0.4.0 ignores them.
+   * entries there, the request fails with `LOG_SET_BACK`.
    */
   readonly seen?: readonly LogPosition[]
   /**

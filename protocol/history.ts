@@ -27,8 +27,7 @@ const historyIdAt = (config: ChainConfig | null, epoch: number): number | undefi
 
 /**
  * Returns the *stamp* of an epoch: the epoch plus the id of its history. Unlike an epoch, a stamp does not
- * repeat. The positions that clients get have the stamp in place of the epoch. Clients only send it back, so
- * clients of release 0.4.0 need not know about stamps.
+ * repeat. The positions that clients get have the stamp in place of the epoch. Clients only send it back.
  */
 // Mutant: epoch-names-history
 export function stampOfEpoch(config: ChainConfig | null, epoch: Epoch): Epoch {

@@ -1,7 +1,7 @@
 /**
  * Writes and recognises the messages that say that a limit was exceeded. On the wire, a failure has only a
  * code and a message, so the text is the only way to tell these failures apart. This release also exchanges
- * them with release 0.4.0, so the words must not change.
+ * them with release 0.5.0, so the words must not change.
  */
 
 const LIMIT_IS = '; the limit is '

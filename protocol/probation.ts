@@ -20,12 +20,12 @@ export interface ServerDemotionRecord {
   /**
    * How many slow or hung members of this chain in a row, including this one, looked healthy soon after their
    * demotion. That suggests that replacing them gains nothing. It is absent if this server did not recover
-   * that soon. Release 0.4.0 ignores it.
+   * that soon.
    */
   readonly streak?: number
   /**
    * The longest hang from which a disk has recovered during that streak, in milliseconds. It is absent if
-   * there was no such hang. Release 0.4.0 ignores it.
+   * there was no such hang.
    */
   readonly longestHangMs?: number
 }

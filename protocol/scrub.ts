@@ -58,8 +58,8 @@ const differenceSchema = v.object({
   text: v.string(),
   /** Whether the members' votes have ever failed to show which of them is right. */
   wasUndecided: v.boolean(),
-  // Release 0.4.0 drops the following fields. Without them, no member knows the right row. So all refuse
-  // requests that read the key (chain/store/guarded-store.ts), until the key is compared again.
+  // Without the following fields, no member knows the right row. So all refuse requests that
+  // read the key (chain/store/guarded-store.ts), until the key is compared again.
   /** The seq at which the members were compared. A later write of the key ends the difference. */
   at: v.exactOptional(countSchema),
   /** The newest version that any member has had. */
@@ -119,7 +119,7 @@ export const scrubProgressSchema = v.object({
   /** When the last whole scrub ended, or 0 if none has. */
   endedAtWallMs: v.number(),
   differences: v.array(differenceSchema),
-  // The following fields are absent until the members differ, and in release 0.4.0.
+  // The following fields are absent until the members differ.
   /**
    * Keys in which the members agree again. A server that was away or was joining may still have a wrong row.
    */
@@ -198,8 +198,7 @@ const WITHOUT = ' without '
  * Returns an order by which the operator also gives up the rows of a server that is gone.
  *
  * An order is one string: `<id>`, or `<id> without <server>`. The format must stay, because the command line
- * and the servers may run different releases. Servers of 0.4.0 take the string as an id and report it back,
- * so the command still recognises its scrub.
+ * and the servers may run different releases.
  */
 export const orderWithout = (id: string, server: string): string => id + WITHOUT + server
 

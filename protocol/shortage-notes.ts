@@ -1,6 +1,6 @@
 /**
  * Writes and recognises the manager's notes that a chain lacks members. A note is only text in its znode and
- * in the log, and a manager of 0.4.0 may have written it, so these words must not change.
+ * in the log, and a manager of 0.5.0 may have written it, so these words must not change.
  */
 import type { ChainId } from './ids.ts'
 

@@ -8,7 +8,6 @@
  */
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { asSeq, type Seq } from '../../protocol/ids.ts'
-import { mayGoBackToRelease04 } from '../../protocol/release-0-4.ts'
 import {
   isOnlyHolder,
   listedKeys,
@@ -109,8 +108,7 @@ export function requestRightRow(replica: Replica, out: ReplicaOutbox): void {
 // Mutant: joiner-keeps-newest-row-to-itself
 export function offerRightRows(replica: Replica, { differences }: ScrubProgress, out: ReplicaOutbox): void {
   const { store, config, log } = replica
-  // Release 0.4.0 would mistake such a row for the reply of a serving member.
-  if (config === null || mayGoBackToRelease04(config)) return
+  if (config === null) return
   for (const { table, row, rightDigest, witnesses } of differences) {
     const { key } = row
     const own = table === 'items' ? orIfDamaged(() => store.unguarded.get(key), null) : null

@@ -1,6 +1,6 @@
 /**
  * Records the time of the last whole backup in the cluster's options. Every server watches the options and
- * keeps them on its disk. A restore does not copy this field, and release 0.4.0 ignores it.
+ * keeps them on its disk. A restore does not copy this field.
  */
 
 import { changeClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'

@@ -13,10 +13,8 @@ import {
   zxidFloorFromText,
 } from '../../runtime/cluster-znodes.ts'
 import { formatCount } from '../../runtime/number-text.ts'
-import { hasRotatedPassword, userFromJson } from '../../runtime/security/user-znode.ts'
 import type { BackupHeader, SavedZnode } from '../../server/data/backup/format.ts'
 import { childrenOf, readClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
-import { whyKeepOldMustWait } from '../cluster/users.ts'
 import type { DiscoveredClusterTarget } from '../connection/discover-cluster.ts'
 import { printErrorAndSetExitCode, printToStderr } from '../output/print.ts'
 import { planSettings } from './restore-settings.ts'
@@ -150,7 +148,7 @@ export async function restoreUsers(
   await repeatUntilAnswered(() => client.ensurePath(CLUSTER_ZNODE_PATHS.users))
   const others = users.filter(({ path }) => isOtherUser(path))
   // Users do not need their old data versions, and raising a version costs one write for each step.
-  const wanted = (await selectRestorableUsers(client, others)).map((user) => ({ ...user, version: 0 }))
+  const wanted = others.map((user) => ({ ...user, version: 0 }))
   const { created, replaced, kept, refused } = await restoreZnodes(client, wanted, overwrite)
   if (refused.length > 0) throw new Error(`${refused.join(', ')}: only an admin may restore users`)
   const restored = formatCount(created + replaced, 'user')
@@ -161,8 +159,6 @@ export async function restoreUsers(
   const isObsolete = (name: string) =>
     !savedPaths.has(userZnodePath(name)) && isOtherUser(userZnodePath(name))
   for (const name of existingNames.filter(isObsolete)) await removeObsoleteUser(client, name)
-  // The closing remark would be wrong if some users could not be restored.
-  if (wanted.length < others.length) return
   const remark =
     ticket === null
       ? 'That includes admin'
@@ -175,19 +171,4 @@ export async function restoreUsers(
 async function removeObsoleteUser(client: CoordinatorClient, name: string): Promise<void> {
   await repeatUntilAnswered(() => nullIfNoNode(client.delete(userZnodePath(name))))
   printToStderr(`removed the user ${name}, whom the backup does not have`)
-}
-
-/** Leaves out the users with a rotated password while release 0.4.0 may return, and reports an error. */
-async function selectRestorableUsers(client: CoordinatorClient, users: SavedZnode[]): Promise<SavedZnode[]> {
-  const rotated = users.filter(({ data }) => {
-    const user = userFromJson(Buffer.from(data ?? '', 'base64').toString())
-    return user !== null && hasRotatedPassword(user)
-  })
-  const reason = rotated.length === 0 ? null : await repeatUntilAnswered(() => whyKeepOldMustWait(client))
-  if (reason === null) return users
-  const names = rotated.map(({ path }) => path.slice(USER_PATH_PREFIX.length)).join(', ')
-  printErrorAndSetExitCode(
-    `these users were not restored: ${names}. ${reason}. Then repeat with --tree --overwrite`,
-  )
-  return users.filter((user) => !rotated.includes(user))
 }

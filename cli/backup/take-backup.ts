@@ -8,7 +8,6 @@ import type { IncomingMessage } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { servingMembers } from '../../protocol/chain-config.ts'
-import { mayGoBackToRelease04 } from '../../protocol/release-0-4.ts'
 import { countSlots, mergeRanges, SLOT_COUNT, type SlotRange } from '../../protocol/slots.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import {
@@ -153,8 +152,8 @@ async function takeOnce(
 
   const restores = await readRestores()
   const { clusterId } = cluster.options
-  const header = guardAgainstOlderReaders(cluster, {
-    format: BACKUP_FORMAT_VERSION,
+  const header: BackupHeader = {
+    format: isStale || restores.length > 0 ? BACKUP_FORMAT_WITH_WARNINGS : BACKUP_FORMAT_VERSION,
     clusterId,
     begunAt: new Date().toISOString(),
     chains,
@@ -162,7 +161,7 @@ async function takeOnce(
     ...(znodes !== null && znodes.refused.length > 0 && { znodesLeftOut: znodes.refused.length }),
     ...(isStale && { isStale: true, chainsLeftOut }),
     ...(restores.length > 0 && { unfinishedRestores: [...restores] }),
-  })
+  }
 
   writer.begin(header)
   for (const block of znodes?.blocks ?? []) writer.write(encodeJsonBlock('znodes', block))
@@ -183,19 +182,6 @@ async function takeOnce(
     throw new ClusterChangedError('a restore has begun while the chains were copied')
   const end = await writer.finish()
   return { head: header, bytes: writer.bytes, chains: chainHeaders, znodes: znodes?.count ?? 0, end }
-}
-
-/**
- * Marks a backup that has warnings, so that release 0.4.0, which ignores unknown fields, does not treat it as
- * whole. Normally the backup gets a newer format, which 0.4.0 refuses. But while the cluster may still be
- * downgraded, 0.4.0 must be able to restore the backup. The header then gets `znodesLeftOut` instead, because
- * 0.4.0 treats a backup with that field as incomplete.
- */
-function guardAgainstOlderReaders({ options }: BackupClusterInfo, header: BackupHeader): BackupHeader {
-  if (!header.isStale && header.unfinishedRestores === undefined) return header
-  return mayGoBackToRelease04(options)
-    ? { znodesLeftOut: 0, ...header }
-    : { ...header, format: BACKUP_FORMAT_WITH_WARNINGS }
 }
 
 /**

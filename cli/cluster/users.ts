@@ -5,7 +5,6 @@ import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { type AccessGrant, grantFromText, grantToText } from '../../protocol/access.ts'
 import { escapeLine } from '../../protocol/escape-text.ts'
-import { describeWaitForUpgrade, mayGoBackToRelease04 } from '../../protocol/release-0-4.ts'
 import { nullIfNoNode } from '../../runtime/cluster-session.ts'
 import { CLUSTER_ZNODE_PATHS, userZnodePath } from '../../runtime/cluster-znodes.ts'
 import { hashPassword, isSamePassword } from '../../runtime/security/passwords.ts'
@@ -16,7 +15,6 @@ import {
   userToJson,
   whyInvalidUserName,
 } from '../../runtime/security/user-znode.ts'
-import { readClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
 import {
   type CoordinatorConnectionArguments,
   chooseCoordinatorLoginAndAcl,
@@ -168,14 +166,6 @@ export async function changeUser(
       if (!isCoordinatorError(error, 'BAD_VERSION')) throw error
     }
   }
-}
-
-/** Returns why this cluster may not store the passwords of `--keep-old` yet, or null if it may. */
-export async function whyKeepOldMustWait(client: CoordinatorClient): Promise<string | null> {
-  const { options } = await readClusterMetadata(client)
-  return mayGoBackToRelease04(options)
-    ? describeWaitForUpgrade('A password that is set with --keep-old')
-    : null
 }
 
 /**

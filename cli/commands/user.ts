@@ -12,7 +12,6 @@ import {
   parseUserName,
   removeUser,
   userPositional,
-  whyKeepOldMustWait,
   withGrants,
   withoutGrants,
   withSecondPassword,
@@ -92,11 +91,9 @@ async function addSecondPassword(
   args: PasswdArguments,
   { name, password }: { readonly name: string; readonly password: string },
 ): Promise<void> {
-  await withUserAdminSession(args, async (client) => {
-    const reason = await whyKeepOldMustWait(client)
-    if (reason !== null) throw new Error(reason)
-    await changeUser(client, name, (user) => withSecondPassword(user, password))
-  })
+  await withUserAdminSession(args, (client) =>
+    changeUser(client, name, (user) => withSecondPassword(user, password)),
+  )
   printToStdout(
     `the password of ${name} was changed, and the old one works until \`catenary user passwd ${name} --drop-old\``,
   )

@@ -154,7 +154,7 @@ export const ACL_PERMISSION_BITS = { read: 1, write: 2, create: 4, delete: 8, ad
 
 /**
  * The paths with which a client learns that its `sync` was linearizable. Our coordinators answer the path
- * `request` with the path `reply`. Apache ZooKeeper and release 0.4.0 only repeat the path of the request.
+ * `request` with the path `reply`. Apache ZooKeeper only repeats the path of the request.
  */
 export const LINEARIZABLE_SYNC_PATHS = {
   request: '/catenary/is-sync-linearizable',

@@ -89,8 +89,8 @@ const userSchema = v.union([
   v.object({ ...userFields, ...passwordFields }),
 ])
 
-/** Whether `user passwd --keep-old` has set a password of this user. Release 0.4.0 cannot read such a user. */
-export const hasRotatedPassword = ({ record, oldRecord }: UserZnode): boolean =>
+/** Whether `user passwd --keep-old` has set a password of this user. */
+const hasRotatedPassword = ({ record, oldRecord }: UserZnode): boolean =>
   record.id !== undefined || oldRecord !== undefined
 
 /** Parses a user's znode. Returns null if it is invalid. */

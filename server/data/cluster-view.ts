@@ -5,7 +5,6 @@ import type { ClusterMap, ServerAddressAndLocation, ServerRegistration } from '.
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { ChangefeedCommand, Failure, ReadCommand, WriteCommand } from '../../protocol/commands.ts'
 import type { ChainId, Key, ServerId } from '../../protocol/ids.ts'
-import { mayGoBackToRelease04 } from '../../protocol/release-0-4.ts'
 import {
   findUnsupportedFeature,
   type ReplicationProtocolTraits,
@@ -206,12 +205,6 @@ export class ClusterView {
     for (const config of this.#chains.values())
       if (config.epoch >= (newest.get(config.chain)?.epoch ?? 0)) newest.set(config.chain, config)
     return [...newest.values()]
-  }
-
-  /** Whether the upgrade from 0.4.0 is known to be unfinished, so that the cluster may still go back. */
-  get mayGoBackToRelease04(): boolean {
-    const options = this.#savedState?.options
-    return options != null && mayGoBackToRelease04(options)
   }
 
   /** Whether this server has recorded on disk that a chain was removed. It never hosts that chain again. */

@@ -14,20 +14,14 @@ const UNMATCHED_VERSION = Number.MAX_SAFE_INTEGER
  */
 export class ETags {
   readonly #cluster: string
-  readonly #areBare: boolean
 
-  /**
-   * @param areBare - true while a node may run release 0.4.0, whose ETags are bare versions. An ETag that
-   * names the cluster matches even then, because another node may already know that the upgrade is finished.
-   */
-  constructor(clusterId: string, areBare: boolean) {
+  constructor(clusterId: string) {
     this.#cluster = shortClusterId(clusterId)
-    this.#areBare = areBare
   }
 
   /** Returns the ETag of a version without its quotes, as a listing shows it. */
   unquoted(version: number): string {
-    return this.#areBare ? `${version}` : `${this.#cluster}-${version}`
+    return `${this.#cluster}-${version}`
   }
 
   quoted(version: number): string {
@@ -54,7 +48,6 @@ export class ETags {
   #parse(tag: string): number | null {
     const [, , cluster, digits] = ETAG.exec(tag.trim()) ?? []
     if (digits === undefined) return null
-    const isOurs = cluster === undefined ? this.#areBare : cluster === this.#cluster
-    return isOurs ? Number(digits) : UNMATCHED_VERSION
+    return cluster === this.#cluster ? Number(digits) : UNMATCHED_VERSION
   }
 }

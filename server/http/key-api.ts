@@ -30,8 +30,6 @@ export interface KeyApiOptions {
   readonly readLocally?: LocalReader
   /** Returns why this server is cut off and must refuse requests, or null. Default: it is never cut off. */
   readonly whyCutOff?: () => string | null
-  /** Whether an ETag is still a bare version, because a node may run release 0.4.0. Default: false. */
-  readonly hasBareETags?: () => boolean
   /** Handlers of further paths, for GET. */
   readonly routes?: Handlers
   /** Called with an exception that is not a `StoreError`. Only its request fails. */
@@ -131,7 +129,7 @@ export class KeyApi implements KeyRoutes {
       readLocally: this.#options.readLocally,
       signal: () => ending.signal,
       client: () => this.#sharedClient(isStream ? 'streams' : 'requests'),
-      etags: ({ clusterId }) => new ETags(clusterId, this.#options.hasBareETags?.() ?? false),
+      etags: ({ clusterId }) => new ETags(clusterId),
       demand: (role, prefix) => {
         const refusal = whyRoleMissing(principal, role, [prefix])
         if (refusal !== null) throw new StoreError('FORBIDDEN', refusal)

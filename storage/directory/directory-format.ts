@@ -5,19 +5,19 @@ import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { parseJsonWithSchema } from '../../protocol/json.ts'
 import {
   FINISH_EARLIER_UPGRADE,
-  mayGoBackToRelease04,
-  RELEASE_0_4_DIRECTORY_FORMAT,
-} from '../../protocol/release-0-4.ts'
+  mayGoBackToRelease05,
+  RELEASE_0_5_DIRECTORY_FORMAT,
+} from '../../protocol/release-0-5.ts'
 
 /**
  * The format of all data directories. Raise it with every change of what the files hold, or of what a log
  * entry does when it is applied. Servers, coordinators and nodes share the number, so either all processes of
  * a cluster refuse their directories or none does. The earlier release can then still start the cluster.
  */
-export const DIRECTORY_FORMAT_VERSION = 8
+export const DIRECTORY_FORMAT_VERSION = 9
 
 /** The formats on which this build starts, the oldest first. */
-export const READABLE_DIRECTORY_FORMATS = [RELEASE_0_4_DIRECTORY_FORMAT, DIRECTORY_FORMAT_VERSION] as const
+export const READABLE_DIRECTORY_FORMATS = [RELEASE_0_5_DIRECTORY_FORMAT, DIRECTORY_FORMAT_VERSION] as const
 export type DirectoryFormat = (typeof READABLE_DIRECTORY_FORMATS)[number]
 
 /**
@@ -29,7 +29,7 @@ export type DirectoryFormat = (typeof READABLE_DIRECTORY_FORMATS)[number]
 export const directoryFormatFor = (
   cluster: Pick<ClusterOptions, 'protocolVersion'>,
   current: DirectoryFormat,
-): DirectoryFormat => (mayGoBackToRelease04(cluster) ? current : DIRECTORY_FORMAT_VERSION)
+): DirectoryFormat => (mayGoBackToRelease05(cluster) ? current : DIRECTORY_FORMAT_VERSION)
 
 /** The fields that mean the same in every format. `version` is the release that last used the directory. */
 const formatSchema = v.object({ format: v.number(), version: v.optional(v.unknown()) })

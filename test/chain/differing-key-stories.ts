@@ -21,7 +21,6 @@ import {
   NO_SEQ,
   type RequestId,
 } from '../../protocol/ids.ts'
-import { RELEASE_0_4_PROTOCOL_VERSION } from '../../protocol/release-0-4.ts'
 import { orderWithout } from '../../protocol/scrub.ts'
 import { KEYS, keyAt, ScrubbedChain } from './scrubbed-chain.ts'
 
@@ -81,8 +80,7 @@ class StoryChain extends ScrubbedChain {
       const { id, incarnation } = this.server(name)
       return { server: id, incarnation, serving: serving.includes(name), leaving: false }
     })
-    const protocolVersion = RELEASE_0_4_PROTOCOL_VERSION + 1
-    world.publish({ ...world.config, epoch: asEpoch(world.config.epoch + 1), members, protocolVersion })
+    world.publish({ ...world.config, epoch: asEpoch(world.config.epoch + 1), members })
     for (const server of world.servers) world.tellConfig(server)
   }
 

@@ -1,10 +1,10 @@
 /**
- * Runs real nodes of the last release, 0.4.0, together with those of this build (`PROGRAM`).
+ * Runs real nodes of the last release, 0.5.0, together with those of this build (`PROGRAM`).
  *
  * A node says `REDUNDANT` when the cluster can survive the loss of any one node.
  */
 
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -37,9 +37,9 @@ const [N1, N2, N3, N4] = ['a', 'b', 'c', 'd']
 const NODES = [N1, N2, N3]
 const DIRECTORY_OF_NODE: Readonly<Record<string, string>> = { n1: N1, n2: N2, n3: N3 }
 const NO_SHELL_SETUP = ':'
-/** The protocol version and directory format of 0.4.0. Finishing the upgrade raises both. */
-const OLD_VERSIONS = { protocol: 10, format: 7 }
-const NEW_VERSIONS = { protocol: 11, format: 8 }
+/** The protocol version and directory format of 0.5.0. Finishing the upgrade raises both. */
+const OLD_VERSIONS = { protocol: 11, format: 8 }
+const NEW_VERSIONS = { protocol: 12, format: 9 }
 const FILES_WITH_FORMAT = ['node.json', 'server/identity.json', 'coordinator/identity.json']
 const FINISH_COMMAND = 'catenary upgrade finish'
 
@@ -58,7 +58,7 @@ const configOfChain = () =>
 
 const protocolVersionOfChain = async () => (await configOfChain())?.protocolVersion
 
-/** Founds a cluster of three nodes of 0.4.0, and connects a client of each release. */
+/** Founds a cluster of three nodes of 0.5.0, and connects a client of each release. */
 async function startOldCluster() {
   const release = buildOfCommit(LAST_RELEASE_COMMIT)
   const oldProgram = join(release, 'dist/cli/main.js')
@@ -81,7 +81,7 @@ async function startOldCluster() {
   await start(N2, oldProgram, { join: joinTokenIn(founding.output) }).says('is ready')
   await start(N3, oldProgram, { join: joinTokenIn(founding.output) }).says(REDUNDANT)
 
-  // One application has the client of 0.4.0, and the other has the client of this build.
+  // One application has the client of 0.5.0, and the other has the client of this build.
   const library: { connect: typeof connect } = createRequire(oldProgram)(
     join(release, 'dist/client/index.cjs'),
   )
@@ -96,13 +96,10 @@ async function startOldCluster() {
   return { oldProgram, runs, start, restartWith, oldClient, newClient }
 }
 
-test('every node can go back to 0.4.0 until the upgrade is finished, and none afterwards', async () => {
+test('every node can go back to 0.5.0 until the upgrade is finished, and none afterwards', async () => {
   const { oldProgram, runs, start, restartWith, oldClient, newClient } = await startOldCluster()
   const health = async () => (await command('health', NODES)).output
   const finish = () => command('upgrade finish', NODES)
-  const newPasswordFile = join(root, 'new.password')
-  writeFileSync(newPasswordFile, 'a new password', { mode: 0o600 })
-  const rotatePassword = () => command(`user passwd app --keep-old --password-file ${newPasswordFile}`, NODES)
   const mirrors = await Promise.all([oldClient, newClient].map((client) => client.view('count').mirror()))
   onTestFinished(() => oldClient.close())
 
@@ -121,7 +118,7 @@ test('every node can go back to 0.4.0 until the upgrade is finished, and none af
   writing.catch(() => {}) // it is awaited below
 
   try {
-    // The upgrade cannot be finished while a node runs 0.4.0.
+    // The upgrade cannot be finished while a node runs 0.5.0.
     expect(await health()).not.toContain(FINISH_COMMAND)
     expect(await finish()).toMatchObject({ status: 1, output: expect.stringContaining('Upgrade its nodes') })
     await restartWith([N1, N2], PROGRAM)
@@ -130,11 +127,7 @@ test('every node can go back to 0.4.0 until the upgrade is finished, and none af
     await restartWith([N3], PROGRAM)
     await expect.poll(health).toMatch(/proved itself, run `catenary upgrade finish`.*\nall is well/s)
 
-    // Until then, this build writes nothing that 0.4.0 cannot read. That rules out a second password.
-    expect(await rotatePassword()).toMatchObject({
-      status: 1,
-      output: expect.stringContaining(FINISH_COMMAND),
-    })
+    // Until then, this build writes nothing that 0.5.0 cannot read.
     const backup = join(root, 'all.backup')
     for (const words of ['settings --plain-redis off', 'scrub', 'compact', `backup ${backup}`])
       expect(await command(words, NODES), words).toMatchObject({ status: 0 })
@@ -156,9 +149,8 @@ test('every node can go back to 0.4.0 until the upgrade is finished, and none af
     await expect.poll(protocolVersionOfChain).toBe(NEW_VERSIONS.protocol)
     expect(await health()).not.toContain(FINISH_COMMAND)
     expect(await finish()).toMatchObject({ status: 0, output: expect.stringContaining('nothing to finish') })
-    expect(await rotatePassword()).toMatchObject({ status: 0 })
 
-    // From now on, 0.4.0 can neither join nor restart.
+    // From now on, 0.5.0 can neither join nor restart.
     await refused(start(N4, oldProgram, { join: await tokenOf(N1) }), 'Install that release here')
     await runs.get(N3)?.end('SIGTERM')
     await refused(start(N3, oldProgram), `has format ${NEW_VERSIONS.format}`)
@@ -202,7 +194,7 @@ function sendPipeline(client: Client, prefix: string, round: number): Promise<un
 const valuesAfterPipeline = (round: number) =>
   Array.from({ length: PIPELINE_KEYS }, (_, i) => valueOfWrite(round, PIPELINE_WRITES - PIPELINE_KEYS + i))
 
-test('a chain of 0.4.0 and this build works in every order of its members', async () => {
+test('a chain of 0.5.0 and this build works in every order of its members', async () => {
   const { oldProgram, restartWith, oldClient, newClient } = await startOldCluster()
   const clients = [oldClient, newClient]
   const upgraded = new Set<string>()

@@ -32,14 +32,14 @@ const RELEASES = readdirSync(FOLDER).flatMap((file) => /^(.*)\.tar\.gz$/.exec(fi
  * The recordings whose directories this build refuses. A release must start on the directories of the one
  * just before it (CHANGELOG.md), so the newest release may never be added here.
  */
-const REFUSED = ['0.1.0', '0.2.0', '0.2.0-8099c27b', '0.3.0']
+const REFUSED = ['0.1.0', '0.2.0', '0.2.0-8099c27b', '0.3.0', '0.4.0']
 const READABLE = RELEASES.filter((release) => !REFUSED.includes(release))
 /** The cluster that record.mjs runs. */
 const SHAPE = { coordinators: 1, servers: 1, chains: 2, replication: 1, sessionTimeoutMs: 1000 }
-/** The refusal advises an upgrade through 0.4.0 for 0.3.0, and a backup and restore for older releases. */
+/** The refusal advises an upgrade through 0.5.0 for 0.4.0, and a backup and restore for older releases. */
 const expectedRefusal = (release: string) =>
-  release === '0.3.0'
-    ? /has format 6\b.*Nothing was changed\..*run 0\.4\.0.*catenary upgrade finish/s
+  release === '0.4.0'
+    ? /has format 7\b.*Nothing was changed\..*run 0\.5\.0.*catenary upgrade finish/s
     : /has format \d+\b.*Nothing was changed\..*catenary backup.*catenary restore/s
 
 const scratch = mkdtempSync(join(tmpdir(), 'catenary-releases-'))

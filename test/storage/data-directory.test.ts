@@ -134,16 +134,16 @@ describe('identity', () => {
 
   test('the format rises with the protocol version, also during another write, and never falls', async () => {
     const data = openAsN1()
-    // Release 0.4 has the protocol version 10 and the format 7. The protocol version 11 needs format 8.
-    data.raiseFormatFor({ protocolVersion: 10 })
-    expect(identity()['format']).toBe(7)
-    const otherWrite = data.nextIncarnationAsync()
+    // Release 0.5 has the protocol version 11 and the format 8. The protocol version 12 needs format 9.
     data.raiseFormatFor({ protocolVersion: 11 })
+    expect(identity()['format']).toBe(8)
+    const otherWrite = data.nextIncarnationAsync()
+    data.raiseFormatFor({ protocolVersion: 12 })
     const incarnation = await otherWrite
     // A missing protocol version counts as an old one, and must not lower the format.
     data.raiseFormatFor({})
     data.close()
-    expect(identity()).toMatchObject({ format: 8, incarnation })
+    expect(identity()).toMatchObject({ format: 9, incarnation })
     openAsN1().close()
   })
 
@@ -168,8 +168,8 @@ describe('identity', () => {
       for (let format = 1; format < READABLE_DIRECTORY_FORMATS[0]; format++) {
         fs.writeFileSync(join(path, identityFile), JSON.stringify({ format }))
         const before = state()
-        // Of these formats, only the newest, 6, can be upgraded in place.
-        const advice = format === 6 ? 'catenary upgrade finish' : 'catenary backup.*catenary restore'
+        // Of these formats, only the newest, 7, can be upgraded in place.
+        const advice = format === 7 ? 'catenary upgrade finish' : 'catenary backup.*catenary restore'
         expect(open).toThrow(new RegExp(`has format ${format},.*${advice}`))
         expect(state()).toEqual(before)
       }

@@ -19,12 +19,9 @@ export class CachedCounter {
   hitCount = 0
   readonly #caching: CachingRedisConnection
   readonly #other: RedisConnection
-  readonly #isUpgraded: () => boolean
   readonly #stopping = new AbortController()
 
-  /** @param isUpgraded - whether no node runs 0.4.0 any more, in which a reply overtakes its invalidation. */
-  constructor(caching: CachingRedisConnection, other: RedisConnection, isUpgraded: () => boolean) {
-    this.#isUpgraded = isUpgraded
+  constructor(caching: CachingRedisConnection, other: RedisConnection) {
     this.#caching = caching
     this.#other = other
     void this.#work()
@@ -41,7 +38,7 @@ export class CachedCounter {
     for (; !this.#stopping.signal.aborted; await sleep(PAUSE_MS)) {
       if (!this.#other.isReady) continue
       try {
-        if (this.#isUpgraded()) await this.#checkOwnIncrement()
+        await this.#checkOwnIncrement()
         await this.#checkOthersIncrement()
       } catch {
         // A request that fails says nothing about the cache.

@@ -200,11 +200,10 @@ async function suffer(
   const messages = new PublishedMessages(connectIoredis(login), login)
   load.add('http', httpDriver(cluster))
   for (const [name, open] of Object.entries(READING_DRIVERS)) load.add(name, await open(cluster))
-  const isUpgraded = () => cluster.nodes.every(({ entry }) => entry === targets.entry)
   // The client with a cache follows no redirects, so it needs nodes that are proxies.
   const counter =
     mode === 'sentinel'
-      ? new CachedCounter(await connectCachingNodeRedis(login), connectIoredis(login), isUpgraded)
+      ? new CachedCounter(await connectCachingNodeRedis(login), connectIoredis(login))
       : null
   const [usage, problems]: [UsageSample[], string[]] = [[], []]
   const retiring = new AbortController()

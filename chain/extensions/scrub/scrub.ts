@@ -10,7 +10,6 @@
 import { successorOf } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import { type Epoch, isSameLogPosition, type Key, type ServerId } from '../../../protocol/ids.ts'
-import { mayGoBackToRelease04 } from '../../../protocol/release-0-4.ts'
 import { listedKeys, type ScrubProgress } from '../../../protocol/scrub.ts'
 import type { ReplicaOutbox } from '../../events.ts'
 import { isRowLost, otherServingMembers, runUnlessDamaged } from '../../recovery/damage.ts'
@@ -111,13 +110,10 @@ function sendDifferencesToNonMember(replica: Replica, to: ServerId, out: Replica
 
 /**
  * Whether a damaged server outside the chain has yet to learn which keys differ. It does not wait under
- * primary/backup, or while the head may run release 0.4.0.
+ * primary/backup.
  */
 export const awaitsDifferingKeys = ({ config, scrub, hasPrimary }: Replica): boolean =>
-  config !== null &&
-  !hasPrimary &&
-  !mayGoBackToRelease04(config) &&
-  scrub.differencesLearnedInEpoch !== config.epoch
+  config !== null && !hasPrimary && scrub.differencesLearnedInEpoch !== config.epoch
 
 /**
  * Lists a key from `settled` as differing again if the head's own row is not the right one. All members may

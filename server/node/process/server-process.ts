@@ -9,7 +9,7 @@ import { formatAddress } from '../../../protocol/address.ts'
 import { FORWARDER_NAME } from '../../../protocol/client-id.ts'
 import type { ClusterOptions } from '../../../protocol/cluster.ts'
 import { asServerId, type Incarnation } from '../../../protocol/ids.ts'
-import { checkEarlierUpgradeIsFinished } from '../../../protocol/release-0-4.ts'
+import { checkEarlierUpgradeIsFinished } from '../../../protocol/release-0-5.ts'
 import { REPLICATION_PROTOCOLS, type ReplicationProtocolName } from '../../../protocol/replication.ts'
 import { SCRUB_ORDER_BYTES_MAX } from '../../../protocol/scrub.ts'
 import type { DataServerStatus } from '../../../protocol/status.ts'
@@ -530,7 +530,6 @@ function createKeyApi(
       }),
     readLocally: createLocalReader(server),
     whyCutOff: () => server.health.cutOff,
-    hasBareETags: () => server.view.mayGoBackToRelease04,
     onFault: createBugLogger(logger, 'http'),
   })
 }

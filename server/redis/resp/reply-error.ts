@@ -29,7 +29,7 @@ export const ERR_SLOT_NOT_SERVED = 'CLUSTERDOWN Hash slot not served'
 export const ERR_WRONG_TYPE = 'WRONGTYPE Operation against a key holding the wrong kind of value'
 export const ERR_NO_SUCH_KEY = 'ERR no such key'
 
-// The refusal of a program reaches the listener only as text, perhaps from a replica of version 0.4.0. The
+// The refusal of a program reaches the listener only as text, perhaps from a replica of version 0.5.0. The
 // listener recognises a refusal by these parts (`refusal-advice.ts`), so they must not change.
 export const ERR_REPLIES_EXCEED = 'ERR the replies have more than'
 export const ERR_SCRIPT_STOPPED = 'ERR the script was stopped'

@@ -7,14 +7,9 @@ import { withNewHistoryIfDue } from '../../../coordinator/manager/restore/histor
 import type { ChainConfigChangeKind } from '../../../coordinator/manager/view.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { HISTORIES_MAX } from '../../../protocol/history.ts'
-import { RELEASE_0_4_PROTOCOL_VERSION } from '../../../protocol/release-0-4.ts'
 import { fakeChain } from '../../support/fake-server.ts'
 
-/** A configuration with the first protocol version that has histories. */
-const CONFIG: ChainConfig = {
-  ...fakeChain({ chain: 'c0', servers: ['n1'] }),
-  protocolVersion: RELEASE_0_4_PROTOCOL_VERSION + 1,
-}
+const CONFIG: ChainConfig = fakeChain({ chain: 'c0', servers: ['n1'] })
 const NEW_ID = 7
 
 /** Returns the configuration that a step writes. If the step begins a history, that history gets `id`. */
@@ -32,11 +27,6 @@ test.each<[string, ChainConfigChangeKind]>([
 
 test('the drop of a dead member begins no history', () => {
   expect(configAfter('drop-gone')).toBe(CONFIG)
-})
-
-test('a chain has no history while its protocol version allows a downgrade to release 0.4.0', () => {
-  const oldConfig = { ...CONFIG, protocolVersion: RELEASE_0_4_PROTOCOL_VERSION }
-  expect(configAfter('return', oldConfig).histories).toBeUndefined()
 })
 
 test('a configuration keeps only the latest histories', () => {

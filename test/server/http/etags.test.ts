@@ -10,15 +10,11 @@ const BARE = '"7"'
 const OF_OTHER_VERSION = '"5f1c09ab-8"'
 const OF_OTHER_CLUSTER = '"00000000-7"'
 
-// A server writes bare ETags while its cluster may still have a server of an old release.
-test.each([
-  { areBare: true, written: BARE, matching: [BARE, FULL] },
-  { areBare: false, written: FULL, matching: [FULL] },
-])('a server that writes $written accepts only $matching', ({ areBare, written, matching }) => {
-  const etags = new ETags(CLUSTER_ID, areBare)
+test('a server accepts only the ETag that it writes', () => {
+  const etags = new ETags(CLUSTER_ID)
   const all = [BARE, FULL, OF_OTHER_VERSION, OF_OTHER_CLUSTER]
-  expect(etags.quoted(VERSION)).toBe(written)
+  expect(etags.quoted(VERSION)).toBe(FULL)
   // A read uses `namesVersion`, and a write uses `demandedVersion`.
-  expect(all.filter((tag) => etags.namesVersion(tag, VERSION))).toEqual(matching)
-  expect(all.filter((tag) => etags.demandedVersion(tag) === VERSION)).toEqual(matching)
+  expect(all.filter((tag) => etags.namesVersion(tag, VERSION))).toEqual([FULL])
+  expect(all.filter((tag) => etags.demandedVersion(tag) === VERSION)).toEqual([FULL])
 })

@@ -7,7 +7,6 @@ import {
   rotateHeadToTail,
   servingMembers,
 } from '../../../protocol/chain-config.ts'
-import { mayGoBackToRelease04 } from '../../../protocol/release-0-4.ts'
 import { assertInvariant } from './violation.ts'
 
 interface Transition {
@@ -54,7 +53,7 @@ export function checkConfigTransition(before: ChainConfig | null, after: ChainCo
 
 /**
  * Checks that a serving member goes on serving, or else that a last member restores the chain in a new
- * history. A cluster that may still go back to release 0.4 need not begin a new history.
+ * history.
  */
 function checkServingMembers({ before, after, who, describe }: Transition): void {
   const hasServingSurvivor = servingMembers(before).some(
@@ -68,12 +67,7 @@ function checkServingMembers({ before, after, who, describe }: Transition): void
   )
   const history = after.histories?.at(-1)
   const isNewHistory = history?.since === after.epoch && history.id !== before.histories?.at(-1)?.id
-  assertInvariant(
-    'NewHistoryAfterOutage',
-    hasServingSurvivor || isNewHistory || mayGoBackToRelease04(after),
-    who,
-    describe,
-  )
+  assertInvariant('NewHistoryAfterOutage', hasServingSurvivor || isNewHistory, who, describe)
   for (const member of servingMembers(after)) {
     const previous = findMemberByIncarnation(before, member)
     // A server may serve only if it was already a member in the previous epoch, so that it could receive the

@@ -636,13 +636,6 @@ describe('a stale backup', () => {
   const allowStale = ({ server, http }: RunningServer) => ({
     findSurvivors: async () => [{ ...server.status(), httpPort: http.port }],
   })
-  /** Returns a reader of the metadata of a cluster that runs at this protocol version. */
-  const withProtocolVersion =
-    ({ metadata }: RunningServer, protocolVersion: number) =>
-    async () => ({
-      ...metadata,
-      options: { ...metadata.options, protocolVersion },
-    })
 
   test('has the entries of the log, also after a restart, and leaves the store alone', async () => {
     const survivor = await startServer('last', 'cluster-10')
@@ -705,10 +698,10 @@ describe('a stale backup', () => {
   test('is not taken if a member confirms that it has all writes, or is only busy', async () => {
     const intact = await startServer('intact', 'cluster-11', { chains: 1 })
     onTestFinished(intact.close)
-    // At protocol version 11, a stale backup would have `BACKUP_FORMAT_WITH_WARNINGS`.
+    // A stale backup would have `BACKUP_FORMAT_WITH_WARNINGS`.
     const { head: header } = await takeBackup(
       join(folder, 'confirmed'),
-      withProtocolVersion(intact, 11),
+      async () => intact.metadata,
       allowStale(intact),
     )
     expect(header.format).toBe(BACKUP_FORMAT_VERSION)
@@ -732,26 +725,22 @@ describe('a stale backup', () => {
     )
   })
 
-  // Release 0.4.0 refuses the format with warnings. A cluster at protocol version 10 may still go back to
-  // that release, so its backup keeps the usual format. It gets the field `znodesLeftOut` instead, which
-  // 0.4.0 reads as incomplete.
-  test.each([
-    { protocolVersion: 10, formatFields: { format: BACKUP_FORMAT_VERSION, znodesLeftOut: 0 } },
-    { protocolVersion: 11, formatFields: { format: BACKUP_FORMAT_WITH_WARNINGS } },
-  ])(
-    'names a chain without a copy, and does not look complete to release 0.4.0, in protocol version $protocolVersion',
-    async ({ protocolVersion, formatFields }) => {
-      const survivor = await startServer(`half-${protocolVersion}`, 'cluster-12')
-      onTestFinished(survivor.close)
-      // The server reports that it has no data of c0 on its disk.
-      vi.spyOn(survivor.server.hosted(C0) ?? expect.fail(), 'held', 'get').mockReturnValue(null)
-      survivor.server.loseSession()
-      const file = join(folder, `half-${protocolVersion}.backup`)
-      await takeBackup(file, withProtocolVersion(survivor, protocolVersion), allowStale(survivor))
-      const { head: header } = await readAndVerifyBackup(await openBackup(file))
-      expect(header).toMatchObject({ isStale: true, chains: ['c1'], chainsLeftOut: ['c0'], ...formatFields })
-    },
-  )
+  test('names a chain without a copy, in the format that has warnings', async () => {
+    const survivor = await startServer('half', 'cluster-12')
+    onTestFinished(survivor.close)
+    // The server reports that it has no data of c0 on its disk.
+    vi.spyOn(survivor.server.hosted(C0) ?? expect.fail(), 'held', 'get').mockReturnValue(null)
+    survivor.server.loseSession()
+    const file = join(folder, 'half.backup')
+    await takeBackup(file, async () => survivor.metadata, allowStale(survivor))
+    const { head: header } = await readAndVerifyBackup(await openBackup(file))
+    expect(header).toMatchObject({
+      isStale: true,
+      chains: ['c1'],
+      chainsLeftOut: ['c0'],
+      format: BACKUP_FORMAT_WITH_WARNINGS,
+    })
+  })
 })
 
 test('a backup names a restore that begins while the chains are copied', async () => {
