@@ -24,7 +24,10 @@ export class StoredValue {
   readonly type: ValueType
   /** The bytes of the value. The caller may keep or modify them. Empty if the key holds a collection. */
   readonly value: Uint8Array
-  /** Number of the write that stored it. It grows with every write of the key, even after a delete. */
+  /**
+   * Number of the write that stored it. It grows with every write of the key, even after a delete. It is 0 if
+   * an eventual or bounded read has returned an uncommitted value, and `ifVersion: 0` never matches.
+   */
   readonly version: number
   /**
    * False if the write is not committed yet, and may still be lost if the head fails. Only eventual and

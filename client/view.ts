@@ -52,7 +52,7 @@ export interface Entry<Value> {
   readonly key: string
   /** The decoded value. The caller may modify it. */
   readonly value: Value
-  /** The version to give as `ifVersion`. */
+  /** The version to give as `ifVersion`. An uncommitted value has the version 0, which never matches. */
   readonly version: number
   /** When the key expires; null: never. */
   readonly expiresAt: Date | null

@@ -15,7 +15,10 @@ import {
 /** A committed or dirty version of a key, as a read returns it. */
 export interface VersionedValue {
   readonly value: Uint8Array
-  /** The version of the entry that wrote the value (`entryVersion`). It only grows, also across a delete. */
+  /**
+   * The version of the entry that wrote the value (`entryVersion`). It only grows, also across a delete. In
+   * the reply to a weak read, it is 0 if that entry has not committed.
+   */
   readonly version: Seq
   /** Wall-clock time at which it expires; 0: never. */
   readonly expiresAtWallMs: Millis

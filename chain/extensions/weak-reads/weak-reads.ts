@@ -13,7 +13,7 @@ import {
   type ReadOptions,
   type VersionedValue,
 } from '../../../protocol/commands.ts'
-import { asMillis, type Key, type Seq } from '../../../protocol/ids.ts'
+import { asMillis, type Key, NO_SEQ, type Seq } from '../../../protocol/ids.ts'
 import { unreachable } from '../../../protocol/invariants.ts'
 import type { ClientRead, ReplicaOutbox, WaitingRead } from '../../events.ts'
 import { type DirtyVersion, dirtyVersionToValue } from '../../log.ts'
@@ -127,7 +127,11 @@ const isTooOld = (
 
 /**
  * Returns the newest dirty version of a key that the read's consistency allows, or null if the read must
- * return the clean version.
+ * return the clean version. The result has the version 0, which no condition matches. With its real version,
+ * an acknowledged write could be lost:
+ * 1. A client reads the dirty version 8 at the head, and the head is cut off.
+ * 2. The next head gives version 8 to another value, and acknowledges it.
+ * 3. The client writes with `ifVersion: 8`, and replaces a value that it has never seen.
  */
 function visibleDirtyVersion(
   replica: Replica,
@@ -140,7 +144,8 @@ function visibleDirtyVersion(
   // Never return an older version than the client has already seen, even if the read's bound would allow
   // fewer dirty versions.
   while ((versions[count]?.version ?? Number.POSITIVE_INFINITY) <= atLeast) count++
-  return versions[count - 1] ?? null
+  const visible = versions[count - 1]
+  return visible === undefined ? null : { ...visible, version: NO_SEQ }
 }
 
 /** Returns how many of a key's dirty versions, counted from the oldest, this consistency lets a read see. */

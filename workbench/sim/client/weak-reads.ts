@@ -1,7 +1,7 @@
 import type { OperationResult } from '../../../client/core/events.ts'
 import type { VersionedValue } from '../../../protocol/commands.ts'
 import type { Entry } from '../../../protocol/entry.ts'
-import type { ChainId, Key } from '../../../protocol/ids.ts'
+import { type ChainId, type Key, NO_SEQ } from '../../../protocol/ids.ts'
 
 /** A weak read violated its guarantee. */
 export class WeakReadViolation extends Error {}
@@ -72,11 +72,12 @@ export class WeakReadChecker {
 
   /**
    * Checks that a value is not older than the key's newest write up to the seq `floor`. An absent key passes:
-   * it has no version to compare, and its deletion may be uncommitted.
+   * it has no version to compare, and its deletion may be uncommitted. So does an uncommitted value.
    */
   #checkNotOlder(chain: ChainId, key: Key, value: VersionedValue | null, floor: number): void {
     const writeAtFloor = this.#committedWrites.newest(chain, key, floor)
-    if (value === null || writeAtFloor === null || value.version >= writeAtFloor.seq) return
+    if (value === null || value.version === NO_SEQ) return
+    if (writeAtFloor === null || value.version >= writeAtFloor.seq) return
     throw this.#violation(
       chain,
       `${key} has version ${value.version}, but must have at least version ${writeAtFloor.seq}`,
