@@ -22,6 +22,7 @@ import type {
   RowId,
   Seq,
   ServerId,
+  SessionId,
 } from '../protocol/ids.ts'
 
 /**
@@ -146,6 +147,8 @@ export interface ClientWrite {
    */
   readonly identity: ExactlyOnceWriteId | null
   readonly command: WriteCommand
+  /** The id that the server has drawn for an `open-session`, if its client accepts a random one. */
+  readonly randomSessionId?: SessionId
 }
 
 export interface ClientRead {

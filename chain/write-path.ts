@@ -83,8 +83,6 @@ function validateWrite(replica: Replica, command: WriteCommand): Failure | null 
 
 /** The state that the head evaluates a command against: the newest version of each key, dirty or not. */
 class HeadContext implements WriteEvaluationContext {
-  /** The id of the session that the entry may open. A session is named after the seq of its first entry. */
-  readonly session: Seq
   /** The version of the written keys. It differs from the entry's seq after keys have moved here. */
   readonly seq: Seq
   readonly keepsResult: boolean
@@ -96,10 +94,8 @@ class HeadContext implements WriteEvaluationContext {
   readonly #overwrites: boolean
 
   constructor(replica: Replica, { command, identity }: ClientWrite) {
-    const nextSeq = asSeq(replica.log.last + 1)
     this.#replica = replica
-    this.session = nextSeq
-    this.seq = asSeq(nextSeq + replica.hooks.versionShift(replica))
+    this.seq = asSeq(replica.log.last + 1 + replica.hooks.versionShift(replica))
     this.keepsResult = identity !== null
     const ignoresOldExpiry =
       command.type === 'delete' || (command.type === 'put' && command.expiry.type !== 'keep')

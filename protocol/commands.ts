@@ -64,7 +64,7 @@ export type Mutation =
  *   hold.
  * - `written` for `expire` and `expire-in`, or `unmatched` if the key is absent.
  * - `read-back` for `get-and-set`, `transaction` and `call`.
- * - `written` for `open-session`. Its version is the session id.
+ * - `written` for `open-session`. The session's id is its `number`, or its version if that is null.
  */
 export type WriteCommand =
   | {
@@ -103,7 +103,11 @@ export type WriteCommand =
    * program's reply.
    */
   | ProgramCall
-  | { readonly type: 'open-session' }
+  | {
+      readonly type: 'open-session'
+      /** Set by a client that looks for the id in the result's `number`. A client of 0.5.0 does not. */
+      readonly acceptsRandomId?: true
+    }
   /**
    * Asks what became of an earlier write with the same session id and request number. A client sends it when
    * the write got no answer and its keys may have moved to another chain since. If this chain has applied the

@@ -1,6 +1,7 @@
 import type { Failure, WriteResult } from './commands.ts'
 import {
   asSeq,
+  asSessionId,
   type Epoch,
   type Key,
   type Millis,
@@ -38,8 +39,10 @@ export interface EntryOriginRequest {
 
 /** Changes that an entry makes to the table of client sessions. */
 export interface SessionTableChange {
-  /** Opens the session whose id is this entry's seq. */
+  /** Opens a session. `openedSession` returns its id. */
   readonly opens?: boolean
+  /** The id of the opened session, from protocol version 12 on. If it is absent, the id is the entry's seq. */
+  readonly id?: SessionId
   /**
    * The user who opens the session, and who alone may use it (see `sessionOwnerName`). If it is absent, the
    * owner is `NON_USER_SESSION_OWNER`, which stands for no particular user.
@@ -83,6 +86,10 @@ export const entryVersion = ({ seq, shift = 0 }: Pick<Entry, 'seq' | 'shift'>): 
 /** Returns the version of one write of an entry. */
 export const versionOfWrite = (entry: EntryHeader, index: number): Seq =>
   entry.copied?.[index] ?? entryVersion(entry)
+
+/** Returns the id of the session that an entry opens, or null if it opens none. */
+export const openedSession = ({ seq, sessions }: Pick<Entry, 'seq' | 'sessions'>): SessionId | null =>
+  sessions?.opens ? (sessions.id ?? asSessionId(seq)) : null
 
 export const emptyEntry = (epoch: Epoch, seq: Seq): Entry => ({
   epoch,

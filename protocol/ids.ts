@@ -22,7 +22,7 @@ export type Seq = Brand<number, 'Seq'>
  * Identifies one run of a server. The number grows with each restart and with each new coordinator session.
  */
 export type Incarnation = Brand<number, 'Incarnation'>
-/** A client session on one chain. It is the seq of the entry that opened it, so it is never used twice. */
+/** A client session on one chain. An id is never used twice (docs/internals/sessions.md). */
 export type SessionId = Brand<number, 'SessionId'>
 /** Number of a write within its session: consecutive, from 1. */
 export type SessionRequestNumber = Brand<number, 'SessionRequestNumber'>

@@ -34,8 +34,6 @@ export interface EvaluationContext {
    * moved here from another chain (see `shift` in `Entry`).
    */
   readonly seq: Seq
-  /** The id of the session that the entry opens, if it opens one. Default: `seq`. */
-  readonly session?: Seq
   /** The head's wall clock. */
   readonly wallMs: Millis
   readonly limits: ChainLimits
@@ -56,7 +54,7 @@ export interface EvaluationContext {
 export function evaluateWriteCommand(command: WriteCommand, context: EvaluationContext): CommandOutcome {
   switch (command.type) {
     case 'open-session':
-      return { writes: [], result: written(context.session ?? context.seq) }
+      return { writes: [], result: written(context.seq) } // `openSession` completes the result
     case 'settle':
       // A `settle` is evaluated only if the write that it asks about has no stored result. The code
       // `WRONG_CHAIN` tells the client that it may send that write to the key's current chain.

@@ -7,7 +7,7 @@
 
 import { hasPastOrCurrentSlotMove } from '../../protocol/chain-config.ts'
 import { isExpired } from '../../protocol/commands.ts'
-import { asSessionId } from '../../protocol/ids.ts'
+import { openedSession } from '../../protocol/entry.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import type { ReplicaExtensionHooks } from '../hooks.ts'
 import type { ChainLimits } from '../limits.ts'
@@ -175,7 +175,8 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
 
   entryOf(replica, epoch, seq, proposedEntry) {
     const { origin, sessions, copied, events, shift = newestShift(replica) } = proposedEntry
-    if (sessions?.opens) replica.clientSessions.lastRequestAt.set(asSessionId(seq), replica.nowMs)
+    const opened = openedSession({ seq, sessions })
+    if (opened !== null) replica.clientSessions.lastRequestAt.set(opened, replica.nowMs)
     const writes = withCollectionTombstones(replica, proposedEntry)
     return {
       epoch,

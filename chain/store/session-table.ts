@@ -1,5 +1,5 @@
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
-import type { EntryHeader } from '../../protocol/entry.ts'
+import { type EntryHeader, openedSession } from '../../protocol/entry.ts'
 import { asSessionId, type SessionId } from '../../protocol/ids.ts'
 import type { ClientSessionRecord, SessionQuotaUsage, SessionWriteResults } from './clean-store.ts'
 import { SessionResultBuffer } from './session-result-buffer.ts'
@@ -59,7 +59,7 @@ export class SessionTable {
     count: number,
     onChanged?: (session: SessionId) => void,
   ): void {
-    const opened = sessions?.opens === true ? asSessionId(seq) : null
+    const opened = openedSession({ seq, sessions })
     const isNew = opened !== null && !this.#sessions.has(opened)
     const created = isNew ? this.#open(opened, sessions?.owner) : null
     if (opened !== null) onChanged?.(opened)

@@ -366,7 +366,7 @@ function openSession(
     type: 'write',
     id: INTERNAL_REQUEST_ID,
     destination: { type: 'chain', chain },
-    command: { type: 'open-session' },
+    command: { type: 'open-session', acceptsRandomId: true },
     timeoutMs: deadlineMs - state.nowMs,
     bytes: 0,
   }
@@ -588,7 +588,7 @@ export function completeRequest(
   if (request.sessionToOpen === null) report(state, request, result, out)
   else if (result.type === 'written') {
     request.sessionToOpen.opening = null
-    request.sessionToOpen.open(asSessionId(result.version))
+    request.sessionToOpen.open(asSessionId(result.number ?? result.version))
     drainQueue(state, request.sessionToOpen, out)
   }
 }

@@ -70,7 +70,7 @@ export class ChainSession<Request> {
     this.#answered.clear()
   }
 
-  /** Gives up the open session, because after a restore the chain may give its id to another client. */
+  /** Gives up the open session, because a restored chain of 0.5.0 may give its id to another client. */
   abandon(): void {
     this.abandonedId = this.id ?? this.abandonedId
     this.id = null

@@ -143,10 +143,10 @@ const CACHE_REFUSAL: AddedMessageField<CacheRefusal | undefined> = {
 /** Asks for a delegation. It follows a read-only program, and has no value. */
 const DELEGATE: AddedMessageField<true> = { tag: 0, isRequired: false, write() {}, read: () => true }
 
-/**
- * The session id that is sent for a write without a session. A real id is never 0, because it is the seq of
- * the entry that opened the session.
- */
+/** Encodes `acceptsRandomId`. It follows the command `open-session`, and has no value. */
+const ACCEPTS_RANDOM_ID: AddedMessageField<true> = { tag: 0, isRequired: false, write() {}, read: () => true }
+
+/** The session id that is sent for a write without a session. A real id is never 0. */
 const NO_SESSION = 0
 
 /**
@@ -324,9 +324,11 @@ function writeWriteRequest(to: FieldWriter, message: ClientToServerMessage & { t
   writeKindAndCall(to, isPlainPut ? CLIENT['plain-put'] : CLIENT.write, message.call)
   to.name(message.chain)
   writeIdentity(to, message.identity)
-  if (!isPlainPut) return writeWriteCommand(to, command)
-  to.key(command.key)
-  to.bytes(command.value)
+  if (isPlainPut) {
+    to.key(command.key)
+    to.bytes(command.value)
+  } else writeWriteCommand(to, command)
+  if (command.type === 'open-session' && command.acceptsRandomId) writeAddedField(to, ACCEPTS_RANDOM_ID, true)
 }
 
 function writeChangesRequest(
@@ -417,8 +419,13 @@ function readClientMessage(reader: FieldReader): ClientToServerMessage {
       } as const
       return readAddedField(reader, DELEGATE) ? { delegate: true, ...read } : read
     }
-    case CLIENT.write:
-      return { type: 'write', call, chain, identity: readIdentity(reader), command: readWriteCommand(reader) }
+    case CLIENT.write: {
+      const identity = readIdentity(reader)
+      let command = readWriteCommand(reader)
+      if (command.type === 'open-session' && readAddedField(reader, ACCEPTS_RANDOM_ID))
+        command = { type: 'open-session', acceptsRandomId: true }
+      return { type: 'write', call, chain, identity, command }
+    }
     case CLIENT.changes:
       return { type: 'changes', call, chain, command: readChangefeedCommand(reader) }
     default:

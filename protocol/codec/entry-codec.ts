@@ -18,7 +18,7 @@ import type { FieldWriter } from './field-writer.ts'
 
 /**
  * Written in place of a session id if the entry does not record a client's request (its `origin`). A real id
- * is never 0, because it is the seq of the entry that opened the session.
+ * is never 0.
  */
 export const NO_ORIGIN_SESSION_ID = 0
 /** The bits of an entry's flag byte, which say which optional fields follow. */
@@ -32,8 +32,10 @@ const FLAGS = {
   hasMoveFields: 16,
   /** The entry has keyspace events (`Entry.events`). */
   hasEvents: 32,
+  /** The entry names the id of the session that it opens. */
+  hasSessionId: 64,
 } as const
-const ALL_FLAGS = 0b11_1111
+const ALL_FLAGS = 0b111_1111
 
 // The position of the entry that is being read or was read last, for error messages. It is module state so
 // that tracking it costs neither a `try` block nor an allocation per entry. Decoding is synchronous, so two
@@ -115,13 +117,15 @@ function writeOptionalFields(to: FieldWriter, { sessions, shift = 0, copied, eve
   const otherFlags = (hasMoveFields ? FLAGS.hasMoveFields : 0) | (events === undefined ? 0 : FLAGS.hasEvents)
   if (sessions === null) to.byte(otherFlags)
   else {
-    const { opens = false, expired = null, owner = null } = sessions
+    const { opens = false, expired = null, owner = null, id = null } = sessions
     let flags = otherFlags | FLAGS.changesSessions
     if (opens) flags |= FLAGS.opensSession
     if (expired !== null) flags |= FLAGS.expiresSessions
     if (owner !== null) flags |= FLAGS.hasSessionOwner
+    if (id !== null) flags |= FLAGS.hasSessionId
     to.byte(flags)
     if (owner !== null) to.text(owner)
+    if (id !== null) to.count(id)
     if (expired !== null) to.list(expired, writeSessionId)
   }
   if (events !== undefined) to.bytes(events)
@@ -140,6 +144,7 @@ function readOptionalFields(reader: FieldReader): OptionalFields {
       ? null
       : {
           ...((flags & FLAGS.hasSessionOwner) !== 0 && { owner: reader.text() }),
+          ...((flags & FLAGS.hasSessionId) !== 0 && { id: readSessionId(reader) }),
           ...((flags & FLAGS.opensSession) !== 0 && { opens: true }),
           ...((flags & FLAGS.expiresSessions) !== 0 && { expired: reader.list(readSessionId) }),
         }

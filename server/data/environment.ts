@@ -7,7 +7,7 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ServerToClientMessage } from '../../protocol/client-messages.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import type { PeerMessageWithChainId } from '../../protocol/codec/peer-codec.ts'
-import type { ChainId, ServerId } from '../../protocol/ids.ts'
+import type { ChainId, ServerId, SessionId } from '../../protocol/ids.ts'
 import type { WorkSign } from '../../protocol/peer-messages.ts'
 import type { SuspendDetector } from '../../protocol/suspend-detector.ts'
 import type { Timers } from '../../protocol/timers.ts'
@@ -29,6 +29,8 @@ export interface DataServerEnvironment {
   readonly logger: Logger
   /** Calls `run` once, after all input of the current iteration has been handled, and never synchronously. */
   readonly atIterationEnd: (run: () => void) => void
+  /** Returns a new random id for a client session. */
+  readonly drawSessionId: () => SessionId
   /** Handles an unexpected error of a background task. It must end the process. */
   readonly onBug: (error: unknown) => void
   /**

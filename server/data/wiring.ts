@@ -2,6 +2,7 @@
  * Connects a data server with its data directory and with its membership in the cluster. A real process and
  * the simulator both use this file. They differ only in the machine: clock, files, stores and network.
  */
+import { toRandomSessionId } from '../../chain/extensions/sessions/opening.ts'
 import type { ChainId, Incarnation } from '../../protocol/ids.ts'
 import type { ChainRecordWriter, ChainWalRecord } from '../../storage/chain-log/chain-records.ts'
 import { createChainRecordWriter, decodeWalRecord } from '../../storage/chain-log/chain-records.ts'
@@ -38,7 +39,14 @@ export interface WiredServerOptions extends DataServerOptions {
 export interface ServerMachine
   extends Omit<
     DataServerEnvironment,
-    'openWal' | 'retainedLog' | 'damage' | 'logBytes' | 'probeDisk' | 'savedState' | 'resources'
+    | 'openWal'
+    | 'retainedLog'
+    | 'damage'
+    | 'logBytes'
+    | 'probeDisk'
+    | 'savedState'
+    | 'resources'
+    | 'drawSessionId'
   > {
   readonly storeFiles: StoreFiles
   /** @param syncs - the number of syncs of the log so far. */
@@ -65,7 +73,7 @@ export function openSavedClusterState(data: DataDirectory): SavedClusterState {
 export function recoverDataServer(options: WiredServerOptions, machine: ServerMachine): DataServer {
   const { data, savedState } = options
   const { path } = data
-  const { files } = data.environment
+  const { files, randomId } = data.environment
   const retainedLog = new RetainedLog({
     ...data.wal,
     directory: joinPath(path, RETAINED_LOG_FOLDER),
@@ -87,6 +95,7 @@ export function recoverDataServer(options: WiredServerOptions, machine: ServerMa
       wal = opened.wal
       return opened
     },
+    drawSessionId: () => toRandomSessionId(randomId().slice(0, 8) + randomId().slice(-5)),
     retainedLog,
     disk: usableDisk,
     damage,

@@ -48,7 +48,7 @@ export class StoreModel implements Omit<CleanStore, 'checksums'> {
       this.#items = this.#items.filter((item) => item.key !== key)
       if (value !== null) this.#items.push({ key, value, version: seq, expiresAtWallMs })
     }
-    const opened = asSessionId(seq)
+    const opened = sessions?.id ?? asSessionId(seq)
     const opens = sessions?.opens === true && this.session(opened) === null
     if (opens) this.#store({ session: opened, owner: sessions.owner ?? '', lastSeq: seq, origins: [] })
     if (origin !== null) {

@@ -3,6 +3,8 @@
  * without coordinators.
  */
 
+import { randomBytes } from 'node:crypto'
+import { toRandomSessionId } from '../../chain/extensions/sessions/opening.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
@@ -111,6 +113,7 @@ export function environmentWithoutDisk(
   const logger = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
   let position = 0
   return {
+    drawSessionId: () => toRandomSessionId(randomBytes(7).toString('hex').slice(1)),
     // These servers get one lease, which nobody renews. So a step of the wall clock must not end it.
     clock: {
       nowMs: () => performance.now(),

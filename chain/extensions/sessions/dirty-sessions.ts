@@ -1,13 +1,7 @@
 import { NON_USER_SESSION_OWNER } from '../../../protocol/access.ts'
 import type { EntryBatch } from '../../../protocol/codec/entry-batch.ts'
-import type { EntryHeader } from '../../../protocol/entry.ts'
-import {
-  asSeq,
-  asSessionId,
-  type Seq,
-  type SessionId,
-  type SessionRequestNumber,
-} from '../../../protocol/ids.ts'
+import { type EntryHeader, openedSession } from '../../../protocol/entry.ts'
+import { asSeq, type Seq, type SessionId, type SessionRequestNumber } from '../../../protocol/ids.ts'
 import { ShortLivedMap } from '../../../protocol/short-lived-map.ts'
 import type { InMemoryChainLog } from '../../log.ts'
 import { ResultRanges } from '../../store/result-ranges.ts'
@@ -68,9 +62,10 @@ export class DirtySessionIndex {
   }
 
   #add({ seq, origin, sessions }: EntryHeader): void {
-    if (sessions?.opens) {
-      const owner = sessions.owner ?? NON_USER_SESSION_OWNER
-      this.#owners.set(asSessionId(seq), owner)
+    const opened = openedSession({ seq, sessions })
+    if (opened !== null) {
+      const owner = sessions?.owner ?? NON_USER_SESSION_OWNER
+      this.#owners.set(opened, owner)
       addToCount(this.#openingCounts, owner, 1)
     }
     if (sessions?.expired) for (const session of sessions.expired) this.#expiring.add(session)
@@ -87,9 +82,10 @@ export class DirtySessionIndex {
 
   /** Removes `count` consecutive entries that answer consecutive requests (see `BatchVisitor.onRun`). */
   #removeRun({ seq, origin, sessions }: EntryHeader, count: number): void {
-    if (sessions?.opens) {
-      this.#owners.delete(asSessionId(seq))
-      addToCount(this.#openingCounts, sessions.owner ?? NON_USER_SESSION_OWNER, -1)
+    const opened = openedSession({ seq, sessions })
+    if (opened !== null) {
+      this.#owners.delete(opened)
+      addToCount(this.#openingCounts, sessions?.owner ?? NON_USER_SESSION_OWNER, -1)
     }
     if (sessions?.expired) for (const session of sessions.expired) this.#expiring.delete(session)
     if (origin === null) return

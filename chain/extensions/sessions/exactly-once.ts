@@ -4,10 +4,9 @@
  * retry.
  */
 
-import { NON_USER_SESSION_OWNER } from '../../../protocol/access.ts'
 import type { ExactlyOnceWriteId } from '../../../protocol/client-messages.ts'
 import type { Failure, WriteResult } from '../../../protocol/commands.ts'
-import type { EntryOriginRequest, SessionTableChange } from '../../../protocol/entry.ts'
+import type { EntryOriginRequest } from '../../../protocol/entry.ts'
 import { invariant } from '../../../protocol/invariants.ts'
 import { newFailure } from '../../commands/validation.ts'
 import type { ClientWrite, ReplicaOutbox } from '../../events.ts'
@@ -108,7 +107,3 @@ export const newEntryOrigin = (
   { session, requestNumber, answeredBelow }: ExactlyOnceWriteId,
   result: WriteResult,
 ): EntryOriginRequest => ({ session, requestNumber, answeredBelow, result })
-
-/** Returns the `sessions` field of an entry that opens a session. The session's id is that entry's seq. */
-export const newSessionOpeningChange = (owner: string): SessionTableChange =>
-  owner === NON_USER_SESSION_OWNER ? { opens: true } : { opens: true, owner }

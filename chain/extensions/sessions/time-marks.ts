@@ -11,7 +11,7 @@ import type { ReplicaOutbox } from '../../events.ts'
 import type { Replica } from '../../state.ts'
 import type { ClientSessionRecord } from '../../store/clean-store.ts'
 import { appendAtHead } from '../../write-path.ts'
-import { newSessionOpeningChange } from './exactly-once.ts'
+import { openSessionAtHead } from './opening.ts'
 import { dirtySessionIndex } from './session-state.ts'
 
 /** The owner of the marks' session. No user has this name, because `sessionOwnerName` adds a slash. */
@@ -40,7 +40,8 @@ export function appendTimeMark(replica: Replica, out: ReplicaOutbox): void {
   const seq = asSeq(replica.log.last + 1)
   const marks = readTimeMarks(replica)
   const isOpen = marks !== null && !dirtySessionIndex(replica).isExpiring(marks.session)
-  const session = isOpen ? marks.session : asSessionId(seq)
+  const sessions = isOpen ? null : openSessionAtHead(replica, { owner: TIME_MARKS_OWNER }).sessions
+  const session = isOpen ? marks.session : (sessions?.id ?? asSessionId(seq))
   const oldMarks = isOpen ? marks.origins : []
   const oldestKept = oldMarks.at(-SEARCHES_PER_TIMEOUT) ?? oldMarks[0]
   replica.clientSessions.lastRequestAt.set(session, replica.nowMs)
@@ -51,6 +52,5 @@ export function appendTimeMark(replica: Replica, out: ReplicaOutbox): void {
     answeredBelow: asSessionRequestNumber(oldestKept?.seq ?? seq),
     result: { type: 'written', version: seq, number: Math.ceil(replica.wallMs) },
   } as const
-  const sessions = isOpen ? null : newSessionOpeningChange(TIME_MARKS_OWNER)
   appendAtHead(replica, { origin, writes: [], sessions }, out)
 }

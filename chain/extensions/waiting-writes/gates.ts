@@ -15,11 +15,8 @@ import { forgetUncachedKeys, holdWriteOfCachedKeys } from '../client-caches/cach
 import { eventsOfWrite, withExpiryDeletions } from '../expiry/expiry.ts'
 import { askNextHeadFailure, holdWriteWhileLeaving, isDrainingWrites } from '../leaving/leaving.ts'
 import { refuseOrHoldWriteForUndeclaredKeys } from '../programs/program-writes.ts'
-import {
-  answerRetryOrRefuseWrite,
-  entryOriginForWrite,
-  newSessionOpeningChange,
-} from '../sessions/exactly-once.ts'
+import { answerRetryOrRefuseWrite, entryOriginForWrite } from '../sessions/exactly-once.ts'
+import { openSessionAtHead } from '../sessions/opening.ts'
 import { validateSessionQuota, validateStoredResultQuota } from '../sessions/quotas.ts'
 import { validateWriteOrder } from '../sessions/write-order.ts'
 import { wrongChainFailure } from '../slots/parked-reads.ts'
@@ -67,7 +64,8 @@ export function admitOutcome(
     return null
   }
   const { identity, owner, command } = write
-  const { result } = outcome
+  const opening = command.type === 'open-session' ? openSessionAtHead(replica, write) : null
+  const { result } = opening ?? outcome
   // Gate 5 repeats gate 1 for the keys that a script has used without declaring them.
   if (refuseOrHoldWriteForUndeclaredKeys(replica, write, context.usedKeys, out)) return null
   if (identity !== null && refuse(write, validateStoredResultQuota(replica, owner, identity, result), out))
@@ -81,7 +79,7 @@ export function admitOutcome(
   return {
     origin: entryOriginForWrite(write, result),
     writes,
-    sessions: command.type === 'open-session' ? newSessionOpeningChange(owner) : null,
+    sessions: opening?.sessions ?? null,
     result,
     ...(events.length > 0 && { events: encodeKeyEvents(events) }),
   }

@@ -265,7 +265,9 @@ export class NativeProtocolListener {
     const category = latencyCategoryOfWrite(command)
     const begun = this.activity.begin(client, command)
     const request = this.#pending.add(client, call, category, this.times.timestamp, user, begun)
-    hosted.step({ type: 'write', request, owner: sessionOwnerName(principal), identity, command })
+    const event = { type: 'write', request, owner: sessionOwnerName(principal), identity, command } as const
+    if (command.type !== 'open-session' || !command.acceptsRandomId) return hosted.step(event)
+    hosted.step({ randomSessionId: this.#server.environment.drawSessionId(), ...event })
   }
 
   #onChanges(

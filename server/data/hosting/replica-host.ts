@@ -31,6 +31,7 @@ import type {
   RowId,
   Seq,
   ServerId,
+  SessionId,
 } from '../../../protocol/ids.ts'
 import type { ReplicaMessage } from '../../../protocol/peer-messages.ts'
 import type { MemberSpaceLimit } from '../../../protocol/space.ts'
@@ -188,6 +189,8 @@ export type ReplicaHostEvent =
       /** A write that is retried with the same identity must be applied only once. */
       readonly identity: ExactlyOnceWriteId | null
       readonly command: WriteCommand
+      /** The id that the server has drawn for an `open-session`, if its client accepts a random one. */
+      readonly randomSessionId?: SessionId
     }
   /** A client requests a page of the changefeed. Sent only if the protocol supports `changes`. */
   | {

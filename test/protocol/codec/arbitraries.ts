@@ -280,6 +280,7 @@ const origin: Arbitrary<EntryOriginRequest> = fc.record({
 const sessionChange: Arbitrary<SessionTableChange> = one<SessionTableChange>(
   fc.record({ opens: fc.constant(true) }),
   fc.record({ opens: fc.constant(true), owner: text }),
+  fc.record({ opens: fc.constant(true), owner: text, id: session }),
   fc.record({ expired: listOf(session) }),
   fc.record({ opens: fc.constant(true), expired: listOf(session) }),
 )

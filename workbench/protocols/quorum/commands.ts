@@ -31,6 +31,8 @@ export type QuorumCommand =
       readonly owner: string
       readonly identity: ExactlyOnceWriteId | null
       readonly command: WriteCommand
+      /** The id for an `open-session`, from protocol version 12 on. It follows the encoded command. */
+      readonly randomSessionId?: SessionId
     }
   /** Deletes keys that the leader found expired, unless they have been written again. */
   | { readonly type: 'expire'; readonly wallMs: Millis; readonly keys: readonly Key[] }
@@ -78,6 +80,7 @@ export function encodeQuorumCommand(command: QuorumCommand): Uint8Array {
         if (identity.after !== undefined) writer.list(identity.after, (each, earlier) => each.count(earlier))
       }
       writeWriteCommand(writer, command.command)
+      if (command.randomSessionId !== undefined) writer.count(command.randomSessionId)
       break
     }
     case 'expire':
@@ -113,7 +116,8 @@ export function decodeQuorumCommand(bytes: Uint8Array): QuorumCommand {
       const owner = kind === KIND.write ? NON_USER_SESSION_OWNER : reader.name()
       const wallMs = reader.millis()
       const identity = readIdentity(reader, kind === KIND.orderedWrite)
-      return { type: 'write', wallMs, owner, identity, command: readWriteCommand(reader) }
+      const write = { type: 'write', wallMs, owner, identity, command: readWriteCommand(reader) } as const
+      return reader.done ? write : { randomSessionId: asSessionId(reader.count()), ...write }
     }
     case KIND.expire:
       return { type: 'expire', wallMs: reader.millis(), keys: reader.list(readKeyField) }

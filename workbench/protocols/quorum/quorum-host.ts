@@ -33,6 +33,7 @@ import { trimRaftLogToBytes } from '../../../coordinator/raft/snapshot.ts'
 import type { LeaderState, RaftNodeState } from '../../../coordinator/raft/state.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import type { Failure, WriteResult } from '../../../protocol/commands.ts'
+import { openedSession } from '../../../protocol/entry.ts'
 import {
   asEpoch,
   asMillis,
@@ -41,9 +42,9 @@ import {
   type LogPosition,
   type Millis,
   type RequestId,
-  type SessionId,
 } from '../../../protocol/ids.ts'
 import { invariant, unreachable } from '../../../protocol/invariants.ts'
+import { mayGoBackToRelease05 } from '../../../protocol/release-0-5.ts'
 import { ShortLivedMap } from '../../../protocol/short-lived-map.ts'
 import type { ReplicaStatus } from '../../../protocol/status.ts'
 import { BaseHost, type ProtocolEvent } from '../../../server/data/hosting/base-host.ts'
@@ -518,7 +519,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
 
   // Writes.
 
-  #onWrite({ request, owner, identity, command }: WriteEvent): void {
+  #onWrite({ request, owner, identity, command, randomSessionId }: WriteEvent): void {
     const { raft } = this
     if (raft === null) return this.reply(request, this.#notServing())
     if (raft.role.type !== 'leader') return this.reply(request, this.#notLeader())
@@ -531,7 +532,9 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       const result = results.result(identity.requestNumber)
       if (result !== null) return this.reply(request, result)
     }
-    const decoded = { type: 'write', wallMs: this.wallMs, owner, identity, command } as const
+    const write = { type: 'write', wallMs: this.wallMs, owner, identity, command } as const
+    const logsId = randomSessionId !== undefined && !mayGoBackToRelease05(this.config ?? {})
+    const decoded = logsId ? { randomSessionId, ...write } : write
     // Mutant: replicates-repeats
     const original = this.#pendingWrites.originalOf(decoded)
     if (original === null) return this.#propose(decoded, request)
@@ -647,9 +650,8 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     this.store.apply(entry)
     this.#reads.onApplied(at.seq)
     if (command !== null && command.type !== 'write') this.#garbageCollector.onCommandEnded()
-    // The id of a session is the seq of the entry that opens it.
-    if (entry.sessions?.opens)
-      this.#garbageCollector.onSessionUsed(at.seq as number as SessionId, this.#nowMs)
+    const opened = openedSession(entry)
+    if (opened !== null) this.#garbageCollector.onSessionUsed(opened, this.#nowMs)
     const proposal = this.#proposalAt(at)
     if (proposal === null) return
     this.#proposalsByIndex.delete(at.seq)

@@ -20,7 +20,8 @@ import type {
   ProgramRunner,
   ProgramStoreView,
 } from '../../../chain/extensions/programs/programs.ts'
-import { newEntryOrigin, newSessionOpeningChange } from '../../../chain/extensions/sessions/exactly-once.ts'
+import { newEntryOrigin } from '../../../chain/extensions/sessions/exactly-once.ts'
+import { openSession } from '../../../chain/extensions/sessions/opening.ts'
 import { sessionOwnerQuota } from '../../../chain/extensions/sessions/quotas.ts'
 import { validateEarlierWritesExecuted } from '../../../chain/extensions/sessions/write-order.ts'
 import type { ChainLimits } from '../../../chain/limits.ts'
@@ -130,9 +131,10 @@ function trimCleanupWrites(
 function evaluateWrite(
   store: CleanStore,
   at: LogPosition,
-  { owner, identity, command, wallMs }: Extract<QuorumCommand, { type: 'write' }>,
+  write: Extract<QuorumCommand, { type: 'write' }>,
   rules: EvaluationRules,
 ): CommandResult {
+  const { owner, identity, command, wallMs } = write
   const { limits } = rules
   const opensSession = command.type === 'open-session'
   const refusal = opensSession ? validateSessionQuota(store, owner, limits) : null
@@ -140,7 +142,9 @@ function evaluateWrite(
     refusal ?? (identity === null ? null : answerWithoutExecuting(store, identity, owner, limits))
   if (answer !== null) return { entry: emptyEntry(at), answer }
   const context = new CommittedContext(store, rules, { seq: at.seq, wallMs, keepsResult: identity !== null })
-  const { writes, result } = evaluateWriteCommand(command, context)
+  const { writes, result: evaluated } = evaluateWriteCommand(command, context)
+  const opening = opensSession ? openSession(store, write, { seq: at.seq, version: at.seq }) : null
+  const result = opening?.result ?? evaluated
   const { expired } = context
   if (expired !== null) for (const { key } of writes) expired.delete(key)
   const entry: Entry = {
@@ -152,7 +156,7 @@ function evaluateWrite(
       store,
       expired === null ? writes : [...writes, ...[...expired].map(deletionOf)],
     ),
-    sessions: opensSession ? newSessionOpeningChange(owner) : null,
+    sessions: opening?.sessions ?? null,
   }
   return { entry, answer: result }
 }

@@ -2,7 +2,7 @@ import { sameBytes } from '../../../chain/commands/evaluate.ts'
 import { slotOfStoredKey } from '../../../chain/extensions/slots/slot-records.ts'
 import type { CleanStore } from '../../../chain/store/clean-store.ts'
 import { MemoryStore } from '../../../chain/store/memory-store.ts'
-import type { Entry } from '../../../protocol/entry.ts'
+import { type Entry, openedSession } from '../../../protocol/entry.ts'
 import { asKey, asSeq, type Key, type LogPosition, type Seq } from '../../../protocol/ids.ts'
 import { rangesContainSlot, type SlotRange } from '../../../protocol/slots.ts'
 import { assertInvariant } from '../rules/violation.ts'
@@ -39,6 +39,10 @@ export class CommittedLog {
   entryOfRequest(session: number, requestNumber: number): Entry | null {
     const seq = this.#requests.get(session)?.get(requestNumber)
     return seq === undefined ? null : this.at(seq)
+  }
+
+  entryThatOpened(session: number): Entry | null {
+    return this.#entries.find((entry) => openedSession(entry) === session) ?? null
   }
 
   /** Whether any committed entries were ever lost. */

@@ -17,7 +17,7 @@ export interface SentEarlyAnswer {
 interface CommittedEntries {
   /** Whether a reset or a power cut has lost some of these entries. */
   readonly hasLosses: boolean
-  at(seq: number): Entry | null
+  entryThatOpened(session: number): Entry | null
   entryOfRequest(session: number, requestNumber: number): Entry | null
 }
 
@@ -37,8 +37,7 @@ export function checkEarlyAnswer(committed: CommittedEntries, sent: SentEarlyAns
     const actual = result === undefined ? 'it has not committed' : `its committed result is ${result.type}`
     return `answers ${request} with ${answer.result.type}, but ${actual}`
   })
-  // The id of a session is the seq of the entry that opened it.
-  const owner = committed.at(session)?.sessions?.owner ?? NON_USER_SESSION_OWNER
+  const owner = committed.entryThatOpened(session)?.sessions?.owner ?? NON_USER_SESSION_OWNER
   assertInvariant(
     'AnswerAfterCommit',
     user === owner,
