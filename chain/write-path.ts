@@ -83,7 +83,7 @@ function validateWrite(replica: Replica, command: WriteCommand): Failure | null 
 
 /** The state that the head evaluates a command against: the newest version of each key, dirty or not. */
 class HeadContext implements WriteEvaluationContext {
-  /** The version of the written keys. It differs from the entry's seq after keys have moved here. */
+  /** The version of the written keys. It is the entry's seq plus its shift. */
   readonly seq: Seq
   readonly keepsResult: boolean
   /** The keys that `newest` has reported as absent, because `admitVersion` has refused their version. */

@@ -13,6 +13,7 @@ import {
   slotRangesSchema,
 } from './json.ts'
 import type { SlotRange } from './slots.ts'
+import { versionFloorSchema } from './version-floor.ts'
 import { FIRST_UPGRADABLE_PROTOCOL_VERSION } from './versions.ts'
 
 /** One replica in a configuration. */
@@ -91,6 +92,11 @@ export interface ChainConfig {
    * sets it from protocol version 11 on.
    */
   readonly histories?: readonly { readonly since: Epoch; readonly id: number }[]
+  /**
+   * The least version of new writes (`version-floor.ts`). The manager raises it when the chain may have lost
+   * acknowledged writes, or when the cluster's options have a higher one. Absent means 0.
+   */
+  readonly versionFloor?: number
   /**
    * Set during a planned change of the head, as opposed to a failover. The head must hold new writes back,
    * because the next configuration may make it the tail.
@@ -209,6 +215,7 @@ export const chainConfigSchema: Schema<ChainConfig> = v.pipe(
       }),
     ),
     histories: optionalIfValid(v.array(v.object({ since: epochSchema, id: countSchema }))),
+    versionFloor: optionalIfValid(versionFloorSchema),
     yielding: optionalIfValid(v.literal(true)),
     moving: optionalIfValid(slotMoveSchema),
     moved: optionalIfValid(v.object({ number: countSchema, with: chainIdSchema })),

@@ -19,6 +19,7 @@ import {
 import { placementSchema, type SitePlacement } from './site-placement.ts'
 import { SLOT_COUNT } from './slots.ts'
 import type { RegisteredSpace } from './space.ts'
+import { versionFloorSchema } from './version-floor.ts'
 
 /**
  * The settings for when a replica counts a log entry as durable: after it is synced to disk (`sync`), or
@@ -102,6 +103,11 @@ export interface ClusterOptions {
    * lower generation than the newest that it knows, and a client ignores such servers. Absent means 0.
    */
   readonly generation?: number
+  /**
+   * The least version of new writes in every chain (`version-floor.ts`). A restore and a recovery of the
+   * coordinators raise it, and the manager copies it into the configurations. Absent means 0.
+   */
+  readonly versionFloor?: number
   /** How many times an operator or a backup has changed these options. Absent means 0. */
   readonly revision?: number
   /**
@@ -152,6 +158,7 @@ export const clusterOptionsSchema: Schema<ClusterOptions> = lenientObjectSchema(
   placement: optionalIfValid(placementSchema),
   coordinators: optionalIfValid(v.picklist(COORDINATOR_COUNTS)),
   generation: optionalIfValid(positiveCountSchema),
+  versionFloor: optionalIfValid(versionFloorSchema),
   revision: optionalIfValid(positiveCountSchema),
   replaced: optionalIfValid(v.string()),
   protocolVersion: optionalIfValid(countSchema),

@@ -64,8 +64,9 @@ export interface Entry {
   readonly writes: readonly KeyWrite[]
   readonly sessions: SessionTableChange | null
   /**
-   * The keys that this entry writes get the version `seq + shift`. Absent means 0. The shift becomes positive
-   * when keys move here from a chain with higher versions, because the version of a key must never decrease.
+   * The keys that this entry writes get the version `seq + shift`. Absent means 0. The version of a key must
+   * never decrease. So the shift grows when keys move here from a chain with higher versions, and after the
+   * chain may have lost writes.
    */
   readonly shift?: number | undefined
   /**

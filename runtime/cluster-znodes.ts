@@ -49,6 +49,7 @@ import type {
 import { type ServerDemotionRecord, serverDemotionRecordSchema } from '../protocol/probation.ts'
 import { mergeRanges } from '../protocol/slots.ts'
 import { registeredSpaceSchema } from '../protocol/space.ts'
+import { FLOOR_MAX } from '../protocol/version-floor.ts'
 
 export const CLUSTER_ROOT_PATH = '/catenary'
 
@@ -259,12 +260,11 @@ export const healthReportFromJson = (json: string): HealthReport | null =>
  * JavaScript number and into the version of `/zookeeper/config`.
  */
 export const ZXID_FLOOR_MIN = 1e15
-const ZXID_FLOOR_MAX = 4e15
 
 /** Parses `/catenary/zxid-floor`, a decimal number. Returns null if it is invalid or out of range. */
 export function zxidFloorFromText(text: string): number | null {
   const floor = /^\d{16}$/.test(text) ? Number(text) : 0
-  return floor >= ZXID_FLOOR_MIN && floor <= ZXID_FLOOR_MAX ? floor : null
+  return floor >= ZXID_FLOOR_MIN && floor <= FLOOR_MAX ? floor : null
 }
 
 const FORCE = 'force'

@@ -30,8 +30,7 @@ export interface EvaluationContext {
   /** Returns the newest version of a key, dirty or not, or null if the key is absent, deleted or expired. */
   newest(key: Key): VersionedValue | null
   /**
-   * The version that the written keys will get. It is the seq of the new entry, plus an offset if keys have
-   * moved here from another chain (see `shift` in `Entry`).
+   * The version that the written keys will get. It is the seq of the new entry, plus its `shift`.
    */
   readonly seq: Seq
   /** The head's wall clock. */

@@ -83,6 +83,7 @@ import { onScrubMessage, onScrubTick, readRangeIfAtPosition, runScrub } from './
 import { newScrubState } from './scrub/scrub-state.ts'
 import { newClientSessionsState } from './sessions/session-state.ts'
 import { redirectParkedReads, retryOrRedirectParkedReads, timeOutParkedReads } from './slots/parked-reads.ts'
+import { raiseVersionsToFloor } from './slots/raise-versions.ts'
 import { flushMovedSlots, markSlotMoveDurableIfFlushed } from './slots/slot-durability.ts'
 import { admitReadIfSlotOwner } from './slots/slot-owner.ts'
 import { updateSlotMoveProgress, withSlotMoveProgress } from './slots/slot-progress.ts'
@@ -376,6 +377,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
 
   onFlush(replica, out) {
     repairRows(replica, out)
+    runUnlessDamaged(replica, out, raiseVersionsToFloor)
     sendEarlyAnswers(replica, out)
     releaseWritesThatFit(replica, out)
     answerWeakReadsAfterCatchUp(replica, out)

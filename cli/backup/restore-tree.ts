@@ -1,9 +1,9 @@
 /** Restores what the coordinators hold: the lower bound of fencing tokens, znodes, settings and users. */
 
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { changeClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
 import { CLUSTER_QUOTA_PATH } from '../../coordinator/manager-process/quota-guard.ts'
+import { FLOOR_MAX, highestFloor, nextFloor } from '../../protocol/version-floor.ts'
 import { nullIfNoNode } from '../../runtime/cluster-session.ts'
 import {
   CLUSTER_ZNODE_PATHS,
@@ -26,14 +26,6 @@ export interface SavedTree {
   readonly znodes: readonly SavedZnode[]
 }
 
-/**
- * Catenary's coordinators raise the zxid at the leader's next tick. If it has not risen after this many
- * polls, we assume that the coordinators are Apache ZooKeeper, which cannot raise it.
- */
-const ZXID_POLLS_MAX = 50
-const POLL_MS = 100
-/** This is added to the old cluster's zxid floor if this machine's clock does not give a higher one. */
-const ZXID_MARGIN = 2 ** 32
 const MICROSECONDS_PER_MS = 1000
 /** These znodes exist in every tree, so it is not worth a warning that they are kept. */
 const BUILT_IN_PATHS = ['/zookeeper', '/zookeeper/quota']
@@ -45,30 +37,18 @@ const findSavedZnode = ({ znodes }: SavedTree, path: string) => znodes.find((zno
 const savedText = (saved: SavedTree, path: string) =>
   Buffer.from(findSavedZnode(saved, path)?.data ?? '', 'base64').toString()
 
-/** Makes new fencing tokens greater than those of the old cluster (coordinator/process/zxid-floor.ts). */
-export async function raiseFencingTokens(client: CoordinatorClient, saved: SavedTree): Promise<void> {
-  const path = CLUSTER_ZNODE_PATHS.zxidFloor
-  const oldFloor = zxidFloorFromText(savedText(saved, path)) ?? 0
-  // A fencing token is a zxid. The *floor* is the least zxid from now on, and is a time in microseconds.
-  let floor = MICROSECONDS_PER_MS * Math.max(Date.now(), Date.parse(saved.header.begunAt) || 0)
-  if (floor <= oldFloor) {
+/** Returns a floor above all zxids and versions of the cluster that a backup comes from. */
+export function floorAfterBackup(saved: SavedTree): number {
+  const options = clusterOptionsFromJson(savedText(saved, CLUSTER_ZNODE_PATHS.cluster)) ?? undefined
+  const zxidFloor = zxidFloorFromText(savedText(saved, CLUSTER_ZNODE_PATHS.zxidFloor)) ?? 0
+  const previous = Math.max(zxidFloor, highestFloor(options))
+  const wallMs = Math.max(Date.now(), Date.parse(saved.header.begunAt) || 0)
+  if (wallMs * MICROSECONDS_PER_MS <= previous)
     warn('the fencing tokens of the old cluster were ahead of the clock of this machine: check that clock')
-    floor = oldFloor + ZXID_MARGIN
-  }
-  if (zxidFloorFromText(String(floor)) === null)
+  const floor = nextFloor({ wallMs, previous })
+  if (wallMs * MICROSECONDS_PER_MS > FLOOR_MAX || zxidFloorFromText(String(floor)) === null)
     throw new Error('the clock of this machine, or the date of the backup, is wrong. Nothing was changed')
-  await repeatUntilAnswered(async () => {
-    if ((await client.exists(path)) === null) await client.create(path, String(floor))
-    else await client.setData(path, String(floor))
-  })
-  for (let polls = 0; polls < ZXID_POLLS_MAX; polls++) {
-    await repeatUntilAnswered(() => client.sync(path))
-    if (client.session.lastZxid >= floor) return
-    await sleep(POLL_MS)
-  }
-  warn(
-    'the coordinators have not raised their zxid, which Apache ZooKeeper cannot do. So fencing tokens may be below those of the old cluster, and fenced writes may be refused. Reset the tokens that your applications have stored',
-  )
+  return floor
 }
 
 /** Restores the znodes of applications. Existing ones are kept, unless `overwrite` is set. */

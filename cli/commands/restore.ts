@@ -17,9 +17,10 @@ import {
   describeMissingParts,
   openBackup,
 } from '../backup/backup-file.ts'
+import { raiseFencingTokens, raiseVersions } from '../backup/floors.ts'
 import { restoreKeys } from '../backup/restore-keys.ts'
 import {
-  raiseFencingTokens,
+  floorAfterBackup,
   restoreApplicationZnodes,
   restoreSettings,
   restoreUsers,
@@ -95,9 +96,9 @@ export const restoreCommand = defineCommand({
     '$0 restore monday.backup --prefix shop: --overwrite': 'sets these keys back, and touches nothing else',
   },
   epilogue: [
-    'Keys, values and expiry times are restored unchanged; keys that have expired since are left out. Versions are new: they count the writes of a',
-    'chain. Users, grants and settings become those of the backup, but the user who runs this command keeps the present login. Settings that',
-    'the cluster cannot meet are named. Fencing tokens are raised to the clock of this machine. Once the command has begun, it waits for a cluster that is slow or down.',
+    'Keys, values and expiry times are restored unchanged; keys that have expired since are left out. Versions are new, and above all that the old cluster',
+    'can have given out. Users, grants and settings become those of the backup, but the user who runs this command keeps the present login. Settings that',
+    'the cluster cannot meet are named. Versions and fencing tokens are raised to the clock of this machine. Once the command has begun, it waits for a cluster that is slow or down.',
     '`catenary health` reports a restore until it has ended.',
   ].join(' '),
   handler: async (args) => {
@@ -150,15 +151,17 @@ async function restoreWithTree(restore: Restore): Promise<void> {
         await restoreUsers(session, saved, target, replaces)
       },
     }
-    // Raise the fencing tokens first, and restore the users last. So an application that is already trying to
+    // Raise the tokens and versions first, and restore the users last. So an application that is already trying to
     // log in succeeds only when everything has been restored.
-    const raiseTokensAndRun = async (steps: readonly Step[]) => {
-      await raiseFencingTokens(session, saved)
+    const raiseFloorsAndRun = async (steps: readonly Step[], store?: Client) => {
+      const floor = floorAfterBackup(saved)
+      await raiseFencingTokens(session, floor)
+      if (store !== undefined) await raiseVersions(session, store, floor)
       await runSteps(restore, session, steps)
     }
     const treeSteps = backupHasTree ? [treeStep] : []
-    if (args.tree) await raiseTokensAndRun(treeSteps)
-    else await withKeysStep(restore, (keysStep) => raiseTokensAndRun([keysStep, ...treeSteps]))
+    if (args.tree) await raiseFloorsAndRun(treeSteps)
+    else await withKeysStep(restore, (keysStep, store) => raiseFloorsAndRun([keysStep, ...treeSteps], store))
   })
 }
 
@@ -184,14 +187,12 @@ function restorePrefix(restore: Restore): Promise<void> {
 /** Connects to the store, checks that the keys may be restored, and gives `work` the step for the keys. */
 async function withKeysStep(
   { args, target, backup }: Restore,
-  work: (step: Step) => Promise<void>,
+  work: (step: Step, store: Client) => Promise<void>,
 ): Promise<void> {
   await withStoreClientForTarget(await completeTargetWithDataServers(target), async (client) => {
     if (!args.overwrite) await checkEmpty(client, args.prefix ?? '')
-    await work({
-      part: { type: 'keys', prefix: args.prefix ?? null },
-      run: () => restoreKeysWithProgress(client, backup, args),
-    })
+    const run = () => restoreKeysWithProgress(client, backup, args)
+    await work({ part: { type: 'keys', prefix: args.prefix ?? null }, run }, client)
   })
 }
 

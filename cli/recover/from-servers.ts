@@ -11,6 +11,7 @@ import {
 import type { RecoveredClusterState } from '../../coordinator/manager-process/write-recovered-state.ts'
 import { type ClusterOptions, newestClusterOptions } from '../../protocol/cluster.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
+import { highestFloor, nextFloor } from '../../protocol/version-floor.ts'
 import { toCoordinatorRecoveryReport } from '../../server/data/status/recovery-report.ts'
 import { type ClusterTarget, toConnectOptions } from '../connection/target.ts'
 import { printToStderr } from '../output/print.ts'
@@ -60,7 +61,8 @@ export async function waitUntilServersLoseCoordinators(target: ClusterTarget): P
 /**
  * Chooses the cluster's options and the newest configuration of each chain, from the servers' reports and
  * from the state of a surviving coordinator, if there is one. The options get a higher generation than any
- * known one, so that the servers ignore the old coordinators if those return.
+ * known one, so that the servers ignore the old coordinators if those return. They also get a higher floor
+ * of versions, because the servers may have been set back, too.
  * @param force - whether to go on, with a warning, although acknowledged writes might be lost.
  * @throws if the reports are not enough for a safe choice. The message says what to do.
  */
@@ -91,8 +93,10 @@ export function chooseNewestClusterState(
     )
   for (const doubt of recovered.doubts) printToStderr(`catenary: forced: ${doubt}`)
   const generations = [options.generation ?? 0, ...statuses.map(({ cluster }) => cluster?.generation ?? 0)]
+  const previous = highestFloor(options, ...recovered.configurations)
+  const versionFloor = nextFloor({ wallMs: Date.now(), previous })
   return {
-    options: { ...options, generation: Math.max(...generations) + 1 },
+    options: { ...options, generation: Math.max(...generations) + 1, versionFloor },
     configurations: recovered.configurations,
   }
 }

@@ -29,7 +29,7 @@ import type { PlannerLimits } from '../manager/limits.ts'
 import { planClusterChanges } from '../manager/planner.ts'
 import { newPlannerState, type PlannerState } from '../manager/planner-state.ts'
 import { canManagerSleep } from '../manager/planner-timers.ts'
-import { withNewHistoryIfDue } from '../manager/restore/histories.ts'
+import { withNewHistoryIfDue, withRaisedFloorIfDue } from '../manager/restore/histories.ts'
 import {
   type ChainConfigProposal,
   type ClusterChangePlan,
@@ -73,6 +73,8 @@ interface ManagerEnvironment extends ControlPlaneEnvironment {
   readonly newClusterId: () => string
   /** Returns an id that no other history of a chain has ever had (`toHistoryId`). */
   readonly newHistoryId: () => number
+  /** Reads the wall clock, for the floor of versions after a loss of writes. */
+  readonly wallMs: () => number
   /** The ACL for the cluster's znodes, or null if everybody may do everything. */
   readonly treeAcl: readonly Acl[] | null
   /** Called with each plan before it is written, so that the simulator can check the plan. */
@@ -470,9 +472,10 @@ export class ManagerLoop implements Manager {
     // Write in parallel: requests are pipelined, and the chains do not depend on each other.
     return Promise.all([
       ...plan.fences.map((fence) => this.#writeFence(fence, cluster)),
-      ...plan.proposals.map((proposal) =>
-        this.#writeProposal(withNewHistoryIfDue(proposal, this.#environment.newHistoryId), cluster),
-      ),
+      ...plan.proposals
+        .map((proposal) => withNewHistoryIfDue(proposal, this.#environment.newHistoryId))
+        .map((proposal) => withRaisedFloorIfDue(proposal, this.#environment.wallMs()))
+        .map((proposal) => this.#writeProposal(proposal, cluster)),
       ...plan.refusedResets.map((refused) => this.#refuseReset(refused)),
       ...plan.doneSlotOrders.map((order) => this.#endSlotMoveOrder(order)),
       ...plan.endedHeadOrders.map((ended) => this.#endHeadOrder(ended)),

@@ -33,6 +33,7 @@ export function startManager({
     ...environment,
     newClusterId: randomUUID,
     newHistoryId: () => toHistoryId({ wallMs: Date.now(), fraction: Math.random() }),
+    wallMs: Date.now,
     treeAcl: access.acl ?? null,
   })
 }

@@ -1,8 +1,10 @@
 /** Writes the cluster's znodes back to coordinators that have lost all or some of them. */
+
 import type { CoordinatorClient, MultiStep } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { type ClusterOptions, newestClusterOptions } from '../../protocol/cluster.ts'
+import { highestFloor } from '../../protocol/version-floor.ts'
 import {
   CLUSTER_ZNODE_PATHS,
   chainConfigPath,
@@ -115,8 +117,8 @@ function stepsToWriteChain(
 /**
  * Keeps the options that the coordinators have, unless the recovered options are newer. That happens if the
  * coordinators have lost an operator's last change. The generation is always the recovered one or higher,
- * because servers ignore coordinators that report a lower generation than they know. If the stored options
- * are those of another cluster, `replaced` names that cluster.
+ * because servers ignore coordinators that report a lower generation than they know. The floor of versions
+ * is the higher one, too. If the stored options are those of another cluster, `replaced` names that cluster.
  */
 function mergeClusterOptions(stored: ClusterOptions | undefined, recovered: ClusterOptions) {
   const own = stored?.clusterId === recovered.clusterId ? stored : undefined
@@ -124,6 +126,7 @@ function mergeClusterOptions(stored: ClusterOptions | undefined, recovered: Clus
   return {
     ...newestClusterOptions([own ?? recovered, recovered]),
     generation: generation === 0 ? undefined : generation,
+    versionFloor: highestFloor(own, recovered) || undefined,
     replaced: own ? own.replaced : (stored?.clusterId ?? recovered.replaced),
   }
 }

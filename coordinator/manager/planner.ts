@@ -15,6 +15,7 @@ import { asChainId, asEpoch, type ChainId, type ServerId } from '../../protocol/
 import type { ChainStatusNote, SlotMoveOrder } from '../../protocol/orders.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import { awaitedServersNote } from '../../protocol/shortage-notes.ts'
+import { highestFloor } from '../../protocol/version-floor.ts'
 import { checkConfigProposalSafety } from './assertions.ts'
 import { assessChain } from './assess/assess.ts'
 import { countJoin } from './assess/copies.ts'
@@ -408,7 +409,10 @@ function serversToFence(chain: AssessedChain, change: ChainConfigChange | null):
 function propose(chain: AssessedChain, change: ChainConfigChange, draft: Draft): void {
   const { view, state, config } = chain
   const { step, reason, demotions = [], rejoins } = change
-  const next = applyChange(config, change)
+  const changed = applyChange(config, change)
+  // Every step copies the floor, so that a chain which is down has it when it serves again.
+  const versionFloor = highestFloor(config, view.options)
+  const next = versionFloor === 0 ? changed : { ...changed, versionFloor }
   // If this change makes a member the head that may not be one, a rotation begins before it takes a write.
   // Mutant: wrong-clock-takes-over
   const yields = headOf(next)?.server !== headOf(config)?.server && mustYield(chain, next)

@@ -101,6 +101,7 @@ export type ChainConfigChangeKind =
   | 'yield' // asks the head to stop accepting writes, before a rotation
   | 'rotate'
   | 'raise-version'
+  | 'raise-floor' // only copies the floor of versions from the cluster's options
   | 'return' // a last member restores the chain
   | 'go-alone' // that member stops waiting for a second one
   | 'reset'

@@ -28,7 +28,7 @@ const FLAGS = {
   opensSession: 2,
   expiresSessions: 4,
   hasSessionOwner: 8,
-  /** The entry has the fields `shift` and `copied`, which only a move of keys between chains sets. */
+  /** The entry has the fields `shift` and `copied`. It needs neither until slots move or versions are raised. */
   hasMoveFields: 16,
   /** The entry has keyspace events (`Entry.events`). */
   hasEvents: 32,

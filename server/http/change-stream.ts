@@ -32,7 +32,7 @@ const HEARTBEAT_MS = 5_000
 /** The event id after `POSITION_LOST`. A browser reconnects with it, gets the status 410, and gives up. */
 const LOST_ID = 'lost'
 /** The cluster and a position in each chain, such as `5f1c09ab,c0:17,c1:4`. */
-const EVENT_ID = /^[\w-]+(,[\w-]+:[1-9]\d{0,14})+$/
+const EVENT_ID = /^[\w-]+(,[\w-]+:[1-9]\d{0,15})+$/
 const BEGIN_AGAIN = 'open a stream without an id, and then list the keys again'
 
 export async function streamChanges(call: KeyCall): Promise<void> {

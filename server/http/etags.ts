@@ -4,13 +4,13 @@ import { badArgumentError } from '../../client/arguments.ts'
 export const shortClusterId = (clusterId: string): string => clusterId.slice(0, 8)
 
 /** An ETag of any cluster, or a bare version. The quotes are optional, because a shell often removes them. */
-const ETAG = /^("?)(?:([\w-]+)-)?([1-9]\d{0,14})\1$/
+const ETAG = /^("?)(?:([\w-]+)-)?([1-9]\d{0,15})\1$/
 /** The version of an ETag from another cluster. No key ever has it, so such an ETag never matches. */
 const UNMATCHED_VERSION = Number.MAX_SAFE_INTEGER
 
 /**
  * Writes and reads the ETags of one cluster, such as `"5f1c09ab-17"`. A version alone would not do, because
- * a cluster that is restored from a backup counts its versions anew.
+ * another cluster at the same address has the same versions.
  */
 export class ETags {
   readonly #cluster: string
@@ -48,6 +48,6 @@ export class ETags {
   #parse(tag: string): number | null {
     const [, , cluster, digits] = ETAG.exec(tag.trim()) ?? []
     if (digits === undefined) return null
-    return cluster === this.#cluster ? Number(digits) : UNMATCHED_VERSION
+    return cluster === this.#cluster ? Math.min(Number(digits), UNMATCHED_VERSION) : UNMATCHED_VERSION
   }
 }

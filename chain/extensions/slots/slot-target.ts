@@ -22,7 +22,7 @@ import {
   type SlotCopyProgress,
   type StoredSlotMoveState,
 } from './slot-records.ts'
-import { newestShift } from './version-shift.ts'
+import { newestShift, shiftAbove } from './version-shift.ts'
 
 type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
 
@@ -131,7 +131,7 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: ReplicaOutbo
   // After the last page, raise the shift. Every new write must get a higher version than the copied keys
   // had at the source.
   // Mutant: versions-go-back
-  const shift = page.isLast ? Math.max(newestShift(replica), page.version) : newestShift(replica)
+  const shift = page.isLast ? shiftAbove(replica, page.version) : newestShift(replica)
   appendSlotMoveState(replica, { ...state, shift, copy }, page.items, out)
   if (page.isLast) out.note(`holds all of move ${move.number} from ${move.from}: ${copy.keys} keys`)
 }

@@ -1,6 +1,7 @@
 /**
- * A key's version is the seq of the entry that wrote it, plus the chain's *shift*. The shift is 0 until slots
- * move here. It is then raised, so that new writes get higher versions than the keys had in their old chain.
+ * A key's version is the seq of the entry that wrote it, plus the chain's *shift*. The shift begins at 0. It is
+ * raised when slots move here, so that new writes get higher versions than the keys had in their old chain,
+ * and when the configuration has a higher floor (`raise-versions.ts`).
  * Clients see only versions, and the log knows only seqs. This file converts between the two.
  */
 import { asSeq, type LogPosition, type Seq } from '../../../protocol/ids.ts'
@@ -36,6 +37,10 @@ export const versionAtCommitPoint = (replica: Replica): Seq =>
   asSeq(replica.log.commit.seq + cleanShift(replica))
 
 export const versionOfLastEntry = (replica: Replica): Seq => asSeq(replica.log.last + newestShift(replica))
+
+/** Returns the least shift with which the next entry has a version above `version`. It never decreases. */
+export const shiftAbove = (replica: Replica, version: number): number =>
+  Math.max(newestShift(replica), version - replica.log.last)
 
 /**
  * Converts a client's position, which is a version, to a position in the log, which is a seq. The result is

@@ -20,6 +20,7 @@ import { openSessionAtHead } from '../sessions/opening.ts'
 import { validateSessionQuota, validateStoredResultQuota } from '../sessions/quotas.ts'
 import { validateWriteOrder } from '../sessions/write-order.ts'
 import { wrongChainFailure } from '../slots/parked-reads.ts'
+import { raiseVersionsToFloor } from '../slots/raise-versions.ts'
 import { refuseOrHoldIfNotSlotOwner } from '../slots/slot-owner.ts'
 import { holdWriteIfWindowFull, isSpaceWindowFull, outcomeWithinSpace } from '../space/space-limits.ts'
 import { isNextConfigLate } from '../waiting-requests.ts'
@@ -38,6 +39,7 @@ export function admitWrite(replica: Replica, write: ClientWrite, out: ReplicaOut
   if (refuseOrHoldIfNotSlotOwner(replica, write, out)) return false
   // Gate 2 holds for 'yielding-head' or 'leaving-head'.
   if (holdWriteWhileLeaving(replica, write, out)) return false
+  raiseVersionsToFloor(replica, out) // a write may come before the first flush in a configuration
   // Gate 3 holds for 'disk-space'.
   if (holdWriteIfWindowFull(replica, write, out)) return false
   // Gate 4 holds for 'earlier-write'.

@@ -8,10 +8,12 @@ import {
 import { parseMemberAddresses } from '../../../coordinator/process/member-addresses.ts'
 import { createEnsembleFromDataDirectory } from '../../../coordinator/process/new-ensemble.ts'
 import { formatAddress } from '../../../protocol/address.ts'
+import { highestFloor } from '../../../protocol/version-floor.ts'
 import { SILENT_LOGGER } from '../../../runtime/logger.ts'
 import { refuseStoreOnWindows } from '../../../runtime/supported-systems.ts'
 import { findRunningNode, recoverAtRunningNode } from '../../../server/node/coordinator-pause.ts'
 import { coordinatorIdForNode } from '../../../server/node/roster.ts'
+import { raiseFencingTokens } from '../../backup/floors.ts'
 import { defineCommand } from '../../command.ts'
 import { withDiscoveredCoordinatorSession } from '../../connection/connect-coordinators.ts'
 import { jsonOption } from '../../connection/connect-store.ts'
@@ -40,7 +42,7 @@ const options = {
     default: '',
     defaultDescription: 'none',
     describe:
-      'If ALL coordinators are lost: native addresses of the data servers, comma-separated. New, empty coordinators get the state that these servers know',
+      'If ALL coordinators are lost, or nodes were set back: native addresses of the data servers, comma-separated. New, empty coordinators get the state that these servers know',
   },
   'force-new-cluster': flagOption(
     'If MOST coordinators are lost: turn a remaining one (--id and --data) into an ensemble of one. Stop it first, unless a node runs it',
@@ -73,7 +75,7 @@ export const recoverCoordinatorsCommand = defineCommand({
       'one of three is left: stop it, run this, start it again, and add new ones',
   },
   epilogue: [
-    'The cluster keeps its id, its options and its chains, and no data is touched. Data servers may run, or have been restarted; do not empty them. They take',
+    'The cluster keeps its id, its options and its chains, and no data is touched. New versions are above all earlier ones. Data servers may run, or have been restarted; do not empty them. They take',
     'their places by themselves within seconds. With --from-servers alone, users, drain marks and znodes of applications are missing: data servers do not',
     'know them. `catenary restore --tree` brings users and znodes back from a backup.',
   ].join(' '),
@@ -122,7 +124,9 @@ async function writeStateOfServers(client: CoordinatorClient, target: ClusterTar
   const storedState =
     storedOptions === null || !isSameCluster ? null : { options: storedOptions, configurations }
   const newest = chooseNewestClusterState(survey, storedState, args.force)
-  return { recovered: newest, written: await writeRecoveredClusterState(client, storedZnodes, newest) }
+  const written = await writeRecoveredClusterState(client, storedZnodes, newest)
+  await raiseFencingTokens(client, highestFloor(newest.options))
+  return { recovered: newest, written }
 }
 
 async function forceNewCluster(args: Arguments): Promise<void> {

@@ -1,4 +1,5 @@
 import { HISTORIES_MAX } from '../../../protocol/history.ts'
+import { highestFloor, nextFloor } from '../../../protocol/version-floor.ts'
 import type { ChainConfigProposal } from '../view.ts'
 
 /**
@@ -12,4 +13,15 @@ export function withNewHistoryIfDue(proposal: ChainConfigProposal, newId: () => 
   if (!wasDown && step !== 'create' && step !== 'raise-version') return proposal
   const histories = [...(config.histories ?? []), { since: config.epoch, id: newId() }].slice(-HISTORIES_MAX)
   return { ...proposal, config: { ...config, histories } }
+}
+
+/**
+ * Raises the chain's floor of versions to the time if the proposal may lose acknowledged writes: it is a
+ * reset, or a member goes on alone. An ordinary return after an outage changes nothing.
+ */
+export function withRaisedFloorIfDue(proposal: ChainConfigProposal, wallMs: number): ChainConfigProposal {
+  const { config, step } = proposal
+  if (step !== 'reset' && config.wentOnAlone?.epoch !== config.epoch) return proposal
+  const versionFloor = nextFloor({ wallMs, previous: highestFloor(config) })
+  return { ...proposal, config: { ...config, versionFloor } }
 }

@@ -100,6 +100,7 @@ function resetToServer(
       }),
       ...(config?.protocolVersion !== undefined && { protocolVersion: config.protocolVersion }),
       ...(config?.histories !== undefined && { histories: config.histories }),
+      ...(config?.versionFloor !== undefined && { versionFloor: config.versionFloor }),
       ...(config?.moving !== undefined && { moving: config.moving }),
       ...(config?.moved !== undefined && { moved: config.moved }),
       ...(config?.givenUpTo !== undefined && { givenUpTo: config.givenUpTo }),

@@ -3,8 +3,10 @@
  * which the second stage has chosen. A step returns a change, or adds to `chain.waiting` why it waits. It
  * does not change the planner's state, except to time a wait (`hasLasted`).
  */
+
 import { protocolVersionOf } from '../../../protocol/chain-config.ts'
 import { NO_SPARE_SERVER, shortageNote } from '../../../protocol/shortage-notes.ts'
+import { highestFloor } from '../../../protocol/version-floor.ts'
 import { type AssessedChain, type AssessedServer, isFit } from '../assess/grades.ts'
 import type { ChainConfigChange } from '../chain-context.ts'
 import { decidingAim, type Lineup } from '../choose/cost.ts'
@@ -82,6 +84,17 @@ export const STEPS: readonly Step[] = [
     when: 'An operator has finished an upgrade, and all members have the new release.',
     effect: 'The chain uses the new version of the protocol.',
     take: raiseProtocolVersion,
+  },
+  {
+    when: 'A restore or a recovery has raised the floor of versions.',
+    effect: 'The chain gets that floor. Each step above would copy it, too.',
+    take: ({ view, config }) =>
+      highestFloor(view.options) > highestFloor(config)
+        ? {
+            step: 'raise-floor',
+            reason: `new versions of ${config.chain} are above ${view.options.versionFloor}`,
+          }
+        : null,
   },
 ]
 

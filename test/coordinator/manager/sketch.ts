@@ -151,6 +151,7 @@ export interface ViewSketch {
   readonly probations?: readonly ServerDemotionRecord[]
   readonly demoteSlow?: boolean
   readonly protocolVersion?: number
+  readonly versionFloor?: number
   readonly aloneAfterMs?: number | 'never'
   readonly replication?: ManagerClusterView['options']['replication']
   readonly durability?: ManagerClusterView['options']['durability']
@@ -186,6 +187,7 @@ export const view = (sketch: ViewSketch): ManagerClusterView => ({
     replication: sketch.replication ?? 'craq',
     ...(sketch.aloneAfterMs !== undefined && { aloneAfterMs: sketch.aloneAfterMs }),
     ...(sketch.protocolVersion !== undefined && { protocolVersion: sketch.protocolVersion }),
+    ...(sketch.versionFloor !== undefined && { versionFloor: sketch.versionFloor }),
     sessionTimeoutMs: 6_000,
     demoteSlow: sketch.demoteSlow ?? true,
   },

@@ -18,3 +18,10 @@ test('a server accepts only the ETag that it writes', () => {
   expect(all.filter((tag) => etags.namesVersion(tag, VERSION))).toEqual([FULL])
   expect(all.filter((tag) => etags.demandedVersion(tag) === VERSION)).toEqual([FULL])
 })
+
+test('an ETag may have a version that was raised to the time in microseconds', () => {
+  const etags = new ETags(CLUSTER_ID)
+  const version = 1_800_000_000_000_007
+  expect(etags.demandedVersion(etags.quoted(version))).toBe(version)
+  expect(etags.demandedVersion('"5f1c09ab-9999999999999999"')).toBe(Number.MAX_SAFE_INTEGER)
+})

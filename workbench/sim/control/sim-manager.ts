@@ -42,6 +42,7 @@ export class SimManager {
         ...createSimControlPlaneEnvironment(processAndNetwork, this.#incarnation),
         newClusterId: () => clusterId,
         newHistoryId: () => toHistoryId({ wallMs: process.wallMs(), fraction: historyRng.fraction() }),
+        wallMs: () => process.wallMs(),
         treeAcl: null,
         onPlan: (view, state, plan) => {
           this.lastView = view

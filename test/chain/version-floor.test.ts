@@ -1,0 +1,93 @@
+import { expect, test } from 'vitest'
+import { shiftAbove } from '../../chain/extensions/slots/version-shift.ts'
+import { step } from '../../chain/step.ts'
+import type { ChainConfig } from '../../protocol/chain-config.ts'
+import { asEpoch, asKey, asMillis, asRequestId, asSeq, NEVER_EXPIRES } from '../../protocol/ids.ts'
+import { RELEASE_0_5_PROTOCOL_VERSION } from '../../protocol/release-0-5.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
+import { LoneHead } from '../support/lone-head.ts'
+
+const FLOOR = 1_800_000_000_000_000
+const RAISED = { protocolVersion: SUPPORTED_PROTOCOL_VERSIONS.newest, versionFloor: FLOOR }
+const PUT = {
+  type: 'put',
+  key: asKey('k'),
+  value: Uint8Array.of(1),
+  expiry: { type: 'set', atWallMs: NEVER_EXPIRES },
+  condition: null,
+} as const
+
+function put(head: LoneHead) {
+  head.write(PUT)
+  head.commit()
+  return head.replies.at(-1)
+}
+
+/** Returns a head that has written the versions 1 and 2 in epoch 1, and then gets a new configuration. */
+function headAfter(fields: Partial<ChainConfig>): LoneHead {
+  const head = new LoneHead()
+  put(head)
+  put(head)
+  head.configure(fields)
+  head.commit()
+  return head
+}
+
+// The entry that raises the versions has the version `FLOOR + 1`.
+
+test('a head raises its versions above the floor, and only once', () => {
+  const head = headAfter(RAISED)
+  expect(put(head)).toMatchObject({ version: FLOOR + 2 })
+  head.configure(RAISED)
+  expect(put(head)).toMatchObject({ version: FLOOR + 3 })
+})
+
+test('a write that arrives together with the configuration is above the floor', () => {
+  const head = headAfter({})
+  const config = { ...(head.replica.config as ChainConfig), ...RAISED, epoch: asEpoch(9) }
+  const ignore = () => {}
+  const out = {
+    persist: ignore,
+    reply: ignore,
+    send: ignore,
+    report: ignore,
+    flushStore: ignore,
+    note: ignore,
+  }
+  step(head.replica, { type: 'config', config }, out) // no flush follows
+  expect(put(head)).toMatchObject({ version: FLOOR + 2 })
+})
+
+test('the versions stay as they are until the upgrade from 0.5.0 is finished', () => {
+  const head = headAfter({ ...RAISED, protocolVersion: RELEASE_0_5_PROTOCOL_VERSION })
+  expect(put(head)).toMatchObject({ version: 3 })
+  head.configure(RAISED)
+  expect(put(head)).toMatchObject({ version: FLOOR + 2 })
+})
+
+test('the session of a client of 0.5.0 is named after a raised version', () => {
+  const head = headAfter(RAISED)
+  head.write({ type: 'open-session' })
+  head.commit()
+  expect(head.replies.at(-1)).toEqual({ type: 'written', version: FLOOR + 2, number: null })
+  expect(head.entries.at(-1)?.sessions).toEqual({ opens: true, id: FLOOR + 2 })
+})
+
+test.each([
+  { seen: 2, answer: { type: 'changes', changes: [{ seq: FLOOR + 2 }] } },
+  { seen: 3, answer: { code: 'LOG_SET_BACK' } },
+  { seen: 50, answer: { code: 'LOG_SET_BACK' } },
+])('a watch that has seen version $seen of epoch 1 goes on only if the log has it', ({ seen, answer }) => {
+  const head = headAfter(RAISED)
+  put(head)
+  const after = { epoch: asEpoch(1), seq: asSeq(seen) }
+  const command = { type: 'changes', prefix: asKey(''), after, limit: 10, waitMs: asMillis(0) } as const
+  head.run({ type: 'changes', request: asRequestId(9), command })
+  expect(head.replies.at(-1)).toMatchObject(answer)
+})
+
+test('versions rise no further than they must, so that moves of slots do not take them ahead of the clock', () => {
+  const { replica } = headAfter({})
+  expect(replica.log.last + 1 + shiftAbove(replica, 100)).toBe(101)
+  expect(shiftAbove(replica, 1)).toBe(0)
+})
