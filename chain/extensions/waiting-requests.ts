@@ -15,8 +15,8 @@ export const readCountInExtensions = (replica: Replica): number =>
   replica.parkedReads.length
 
 /**
- * Counts the writes that wait for a configuration or for disk space. These causes may block a new write too,
- * whereas unrelated writes pass one that waits because of a conflict.
+ * Counts the writes that wait for a configuration or for disk space, and have had no conflict. These causes may
+ * block a new write too, whereas unrelated writes pass one that waits because of a conflict.
  */
 export const blockingWriteCount = ({ waitingWrites }: Replica): number =>
   waitingWrites.count - waitingWrites.usage('conflict').count

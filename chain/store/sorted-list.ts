@@ -39,6 +39,15 @@ export class SortedList<Item> {
     this.#runs = []
   }
 
+  /** Yields all items in order. The list must not change meanwhile. */
+  *[Symbol.iterator](): Generator<Item, void> {
+    for (const run of this.#runs) yield* run
+  }
+
+  get first(): Item | undefined {
+    return this.#runs[0]?.[0]
+  }
+
   /** Yields the items that are not before `start`, in order. The list must not change meanwhile. */
   *from(start: Item): Generator<Item, void> {
     for (let { runIndex, index } = this.#find(start); runIndex < this.#runs.length; runIndex++, index = 0) {

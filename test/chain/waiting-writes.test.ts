@@ -1,5 +1,7 @@
 import { describe, expect, test } from 'vitest'
+import type { ReplicaEvent } from '../../chain/events.ts'
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
+import { STRONG_READ_OPTIONS } from '../../protocol/commands.ts'
 import { asKey, asRequestId } from '../../protocol/ids.ts'
 import { LoneHead } from '../support/lone-head.ts'
 
@@ -109,4 +111,60 @@ test('a full queue of large writes neither delays a small write, nor uses up the
   put(head, 6, SMALL_BYTES)
   expect(waitReasons(head).at(-1)).toBe('yielding-head')
   expect(head.replies).toEqual([])
+})
+
+describe('other clients cannot keep a write waiting by sending it from gate to gate', () => {
+  const VICTIM = 1
+  const ROUNDS_MAX = 100
+
+  /** A head whose released writes and returned delegations come back one round later. */
+  function headWithDelays(isShortOfSpace: boolean) {
+    const head = new LoneHead({ limits: { largeWriteBytes: 100 } })
+    const delayed: ReplicaEvent[] = []
+    head.out.defer = (event) => void delayed.push(event)
+    head.out.recall = (holder, key) => void delayed.push({ type: 'returned', key, holder })
+    const limit = { server: head.replica.self, level: 'ample', windowBytes: 3 * LARGE_BYTES } as const
+    if (isShortOfSpace) head.run({ type: 'space', limit })
+    return { head, delayed }
+  }
+
+  /** Reads the victim's key, and asks for a delegation. */
+  function readIntoCache(head: LoneHead, call: number): void {
+    const command = { type: 'get', keys: [asKey(String(VICTIM))] } as const
+    const holder = { client: 'reader', call }
+    head.run({ type: 'read', request: asRequestId(call), command, options: STRONG_READ_OPTIONS, holder })
+  }
+
+  test.each([
+    { waits: ['cached-key', 'disk-space'] },
+    { waits: ['disk-space', 'large-write'] },
+    { waits: ['cached-key', 'large-write'] },
+    { waits: ['cached-key', 'disk-space', 'large-write'] },
+  ])('$waits.0 and $waits.1, of $waits.length waits', ({ waits }) => {
+    const { head, delayed } = headWithDelays(waits.includes('disk-space'))
+    const bytes = waits.includes('large-write') ? LARGE_BYTES : SMALL_BYTES
+    const reasons = new Set<string>()
+    let nextRequest = FIRST_BLOCKER
+    // The other clients keep 100 writes of 80 bytes open, which overfill a short disk's window, and 10 writes
+    // of the victim's size.
+    const openSizes = new Map<number, number>()
+    const sizesToSend = [...Array(100).fill(80), ...Array(10).fill(bytes)]
+    head.onReply = (request) => {
+      if (openSizes.has(request)) sizesToSend.push(openSizes.get(request))
+    }
+    for (let round = 0; round < ROUNDS_MAX && !head.has(String(VICTIM)); round++) {
+      for (const size of sizesToSend.splice(0)) {
+        openSizes.set(nextRequest, size)
+        put(head, nextRequest++, size)
+      }
+      if (round === 10) put(head, VICTIM, bytes)
+      for (const event of delayed.splice(0)) head.run(event)
+      if (waits.includes('cached-key')) readIntoCache(head, nextRequest++)
+      const waiting = head.replica.waitingWrites.get(asRequestId(VICTIM))
+      if (waiting !== undefined) reasons.add(waiting.reason)
+      head.commit()
+    }
+    expect(head.has(String(VICTIM))).toBe(true)
+    expect([...reasons].sort()).toEqual(waits)
+  })
 })

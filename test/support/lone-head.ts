@@ -75,7 +75,8 @@ export class LoneHead {
   readonly told: ChainMessage[] = []
   /** The most that one iteration of the event loop has read from the store. */
   readonly mostRead = { items: 0, bytes: 0 }
-  readonly #out: ReplicaOutbox = {
+  /** The effects of the head. A test may add the optional ones. */
+  readonly out: ReplicaOutbox = {
     persist: (record) => void (record.type === 'entries' && this.entries.push(...record.entries)),
     reply: (request, result) => {
       this.replies.push(result)
@@ -102,8 +103,8 @@ export class LoneHead {
   /** Runs one iteration of the event loop. */
   run(event: ReplicaEvent): void {
     this.store.read = { items: 0, bytes: 0 }
-    step(this.replica, event, this.#out)
-    step(this.replica, { type: 'flush' }, this.#out)
+    step(this.replica, event, this.out)
+    step(this.replica, { type: 'flush' }, this.out)
     this.mostRead.items = Math.max(this.mostRead.items, this.store.read.items)
     this.mostRead.bytes = Math.max(this.mostRead.bytes, this.store.read.bytes)
   }

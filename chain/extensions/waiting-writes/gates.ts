@@ -101,12 +101,15 @@ export function releaseWritesThatFit(replica: Replica, out: ReplicaOutbox): void
   if (waitingWrites.count === 0) return
   // These writes bypass the scheduler, because each must be appended before we know whether the next one
   // fits. A replica that is no longer the head resumes all of them, so that they are refused.
-  for (const { write } of waitingWrites.withReason('disk-space')) {
-    if (isServingHead(replica) && isSpaceWindowFull(replica)) break
-    resumeWrite(replica, write.request, out)
+  while (!isServingHead(replica) || !isSpaceWindowFull(replica)) {
+    const oldest = waitingWrites.oldest('disk-space')
+    if (oldest === undefined) break
+    resumeWrite(replica, oldest.write.request, out)
   }
-  const [large] = waitingWrites.withReason('large-write')
-  if (large !== undefined && hasRoomForLargeWrite(replica)) releaseWrites(replica, [large], out)
+  const large = waitingWrites.oldest('large-write')
+  if (large === undefined || !hasRoomForLargeWrite(replica)) return
+  // An older write at gate 3 may take the room, and this one would then be evaluated in vain.
+  if (!waitingWrites.wouldOvertake(large.write, 'disk-space')) releaseWrites(replica, [large], out)
 }
 
 /**

@@ -39,8 +39,9 @@ export function holdWrite(
   const { waitingWrites, limits, chain, config, nowMs } = replica
   const kind = KIND_OF_REASON[reason]
   const released = waitingWrites.get(write.request)
-  if (released?.kind === 'conflict' && kind === 'conflict') {
-    // Keep the write in the queue, so that its keys get no delegations and later writes stay behind it.
+  if (released?.kind === 'conflict' && kind !== 'configuration') {
+    // Keep the write in the queue, so that its keys get no delegations and later writes stay behind it. That is
+    // not needed in a wait for a configuration, which happens once, and usually ends at another head.
     waitingWrites.holdAgain(released, reason)
     return released
   }
@@ -54,7 +55,7 @@ export function holdWrite(
     return null
   }
   if (kind === 'conflict') out.onWriteHeld?.(write.request)
-  return waitingWrites.add(write, reason, nowMs, config?.epoch ?? NO_EPOCH)
+  return waitingWrites.add(write, reason, nowMs, config?.epoch ?? NO_EPOCH, released?.position)
 }
 
 /** Releases writes in order. One event may release thousands, so they come back through the scheduler. */
@@ -79,7 +80,7 @@ export function resumeWrite(replica: Replica, request: RequestId, out: ReplicaOu
   const isGivenUp = waitingWrites.isGivenUp(waiting)
   if (isGivenUp) out.reply(request, newFailure('OUT_OF_ORDER', 'the client gave up on this write'))
   else onWrite(replica, waiting.write, out)
-  if (!waiting.isReleased) return // `onWrite` has held it again, for another conflict
+  if (!waiting.isReleased) return // `onWrite` has held it again
   waitingWrites.delete(waiting)
   const ready = [...waiting.later].filter(({ earlier }) => earlier.size === 0)
   releaseWrites(replica, ready, out)

@@ -4,11 +4,15 @@
  *
  * A waiting write is first *held* for one reason. When that reason has ended, the write is *released*. It
  * stays in the queue until the server's scheduler has brought it back to the gates.
+ *
+ * There it may be held again, for another reason. It then keeps its position and its keys. Otherwise two gates
+ * could pass it back and forth for ever: while it waits at one, newer writes or readers get ahead at the other.
  */
 import type { ExactlyOnceWriteId } from '../../../protocol/client-messages.ts'
 import type { Epoch, Key, Millis, RequestId, SessionId } from '../../../protocol/ids.ts'
 import { commandBytes } from '../../../protocol/message-bytes.ts'
 import type { ClientWrite } from '../../events.ts'
+import { SortedList } from '../../store/sorted-list.ts'
 
 /**
  * The reasons for which a write can wait, each with its kind. A write waits for the next `configuration`, for
@@ -40,6 +44,9 @@ export type WaitKind = (typeof KIND_OF_REASON)[WaitReason]
 export interface WaitingWrite {
   readonly write: ClientWrite
   readonly bytes: number
+  /** The order of arrival. Of the writes that wait for one reason, the lowest position is the oldest. */
+  readonly position: number
+  /** The kind whose bound the write counts against. It stays `conflict` if the write next waits for space. */
   readonly kind: WaitKind
   /** The time and the epoch in which the write began to wait. */
   readonly since: Millis
@@ -73,9 +80,9 @@ declare module '../../state.ts' {
 }
 
 export class WaitingWriteQueue {
-  /** All waiting writes, oldest first. The other fields are indexes and sums of these. */
+  /** All waiting writes, in the order of `add`. The other fields are indexes and sums of these. */
   readonly #byRequest = new Map<RequestId, WaitingWrite>()
-  readonly #byReason = new Map<WaitReason, Set<WaitingWrite>>()
+  readonly #byReason = new Map<WaitReason, SortedList<WaitingWrite>>()
   readonly #byKey = new Map<Key, Set<WaitingWrite>>()
   /** The newest attempt of each write that has a session and waits because of a conflict. */
   readonly #byIdentity = new Map<string, WaitingWrite>()
@@ -89,6 +96,7 @@ export class WaitingWriteQueue {
     space: { count: 0, bytes: 0 },
     conflict: { count: 0, bytes: 0 },
   }
+  #nextPosition = 0
 
   get count(): number {
     return this.#byRequest.size
@@ -113,12 +121,19 @@ export class WaitingWriteQueue {
 
   // How writes enter and leave.
 
-  /** Adds a write at the end of the queue. */
-  add(write: ClientWrite, reason: WaitReason, since: Millis, epoch: Epoch): WaitingWrite {
+  /** Adds a write. @param position - the one that it had, if it has waited before. Default: the end. */
+  add(
+    write: ClientWrite,
+    reason: WaitReason,
+    since: Millis,
+    epoch: Epoch,
+    position = this.#nextPosition++,
+  ): WaitingWrite {
     const kind = KIND_OF_REASON[reason]
     const waiting: WaitingWrite = {
       write,
       bytes: commandBytes(write.command),
+      position,
       kind,
       since,
       epoch,
@@ -131,7 +146,7 @@ export class WaitingWriteQueue {
       evaluationCount: 0,
     }
     this.#byRequest.set(write.request, waiting)
-    addToIndex(this.#byReason, reason, waiting)
+    this.#listOf(reason).add(waiting)
     this.#heldCounts.set(reason, this.heldCount(reason) + 1)
     this.#usage[kind].count++
     this.#usage[kind].bytes += waiting.bytes
@@ -152,13 +167,13 @@ export class WaitingWriteQueue {
     waiting.isReleased = true
   }
 
-  /** Holds a released write again, for a reason of the same kind. */
+  /** Holds a released write again. It keeps its position, its keys and the writes that follow it. */
   holdAgain(waiting: WaitingWrite, reason: WaitReason): void {
     this.#heldCounts.set(reason, this.heldCount(reason) + 1)
     waiting.isReleased = false
     if (reason === waiting.reason) return
-    deleteFromIndex(this.#byReason, waiting.reason, waiting)
-    addToIndex(this.#byReason, reason, waiting)
+    this.#listOf(waiting.reason).delete(waiting)
+    this.#listOf(reason).add(waiting)
     waiting.reason = reason
   }
 
@@ -168,7 +183,7 @@ export class WaitingWriteQueue {
     if (this.#byRequest.get(request) !== waiting) return
     this.markReleased(waiting)
     this.#byRequest.delete(request)
-    deleteFromIndex(this.#byReason, waiting.reason, waiting)
+    this.#listOf(waiting.reason).delete(waiting)
     this.#usage[waiting.kind].count--
     this.#usage[waiting.kind].bytes -= waiting.bytes
     this.#unpredictable.delete(waiting)
@@ -178,22 +193,39 @@ export class WaitingWriteQueue {
       const session = this.#sessions.get(identity.session)
       if (session !== undefined && --session.count === 0) this.#sessions.delete(identity.session)
     }
-    for (const key of waiting.keys) deleteFromIndex(this.#byKey, key, waiting)
+    for (const key of waiting.keys) {
+      const writes = this.#byKey.get(key)
+      writes?.delete(waiting)
+      if (writes?.size === 0) this.#byKey.delete(key)
+    }
     for (const earlier of waiting.earlier) earlier.later.delete(waiting)
     for (const later of waiting.later) later.earlier.delete(waiting)
   }
 
   // The order of writes.
 
-  /** Returns the writes that wait for one reason, oldest first. */
+  /** Returns the writes that wait for one reason, oldest first. The queue must not change meanwhile. */
   withReason(reason: WaitReason): Iterable<WaitingWrite> {
-    return this.#byReason.get(reason) ?? []
+    return this.#listOf(reason)
   }
 
-  /** Whether a write would overtake the writes that wait for `reason`. False if it is itself one of them. */
+  oldest(reason: WaitReason): WaitingWrite | undefined {
+    return this.#listOf(reason).first
+  }
+
+  /** Whether an older write than this one waits for `reason`. */
   wouldOvertake({ request }: ClientWrite, reason: WaitReason): boolean {
-    if (this.count === 0 || !this.#byReason.has(reason)) return false
-    return this.get(request)?.reason !== reason
+    if (this.count === 0) return false
+    return (this.oldest(reason)?.position ?? Infinity) < (this.get(request)?.position ?? Infinity)
+  }
+
+  #listOf(reason: WaitReason): SortedList<WaitingWrite> {
+    let writes = this.#byReason.get(reason)
+    if (writes === undefined) {
+      writes = new SortedList((a, b) => a.position < b.position)
+      this.#byReason.set(reason, writes)
+    }
+    return writes
   }
 
   /** Returns the writes that wait because of a conflict, and that a new write names in its `after`. */
@@ -218,7 +250,7 @@ export class WaitingWriteQueue {
 
   addKey(waiting: WaitingWrite, key: Key): void {
     waiting.keys.add(key)
-    addToIndex(this.#byKey, key, waiting)
+    this.#byKey.set(key, (this.#byKey.get(key) ?? new Set()).add(waiting))
   }
 
   /** Notes that an evaluation of a write has written these cached keys, and was discarded. */
@@ -265,13 +297,3 @@ const identityKey = ({
   session,
   requestNumber,
 }: Pick<ExactlyOnceWriteId, 'session' | 'requestNumber'>): string => `${session}/${requestNumber}`
-
-function addToIndex<Name>(index: Map<Name, Set<WaitingWrite>>, name: Name, waiting: WaitingWrite): void {
-  index.set(name, (index.get(name) ?? new Set()).add(waiting))
-}
-
-function deleteFromIndex<Name>(index: Map<Name, Set<WaitingWrite>>, name: Name, waiting: WaitingWrite): void {
-  const writes = index.get(name)
-  writes?.delete(waiting)
-  if (writes?.size === 0) index.delete(name)
-}
