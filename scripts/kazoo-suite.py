@@ -10,7 +10,7 @@ Usage: scripts/kazoo-suite.py [--only EXPRESSION] [--limit SECONDS] [--json FILE
   --limit   for one test, default 60
   --json    write the outcome of each test there, too
   --keep    keep the members' data and logs, and say where they are
-Status 0: nothing failed but what KNOWN names.
+Status 0: nothing failed but what KNOWN names. test/cluster/real-clients.long.test.ts runs this script.
 """
 
 import argparse
@@ -73,7 +73,7 @@ class Member:
         self._process = None
         self._command = [NODE, str(ENTRY), "coordinator", "--id", self._name, "--data", str(self._data)]
         self._command += ["--members", members, "--http-port", str(ports[2]), "--no-manager"]
-        self._command += EXTRA_FLAGS
+        self._command += ["--super-digest", SUPER_DIGEST, "--four-letter-words", "*"]
 
     @property
     def address(self):
@@ -145,13 +145,6 @@ class Cluster:
             member.reset()
 
 
-def flags():
-    """Returns the flags that only newer builds support, if this build has them."""
-    known = subprocess.run([NODE, str(ENTRY), "coordinator", "--help"], capture_output=True, text=True).stdout
-    given = {"--super-digest": SUPER_DIGEST, "--four-letter-words": "*"}
-    return [word for flag, value in given.items() if flag in known for word in (flag, value)]
-
-
 class Limit:
     """Ends a test that hangs, and records the outcome of each test."""
 
@@ -208,8 +201,6 @@ def main():
     arguments = parser.parse_args()
     if not ENTRY.exists():
         sys.exit("there is no dist/: run npm run build")
-    global EXTRA_FLAGS
-    EXTRA_FLAGS = flags()
     os.environ.setdefault("ZOOKEEPER_VERSION", "3.8.0")
     logging.lastResort = None  # clients that a test left behind would go on to complain
     directory = pathlib.Path(tempfile.mkdtemp(prefix="catenary-kazoo-"))
@@ -237,7 +228,6 @@ def main():
     os._exit(1 if unknown or not limit.outcomes else 0)
 
 
-EXTRA_FLAGS = []
 if __name__ == "__main__":
     sys.dont_write_bytecode = True
     main()

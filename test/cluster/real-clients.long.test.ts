@@ -3,9 +3,11 @@
  * killed while kazoo and node-zookeeper-client run.
  */
 
+import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import { expect, test } from 'vitest'
 import { ANY_VERSION } from '../../protocol/zookeeper/ops.ts'
 import { STORY_TIMEOUT_MS } from '../support/cluster.ts'
@@ -32,6 +34,18 @@ test('the recipes and watches of kazoo work', { timeout: STORY_TIMEOUT_MS }, () 
     expect(output).toContain('all is well')
   }),
 )
+
+test('kazoo’s own test suite passes, except for SASL and read-only mode', {
+  timeout: STORY_TIMEOUT_MS,
+}, async () => {
+  // The script starts its own coordinators. Its status is 0 only if no other test has failed.
+  const script = join(import.meta.dirname, '../../scripts/kazoo-suite.py')
+  const { stdout } = await promisify(execFile)(PYTHON, [script], { maxBuffer: Infinity }).catch((error) =>
+    expect.fail(`${error.message}${error.stdout}`),
+  )
+  // kazoo 2.8 has 479 tests, and skips many of them if it misses a module or a feature of the server.
+  expect(Number(/^\| passed \| (\d+)/m.exec(stdout)?.[1]), stdout).toBeGreaterThanOrEqual(472)
+})
 
 test('node-zookeeper-client and zkCli.sh work', { timeout: STORY_TIMEOUT_MS }, () =>
   withCoordinators(async (coordinators) => {
