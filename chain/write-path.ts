@@ -26,6 +26,7 @@ import {
   standInForDamagedRow,
 } from './recovery/damage.ts'
 import { isHead, type Replica, type WriteAwaitingCommit } from './state.ts'
+import type { ItemReadMode } from './store/clean-store.ts'
 
 export function onWrite(replica: Replica, write: ClientWrite, out: ReplicaOutbox): void {
   const refusal = validateWrite(replica, write.command)
@@ -110,9 +111,11 @@ class HeadContext implements WriteEvaluationContext {
     return this.#replica.limits
   }
 
-  newest(key: Key): VersionedValue | null {
+  newest(key: Key, mode?: ItemReadMode): VersionedValue | null {
     const replica = this.#replica
-    const newest = this.#overwrites ? versionToOverwrite(replica, key) : newestVersionOfKey(replica, key)
+    const newest = this.#overwrites
+      ? versionToOverwrite(replica, key, mode)
+      : newestVersionOfKey(replica, key, mode)
     if (newest === null || replica.hooks.admitVersion(replica, newest)) return newest
     this.hiddenKeys ??= []
     this.hiddenKeys.push(key)
@@ -125,15 +128,15 @@ class HeadContext implements WriteEvaluationContext {
 }
 
 /** Returns the newest version of a key, dirty or not, or null if the key is absent or deleted. */
-export function newestVersionOfKey(replica: Replica, key: Key): VersionedValue | null {
+export function newestVersionOfKey(replica: Replica, key: Key, mode?: ItemReadMode): VersionedValue | null {
   const dirty = replica.log.newestDirtyVersion(key)
-  return dirty === null ? replica.store.get(key) : dirtyVersionToValue(dirty)
+  return dirty === null ? replica.store.get(key, mode) : dirtyVersionToValue(dirty)
 }
 
 /** Returns the newest version of a key that is about to be replaced. It may be damaged at every member. */
-export function versionToOverwrite(replica: Replica, key: Key): VersionedValue | null {
+export function versionToOverwrite(replica: Replica, key: Key, mode?: ItemReadMode): VersionedValue | null {
   try {
-    return newestVersionOfKey(replica, key)
+    return newestVersionOfKey(replica, key, mode)
   } catch (error) {
     return standInForDamagedRow(replica, error)
   }

@@ -83,6 +83,15 @@ export function isCollectionRoot(value: Uint8Array): boolean {
   return true
 }
 
+/** No root is longer. The longest are those of sorted sets whose members have names of several kilobytes. */
+const ROOT_BYTES_MAX = 16 * 1024
+
+/** Whether a value is the root of a collection, or could be one whose first bytes are damaged. */
+export function mayBeCollectionRoot(value: Uint8Array): boolean {
+  if (value.length > ROOT_BYTES_MAX) return isCollectionRoot(value)
+  return ROOT_MARKER.filter((byte, i) => value[i] === byte).length >= ROOT_MARKER.length / 2
+}
+
 export function encodeCollectionRoot({ type, born, counts, body, isPacked }: CollectionRoot): Uint8Array {
   const numbersBeforeBody = 1 + counts.length
   const bodyAt = NUMBERS_AT + numbersBeforeBody * NUMBER_BYTES

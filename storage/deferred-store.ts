@@ -1,6 +1,7 @@
 import type {
   ClientSessionRecord,
   ExpiryIndexEntry,
+  ItemReadMode,
   RowChecksum,
   ScanOptions,
   SessionQuotaUsage,
@@ -92,9 +93,9 @@ export class DeferredStore implements DurableStore {
     }
   }
 
-  get(key: Key): VersionedValue | null {
+  get(key: Key, mode?: ItemReadMode): VersionedValue | null {
     this.#onWork(1)
-    return this.#upToDateStore().get(key)
+    return this.#upToDateStore().get(key, mode)
   }
 
   scan(options: ScanOptions): StoredItem[] {

@@ -15,6 +15,7 @@ import type { KeyEvent } from '../../protocol/key-events.ts'
 import { overLimitMessage, valueGrowthMessage } from '../../protocol/limit-messages.ts'
 import { MILLIS_MAX } from '../../protocol/limits.ts'
 import type { ChainLimits } from '../limits.ts'
+import type { ItemReadMode } from '../store/clean-store.ts'
 import { validateMutationLimits } from './validation.ts'
 
 /** The result of evaluating a command: the entry's writes, and its answer once the entry has committed. */
@@ -28,7 +29,7 @@ export interface CommandOutcome {
 /** The state that evaluation may read. */
 export interface EvaluationContext {
   /** Returns the newest version of a key, dirty or not, or null if the key is absent, deleted or expired. */
-  newest(key: Key): VersionedValue | null
+  newest(key: Key, mode?: ItemReadMode): VersionedValue | null
   /**
    * The version that the written keys will get. It is the seq of the new entry, plus its `shift`.
    */
@@ -131,14 +132,14 @@ function evaluateMutation(
   }
   // Deleting an absent key gives an entry without writes. The client still waits for that entry to commit,
   // which confirms that the key was really absent.
-  if (command.type === 'delete' && context.newest(command.key) === null)
+  if (command.type === 'delete' && context.newest(command.key, 'without-value') === null)
     return { writes: [], result: written(NO_SEQ) }
   return { writes: [mutationToWrite(command, context)], result: written(context.seq) }
 }
 
 function mutationToWrite(mutation: Mutation, context: EvaluationContext): KeyWrite {
   if (mutation.type === 'delete') return { key: mutation.key, value: null, expiresAtWallMs: NEVER_EXPIRES }
-  const old = mutation.expiry.type === 'keep' ? context.newest(mutation.key) : null
+  const old = mutation.expiry.type === 'keep' ? context.newest(mutation.key, 'without-value') : null
   return valueToWrite(mutation, mutation.expiry, old, context)
 }
 
@@ -260,7 +261,7 @@ function evaluateTransaction(
     reads.push(read)
   }
   const applied = command.compares.every(({ key, condition }) =>
-    conditionHolds(condition, context.newest(key)),
+    conditionHolds(condition, context.newest(key, condition.type === 'value' ? undefined : 'without-value')),
   )
   const writes = applied && command.writes.length > 0 ? mutationsToWrites(command.writes, context) : []
   return { writes, result: { type: 'read-back', applied, version: context.seq, reads } }

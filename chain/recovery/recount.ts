@@ -86,7 +86,7 @@ const hasPassed = ({ after }: RowRecount, key: Key): boolean => after !== null &
 
 /** Returns 1 if the key has a row, and 0 if not. A damaged row is still a row. */
 const rowsOfKey = (store: CleanStore, key: Key): number =>
-  orIfDamaged(() => Number(store.get(key) !== null), 1)
+  orIfDamaged(() => Number(store.get(key, 'without-value') !== null), 1)
 
 function addRows(recount: RowRecount, key: Key, rows: number): void {
   recount.rows += rows

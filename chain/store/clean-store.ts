@@ -57,6 +57,12 @@ export interface RowChecksum {
   readonly checksum: number
 }
 
+/**
+ * Says that the reader of an item needs only its version, its expiry time, and its root if it is a collection.
+ * Any other value may then be left empty, so that the cost of the read does not grow with its size.
+ */
+export type ItemReadMode = 'without-value'
+
 /** Selects the keys that begin with `prefix` and are greater than `after` in byte order. */
 export interface ScanOptions {
   readonly prefix: Key
@@ -137,7 +143,7 @@ export class DamagedRowError extends Error {
  * damaged row. `apply` and `putSnapshotItem` never throw that error: they overwrite a damaged row.
  */
 export interface CleanStore {
-  get(key: Key): VersionedValue | null
+  get(key: Key, mode?: ItemReadMode): VersionedValue | null
   /** Returns items in byte order. The cost does not depend on how many other keys share their prefix. */
   scan(options: ScanOptions): StoredItem[]
   /**

@@ -21,6 +21,7 @@ import {
   type ClientSessionRecord,
   DamagedRowError,
   type ExpiryIndexEntry,
+  type ItemReadMode,
   type RowChecksum,
   type ScanOptions,
   type StoredItem,
@@ -78,13 +79,13 @@ export class GuardedStore implements CleanStore {
     }
   }
 
-  get(key: Key): VersionedValue | null {
+  get(key: Key, mode?: ItemReadMode): VersionedValue | null {
     const difference = this.#listed.size === 0 ? undefined : this.refused.get(key)
     // Mutant: differing-key-read
     if (difference !== undefined) throw new DifferingKeyError(key, difference)
     if (this.refusesRanges && findRefusedRange(this.#refusedRanges, key))
       throw new DifferingKeyError(key, null)
-    return this.unguarded.get(key)
+    return this.unguarded.get(key, mode)
   }
 
   scan(options: ScanOptions): StoredItem[] {

@@ -1,7 +1,7 @@
 /** A clean store for the simulator, the teaching page and clusters without a disk. */
 
 import type { EntryBatch } from '../../protocol/codec/entry-batch.ts'
-import { isChangefeedHintKey, isReservedKey } from '../../protocol/collections.ts'
+import { isChangefeedHintKey, isCollectionRoot, isReservedKey } from '../../protocol/collections.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
 import { type Entry, versionOfWrite } from '../../protocol/entry.ts'
 import {
@@ -17,6 +17,7 @@ import type {
   CleanStore,
   ClientSessionRecord,
   ExpiryIndexEntry,
+  ItemReadMode,
   RowChecksum,
   ScanOptions,
   SessionQuotaUsage,
@@ -38,7 +39,7 @@ export const EMPTY_STORE_META: StoreMeta = {
   receivingSnapshot: false,
 }
 
-/** A scan with `keysOnly` has this in place of each value. */
+/** A scan with `keysOnly` has this in place of each value, and so may a read `without-value`. */
 export const KEYS_ONLY_EMPTY_VALUE = new Uint8Array(0)
 
 /** Keeps a {@link CleanStore} in memory. Nothing survives the process. */
@@ -51,8 +52,10 @@ export class MemoryStore implements CleanStore {
   /** Number of items that clients do not see as keys, such as the parts of collections. */
   #partCount = 0
 
-  get(key: Key): VersionedValue | null {
-    return this.#items.get(key) ?? null
+  get(key: Key, mode?: ItemReadMode): VersionedValue | null {
+    const item = this.#items.get(key) ?? null
+    if (mode === undefined || item === null || isCollectionRoot(item.value)) return item
+    return { ...item, value: KEYS_ONLY_EMPTY_VALUE }
   }
 
   scan(options: ScanOptions): StoredItem[] {

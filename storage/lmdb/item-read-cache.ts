@@ -1,3 +1,5 @@
+import type { CleanStore, ItemReadMode } from '../../chain/store/clean-store.ts'
+import { KEYS_ONLY_EMPTY_VALUE } from '../../chain/store/memory-store.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
 import type { Key } from '../../protocol/ids.ts'
 import { SlabAllocator } from '../../protocol/slab.ts'
@@ -25,9 +27,9 @@ export class ItemReadCache {
   #old = new Map<Key, VersionedValue>()
   /** After a hit, `read` searches the cache first, so that hot keys do not pay for the doorkeeper. */
   #wasLastReadHit = false
-  readonly #readFromFile: (key: Key) => VersionedValue | null
+  readonly #readFromFile: CleanStore['get']
 
-  constructor(readFromFile: (key: Key) => VersionedValue | null) {
+  constructor(readFromFile: CleanStore['get']) {
     this.#readFromFile = readFromFile
     caches.add(this)
   }
@@ -36,18 +38,19 @@ export class ItemReadCache {
    * Returns an item from the cache or the file. A key that was not read recently bypasses the cache. In a large
    * store most keys are like that, and searching and filling the cache would only slow their reads.
    */
-  read(key: Key): VersionedValue | null {
+  read(key: Key, mode?: ItemReadMode): VersionedValue | null {
     if (this.#wasLastReadHit) {
       const hit = this.get(key)
       if (hit !== null) return hit
       this.#wasLastReadHit = false
     }
-    if (!doorkeeper.noteRead(key)) return this.#readFromFile(key)
+    if (!doorkeeper.noteRead(key)) return this.#readFromFile(key, mode)
     const cached = this.get(key)
     this.#wasLastReadHit = cached !== null
     if (cached !== null) return cached
-    const item = this.#readFromFile(key)
-    if (item !== null && item.value.length <= VALUE_BYTES_MAX) this.#add(key, copyToKeep(item))
+    const item = this.#readFromFile(key, mode)
+    if (item === null || item.value === KEYS_ONLY_EMPTY_VALUE) return item
+    if (item.value.length <= VALUE_BYTES_MAX) this.#add(key, copyToKeep(item))
     return item
   }
 

@@ -12,6 +12,7 @@ import {
   type ClientSessionRecord,
   DamagedRowError,
   type ExpiryIndexEntry,
+  type ItemReadMode,
   type RowChecksum,
   type ScanOptions,
   type SessionQuotaUsage,
@@ -132,7 +133,7 @@ export class LmdbStore implements DurableStore {
    * A cache of items that were read from LMDB. A write removes its key from the cache, so the cache never
    * hides a newer value that is still only in memory.
    */
-  readonly #readCache = new ItemReadCache((key) => this.#readItem(key))
+  readonly #readCache = new ItemReadCache((key, mode) => this.#readItem(key, mode))
   readonly #batchLimits: typeof DEFAULT_BATCH_LIMITS
   readonly #memoryQuota: BatchMemoryQuota
   /** Its `applied` may be outdated. That changes with every entry, so `meta` updates it on demand. */
@@ -183,17 +184,17 @@ export class LmdbStore implements DurableStore {
     for (const session of this.#damagedSessions) this.#onDamage(damagedValueError('sessions', session))
   }
 
-  get(key: Key): VersionedValue | null {
+  get(key: Key, mode?: ItemReadMode): VersionedValue | null {
     const overlaid = this.#overlaid(key)
-    if (overlaid === undefined) return this.#readCache.read(key)
+    if (overlaid === undefined) return this.#readCache.read(key, mode)
     const value = overlaid?.value ?? null
     if (overlaid === null || value === null) return null
     return { value, version: overlaid.version, expiresAtWallMs: overlaid.expiresAtWallMs }
   }
 
-  #readItem(key: Key): VersionedValue | null {
+  #readItem(key: Key, mode?: ItemReadMode): VersionedValue | null {
     try {
-      return this.#file.items.get(key)
+      return this.#file.items.get(key, mode)
     } catch (error) {
       const lacksKey = error instanceof DamagedRowError && error.key === null
       throw this.#reportIfDamage(lacksKey ? new DamagedRowError(error.message, key, { cause: error }) : error)

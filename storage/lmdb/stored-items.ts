@@ -1,6 +1,12 @@
 import { crc32 } from 'node:zlib'
-import type { ExpiryIndexEntry, RowChecksum, StoredItem } from '../../chain/store/clean-store.ts'
+import type {
+  ExpiryIndexEntry,
+  ItemReadMode,
+  RowChecksum,
+  StoredItem,
+} from '../../chain/store/clean-store.ts'
 import { KEYS_ONLY_EMPTY_VALUE } from '../../chain/store/memory-store.ts'
+import { mayBeCollectionRoot } from '../../protocol/collections.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
 import { asKey, asMillis, asSeq, type Key, type Millis, type Seq } from '../../protocol/ids.ts'
 import { SlabAllocator } from '../../protocol/slab.ts'
@@ -23,6 +29,7 @@ import {
  */
 const ITEM_HEADER_BYTES: typeof ROW_LAYOUT.itemHeaderBytes = 16
 const EXPIRY_OFFSET = 8
+const VALUE_OFFSET = PAYLOAD_OFFSET + ITEM_HEADER_BYTES
 
 /**
  * The clean versions in LMDB. Reads are synchronous, and copy the value, because the next read reuses LMDB's
@@ -36,11 +43,17 @@ export class LmdbItemTable {
     this.#table = table
   }
 
-  get(key: Key): VersionedValue | null {
+  get(key: Key, mode?: ItemReadMode): VersionedValue | null {
     const bytes = this.#table.get(key)
     if (bytes === undefined) return null
-    checkPayload('items', bytes, key)
-    return { value: valueIn(bytes), version: versionIn(bytes), expiresAtWallMs: expiryIn(bytes) }
+    // The key checksum of a large row has covered all but the value.
+    const skipsValue =
+      mode === 'without-value' &&
+      isLargeRow(bytes) &&
+      !mayBeCollectionRoot(bytes.subarray(VALUE_OFFSET, bytes.length))
+    if (!skipsValue) checkPayload('items', bytes, key)
+    const value = skipsValue ? KEYS_ONLY_EMPTY_VALUE : valueIn(bytes)
+    return { value, version: versionIn(bytes), expiresAtWallMs: expiryIn(bytes) }
   }
 
   /** Size of the pages in use. */
@@ -151,7 +164,7 @@ export function checksumOfItem(
 const versionIn = (bytes: Buffer) => asSeq(viewOfRow(bytes).getFloat64(PAYLOAD_OFFSET, true))
 const expiryIn = (bytes: Buffer) =>
   asMillis(viewOfRow(bytes).getFloat64(PAYLOAD_OFFSET + EXPIRY_OFFSET, true))
-const valueIn = (bytes: Buffer) => copyOf(bytes, PAYLOAD_OFFSET + ITEM_HEADER_BYTES)
+const valueIn = (bytes: Buffer) => copyOf(bytes, VALUE_OFFSET)
 
 const LOOP_COPY_BYTES_MAX = 256
 const slab = new SlabAllocator()

@@ -11,6 +11,7 @@ import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
 import { readScrubRange } from '../../chain/extensions/scrub/read-range.ts'
 import { newScrubState } from '../../chain/extensions/scrub/scrub-state.ts'
 import { DamagedRowError } from '../../chain/store/clean-store.ts'
+import { encodeCollectionRoot } from '../../protocol/collections.ts'
 import { emptyEntry } from '../../protocol/entry.ts'
 import {
   asEpoch,
@@ -205,8 +206,8 @@ async function expectRowRepaired(
 function flipText(path: string, text: string, offset = 0): void {
   const file = join(path, 'data.mdb')
   const [bytes, handle] = [fs.readFileSync(file), fs.openSync(file, 'r+')]
-  expect(bytes.includes(text), `the file has ${text}`).toBe(true)
-  for (let at = bytes.indexOf(text); at !== -1; at = bytes.indexOf(text, at + 1))
+  expect(bytes.includes(text, 0, 'latin1'), `the file has ${text}`).toBe(true)
+  for (let at = bytes.indexOf(text, 0, 'latin1'); at !== -1; at = bytes.indexOf(text, at + 1, 'latin1'))
     fs.writeSync(handle, Buffer.of(text.charCodeAt(offset) ^ 1), 0, 1, at + offset)
   fs.closeSync(handle)
 }
@@ -232,6 +233,31 @@ test.each([0, 1, 2, 5, 6])('a key with a flip in byte %i is refused, and not abs
     expectRightOrRefused(store, key)
     await store.close()
   }
+})
+
+test('a read without the value skips a long string, but finds a flip in the marker of a long root', async () => {
+  const path = fs.mkdtempSync(join(directory, 'long-'))
+  const text = Buffer.from('a long string'.padEnd(5000))
+  const root = encodeCollectionRoot({ type: 'zset', born: asSeq(1), counts: [1], body: new Uint8Array(5000) })
+  const [textKey, rootKey, expiresAtWallMs] = [asKey('text'), asKey('root'), asMillis(7)]
+  const writes = [
+    { key: textKey, value: text, expiresAtWallMs },
+    { key: rootKey, value: root, expiresAtWallMs },
+  ]
+  const sound = openLmdbStore({ path })
+  sound.apply({ ...emptyEntry(asEpoch(1), asSeq(1)), writes })
+  await sound.flush()
+  // The read cache takes a key when it is read again, but it must not keep an item without its value.
+  for (let i = 0; i < 3; i++)
+    expect(asText(sound.get(textKey, 'without-value'))).toEqual({ value: '', version: 1, expiresAtWallMs })
+  expect(sound.get(textKey)?.value).toHaveLength(text.length)
+  expect(sound.get(rootKey, 'without-value')?.value).toHaveLength(root.length)
+  await sound.close()
+
+  flipText(path, Buffer.from(root).toString('latin1', 0, 8), 3)
+  const damaged = openLmdbStore({ path })
+  expect(() => damaged.get(rootKey, 'without-value')).toThrow(DamagedRowError)
+  await damaged.close()
 })
 
 // The first text is in the row of session 2, and the second is in the row of the store's metadata.

@@ -4,7 +4,7 @@ import type { ProgramRunner } from '../../chain/extensions/programs/programs.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import type { Replica } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
-import type { ScanOptions, StoredItem } from '../../chain/store/clean-store.ts'
+import type { ItemReadMode, ScanOptions, StoredItem } from '../../chain/store/clean-store.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
@@ -35,8 +35,8 @@ class CountingStore extends MemoryStore {
     this.read.bytes += bytes
   }
 
-  override get(key: StoredItem['key']) {
-    const found = super.get(key)
+  override get(key: StoredItem['key'], mode?: ItemReadMode) {
+    const found = super.get(key, mode)
     this.#count(found?.value.length ?? 0)
     return found
   }

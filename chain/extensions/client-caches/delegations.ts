@@ -80,7 +80,7 @@ export function withCacheDelegation(
   if (replica.waitingWrites.blocks(key)) return answer
   const move = moveBeforeHandover(replica)
   if ((move !== null && isInSlots(move.slots)(key)) || usesHandedOverSlots(replica, command)) return answer
-  const found = command.type === 'get' ? (answer.values[0] ?? null) : replica.store.get(key)
+  const found = command.type === 'get' ? (answer.values[0] ?? null) : replica.store.get(key, 'without-value')
   if (found !== null && !isCacheable(found.value, command)) return answer
   const expires = found !== null && found.expiresAtWallMs !== NEVER_EXPIRES
   const keyMs = expires ? Math.floor(found.expiresAtWallMs - replica.wallMs) - WALL_CLOCK_STEP_MS : Infinity
@@ -135,7 +135,7 @@ export function recallForWrite(
   // The deletion of an expired key carries the time at which the head found it expired. Other writes get 0.
   const expiredAtWallMs = 'value' in write && write.value === null ? write.expiresAtWallMs : 0
   const isCollection = () => {
-    const found = orIfDamaged(() => store.get(key), null)
+    const found = orIfDamaged(() => store.get(key, 'without-value'), null)
     return found !== null && isCollectionRoot(found.value)
   }
   return delegations.mirrors.announce(key, { expiredAtWallMs, seq, isCollection }, nowMs) || isCached

@@ -67,7 +67,7 @@ export function withCollectionTombstones(
   if (!mayDeleteCollections) return writes
   const damagedKeys: Key[] = []
   const tombstones = tombstonesForDeletedCollections(writes, (key) => {
-    const before = versionToOverwrite(replica, key)
+    const before = versionToOverwrite(replica, key, 'without-value')
     if (before === UNKNOWN_VERSION) damagedKeys.push(key)
     return before
   })

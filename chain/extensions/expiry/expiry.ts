@@ -175,7 +175,7 @@ const NO_EVENTS: readonly KeyEvent[] = []
 const NO_WRITES: readonly KeyWrite[] = []
 
 const writesOverExpiredKeys = (replica: Replica, writes: readonly KeyWrite[]): KeyWrite[] =>
-  writes.filter(({ key }) => isExpired(versionToOverwrite(replica, key), replica.wallMs))
+  writes.filter(({ key }) => isExpired(versionToOverwrite(replica, key, 'without-value'), replica.wallMs))
 
 /** Whether the events follow from the writes, as those of MSET do, so that the entry need not store them. */
 const areEventsImplied = (events: readonly KeyEvent[], writes: readonly KeyWrite[]): boolean =>

@@ -13,7 +13,7 @@ import { rangesContainSlot, SLOT_COUNT, slotOfKey } from '../../../protocol/slot
 import { validateKey } from '../../commands/validation.ts'
 import { isStoreDistrusted } from '../../recovery/damage.ts'
 import { isLeaseValid, isTail, mayAnswerReads, type Replica } from '../../state.ts'
-import { DamagedRowError, type StoredItem } from '../../store/clean-store.ts'
+import { DamagedRowError, type ItemReadMode, type StoredItem } from '../../store/clean-store.ts'
 import type { ProgramPageOptions, ProgramStoreView } from '../programs/programs.ts'
 import { versionAtCommitPoint } from '../slots/version-shift.ts'
 
@@ -91,9 +91,13 @@ export function readManyAtOnce(
  * Reads a key. Returns undefined if its row is damaged, or if the key has expired by this replica's clock,
  * because only the head decides about expiry.
  */
-function readUnlessDamagedOrExpired({ store, wallMs }: Replica, key: Key): VersionedValue | null | undefined {
+function readUnlessDamagedOrExpired(
+  { store, wallMs }: Replica,
+  key: Key,
+  mode?: ItemReadMode,
+): VersionedValue | null | undefined {
   try {
-    const found = store.get(key)
+    const found = store.get(key, mode)
     // Mutant: fast-read-of-expired-key
     if (isExpired(found, wallMs)) return undefined
     return found
@@ -147,8 +151,9 @@ class ShortReadView implements ProgramStoreView {
     this.#replica = replica
   }
 
-  newest(key: Key): VersionedValue | null {
-    const found = this.#bytes < SHORT_READ_BYTES ? readUnlessDamagedOrExpired(this.#replica, key) : undefined
+  newest(key: Key, mode?: ItemReadMode): VersionedValue | null {
+    const found =
+      this.#bytes < SHORT_READ_BYTES ? readUnlessDamagedOrExpired(this.#replica, key, mode) : undefined
     if (found === undefined) throw NEEDS_USUAL_PATH
     this.#bytes += found?.value.length ?? 0
     return found

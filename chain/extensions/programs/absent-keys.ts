@@ -29,6 +29,6 @@ function mayHaveExisted(replica: Replica, key: Key, since: AbsentSince): boolean
   // After a slot move, the key may have been deleted in another chain.
   if (since.lastMove !== lastSlotMove(replica)) return true
   // A key that is still stored looks absent to the program because it has expired. So it has existed.
-  if (newestVersionOfKey(replica, key) !== null) return true
+  if (newestVersionOfKey(replica, key, 'without-value') !== null) return true
   return replica.deletions.mayInclude(key, { since: since.version, last: versionOfLastEntry(replica) })
 }

@@ -5,7 +5,7 @@ import type { Key, Millis, Seq } from '../../../protocol/ids.ts'
 import type { ClientWrite, ReplicaOutbox } from '../../events.ts'
 import type { WriteEvaluationContext } from '../../hooks.ts'
 import type { Replica } from '../../state.ts'
-import type { StoredItem } from '../../store/clean-store.ts'
+import type { ItemReadMode, StoredItem } from '../../store/clean-store.ts'
 import { scanPageWithDirtyVersions } from '../scans/dirty-scan.ts'
 import { isAboutToOwnMovedKeys, refuseOrHoldIfNotSlotOwner } from '../slots/slot-owner.ts'
 import { absentKeyLookup } from './absent-keys.ts'
@@ -52,18 +52,19 @@ class ProgramRun extends UndeclaredKeyCollector implements ProgramStoreView {
     this.#context = context
   }
 
-  newest(key: Key): VersionedValue | null {
-    return this.#context.newest(key)
+  newest(key: Key, mode?: ItemReadMode): VersionedValue | null {
+    return this.#context.newest(key, mode)
   }
 
-  newestFrom(options: ProgramPageOptions): readonly StoredItem[] {
+  newestFrom(options: ProgramPageOptions & { readonly keysOnly?: boolean }): readonly StoredItem[] {
     const { log } = this.#replica
     return scanPageWithDirtyVersions(this.#replica, options, (key) => log.newestDirtyVersion(key)).items
   }
 
   keysFrom(options: ProgramPageOptions): ProgramKeyPage {
+    const items = this.newestFrom({ keysOnly: true, ...options })
     // The scan also visits the dirty keys, to merge them into the page.
-    return { items: this.newestFrom(options), skippedCount: this.#replica.log.dirtyKeyCount }
+    return { items, skippedCount: this.#replica.log.dirtyKeyCount }
   }
 
   absentKeys(): AbsentKeyLookup {

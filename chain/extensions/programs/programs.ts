@@ -18,7 +18,7 @@ import { overLimitMessage } from '../../../protocol/limit-messages.ts'
 import type { AbsentSince } from '../../../protocol/programs.ts'
 import { newFailure } from '../../commands/validation.ts'
 import type { ChainLimits } from '../../limits.ts'
-import type { CleanStore, StoredItem } from '../../store/clean-store.ts'
+import type { CleanStore, ItemReadMode, StoredItem } from '../../store/clean-store.ts'
 import type { BackgroundStepBudget } from '../background/budget.ts'
 import { scanVisibleKeys } from '../scans/visible-keys.ts'
 
@@ -54,7 +54,7 @@ export interface ProgramPageOptions {
 
 /** A page of the keys that clients see. */
 export interface ProgramKeyPage {
-  /** The items, expired ones included. Only an empty page means that there are no more. */
+  /** The items, expired ones included, perhaps without their values. Only an empty page means that there are no more. */
   readonly items: readonly StoredItem[]
   /** How many keys besides `items` were visited. They count toward the program's cost. */
   readonly skippedCount: number
@@ -66,7 +66,7 @@ export interface ProgramStoreView {
    * Returns the value of a key, or null if the key is absent. In a write, an expired key counts as absent. A
    * read-only program may get its value, and the caller of `runReadOnlyProgram` then decides what follows.
    */
-  newest(key: Key): VersionedValue | null
+  newest(key: Key, mode?: ItemReadMode): VersionedValue | null
   /**
    * Returns at most `limit` items whose keys begin with `prefix` and are greater than `after`, in byte order.
    * It is meant for the parts of collections, which have no expiry of their own.
@@ -149,14 +149,19 @@ export function runReadOnlyProgram(
 ): ProgramOutcome {
   const { store, wallMs, limits } = replica
   return replica.programRunner(call, {
-    newest: (key) => {
-      const found = store.get(key)
+    newest: (key, mode) => {
+      const found = store.get(key, mode)
       if (found !== null && isExpired(found, wallMs)) onExpired?.({ key, ...found })
       return found
     },
     newestFrom: (options) => store.scan({ bytesMax: limits.pageBytesMax, ...options }),
     keysFrom: (options) => {
-      const range = { bytesMax: limits.pageBytesMax, isOwn: ownedKeyFilter?.() ?? null, ...options }
+      const range = {
+        bytesMax: limits.pageBytesMax,
+        keysOnly: true,
+        isOwn: ownedKeyFilter?.() ?? null,
+        ...options,
+      }
       return { items: scanVisibleKeys(store, range).items, skippedCount: 0 }
     },
     seq: at,

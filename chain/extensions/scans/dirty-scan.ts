@@ -23,7 +23,7 @@ export function scanPageWithDirtyVersions(
   options: Omit<PageOptions, 'bytesMax'> & { readonly skippedMax?: number },
   chooseDirtyVersion: (key: Key) => DirtyVersion | null,
 ): ReturnType<typeof scanVisibleKeys> & { readonly committed: boolean } {
-  const { prefix, after, limit, skippedMax = Number.POSITIVE_INFINITY } = options
+  const { prefix, after, limit, keysOnly = false, skippedMax = Number.POSITIVE_INFINITY } = options
   const isOwn = ownedKeyFilter(replica)
   const dirtyVersions = dirtyVersionsInRange(replica.log, options, isOwn, chooseDirtyVersion)
   const committed = dirtyVersions.size === 0
@@ -35,7 +35,7 @@ export function scanPageWithDirtyVersions(
   // Usually this loop runs once. It reads further clean keys only if uncommitted deletions hide all keys read
   // so far. The page must not be empty, because the client continues after the page's last key.
   for (let from = after; more && present.length === 0; ) {
-    const range = { prefix, after: from, limit: cleanLimit, bytesMax }
+    const range = { prefix, after: from, limit: cleanLimit, bytesMax, keysOnly }
     const clean = scanVisibleKeys(replica.store, { isOwn, skippedMax, ...range })
     more = clean.more
     // Keys after the last clean key that was read belong to a later page.

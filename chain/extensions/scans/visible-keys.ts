@@ -8,6 +8,7 @@ export interface PageOptions {
   after: Key | null
   limit: number
   bytesMax: number
+  keysOnly?: boolean
 }
 
 interface Page {

@@ -148,10 +148,10 @@ export function outcomeWithinSpace(replica: Replica, outcome: CommandOutcome): C
 
 /** Whether an outcome may be stored. A `full` disk allows no growth, an `exhausted` one only shrinking. */
 function fits(replica: Replica, { writes, result }: CommandOutcome, level: SpaceLevel): boolean {
-  const growth = storeGrowthBytes(writes, (key) => versionToOverwrite(replica, key))
+  const resultBytes = Math.max(0, bytesOfWriteResult(result) - SMALL_RESULT_BYTES)
+  const growth = storeGrowthBytes(writes, (key) => versionToOverwrite(replica, key), resultBytes)
   if (level === 'full') return growth <= 0
   // Overwrites and recorded results need room, too, for example while a backup keeps the old pages in use.
-  const resultBytes = Math.max(0, bytesOfWriteResult(result) - SMALL_RESULT_BYTES)
   if (growth + resultBytes < 0) return true
   return resultBytes === 0 && writes.every(({ value }) => value === null)
 }

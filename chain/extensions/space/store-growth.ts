@@ -17,17 +17,20 @@ const GROWTH_OF_DELETES = -1
  * shrink it.
  *
  * @param newest - returns the version of a key that a write would replace, or null if the key is absent.
+ * @param enoughBytes - counting stops once the store shrinks by more, so that few of many large values are read.
  */
 export function storeGrowthBytes(
   writes: readonly KeyWrite[],
   newest: (key: Key) => VersionedValue | null,
+  enoughBytes = Infinity,
 ): number {
   if (writes.every(({ value }) => value === null)) return writes.length === 0 ? 0 : GROWTH_OF_DELETES
-  let bytes = 0
-  for (const { key, value } of writes) {
-    if (isChangefeedHintKey(key)) continue // no store keeps it
+  const stored = writes.filter(({ key }) => !isChangefeedHintKey(key)) // no store keeps a hint
+  let bytes = stored.reduce((sum, { key, value }) => sum + rowBytes(key, value), 0)
+  for (const { key, value } of stored) {
+    if (bytes < -enoughBytes) break
     const old = newest(key)?.value ?? null
-    bytes += rowBytes(key, value) - rowBytes(key, old)
+    bytes -= rowBytes(key, old)
     // Removing elements from a collection may first add a record, and free their parts only later. Subtract
     // an allowance for that record, so that the removal counts as shrinking the store.
     if (elementCount(value) < elementCount(old)) bytes -= key.length + PACKED_COLLECTION_BYTES_MAX

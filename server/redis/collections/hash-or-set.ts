@@ -92,6 +92,10 @@ export class HashOrSetCollection {
     return found < 0 ? null : packed.valueAt(found)
   }
 
+  has(name: string): boolean {
+    return this.#packed === null ? this.#keyspace.has(this.#keyOfMember(name)) : this.get(name) !== null
+  }
+
   /** Replies with the value of a field, or with null if it is absent. A packed value is already in RESP. */
   replyValue(name: string, reply: ReplyWriter): void {
     const packed = this.#packed
@@ -138,7 +142,7 @@ export class HashOrSetCollection {
   }
 
   #setPart(key: Key, value: Uint8Array): boolean {
-    const isNew = this.#keyspace.item(key) === null
+    const isNew = !this.#keyspace.has(key)
     this.#keyspace.putPart(key, value)
     return isNew
   }
@@ -148,7 +152,7 @@ export class HashOrSetCollection {
     const packed = this.#packed
     const key = this.#keyOfMember(name)
     if (packed === null) {
-      if (this.#keyspace.item(key) === null) return false
+      if (!this.#keyspace.has(key)) return false
       this.#deletedPartCount++
       this.#keyspace.deletePart(key)
     } else {

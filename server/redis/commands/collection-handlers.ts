@@ -67,7 +67,7 @@ export const memberCountHandler =
 export const memberExistsHandler =
   (type: HashOrSetType): KeyspaceCommandHandler =>
   (keyspace, args, reply) =>
-    reply.integer(openHashOrSet(keyspace, readKeyArgument(args, 1), type)?.get(args.text(2)) ? 1 : 0)
+    reply.integer(openHashOrSet(keyspace, readKeyArgument(args, 1), type)?.has(args.text(2)) ? 1 : 0)
 
 /** Implements HDEL or SREM. */
 export const removeMembersHandler =

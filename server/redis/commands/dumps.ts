@@ -129,8 +129,7 @@ function parseRestoreOptions(args: RespRequestArguments): RestoreOptions {
 const restore: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const { mayReplace, isAbsolute } = parseRestoreOptions(args)
   const key = readKeyArgument(args, 1)
-  if (!mayReplace && keyspace.item(key) !== null)
-    throw new ReplyError('BUSYKEY Target key name already exists.')
+  if (!mayReplace && keyspace.has(key)) throw new ReplyError('BUSYKEY Target key name already exists.')
   if (parseInt64Argument(args, 2) < 0n) throw new ReplyError('ERR Invalid TTL value, must be >= 0')
   let bytes = 0
   const charge = (more: number) => {

@@ -60,7 +60,7 @@ function setFields(keyspace: ProgramKeyspace, args: RespRequestArguments, comman
 
 const setIfAbsent: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const hash = openOrCreateHash(keyspace, args)
-  if (hash.get(args.text(2)) !== null) return reply.integer(0)
+  if (hash.has(args.text(2))) return reply.integer(0)
   hash.set(args.text(2), args.bytes(3))
   hash.close()
   reply.integer(1)

@@ -31,7 +31,7 @@ const TTL_WITHOUT_EXPIRY = -1
 const roundToSeconds = (ms: number): number => Math.floor((ms + 500) / 1000)
 
 const remove: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const found = [...new Set(readKeyArguments(args, 1))].filter((key) => keyspace.item(key) !== null)
+  const found = [...new Set(readKeyArguments(args, 1))].filter((key) => keyspace.has(key))
   for (const key of found) keyspace.delete(key)
   reply.integer(found.length)
 }
@@ -44,7 +44,7 @@ const countExistingCommand = (name: string): RedisCommand => ({
   joins: 'counts',
   summary: 'Counts the keys that exist.',
   run: (keyspace, args, reply) =>
-    reply.integer(readKeyArguments(args, 1).filter((key) => keyspace.item(key) !== null).length),
+    reply.integer(readKeyArguments(args, 1).filter((key) => keyspace.has(key)).length),
 })
 
 /** Implements TTL, PTTL, EXPIRETIME or PEXPIRETIME. `toReply` computes the reply from the time of expiry. */
@@ -58,7 +58,7 @@ const readExpiryCommand = (
   keys: KEY_SPEC_FIRST_ARGUMENT,
   summary: 'Reads when a key expires.',
   run: (keyspace, args, reply) => {
-    const found = keyspace.item(readKeyArgument(args, 1))
+    const found = keyspace.item(readKeyArgument(args, 1), 'without-value')
     if (found === null) reply.integer(TTL_OF_ABSENT_KEY)
     else if (found.expiresAtWallMs === NEVER_EXPIRES) reply.integer(TTL_WITHOUT_EXPIRY)
     else reply.integer(toReply(found.expiresAtWallMs, keyspace.wallMs))
@@ -100,7 +100,7 @@ const expireCommand = (name: string, format: ExpiryArgumentFormat): RedisCommand
     const key = readKeyArgument(args, 1)
     const expiry = parseExpiryArgument(args, 2, format, { wallMs, name })
     const allows = args.count > 3 ? parseExpireCondition(args) : () => true
-    const old = keyspace.item(key)
+    const old = keyspace.item(key, 'without-value')
     const applies = old !== null && allows(old.expiresAtWallMs, absoluteExpiryTime(expiry, wallMs))
     if (applies) keyspace.expire(key, expiry)
     reply.integer(applies ? 1 : 0)
@@ -115,8 +115,8 @@ function rename(
 ): boolean {
   const from = readKeyArgument(args, 1)
   const to = readKeyArgument(args, 2)
-  if (keyspace.item(from) === null) throw new ReplyError(ERR_NO_SUCH_KEY)
-  if (onlyIfFree && keyspace.item(to) !== null) return false
+  if (!keyspace.has(from)) throw new ReplyError(ERR_NO_SUCH_KEY)
+  if (onlyIfFree && keyspace.has(to)) return false
   if (from === to) return true
   copyKey(keyspace, from, to)
   keyspace.delete(from)
@@ -143,7 +143,7 @@ const copy: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const from = readKeyArgument(args, 1)
   const to = readKeyArgument(args, 2)
   if (from === to) throw new ReplyError('ERR source and destination objects are the same')
-  if (keyspace.item(from) === null || (!replace && keyspace.item(to) !== null)) return reply.integer(0)
+  if (!keyspace.has(from) || (!replace && keyspace.has(to))) return reply.integer(0)
   copyKey(keyspace, from, to)
   reply.integer(1)
 }
@@ -202,7 +202,7 @@ const memory: KeyspaceCommandHandler = (keyspace, args, reply) => {
 }
 
 const type: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const found = keyspace.item(readKeyArgument(args, 1))
+  const found = keyspace.item(readKeyArgument(args, 1), 'without-value')
   reply.simple(found === null ? 'none' : (decodeCollectionRoot(found.value)?.type ?? 'string'))
 }
 
@@ -255,7 +255,7 @@ export const KEY_COMMANDS: readonly RedisCommand[] = [
     summary: 'Removes the time to live.',
     events: changeEvent('persist'),
     run: (keyspace, args, reply) => {
-      const old = keyspace.item(readKeyArgument(args, 1))
+      const old = keyspace.item(readKeyArgument(args, 1), 'without-value')
       const hadExpiry = old !== null && old.expiresAtWallMs !== NEVER_EXPIRES
       if (hadExpiry) keyspace.expire(readKeyArgument(args, 1), EXPIRY_NEVER)
       reply.integer(hadExpiry ? 1 : 0)

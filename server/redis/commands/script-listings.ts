@@ -162,6 +162,6 @@ function rememberCursor(keyspace: ProgramKeyspace, cursor: string, after: Key | 
 }
 
 function typeAt(keyspace: ProgramKeyspace, key: Key): string {
-  const value = keyspace.item(key)?.value
+  const value = keyspace.item(key, 'without-value')?.value
   return (value && decodeCollectionRoot(value)?.type) ?? 'string'
 }

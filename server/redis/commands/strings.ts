@@ -46,7 +46,7 @@ const set: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const { condition, expiry, returnsOld } = parseSetCommandOptions(args, 3, keyspace.wallMs)
   const key = readKeyArgument(args, 1)
   // SET may overwrite a key of any type. Only with the option GET must the old value be a string.
-  const old = returnsOld ? keyspace.get(key) : keyspace.item(key)
+  const old = returnsOld ? keyspace.get(key) : keyspace.item(key, 'without-value')
   const applies = condition === null || conditionHolds(condition, old)
   if (applies) keyspace.put(key, args.bytes(2), expiry)
   if (returnsOld) replyWithValue(old, reply)
@@ -117,7 +117,7 @@ const setAll: KeyspaceCommandHandler = (keyspace, args, reply) => {
 
 /** Implements MSETNX, and SETNX as the case of one key. */
 const setAllIfAbsent: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const applies = keyIndexesOfPairs(args).every((i) => keyspace.item(readKeyArgument(args, i)) === null)
+  const applies = keyIndexesOfPairs(args).every((i) => !keyspace.has(readKeyArgument(args, i)))
   if (applies) putAll(keyspace, args)
   reply.integer(applies ? 1 : 0)
 }

@@ -43,7 +43,7 @@ const ERR_EXEC_ABORT = 'EXECABORT Transaction discarded because of previous erro
  * has the version 0. The part in brackets is present if the replica remembers deletions.
  */
 const readVersions: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const versions = readKeyArguments(args, 1).map((key) => keyspace.item(key)?.version ?? 0)
+  const versions = readKeyArguments(args, 1).map((key) => keyspace.item(key, 'without-value')?.version ?? 0)
   const { absentKeys } = keyspace
   reply.simple(`${versions.join(' ')}${absentKeys === null ? '' : `,${keyspace.seq},${absentKeys.lastMove}`}`)
 }

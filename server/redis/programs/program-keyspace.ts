@@ -3,6 +3,7 @@ import type {
   ProgramPageOptions,
   ProgramStoreView,
 } from '../../../chain/extensions/programs/programs.ts'
+import type { ItemReadMode } from '../../../chain/store/clean-store.ts'
 import type { Principal } from '../../../protocol/access.ts'
 import {
   type CollectionRoot,
@@ -257,17 +258,23 @@ export class ProgramKeyspace {
 
   /**
    * Reads the stored item at a key without checking its type. It may be a string, the root of a
-   * collection, or a part of a collection, such as a hash field.
+   * collection, or a part of a collection, such as a hash field. A read `without-value` costs the same for
+   * every item.
    */
-  item(key: Key): VersionedValue | null {
+  item(key: Key, mode?: ItemReadMode): VersionedValue | null {
     const changed = this.#changes.item(key)
-    const item = changed === undefined ? this.#stored(key) : changed
-    this.spendOnItem(key.length + (item?.value.length ?? 0), isReservedKey(key) ? COST_OF_PART : COST_OF_KEY)
+    const item = changed === undefined ? this.#stored(key, mode) : changed
+    const valueBytes = item === null || mode === 'without-value' ? 0 : item.value.length
+    this.spendOnItem(key.length + valueBytes, isReservedKey(key) ? COST_OF_PART : COST_OF_KEY)
     return item
   }
 
-  #stored(key: Key): VersionedValue | null {
-    return callMarkingErrorsFatal(() => this.#view.newest(key))
+  has(key: Key): boolean {
+    return this.item(key, 'without-value') !== null
+  }
+
+  #stored(key: Key, mode?: ItemReadMode): VersionedValue | null {
+    return callMarkingErrorsFatal(() => this.#view.newest(key, mode))
   }
 
   /**
@@ -276,7 +283,7 @@ export class ProgramKeyspace {
    */
   put(key: Key, value: Uint8Array, expiry: Expiry): void {
     refuseRoot(value)
-    const before = this.item(key)
+    const before = this.item(key, 'without-value')
     const expiresAtWallMs =
       expiry.type === 'keep'
         ? (before?.expiresAtWallMs ?? NO_EXPIRY)
@@ -292,7 +299,7 @@ export class ProgramKeyspace {
   }
 
   delete(key: Key): void {
-    const before = this.item(key)
+    const before = this.item(key, 'without-value')
     if (before !== null) this.#replace(key, before, null)
   }
 
@@ -432,11 +439,11 @@ export class ProgramKeyspace {
     this.spend(COST_OF_PAGE + COST_PER_SKIPPED_KEY * stored.skippedCount)
     const keys: Key[] = []
     for (const item of stored.items) {
-      const { key, value } = item
-      this.spendOnItem(key.length + value.length, COST_PER_SCANNED_ITEM)
+      const { key } = item
+      this.spendOnItem(key.length, COST_PER_SCANNED_ITEM)
       if (this.#changes.item(key) !== undefined) continue
       // A lookup lets the replica decide whether a key whose expiry time has passed is deleted.
-      if (!isExpired(item, this.wallMs) || this.item(key) !== null) keys.push(key)
+      if (!isExpired(item, this.wallMs) || this.has(key)) keys.push(key)
     }
     const last = stored.items.at(-1)?.key ?? null
     for (const key of this.#changes.keysFrom(page.prefix, page.after)) {
@@ -455,7 +462,7 @@ export class ProgramKeyspace {
   /** Ends the program: flushes the buffered parts, and returns the writes and hints of its entry. */
   flushToMutations(): Mutation[] {
     for (const key of this.#buffers?.keys() ?? []) this.bufferAt(key)?.flush()
-    return this.#changes.mutations((key) => this.#stored(key) !== null)
+    return this.#changes.mutations((key) => this.#stored(key, 'without-value') !== null)
   }
 }
 

@@ -195,7 +195,7 @@ const COST_OF_WATCHED = 2
 
 /** Whether a key may have changed since its WATCH. */
 function hasChanged(view: ProgramStoreView, key: Key, watched: WatchedVersion): boolean {
-  const version = view.newest(key)?.version ?? null
+  const version = view.newest(key, 'without-value')?.version ?? null
   if (watched === null || typeof watched === 'number') return version !== watched
   // The key was absent at the WATCH. It may have been created and deleted again since then.
   return version !== null || (view.absentKeys?.().mayHaveExisted(key, watched) ?? true)

@@ -2,6 +2,7 @@ import {
   type ClientSessionRecord,
   DamagedRowError,
   type ExpiryIndexEntry,
+  type ItemReadMode,
   type RowChecksum,
   type ScanOptions,
   type SessionWriteResults,
@@ -91,9 +92,9 @@ export class DamageableStore extends MemoryStore {
     for (const row of this.damagedValues) if (isSessionRow(row)) this.#report(null, row)
   }
 
-  override get(key: Key): VersionedValue | null {
+  override get(key: Key, mode?: ItemReadMode): VersionedValue | null {
     if (this.damage === 'file') this.#throwDamaged(key)
-    const found = super.get(key)
+    const found = super.get(key, mode)
     if (found === null || !this.damagedValues.has(key)) return found
     // Mutant: damaged-rows-read
     this.#throwDamaged(key, key)

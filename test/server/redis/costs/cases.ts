@@ -355,6 +355,20 @@ export function groupsFor(size: number): Group[] {
       cases: ['ZRANDMEMBER zset 50'],
     },
     {
+      title: 'commands that do not need a long value',
+      bound: 'constant',
+      cases: [
+        '{DEL|UNLINK|EXISTS|TOUCH|TYPE|TTL|PTTL|EXPIRETIME|PERSIST} long',
+        '{SET|SETNX|MSET|MSETNX} long 1',
+        'SET long 1 KEEPTTL',
+        '{RENAME|RENAMENX|COPY} short long',
+        '{HEXISTS|HDEL} wide field',
+        '{HSET|HSETNX} wide field 1',
+        'WATCH long; MULTI; SET new 1; EXEC',
+        "{EVAL|EVAL_RO} return#redis.call('KEYS','long*') 0",
+      ],
+    },
+    {
       title: 'a part of a long string',
       bound: 'constant',
       isException: true,
@@ -369,12 +383,7 @@ export function groupsFor(size: number): Group[] {
       title: 'any other use of a long value, for example',
       bound: 'constant',
       isException: true,
-      cases: [
-        '{EXISTS|TYPE|TTL|DEL} long',
-        '{SET|EXPIRE} long 100',
-        '{HEXISTS|HSTRLEN|HDEL} wide field',
-        'HKEYS wide',
-      ],
+      cases: ['EXPIRE long 100', 'SET long 1 {NX|XX}', 'HSTRLEN wide field', 'HKEYS wide'],
     },
     {
       title: 'the keys of a slot or a database',

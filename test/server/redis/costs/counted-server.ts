@@ -3,7 +3,7 @@
  * random numbers are seeded, so a request has the same cost on every machine.
  */
 import { setImmediate as nextIteration } from 'node:timers/promises'
-import type { ScanOptions } from '../../../../chain/store/clean-store.ts'
+import type { ItemReadMode, ScanOptions } from '../../../../chain/store/clean-store.ts'
 import type { VersionedValue } from '../../../../protocol/commands.ts'
 import type { Entry } from '../../../../protocol/entry.ts'
 import { asChainId, asMillis, type Key } from '../../../../protocol/ids.ts'
@@ -48,8 +48,8 @@ class CountingStore extends VolatileStore {
     this.cost.bytes += key.length + (value?.length ?? 0)
   }
 
-  override get(key: Key) {
-    const found = super.get(key)
+  override get(key: Key, mode?: ItemReadMode) {
+    const found = super.get(key, mode)
     this.#count(key, found?.value)
     return found
   }
