@@ -13,7 +13,7 @@ import { SILENT_LOGGER } from '../../../runtime/logger.ts'
 import { refuseStoreOnWindows } from '../../../runtime/supported-systems.ts'
 import { findRunningNode, recoverAtRunningNode } from '../../../server/node/coordinator-pause.ts'
 import { coordinatorIdForNode } from '../../../server/node/roster.ts'
-import { raiseFencingTokens } from '../../backup/floors.ts'
+import { raiseFencingTokens, waitForHeads } from '../../backup/floors.ts'
 import { defineCommand } from '../../command.ts'
 import { withDiscoveredCoordinatorSession } from '../../connection/connect-coordinators.ts'
 import { jsonOption } from '../../connection/connect-store.ts'
@@ -23,7 +23,7 @@ import { flagOption, stringOption } from '../../options/option-kinds.ts'
 import { UsageError } from '../../options/parse-values.ts'
 import { coordinatorOptionWithLocalDefault } from '../../options/shared-options.ts'
 import { refuseOptionsIfGiven } from '../../options/unused-options.ts'
-import { formatTable, printJson, printToStdout } from '../../output/print.ts'
+import { formatTable, printJson, printToStderr, printToStdout } from '../../output/print.ts'
 import { actAsDirectoryOwner } from '../../recover/directory-owner.ts'
 import {
   chooseNewestClusterState,
@@ -126,6 +126,13 @@ async function writeStateOfServers(client: CoordinatorClient, target: ClusterTar
   const newest = chooseNewestClusterState(survey, storedState, args.force)
   const written = await writeRecoveredClusterState(client, storedZnodes, newest)
   await raiseFencingTokens(client, highestFloor(newest.options))
+  const late = await waitForHeads(
+    client,
+    newest.options,
+    async () => (await surveyServerStatuses(target)).statuses,
+  )
+  if (late !== null)
+    printToStderr(`note: ${late} has not raised its versions yet. It does so with its next configuration`)
   return { recovered: newest, written }
 }
 
