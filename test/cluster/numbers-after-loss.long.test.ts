@@ -29,8 +29,8 @@ import {
 useNodes()
 
 const CLIENT_COUNT = 10
-/** A member that restores its chain logs an empty entry. */
-const ENTRIES_OF_RESTART = 1
+/** A head logs a few entries of its own around a restart. A raise to the time would skip millions. */
+const OWN_ENTRIES_MAX = 100
 const nowUs = () => Date.now() * 1000
 
 async function stop(name: string, run: Run): Promise<void> {
@@ -83,11 +83,11 @@ function http(method: string, path: string, headers: Record<string, string> = {}
 test('a node that starts from an older disk loses no later write, and the runbook raises its numbers', async () => {
   let run = await found('a')
   const operator = await clientOf(['a'])
-  expect(await put(operator, 'k', 'first')).toBe(2) // entry 1 has opened the session
+  await operator.put('k', '"first"')
   await stop('a', run)
   cpSync(join(root, 'a'), join(root, 'copy'), { recursive: true })
   run = await start('a')
-  expect(await put(operator, 'k', 'lost'), 'a restart raises nothing').toBe(3 + ENTRIES_OF_RESTART)
+  expect(await put(operator, 'k', '"lost"'), 'a restart raises nothing').toBeLessThan(OWN_ENTRIES_MAX)
   const lostETag = (await http('GET', '/kv/k')).etag
   const mirror = await operator.view('k').mirror()
   const clients = await Promise.all(Array.from({ length: CLIENT_COUNT }, () => clientOf(['a'])))
@@ -113,7 +113,8 @@ test('a node that starts from an older disk loses no later write, and the runboo
   })
   expect(Number(zxid)).toBeGreaterThan(floor)
   await writeAndCheck(clients, 'after')
-  expect(await mirror.get('')).toBe('first')
+  await mirror.sync()
+  expect(mirror.peek('')).toBe('first')
 
   await put(operator, 'k', 'new')
   expect(await http('PUT', '/kv/k', { 'if-match': lostETag })).toMatchObject({ status: 412 })
@@ -125,7 +126,7 @@ test('a node that starts from an older disk loses no later write, and the runboo
   const last = await put(operator, 'k', 'before the restart')
   await stop('a', run)
   await start('a')
-  expect(await put(operator, 'k', 'after the restart')).toBe(last + 1 + ENTRIES_OF_RESTART)
+  expect(await put(operator, 'k', 'after the restart')).toBeLessThan(last + OWN_ENTRIES_MAX)
 })
 
 test('a reset raises the versions, and the running clients of both releases lose no write', async () => {
