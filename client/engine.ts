@@ -114,6 +114,8 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
   /** The latest failure at any server. `connect` reports it if no map arrives. */
   lastFailure: ConnectionFailure | null = null
   observer: ClientEngineObserver | null = null
+  /** Called before queued requests leave this process. It may call `abandon`. */
+  beforeSending: (() => void) | null = null
   /** The call of `start` that still waits for the first map. */
   #pendingStart: {
     readonly deadlineMs: number
@@ -147,6 +149,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
     return {
       onPayload: (from, payload) => this.#onPayload(from, payload),
       borrowsPayloads: true, // decoded replies share no memory with their payload
+      onUp: () => this.beforeSending?.(), // the requests that have waited for this connection leave next
       onDown: (peer, reason, nothingListens) => this.#onDown(peer, reason, nothingListens),
       onRefused: (peer, reason, code, isProved = false) => this.#onRefused(peer, { reason, code, isProved }),
       onLoginRefused: (peer, reason) =>
@@ -202,6 +205,11 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
   /** The id of the cluster that this client uses, or null while it is not known yet. */
   get clusterId(): string | null {
     return this.#state.routing.clusterId
+  }
+
+  /** The name under which the servers know this client. It is empty before `start`. */
+  get self(): string {
+    return this.#transport?.self ?? ''
   }
 
   get isClosed(): boolean {
@@ -358,6 +366,12 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
     this.#fastPath.step({ type: 'abort', nowMs: this.nowMs(), ids, reason })
   }
 
+  /** Closes the client, and also discards what its connections have not sent yet. */
+  abandon(): Promise<void> {
+    for (const server of this.#addresses.keys()) this.#transport?.setAddress(server, null)
+    return this.close()
+  }
+
   async close(): Promise<void> {
     this.#batches.clear()
     this.#fastPath.step({ type: 'close', nowMs: this.nowMs() })
@@ -428,6 +442,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
 
   #endIteration(): void {
     this.#isSendPlanned = false
+    this.beforeSending?.()
     this.#sendAll()
     if (this.#peersWithDroppedMessages.length === 0) return
     for (const peer of new Set(this.#peersWithDroppedMessages.splice(0)))

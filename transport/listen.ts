@@ -2,7 +2,8 @@ import type { Server } from 'node:net'
 import { formatAddress } from '../protocol/address.ts'
 import type { Address } from '../protocol/transport.ts'
 
-const BACKLOG = 1024
+/** The length of the kernel's queue of connections that we have not accepted yet. */
+export const BACKLOG = 1024
 
 /**
  * Starts to listen. Port 0 selects a free port.

@@ -3,6 +3,7 @@
 import { Server, type Socket } from 'node:net'
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:tls'
 import { formatRemoteAddress } from '../protocol/address.ts'
+import { AcceptQueueMark } from './accept-queue.ts'
 import { AdmissionQueue, type Caller } from './admission.ts'
 import { type ConnectionCounts, connectionCountsOf, type ListenerName } from './connection-counts.ts'
 import { unidentifiedConnectionsMax } from './descriptor-limits.ts'
@@ -68,20 +69,20 @@ const isMemberAddress = (address: string): boolean =>
  * Creates a server that does not listen yet. Its `close` also closes the connections that have not finished
  * their TLS handshake. The listener must close those that it got through `onSocket`.
  */
-export function createSocketServer(options: SocketServerOptions): Server {
+export function createSocketServer(options: SocketServerOptions): SocketServer {
   return new SocketServer(new PortAdmission(options))
 }
 
-class SocketServer extends Server {
-  readonly #admission: PortAdmission
+export class SocketServer extends Server {
+  readonly admission: PortAdmission
 
   constructor(admission: PortAdmission) {
     super((socket) => admission.accept(socket))
-    this.#admission = admission
+    this.admission = admission
   }
 
   override close(done?: (error?: Error) => void): this {
-    this.#admission.stop()
+    this.admission.stop()
     return super.close(done)
   }
 }
@@ -96,6 +97,7 @@ export class PortAdmission {
   readonly #tlsServer: TlsServer | null = null
   /** The oldest comes first. The key is the remote address, because TLS makes a new socket object. */
   readonly #waiting = new Map<string, WaitingConnection>()
+  readonly #acceptQueue = new AcceptQueueMark(nodeEventLoop)
 
   constructor(options: SocketServerOptions) {
     const { listener, tls, memberHosts, onSocket } = options
@@ -118,7 +120,8 @@ export class PortAdmission {
     this.#counts.open++
     socket.once('close', () => this.#counts.open--)
     socket.on('error', () => {}) // a `close` event follows every error
-    if (!admits(socket)) this.#refuse(socket)
+    if (this.#acceptQueue.onAccepted()) socket.destroy()
+    else if (!admits(socket)) this.#refuse(socket)
     else if (tls === null) onSocket(socket)
     else this.#awaitFirstBytes({ socket, remote: formatRemoteAddress(socket), caller: null })
   }
@@ -217,6 +220,12 @@ export class PortAdmission {
     this.#counts.waiting--
     if (connection.caller !== null) queue.remove(connection.caller)
     connection.caller = null // frees its first bytes
+  }
+
+  /** Closes the connections that the listener has not got yet: those in a handshake, and those in the kernel. */
+  closeWaiting(): void {
+    this.#acceptQueue.mark()
+    for (const { socket } of this.#waiting.values()) socket.destroy()
   }
 
   stop(): void {

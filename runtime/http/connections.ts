@@ -9,13 +9,15 @@ interface Connection {
   readonly remote: string
   /** The client's IPv4 address or IPv6 subnet. */
   readonly network: string
-  /** The requests without an answer. */
-  readonly unanswered: Set<IncomingMessage>
+  /** The requests without an answer, and their responses. */
+  readonly unanswered: Map<IncomingMessage, ServerResponse>
   hasSentRequest: boolean
   /** Whether its client has passed the login, or the listener needs none. */
   isAuthenticated: boolean
   /** A request that another quota limits. While it is unanswered, this connection is not counted here. */
   exemptRequest?: IncomingMessage
+  /** The reason that was given to `endAll`. */
+  whyEnding?: string
 }
 
 /**
@@ -53,7 +55,7 @@ export class HttpConnectionLimiter {
       socket,
       remote,
       network: networkOfAddress(socket.remoteAddress ?? ''),
-      unanswered: new Set<IncomingMessage>(),
+      unanswered: new Map<IncomingMessage, ServerResponse>(),
       hasSentRequest: false,
       isAuthenticated: false,
     }
@@ -95,16 +97,32 @@ export class HttpConnectionLimiter {
     if (connection !== undefined) connection.exemptRequest = request
   }
 
-  /** Records a request as unanswered until its response is closed. */
-  trackRequest(request: IncomingMessage, response: ServerResponse): void {
+  /**
+   * Records a request as unanswered until its response is closed.
+   * @returns a function that gives the reason once `endAll` has ended its connection, and null before.
+   */
+  trackRequest(request: IncomingMessage, response: ServerResponse): () => string | null {
     const remote = formatRemoteAddress(request.socket)
     const connection = this.#open.get(remote)
-    if (connection === undefined) return // the connection is being closed
-    connection.unanswered.add(request)
+    if (connection === undefined) return () => 'the connection is being closed'
+    connection.unanswered.set(request, response)
     connection.hasSentRequest = true
     this.#open.delete(remote)
     this.#open.set(remote, connection)
-    response.once('close', () => connection.unanswered.delete(request))
+    response.once('close', () => {
+      connection.unanswered.delete(request)
+      if (connection.whyEnding !== undefined) request.socket.destroySoon()
+    })
+    return () => connection.whyEnding ?? null
+  }
+
+  /** Closes every connection. One that waits for an answer gets that first. */
+  endAll(reason: string): void {
+    for (const connection of this.#open.values()) {
+      connection.whyEnding = reason
+      if (!awaitsAnswer(connection)) connection.socket.destroy()
+      for (const response of connection.unanswered.values()) response.shouldKeepAlive = false
+    }
   }
 
   /** Returns the number of unanswered requests on a connection, or 0 if it is being closed. */
@@ -127,4 +145,5 @@ function chooseConnectionToClose(candidates: readonly Connection[]): Connection 
 }
 
 /** Whether a whole request is unanswered. A client that never finishes its request counts as idle. */
-const awaitsAnswer = ({ unanswered }: Connection): boolean => [...unanswered].some(({ complete }) => complete)
+const awaitsAnswer = ({ unanswered }: Connection): boolean =>
+  [...unanswered.keys()].some(({ complete }) => complete)

@@ -69,6 +69,8 @@ export interface RequestTarget {
    * another quota limits.
    */
   readonly exemptFromLimit: () => void
+  /** Returns the reason once `endConnections` has ended the connection of this request, and null before. */
+  readonly whyEnding: () => string | null
 }
 
 export type GuardedHandler = (
@@ -79,6 +81,8 @@ export type GuardedHandler = (
 
 export interface HttpListener {
   readonly port: number
+  /** Closes all connections, also those that the kernel has queued. One that waits for an answer gets it first. */
+  endConnections(reason: string): void
   close(): Promise<void>
 }
 
@@ -96,7 +100,7 @@ export async function openGuardedHttpServer(
   let isOnLoopback = true
   const limits = { connectionsCheckingInterval: TIMEOUT_CHECK_INTERVAL_MS, maxHeaderSize: HEADER_BYTES_MAX }
   const server = createServer(limits, (request, response) => {
-    connections.trackRequest(request, response)
+    const whyEnding = connections.trackRequest(request, response)
     if (connections.unansweredCount(request.socket) > UNANSWERED_MAX) return void request.socket.destroy()
     // Tell the client to close. If we closed its idle connection later, a request in flight could be lost.
     if (connections.isCrowded) response.setHeader('connection', 'close')
@@ -108,7 +112,7 @@ export async function openGuardedHttpServer(
       return refuse('this port serves only this machine: use the name localhost, or its address')
     const markAuthenticated = () => connections.markAuthenticated(request.socket)
     const exemptFromLimit = () => connections.exempt(request)
-    handle(request, response, { path, query, markAuthenticated, exemptFromLimit })
+    handle(request, response, { path, query, markAuthenticated, exemptFromLimit, whyEnding })
   })
   server.headersTimeout = HEADERS_TIMEOUT_MS
   server.requestTimeout = REQUEST_TIMEOUT_MS
@@ -133,6 +137,10 @@ export async function openGuardedHttpServer(
   isOnLoopback = LOOPBACK_ADDRESS.test(bound.host)
   return {
     port: bound.port,
+    endConnections: (reason) => {
+      admission.closeWaiting()
+      connections.endAll(reason)
+    },
     close: () =>
       new Promise((resolve) => {
         server.close(() => resolve())

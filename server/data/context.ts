@@ -80,7 +80,7 @@ export interface ServerSettings {
   readonly workSignCarrier?: WorkSignCarrier | undefined
   /** Whether the coordinators are connected, and have stored the newest health report. Default: true. */
   readonly isHealthReported?: () => boolean
-  /** Whether the server refuses its clients while it is cut off. Default: true. */
+  /** Whether the server refuses its clients while it is cut off, and after a long pause. Default: true. */
   readonly noticesCutOff?: boolean
   /**
    * Whether a client without a login is refused delegations for a while after it has returned them late. The

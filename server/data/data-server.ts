@@ -26,6 +26,7 @@ import { CurrentIteration } from './current-iteration.ts'
 import type { DataServerEnvironment, MessageSender } from './environment.ts'
 import { WallClockSensor } from './health/clock-sensor.ts'
 import { HealthMonitor } from './health/health-monitor.ts'
+import { Interruptions } from './health/interruptions.ts'
 import { WorkSigns } from './health/work-signs.ts'
 import { ChainSendQuotas } from './hosting/chain-send-quotas.ts'
 import { ChainConfigReceiver } from './hosting/config-receiver.ts'
@@ -72,6 +73,8 @@ export class DataServer {
   readonly space: SpaceMonitor
   /** Stores each configuration before a replica adopts it. */
   readonly configs: ChainConfigReceiver
+  /** Ends the work for Redis and HTTP clients after a long pause, and when this server becomes cut off. */
+  readonly interruptions: Interruptions
   /** Sends signs of life during long work. */
   readonly work: WorkSigns
   /** Measures the disk, the event loop and the links to other servers, for the manager. */
@@ -143,6 +146,7 @@ export class DataServer {
     this.space = replicaParts.space
     this.configs = replicaParts.configs
 
+    this.interruptions = new Interruptions({ ...context, dropClient: (client) => this.onDown(client) })
     const peerParts = this.#createPeerParts(context, wallClock)
     this.work = peerParts.work
     this.health = peerParts.health
@@ -207,12 +211,13 @@ export class DataServer {
   }
 
   #createPeerParts(context: ServerContext, wallClock: WallClockSensor) {
-    const { id, view, iteration, outgoing, replicas, configs } = this
+    const { id, view, iteration, outgoing, replicas, configs, interruptions } = this
     const work = new WorkSigns({
       ...context,
       iteration,
       outgoing,
       replicas,
+      interruptions,
       probedServers: () => this.health.probedServers,
     })
     const health = new HealthMonitor({
@@ -224,6 +229,7 @@ export class DataServer {
       replicas,
       configs,
       work,
+      interruptions,
       durability: () => this.durability.present,
       failWaiting: (reason) => {
         this.native.failWaiting(reason)
@@ -245,6 +251,7 @@ export class DataServer {
     })
     const activity = new ClientActivity(environment)
     const local = new LocalCalls({ view, scheduler, replicas, health, activity })
+    this.interruptions.listen((reason) => local.failWaiting(reason))
     const native = new NativeProtocolListener({
       ...context,
       view,
@@ -303,6 +310,7 @@ export class DataServer {
     const { options, view, iteration, scheduler, outgoing, sendQuotas, replicas, damage, space } = this
     const { configs, work, health, peers, activity, delegations, local, native, scrubs, log, durability } =
       this
+    const { interruptions } = this
     // The hosts of the replicas and the driver both use nearly every part.
     const parts = {
       ...context,
@@ -336,7 +344,7 @@ export class DataServer {
       makeHost: options.protocol.makeHost,
       forHosts: parts,
     })
-    const driver = new ServerIterationDriver({ ...parts, activity, lifecycle })
+    const driver = new ServerIterationDriver({ ...parts, activity, lifecycle, interruptions })
     return { lifecycle, driver }
   }
 
@@ -374,6 +382,7 @@ export class DataServer {
   /** Updates the clock of every replica, and notes when input arrived. Call it before handling new input. */
   tellTime(): void {
     const nowMs = this.replicas.tellTime()
+    this.interruptions.handle(nowMs)
     this.local.times.arrived(nowMs)
     this.native.times.arrived(nowMs)
     this.activity.inputBeganMs = nowMs

@@ -13,6 +13,7 @@ import type { NativeProtocolListener } from './clients/native-listener.ts'
 import type { ServerContext } from './context.ts'
 import type { CurrentIteration } from './current-iteration.ts'
 import type { HealthMonitor } from './health/health-monitor.ts'
+import type { Interruptions } from './health/interruptions.ts'
 import type { WorkSigns } from './health/work-signs.ts'
 import type { ChainSendQuotas } from './hosting/chain-send-quotas.ts'
 import type { DamageTracker } from './hosting/damage-tracker.ts'
@@ -43,6 +44,7 @@ export interface DataServerForIteration extends ServerContext {
   readonly space: Pick<SpaceMonitor, 'measure' | 'measureIfDue'>
   readonly work: WorkSigns
   readonly health: Pick<HealthMonitor, 'onTick'>
+  readonly interruptions: Pick<Interruptions, 'onTick'>
   readonly peers: Pick<PeerRouter, 'deliverLocalMessages' | 'onTick' | 'broadcast'>
   readonly local: Pick<LocalCalls, 'times' | 'onTick'>
   readonly activity: Pick<ClientActivity, 'nowMs' | 'endIteration'>
@@ -165,6 +167,7 @@ export class ServerIterationDriver {
   readonly #onTick = (): void => {
     const { options, log, replicas, lifecycle, health, scrubs } = this.#server
     const stepMs = this.#tickMs // the interval that has just passed; this tick may change `#tickMs`
+    this.#server.interruptions.onTick()
     log.writeHints()
     for (const { store } of replicas.values()) store.catchUp()
     lifecycle.confirmDurable() // catches up if a slow store has delayed a confirmation

@@ -87,7 +87,7 @@ export class KeyApi implements KeyRoutes {
       }
       if (!request.socket.destroyed) await this.#run(handle, { request, response, target, principal })
     } catch (error) {
-      this.#sendError(response, error)
+      this.#sendError(response, target, error)
     }
   }
 
@@ -128,7 +128,7 @@ export class KeyApi implements KeyRoutes {
       query: target.query,
       readLocally: this.#options.readLocally,
       signal: () => ending.signal,
-      client: () => this.#sharedClient(isStream ? 'streams' : 'requests'),
+      client: () => this.#sharedClient(isStream ? 'streams' : 'requests', target),
       etags: ({ clusterId }) => new ETags(clusterId),
       demand: (role, prefix) => {
         const refusal = whyRoleMissing(principal, role, [prefix])
@@ -146,7 +146,7 @@ export class KeyApi implements KeyRoutes {
       },
     }
 
-    const done = handle(call).catch((error: unknown) => this.#sendError(response, error))
+    const done = handle(call).catch((error: unknown) => this.#sendError(response, target, error))
     this.#running.set(done, isStream ? ending : null)
     await done
     await closed
@@ -155,11 +155,11 @@ export class KeyApi implements KeyRoutes {
     quota.release(owner)
   }
 
-  /** @throws {StoreError} `NOT_SERVING`: the server is stopping, is cut off, or cannot connect. */
-  async #sharedClient(use: 'requests' | 'streams'): Promise<Client> {
-    const { connect, whyCutOff } = this.#options
-    const refusal = this.#isStopping ? STOPPING : whyCutOff?.()
-    if (refusal) throw notServingError(refusal)
+  /** @throws {StoreError} `NOT_SERVING`: the server is stopping, is cut off, was paused, or cannot connect. */
+  async #sharedClient(use: 'requests' | 'streams', target: RequestTarget): Promise<Client> {
+    const { connect } = this.#options
+    const refusal = this.#whyRefused(target)
+    if (refusal !== null) throw notServingError(refusal)
     const client =
       this.#clients.get(use) ??
       connect().catch((error: Error) => {
@@ -170,22 +170,42 @@ export class KeyApi implements KeyRoutes {
     return client
   }
 
-  #sendError(response: ServerResponse, error: unknown): void {
+  #whyRefused({ whyEnding }: RequestTarget): string | null {
+    return this.#isStopping ? STOPPING : (this.#options.whyCutOff?.() ?? whyEnding())
+  }
+
+  #sendError(response: ServerResponse, target: RequestTarget, error: unknown): void {
     if (!(error instanceof StoreError)) this.#options.onFault(error)
     if (response.headersSent || !(error instanceof StoreError)) return void response.destroy()
-    // `close` aborts the streams that are still opening. Their callers have not given up.
-    const isStopped = this.#isStopping && error.code === 'ABORTED' && error.outcome === 'definite'
-    const reported = isStopped ? notServingError(STOPPING) : error
+    // `close` and `interrupt` end the calls that are under way. Their callers have not given up.
+    const refusal = error.code === 'ABORTED' || error.code === 'CLOSED' ? this.#whyRefused(target) : null
+    const reported = refusal === null ? error : endedCallError(refusal, error)
     if (askEventSourceToRetry(response, reported)) return
     sendJson(response, httpStatusOfError(reported), errorToJson(reported), HEADERS_OF_ERRORS[reported.code])
+  }
+
+  /** Ends the streams, and closes the clients. Later requests get new ones. */
+  interrupt(): void {
+    this.#endStreams()
+    void this.#closeClients()
   }
 
   /** Ends the streams, refuses new requests, and gives running requests `STOP_GRACE_MS` to finish. */
   async close(): Promise<void> {
     this.#isStopping = true
-    for (const stream of this.#running.values()) stream?.abort()
+    this.#endStreams()
     await Promise.race([Promise.all(this.#running.keys()), sleep(STOP_GRACE_MS, null, { ref: false })])
-    for (const connecting of this.#clients.values()) {
+    await this.#closeClients()
+  }
+
+  #endStreams(): void {
+    for (const stream of this.#running.values()) stream?.abort()
+  }
+
+  async #closeClients(): Promise<void> {
+    const clients = [...this.#clients.values()]
+    this.#clients.clear()
+    for (const connecting of clients) {
       const client = await connecting.catch(() => null)
       await client?.close()
     }
@@ -193,6 +213,12 @@ export class KeyApi implements KeyRoutes {
 }
 
 const notServingError = (why: string) => new StoreError('NOT_SERVING', `${why}; ask another server`)
+
+/** Returns the error for a call that this server has ended for the reason `why`. */
+const endedCallError = (why: string, { outcome }: StoreError): StoreError =>
+  outcome === 'definite'
+    ? notServingError(why)
+    : new StoreError('CONNECTION_LOST', `${why}; the write may have happened`, { outcome })
 
 function handlersOf(path: string): Handlers {
   if (path === '/changes') return { GET: streamChanges }

@@ -28,6 +28,7 @@ import { JOINER_STORIES } from '../workbench/sim/failures/joiner-stories.ts'
 import { LAST_FIT_MEMBER_STORIES } from '../workbench/sim/failures/last-fit-member-stories.ts'
 import { NARROW_LINK_STORIES } from '../workbench/sim/failures/narrow-link-stories.ts'
 import { NETWORK_STORIES } from '../workbench/sim/failures/network-stories.ts'
+import { PAUSE_STORIES } from '../workbench/sim/failures/pause-stories.ts'
 import { restoreStories } from '../workbench/sim/failures/restore-stories.ts'
 import { SCRUB_STORIES } from '../workbench/sim/failures/scrub-stories.ts'
 import { SLOWNESS_STORIES } from '../workbench/sim/failures/slowness-stories.ts'
@@ -55,6 +56,7 @@ const stories = [
   HEALTH_STORIES,
   NARROW_LINK_STORIES,
   NETWORK_STORIES,
+  PAUSE_STORIES,
   SLOWNESS_STORIES,
   restoreStories('craq'),
   DAMAGE_STORIES,

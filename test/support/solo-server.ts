@@ -82,6 +82,8 @@ interface SoloOptions {
   readonly rng?: RedisListenerEnvironment['rng']
   /** Replaces some parts of the data server's environment. */
   readonly environment?: Partial<DataServerEnvironment>
+  /** Whether the server measures its health, and so notices pauses. Default: false. */
+  readonly hasHealthMonitor?: boolean
   /** Decides which users may connect. Default: everybody. */
   readonly access?: RedisAuthenticator
 }
@@ -173,6 +175,7 @@ export async function startSoloServer(options: SoloOptions = {}): Promise<SoloSe
       programRunner: createProgramRunner(programs),
       onReport: () => {},
       onStorageFailed: onBug,
+      ...(options.hasHealthMonitor && { onHealth: () => true }),
       protocol: options.protocol ?? CRAQ,
       limits: options.limits ?? {},
     },

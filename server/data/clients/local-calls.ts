@@ -234,12 +234,15 @@ export class LocalCalls {
     else done(result)
   }
 
-  /** Queues more work for a request. A read fails instead if its client has disconnected by then. */
+  /**
+   * Queues more work for a request. It is skipped if the request has failed by then. A read fails instead if
+   * its client has disconnected.
+   */
   later(request: RequestId, piece: () => void): void {
     const waiting = this.#waiting.get(request)
     waiting?.queue.add(() => {
       if (waiting.queue.isAbandoned && isReadLatencyCategory(waiting.category)) this.reply(request, ABANDONED)
-      else piece()
+      else if (this.isWanted(request)) piece()
     })
   }
 

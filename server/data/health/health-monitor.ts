@@ -23,6 +23,7 @@ import { type ClockSample, toClockSample, type WallClockSensor } from './clock-s
 import { CutOffDetector } from './cut-off-detector.ts'
 import { DiskSensor } from './disk-sensor.ts'
 import { classifyHealthReportChange } from './health-change.ts'
+import type { Interruptions } from './interruptions.ts'
 import { HEALTH_LIMITS } from './limits.ts'
 import { LinkSensor } from './link-sensor.ts'
 import { type ClockAndCpuTime, EventLoopSensor } from './loop-sensor.ts'
@@ -50,6 +51,7 @@ export interface DataServerForHealth extends ServerContext {
   readonly replicas: Pick<HostedReplicas, 'incarnation'>
   readonly configs: Pick<ChainConfigReceiver, 'isWriting'>
   readonly work: Pick<WorkSigns, 'send' | 'hasDelayed' | 'mayHaveSlowedSync'>
+  readonly interruptions: Pick<Interruptions, 'interrupt'>
   readonly durability: () => Durability
   /** Fails all client requests that are waiting at this server. */
   readonly failWaiting: (reason: string) => void
@@ -65,8 +67,6 @@ export class HealthMonitor {
   readonly #cutOffDetector = new CutOffDetector()
   /** A sentence that says why this server is cut off, or null if it is not. */
   cutOff: string | null = null
-  /** Called when the server has become cut off, after its waiting requests have failed. */
-  onCutOff: () => void = () => {}
   /** The links that are probed. */
   readonly #links = new Map<ServerId, Link>()
   /** The newest known incarnation of each other server. */
@@ -171,7 +171,7 @@ export class HealthMonitor {
     failWaiting(this.cutOff)
     if (wasCutOff) return
     environment.logger.error(`${this.cutOff}. It refuses clients until that ends`)
-    this.onCutOff()
+    this.#server.interruptions.interrupt(this.cutOff)
   }
 
   /** Publishes the report if it has changed enough, and logs a new state of the disk or the clock. */

@@ -25,6 +25,10 @@ export const HEALTH_LIMITS = {
   cutOffInMajorityMs: 10_000,
   /** A tick that comes this late shows that the process was paused. */
   pauseMs: 100,
+  /** A process was paused for long if it has used less than `pausedCpuShare` of a CPU core for this long. */
+  longPauseMs: 1500,
+  /** This is half of what a busy process gets from a quota of a tenth of a core. */
+  pausedCpuShare: 0.05,
   /** A server ignores complaints that it is not heard for this long after a pause of its process. */
   afterPauseMs: 1000,
   /** A link makes progress if bytes have arrived within this time. */

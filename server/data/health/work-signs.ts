@@ -11,6 +11,7 @@ import type { ServerContext } from '../context.ts'
 import type { CurrentIteration } from '../current-iteration.ts'
 import type { HostedReplicas } from '../hosting/hosted-replicas.ts'
 import type { OutgoingMessageBatcher } from '../network/outgoing.ts'
+import type { Interruptions } from './interruptions.ts'
 
 /** The clock is read after this many units of work, each of which takes about a microsecond. */
 const UNITS_PER_CLOCK_READ = 500
@@ -31,6 +32,7 @@ export interface DataServerForWorkSigns extends ServerContext {
   readonly iteration: Pick<CurrentIteration, 'schedule'>
   readonly outgoing: Pick<OutgoingMessageBatcher, 'sender'>
   readonly replicas: Pick<HostedReplicas, 'incarnation'>
+  readonly interruptions: Pick<Interruptions, 'noticePause'>
   /** Returns the servers that this one probes. They probe it too, so they get its signs of life. */
   readonly probedServers: () => Iterable<ServerId>
 }
@@ -100,6 +102,8 @@ export class WorkSigns {
     const { environment, options, probedServers } = this.#server
     const nowMs = this.#nowMs
     this.#unitsAtClockRead = this.#units
+    // Without this, the CPU time of long work could hide a pause in the middle of it.
+    this.#server.interruptions.noticePause()
     this.#beganMs ??= nowMs
     if (nowMs - this.#beganMs >= LONG_WORK_MS) this.#ticksSinceLongWork = 0
     if (this.hasDelayed || this.#units >= BULK_UNITS) this.#bulkAtMs = environment.clock.nowMs()

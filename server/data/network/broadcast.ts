@@ -86,6 +86,7 @@ export class ServerBroadcast implements BroadcastDriver {
       },
     })
     server.peers.broadcast = this
+    server.interruptions.listen((reason) => this.#failRequestsBegunBy(this.#tickedMs, reason))
     server.view.onConfig = () => this.#followFirstChain()
     this.#followFirstChain()
   }

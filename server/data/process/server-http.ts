@@ -79,6 +79,12 @@ export async function openServerHttpListener(options: {
       })),
     },
   })
+  const { keys } = options
+  if (keys !== undefined)
+    server.interruptions.listen((reason) => {
+      http.endConnections(reason)
+      keys.interrupt()
+    })
   server.httpPort = advertisedPort(binding, http.port)
   return http
 }

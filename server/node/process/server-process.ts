@@ -1,7 +1,8 @@
 /** Starts the parts of a data server (`startParts`), and stops them (`stopAll`). */
 
 import type { Logger } from 'pino'
-import { connect } from '../../../client/connect.ts'
+import { Client } from '../../../client/client.ts'
+import { startClientEngine } from '../../../client/connect.ts'
 import { parseCoordinatorAddresses } from '../../../client/coordinator/addresses.ts'
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
 import { crashOnBug } from '../../../client/crash-on-bug.ts'
@@ -58,6 +59,7 @@ import { NoRoomToStartError, RestartWithRoom } from '../../../storage/directory/
 import { checkTransportName, openClientTransport } from '../../../transport/open-client.ts'
 import { ChainHost } from '../../data/chain-host/host.ts'
 import { createLocalReader } from '../../data/clients/http-reads.ts'
+import { LOCAL_REQUEST_DEADLINE_MS } from '../../data/clients/local-calls.ts'
 import { Compactor } from '../../data/compaction/compactor.ts'
 import type { DataServer } from '../../data/data-server.ts'
 import type { ReplicationProtocol } from '../../data/hosting/host-options.ts'
@@ -518,8 +520,8 @@ function createKeyApi(
   tls: ProcessTlsCertificates | null,
 ): KeyApi {
   return new KeyApi({
-    connect: () =>
-      connect({
+    connect: async () => {
+      const engine = await startClientEngine({
         servers: [server.address === null ? server.id : formatAddress(server.address)],
         name: FORWARDER_NAME,
         transport,
@@ -527,7 +529,10 @@ function createKeyApi(
         ...(site !== undefined && { site }),
         ...(secret !== null && clusterMemberCredentials(secret)),
         ...(tls !== null && { tls: tls.dial }),
-      }),
+      })
+      server.interruptions.addForwarder(engine)
+      return new Client({ engine, timeoutMs: LOCAL_REQUEST_DEADLINE_MS, readPolicy: 'spread' })
+    },
     readLocally: createLocalReader(server),
     whyCutOff: () => server.health.cutOff,
     onFault: createBugLogger(logger, 'http'),

@@ -231,6 +231,7 @@ async function flush(session: RedisSession, args: RespRequestArguments): Promise
   const scanKeys = args.lower(0) === 'flushall' ? scanKeysOfAllDatabases : scanKeysOfSelectedDatabase
   const slots = slotsVisibleToSession(session)
   const { timers } = session.listener.environment
+  const whyInterrupted = session.listener.store.interruptions.watch()
   let after: Key | null = null
   let advancedAtMs = timers.nowMs()
   let mayHaveDeleted = false
@@ -243,7 +244,7 @@ async function flush(session: RedisSession, args: RespRequestArguments): Promise
       if (page.length === 0) return withCacheInvalidation(session, (reply) => reply.ok())
       mayHaveDeleted = true
       try {
-        await deleteKeys(session, page)
+        await deleteKeys(session, page, whyInterrupted)
         after = page.at(-1)?.key ?? null
         advancedAtMs = timers.nowMs()
       } catch (error) {
@@ -273,14 +274,20 @@ const isSlotMovedError = (error: unknown): boolean =>
 
 /**
  * Deletes the keys of one chain at a time, so that no deletion is still in flight after a failure.
- * @throws {StoreError} a deletion failed.
+ * @throws {StoreError} a deletion failed, or this server was paused or cut off.
  */
-async function deleteKeys({ listener: { store } }: RedisSession, found: readonly FoundKey[]): Promise<void> {
+async function deleteKeys(
+  { listener: { store } }: RedisSession,
+  found: readonly FoundKey[],
+  whyInterrupted: () => string | null,
+): Promise<void> {
   for (const chain of new Set(found.map((each) => each.chain))) {
     const writes = found
       .filter((each) => each.chain === chain)
       .map(({ key }) => ({ type: 'delete' as const, key }))
     const command = { type: 'transaction', compares: [], reads: [], writes } as const
+    const refusal = whyInterrupted()
+    if (refusal !== null) throw new StoreError('OVERLOADED', refusal)
     await callStoreAsPromise<WriteResult>(store, (done) => store.write(chain, command, done))
   }
 }

@@ -176,9 +176,9 @@ export class RedisListenerCore implements RedisConnectionServices {
       onPeerPayload: (payload, from) => this.#onPeerPayload(payload, from),
       onTick: (stepMs) => this.#onTick(stepMs),
     })
-    store.onCutOff = () => {
+    store.interruptions.listen(() => {
       for (const connection of this.#connections.values()) connection.endAfterReplies()
-    }
+    })
     this.#isUnrestricted = this.access === UNRESTRICTED_AUTHENTICATOR
     this.access.onChange((principal, change) => this.#onAccessChanged(principal, change))
     this.version = options.version

@@ -7,7 +7,7 @@ import type { ProcessTlsCertificates } from '../../../runtime/security/tls.ts'
 import { takeClientDescriptor } from '../../../transport/descriptor-limits.ts'
 import { listen } from '../../../transport/listen.ts'
 import { PerAddressConnectionLimiter } from '../../../transport/per-address-limiter.ts'
-import { createSocketServer } from '../../../transport/socket-server.ts'
+import { createSocketServer, type SocketServer } from '../../../transport/socket-server.ts'
 import { RedisListenerCore, type RedisListenerCoreOptions } from './listener.ts'
 import { REDIS_LISTENER_LIMITS } from './settings.ts'
 
@@ -35,8 +35,8 @@ const LISTEN_RETRY_MS = 1000
 export class NodeRedisListener extends RedisListenerCore {
   readonly #options: NodeRedisListenerOptions
   readonly #addressLimiter: PerAddressConnectionLimiter
-  readonly #mainSocketServer: Server
-  readonly #replicaSocketServer: Server | null
+  readonly #mainSocketServer: SocketServer
+  readonly #replicaSocketServer: SocketServer | null
   /** The plain connections that a port with TLS has accepted. */
   readonly #plainSockets = new Set<Socket>()
   #isClosed = false
@@ -52,9 +52,13 @@ export class NodeRedisListener extends RedisListenerCore {
     this.#mainSocketServer = this.#createSocketServer({ isReplicaPort: false })
     this.#replicaSocketServer =
       (options.replicaPort ?? null) === null ? null : this.#createSocketServer({ isReplicaPort: true })
+    this.store.interruptions.listen(() => {
+      this.#mainSocketServer.admission.closeWaiting()
+      this.#replicaSocketServer?.admission.closeWaiting()
+    })
   }
 
-  #createSocketServer({ isReplicaPort }: { isReplicaPort: boolean }): Server {
+  #createSocketServer({ isReplicaPort }: { isReplicaPort: boolean }): SocketServer {
     const { tls = null, takesPlain = () => false } = this.#options
     return createSocketServer({
       listener: 'redis',

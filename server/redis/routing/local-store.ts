@@ -10,6 +10,7 @@ import type {
 } from '../../../protocol/commands.ts'
 import type { ChainId, Key, ServerId } from '../../../protocol/ids.ts'
 import type { ClientActivity } from '../../data/activity/activity.ts'
+import { tryAgainFailure } from '../../data/clients/local-calls.ts'
 import type { ClusterView } from '../../data/cluster-view.ts'
 import type { DataServer } from '../../data/data-server.ts'
 import { attachBroadcast } from '../../data/network/broadcast.ts'
@@ -63,7 +64,15 @@ export class LocalRedisStore implements RedisStore {
   }
 
   openLane(): WriteLane {
-    return new LocalWriteLane(this)
+    const whyInterrupted = this.interruptions.watch()
+    return new LocalWriteLane({
+      write: (chain, command, done) => {
+        const refusal = whyInterrupted()
+        if (refusal === null) return this.write(chain, command, done)
+        done(tryAgainFailure(refusal))
+        return false
+      },
+    })
   }
 
   sizeAtHead(chain: ChainId, key: Key): number | null {
@@ -83,8 +92,8 @@ export class LocalRedisStore implements RedisStore {
     return this.#server.health.cutOff
   }
 
-  set onCutOff(onCutOff: () => void) {
-    this.#server.health.onCutOff = onCutOff
+  get interruptions(): RedisStore['interruptions'] {
+    return this.#server.interruptions
   }
 
   keyCount(chain: ChainId): number | null {

@@ -81,6 +81,13 @@ export class ProxyRedisStore implements RedisStore {
     this.#local = options.local
     this.#options = options
     this.activity = options.local.activity
+    this.interruptions.listen(() => {
+      // A client that has started is about to be closed. One that has not has sent nothing yet.
+      if (this.#startedClient === null) return
+      this.#client = null
+      this.#startedClient = null
+      this.#sharedMap = null
+    })
   }
 
   get id(): ServerId {
@@ -135,18 +142,8 @@ export class ProxyRedisStore implements RedisStore {
     return this.#local.cutOff
   }
 
-  set onCutOff(onCutOff: () => void) {
-    this.#local.onCutOff = () => {
-      // Closing the client fails the forwarded requests, and keeps it from sending them after a reconnect.
-      const client = this.#startedClient
-      if (client !== null) {
-        this.#client = null
-        this.#startedClient = null
-        this.#sharedMap = null
-        void client.close()
-      }
-      onCutOff()
-    }
+  get interruptions(): RedisStore['interruptions'] {
+    return this.#local.interruptions
   }
 
   keyCount(chain: ChainId): number | null {
@@ -186,11 +183,12 @@ export class ProxyRedisStore implements RedisStore {
   openLane(): WriteLane {
     // Mutant: proxy-reorders
     const lanes = [this.#nextLane++]
+    const whyInterrupted = this.interruptions.watch()
     return new ProxyWriteLane({
       local: this.#local.openLane(),
       configOf: (chain) => this.view.config(chain),
       isHead: (config) => config !== null && acceptsChainWrites(this, config),
-      forward: (chain, command, done) => this.#forwardWrite(chain, command, lanes, done),
+      forward: (chain, command, done) => this.#forwardWrite(chain, command, { lanes, whyInterrupted }, done),
       // If any member accepts writes, the native client does not keep them in order, so they are sent one at
       // a time. Pipelined writes may take half of the client's capacity, which leaves room for the rest.
       hasRoom: () =>
@@ -214,10 +212,19 @@ export class ProxyRedisStore implements RedisStore {
     const destination = destinationOf(chain, command)
     const consistency = { type: 'strong' } as const
     const request = { type: 'read', destination, command, consistency, policy: 'spread', bytes } as const
-    this.#submit((id) => ({ id, timeoutMs: LOCAL_REQUEST_DEADLINE_MS, ...request }), done)
+    this.#submit(
+      (id) => ({ id, timeoutMs: LOCAL_REQUEST_DEADLINE_MS, ...request }),
+      this.interruptions.watch(),
+      done,
+    )
   }
 
-  #forwardWrite(chain: ChainId, command: WriteCommand, lanes: readonly number[], done: WriteCallback): void {
+  #forwardWrite(
+    chain: ChainId,
+    command: WriteCommand,
+    { lanes, whyInterrupted }: { lanes: readonly number[]; whyInterrupted: () => string | null },
+    done: WriteCallback,
+  ): void {
     const destination = destinationOf(chain, command)
     const bytes = REQUEST_OVERHEAD_BYTES + commandBytes(command)
     this.#forwarded.count++
@@ -232,6 +239,7 @@ export class ProxyRedisStore implements RedisStore {
         bytes,
         timeoutMs: bytes > LARGE_WRITE_BYTES ? LARGE_WRITE_DEADLINE_MS : LOCAL_REQUEST_DEADLINE_MS,
       }),
+      whyInterrupted,
       (result) => {
         this.#forwarded.count--
         this.#forwarded.bytes -= bytes
@@ -243,19 +251,23 @@ export class ProxyRedisStore implements RedisStore {
   /**
    * Forwards a request to another server through the native client. Requests are passed on in the order
    * of the calls, so those of each Redis connection stay in order.
+   *
+   * @param whyInterrupted - see `Interruptions.watch`. The request is not sent after an interruption.
    */
   #submit<Result>(
     request: (id: SubmittedOperation['id']) => SubmittedOperation,
+    whyInterrupted: () => string | null,
     done: (result: Result | Failure) => void,
   ): void {
     if (this.#closed) return done({ type: 'failure', code: 'CLOSED', message: 'this server is stopping' })
     if (this.cutOff !== null) return done(tryAgainFailure(this.cutOff))
     const submitTo = (client: ClientEngine) => {
-      if (this.cutOff !== null) return done(tryAgainFailure(this.cutOff))
+      const refusal = this.cutOff ?? whyInterrupted()
+      if (refusal !== null) return done(tryAgainFailure(refusal))
       const operation = request(client.newId())
       client.submit(operation, {
         done: (result) => done(result as Result),
-        failed: (error) => done(failureOf(error, operation, this.cutOff)),
+        failed: (error) => done(failureOf(error, operation, whyInterrupted())),
       })
     }
     this.#client ??= this.#openClient()
@@ -290,6 +302,7 @@ export class ProxyRedisStore implements RedisStore {
       if (!(await client.start(transport, CONNECT_TIMEOUT_MS)))
         throw new Error('this server has not reported any chain')
       this.#startedClient = client
+      this.interruptions.addForwarder(client)
       return client
     } catch (error) {
       await client.close()
@@ -321,13 +334,14 @@ function destinationOf(
  * client. A temporary error tells the client to retry later, unless the request is a write that may have been
  * applied.
  *
- * @param cutOff - the reason why this server is cut off, or null.
+ * @param interruption - the pause or cut of this server that has ended the request, or null.
  */
-function failureOf(error: StoreError, operation: SubmittedOperation, cutOff: string | null): Failure {
+function failureOf(error: StoreError, operation: SubmittedOperation, interruption: string | null): Failure {
   const { code, outcome } = error
   // A read has no effect, so it may always be tried again.
   const isDefinite = outcome === 'definite' || operation.type === 'read'
-  if (cutOff !== null) return isDefinite ? tryAgainFailure(cutOff) : uncertainWriteFailure(cutOff)
+  if (interruption !== null)
+    return isDefinite ? tryAgainFailure(interruption) : uncertainWriteFailure(interruption)
   // Pass WRONG_CHAIN on unchanged for a scan. The scan chooses which chains to read, so it must learn that
   // slots have moved.
   if (code === 'WRONG_CHAIN' && operation.type === 'read' && operation.command.type === 'scan')

@@ -17,6 +17,7 @@ import type { Address } from '../../../protocol/transport.ts'
 import type { ClientActivity } from '../../data/activity/activity.ts'
 import type { LocalCalls } from '../../data/clients/local-calls.ts'
 import type { ClusterView } from '../../data/cluster-view.ts'
+import type { Interruptions } from '../../data/health/interruptions.ts'
 import type { ServerBroadcast } from '../../data/network/broadcast.ts'
 import type { ClientWorkScheduler } from '../../data/scheduler.ts'
 
@@ -25,7 +26,7 @@ export type WriteCallback = (result: WriteResult | Failure) => void
 
 /**
  * A lane: the queue of ordered writes of one Redis connection. The writes are applied in the order of the
- * calls to `write`.
+ * calls to `write`. After a pause or a cut of this server (`Interruptions`), a lane refuses all writes.
  */
 export interface WriteLane {
   /** True if a write to this chain may be sent now, while earlier writes are still in flight. */
@@ -99,8 +100,8 @@ export interface RedisStore {
   readonly peers: RedisPeerLinks
   /** The reason why this server is cut off, or null. While there is one, every request fails at once. */
   readonly cutOff: string | null
-  /** Called when the server has become cut off, after all waiting requests have failed. */
-  onCutOff: () => void
+  /** Reports long pauses and cuts of this server. Each fails all requests that wait. */
+  readonly interruptions: Pick<Interruptions, 'listen' | 'watch' | 'addForwarder'>
   /**
    * Returns the number of committed keys in this server's replica of the chain, or null if it is not known.
    */

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { asEpoch, asKey } from '../../../protocol/ids.ts'
 import { REPLICATION_PROTOCOLS } from '../../../protocol/replication.ts'
@@ -32,4 +32,29 @@ test('a caller that gets WRONG_CHAIN sees the new configuration in the map, even
   expect(answers).toEqual([
     { result: expect.objectContaining({ code: 'WRONG_CHAIN' }), chainsInMap: [newConfig] },
   ])
+})
+
+test('a held write does not go on after it has failed', () => {
+  const config = fakeChain({ chain: 'c0', servers: ['n1'] })
+  const view = new ClusterView(REPLICATION_PROTOCOLS.craq, '')
+  view.learnConfig(config)
+  const { scheduler, iterate } = handScheduler()
+  const resume = vi.fn()
+  const step = (event: ReplicaHostEvent) => {
+    if (event.type === 'write') calls.later(event.request, resume)
+  }
+  const replicas = new Map([[config.chain, { config, step } as ReplicaHost]])
+  const calls = new LocalCalls({
+    activity: { window: null },
+    replicas,
+    view,
+    health: { cutOff: null },
+    scheduler,
+  })
+  const done = vi.fn()
+  calls.write(config.chain, { type: 'increment', key: asKey('k'), by: 1 }, done)
+  calls.failWaiting('n1 was paused')
+  iterate()
+  expect(done).toHaveBeenCalledWith(expect.objectContaining({ code: 'CONNECTION_LOST' }))
+  expect(resume).not.toHaveBeenCalled()
 })

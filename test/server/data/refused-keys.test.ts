@@ -61,6 +61,7 @@ async function listenForHttp(server: DataServer): Promise<string> {
       query: search.slice(1),
       markAuthenticated: () => {},
       exemptFromLimit: () => {},
+      whyEnding: () => null,
     }
     void api.answer(request, response, target, async () => UNRESTRICTED_PRINCIPAL)
   })

@@ -53,6 +53,7 @@ function twoServers() {
     id: N1,
     options: { onWorkSign: () => {}, workSignCarrier: { replacesUsualLinks: true, send } },
     replicas: { incarnation },
+    interruptions: { noticePause: () => {} },
     probedServers: () => [N2],
   } as unknown as DataServerForWorkSigns)
   work.onTick()

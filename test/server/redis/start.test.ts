@@ -36,7 +36,7 @@ test('the Redis listener opens only when the chains of all slots are known', asy
     changes: noop,
     peers: NO_PEERS,
     cutOff: null,
-    onCutOff: noop,
+    interruptions: { listen: noop, watch: () => () => null, addForwarder: noop },
     keyCount: () => null,
     committed: () => 0,
   }

@@ -15,6 +15,18 @@ export const BREAKABLE_HEALTH_RULES = {
     rule: 'a server that is cut off refuses its clients',
     mutant: { change: () => null, noticed: { story: 'a server that is cut off' } },
   },
+  'pause-unnoticed': {
+    rule: 'a server that was paused begins no write that has waited for it',
+    mutant: { change: () => null, noticed: { story: 'a server that wakes undoes no newer write' } },
+  },
+  'queued-connection-survives-pause': {
+    rule: 'a server that was paused also closes the connections that the kernel has queued',
+    mutant: { change: () => 0, noticed: { story: 'a server that wakes undoes no newer write' } },
+  },
+  'busy-counts-as-paused': {
+    rule: 'a server that uses CPU time does not count as paused',
+    mutant: { change: () => true, noticed: { story: 'a busy server keeps its Redis connections' } },
+  },
   'no-deadline': {
     rule: 'a request of the Redis listener fails if it gets no answer',
     mutant: { change: () => Number.POSITIVE_INFINITY, noticed: { story: 'a request that gets no answer' } },

@@ -11,6 +11,7 @@ import { createProgramRunner } from '../../../server/redis/programs/program.ts'
 import { SharedProgramServices } from '../../../server/redis/programs/program-services.ts'
 import { LocalRedisStore } from '../../../server/redis/routing/local-store.ts'
 import { ProxyRedisStore } from '../../../server/redis/routing/proxy-store.ts'
+import { AcceptQueueMark } from '../../../transport/accept-queue.ts'
 import type { SimProcessAndNetwork } from '../control/session-environment.ts'
 import { SimIncarnation } from '../control/session-environment.ts'
 import { SimTransport } from '../kernel/transport.ts'
@@ -85,15 +86,22 @@ function listen(
     onBug: new SimIncarnation(processAndNetwork).onBug,
   })
   listener.port = SIM_REDIS_PORT
-  for (const port of [SIM_REDIS_PORT, SIM_REDIS_REPLICA_PORT])
+  for (const port of [SIM_REDIS_PORT, SIM_REDIS_REPLICA_PORT]) {
+    const acceptQueue = new AcceptQueueMark(environment)
+    server.interruptions.listen(() => acceptQueue.mark())
     network.listen(process, `${port}`, (endpoint) => {
       const socket = new SimRedisServerSocket(endpoint, environment.nextIteration)
       return {
-        onOpen: () => listener.accept(socket, port === SIM_REDIS_REPLICA_PORT),
+        onOpen: () => {
+          const wasQueued = acceptQueue.onAccepted()
+          if (wasQueued) socket.destroy()
+          else listener.accept(socket, port === SIM_REDIS_REPLICA_PORT)
+        },
         onReceive: (payload) => socket.onReceive(payload),
         onDown: () => socket.onDown(),
       }
     })
+  }
 }
 
 /**
