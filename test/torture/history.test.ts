@@ -2,14 +2,18 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
+import { asChainId } from '../../protocol/ids.ts'
 import { parseHistoryInAnyFormat } from '../../workbench/sim/checker/formats/parse-history.ts'
 import type { HistoryEvent } from '../../workbench/sim/checker/operations.ts'
 import { eventsToOperations, HistoryRecorder } from '../../workbench/sim/client/history-recorder.ts'
+import { WorkloadKeyGroupPool } from '../../workbench/sim/client/key-groups.ts'
+import { Rng } from '../../workbench/sim/kernel/rng.ts'
 import { writeHistoryFile } from '../../workbench/sim/write-history.ts'
 import { checkHistory, failedOrUnknownPartitions } from './checker.ts'
 import { computeFaultImpact } from './fault-impact.ts'
 import { eventsForOperations, writeVerdictPage } from './history-file.ts'
+import { RecordingClient } from './recording-client.ts'
 
 const STOPPED_CLOCK = { nowUs: 7 }
 
@@ -48,6 +52,37 @@ describe('the recorder', () => {
       { process: 'timed out', return: Number.POSITIVE_INFINITY },
       { process: 'still waiting', return: Number.POSITIVE_INFINITY },
     ])
+  })
+
+  test('gets each try of a repeated write, and the checker lets an unanswered try take effect late', async () => {
+    const history = new HistoryRecorder(STOPPED_CLOCK)
+    const perform = vi.fn(async () => {
+      void client.stop()
+      return {}
+    })
+    perform.mockRejectedValueOnce(new Error('NO_REPLY'))
+    const driver = {
+      repeatsWrites: true,
+      isReady: () => true,
+      draw: () => ({ input: { f: 'put', key: 'x', value: 'granted' } as const }),
+      perform,
+      isDefinite: () => false,
+      close: async () => {},
+    }
+    const groups = new WorkloadKeyGroupPool([asChainId('c0')])
+    const client = new RecordingClient('a', driver, { history, groups, rng: new Rng(1), pauseMsMax: 0 })
+    client.start()
+    await expect.poll(() => history.counts).toEqual({ ok: 1, failed: 0, unknown: 1 })
+    expect(client.repeatCount).toBe(1)
+
+    const revokeAndReadGranted = () => {
+      history.ok(history.invoke('b', { f: 'put', key: 'x', value: 'revoked' }), {})
+      history.ok(history.invoke('b', { f: 'get', key: 'x' }), { found: { value: 'granted' } })
+      return verdictOf(history.events)
+    }
+    expect((await revokeAndReadGranted()).conclusion).toBe('linearizable')
+    // Only one try was unanswered.
+    expect((await revokeAndReadGranted()).conclusion).toBe('not-linearizable')
   })
 
   test('gives events that survive being written to a history file and parsed again', () => {

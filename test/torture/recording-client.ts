@@ -7,6 +7,8 @@ import { isRead } from './fault-impact.ts'
 import type { PinnedReaderOptions } from './pinned-reader.ts'
 
 const AFTER_FAILURE_MS = 250
+/** Each write with an unknown outcome makes the check much slower, so a write is not repeated for ever. */
+const TRIES_MAX = 4
 
 export interface RecordedOperation {
   readonly input: KvInput
@@ -14,6 +16,8 @@ export interface RecordedOperation {
 
 /** One way to reach the store, such as a Redis library. */
 export interface Driver<Operation extends RecordedOperation> {
+  /** Whether a write with an unknown outcome is repeated. Each try is an operation of its own. Default: false. */
+  readonly repeatsWrites?: boolean
   isReady(): boolean
   /** @param value - a unique value, which no earlier write has used. */
   draw(rng: Rng, group: WorkloadKeyGroup, value: string): Operation
@@ -25,6 +29,8 @@ export interface Driver<Operation extends RecordedOperation> {
 
 export class RecordingClient<Operation extends RecordedOperation = RecordedOperation> {
   readonly driver: Driver<Operation>
+  /** The number of times that a write was repeated. */
+  repeatCount = 0
   readonly #name: string
   readonly #options: PinnedReaderOptions
   #ended: Promise<void> = Promise.resolve()
@@ -48,7 +54,7 @@ export class RecordingClient<Operation extends RecordedOperation = RecordedOpera
 
   /** Repeats a read until it is answered. @throws AbortError */
   async readUntilAnswered(read: Operation, signal: AbortSignal): Promise<void> {
-    while (!this.driver.isReady() || !(await this.#run(read, `${this.#name} again`)))
+    while (!this.driver.isReady() || (await this.#run(read, `${this.#name} again`)) !== 'ok')
       await sleep(AFTER_FAILURE_MS, undefined, { signal })
   }
 
@@ -59,25 +65,37 @@ export class RecordingClient<Operation extends RecordedOperation = RecordedOpera
       if (this.driver.isReady()) {
         const group = groups.of(rng.pick(groups.chains))
         const operation = this.driver.draw(rng, group, `${this.#name}.${count};`)
-        group.operations++
-        isDone = await this.#run(operation, this.#name)
-        if (!isDone && !isRead(operation)) group.unknown++
+        isDone = await this.#runOrRepeat(operation, group)
       }
       await sleep(isDone ? rng.fraction() * pauseMsMax : AFTER_FAILURE_MS)
     }
   }
 
-  /** @returns whether the operation was answered. */
-  async #run(operation: Operation, process: string): Promise<boolean> {
+  /** @returns whether the last try was answered. */
+  async #runOrRepeat(operation: Operation, group: WorkloadKeyGroup): Promise<boolean> {
+    for (let tries = 1; ; tries++) {
+      group.operations++
+      const end = await this.#run(operation, this.#name)
+      if (end !== 'ok' && !isRead(operation)) group.unknown++
+      if (end !== 'info' || !this.driver.repeatsWrites || tries === TRIES_MAX) return end === 'ok'
+      while (!this.driver.isReady() && !this.#stopped) await sleep(AFTER_FAILURE_MS)
+      if (this.#stopped) return false
+      this.repeatCount++
+    }
+  }
+
+  /** @returns the type of the event that has ended the operation. */
+  async #run(operation: Operation, process: string): Promise<'ok' | 'fail' | 'info'> {
     const { history } = this.#options
     const op = history.invoke(process, operation.input)
     try {
       history.ok(op, await this.driver.perform(operation))
-      return true
+      return 'ok'
     } catch (error) {
       const { message } = error as Error
-      history[isRead(operation) || this.driver.isDefinite(message) ? 'fail' : 'info'](op, message)
-      return false
+      const end = isRead(operation) || this.driver.isDefinite(message) ? 'fail' : 'info'
+      history[end](op, message)
+      return end
     }
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Connections of real Redis clients. They must not send a write again that got no answer, because it could
- * take effect twice. So that is turned off in each.
+ * Connections of real Redis clients. They must not send a write again that got no answer, because the history
+ * would lack that try. So that is turned off in each. A `RecordingClient` can repeat a write itself.
  */
 import { Cluster, Redis } from 'ioredis'
 import { createSentinel } from 'redis'

@@ -21,7 +21,7 @@ import { Backups } from './backups.ts'
 import { CachedCounter } from './cached-counter.ts'
 import { checkHistory } from './checker.ts'
 import { newHistory, timeUs } from './clock.ts'
-import { httpDriver, READING_DRIVERS } from './drivers.ts'
+import { httpDriver, READING_DRIVERS, redisDriver } from './drivers.ts'
 import { ExpiringKeys } from './expiring-keys.ts'
 import { computeFaultImpact } from './fault-impact.ts'
 import { afterWarmUp, formatUsage, growingQuantities, sampleUsage, type UsageSample } from './growth.ts'
@@ -198,6 +198,10 @@ async function suffer(
   const clientCount = () => load.clientCount
   const rounds = new Rounds({ targets, history, clientCount, quiet, rng: rng.fork('faults'), talk })
   const messages = new PublishedMessages(connectIoredis(login), login)
+  const repeating = load.add('ioredis-repeating', {
+    ...redisDriver(connectIoredis(login)),
+    repeatsWrites: true,
+  })
   load.add('http', httpDriver(cluster))
   for (const [name, open] of Object.entries(READING_DRIVERS)) load.add(name, await open(cluster))
   // The client with a cache follows no redirects, so it needs nodes that are proxies.
@@ -231,6 +235,7 @@ async function suffer(
     talk.say(
       `expiring keys: ${expiring.checked.present} read before their end, ${expiring.checked.absent} after it`,
     )
+    talk.say(`repeated Redis writes: ${repeating.repeatCount}`)
     const { acknowledged, checked, connections } = messages.counts
     talk.say(`messages: ${acknowledged} acknowledged, ${checked} checked at ${connections} connections`)
     problems.push(...messages.problems, ...(checked === 0 ? ['no message has arrived'] : []))

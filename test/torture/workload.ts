@@ -85,10 +85,11 @@ export class TortureWorkload {
   }
 
   /** Starts a further client. The workload closes its driver. */
-  add(name: string, driver: Driver<RecordedOperation>): void {
+  add(name: string, driver: Driver<RecordedOperation>): RecordingClient {
     const client = new RecordingClient(name, driver, this.#optionsOf(name))
     this.#recording.push(client)
     client.start()
+    return client
   }
 
   /** Number of the clients, without the readers that keep to one server. */
