@@ -33,6 +33,8 @@ export interface SimClusterShape {
    * an unknown outcome.
    */
   readonly plainClients: number
+  /** Whether all clients log in as one user, as the instances of an application do. */
+  readonly sharedUser: boolean
   /**
    * Number of clients that also pipeline writes: they send several without waiting for the answers. These
    * writes belong to a session, so they can be retried.
@@ -130,6 +132,7 @@ export const SMALL_CLUSTER_SHAPE: SimClusterShape = {
   sessionTimeoutMs: 2_000,
   thinkMs: [5, 50],
   plainClients: 0,
+  sharedUser: false,
   pipeliningClients: 0,
   cachingClients: 0,
   mirroringClients: 0,

@@ -364,6 +364,7 @@ export class SimCluster extends SimWorld {
       ...(this.shape.sites && { site: siteOfProcess(this.shape.sites, process.name) }),
       extend: this.#options.extend,
       trustsClients: hasCachesOrMirrors(this.shape) && this.shape.trustedCaches,
+      sharedUser: this.shape.sharedUser,
       hasSmallCopies: () => this.#hasSmallCopies,
       ...(this.groupObserver === null ? {} : { batchDelayMs: GROUP_FLUSH_DELAY_MS }),
       ...(makeHost === undefined ? {} : { makeHost }),

@@ -196,6 +196,7 @@ function drawShape(rng: Rng, options: SimulationOptions): SimClusterShape {
     sessionTimeoutMs: rng.pick([1000, 2000, 2000, 4000]),
     thinkMs: rng.pick([BUSY_THINK_MS, [10, 300], [20, 600], [50, 1500]] as const),
     plainClients: rng.pick([0, 0.25, 1]),
+    sharedUser: rng.fork('users').chance(0.5),
     pipeliningClients: rng.fork('pipelines').pick([0, 2]),
     cachingClients: rng.fork('caches').pick([0, 0, 0, 1]),
     mirroringClients: rng.fork('mirrors').pick([0, 0, 0, 0, 1, 3]),

@@ -107,11 +107,10 @@ interface SimDataServerOptions {
   readonly hasSmallCopies?: () => boolean
   /** Whether messages travel as encoded bytes, and not as objects. Default: false. */
   readonly codec?: boolean
-  /**
-   * If true, clients count as having the cluster's secret. If false (the default), each client is a separate
-   * ordinary user.
-   */
+  /** If true, clients count as having the cluster's secret. Default: false, so they are ordinary users. */
   readonly trustsClients?: boolean
+  /** If true, all ordinary clients are one user. Default: false, so each is a user of its own. */
+  readonly sharedUser?: boolean
   /** Whether another user sometimes tries to write with a client's session. Default: true. */
   readonly hasIntruder?: boolean
   readonly hooks?: ServerHooks
@@ -549,7 +548,8 @@ export class SimDataServer {
     // The intruder sends at the moment when it could do harm. Of two writes with one request number the first
     // wins, but of two `listen` requests the last wins.
     if (message.type !== 'listen') intrude()
-    deliver(client, message, isTrusted ? CLUSTER_MEMBER_PRINCIPAL : createSimUserPrincipal(client))
+    const user = this.#options.sharedUser ? 'application' : client
+    deliver(client, message, isTrusted ? CLUSTER_MEMBER_PRINCIPAL : createSimUserPrincipal(user))
     if (message.type === 'listen') intrude()
   }
 

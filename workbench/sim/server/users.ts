@@ -1,7 +1,4 @@
-/**
- * The users of a simulated data server. Each client is a separate user, and an intruder tries to use their
- * sessions.
- */
+/** The users of a simulated data server. An intruder tries to use the sessions of the others. */
 import type { Principal } from '../../../protocol/access.ts'
 import type { ClientToServerMessage } from '../../../protocol/client-messages.ts'
 import { asKey } from '../../../protocol/ids.ts'
