@@ -43,6 +43,7 @@ export function onConfig(replica: Replica, config: ChainConfig, out: ReplicaOutb
   out.note(
     `epoch ${config.epoch}: ${chainConfigSummary(config)}; this replica is ${describeChainRole(replica)}`,
   )
+  hooks.onRoleTaken(replica, out)
   // Before it answers anything, a new tail commits every entry that the old tail may have committed.
   // Mutant: new-tail-shows-first
   commitAtTail(replica, out)

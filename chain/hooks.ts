@@ -167,6 +167,8 @@ export interface ReplicaExtensionHooks<Replica> {
    * may lack those entries (see `leaving/`). Without extensions, false.
    */
   isOvertaken(replica: Replica, previous: PreviousConfigAndRole): boolean
+  /** Called when the replica has its role in a new epoch, before it commits anything in it. */
+  onRoleTaken(replica: Replica, out: ReplicaOutbox): void
   /** Called when the replica is ready for requests in the new epoch. */
   onConfig(replica: Replica, previous: PreviousConfigAndRole, out: ReplicaOutbox): void
   /** Called when the replica stops serving, before the core fails all waiting requests. */

@@ -84,9 +84,9 @@ export interface ChainConfig {
   /**
    * Records the last time that the chain continued with a log that may lack acknowledged writes. `epoch` is
    * when that happened, and `last` is where that log ended. If a joiner's log is from before `epoch` but
-   * newer than `last`, the joiner keeps its data aside.
+   * newer than `last`, the joiner keeps its data aside. `isReset` is set if an operator has chosen that log.
    */
-  readonly wentOnAlone?: { readonly epoch: Epoch; readonly last: LogPosition }
+  readonly wentOnAlone?: { readonly epoch: Epoch; readonly last: LogPosition; readonly isReset?: true }
   /**
    * The chain's latest histories, the oldest first, each with its first epoch (`history.ts`). The manager
    * sets it from protocol version 11 on.
@@ -212,6 +212,7 @@ export const chainConfigSchema: Schema<ChainConfig> = v.pipe(
       v.object({
         epoch: epochSchema,
         last: v.object({ epoch: epochSchema, seq: v.pipe(countSchema, v.transform(asSeq)) }),
+        isReset: v.exactOptional(v.literal(true)),
       }),
     ),
     histories: optionalIfValid(v.array(v.object({ since: epochSchema, id: countSchema }))),

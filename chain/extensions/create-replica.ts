@@ -83,7 +83,7 @@ import { onScrubMessage, onScrubTick, readRangeIfAtPosition, runScrub } from './
 import { newScrubState } from './scrub/scrub-state.ts'
 import { newClientSessionsState } from './sessions/session-state.ts'
 import { redirectParkedReads, retryOrRedirectParkedReads, timeOutParkedReads } from './slots/parked-reads.ts'
-import { raiseVersionsToFloor } from './slots/raise-versions.ts'
+import { raiseVersionsAfterReset, raiseVersionsToFloor } from './slots/raise-versions.ts'
 import { flushMovedSlots, markSlotMoveDurableIfFlushed } from './slots/slot-durability.ts'
 import { admitReadIfSlotOwner } from './slots/slot-owner.ts'
 import { updateSlotMoveProgress, withSlotMoveProgress } from './slots/slot-progress.ts'
@@ -406,6 +406,8 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
   // Hooks for changes of the chain's configuration.
 
   isOvertaken: isOvertakenHead,
+
+  onRoleTaken: (replica, out) => runUnlessDamaged(replica, out, raiseVersionsAfterReset),
 
   onConfig(replica, previous, out) {
     // A new head does not know when a client session sent its last request. It must rely on the time marks

@@ -43,6 +43,7 @@ export const PLAIN_CRAQ_HOOKS: ReplicaExtensionHooks<Replica> = {
   extendReport: (_replica, report) => report,
 
   isOvertaken: () => false,
+  onRoleTaken: doNothing,
   onConfig: doNothing,
   onStopServing: doNothing,
 }

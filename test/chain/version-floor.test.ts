@@ -91,3 +91,18 @@ test('versions rise no further than they must, so that moves of slots do not tak
   expect(replica.log.last + 1 + shiftAbove(replica, 100)).toBe(101)
   expect(shiftAbove(replica, 1)).toBe(0)
 })
+
+test.each([
+  { after: 'a reset', reset: { isReset: true } as const, version: FLOOR + 2 },
+  { after: 'a member has gone on alone', reset: {}, version: 1 },
+])(
+  'VersionsOnlyGrow: after $after, a value that was dirty has the version $version',
+  ({ reset, version }) => {
+    const head = new LoneHead()
+    head.write(PUT)
+    const wentOnAlone = { epoch: asEpoch(2), last: head.replica.log.lastPosition, ...reset }
+    head.configure({ ...RAISED, wentOnAlone })
+    head.commit()
+    expect(head.store.get(PUT.key)).toMatchObject({ value: PUT.value, version })
+  },
+)

@@ -1,3 +1,4 @@
+import { isReservedKey } from '../../../protocol/collections.ts'
 import { mayGoBackToRelease05 } from '../../../protocol/release-0-5.ts'
 import type { ReplicaOutbox } from '../../events.ts'
 import { isServingHead, type Replica } from '../../state.ts'
@@ -26,4 +27,26 @@ export function raiseVersionsToFloor(replica: Replica, out: ReplicaOutbox): void
   appendAtHead(replica, { origin: null, writes: [], sessions: null }, out)
   appendSlotMoveState(replica, { ...state, shift: shiftAbove(replica, floor) }, [], out)
   out.note(`gives new writes versions above ${floor}`)
+}
+
+/**
+ * Raises the versions at the server that a chain was reset to, and writes its dirty values again, so that
+ * they get new versions, too. Their old ones may have named other values:
+ * 1. The head n1 logs a write with version 8, and is cut off.
+ * 2. The next head gives version 8 to another value, which a client reads.
+ * 3. The chain is reset to n1, which commits its entry. The client's `ifVersion: 8` would match.
+ * Dropping the dirty entries would lose more writes, because most of them were acknowledged.
+ *
+ * @throws {DamagedRowError} the row that holds the shift is damaged.
+ */
+export function raiseVersionsAfterReset(replica: Replica, out: ReplicaOutbox): void {
+  const { config, log } = replica
+  if (!config?.wentOnAlone?.isReset || log.commit.epoch >= config.wentOnAlone.epoch) return
+  const lastBefore = log.last
+  raiseVersionsToFloor(replica, out)
+  if (log.last === lastBefore) return
+  const writes = [...log.dirtyKeys()].flatMap((key) => log.newestDirtyVersion(key)?.write ?? [])
+  for (const write of writes)
+    if (write.value !== null && !isReservedKey(write.key))
+      appendAtHead(replica, { origin: null, writes: [write], sessions: null }, out)
 }

@@ -86,7 +86,9 @@ function resetToServer(
   const hasAllWrites = config?.members.some(
     (member) => member.serving && member.server === target.server && isMemberAlive(view, member),
   )
-  const wentOnAlone = hasAllWrites ? config?.wentOnAlone : { epoch, last: lastEntryOf(held) }
+  const wentOnAlone = hasAllWrites
+    ? config?.wentOnAlone
+    : ({ epoch, last: lastEntryOf(held), isReset: true } as const)
   return {
     config: {
       chain,
