@@ -22,6 +22,8 @@ export const INVARIANTS = {
     'a strong read shows a key that is past its time only if the head has found it alive, and hides none by a clock',
   TrimUnseen: 'the background steps that finish a trim change nothing that a reader can see',
   ExactlyOnce: 'a request of a client session takes effect at most once, and a retry gets the first result',
+  SessionIdsUnique: 'a chain never gives out the id of a client session again, not even after a reset',
+  VersionsOnlyGrow: 'a new write gets a higher version than its chain has ever committed, also after a reset',
   WriteOrder: 'writes of one client to one key take effect in the order of their calls',
   MessageOrder: 'all servers deliver published messages in one order, and none leaves one out unnoticed',
   OneOwner: 'a slot belongs to exactly one chain, and no other chain serves it',

@@ -29,7 +29,7 @@ import { LAST_FIT_MEMBER_STORIES } from '../workbench/sim/failures/last-fit-memb
 import { NARROW_LINK_STORIES } from '../workbench/sim/failures/narrow-link-stories.ts'
 import { NETWORK_STORIES } from '../workbench/sim/failures/network-stories.ts'
 import { PAUSE_STORIES } from '../workbench/sim/failures/pause-stories.ts'
-import { restoreStories } from '../workbench/sim/failures/restore-stories.ts'
+import { restoreStories, SET_BACK_STORIES } from '../workbench/sim/failures/restore-stories.ts'
 import { SCRUB_STORIES } from '../workbench/sim/failures/scrub-stories.ts'
 import { SLOWNESS_STORIES } from '../workbench/sim/failures/slowness-stories.ts'
 import { LEADER_STORIES } from '../workbench/sim/leader-stories.ts'
@@ -59,6 +59,7 @@ const stories = [
   PAUSE_STORIES,
   SLOWNESS_STORIES,
   restoreStories('craq'),
+  SET_BACK_STORIES,
   DAMAGE_STORIES,
   SCRUB_STORIES,
   DIFFERING_KEY_STORIES,

@@ -3,7 +3,8 @@ import { rebuildsDamagedMembers } from '../../protocol/replication.ts'
 import { SLOT_COUNT, slotOfKey } from '../../protocol/slots.ts'
 import type { SimCluster } from './cluster.ts'
 import { replaceCoordinator } from './control/replace-coordinator.ts'
-import { type SetBackNodeFault, SetBackNodeScenario, type SetBackNodeTools } from './faults/set-back-node.ts'
+import { beginReset, type ResetFault, type ResetTools } from './faults/reset.ts'
+import { type ScenarioTools, type SetBackNodeFault, SetBackNodeScenario } from './faults/set-back-node.ts'
 import { ForeignSimCluster } from './foreign-cluster.ts'
 import type { MessageFaultRates } from './kernel/transport.ts'
 import { ReserveChecker } from './rules/reserve.ts'
@@ -77,11 +78,12 @@ export function createClusterFaults(cluster: SimCluster) {
       return added.name
     },
     ...createOperatorCommands(cluster),
-    override: (chain: string) => override(cluster, chain),
+    /** Begins the scenario in which a chain goes on from a server that lacks acknowledged writes. */
+    beginReset: (tools: ResetTools, fault: ResetFault) => beginReset(cluster, tools, fault),
     backUpCoordinators: () => backUpCoordinators(cluster),
     wipeCoordinators: () => wipeCoordinators(cluster),
     /** Begins the scenario in which one node is restored from an old backup. */
-    setBackNode: (tools: SetBackNodeTools, fault: SetBackNodeFault) =>
+    setBackNode: (tools: ScenarioTools, fault: SetBackNodeFault) =>
       new SetBackNodeScenario(cluster, tools, fault, (except) => backUpCoordinators(cluster, except)).begin(),
     /** Gives our coordinators' addresses to another cluster, which then answers the data servers. */
     giveAddressesAway: (): void => {
@@ -198,31 +200,6 @@ function newestConfigOnServers({ servers }: SimCluster, chain: string): ChainCon
     ])
     .filter((one) => one.chain === chain)
   return all.reduce<ChainConfig | null>((best, one) => (one.epoch > (best?.epoch ?? 0) ? one : best), null)
-}
-
-/**
- * Resets a dead chain: forces it to restart from the running server that has the newest data. As with the
- * real manager, this is refused while a serving member of the chain is alive.
- *
- * @returns whether the chain was reset.
- */
-function override(cluster: SimCluster, chain: string): boolean {
-  const config = cluster.observer.tree.config(chain)
-  if (config === null) return false
-  const isUp = (name: string) => cluster.process(name)?.alive === true
-  if (config.members.some(({ server, serving }) => serving && isUp(server))) return false
-  const candidates = cluster.servers
-    .filter(({ name }) => isUp(name))
-    .flatMap((server) => {
-      const last = server.replicas?.get(config.chain)?.log.last
-      return last === undefined ? [] : [{ server, last }]
-    })
-    .sort((a, b) => b.last - a.last)
-  const best = candidates[0]?.server
-  if (best === undefined) return false
-  cluster.observer.onResetOrdered(chain)
-  cluster.operator.reset(config, best.name)
-  return true
 }
 
 /**

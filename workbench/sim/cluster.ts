@@ -18,6 +18,7 @@ import {
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import { AbdObserver } from './abd-observer.ts'
 import { SIM_VALUE_BYTES_MAX } from './client/boundary-values.ts'
+import { describeReset, type ResetInHistory } from './client/history-after-reset.ts'
 import { HistoryRecorder } from './client/history-recorder.ts'
 import { WorkloadKeyGroupPool } from './client/key-groups.ts'
 import type { PipelinedWriteWorkload } from './client/pipelined-write-workload.ts'
@@ -202,6 +203,8 @@ export class SimCluster extends SimWorld {
   readonly pluggableClients: PluggableSimClient[] = []
   readonly operator: SimOperator
   readonly history: HistoryRecorder
+  /** The points of `history` at which a chain was reset. */
+  readonly resets: ResetInHistory[] = []
   /** The groups of keys that the workloads use. `groupObserver` is about groups of replicas instead. */
   readonly groups: WorkloadKeyGroupPool
   readonly atlas: FaultAtlas = new FaultAtlas(this)
@@ -218,8 +221,8 @@ export class SimCluster extends SimWorld {
   /** Whether snapshots and slot moves still copy only a few rows at a time (see `waitWithSmallCopies`). */
   #hasSmallCopies = true
   /** The committed writes, against which weak reads are checked. */
-  readonly #committedWrites = new CommittedWritesByKey((chain, seq) =>
-    (this.groupObserver ?? this.observer.chains).committed(chain).at(seq),
+  readonly #committedWrites = new CommittedWritesByKey((chain) =>
+    (this.groupObserver ?? this.observer.chains).committed(chain),
   )
   /**
    * The range of times after a write is sent in which its entry is likely to be dirty. It ends when the entry
@@ -254,6 +257,8 @@ export class SimCluster extends SimWorld {
       durability,
       leasesHold: options.leasesHold ?? true,
     })
+    this.observer.chains.onReset = (survivor) =>
+      this.resets.push(describeReset(this.history, this.groups, this.observer.chains, survivor))
     this.groupObserver = this.#createGroupObserver()
     for (let i = 0; i < shape.servers; i++) this.addServer()
     this.history = new HistoryRecorder(this.scheduler)
@@ -438,6 +443,7 @@ export class SimCluster extends SimWorld {
         ...(this.#clientPipelines(index) && { sessionWindowMax: 2 * SESSION_RESULTS_MAX }),
       },
       mayLoseMessages: index % 3 === 2, // every third client expects losses, as over NATS
+      isOfRelease05: index % 4 === 1,
       caches: this.#clientHasCache(index),
       mirroredPrefix: this.#mirroredPrefix(index),
       lostRecalls,

@@ -2,6 +2,7 @@ import { checkLinearizability } from './checker/check.ts'
 import { keyValueModel } from './checker/models/key-value.ts'
 import type { HistoryOperation } from './checker/operations.ts'
 import { combineVerdicts, type LinearizabilityVerdict } from './checker/verdict.ts'
+import { splitHistoryAtResets } from './client/history-after-reset.ts'
 import { eventsToOperations, type HistoryRecorder } from './client/history-recorder.ts'
 import type { SimCluster } from './cluster.ts'
 import { checkNoLeakedCollectionParts } from './rules/collection-parts.ts'
@@ -48,7 +49,10 @@ export async function stopClientsAndRunFinalChecks(cluster: SimCluster): Promise
   const { workloads, groups: keyGroups } = cluster
   let finishedReaders = 0
   workloads.forEach((workload, i) => {
-    const ownGroups = keyGroups.all.filter((_, index) => index % workloads.length === i)
+    // After a reset, the mirror of any client might still have a lost write of any key.
+    const ownGroups = keyGroups.all.filter(
+      (_, index) => cluster.resets.length > 0 || index % workloads.length === i,
+    )
     workload.readAll(ownGroups, () => {
       finishedReaders++
     })
@@ -120,7 +124,11 @@ function describeChains(cluster: SimCluster): string {
 /** Fails the run if the history of the store's clients is not linearizable. Null if it has failed before. */
 export function checkKvClientHistory(cluster: SimCluster): LinearizabilityVerdict | null {
   if (cluster.failure !== null) return null
-  return failIfNotLinearizable(cluster, 'keys', checkKeyGroups(eventsToOperations(cluster.history.events)))
+  return failIfNotLinearizable(
+    cluster,
+    'keys',
+    checkKeyGroups(splitHistoryAtResets(cluster.history.events, cluster.resets)),
+  )
 }
 
 /** Fails the run if the history of the znode clients is not linearizable. Null if it has failed before. */
@@ -138,8 +146,8 @@ export function checkZnodeClientHistory(
 }
 
 /** Checks each key group with its own search limit, so that one group cannot use up the limit of all. */
-function checkKeyGroups(operations: readonly HistoryOperation[]): LinearizabilityVerdict {
-  const groups = keyValueModel.partition(operations)
+function checkKeyGroups(histories: readonly HistoryOperation[][]): LinearizabilityVerdict {
+  const groups = histories.flatMap((operations) => keyValueModel.partition(operations))
   return combineVerdicts(
     'transactions',
     groups.map((group) =>

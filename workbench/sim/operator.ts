@@ -9,6 +9,7 @@ import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { asChainId } from '../../protocol/ids.ts'
 import type { ServerDrainMode } from '../../protocol/orders.ts'
 import type { SlotRange } from '../../protocol/slots.ts'
+import { nextFloor } from '../../protocol/version-floor.ts'
 import {
   BALANCE_ORDER_PATH,
   chainResetOrderPath,
@@ -121,6 +122,13 @@ export class SimOperator {
     const path = chainResetOrderPath(config.chain)
     const order = JSON.stringify({ server, incarnation: null })
     this.#tryOnce((session) => session.create(path, order))
+  }
+
+  /** Raises the versions of all chains to the time, as a restore does. It is tried once. */
+  raiseVersions(): void {
+    const versionFloor = nextFloor({ wallMs: this.process.wallMs(), previous: 0 })
+    if (!this.#isRecovering)
+      this.#tryOnce((session) => changeClusterOptions(session, () => ({ versionFloor })))
   }
 
   /** Sends a request, and gives up if the coordinators refuse it or cannot be reached. */

@@ -170,6 +170,18 @@ export const SIMULATION_PROFILES = {
       { faults: ['node-set-back'] },
     ],
   },
+  /** A chain goes on from a server that lacks acknowledged writes, and its clients keep running. */
+  resets: {
+    shape: { ...ONE_CHAIN, replicationFactor: 3, sharedUser: true, plainClients: 0.25 },
+    faultSeconds: 4,
+    faultsPerSecond: 2,
+    variants: [
+      { faults: ['override'] },
+      { faults: ['override', 'client-crash', 'link-break'] },
+      { shape: MIRRORS, faults: ['override'] },
+      { shape: { ...CACHES, mirroringClients: 1 }, faults: ['override', 'client-pause'] },
+    ],
+  },
   /** Raft's followers read under leases, while leaders change, lease holders fail and clocks go wrong. */
   'quorum-leases': {
     shape: { ...ONE_CHAIN, replicationFactor: 3, hashes: true },

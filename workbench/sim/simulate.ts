@@ -120,10 +120,10 @@ export async function simulate(given: SimulationOptions): Promise<SimulationResu
     if (!(error instanceof GuaranteeSuspended)) throw error
     cluster.trace.add(cluster.scheduler.nowUs, 'nemesis', `the run ends early: ${error.message}`)
   })
-  const { leasesHold, writesStay } = guaranteesUnderFaultPlan(plan)
+  const isCheckable = guaranteesUnderFaultPlan(plan).leasesHold && !plan.kinds.includes('lossy-power-cut')
   // The coordinators' history is always checked, even if the store's guarantees do not apply in this run.
   const verdicts = [
-    leasesHold && writesStay ? checkKvClientHistory(cluster) : null,
+    isCheckable ? checkKvClientHistory(cluster) : null,
     checkZnodeClientHistory(cluster, znodes.history),
   ]
   return resultOf(cluster, plan, faultProgress, verdicts, znodes, redis?.check(plan) ?? null)
@@ -148,6 +148,8 @@ function createCluster(
       // Pipelining clients check the order of their writes by comparing versions, which works only if no
       // write is lost. So a run in which faults may lose writes has no pipelining clients.
       pipeliningClients: writesStay ? shape.pipeliningClients : 0,
+      // The history after a reset begins with the plain values that were kept.
+      hashes: shape.hashes && !plan.kinds.includes('override'),
       znodeClients: treeStays ? shape.znodeClients : 0,
     },
     environment: plan.environment,
@@ -361,6 +363,9 @@ const drawZnodeClients = (rng: Rng) => ({
   ] as const),
 })
 
+/** Share of the large runs without Redis clients that may have resets. About half of them turn resets off. */
+const RESET_SHARE = 0.4
+
 function drawPlan(
   rng: Rng,
   shape: SimClusterShape,
@@ -374,6 +379,8 @@ function drawPlan(
   const hasBusyClients = shape.thinkMs === BUSY_THINK_MS && shape.clients > 0
   const seconds =
     options.faultSeconds ?? (hasBusyClients ? usualSeconds / BUSY_RUN_DURATION_DIVISOR : usualSeconds)
+  const isOrdinary = options.faults === undefined && !isClusterSpecified(options) && shape.servers > 0
+  const mayReset = isOrdinary && redisClients === 0 && rng.fork('resets').chance(RESET_SHARE)
   const generatorOptions = {
     seed: options.seed,
     durationMs: seconds * 1000,
@@ -386,6 +393,7 @@ function drawPlan(
     faultsPerSecond: options.faultsPerSecond,
     everyKind: options.faultsPerSecond !== undefined,
     ...supportedKinds(options),
+    ...(mayReset && { kinds: [...DEFAULT_FAULT_KINDS, 'override' as const] }),
   }
   // A cluster without data servers is an election storm (`drawStormShape`).
   const generatePlan = shape.servers === 0 ? generateElectionStormPlan : generateFaultPlan
@@ -401,12 +409,15 @@ function supportedKinds({ faults, replication = 'craq' }: SimulationOptions): {
     ...(supportsFeature(REPLICATION_PROTOCOLS[replication], 'slot-moves') ? [] : SLOT_MOVE_FAULT_KINDS),
     ...(hasFixedMembers(replication) ? MEMBERSHIP_FAULT_KINDS : []),
     ...(rebuildsDamagedMembers(replication) ? [] : ['lost-files', 'node-set-back']),
-    // A lossy power cut loses the newest committed entries. Only the observer of chains can handle that.
-    ...(replication === 'craq' || replication === 'chain' ? [] : ['lossy-power-cut']),
+    // These faults lose the newest committed entries. Only the observer of chains can handle that.
+    ...(replication === 'craq' || replication === 'chain' ? [] : ['lossy-power-cut', 'override']),
   ]
   if (unsupported.length === 0) return faults === undefined ? {} : { kinds: faults }
   return { kinds: (faults ?? DEFAULT_FAULT_KINDS).filter((kind) => !unsupported.includes(kind)) }
 }
+
+/** Share of the runs whose versions jump to 16 digits, at some time in the first half of the faults. */
+const RAISED_VERSIONS_SHARE = 0.3
 
 type FaultProgress = { -readonly [Field in 'faultsDone' | 'faultsFromSeconds']: SimulationResult[Field] }
 
@@ -431,6 +442,9 @@ async function runPhases(
   const expiryWorkload = redis === null ? startExpiryWorkload(cluster, plan) : null
   const beganUs = cluster.scheduler.nowUs
   nemesis.begin()
+  const floorRng = new Rng(plan.seed).fork('floor')
+  if (cluster.shape.servers > 0 && floorRng.chance(RAISED_VERSIONS_SHARE))
+    cluster.scheduler.after(floorRng.below(plan.durationMs * 500), () => cluster.operator.raiseVersions())
   redis?.onBegun()
   faultProgress.faultsFromSeconds = beganUs / 1e6
   try {

@@ -41,7 +41,9 @@ export function openSession(
   { owner, randomSessionId }: Opener,
   { seq, version }: { readonly seq: Seq; readonly version: Seq },
 ): SessionOpening {
+  // Mutant: session-id-not-random
   const isRandom = randomSessionId !== undefined && store.results(randomSessionId) === null
+  // Mutant: session-id-is-seq
   const id = isRandom ? randomSessionId : asSessionId(version)
   return {
     sessions: {

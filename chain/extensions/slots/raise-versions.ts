@@ -15,6 +15,7 @@ import { shiftAbove, versionOfLastEntry } from './version-shift.ts'
  *
  * @throws {DamagedRowError} the row that holds the shift is damaged.
  */
+// Mutant: versions-below-floor
 export function raiseVersionsToFloor(replica: Replica, out: ReplicaOutbox): void {
   const { config } = replica
   if (config?.versionFloor === undefined || !isServingHead(replica)) return
@@ -46,6 +47,7 @@ export function raiseVersionsAfterReset(replica: Replica, out: ReplicaOutbox): v
   raiseVersionsToFloor(replica, out)
   if (log.last === lastBefore) return
   const writes = [...log.dirtyKeys()].flatMap((key) => log.newestDirtyVersion(key)?.write ?? [])
+  // Mutant: reset-keeps-dirty-versions
   for (const write of writes)
     if (write.value !== null && !isReservedKey(write.key))
       appendAtHead(replica, { origin: null, writes: [write], sessions: null }, out)

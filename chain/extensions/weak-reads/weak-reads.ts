@@ -145,6 +145,7 @@ function visibleDirtyVersion(
   // fewer dirty versions.
   while ((versions[count]?.version ?? Number.POSITIVE_INFINITY) <= atLeast) count++
   const visible = versions[count - 1]
+  // Mutant: dirty-value-has-version
   return visible === undefined ? null : { ...visible, version: NO_SEQ }
 }
 

@@ -19,6 +19,7 @@ export function withNewHistoryIfDue(proposal: ChainConfigProposal, newId: () => 
  * Raises the chain's floor of versions to the time if the proposal may lose acknowledged writes: it is a
  * reset, or a member goes on alone. An ordinary return after an outage changes nothing.
  */
+// Mutant: loss-keeps-floor
 export function withRaisedFloorIfDue(proposal: ChainConfigProposal, wallMs: number): ChainConfigProposal {
   const { config, step } = proposal
   if (step !== 'reset' && config.wentOnAlone?.epoch !== config.epoch) return proposal

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import type { OperationResult } from '../../../client/core/events.ts'
 import { type Change, Watch, watchWaitMs } from '../../../client/watch.ts'
-import { RESERVED_KEYS_START } from '../../../protocol/collections.ts'
+import { isReservedKey, RESERVED_KEYS_START } from '../../../protocol/collections.ts'
 import type {
   ChangefeedCommand,
   ChangefeedPage,
@@ -13,12 +13,22 @@ import { type Entry, entryVersion } from '../../../protocol/entry.ts'
 import { asChainId, asKey, type ChainId } from '../../../protocol/ids.ts'
 import { SLOT_COUNT } from '../../../protocol/slots.ts'
 import { SimCluster } from '../../../workbench/sim/cluster.ts'
-import type { SimClusterShape } from '../../../workbench/sim/cluster-shape.ts'
+import { createClusterFaults } from '../../../workbench/sim/cluster-faults.ts'
+import { FAULT_FREE_ENVIRONMENT, type SimClusterShape } from '../../../workbench/sim/cluster-shape.ts'
+import { Nemesis } from '../../../workbench/sim/faults/nemesis.ts'
 import { stopClientsAndRunFinalChecks } from '../../../workbench/sim/finish.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 
 const C0 = asChainId('c0')
 const [HEAD, MIDDLE, TAIL] = [0, 1, 2]
+const NO_FAULTS = {
+  seed: 1,
+  durationMs: 0,
+  clients: 0,
+  kinds: [],
+  environment: FAULT_FREE_ENVIRONMENT,
+  actions: [],
+}
 
 /** Starts a cluster whose clients read and write. A test that moves slots must set `slotsStay` to false. */
 async function startCluster(
@@ -176,6 +186,33 @@ test('a snapshot during writes, and the changes after it, add up to the committe
   expect(stateAfter(shown)).toEqual(stateAfter(committed))
 })
 
+test('a watch that has seen lost writes ends after a reset, and a new snapshot lacks them', async () => {
+  const cluster = await startCluster(/* seed */ 27)
+  const before = startWatch(cluster, { fromSeq: 1 })
+  await cluster.runForSeconds(1)
+  const fault = {
+    type: 'override',
+    chain: C0,
+    survivor: TAIL,
+    misses: 'crash',
+    absentMs: 5_000,
+    downMs: 10,
+  } as const
+  new Nemesis(createClusterFaults(cluster), NO_FAULTS).do({ kind: 'override', atMs: 0, fault })
+  expect(await cluster.until(() => cluster.resets.length > 0 && cluster.isWhole)).toBe(true)
+  const after = startWatch(cluster, { snapshot: true })
+  await stopClientsAndRunFinalChecks(cluster)
+  await cluster.runForSeconds(5)
+  expect(cluster.failure).toBeNull()
+  expect(before.outcome.error).toMatchObject({ code: 'POSITION_LOST' })
+  const committed = committedEntries(cluster).flatMap((entry) =>
+    entry.writes
+      .filter(({ key }) => !isReservedKey(key))
+      .map((write) => ({ ...write, seq: entryVersion(entry) })),
+  )
+  expect(stateAfter(after.shown)).toEqual(stateAfter(committed))
+})
+
 test('a watch from a trimmed position fails with POSITION_LOST, which suggests a snapshot', async () => {
   // The servers retain only 2 KB of entries in memory and on disk, so the first entry is soon trimmed.
   const cluster = await startCluster(/* seed */ 25, {
@@ -214,6 +251,7 @@ test.each([
       cluster.operator.moveSlots(to, [[0, SLOT_COUNT - 1]])
       await cluster.runForSeconds(1)
       expect(await cluster.until(() => cluster.areSlotMovesDone)).toBe(true)
+      if (to === 'c1') cluster.operator.raiseVersions() // the move back has versions of 16 digits
     }
     await stopClientsAndRunFinalChecks(cluster)
 
@@ -223,6 +261,7 @@ test.each([
     expect(cluster.failure).toBeNull()
     expect(all.outcome.error).toBeNull()
     expectOrderedPerKey(all.shown)
+    expect(all.shown.some(({ seq }) => seq > 1e15)).toBe(true)
 
     // A watch shows neither the copies that a move makes, nor reserved keys. It reports a change's version as
     // its `seq`, and the two differ once a chain has received slots.

@@ -120,21 +120,23 @@ describe('a simulated store', () => {
 describe('the checker of weak reads', () => {
   // The key is written at seq 1 and 3.
   const history = [entry(1), { ...entry(2), writes: [] }, entry(3)]
-  const checker = () =>
-    new WeakReadChecker('client', new CommittedWritesByKey((_, seq) => history[seq - 1] ?? null))
+  const log = { at: (seq: number) => history[seq - 1] ?? null, hasLostVersion: () => false }
+  const checker = () => new WeakReadChecker('client', new CommittedWritesByKey(() => log))
 
   interface Read {
     /** The seq at which the read was served. */
     readonly at: number
     /** The version that the read found, or null if the key was absent. */
     readonly version: number | null
+    /** The value's only byte, which is the seq of its write. Default: `version`. */
+    readonly value?: number
     /** False if the read may show uncommitted writes. Default: true. */
     readonly committed?: boolean
     /** The seq that the client has already seen. */
     readonly floor?: number
   }
 
-  const resultOf = ({ at, version, committed = true }: Read) =>
+  const resultOf = ({ at, version, value, committed = true }: Read) =>
     ({
       type: 'values',
       committed,
@@ -142,7 +144,11 @@ describe('the checker of weak reads', () => {
       values: [
         version === null
           ? null
-          : { value: new Uint8Array([version]), version: asSeq(version), expiresAtWallMs: NEVER_EXPIRES },
+          : {
+              value: Uint8Array.of(value ?? version),
+              version: asSeq(version),
+              expiresAtWallMs: NEVER_EXPIRES,
+            },
       ],
     }) as const
   const check = (read: Read) =>
@@ -152,23 +158,30 @@ describe('the checker of weak reads', () => {
     ['the first version', { at: 1, version: 1 }],
     ['a version that is not overwritten yet', { at: 2, version: 1 }],
     ['the newest version', { at: 3, version: 3 }],
-    ['an uncommitted version that may vanish', { at: 4, version: 4, committed: false }],
+    ['an uncommitted value with the version 0', { at: 4, version: 0, value: 4, committed: false }],
     ['an absent key before its first write', { at: 0, version: null }],
     ['an earlier read of a key that has not changed since', { at: 1, version: 1, floor: 2 }],
   ])('accepts %s', (_, read) => expect(() => check(read)).not.toThrow())
 
   test.each<[title: string, read: Read, message: string]>([
-    ['a read that goes back in time', { at: 1, version: 1, floor: 3 }, 'version 1 at seq 3'],
+    ['a read that goes back in time', { at: 1, version: 1, floor: 3 }, 'version 1 at 3'],
     [
       'an uncommitted read that goes back in time',
       { at: 5, version: 1, committed: false, floor: 3 },
       'must have at least version 3',
     ],
-    ['an overwritten version', { at: 3, version: 1 }, 'version 1 at seq 3'],
-    ['a version that was never written', { at: 3, version: 2 }, 'version 2 at seq 3'],
-    ['an absent key that was written', { at: 3, version: null }, 'no value at seq 3'],
-    ['a version beyond the committed log', { at: 9, version: 9 }, 'version 9 at seq 9'],
-    ['a future version', { at: 1, version: 3 }, 'version 3 in a reply as of seq 1'],
+    [
+      'a dirty value that the client has seen overwritten',
+      { at: 3, version: 0, value: 1, committed: false, floor: 3 },
+      'must have at least version 3',
+    ],
+    ['an uncommitted value with a version', { at: 4, version: 4, committed: false }, 'version 4 at 4'],
+    ['a committed value without its version', { at: 3, version: 0, value: 3 }, 'version 0 at 3'],
+    ['an overwritten version', { at: 3, version: 1 }, 'version 1 at 3'],
+    ['a version that was never written', { at: 3, version: 2 }, 'version 2 at 3'],
+    ['an absent key that was written', { at: 3, version: null }, 'no value at 3'],
+    ['a version beyond the committed log', { at: 9, version: 9 }, 'version 9 at 9'],
+    ['a future version', { at: 1, version: 3 }, 'version 3 in a reply as of 1'],
   ])('rejects %s', (_, read, message) => {
     expect(() => check(read)).toThrow(WeakReadViolation)
     expect(() => check(read)).toThrow(message)

@@ -1,8 +1,12 @@
-/** The rules that restore a chain that was down (docs/internals/failover.md), and how to disable each. */
+/**
+ * The rules that restore a chain that was down (docs/internals/failover.md), and those that keep the numbers
+ * of lost entries from coming back. Each says how to disable it.
+ */
 import type { Replica } from '../../../chain/state.ts'
 import type { ChainContext } from '../../../coordinator/manager/chain-context.ts'
 import type { Restorer } from '../../../coordinator/manager/restore/last-member.ts'
 import type { ServerRegistration } from '../../../protocol/cluster.ts'
+import type { Key } from '../../../protocol/ids.ts'
 import type { BreakableRule } from './rule.ts'
 
 export const BREAKABLE_RESTORE_RULES = {
@@ -46,6 +50,30 @@ export const BREAKABLE_RESTORE_RULES = {
     rule: 'a joiner sets aside those of its writes that the chain lacks',
     mutant: { change: () => false, noticed: { story: 'a joiner with writes that the chain lacks' } },
   },
+  'loss-keeps-floor': {
+    rule: 'a reset, or a member that goes on alone, raises the floor of versions',
+    mutant: { change: (_real: unknown, proposal: unknown) => proposal, noticed: { profile: 'resets' } },
+  },
+  'versions-below-floor': {
+    rule: 'a head gives out only versions above the floor of its configuration',
+    mutant: { change: 'remove', noticed: { profile: 'resets' } },
+  },
+  'reset-keeps-dirty-versions': {
+    rule: 'the values that were dirty at a reset get new versions',
+    mutant: { change: 'remove', noticed: { profile: 'resets' } },
+  },
+  'session-id-is-seq': {
+    rule: 'the id of a client session is not the seq of its entry, which a reset sets back',
+    mutant: { change: theSeq, noticed: { profile: 'resets' } },
+  },
+  'session-id-not-random': {
+    rule: 'the id of a client session is random, so that no set-back brings it back',
+    mutant: { change: () => false, noticed: { story: 'a client keeps running while its only server' } },
+  },
+  'dirty-value-has-version': {
+    rule: 'a weak read gives an uncommitted value the version 0',
+    mutant: { change: withItsVersion, noticed: { profile: 'reads' } },
+  },
 } as const satisfies Readonly<Record<string, BreakableRule>>
 
 /** Ranks a returning member only by the length of its log. The longest log sorts first. */
@@ -65,4 +93,14 @@ function atTheCommitPoint(
   { commit }: { commit: Replica['log']['commit'] },
 ) {
   return log.has(commit) ? commit : null
+}
+
+function theSeq(_real: unknown, _store: unknown, _opener: unknown, { seq }: { seq: number }) {
+  return seq
+}
+
+/** Gives a dirty value the version that it will have if it commits. */
+function withItsVersion(real: () => { seq: number } | null, { log }: Replica, key: Key) {
+  const visible = real()
+  return visible && log.dirtyVersions(key)?.find(({ seq }) => seq === visible.seq)
 }

@@ -8,6 +8,8 @@ import { BOUNDARY_VALUES_BY_FIELD } from '../boundary-values.ts'
  */
 export interface WorkloadKeyGroup {
   readonly chain: ChainId
+  /** The prefix of all its keys, and of no others. */
+  readonly prefix: Key
   /** The keys for all operations other than increments. */
   readonly registers: readonly Key[]
   /** A key that is only incremented and read. */
@@ -108,6 +110,7 @@ export class WorkloadKeyGroupPool {
         : `${tag}a`
     return {
       chain,
+      prefix: asKey(tag),
       registers: [asKey(firstKey), asKey(`${tag}b`), asKey(`${tag}c`)],
       counter: asKey(`${tag}n`),
       inHashes: this.#usesHashes && positionInCycle === HASHES_POSITION,

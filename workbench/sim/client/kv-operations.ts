@@ -139,6 +139,20 @@ function drawCondition(rng: Rng, group: WorkloadKeyGroup, key: Key): KvWriteCond
   return rng.chance(0.5) ? { version: lastSeen.version } : { value: lastSeen.value }
 }
 
+/**
+ * Builds a put with `ifVersion` from the answer of a read. The checker sees a transaction that compares the
+ * value, too. So the history is not linearizable if the version has matched another value.
+ */
+export function buildPutIfVersion(key: Key, seen: VersionedValue, value: string): DrawnKvOperation {
+  const { version } = seen
+  const compares = [{ version }, { value: decoder.decode(seen.value) }].map((expect) => ({ key, expect }))
+  const condition = { type: 'version', version } as const
+  return write(
+    { f: 'txn', compares, reads: [], writes: [{ key, value }] },
+    { type: 'put', key, value: encoder.encode(value), expiry: KEEP_EXPIRY, condition },
+  )
+}
+
 function toCommandCondition(expect: KvWriteCondition): WriteCondition {
   if ('version' in expect) return { type: 'version', version: asSeq(expect.version) }
   return expect.value === null ? { type: 'absent' } : { type: 'value', value: encoder.encode(expect.value) }
@@ -175,12 +189,14 @@ export function toCheckerOutput(input: KvInput, result: OperationResult): KvOutp
     }
     case 'written':
       if (input.f === 'cas') return { matched: true, version: result.version }
+      if (input.f === 'txn') return { applied: true, version: result.version, reads: [] }
       // An append also returns a number, the new length. The checker does not model that, so keep only an
       // increment's number.
       return input.f === 'increment' && result.number !== null
         ? { version: result.version, number: result.number }
         : { version: result.version }
     case 'unmatched':
+      if (input.f === 'txn') return { applied: false, reads: [] }
       return { matched: false, current: toCheckerValue(result.current) }
     case 'read-back': {
       const reads = result.reads.map(toCheckerValue)

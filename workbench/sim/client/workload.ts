@@ -18,6 +18,7 @@ import type { HistoryRecorder } from './history-recorder.ts'
 import type { WorkloadKeyGroup, WorkloadKeyGroupPool } from './key-groups.ts'
 import {
   buildGetOperation,
+  buildPutIfVersion,
   type DrawnKvOperation,
   drawGet,
   drawKvOperation,
@@ -66,6 +67,10 @@ interface WorkloadOptions {
 const STRONG: Consistency = { type: 'strong' }
 /** Share of the operations that are weak reads. */
 const WEAK_SHARE = 0.1
+/** Share of the weak reads that scan all keys of their group. */
+const WEAK_SCAN_SHARE = 0.3
+/** Share of the weak reads that are followed by a put with the version that they have returned. */
+const PUT_AFTER_WEAK_SHARE = 0.5
 /**
  * Among the operations that are not weak reads, the share that is wrapped in a program (a batch that a
  * replica runs atomically).
@@ -375,32 +380,56 @@ export class KvClientWorkload {
     caller.name = `${caller.name.replace(/\.\d+$/, '')}.${++caller.nameCount}`
   }
 
+  /** Reads one key, or scans its group. It may then write the key, on the condition that it is unchanged. */
   #readWeakly(caller: Caller, group: WorkloadKeyGroup): void {
     const { chain } = group
     const checker = this.#weakReadChecker
-    const read = drawGet(this.#rng, group)
+    const key = keyOf(drawGet(this.#rng, group))
+    // A scan addresses a chain, so it finds the group only if no slots move. The checker needs that, too.
+    const mayScan = checker !== null && !group.inHashes && supportsFeature(this.#protocol, 'scan')
+    const isScan = mayScan && this.#rng.chance(WEAK_SCAN_SHARE)
+    const keys = isScan ? [...group.registers, group.counter] : [key]
     const floor = checker?.floor(chain) ?? 0
     this.#client.submit(
       {
         type: 'read',
-        destination: { type: 'slot', slot: slotOfKey(keyOf(read)) },
+        destination: { type: 'slot', slot: slotOfKey(key) },
         timeoutMs: this.#timeoutMs(),
         bytes: REQUEST_BYTES,
-        command: read.command,
+        command: isScan
+          ? { type: 'scan', prefix: group.prefix, after: null, limit: keys.length }
+          : { type: 'get', keys },
         consistency: drawWeakConsistency(this.#rng),
         policy: this.#rng.pick(READ_POLICIES),
       },
       {
-        done: (result) => {
-          if (result.type === 'values' && read.command.type === 'get')
-            checker?.check({ chain, keys: read.command.keys, floor, result })
+        done: (answer) => {
+          const result = toValuesOfKeys(answer, keys)
+          checker?.check({ chain, keys, floor, result, repeating: group.inHashes ? keys : [group.counter] })
           checker?.saw(chain, result)
-          this.#scheduleNext(caller)
+          const seen = result.values[keys.indexOf(key)]
+          const mayPut =
+            key !== group.counter && !group.inHashes && supportsFeature(this.#protocol, 'conditions')
+          if (!seen || !mayPut || this.#isFinishing || !this.#rng.chance(PUT_AFTER_WEAK_SHARE))
+            return this.#scheduleNext(caller)
+          const put = buildPutIfVersion(key, seen, this.#newValue(caller))
+          this.#run(caller, group, put, () => this.#scheduleNext(caller))
         },
         failed: () => this.#scheduleNext(caller),
       },
     )
   }
+}
+
+/** Gives the answer to a `get` of these keys, or to a scan that covers them, the form of the former. */
+function toValuesOfKeys(
+  result: OperationResult,
+  keys: readonly Key[],
+): Extract<OperationResult, { type: 'values' }> {
+  if (result.type === 'values') return result
+  if (result.type !== 'page') throw new Error(`a read was answered with "${result.type}"`)
+  const values = keys.map((key) => result.values[result.keys.indexOf(key)] ?? null)
+  return { type: 'values', values, committed: result.committed, at: result.at }
 }
 
 function closeOperation(caller: Caller): void {

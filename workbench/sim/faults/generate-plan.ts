@@ -6,6 +6,7 @@ import {
   CLIENT_CACHE_FAULT_KINDS,
   COORDINATOR_DATA_LOSS_FAULT_KINDS,
   DEFAULT_FAULT_KINDS,
+  FAULTS_OFF_WITH_RESETS,
   type FaultKind,
   POSSIBLY_PERMANENT_FAULT_KINDS,
 } from './kinds.ts'
@@ -84,8 +85,11 @@ export function generateFaultPlan(rng: Rng, options: FaultGeneratorOptions): Fau
   // labels of all forks must not change: they decide which plan a seed produces.
   const drawn = allowed.filter((kind) => !isFaultFree && rng.fork(`on ${kind}`).chance(0.5))
   const lossShare = options.kinds === undefined ? DATA_LOSS_SHARE : 1
-  const kinds =
+  const enabled =
     options.everyKind === true ? allowed : withAtMostOneDataLoss(drawn, rng.fork('losses'), lossShare)
+  const kinds = enabled.filter(
+    (kind) => !(enabled.includes('override') && FAULTS_OFF_WITH_RESETS.includes(kind)),
+  )
   const environment = drawEnvironment({ ...context, rng: rng.fork('environment') }, kinds)
   const faults: ScheduledFault[] = []
   for (const kind of kinds)
@@ -170,7 +174,7 @@ const MEAN_GAP_RANGES_MS: { readonly [K in FaultKind]: readonly [number, number]
   'client-suspend': [500, 10_000],
   'client-clock': [2_000, 20_000],
   'drift-beyond': [4_000, 40_000],
-  override: [30_000, 120_000],
+  override: [2_000, 10_000],
   'lossy-power-cut': [4_000, 20_000],
 }
 
@@ -600,7 +604,14 @@ const DRAW_FAULT_BY_KIND: { readonly [K in FaultKind]: (context: DrawContext) =>
       context.rng.chance(0.5) ? 1 + 5 * CLOCK_DRIFT_FRACTION_MAX : 1 / (1 + 5 * CLOCK_DRIFT_FRACTION_MAX),
     ),
   }),
-  override: (context) => ({ type: 'override', chain: context.rng.pick(context.chains) }),
+  override: (context) => ({
+    type: 'override',
+    chain: context.rng.pick(context.chains),
+    survivor: context.rng.below(3),
+    misses: context.rng.pick(['crash', 'cut', 'old-files'] as const),
+    absentMs: drawMs(context, context.sessionTimeoutMs * 1.5, context.sessionTimeoutMs * 3),
+    downMs: drawMs(context, 10, 2_000),
+  }),
 }
 
 /** Draws a fault that waits for a stage of a slot move. */

@@ -67,15 +67,14 @@ export const FAULT_KIND_DESCRIPTIONS = {
   'drift-beyond':
     'clocks drift apart by more than leases tolerate, so reads are no longer guaranteed to be linearizable',
   'lossy-power-cut': 'a power cut with the durability `interval` or `memory`, which may lose writes',
-  override:
-    'an operator restarts a chain from a server that may lack committed writes, which breaks linearizability',
+  override: 'a chain is reset to a server that lacks committed writes, or such a server goes on alone',
 } as const
 
 export type FaultKind = keyof typeof FAULT_KIND_DESCRIPTIONS
 
 /**
- * Faults that the store does not promise to survive. They are used only if named, and their runs check
- * only the guarantees that remain.
+ * Faults that the store does not promise to survive. Their runs check only the guarantees that remain. They
+ * are used only if named, except that some large seeds have resets.
  */
 export const UNTOLERATED_FAULT_KINDS: readonly FaultKind[] = ['drift-beyond', 'override', 'lossy-power-cut']
 
@@ -149,6 +148,20 @@ export const FAULTS_ALLOWED_AFTER_OLD_RESTORE: readonly FaultKind[] = [
   'wall-jump',
   'client-crash',
   'client-burst',
+]
+
+/**
+ * Kinds of faults that are off in a run with resets. The survivor of a reset is the only copy, so nothing else
+ * may lose data. The checks know the keys of a chain only if no slots move. And versions need right clocks.
+ */
+export const FAULTS_OFF_WITH_RESETS: readonly FaultKind[] = [
+  ...COORDINATOR_DATA_LOSS_FAULT_KINDS,
+  'bit-rot',
+  'lost-files',
+  'damaged-row',
+  ...SLOT_MOVE_FAULT_KINDS,
+  'clock-rate',
+  'wall-jump',
 ]
 
 export const ALL_FAULT_KINDS = Object.keys(FAULT_KIND_DESCRIPTIONS) as readonly FaultKind[]

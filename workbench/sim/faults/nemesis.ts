@@ -17,6 +17,8 @@ import {
   guaranteesUnderFaultPlan,
   type ScheduledFault,
 } from './plan.ts'
+import type { ResetFault } from './reset.ts'
+import type { ScenarioTools } from './set-back-node.ts'
 import {
   findChainHeadsOfSlotMove,
   isDiskLossTolerable,
@@ -75,10 +77,11 @@ export class Nemesis {
   #hasLostCoordinatorData = false
   /** Set once an old backup is restored, or about to be. From then on most kinds of faults are skipped. */
   #restoresOldBackup = false
-  /** `heal` waits until this time, so that it does not cut short a fault that restores an old backup. */
+  /** `heal` waits until this time, so that it does not cut short a reset, or the restore of an old backup. */
   #earliestHealUs = 0
   /** Counts the `harsh-raft` faults. Each replaces the one before, so only the newest may end the fault. */
   #lastHarshRaftId = 0
+  #isResetting = false
   #isHealing = false
 
   constructor(cluster: ClusterFaults, plan: FaultPlan) {
@@ -262,8 +265,7 @@ export class Nemesis {
       case 'balance':
         return this.#cluster.balance()
       case 'override':
-        if (!this.#cluster.override(fault.chain)) this.#cluster.note(`override of ${fault.chain} is refused`)
-        return
+        return this.#reset(fault)
       case 'move-slots': {
         const cancelMove = this.#cluster.moveSlots(fault)
         return this.#after(fault.forMs, cancelMove)
@@ -479,16 +481,30 @@ export class Nemesis {
     if (!this.#mayLoseCoordinatorData) return
     this.#hasLostCoordinatorData = true
     this.#restoresOldBackup = true
-    this.#cluster.setBackNode(
-      {
-        after: (ms, run) => this.#after(ms, run),
-        crash: (name, downMs) => this.#crash(name, downMs),
-        delayHealing: (ms) => {
-          this.#earliestHealUs = this.#cluster.scheduler.nowUs + ms * 1000
-        },
-      },
-      fault,
-    )
+    this.#cluster.setBackNode(this.#scenarioTools, fault)
+  }
+
+  /** Only one reset runs at a time, because it has several steps. */
+  #reset(fault: ResetFault): void {
+    if (this.#isResetting) return
+    this.#isResetting = true
+    const cutOff = (name: string, forMs: number) =>
+      this.#networkFaults.partition(
+        { type: 'alone', target: { role: 'process', name }, clientsToo: false },
+        forMs,
+      )
+    const onEnd = () => {
+      this.#isResetting = false
+    }
+    this.#cluster.beginReset({ cutOff, onEnd, ...this.#scenarioTools }, fault)
+  }
+
+  readonly #scenarioTools: ScenarioTools = {
+    after: (ms, run) => this.#after(ms, run),
+    crash: (name, downMs) => this.#crash(name, downMs),
+    delayHealing: (ms) => {
+      this.#earliestHealUs = this.#cluster.scheduler.nowUs + ms * 1000
+    },
   }
 
   #coordinatorOutage(downMs: number): void {

@@ -260,8 +260,17 @@ const fault = v.variant('type', [
   }),
   // An operator orders members to move, so that the servers are balanced.
   v.object({ type: v.literal('balance') }),
-  // An operator resets a dead chain, and restarts it from the running server with the newest data.
-  v.object({ type: v.literal('override'), chain: stringSchema }),
+  // See `beginReset`. The survivor misses the writes of `absentMs`. The other servers return `downMs` after
+  // it has begun to serve alone.
+  v.object({
+    type: v.literal('override'),
+    chain: stringSchema,
+    // The survivor's position in the chain.
+    survivor: countSchema,
+    misses: v.picklist(['crash', 'cut', 'old-files']),
+    absentMs: positiveNumberSchema,
+    downMs: nonNegativeSchema,
+  }),
   // In the next two faults, `client` is the number of a client.
   v.object({ type: v.literal('client-crash'), client: countSchema, downMs: nonNegativeSchema }),
   v.object({ type: v.literal('client-burst'), client: countSchema, requests: countSchema }),

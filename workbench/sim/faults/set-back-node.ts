@@ -25,8 +25,8 @@ const POLL_MS = 50
  */
 const MEMBERS_AT_SET_BACK_MIN = 2
 
-/** Functions with which this scenario injects faults. The nemesis provides them. */
-export interface SetBackNodeTools {
+/** Functions with which a scenario injects faults. The nemesis provides them. */
+export interface ScenarioTools {
   after(ms: number, run: () => void): void
   /** Kills a process, and starts it again after `downMs`. */
   crash(name: string, downMs: number): void
@@ -51,7 +51,7 @@ interface NodesAndBackups {
 
 export class SetBackNodeScenario {
   readonly #cluster: SimCluster
-  readonly #tools: SetBackNodeTools
+  readonly #tools: ScenarioTools
   readonly #fault: SetBackNodeFault
   readonly #backUpCoordinators: BackUpCoordinators
   /** The coordinators and servers that existed when the scenario began. */
@@ -59,7 +59,7 @@ export class SetBackNodeScenario {
 
   constructor(
     cluster: SimCluster,
-    tools: SetBackNodeTools,
+    tools: ScenarioTools,
     fault: SetBackNodeFault,
     backUpCoordinators: BackUpCoordinators,
   ) {

@@ -31,6 +31,7 @@ import {
   findMemberByIncarnation,
 } from '../rules/configurations.ts'
 import { checkCopiedRows } from '../rules/copied-rows.ts'
+import { IssuedNumbers } from '../rules/issued-numbers.ts'
 import { checkNeighbourInvariants } from '../rules/neighbours.ts'
 import { assertInvariant } from '../rules/violation.ts'
 import { dumpStoreContent } from '../server/crashable-store.ts'
@@ -47,6 +48,7 @@ import type { InvariantObserverOptions, ObservedCluster, ObservedServer } from '
 /** One chain: its committed log, its configurations, and its replicas as they were seen last. */
 interface ObservedChain {
   readonly log: CommittedLog
+  readonly issued: IssuedNumbers
   /** Every configuration that the coordinators committed, by epoch. */
   readonly configs: Map<number, ChainConfig>
   /** Descriptions of the configurations whose epochs the coordinators reused after they had lost data. */
@@ -75,6 +77,8 @@ interface ObservedChain {
 export class ChainInvariantObserver {
   /** Called for each entry when the first replica commits it. */
   onCommitted: (chain: string, entry: Entry) => void = () => {}
+  /** Called when a chain goes on after a reset, once the lost entries are removed from its committed log. */
+  onReset: (survivor: Replica) => void = () => {}
   readonly #checkedSnapshots = new WeakSet<IncomingSnapshot>()
   readonly #view: ObservedCluster
   readonly #hasSyncDurability: boolean
@@ -210,6 +214,7 @@ export class ChainInvariantObserver {
     if (chain === undefined) {
       chain = {
         log: new CommittedLog(name),
+        issued: new IssuedNumbers(),
         configs: new Map(),
         configsInLostEpochs: new Set(),
         newest: null,
@@ -337,6 +342,7 @@ export class ChainInvariantObserver {
     if (!followsReset && !followsLossyOutage) return
     chain.log.forgetAbove(newestSharedSeq(chain.log, replica))
     chain.isBeingReset = false
+    if (followsReset) this.onReset(replica)
   }
 
   /** Appends to the committed log the entries that this replica commits first, and checks the others. */
@@ -351,8 +357,8 @@ export class ChainInvariantObserver {
       self,
       () => `${replica.chain}: commit ${upTo} after ${seen.commit}`,
     )
-    // A server that returns late may have committed entries that the others have lost in a power cut.
-    if (!this.#hasSyncDurability && !replica.serving && chain.log.isLost(log.commit)) return
+    // A server that returns late may have committed entries that a power cut or a reset has lost.
+    if (!replica.serving && chain.log.isLost(log.commit)) return
     // Entries that the replica has already trimmed from its log can be taken from `seen.receivedEntries`.
     // Do that only for a serving replica. A joining replica's commit point may be ahead of
     // its log, and that log may still hold entries that the chain has discarded.
@@ -365,6 +371,9 @@ export class ChainInvariantObserver {
       if (seq > chain.log.last) {
         first ??= entry
         chain.log.push(entry, self)
+        // Without `sync`, a power cut may set a chain back unnoticed.
+        if (this.#hasSyncDurability)
+          chain.issued.onCommitted(entry, replica.config?.wentOnAlone?.epoch ?? 0, self)
         this.onCommitted(replica.chain, entry)
       } else this.#checkSame(chain, entry, self)
     }
@@ -524,6 +533,8 @@ export class ChainInvariantObserver {
 
   #checkLogAndStore(chain: ObservedChain, replica: Replica, self: string): void {
     const { log, store } = replica
+    // A former member keeps the entries that a reset has lost, until it joins again.
+    if (!replica.serving && chain.log.isLost(log.commit)) return
     for (let seq = log.base.seq + 1; seq <= log.commit.seq; seq++) {
       const entry = log.entryAt(asSeq(seq))
       if (entry !== null) this.#checkSame(chain, entry, self)

@@ -2,7 +2,8 @@ import { sameBytes } from '../../../chain/commands/evaluate.ts'
 import { slotOfStoredKey } from '../../../chain/extensions/slots/slot-records.ts'
 import type { CleanStore } from '../../../chain/store/clean-store.ts'
 import { MemoryStore } from '../../../chain/store/memory-store.ts'
-import { type Entry, openedSession } from '../../../protocol/entry.ts'
+import type { VersionedValue } from '../../../protocol/commands.ts'
+import { type Entry, entryVersion, openedSession } from '../../../protocol/entry.ts'
 import { asKey, asSeq, type Key, type LogPosition, type Seq } from '../../../protocol/ids.ts'
 import { rangesContainSlot, type SlotRange } from '../../../protocol/slots.ts'
 import { assertInvariant } from '../rules/violation.ts'
@@ -43,6 +44,17 @@ export class CommittedLog {
 
   entryThatOpened(session: number): Entry | null {
     return this.#entries.find((entry) => openedSession(entry) === session) ?? null
+  }
+
+  /** The committed state of a key. */
+  get(key: Key): VersionedValue | null {
+    return this.#store.get(key)
+  }
+
+  /** The highest version that was ever committed, even if its entry was lost. */
+  get highestVersion(): number {
+    const lastEntries = [this.#entries, ...this.#logsBeforeLoss].flatMap((one) => one.at(-1) ?? [])
+    return Math.max(0, ...lastEntries.map(entryVersion))
   }
 
   /** Whether any committed entries were ever lost. */
@@ -98,6 +110,13 @@ export class CommittedLog {
   isLost(position: LogPosition): boolean {
     return (
       !hasPosition(this.#entries, position) && this.#logsBeforeLoss.some((one) => hasPosition(one, position))
+    )
+  }
+
+  /** Whether an entry with this version was committed once, and is no longer part of this log. */
+  hasLostVersion(version: number): boolean {
+    return this.#logsBeforeLoss.some((one) =>
+      one.some((entry) => entryVersion(entry) === version && this.isLost(entry)),
     )
   }
 

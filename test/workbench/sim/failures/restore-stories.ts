@@ -19,6 +19,17 @@ const C0 = asChainId('c0')
 /** Each story begins with this many acknowledged puts. Every put writes a new key. */
 const FIRST_PUTS = 20
 
+function submitPut(client: SimClient, name: string, done: () => void): void {
+  const key = asKey(name)
+  const expiry = { type: 'set', atWallMs: asMillis(0) } as const
+  const command = { type: 'put', key, value: Uint8Array.of(1), expiry, condition: null } as const
+  const destination = { type: 'slot', slot: slotOfKey(key) } as const
+  client.submit(
+    { type: 'write', command, destination, timeoutMs: 1000, bytes: 64 },
+    { done, failed: () => {} },
+  )
+}
+
 /**
  * A chain of three without a spare. After an outage, the first member that returns waits `aloneAfterMs` for
  * the others.
@@ -62,16 +73,8 @@ class Story {
     })
     client.boot()
     client.process.run(() => {
-      for (let i = 0; i < count; i++) {
-        const key = asKey(`key ${this.#clientCount} ${i}`)
-        const expiry = { type: 'set', atWallMs: asMillis(0) } as const
-        const command = { type: 'put', key, value: Uint8Array.of(i), expiry, condition: null } as const
-        const destination = { type: 'slot', slot: slotOfKey(key) } as const
-        client.submit(
-          { type: 'write', command, destination, timeoutMs: 1000, bytes: 64 },
-          { done: () => this.acknowledged++, failed: () => {} },
-        )
-      }
+      for (let i = 0; i < count; i++)
+        submitPut(client, `key ${this.#clientCount} ${i}`, () => this.acknowledged++)
     })
     await cluster.runForSeconds(0.2)
     client.process.crash('stop')
@@ -326,3 +329,38 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
     await story.waitUntilServing(head)
   },
 })
+
+export const SET_BACK_STORIES = {
+  async 'a client keeps running while its only server is set back, and its next write is kept'() {
+    // Nobody notices this loss, so the run has no observer.
+    const cluster = new SimCluster({
+      rng: new Rng(1),
+      shape: { servers: 1, replicationFactor: 1, sharedUser: true },
+      measured: { demoteSlow: false, onCommitted() {} },
+    })
+    const server = cluster.server('n1')
+    const [first, , second] = cluster.clients // the one in between is of 0.5.0
+    assert.ok(first !== undefined && second !== undefined)
+    const put = async (client: SimClient, name: string) => {
+      let isAcknowledged = false
+      client.process.run(() => submitPut(client, name, () => (isAcknowledged = true)))
+      await cluster.runForSeconds(1)
+      assert.ok(isAcknowledged, `the put of "${name}" has failed`)
+      assert.ok(server.stores.get(C0)?.get(asKey(name)), `"${name}" is acknowledged, and absent`)
+    }
+    cluster.boot()
+    await cluster.runForSeconds(5)
+    const putBack = server.copyFiles()
+    // Both clients open their sessions after a start from the same files, and so at the same seq.
+    for (const client of [first, second]) {
+      server.crash()
+      putBack.machine()
+      server.boot()
+      await cluster.runForSeconds(10)
+      client.boot()
+      await put(client, `of ${client.process.name}`)
+    }
+    await put(second, 'with the request number that comes next')
+    await put(first, 'of the client that kept running')
+  },
+}
