@@ -75,6 +75,7 @@ export class MultiState<Command extends RedisCommand> {
 
   /** Watches a key. If it is watched already, it keeps its first version. */
   watch(key: Key, version: WatchedVersion): void {
+    // Mutant: second-watch-forgets-change
     if (this.watched.has(key)) return
     this.watched.set(key, version)
     this.watchedBytes += totalKeyCostBytes([key])

@@ -54,6 +54,16 @@ test.each([
   expect(await exec()).toBe(ABORTED)
 })
 
+test('a second WATCH does not forget a change since the first', async () => {
+  // The key is absent at the first of these, and present at the second.
+  for (const value of ['created', 'replaced']) {
+    await watcher.ask('WATCH', 'twice')
+    await other.ask('SET', 'twice', value)
+    await watcher.ask('WATCH', 'twice')
+    expect(await exec(), value).toBe(ABORTED)
+  }
+})
+
 test('EXEC runs if the key has stayed absent', async () => {
   await watcher.ask('WATCH', 'k')
   expect(await watcher.ask('GET', 'k')).toBe('$-1\r\n')

@@ -84,6 +84,10 @@ export const BREAKABLE_REDIS_RULES = {
     rule: 'a watched key that was created and deleted again aborts the transaction',
     mutant: { change: () => false, noticed: { profile: 'redis' } },
   },
+  'second-watch-forgets-change': {
+    rule: 'a key that is watched again keeps the version of its first WATCH',
+    mutant: { change: 'remove', noticed: { profile: 'redis' } },
+  },
   'listed-keys-unchecked': {
     rule: 'a script that lists keys passes the checks of a scan',
     mutant: { change: 'remove', noticed: { story: 'a script that lists keys waits' } },

@@ -231,7 +231,8 @@ export class KeyClient extends SimRedisClient {
       FULL_READ_COMMAND_BY_KEY_TYPE[group.type].replace('$', '$a'),
     ])
     const read = this.#draw(template, target)
-    const watching = connection.ask(['watch', read.words[1] ?? ''])
+    const watch = () => connection.ask(['watch', read.words[1] ?? ''])
+    const watching = watch()
     const reading = this.#perform(connection, group, [read])
     const isWatched = (await watching) === '+OK'
     const watchedAtUs = this.context.nowUs
@@ -239,6 +240,7 @@ export class KeyClient extends SimRedisClient {
     if (isWatched && outcome === 'done') {
       await this.sleep(this.rng.scale(1, 300))
       const hasChanged = read.keys.some((key) => this.context.committed.changedSince(key, watchedAtUs))
+      if (this.rng.chance(0.5)) await watch() // a second WATCH must not forget a change
       const operation = await this.#perform(connection, group, this.#drawCommands(group, target, 2))
       if (operation.outcome === 'done') {
         if (hasChanged) this.fail('a change of a watched key aborts the transaction', read.words.join(' '))

@@ -43,11 +43,13 @@ export class SideEffectObserver {
       RedisWire,
       ...RedisWire[],
     ]
-    await Promise.all(keys.map((key, i) => watchers[i]?.ask('WATCH', key)))
+    const watchKeys = () => Promise.all(keys.map((key, i) => watchers[i]?.ask('WATCH', key)))
+    await watchKeys()
     await act()
     // Redis stores a key whose time has passed already, and deletes it when it is next used.
     await writer.ask('EXISTS', ...KEYS)
     await writer.ask('SET', END, '')
+    await watchKeys() // a second WATCH must not forget a change
     const isAborted = await Promise.all(keys.map((_, i) => isExecAborted(watchers[i] as RedisWire)))
     const events = await linesUntilEnd(subscriber, (lines) => [`${lines[6]?.replace(/.*:/, '')} ${lines[8]}`])
     const invalidated = await linesUntilEnd(tracker, (lines) => lines.filter((line) => KEYS.includes(line)))
