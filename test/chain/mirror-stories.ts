@@ -27,14 +27,15 @@ const MOVE = { number: 1, from: asChainId('c0'), to: asChainId('c1'), slots: [[0
 /** A client that mirrors `f:`. Its messages and the head's answers move only when the story says so. */
 class MirrorWorld {
   head: LoneHead
-  readonly client = Driver.knowing(fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })]))
+  readonly client: Driver
   readonly mirror: ClientMirror
   readonly answers: ServerToClientMessage[] = []
   #reads = 0
   /** The values that each listing has shown at the moment when it ended. */
   readonly #listed = new Map<number, (number | undefined)[]>()
 
-  constructor(head: LoneHead, bytesMax = Infinity) {
+  constructor(head: LoneHead, bytesMax = Infinity, chain = fakeChain({ chain: 'c0', servers: ['n1'] })) {
+    this.client = Driver.knowing(fakeMap([chain]))
     this.head = head
     this.connectTo(head)
     const complete = this.client.complete.bind(this.client)
@@ -516,6 +517,21 @@ export const MIRROR_STORIES = {
     world.passTime(100)
     world.exchange()
     assert.equal(world.local('k'), 'asks')
+  },
+
+  async 'a mirror that knows only one of two chains answers only for that chain'() {
+    // Such a map comes from a server that has restarted while the coordinators are down.
+    const world = new MirrorWorld(
+      new LoneHead(),
+      Infinity,
+      fakeChain({ chain: 'c0', servers: ['n1'], share: [0, 2] }),
+    )
+    const listed = world.list()
+    world.settle()
+    // Only the slot of `f:b` belongs to c0.
+    assert.deepEqual([world.local('a'), world.local('b')], ['asks', null])
+    assert.equal(world.mirror.trySync(world.client.nowMs), false)
+    assert.equal(listed(), null)
   },
 
   async 'during an import, a mirror reads at the chain and delays no write'() {

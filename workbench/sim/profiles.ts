@@ -28,6 +28,8 @@ interface ProfileVariant {
   readonly faults: readonly FaultKind[]
   /** The settings that differ from the profile's. */
   readonly shape?: Partial<SimClusterShape>
+  /** Default: the profile's. */
+  readonly faultsPerSecond?: number
   /** Default: craq. */
   readonly replication?: ReplicationProtocolName
 }
@@ -51,6 +53,7 @@ const ONE_CHAIN = {
 /** A light load, for profiles in which the native clients of the store are not the subject. */
 const ONE_QUIET_CLIENT = { clients: 1, thinkMs: [50, 1_500] } as const
 
+const TWO_CHAINS = { chains: 2, replicationFactor: 2 } as const
 const MIRRORS = { mirroringClients: 3 } as const
 const CACHES = { cachingClients: 1, trustedCaches: true, lostRecalls: 0.3, delegationMs: 1_000 } as const
 const OTHER_PROTOCOLS = REPLICATION_PROTOCOL_NAMES.filter((name) => name !== 'craq' && isLinearizable(name))
@@ -101,7 +104,7 @@ export const SIMULATION_PROFILES = {
       { faults: ['filling-disk'] },
     ],
   },
-  /** Clients answer reads by themselves, from mirrors and caches. */
+  /** Clients answer reads by themselves, from mirrors and caches, also while slots move. */
   mirrors: {
     shape: ONE_CHAIN,
     faultSeconds: 4,
@@ -111,11 +114,22 @@ export const SIMULATION_PROFILES = {
       { shape: MIRRORS, faults: ['crash', 'partition', 'reshape'] },
       { shape: CACHES, faults: CLIENT_CACHE_FAULT_KINDS },
       { shape: { ...CACHES, mirroringClients: 1 }, faults: ['crash', 'partition', 'reshape'] },
+      // A busy client that has just started reads before it knows all chains, if they are far away.
+      {
+        shape: { ...TWO_CHAINS, mirroringClients: 4, thinkMs: [1, 40] },
+        faults: ['slot-moves', 'client-crash', 'distance'],
+        faultsPerSecond: 2,
+      },
+      {
+        shape: { ...TWO_CHAINS, ...CACHES, mirroringClients: 2 },
+        faults: ['slot-moves', 'scale-chains', 'crash-in-move', 'outage-in-move'],
+        faultsPerSecond: 1.5,
+      },
     ],
   },
   /** Slots move between chains while clients pipeline writes. */
   slots: {
-    shape: { ...ONE_CHAIN, chains: 2, replicationFactor: 2, clients: 3, pipeliningClients: 3 },
+    shape: { ...ONE_CHAIN, ...TWO_CHAINS, clients: 3, pipeliningClients: 3 },
     faultSeconds: 4,
     faultsPerSecond: 1.5,
     variants: [

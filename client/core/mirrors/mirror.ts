@@ -221,6 +221,7 @@ export class MirrorState implements ClientMirror {
     )
     for (const chainCopy of old) if (!this.#chainCopies.includes(chainCopy)) chainCopy.end(context)
     const ranges = this.#chainCopies.flatMap(({ layout }) => layout.slots)
+    // Mutant: mirror-lacks-slots
     this.hasAllSlots = ranges.reduce((sum, [first, last]) => sum + last - first + 1, 0) === SLOT_COUNT
   }
 

@@ -94,6 +94,10 @@ export const BREAKABLE_MIRROR_RULES = {
     rule: 'a chain refuses a mirror that has read its copy before the last slot move',
     mutant: { change: () => false, noticed: { story: 'a mirror returns its delegation before' } },
   },
+  'mirror-lacks-slots': {
+    rule: 'a mirror answers for all its keys only while its chain copies cover all slots',
+    mutant: { change: () => true, noticed: { profile: 'mirrors' } },
+  },
   'history-survives-outage': {
     rule: 'a chain that was down begins a new history',
     mutant: { change: () => false, noticed: { profile: 'recovery' } },
