@@ -21,6 +21,9 @@ const slab = new SlabAllocator()
  * two generations. When the young one is full, the old one is dropped. So items that are read often stay, and
  * nothing has to be sorted by age. The caches of all stores change generations together, so a store that is
  * read often gets the memory that the others do not use.
+ *
+ * An item that was read without its value is cached at once, and serves only such reads. The library copies the
+ * whole row in each lookup (findings/lmdb-lookup-copies-value.sh), and a deletion looks its key up four times.
  */
 export class ItemReadCache {
   #young = new Map<Key, VersionedValue>()
@@ -40,24 +43,28 @@ export class ItemReadCache {
    */
   read(key: Key, mode?: ItemReadMode): VersionedValue | null {
     if (this.#wasLastReadHit) {
-      const hit = this.get(key)
+      const hit = this.get(key, mode)
       if (hit !== null) return hit
       this.#wasLastReadHit = false
     }
-    if (!doorkeeper.noteRead(key)) return this.#readFromFile(key, mode)
-    const cached = this.get(key)
+    const wasRead = doorkeeper.noteRead(key)
+    const cached = wasRead ? this.get(key, mode) : null
     this.#wasLastReadHit = cached !== null
     if (cached !== null) return cached
     const item = this.#readFromFile(key, mode)
-    if (item === null || item.value === KEYS_ONLY_EMPTY_VALUE) return item
-    if (item.value.length <= VALUE_BYTES_MAX) this.#add(key, copyToKeep(item))
+    if (item?.value === KEYS_ONLY_EMPTY_VALUE) this.#add(key, item)
+    else if (wasRead && item !== null && item.value.length <= VALUE_BYTES_MAX)
+      this.#add(key, copyToKeep(item))
     return item
   }
 
   /** Looks only in the cache, and returns null on a miss. A hit moves the item to the young generation. */
-  get(key: Key): VersionedValue | null {
-    const found = this.#young.get(key)
-    if (found !== undefined) return found
+  get(key: Key, mode?: ItemReadMode): VersionedValue | null {
+    const found = this.#young.get(key) ?? this.#takeOld(key)
+    return mode === undefined && found?.value === KEYS_ONLY_EMPTY_VALUE ? null : found
+  }
+
+  #takeOld(key: Key): VersionedValue | null {
     const older = this.#old.get(key)
     if (older === undefined) return null
     this.#old.delete(key)
@@ -77,7 +84,9 @@ export class ItemReadCache {
   }
 
   forget(key: Key): void {
-    if (!this.#young.delete(key)) this.#old.delete(key) // its size stays counted until its map is dropped
+    // Both generations may have the key. Its size stays counted until its map is dropped.
+    this.#young.delete(key)
+    this.#old.delete(key)
   }
 
   clear(): void {

@@ -496,7 +496,7 @@ export class LmdbStore implements DurableStore {
   /** Returns the header that a key has without the changes of the active overlay. */
   #olderHeader(key: Key): ItemHeader | null {
     const overlaid = this.#overlaidInSealed(key)
-    if (overlaid === undefined) return this.#readCache.get(key) ?? this.#readHeader(key)
+    if (overlaid === undefined) return this.#readCache.get(key, 'without-value') ?? this.#readHeader(key)
     return overlaid?.isDeleted ? null : overlaid
   }
 
