@@ -4,6 +4,8 @@
  */
 import type { ReplicaEvent, ReplicaOutbox } from '../../../chain/events.ts'
 import { SLOT_HANDOVER_KEY } from '../../../chain/extensions/slots/slot-records.ts'
+import { versionOfLastEntry } from '../../../chain/extensions/slots/version-shift.ts'
+import { dirtyVersionToValue } from '../../../chain/log.ts'
 import { answerFromCleanStore, validateRead } from '../../../chain/read-path.ts'
 import { isLeaseValid, ownMemberRecord, type Replica } from '../../../chain/state.ts'
 import { step as stepReplica } from '../../../chain/step.ts'
@@ -14,7 +16,7 @@ import type { BrokenReplicaBehaviour } from './rule.ts'
 const FOREVER = asMillis(Number.MAX_SAFE_INTEGER)
 
 type Step = (event: ReplicaEvent) => void
-type Read = Extract<ReplicaEvent, { type: 'read' }>
+type Get = Extract<ReplicaEvent, { type: 'read' }> & { readonly command: { readonly type: 'get' } }
 
 /** Lets the replica handle one event, with the rule that `broken` describes disabled. */
 export function stepWithBrokenRule(
@@ -101,11 +103,19 @@ export function stepIgnoringSlotMove(replica: Replica, event: ReplicaEvent, step
   replica.config = config
 }
 
-/** Turns a strong read of a dirty key into an eventual read, which returns the uncommitted version. */
-export function stepReadingDirtyVersion(replica: Replica, event: ReplicaEvent, step: Step): void {
-  if (isDirtyRead(replica, event))
-    step({ ...event, options: { ...event.options, consistency: { type: 'eventual' } } })
-  else step(event)
+/** Answers a strong read of a dirty key with its uncommitted version, without asking the tail. */
+export function stepReadingDirtyVersion(
+  replica: Replica,
+  event: ReplicaEvent,
+  step: Step,
+  out: ReplicaOutbox,
+): void {
+  if (!isDirtyRead(replica, event) || validateRead(replica, event.command) !== null) return step(event)
+  const values = event.command.keys.map((key) => {
+    const dirty = replica.log.newestDirtyVersion(key)
+    return dirty === null ? replica.store.get(key) : dirtyVersionToValue(dirty)
+  })
+  out.reply(event.request, { type: 'values', values, committed: false, at: versionOfLastEntry(replica) })
 }
 
 /** Answers a strong read of a dirty key with the newest clean version, without asking the tail. */
@@ -120,7 +130,7 @@ export function stepReadingStaleCleanVersion(
   else step(event)
 }
 
-function isDirtyRead(replica: Replica, event: ReplicaEvent): event is Read {
+function isDirtyRead(replica: Replica, event: ReplicaEvent): event is Get {
   if (event.type !== 'read' || event.options.consistency.type !== 'strong') return false
   if (event.command.type !== 'get' || !isLeaseValid(replica)) return false
   return event.command.keys.some((key) => replica.log.isDirty(key))
