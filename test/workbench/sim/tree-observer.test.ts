@@ -218,7 +218,11 @@ describe('configurations that follow each other', () => {
     ['a member is added that does not serve yet', config(1, 'n1 n2'), config(2, 'n1 n2 n3*')],
     ['a new member begins to serve', config(1, 'n1 n2*'), config(2, 'n1 n2')],
     ['a leaving member is dropped', config(1, 'n1 n2-'), config(2, 'n1')],
-    ['the chain restarts from a new incarnation of a member', config(7, 'n1 n2'), config(8, 'n2/2')],
+    [
+      'the chain restarts from a new incarnation of a member',
+      config(7, 'n1 n2'),
+      { ...config(8, 'n2/2'), histories: [{ since: asEpoch(8), id: 1 }] },
+    ],
   ])('are accepted if %s', (_, before, after) => {
     expect(() => checkConfigTransition(before, after)).not.toThrow()
   })
