@@ -13,7 +13,12 @@ import { advanceCommitPoint, commitAtTail, persistNewEntries } from './commit.ts
 import type { ReplicaOutbox } from './events.ts'
 import { needsRebuild } from './recovery/damage.ts'
 import { hasCorruptLog, hasRepeatedDecodeFailure } from './recovery/decode-failures.ts'
-import { adoptScrubProgress, mayHoldOnlyGoodCopy, offerRightRows } from './recovery/differing-keys.ts'
+import {
+  adoptScrubProgress,
+  awaitsCountsOfMajority,
+  mayHoldOnlyGoodCopy,
+  offerRightRows,
+} from './recovery/differing-keys.ts'
 import { outranksMemberThatWentOnAlone, setAsideIfDiverged } from './recovery/diverged.ts'
 import { persistRewrite } from './recovery/rewrite.ts'
 import { serveOrStandBy } from './recovery/second-member.ts'
@@ -250,7 +255,10 @@ export function onLinkAccept(
   if (message.transfer !== NO_SNAPSHOT) {
     replica.standsBy = false
     if (message.scrub !== undefined) offerRightRows(replica, message.scrub, out)
-    if (needsRebuild(replica) && mayHoldOnlyGoodCopy(replica, message.scrub, out)) {
+    const mustKeepStore = needsRebuild(replica)
+      ? mayHoldOnlyGoodCopy(replica, message.scrub, out)
+      : awaitsCountsOfMajority(replica, message.scrub)
+    if (mustKeepStore) {
       // The handshake is repeated later. With the old `attempt`, it would get the old scrub findings again.
       upstream.attempt = ++replica.attempts
       return

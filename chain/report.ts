@@ -4,7 +4,7 @@
  */
 import type { ReplicaReport } from '../protocol/cluster.ts'
 import type { ReplicaOutbox } from './events.ts'
-import { hasLostRow } from './recovery/damage.ts'
+import { hasLostRow, isOutvoted } from './recovery/damage.ts'
 import { isMemberOrJoiner, type Replica } from './state.ts'
 
 /** Sends the replica's report to the manager, if it has changed. */
@@ -19,6 +19,7 @@ export function sendReplicaReportIfChanged(replica: Replica, out: ReplicaOutbox)
     suspects: replica.suspects,
     ...(replica.damage !== null && { damage: replica.damage }),
     ...(hasLostRow(replica) && { hasLostRow: true }),
+    ...(isOutvoted(replica) && { isOutvoted: true }),
     ...(replica.joinPace?.isBehind && { isJoinerBehind: true }),
     ...(replica.joinPace?.isOutrun && { outrunsJoiner: true }),
     ...(replica.joinRefusal !== null && { refusal: replica.joinRefusal }),
@@ -34,6 +35,7 @@ const isSameReport = (a: ReplicaReport, b: ReplicaReport): boolean =>
   a.suspects === b.suspects &&
   a.damage === b.damage &&
   a.hasLostRow === b.hasLostRow &&
+  a.isOutvoted === b.isOutvoted &&
   a.isJoinerBehind === b.isJoinerBehind &&
   a.outrunsJoiner === b.outrunsJoiner &&
   a.refusal === b.refusal &&

@@ -311,7 +311,7 @@ export function newReplicaState(options: ReplicaCoreOptions, extensions: Replica
       barriers: 0,
       barrierReads: 0,
     },
-    store: new GuardedStore(options.store),
+    store: new GuardedStore(options.store, options.self),
     log: new InMemoryChainLog(options.logOnDisk),
     walDurable: NO_SEQ,
     upstreamDurable: NO_SEQ,

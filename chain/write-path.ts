@@ -22,6 +22,7 @@ import { dirtyVersionToValue } from './log.ts'
 import {
   distrustedStoreFailure,
   failureForDamagedRow,
+  isRightElsewhere,
   isStoreDistrusted,
   standInForDamagedRow,
 } from './recovery/damage.ts'
@@ -113,9 +114,13 @@ class HeadContext implements WriteEvaluationContext {
 
   newest(key: Key, mode?: ItemReadMode): VersionedValue | null {
     const replica = this.#replica
-    const newest = this.#overwrites
-      ? versionToOverwrite(replica, key, mode)
-      : newestVersionOfKey(replica, key, mode)
+    // A deletion tells its client whether the key existed. An outvoted head leaves that to the next head.
+    // Mutant: outvoted-head-deletes
+    const isKnownElsewhere = this.#overwrites && isRightElsewhere(replica, replica.store.refusalOf(key))
+    const newest =
+      this.#overwrites && !isKnownElsewhere
+        ? versionToOverwrite(replica, key, mode)
+        : newestVersionOfKey(replica, key, mode)
     if (newest === null || replica.hooks.admitVersion(replica, newest)) return newest
     this.hiddenKeys ??= []
     this.hiddenKeys.push(key)

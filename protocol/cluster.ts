@@ -331,6 +331,8 @@ export interface ReplicaReport {
   readonly damage?: string
   /** Set while no serving member has an undamaged copy of some row. A snapshot cannot finish meanwhile. */
   readonly hasLostRow?: true
+  /** Set while a scrub has shown that another serving member has better rows. This one may not be the head. */
+  readonly isOutvoted?: true
   /** Set by the member that sends to a joiner while the joiner is far behind, even after it was `synced`. */
   readonly isJoinerBehind?: true
   /**

@@ -43,6 +43,7 @@ export const INVARIANTS = {
   ReserveKept: 'no write grows a store after the head has heard that the disk of a member is full',
   HandoffBeforeServing: 'a joiner serves only after its predecessor handed off in that epoch',
   StaleRowRefused: 'a serving member reads no row of which it knows that a scrub has found a newer version',
+  MajorityServes: 'a majority that a scrub has found serves the key, and the outvoted member does not',
   ScrubSparesHealthy: 'a scrub finds no difference between healthy members, and accuses no healthy member',
   ElectionSafety: 'at most one leader is elected in a term',
   LeaderAppendOnly: 'a leader never overwrites or deletes entries of its log',

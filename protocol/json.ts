@@ -179,3 +179,17 @@ export const lenientArraySchema = <Value>(schema: Schema<Value>): Schema<Value[]
 function withoutUndefined<Fields extends object>(fields: Fields): Fields {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as Fields
 }
+
+/** Whether two JSON values are equal. Parts that they share cost nothing, unlike with `JSON.stringify`. */
+export function isSameJson(a: unknown, b: unknown): boolean {
+  if (a === b) return true
+  if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return false
+  if (Array.isArray(a))
+    return Array.isArray(b) && a.length === b.length && a.every((item, i) => isSameJson(item, b[i]))
+  const names = Object.keys(a)
+  return (
+    !Array.isArray(b) &&
+    names.length === Object.keys(b).length &&
+    names.every((name) => isSameJson(Reflect.get(a, name), Reflect.get(b, name)))
+  )
+}

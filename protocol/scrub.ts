@@ -70,6 +70,11 @@ const differenceSchema = v.object({
   witnesses: v.exactOptional(v.array(serverIdSchema)),
   /** One group for each undamaged row that may be the right one. A group lists the members with that row. */
   holders: v.exactOptional(v.array(v.array(serverIdSchema))),
+  /**
+   * The members that have the row of `rightDigest`, until all of them have counted their rows. Meanwhile,
+   * `witnesses` and `holders` also name the outvoted members, as in a tie. Never set beside release 0.5.0.
+   */
+  majority: v.exactOptional(v.array(serverIdSchema)),
 })
 
 /** An inclusive range of keys. It encloses differing keys that did not fit into the list of differences. */
@@ -83,7 +88,14 @@ const refusedRangeSchema = v.object({
   witnesses: v.array(serverIdSchema),
   /** The groups of all those keys together, as in `ScrubDifference.holders`. */
   holders: v.array(v.array(serverIdSchema)),
+  /** The members that have won in all those keys, and so serve the range. Never set beside release 0.5.0. */
+  winners: v.exactOptional(v.array(serverIdSchema)),
+  /** The members that have yet to count their rows, of all `ScrubDifference.majority` together. */
+  majority: v.exactOptional(v.array(serverIdSchema)),
 })
+
+/** Something that members may have to refuse. */
+export type ScrubFinding = ScrubDifference | RefusedRange
 
 /** A position between two rows. Where it is nullable, null is the end of the last table. */
 export type ScrubCursor = SchemaOutput<typeof cursorSchema>
@@ -128,6 +140,11 @@ export const scrubProgressSchema = v.object({
   stale: v.exactOptional(v.array(v.object({ server: serverIdSchema, text: v.string() }))),
   /** The members that may be wrong in rows that did not fit into `differences`. */
   unlisted: v.exactOptional(v.array(serverIdSchema)),
+  /**
+   * The members that have won in this scrub's first difference, and in each later one on which they have
+   * voted. Nobody wins a tie. Absent until the first difference, and dropped by release 0.5.0.
+   */
+  trusted: v.exactOptional(v.array(serverIdSchema)),
   /** The ranges of keys that the members refuse as a whole. */
   refusedRanges: v.exactOptional(v.array(refusedRangeSchema)),
   /**
@@ -176,11 +193,20 @@ export function withoutOverwrittenKeys(progress: ScrubProgress, entries: Iterabl
 export const findRefusedRange = (ranges: readonly RefusedRange[], key: Key): RefusedRange | undefined =>
   ranges.find(({ first, last }) => first <= key && key <= last)
 
-/** Whether a server has an undamaged row that may be the right one, and that no other witness has. */
-export const isOnlyHolder = (
-  { witnesses = [], holders = [] }: ScrubDifference | RefusedRange,
+/** Returns the members that are known to have the right row, or all right rows of a range. */
+export function winnersOf(finding: ScrubFinding): readonly ServerId[] {
+  if (!('row' in finding)) return finding.winners ?? []
+  return finding.rightDigest === undefined ? [] : (finding.majority ?? finding.witnesses ?? [])
+}
+
+/** Whether a server belongs to a majority that has not counted its rows yet. */
+export const isInUncountedMajority = (
+  { differences, refusedRanges = [] }: ScrubProgress,
   server: ServerId,
-): boolean =>
+): boolean => [...differences, ...refusedRanges].some(({ majority }) => majority?.includes(server))
+
+/** Whether a server has an undamaged row that may be the right one, and that no other witness has. */
+export const isOnlyHolder = ({ witnesses = [], holders = [] }: ScrubFinding, server: ServerId): boolean =>
   witnesses.includes(server) &&
   holders.some(
     (group) => group.includes(server) && group.every((one) => one === server || !witnesses.includes(one)),

@@ -155,6 +155,8 @@ const scrubStatusSchema = v.object({
   differences: v.array(text),
   /** The number of key ranges that are refused as a whole, because too many keys differ. */
   refusedRanges: optional(number),
+  /** The members that serve all keys that differ, as a majority that has yet to count its rows. */
+  majority: optional(v.array(v.string())),
 })
 
 /** The status of a replica, with what the server knows about its storage. */

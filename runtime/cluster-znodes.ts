@@ -236,6 +236,7 @@ const replicaReportSchema: Schema<ReplicaReport> = lenientObjectSchema({
   suspects: v.fallback(v.nullable(anyServerIdSchema), null),
   damage: optionalIfValid(v.string()),
   hasLostRow: optionalIfValid(v.literal(true)),
+  isOutvoted: optionalIfValid(v.literal(true)),
   isJoinerBehind: optionalIfValid(v.literal(true)),
   outrunsJoiner: optionalIfValid(v.literal(true)),
   refusal: optionalIfValid(v.string()),

@@ -8,7 +8,7 @@
  */
 import type { Failure, VersionedValue } from '../../protocol/commands.ts'
 import { asMillis, NEVER_EXPIRES, NO_SEQ, type RowId, type ServerId } from '../../protocol/ids.ts'
-import type { ScrubDifference } from '../../protocol/scrub.ts'
+import { type ScrubFinding, winnersOf } from '../../protocol/scrub.ts'
 import { newFailure } from '../commands/validation.ts'
 import type { ReplicaEvent, ReplicaOutbox } from '../events.ts'
 import type { Replica } from '../state.ts'
@@ -28,19 +28,33 @@ export function isRowLost(replica: Replica, row: RowId | null): boolean {
   return otherServingMembers(replica).every((server) => lackedBy?.has(server))
 }
 
-/** Whether another serving member is known to have the right row of a key that is refused here. */
-const isRightElsewhere = (replica: Replica, { rightDigest, witnesses }: ScrubDifference): boolean =>
-  rightDigest !== undefined && otherServingMembers(replica).some((server) => witnesses?.includes(server))
+/** Whether another serving member is known to have the right rows of a key or range that is refused here. */
+export const isRightElsewhere = (replica: Replica, finding: ScrubFinding | undefined): boolean =>
+  finding !== undefined && otherServingMembers(replica).some((server) => winnersOf(finding).includes(server))
+
+/**
+ * Whether the running scrub trusts another serving member, and not this one. This store may then have more
+ * wrong rows than the scrub has found yet, so mirrors, backups, joiners and slot moves must not copy it.
+ */
+// Mutant: outvoted-member-is-copied
+export function isUnfitToCopy(replica: Replica): boolean {
+  const { store, self, tailReadsOnly, hasPrimary } = replica
+  const trusted = store.trustedMembers
+  // Under these protocols, a reader may have no other member to ask.
+  if (trusted === undefined || tailReadsOnly || hasPrimary) return false
+  return !trusted.includes(self) && otherServingMembers(replica).some((server) => trusted.includes(server))
+}
+
+/** Whether a scrub has shown that another serving member has better rows, and so should be the head. */
+// Mutant: outvoted-head-stays
+export function isOutvoted(replica: Replica): boolean {
+  return isUnfitToCopy(replica) || replica.store.refusals.some((one) => isRightElsewhere(replica, one))
+}
 
 /** Whether a row cannot be read here, and no serving member can supply it. */
 export function hasLostRow(replica: Replica): boolean {
   const { damagedRows, store } = replica
-  if (store.refusesRanges) return true
-  if (
-    store.refused.size > 0 &&
-    [...store.refused.values()].some((difference) => !isRightElsewhere(replica, difference))
-  )
-    return true
+  if (store.refusals.some((finding) => !isRightElsewhere(replica, finding))) return true
   return damagedRows.size > 0 && [...damagedRows.keys()].some((row) => isRowLost(replica, row))
 }
 
@@ -91,12 +105,12 @@ export const distrustedStoreFailure = ({ self, chain }: Replica): Failure =>
 export function failureForDamagedRow(replica: Replica, error: unknown): Failure {
   if (!(error instanceof DamagedRowError)) throw error
   if (error instanceof DifferingKeyError) {
-    const { difference } = error
-    if (difference !== null && isRightElsewhere(replica, difference)) return distrustedStoreFailure(replica)
+    const { finding } = error
+    if (isRightElsewhere(replica, finding)) return distrustedStoreFailure(replica)
     const what =
-      difference === null
-        ? 'so many keys that whole ranges are refused, and this request needs a key in one of them'
-        : 'a key that this request needs, and no serving member is known to be right'
+      'row' in finding
+        ? 'a key that this request needs, and no serving member is known to be right'
+        : 'so many keys that whole ranges are refused, and this request needs a key in one of them'
     return newFailure(
       'DAMAGED',
       `the members of ${replica.chain} differ in ${what}. See "Scrubs" in docs/operating/DAMAGED-FILES.md`,

@@ -8,11 +8,14 @@
  */
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { asSeq, type Seq } from '../../protocol/ids.ts'
+import { isSameJson } from '../../protocol/json.ts'
 import {
+  isInUncountedMajority,
   isOnlyHolder,
   listedKeys,
   type ScrubDifference,
   type ScrubProgress,
+  winnersOf,
   withoutOverwrittenKeys,
 } from '../../protocol/scrub.ts'
 import type { ReplicaOutbox } from '../events.ts'
@@ -38,7 +41,7 @@ export function adoptScrubProgress(
     for (const entries of log.batchesAfter(asSeq(Math.max(after, log.base.seq)), log.commit.seq))
       adopted = withoutOverwrittenKeys(adopted, entries)
   // Store only a change, because an idle member must not write to its disk.
-  if (JSON.stringify(store.meta.scrub) !== JSON.stringify(adopted)) store.setMeta({ scrub: adopted })
+  if (!isSameJson(store.meta.scrub, adopted)) store.setMeta({ scrub: adopted })
 }
 
 /** Returns the part of a `link-accept` that tells a new member which keys it must refuse. */
@@ -57,7 +60,7 @@ export function scrubFindingsForLink({ store, self }: Replica): { readonly scrub
   return { scrub: { ...scrub, differences } }
 }
 
-function hasRightRow(store: Replica['store'], { table, row, rightDigest }: ScrubDifference): boolean {
+export function hasRightRow(store: Replica['store'], { table, row, rightDigest }: ScrubDifference): boolean {
   if (table !== 'items' || rightDigest === undefined) return false
   const own = orIfDamaged(() => store.unguarded.get(row.key), null)
   return own !== null && digestOfItem(row.key, own) === rightDigest
@@ -78,10 +81,23 @@ export function mayHoldOnlyGoodCopy(
   const { differences, refusedRanges = [] } = progress
   const others = otherServingMembers(replica)
   const isOnlyHere = (difference: ScrubDifference) =>
-    difference.rightDigest === undefined
+    difference.rightDigest === undefined || difference.majority !== undefined
       ? isOnlyHolder(difference, self)
       : hasRightRow(store, difference) && !others.some((server) => difference.witnesses?.includes(server))
-  return differences.some(isOnlyHere) || refusedRanges.some((range) => isOnlyHolder(range, self))
+  // A member of a majority waits until the head has heard of its damage, and has made a tie. Otherwise it
+  // would copy the majority's row, and come back with a sound count.
+  // Mutant: majority-rebuilt-before-tie
+  if (isInUncountedMajority(progress, self)) return true
+  return differences.some(isOnlyHere) || refusedRanges.some((one) => isOnlyHolder(one, self))
+}
+
+/** Whether this store has an outvoted row that must be kept until the majority has counted its rows. */
+// Mutant: snapshot-replaces-outvoted-row
+export function awaitsCountsOfMajority({ self }: Replica, progress: ScrubProgress | undefined): boolean {
+  const { differences = [], refusedRanges = [] } = progress ?? {}
+  return [...differences, ...refusedRanges].some(
+    (one) => one.majority?.includes(self) === false && isOnlyHolder(one, self),
+  )
 }
 
 /** Whether a store that is up to date until `seq` may hold a row that a scrub has since found to differ. */
@@ -95,11 +111,11 @@ export function requestRightRow(replica: Replica, out: ReplicaOutbox): void {
   const { store, config, serving } = replica
   if (store.refused.size === 0 || config === null || !serving) return
   const others = otherServingMembers(replica)
-  for (const [row, { rightDigest, version = 0, witnesses }] of [...store.refused].reverse()) {
-    const source = others.find((server) => witnesses?.includes(server))
-    if (rightDigest === undefined || source === undefined) continue
+  for (const [row, difference] of [...store.refused].reverse()) {
+    const source = others.find((server) => winnersOf(difference).includes(server))
+    if (source === undefined) continue
     const own = orIfDamaged(() => store.unguarded.get(row), null)
-    if (own !== null && own.version < version)
+    if (own !== null && own.version < (difference.version ?? 0))
       return out.send(source, { type: 'row-request', epoch: config.epoch, row })
   }
 }

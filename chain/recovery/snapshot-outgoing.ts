@@ -11,7 +11,7 @@ import { countConfirmedBytes } from '../join-pace.ts'
 import { takeWhile } from '../log.ts'
 import type { Replica } from '../state.ts'
 import { findDifferingRows } from './compare-ranges.ts'
-import { isStoreDistrusted, orIfDamaged } from './damage.ts'
+import { isStoreDistrusted, isUnfitToCopy, orIfDamaged } from './damage.ts'
 import { WHOLE_STORE } from './recount.ts'
 import { handledRequestCount, maySendPage, updatePaceAfterConfirmation } from './snapshot-pace.ts'
 import { sessionsPage } from './snapshot-sessions.ts'
@@ -52,7 +52,7 @@ export function sendSnapshotPages(replica: Replica, out: ReplicaOutbox): void {
   const snapshot = downstream?.snapshot ?? null
   if (downstream === null || snapshot === null || config === null) return
   const isStoreInDoubt = replica.lacksRows || replica.recounts.has(WHOLE_STORE) || isStoreDistrusted(replica)
-  if (isStoreInDoubt) return
+  if (isStoreInDoubt || isUnfitToCopy(replica)) return
   // A large window fills over several iterations, so that none of them takes long.
   for (let count = 0; count < limits.snapshotPagesInFlight; count++) {
     const awaitsNextRange = snapshot.ranges?.length === 0 && !snapshot.sent.keysDone

@@ -3,17 +3,22 @@
  * (docs/internals/scrub.md). Every request and every copy reads through it, so none needs a rule of its own.
  *
  * A key is *listed* if the scrub's progress names it as a difference. A listed key is *refused*, unless the
- * right row is known and this store has it. All keys in a *refused range* are refused, too.
+ * right row is known and this store has it. All keys in a *refused range* are refused, too, unless this
+ * member has won in all that differ.
  */
 import type { EntryBatch } from '../../protocol/codec/entry-batch.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
 import type { Entry } from '../../protocol/entry.ts'
-import { asKey, type Key, type Millis, type SessionId } from '../../protocol/ids.ts'
+import { asKey, type Key, type Millis, type ServerId, type SessionId } from '../../protocol/ids.ts'
+import { isSameJson } from '../../protocol/json.ts'
 import {
   findRefusedRange,
   listedKeys,
   type RefusedRange,
   type ScrubDifference,
+  type ScrubFinding,
+  type ScrubProgress,
+  winnersOf,
   withoutOverwrittenKeys,
 } from '../../protocol/scrub.ts'
 import {
@@ -31,33 +36,64 @@ import { digestOfItem } from './row-digest.ts'
 
 /** A read has met a key whose row is sound here, or absent, but is not known to be the right one. */
 export class DifferingKeyError extends DamagedRowError {
-  /** The difference that the scrub has found for the key, or null if the key lies in a refused range. */
-  readonly difference: ScrubDifference | null
+  /** The difference that the scrub has found for the key, or the refused range in which the key lies. */
+  readonly finding: ScrubFinding
 
-  constructor(key: Key, difference: ScrubDifference | null) {
+  constructor(key: Key, finding: ScrubFinding) {
     super('the members differ in a key', key, { row: key })
-    this.difference = difference
+    this.finding = finding
   }
 }
+
+const NO_FINDINGS: readonly ScrubFinding[] = []
+
+const trustedByRunningScrub = (progress: ScrubProgress | undefined) =>
+  progress?.isRunning ? progress.trusted : undefined
 
 export class GuardedStore implements CleanStore {
   /** The wrapped store, which refuses nothing. Use it to compare and count rows, never for a request. */
   readonly unguarded: CleanStore
+  readonly #self: ServerId
+  #trusted: readonly ServerId[] | undefined
   #listed: ReadonlyMap<Key, ScrubDifference>
   #refusedRanges: readonly RefusedRange[]
   /** The last result of `refused`. It is set to null whenever the list or the row of a listed key changes. */
   #refusedCache: ReadonlyMap<Key, ScrubDifference> | null = null
 
-  constructor(store: CleanStore) {
+  constructor(store: CleanStore, self: ServerId) {
     this.unguarded = store
+    this.#self = self
     // Mutant: restart-forgets-differences
     const progress = store.meta.scrub
     this.#listed = listedKeys(progress)
-    this.#refusedRanges = progress?.refusedRanges ?? []
+    this.#refusedRanges = this.#rangesToRefuse(progress)
+    this.#trusted = trustedByRunningScrub(progress)
   }
 
-  get refusesRanges(): boolean {
-    return this.#refusedRanges.length > 0
+  /** `ScrubProgress.trusted` of a running scrub. Unlike `meta`, it makes no store apply deferred entries. */
+  get trustedMembers(): readonly ServerId[] | undefined {
+    return this.#trusted
+  }
+
+  #rangesToRefuse(progress: ScrubProgress | undefined): readonly RefusedRange[] {
+    // Mutant: majority-refuses-range
+    const isRefusedHere = (range: RefusedRange) => !winnersOf(range).includes(this.#self)
+    return progress?.refusedRanges?.filter(isRefusedHere) ?? []
+  }
+
+  /** Whether a read must be checked at all. */
+  get #mayRefuse(): boolean {
+    return this.#listed.size > 0 || this.#refusedRanges.length > 0
+  }
+
+  /** The keys and ranges that are refused here. */
+  get refusals(): readonly ScrubFinding[] {
+    return this.#mayRefuse ? [...this.refused.values(), ...this.#refusedRanges] : NO_FINDINGS
+  }
+
+  /** Returns why a key is refused here, or undefined if it is not. */
+  refusalOf(key: Key): ScrubFinding | undefined {
+    return this.#mayRefuse ? (this.refused.get(key) ?? findRefusedRange(this.#refusedRanges, key)) : undefined
   }
 
   /** The number of keys and ranges that are refused here. */
@@ -80,24 +116,26 @@ export class GuardedStore implements CleanStore {
   }
 
   get(key: Key, mode?: ItemReadMode): VersionedValue | null {
-    const difference = this.#listed.size === 0 ? undefined : this.refused.get(key)
     // Mutant: differing-key-read
-    if (difference !== undefined) throw new DifferingKeyError(key, difference)
-    if (this.refusesRanges && findRefusedRange(this.#refusedRanges, key))
-      throw new DifferingKeyError(key, null)
+    this.#checkKey(key)
     return this.unguarded.get(key, mode)
+  }
+
+  #checkKey(key: Key): void {
+    const finding = this.refusalOf(key)
+    if (finding !== undefined) throw new DifferingKeyError(key, finding)
   }
 
   scan(options: ScanOptions): StoredItem[] {
     const items = this.unguarded.scan(options)
     // Mutant: differing-key-scanned
-    if (this.#listed.size > 0 || this.refusesRanges) this.#checkScan(options, items)
+    if (this.#mayRefuse) this.#checkScan(options, items)
     return items
   }
 
   checksums(options: Pick<ScanOptions, 'after' | 'limit' | 'bytesMax'>): RowChecksum[] {
     const rows = this.unguarded.checksums(options)
-    if (this.#listed.size > 0 || this.refusesRanges) this.#checkScan({ prefix: asKey(''), ...options }, rows)
+    if (this.#mayRefuse) this.#checkScan({ prefix: asKey(''), ...options }, rows)
     return rows
   }
 
@@ -119,8 +157,7 @@ export class GuardedStore implements CleanStore {
     if (firstRefused === undefined) return
     const hasPassedIt = last !== null && firstRefused <= last
     // A scan that has reached the end also claims that no key follows its last row.
-    if (hasPassedIt || hasReachedEnd())
-      throw new DifferingKeyError(firstRefused, this.refused.get(firstRefused) ?? null)
+    if (hasPassedIt || hasReachedEnd()) this.#checkKey(firstRefused)
   }
 
   apply(entry: Entry): void {
@@ -145,15 +182,17 @@ export class GuardedStore implements CleanStore {
     if (meta.scrub === undefined) return
     const [before, listed] = [this.#listed, listedKeys(meta.scrub)]
     this.#listed = listed
-    this.#refusedRanges = meta.scrub.refusedRanges ?? []
+    this.#refusedRanges = this.#rangesToRefuse(meta.scrub)
+    this.#trusted = trustedByRunningScrub(meta.scrub)
     // Each step of a scrub stores its progress, and must not make this store read all listed rows again.
-    if (JSON.stringify([...before]) !== JSON.stringify([...listed])) this.#refusedCache = null
+    if (!isSameJson([...before.values()], [...listed.values()])) this.#refusedCache = null
   }
 
   clear(): void {
     this.unguarded.clear()
     this.#listed = new Map()
     this.#refusedRanges = []
+    this.#trusted = undefined
     this.#refusedCache = null
   }
 

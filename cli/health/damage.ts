@@ -118,13 +118,23 @@ function describeFilesSetAside(
 /** Returns one sentence if a scrub has found rows in which the members differ. */
 export function describeDifferences(reportedChain: ReportedChain): string[] {
   const { chain, members } = reportedChain
-  const { differences = [], isRunning = false, refusedRanges } = scrubsOfMembers(reportedChain)[0] ?? {}
+  const {
+    differences = [],
+    isRunning = false,
+    refusedRanges,
+    majority,
+  } = scrubsOfMembers(reportedChain)[0] ?? {}
   if (differences.length === 0) return []
   const count = differences.length > 1 ? ` in at least ${differences.length} rows` : ''
-  const ranges = refusedRanges
-    ? '. Too many keys differ to list them all, so whole ranges of keys are refused until a later scrub has compared them'
-    : ''
+  const ranges =
+    refusedRanges && !majority
+      ? '. Too many keys differ to list them all, so whole ranges of keys are refused until a later scrub has compared them'
+      : ''
   const problem = `the members of ${chain} differ${count}: ${differences[0]}${ranges}`
+  if (majority)
+    return [
+      `${problem}. The majority ${majority.join(' and ')} serves those keys. The outvoted member is rebuilt when all of them have finished a scrub. If one is gone for good, see ${SCRUB_GUIDE}`,
+    ]
   if (isRunning)
     return [
       `${problem}. The running scrub decides at its end which member is damaged. A key that may be wrong is refused meanwhile`,

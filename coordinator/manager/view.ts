@@ -309,8 +309,11 @@ export const currentReplicaReport = (
  * rebuild ends damage, so a report of an earlier epoch counts, too.
  */
 export const reportedDamage = (reports: readonly ReplicaReport[], member: ServerIncarnation): string | null =>
+  latestReplicaReport(reports, member)?.damage ?? null
+
+/** Returns the report of a member or a joiner, whichever epoch it is from. */
+export const latestReplicaReport = (reports: readonly ReplicaReport[], member: ServerIncarnation) =>
   reports.find(({ server, incarnation }) => server === member.server && incarnation === member.incarnation)
-    ?.damage ?? null
 
 /**
  * Whether a chain has certainly acknowledged no write. Empty disks do not prove that, because they may have

@@ -21,7 +21,9 @@ import {
   NO_SEQ,
   type RequestId,
 } from '../../protocol/ids.ts'
+import { RELEASE_0_5_PROTOCOL_VERSION } from '../../protocol/release-0-5.ts'
 import { orderWithout } from '../../protocol/scrub.ts'
+import type { CrashableStore } from '../../workbench/sim/server/crashable-store.ts'
 import { KEYS, keyAt, ScrubbedChain } from './scrubbed-chain.ts'
 
 /** Entry 1 opens the session, and entry 2 writes key 0. A stale row has the version before this one. */
@@ -95,6 +97,35 @@ class StoryChain extends ScrubbedChain {
     for (let i = 0; i < count; i++) this.tick(1000)
   }
 
+  /** Lets the daily scrub begin, and delivers its messages one by one until `holds`. */
+  scrubUntil(holds: () => boolean): void {
+    const { world } = this
+    for (let i = 0; i < 10_000 && !holds(); i++) {
+      const [link] = world.busyLinks()
+      if (link !== undefined) link.to.iterate(world.take(link, 1))
+      else if (world.servers.some(({ log }) => log.unsynced > 0)) this.syncAll()
+      else {
+        world.nowMs += this.progress?.isRunning ? 100 : 300_000
+        for (const server of world.servers) server.iterate([{ type: 'tick' }])
+      }
+    }
+    assert.ok(holds())
+  }
+
+  /** Runs the daily scrub until all serving members know of the difference in `key`. */
+  scrubUntilFound(key = KEY): void {
+    const knows = (name: string) =>
+      this.store(name).meta.scrub?.differences.some(({ row }) => row.key === key)
+    this.scrubUntil(() => this.world.config.members.every(({ server, serving }) => !serving || knows(server)))
+  }
+
+  /** Returns the members whose guard lets them read a key. It takes no step, so the scrub stands still. */
+  membersServing(key = KEY): string[] {
+    return this.world.config.members.flatMap(({ server }) =>
+      this.server(server).replica?.store.refusalOf(key) === undefined ? server : [],
+    )
+  }
+
   readonly loseRepairs = (): void => {
     for (const { messages } of this.world.links)
       messages.splice(0, Infinity, ...messages.filter(({ type }) => !type.startsWith('row-')))
@@ -124,6 +155,17 @@ function unrepairedChain(): StoryChain {
   assert.equal(chain.damaged.size, 0)
   return chain
 }
+
+/** Returns a chain of three in which the daily scrub has just found another value of `KEY` at one member. */
+function outvotingChain(outvoted = 'n2'): StoryChain {
+  const chain = new StoryChain(3)
+  chain.store(outvoted).putSnapshotItem(DIFFERING_ROW)
+  chain.scrubUntilFound()
+  return chain
+}
+
+const hasDifferingRow = (chain: StoryChain, name: string): boolean =>
+  chain.store(name).get(KEY)?.value.length === DIFFERING_ROW.value.length
 
 /** These keys are so long that the list has room for only `LISTED_LONG_KEYS` of them. */
 const LONG_KEYS = Array.from({ length: 50 }, (_, i) => asKey(`long${10 + i}`.padEnd(1000, '.')))
@@ -281,6 +323,156 @@ export const DIFFERING_KEY_STORIES: Readonly<Record<string, () => Promise<void>>
     chain.configure(['n1', 'n3'])
     chain.runForSeconds(10)
     assert.equal(countRefusedLongKeys(chain, 'n3'), 0)
+  },
+
+  async 'MajorityServes: a majority serves a key at once, wherever the outvoted member is and whatever it has'() {
+    const faults = [
+      (store: CrashableStore) => store.putSnapshotItem(DIFFERING_ROW),
+      (store: CrashableStore) => store.tamperWithRow(KEY, 'missing'),
+    ]
+    for (const outvoted of ['n1', 'n2', 'n3'])
+      for (const fault of faults) {
+        const chain = new StoryChain(3)
+        fault(chain.store(outvoted))
+        chain.scrubUntilFound()
+        assert.deepEqual(
+          chain.membersServing(),
+          ['n1', 'n2', 'n3'].filter((name) => name !== outvoted),
+        )
+        assert.equal(chain.membersServing(keyAt(6)).length, 3)
+        assert.equal(chain.read(outvoted), 'NOT_SERVING')
+      }
+  },
+
+  async 'a majority serves a range, and the outvoted member sends its readers to the others'() {
+    const chain = overflowingChain(3)
+    const get = { type: 'get', keys: LONG_KEYS.slice(-1) } as const
+    assert.ok(chain.progress?.refusedRanges?.length)
+    for (const name of ['n1', 'n3'])
+      for (const command of [get, scanOf('long')]) assert.match(`${chain.read(name, command)}`, /values|page/)
+    assert.deepEqual(chain.membersServing(LONG_KEYS.at(-1)), ['n1', 'n3'])
+  },
+
+  async 'a head that cannot hand over computes no write from its outvoted row, and takes the other writes'() {
+    const chain = outvotingChain('n1')
+    assert.equal(chain.head.replica?.lastReport?.isOutvoted, true)
+    assert.equal(chain.tryWrite({ type: 'increment', key: KEY, by: 1 }), 'NOT_SERVING')
+    assert.equal(chain.tryWrite({ type: 'delete', key: KEY, condition: null }), 'NOT_SERVING')
+    const last = chain.head.replica?.log.last ?? 0
+    chain.put(5)
+    assert.equal(chain.head.replica?.log.last, last + 1)
+  },
+
+  async 'an outvoted member answers no scan, because it may have more wrong rows'() {
+    assert.equal(outvotingChain().read('n2', scanOf('k3')), 'NOT_SERVING')
+  },
+
+  async 'a scrub that has outvoted a member is not paced, also beside busy clients'() {
+    const chain = new StoryChain(3)
+    for (const server of chain.world.servers)
+      Object.defineProperty(server, 'scrubConditions', {
+        value: { order: null, isBusy: true, runningCount: 1 },
+      })
+    chain.store('n2').putSnapshotItem(DIFFERING_ROW)
+    chain.scrubUntilFound()
+    chain.tick(1)
+    assert.deepEqual([...chain.damaged.keys()], ['n2'])
+  },
+
+  async 'copies begin again once, however many keys of an outvoted member are found'() {
+    const entriesBefore = new StoryChain(3).head.replica?.log.last ?? 0
+    assert.equal(overflowingChain(3).progress?.copiesFrom, entriesBefore + 1)
+  },
+
+  async 'a failed count in the majority makes a tie, and the outvoted row is kept'() {
+    const chain = new StoryChain(3)
+    chain.store('n1').deleteSnapshotItem(KEY)
+    chain.store('n3').tamperWithRow(KEY, 'missing')
+    chain.scrubUntilFound()
+    assert.deepEqual(chain.membersServing(), ['n1', 'n3'])
+    const { copiesFrom = 0 } = chain.progress ?? {}
+    chain.scrubUntil(() => chain.damaged.has('n3'))
+    // n3 comes back for its rebuild before the head has heard of its damage.
+    chain.configure(['n1', 'n2'])
+    chain.configure(['n1', 'n2'], 'n3')
+    chain.settle()
+    assert.equal(chain.server('n3').replica?.incoming, null)
+    chain.runForSeconds(5)
+    for (const name of ['n1', 'n2']) assert.equal(chain.read(name), 'DAMAGED')
+    assert.ok((chain.progress?.copiesFrom ?? 0) > copiesFrom)
+    assert.deepEqual([...chain.damaged.keys()], ['n3'])
+  },
+
+  async 'two members that fail their counts leave the key to the one that they had outvoted'() {
+    const chain = new StoryChain(3)
+    for (const name of ['n2', 'n3']) chain.store(name).tamperWithRow(KEY, 'missing')
+    chain.scrubUntil(() => chain.damaged.size === 2)
+    chain.configure(['n1'])
+    chain.runForSeconds(5)
+    assert.equal(chain.read('n1'), 'values')
+  },
+
+  async 'a majority goes on serving while one of it is away, and the rebuild waits for its count'() {
+    const chain = outvotingChain()
+    chain.configure(['n1', 'n2'])
+    chain.runForSeconds(70)
+    assert.deepEqual([chain.read('n1'), chain.read('n2')], ['values', 'NOT_SERVING'])
+    assert.equal(chain.damaged.size, 0)
+    chain.configure(['n1', 'n2', 'n3'])
+    chain.runForSeconds(5)
+    assert.deepEqual([...chain.damaged.keys()], ['n2'])
+  },
+
+  async 'a key that is found while one of the majority is away is decided when it returns'() {
+    const chain = outvotingChain()
+    const key = keyAt(30)
+    chain.store('n2').deleteSnapshotItem(key)
+    chain.configure(['n1', 'n2'])
+    chain.runForSeconds(70)
+    assert.deepEqual(chain.membersServing(key), [])
+    chain.configure(['n1', 'n2', 'n3'])
+    chain.runForSeconds(5)
+    assert.deepEqual(chain.membersServing(key), ['n1', 'n3'])
+    assert.deepEqual([...chain.damaged.keys()], ['n2'])
+  },
+
+  async 'an outvoted member that was away when the scrub ended is compared again'() {
+    const chain = outvotingChain()
+    chain.scrubUntil(() => chain.progress?.cursor === null)
+    chain.configure(['n1', 'n3'])
+    chain.runForSeconds(5)
+    assert.deepEqual(chain.progress?.differences, [])
+    chain.configure(['n1', 'n3', 'n2'])
+    chain.runForSeconds(20)
+    assert.deepEqual([...chain.damaged.keys()], ['n2'])
+  },
+
+  async 'no snapshot replaces an outvoted row before the counts'() {
+    for (const isDamaged of [true, false]) {
+      const chain = new StoryChain(3, {}, { retainedBytesMax: 1 })
+      chain.store('n2').putSnapshotItem(DIFFERING_ROW)
+      chain.scrubUntilFound()
+      if (isDamaged) chain.server('n2').reportDamage('a key fails its checksum')
+      chain.configure(['n1'])
+      for (let i = 10; i < 20; i++) chain.put(i)
+      chain.runForSeconds(5)
+      for (const server of chain.world.servers) chain.world.flushStore(server)
+      chain.configure(['n1'], 'n2')
+      chain.runForSeconds(5)
+      assert.ok(hasDifferingRow(chain, 'n2'))
+      assert.equal(chain.read('n1'), 'values')
+    }
+  },
+
+  async 'beside release 0.5.0, all members refuse a key until the majority has counted its rows'() {
+    const chain = new StoryChain(3)
+    chain.setProtocolVersion(RELEASE_0_5_PROTOCOL_VERSION)
+    for (const key of [KEY, ...LONG_KEYS]) chain.store('n2').putSnapshotItem({ ...DIFFERING_ROW, key })
+    chain.scrubUntil(() => chain.progress?.cursor?.table === 'expiries')
+    assert.deepEqual(chain.membersServing(), [])
+    assert.doesNotMatch(JSON.stringify(chain.progress), /majority|winners/)
+    chain.runForSeconds(1)
+    assert.deepEqual([...chain.damaged.keys()], ['n2'])
   },
 
   async 'a tied member that finds damage keeps its vote and its row, until the key is overwritten'() {

@@ -90,7 +90,7 @@ describe.each([
   })
 })
 
-describe('StaleRowRefused, and the other rules for keys that differ', () => {
+describe('StaleRowRefused, MajorityServes, and the other rules for keys that differ', () => {
   test.each(Object.entries(DIFFERING_KEY_STORIES))('%s', (_, story) => story())
 })
 
@@ -122,12 +122,12 @@ test('a member whose client session differs from the majority’s is found', () 
 test('a member with many more rows is found in a bounded number of steps', () => {
   const chain = new ScrubbedChain(3)
   const item = { value: new Uint8Array(1), version: asSeq(1), expiresAtWallMs: asMillis(0) }
-  for (let i = 0; i < 400; i++) chain.store('n2').putSnapshotItem({ ...item, key: asKey(`k10 ${i}`) })
+  for (let i = 0; i < 4000; i++) chain.store('n2').putSnapshotItem({ ...item, key: asKey(`k10 ${i}`) })
   chain.scrub()
   expect([...chain.damaged.keys()]).toEqual(['n2'])
-  // The scrub's list of differences has room for 256 of the 400 extra rows. A listed row takes two steps, and
-  // an unlisted row takes one: 2 * 256 + 144 = 656. The healthy rows add a few steps.
-  expect(chain.requestCount / REQUESTS_PER_STEP).toBeLessThan(700)
+  // The scrub's list of differences has room for 256 of the 4,000 extra rows. A listed row takes two steps, and
+  // an unlisted row takes one: 2 * 256 + 3,744 = 4,256. The healthy rows add a few steps.
+  expect(chain.requestCount / REQUESTS_PER_STEP).toBeLessThan(4300)
 })
 
 test('a step ends with the row that reaches the limit on bytes', () => {

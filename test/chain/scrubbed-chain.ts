@@ -4,6 +4,7 @@ import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import type { WriteCommand } from '../../protocol/commands.ts'
 import { asEpoch, asKey, asMillis, asServerId, type Key } from '../../protocol/ids.ts'
 import type { ScrubProgress } from '../../protocol/scrub.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { ChainWorld, type WorldOptions } from '../support/chain-world.ts'
 
 export const KEYS = 40
@@ -24,11 +25,17 @@ export class ScrubbedChain {
       if (effect.type === 'damage' && !this.damaged.has(id)) this.damaged.set(id, effect.reason)
       if (effect.type === 'send' && effect.message.type === 'scrub-request') this.requestCount++
     }
-    for (const server of this.world.servers) this.world.tellConfig(server)
+    this.setProtocolVersion(SUPPORTED_PROTOCOL_VERSIONS.newest)
     this.tick()
     this.write({ type: 'open-session' })
     for (let i = 0; i < KEYS; i++) this.put(i)
     this.tick()
+  }
+
+  setProtocolVersion(protocolVersion: number): void {
+    const { world } = this
+    world.publish({ ...world.config, epoch: asEpoch(world.config.epoch + 1), protocolVersion })
+    for (const server of world.servers) world.tellConfig(server)
   }
 
   store(server: string) {
@@ -66,11 +73,16 @@ export class ScrubbedChain {
     do {
       meanwhile()
       for (const link of world.busyLinks()) link.to.iterate(world.take(link, link.messages.length))
-      for (const server of world.servers.filter(({ log, up }) => up && log.unsynced > 0)) {
-        world.sync(server)
-        world.tellSynced(server)
-      }
+      this.syncAll()
     } while (world.busyLinks().length > 0)
+  }
+
+  syncAll(): void {
+    const { world } = this
+    for (const server of world.servers.filter(({ log, up }) => up && log.unsynced > 0)) {
+      world.sync(server)
+      world.tellSynced(server)
+    }
   }
 
   /** Orders a scrub, and lets it run until it has ended or has found a damaged member. */

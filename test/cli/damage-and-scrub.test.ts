@@ -85,6 +85,11 @@ describe('health', () => {
       /a key is odd\. Nothing shows which is right/,
     ],
     [
+      'a majority that serves',
+      serversWith({ scrub: { differences: ['a key is odd'], majority: ['n1', 'n3'] } }),
+      /a key is odd\. The majority n1 and n3 serves/,
+    ],
+    [
       'an overdue scrub',
       serversWith({ scrub: { endedAtWallMs: NOW_MS - 8 * DAY_MS } }),
       /^no scrub of c0 has ended for 8 days/,

@@ -1,6 +1,7 @@
 /** Tests on real processes that `catenary scrub` finds and repairs wrong rows whose checksums are valid. */
 
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { type Database, open } from 'lmdb'
 import { expect, test } from 'vitest'
 import { generateSecret } from '../../runtime/security/secret.ts'
@@ -8,6 +9,7 @@ import type { LocalCluster } from '../../server/node/local/local-cluster.ts'
 import { FIRST_KEY_BYTE } from '../../storage/lmdb/physical-keys.ts'
 import { catenary } from '../cli/run-catenary.ts'
 import { STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
+import { RedisWire } from '../support/redis-wire.ts'
 
 /** Returns the key under which the LMDB file has the row of `key`. */
 const rowKey = (key: string) => Buffer.concat([Buffer.of(FIRST_KEY_BYTE), Buffer.from(key)])
@@ -145,5 +147,75 @@ test(
       await client.delete('revoked')
       expect(await client.get('revoked')).toBeNull()
       expect(await backUp()).toMatchObject({ status: 0 })
+    }),
+)
+
+/** The scrub takes one or two steps for each row that differs, which lasts minutes on a busy machine. */
+const MANY_ROWS_TIMEOUT_MS = 3 * STORY_TIMEOUT_MS
+
+test(
+  'no key fails for any second while the head is outvoted in 4,000 rows',
+  { timeout: MANY_ROWS_TIMEOUT_MS },
+  () =>
+    withCluster({ coordinators: 1, redis: 'proxy' }, async ({ cluster, connect }) => {
+      const env = {
+        CATENARY_COORDINATOR: cluster.coordinatorAddresses.join(),
+        CATENARY_SERVERS: cluster.clientServers.join(),
+      }
+      const client = await connect()
+      const keyAt = (i: number) => `k${10_000 + i}`
+      const keys = Array.from({ length: 6000 }, (_, i) => keyAt(i))
+      // Of every three keys, n2 lacks the first, has the deleted second one again, and is right in the third.
+      const lost = keys.filter((_, i) => i % 3 === 0)
+      const deleted = keys.filter((_, i) => i % 3 === 1)
+      for (let i = 0; i < keys.length; i += 1000)
+        await client.transaction({ write: keys.slice(i, i + 1000).map((key) => ({ key, value: '1' })) })
+      const oldRows = await withRowsOfN2(cluster, (rows) =>
+        deleted.map((key) => [rowKey(key), Buffer.from(rows.get(rowKey(key)) ?? [])] as const),
+      )
+      await Promise.all(deleted.map((key) => client.delete(key)))
+      await withRowsOfN2(cluster, (rows) =>
+        rows.transactionSync(() => {
+          for (const key of lost) rows.removeSync(rowKey(key))
+          for (const [key, row] of oldRows) rows.putSync(key, row)
+        }),
+      )
+      const moveHead = await catenary(['chain', 'move-head', 'c0', '--to', 'n2', '--wait'], { env })
+      expect(moveHead).toMatchObject({ status: 0 })
+
+      const mirror = await client.view('k100').mirror()
+      const redis = await RedisWire.open(cluster.redisPort('n2'))
+      const scrub = catenary(['scrub'], { env })
+      const replicaOf = async (name: string) => (await cluster.serverStatus(name))?.replicas[0]
+      await until('n2 refuses two keys', async () => ((await replicaOf('n2'))?.refusedKeys ?? 0) >= 2)
+      expect(await client.increment(keyAt(0))).toBe(2)
+      expect((await replicaOf('n1'))?.members[0]?.server).not.toBe('n2')
+      const backup = catenary(['backup', join(cluster.options.directory, 'outvoted.backup')], { env })
+
+      // The Redis and HTTP clients ask n2 itself.
+      const probes = {
+        'a lost key': async () => (await client.get(keyAt(0)))?.text() === '2',
+        'a deleted key': async () => (await client.get(keyAt(1))) === null,
+        'healthy keys': async () =>
+          (await client.getMany(keys.filter((_, i) => i % 30 === 2))).every((found) => found !== null),
+        mirror: async () => (await mirror.get('00')) === 2,
+        redis: async () => (await redis.ask('GET', keyAt(0))) === '$1\r\n2\r\n',
+        http: async () =>
+          (await fetch(`http://127.0.0.1:${cluster.httpPort('n2')}/kv/${keyAt(1)}`)).status === 404,
+      }
+      const failedSeconds = new Set<string>()
+      const isRebuilt = async () => (await cluster.serverStatus('n2'))?.damage?.repairs === 1
+      for (const beganMs = performance.now(); !(await isRebuilt()); await sleep(100)) {
+        const second = Math.floor((performance.now() - beganMs) / 1000)
+        expect(second).toBeLessThan(MANY_ROWS_TIMEOUT_MS / 1000)
+        for (const [name, probe] of Object.entries(probes))
+          if (!(await probe().catch(() => false))) failedSeconds.add(`${name} in second ${second}`)
+      }
+      redis.close()
+      expect([...failedSeconds]).toEqual([])
+      expect(await backup).toMatchObject({ status: 0 })
+      expect((await scrub).stdout).toMatch(/n2 (has|had) damaged data/)
+      await cluster.untilWhole()
+      expect((await client.getMany(deleted)).every((found) => found === null)).toBe(true)
     }),
 )

@@ -28,6 +28,7 @@ import { JOINER_STORIES } from '../workbench/sim/failures/joiner-stories.ts'
 import { LAST_FIT_MEMBER_STORIES } from '../workbench/sim/failures/last-fit-member-stories.ts'
 import { NARROW_LINK_STORIES } from '../workbench/sim/failures/narrow-link-stories.ts'
 import { NETWORK_STORIES } from '../workbench/sim/failures/network-stories.ts'
+import { OUTVOTED_STORIES } from '../workbench/sim/failures/outvoted-stories.ts'
 import { PAUSE_STORIES } from '../workbench/sim/failures/pause-stories.ts'
 import { restoreStories, SET_BACK_STORIES } from '../workbench/sim/failures/restore-stories.ts'
 import { SCRUB_STORIES } from '../workbench/sim/failures/scrub-stories.ts'
@@ -62,6 +63,7 @@ const stories = [
   SET_BACK_STORIES,
   DAMAGE_STORIES,
   SCRUB_STORIES,
+  OUTVOTED_STORIES,
   DIFFERING_KEY_STORIES,
   SESSION_STORIES,
   SLOW_DISK_STORIES,

@@ -453,7 +453,7 @@ export class ScenarioWorld {
       case 'reply':
         return `answers ${this.#names.get(effect.request)} ${describeResult(effect.result)}`
       case 'report':
-        return `reports ${effect.report.state} epoch=${effect.report.epoch}${effect.report.suspects === null ? '' : ` suspects=${effect.report.suspects}`}${effect.report.damage === undefined ? '' : ' damaged'}${effect.report.hasLostRow && effect.report.damage === undefined ? ' with a lost row' : ''}`
+        return `reports ${effect.report.state} epoch=${effect.report.epoch}${effect.report.suspects === null ? '' : ` suspects=${effect.report.suspects}`}${effect.report.damage === undefined ? '' : ' damaged'}${effect.report.hasLostRow && effect.report.damage === undefined ? ' with a lost row' : ''}${effect.report.isOutvoted && effect.report.damage === undefined ? ' outvoted' : ''}`
       case 'recall':
         return `asks ${effect.holder.client}/${effect.holder.call} to return ${effect.key}`
       case 'early-answer': {

@@ -2,6 +2,7 @@ import type { ReadCommand } from '../../../protocol/commands.ts'
 import { stampOfEpoch } from '../../../protocol/history.ts'
 import type { Seq } from '../../../protocol/ids.ts'
 import type { CleanStoreRead, ReplicaOutbox } from '../../events.ts'
+import { distrustedStoreFailure, isUnfitToCopy } from '../../recovery/damage.ts'
 import type { Replica } from '../../state.ts'
 import { cutPageAtExpiredKey, holdReadIfKeyExpired } from '../expiry/expiry-reads.ts'
 import { countOwnedKeys, ownedKeyFilter } from '../slots/slot-owner.ts'
@@ -20,6 +21,8 @@ export function answerScan(
   at: Seq,
   out: ReplicaOutbox,
 ): void {
+  // A mirror begins with such a scan, and a backup, too.
+  if (isUnfitToCopy(replica)) return out.reply(read.request, distrustedStoreFailure(replica))
   const page = scanVisibleKeys(replica.store, {
     prefix,
     after,

@@ -10,6 +10,7 @@ import {
   isSameRow,
   type RefusedRange,
   type ScrubDifference,
+  type ScrubFinding,
   type ScrubProgress,
 } from '../../../protocol/scrub.ts'
 import type { RowVerdict } from './scrub-state.ts'
@@ -55,14 +56,16 @@ export function withVerdict(progress: ScrubProgress, verdict: RowVerdict, wallMs
  * rows whose right value has already been decided are not changed. A *witness* is a member that may have the
  * right row. If no other witness has this server's row, only the operator can withdraw the vote, because
  * damage elsewhere in a store does not show that this row is wrong.
+ *
+ * If the server belongs to a majority that has not counted its rows yet, the members are tied from now on.
  */
 export function withoutVotesOf(
   progress: ScrubProgress,
   server: ServerId,
   { isOperatorDecision }: { readonly isOperatorDecision: boolean },
 ): ScrubProgress {
-  const { differences, stale, refusedRanges } = progress
-  const withdraw = <Finding extends ScrubDifference | RefusedRange>(finding: Finding): Finding => {
+  const { differences, stale, refusedRanges, trusted } = withoutMajoritiesOf(progress, server)
+  const withdraw = <Finding extends ScrubFinding>(finding: Finding): Finding => {
     // Mutant: damage-decides-tie
     const keepsVote = !isOperatorDecision && isOnlyHolder(finding, server)
     if (keepsVote || finding.witnesses === undefined) return finding
@@ -71,11 +74,25 @@ export function withoutVotesOf(
   return {
     ...progress,
     differences: differences.map((finding) =>
-      finding.rightDigest === undefined ? withdraw(finding) : finding,
+      finding.rightDigest === undefined || finding.majority !== undefined ? withdraw(finding) : finding,
     ),
     ...(refusedRanges && { refusedRanges: refusedRanges.map(withdraw) }),
+    ...(trusted && { trusted: trusted.filter((member) => member !== server) }),
     ...(stale && { stale: stale.filter((member) => member.server !== server) }),
   }
+}
+
+// Mutant: failed-count-keeps-majority
+function withoutMajoritiesOf(progress: ScrubProgress, server: ServerId): ScrubProgress {
+  const differences = progress.differences.map((difference): ScrubDifference => {
+    const { majority, rightDigest: _, ...tied } = difference
+    return majority?.includes(server) ? { ...tied, wasUndecided: true } : difference
+  })
+  const refusedRanges = progress.refusedRanges?.map((range): RefusedRange => {
+    const { majority, winners: _, ...tied } = range
+    return majority?.includes(server) ? { ...tied, wasUndecided: true } : range
+  })
+  return { ...progress, differences, ...(refusedRanges && { refusedRanges }) }
 }
 
 /** Whether the scrub has found anything that may still lead to the rebuild of a member. */

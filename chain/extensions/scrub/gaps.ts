@@ -29,6 +29,13 @@ export function withReaders(
   }
 }
 
+/** Returns the progress in which all other members count as having missed everything. */
+export const withOnlyReaders = (progress: ScrubProgress, voters: readonly ServerId[]): ScrubProgress => ({
+  ...progress,
+  readers: [...voters],
+  gaps: (progress.gaps ?? []).filter(({ server }) => voters.includes(server)),
+})
+
 /** Returns the smallest span with all ranges that a voter has missed, or null if there are none. */
 export function findMissedSpan(
   { readers, gaps = [] }: ScrubProgress,

@@ -4,6 +4,7 @@
  * whole step behind, it takes extra steps without waiting for `scrubPauseMs`, even if the server is busy. The
  * pace depends only on the store's size, so nothing must be kept for a restart or a new head.
  */
+import { type ScrubProgress, winnersOf } from '../../../protocol/scrub.ts'
 import type { ScrubbedMember } from './scrub-state.ts'
 
 /**
@@ -40,6 +41,17 @@ export const owesStep = ({ scrub, limits }: ScrubbedMember): boolean =>
   scrub.owedBytes >= limits.scrubBytesMax
 
 export const isStepDue = (member: ScrubbedMember): boolean => member.scrub.stepsLeft > 0 || owesStep(member)
+
+/**
+ * Whether a running scrub takes its steps without a pause, also beside busy clients. It does once it has
+ * outvoted a member, because that member serves its other wrong rows until they are found.
+ */
+// Mutant: outvoting-scrub-is-paced
+export function isUnpaced(progress: ScrubProgress | undefined): boolean {
+  if (!progress?.isRunning) return false
+  const { trusted = [], differences, refusedRanges = [] } = progress
+  return trusted.length > 0 || [...differences, ...refusedRanges].some((one) => winnersOf(one).length > 0)
+}
 
 /** Lets no further step begin before the next tick. */
 export function pauseSteps({ scrub }: ScrubbedMember): void {

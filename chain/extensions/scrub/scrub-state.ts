@@ -6,7 +6,7 @@ import type { CleanStore } from '../../store/clean-store.ts'
 /**
  * The result of comparing the members' summaries of one row:
  * - `agreed`: all have the same row.
- * - `undecided`: nothing shows which row is right.
+ * - `undecided`: the votes do not show which row is right. What earlier votes have shown still holds.
  * - `newest-wins`, `majority-wins`: the right row is the newest version, or that of the majority. The
  *   `outvoted` members have another row.
  */
@@ -37,6 +37,8 @@ export interface ScrubState {
   rechecked: RowVerdict[]
   /** The stale row that was just found. It is read again until it is repaired, or the tries are used up. */
   repairing: { readonly row: ScrubRowId; triesLeft: number } | null
+  /** `ScrubProgress.trusted` as it was when this scrub last made all copies begin again in this epoch. */
+  trustedForCopies: string | null
   /** The epoch to which `rechecked` and `pendingStep` belong. */
   epoch: Epoch | null
   /** Number of steps that this member has begun. Each request carries the number of its step. */
@@ -108,6 +110,7 @@ export const newScrubState = (): ScrubState => ({
   narrowedLimit: null,
   rechecked: [],
   repairing: null,
+  trustedForCopies: null,
   differencesLearnedInEpoch: null,
   retryAtMs: 0,
   epoch: null,

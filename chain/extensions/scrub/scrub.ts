@@ -7,23 +7,32 @@
  * sync of the log while the members agree. The head names its newest entry instead. The request travels down
  * the chain ahead of all later entries, so no member has passed the named entry when the request arrives.
  */
-import { successorOf } from '../../../protocol/chain-config.ts'
+import { type ChainConfig, successorOf } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
-import { type Epoch, isSameLogPosition, type Key, type ServerId } from '../../../protocol/ids.ts'
+import { isSameLogPosition, type Key, type ServerId } from '../../../protocol/ids.ts'
+import { mayGoBackToRelease05 } from '../../../protocol/release-0-5.ts'
 import { listedKeys, type ScrubProgress } from '../../../protocol/scrub.ts'
 import type { ReplicaOutbox } from '../../events.ts'
-import { isRowLost, otherServingMembers, runUnlessDamaged } from '../../recovery/damage.ts'
+import { isOutvoted, isRowLost, otherServingMembers, runUnlessDamaged } from '../../recovery/damage.ts'
 import { adoptScrubProgress, requestRightRow } from '../../recovery/differing-keys.ts'
 import { isHead, isMemberOrJoiner, type Replica } from '../../state.ts'
 import { appendAtHead } from '../../write-path.ts'
 import { recallAllCacheDelegations } from '../client-caches/delegations.ts'
 import { isDrainingWrites } from '../leaving/leaving.ts'
 import { resumeWorkThatNeededRow } from '../repair/row-repair.ts'
-import { hasOpenFindings, namesSameRowAs, withoutVotesOf, withVerdict } from './findings.ts'
-import { isStepDue, pauseSteps } from './pace.ts'
+import { hasOpenFindings, namesSameRowAs, withVerdict } from './findings.ts'
+import { isStepDue, isUnpaced, pauseSteps } from './pace.ts'
 import { readScrubRange } from './read-range.ts'
 import type { ScrubConditions, ScrubState } from './scrub-state.ts'
-import { endScrubStep, planScrubSteps, saveScrubProgress, takeNextScrubRange } from './steps.ts'
+import {
+  EMPTY_RANGE,
+  endScrubStep,
+  planScrubSteps,
+  SEQ_NOT_CHOSEN,
+  saveScrubProgress,
+  takeNextScrubRange,
+  withdrawVotesOf,
+} from './steps.ts'
 import { describeDifference } from './verdict.ts'
 
 type ScrubMessage = Extract<ChainMessage, { type: `scrub-${string}` }>
@@ -58,6 +67,7 @@ export function onScrubTick(replica: Replica, out: ReplicaOutbox): void {
     scrub.pendingStep = null
   const voters = [replica.self, ...otherServingMembers(replica)]
   const progress = planScrubSteps(replica, out.scrubConditions ?? DEFAULT_CONDITIONS, voters)
+  if (replica.store.meta.scrub?.copiesFrom === SEQ_NOT_CHOSEN) scrub.stepsLeft ||= 1
   // The end of a scrub is announced repeatedly, because members change and messages get lost.
   if (progress?.isRunning === false) announceEnd(replica, progress, out)
 }
@@ -87,7 +97,7 @@ function onVotesWithdrawn(
 ): void {
   const progress = replica.store.meta.scrub
   if (progress === undefined || !leadsScrub(replica)) return
-  saveScrubProgress(replica, withoutVotesOf(progress, from, withdrawal))
+  withdrawVotesOf(replica, from, withdrawal)
   const hasChanged = replica.store.meta.scrub !== progress // an equal progress is not stored
   if (!hasChanged) return
   replica.scrub.nextStepAtMs = replica.nowMs
@@ -135,6 +145,7 @@ function forgetStepsOfOldEpoch(replica: Replica): void {
   scrub.pendingStep = null
   scrub.rechecked = []
   scrub.repairing = null
+  scrub.trustedForCopies = null
   scrub.order = null
   // A change of members may break a tie about a listed row, so compare those rows again soon.
   if (replica.store.meta.scrub?.differences.length) scrub.nextStepAtMs = replica.nowMs
@@ -158,7 +169,7 @@ function beginStep(replica: Replica, out: ReplicaOutbox): boolean {
   // key was listed, `copiesFrom` is a placeholder beyond the log. This step sets it to a new entry's seq.
   const needsEntry = (stored?.copiesFrom ?? 0) > log.last
   if (stored === undefined || (needsEntry && isDrainingWrites(replica))) return false
-  const range = takeNextScrubRange(replica)
+  const range = takeNextScrubRange(replica) ?? (needsEntry ? EMPTY_RANGE : null)
   if (range === null) return false
   const progress = needsEntry ? { ...stored, copiesFrom: log.last + 1 } : stored
   const request = ++scrub.requestCount
@@ -272,32 +283,37 @@ function onReply(
     pauseSteps(replica)
     return
   }
-  if (isBusy) scrub.stepsLeft = 0
+  if (isBusy && !isUnpaced(replica.store.meta.scrub)) scrub.stepsLeft = 0
   pendingStep.summaries.set(from, summary)
-  if (pendingStep.summaries.size >= voters.length) finishStep(replica, pendingStep, config.epoch, out)
+  if (pendingStep.summaries.size >= voters.length) finishStep(replica, pendingStep, config, out)
 }
 
 /** Compares the summaries of all members, and tells the members and the operator what follows from them. */
 function finishStep(
   replica: Replica,
   pendingStep: NonNullable<ScrubState['pendingStep']>,
-  epoch: Epoch,
+  config: ChainConfig,
   out: ReplicaOutbox,
 ): void {
-  const { scrub, self, store } = replica
+  const { scrub, self, store, tailReadsOnly, hasPrimary } = replica
+  const { epoch } = config
   scrub.pendingStep = null
   const before = store.meta.scrub
   const refusalCountBefore = store.refusalCount
-  const membersToRebuild = endScrubStep(
-    replica,
-    { range: pendingStep.range, at: pendingStep.at.seq },
-    pendingStep.summaries,
-  )
+  const step = {
+    range: pendingStep.range,
+    at: pendingStep.at.seq,
+    mayHaveRelease05: mayGoBackToRelease05(config),
+    hasSoleReader: tailReadsOnly || hasPrimary,
+  }
+  const membersToRebuild = endScrubStep(replica, step, pendingStep.summaries)
   for (const [server, reason] of membersToRebuild)
     if (server === self) out.reportDamage?.(reason)
     else out.send(server, { type: 'scrub-verdict', epoch, reason })
   if (store.meta.scrub !== undefined) adoptScrubProgress(replica, store.meta.scrub, listedKeys(before))
   if (store.refusalCount < refusalCountBefore) resumeWorkThatNeededRow(replica)
+  // Clients get their delegations from the head, so they may cache the row that it now refuses.
+  if (step.range.type === 'rows' && isOutvoted(replica)) recallAllCacheDelegations(replica, out)
   const progress = store.meta.scrub
   if (before === undefined || progress === undefined) return
   logFindings(before, progress, out)
@@ -310,9 +326,10 @@ function logFindings(before: ScrubProgress, progress: ScrubProgress, out: Replic
   const differences = hasEnded ? progress.differences : progress.differences.slice(before.differences.length)
   for (const difference of differences) out.note(`the members differ: ${describeDifference(difference)}`)
   if (!hasEnded) return
-  for (const { first, last } of progress.refusedRanges ?? [])
-    out.note(
-      `the members differ in more keys: all from ${JSON.stringify(first)} to ${JSON.stringify(last)} are refused`,
-    )
+  for (const { first, last, winners = [] } of progress.refusedRanges ?? []) {
+    const keys = `all from ${JSON.stringify(first)} to ${JSON.stringify(last)}`
+    const except = winners.length > 0 ? `, except at ${winners.join(' and ')}` : ''
+    out.note(`the members differ in more keys: ${keys} are refused${except}`)
+  }
   out.note(`a scrub of ${progress.rows} rows has ended`)
 }

@@ -2,7 +2,8 @@
  * The course of a scrub, at the member that leads it (docs/internals/scrub.md):
  * 1. It goes through all tables, range by range.
  * 2. If the members differ in a range, it halves the range until one row is left, and lists that row.
- *    The members refuse a listed key. A stale row, which has an older version, is repaired at once.
+ *    A member refuses a listed key unless its row has won. A stale row, which has an older version, is
+ *    repaired at once.
  * 3. At the end it reads the listed rows again, and only then *accuses* members, which orders their rebuild.
  *    By then each member has checked its own checksums and its row count, so a member that can detect its
  *    own damage does not vote.
@@ -11,25 +12,34 @@
  * This file sends no messages, so a member that checks only its own rows can use it, too.
  */
 import { asKey, type Seq, type ServerId } from '../../../protocol/ids.ts'
+import { isSameJson } from '../../../protocol/json.ts'
 import {
   findRefusedRange,
   isCursorBefore,
+  isInUncountedMajority,
   isRowBefore,
   type RefusedRange,
   SCRUB_START,
   SCRUB_TABLES,
+  type ScrubDifference,
   type ScrubProgress,
   type ScrubRange,
   type ScrubRowId,
   type ScrubSummary,
   type ScrubTable,
   serverGivenUpBy,
+  winnersOf,
 } from '../../../protocol/scrub.ts'
 import { hasOpenFindings, isListFull, namesSameRowAs, withoutVotesOf, withVerdict } from './findings.ts'
-import { findMissedSpan, withReaders } from './gaps.ts'
-import { addOwedBytes, EXTRA_STEP_ROWS_FACTOR, isStepDue, owesStep, pauseSteps } from './pace.ts'
+import { findMissedSpan, withOnlyReaders, withReaders } from './gaps.ts'
+import { addOwedBytes, EXTRA_STEP_ROWS_FACTOR, isStepDue, isUnpaced, owesStep, pauseSteps } from './pace.ts'
 import { readScrubRange } from './read-range.ts'
-import { canCompareRange, withoutComparedKeys, withRefusedRange } from './refused-ranges.ts'
+import {
+  canCompareRange,
+  withCountedRanges,
+  withoutComparedKeys,
+  withRefusedRange,
+} from './refused-ranges.ts'
 import type { RowVerdict, ScrubbedMember, ScrubConditions } from './scrub-state.ts'
 import { accusedMembers, compareRow, membersOutsideMajority, type SummariesByMember } from './verdict.ts'
 
@@ -51,10 +61,20 @@ const URGENT_STEPS = 1024
  */
 const REPAIR_STEPS_MAX = 8
 /** Only a step can end a scrub. So if nothing is left to read, the last step reads this empty range. */
-const EMPTY_RANGE: ScrubRange = { type: 'row', table: 'items', row: { number: 0, key: asKey('') } }
+export const EMPTY_RANGE: ScrubRange = { type: 'row', table: 'items', row: { number: 0, key: asKey('') } }
 /** A placeholder for `ScrubProgress.copiesFrom`. `beginStep` replaces it with the next entry's seq. */
-const SEQ_NOT_CHOSEN = Number.MAX_SAFE_INTEGER
+export const SEQ_NOT_CHOSEN = Number.MAX_SAFE_INTEGER
 const NO_ACCUSATIONS: ReadonlyMap<ServerId, string> = new Map()
+
+interface EndedStep {
+  readonly range: ScrubRange
+  /** The seq at which the members have read the range. */
+  readonly at: Seq
+  /** Whether a member may run release 0.5.0, which knows no provisional majority. */
+  readonly mayHaveRelease05: boolean
+  /** Whether the protocol may send all reads to one member, which then supplies copies even if outvoted. */
+  readonly hasSoleReader: boolean
+}
 
 /**
  * Begins a scrub if one is due or ordered, and decides how many steps may follow. Called at each tick.
@@ -76,7 +96,7 @@ export function planScrubSteps(
   const isOrderUnseen = order !== null && order !== scrub.order
   let progress = store.meta.scrub
   const mustFillGaps = hasEndedWithGaps(progress, voters)
-  if (nowMs < scrub.nextStepAtMs && !isOrderUnseen && !mustFillGaps) return null
+  if (nowMs < scrub.nextStepAtMs && !isOrderUnseen && !mustFillGaps && !isUnpaced(progress)) return null
 
   scrub.order = order
   const isOrderUnstarted = order !== null && order !== progress?.order
@@ -84,8 +104,8 @@ export function planScrubSteps(
   const hasIntervalPassed = Math.abs(wallMs - (progress?.endedAtWallMs ?? 0)) >= limits.scrubIntervalMs
   const isDue = hasIntervalPassed || (progress !== undefined && canListMoreRows(progress, voters))
   const givenUpServer = isOrderUnstarted ? serverGivenUpBy(order) : null
-  if (progress !== undefined && givenUpServer !== null && !voters.includes(givenUpServer))
-    saveScrubProgress(member, withoutVotesOf(progress, givenUpServer, { isOperatorDecision: true }))
+  if (givenUpServer !== null && !voters.includes(givenUpServer))
+    withdrawVotesOf(member, givenUpServer, { isOperatorDecision: true })
   if (progress === undefined || isOrderUnstarted || (isDue && !progress.isRunning))
     progress = beginScrub(member, order)
   else if (mustFillGaps) progress = resumeForGaps(member, progress, voters)
@@ -107,8 +127,22 @@ function scheduleSteps(
   const needsShortPause = isRunning || order !== null
   scrub.nextStepAtMs =
     nowMs + (needsShortPause ? pauseMs : Math.min(IDLE_CHECK_INTERVAL_MS, limits.scrubIntervalMs))
-  if (isRunning) scrub.stepsLeft = isUrgent && !isBusy ? URGENT_STEPS : 1
+  if (isUnpaced(progress)) scrub.stepsLeft = Number.POSITIVE_INFINITY
+  else if (isRunning) scrub.stepsLeft = isUrgent && !isBusy ? URGENT_STEPS : 1
   else scrub.stepsLeft = differences.length
+}
+
+/** Takes back the votes of a server that is damaged, or that the operator has given up. */
+export function withdrawVotesOf(
+  member: ScrubbedMember,
+  server: ServerId,
+  withdrawal: { readonly isOperatorDecision: boolean },
+): void {
+  const before = member.store.meta.scrub
+  if (before === undefined) return
+  const progress = withoutVotesOf(before, server, withdrawal)
+  const makesTie = isInUncountedMajority(before, server)
+  saveScrubProgress(member, makesTie ? restartCopies(member, { ...progress, trusted: [] }) : progress)
 }
 
 /** Whether `differences` is empty again, and a new scrub would find the rows for which it had no room. */
@@ -139,7 +173,8 @@ function resumeForGaps(
   if (span === null || hasOpenFindings(ended) || voters.some(isNewcomer))
     return beginScrub(member, ended.order)
   const gaps = (ended.gaps ?? []).filter(({ server }) => !voters.includes(server))
-  const progress = { ...ended, isRunning: true, cursor: span.from, until: span.to, gaps }
+  const { trusted: _, ...resumed } = ended
+  const progress = { ...resumed, isRunning: true, cursor: span.from, until: span.to, gaps }
   member.store.setMeta({ scrub: progress })
   return progress
 }
@@ -171,6 +206,7 @@ function beginScrub({ scrub, store, wallMs }: ScrubbedMember, order: string | nu
   scrub.narrowedLimit = null
   scrub.rechecked = []
   scrub.repairing = null
+  scrub.trustedForCopies = null
   scrub.pendingStep = null
   return progress
 }
@@ -195,27 +231,37 @@ const nextRowToRecheck = ({ scrub }: ScrubbedMember, { differences }: ScrubProgr
   differences.find((listed) => !scrub.rechecked.some(({ difference }) => namesSameRowAs(listed)(difference)))
 
 /**
- * Ends a step with the summaries of all members, which have read `range` at the seq `at`.
+ * Ends a step with the summaries of all members.
  *
  * @returns the members to rebuild, each with the reason.
  */
 export function endScrubStep(
   member: ScrubbedMember,
-  { range, at }: { readonly range: ScrubRange; readonly at: Seq },
+  step: EndedStep,
   summaries: SummariesByMember,
 ): ReadonlyMap<ServerId, string> {
   const { scrub, store, wallMs } = member
+  const { range, at } = step
   let progress = store.meta.scrub
   if (progress === undefined) return NO_ACCUSATIONS
   const voters = [...summaries.keys()].sort()
   if (range.type === 'rows') {
-    progress = advanceCursor(member, progress, { ...range, at }, summaries)
+    progress = advanceCursor(member, progress, range, step, summaries)
     const from = { table: range.table, after: range.after }
     progress = stopAfterLastGap(withReaders(progress, { from, to: progress.cursor }, voters))
   } else {
     const listed = progress.differences.find(namesSameRowAs(range))
-    const verdict = listed && compareRow({ at, ...listed }, summaries)
+    const haveCounted = progress.cursor === null && findMissedSpan(progress, voters) === null
+    const isFinal = haveCounted || !mayBeProvisional(range.table, step)
+    const verdict = listed && compareRow({ at, ...listed }, summaries, isFinal)
     if (verdict) progress = withVerdict(progress, verdict, wallMs)
+    // The others agree because the outvoted member is away. All its rows are compared again when it returns.
+    // Mutant: absent-loser-is-forgotten
+    if (verdict?.type === 'agreed' && listed?.majority !== undefined)
+      progress = withOnlyReaders(progress, voters)
+    // A row that members have served is no longer known to be right.
+    if (listed?.rightDigest !== undefined && listed.rightDigest !== verdict?.difference.rightDigest)
+      progress = restartCopies(member, { ...progress, trusted: [] })
     if (verdict && progress.cursor === null) scrub.rechecked.push(verdict)
     countRepairTry(member, verdict)
   }
@@ -226,6 +272,7 @@ export function endScrubStep(
     const verdicts = scrub.rechecked.splice(0)
     // Accuse nobody while a voter has missed a range: an accused member may have the only good copy there.
     if (findMissedSpan(progress, voters) === null) {
+      progress = withCountedRanges(progress, voters)
       accused = accusedMembers(verdicts, progress, voters)
       if (progress.stale !== undefined) progress = { ...progress, stale: [] }
     }
@@ -237,6 +284,12 @@ export function endScrubStep(
   // Resume now and not at the next tick, so that an operator never sees a scrub end that skipped a member.
   if (hasEndedWithGaps(progress, voters)) resumeForGaps(member, progress, voters)
   return accused
+}
+
+/** Whether a majority may win before the counts. Only keys are refused, so other rows gain nothing by it. */
+// Mutant: majority-serves-after-counts
+function mayBeProvisional(table: ScrubTable, { mayHaveRelease05 }: EndedStep): boolean {
+  return table === 'items' && !mayHaveRelease05
 }
 
 /** Ends the repair of a stale row once the row is no longer stale, or the tries are used up. */
@@ -273,7 +326,8 @@ function stopAfterLastGap(progress: ScrubProgress): ScrubProgress {
 function advanceCursor(
   member: ScrubbedMember,
   progress: ScrubProgress,
-  { table, after, limit, at }: Extract<ScrubRange, { type: 'rows' }> & { readonly at: Seq },
+  { table, after, limit }: Extract<ScrubRange, { type: 'rows' }>,
+  step: EndedStep,
   summaries: SummariesByMember,
 ): ScrubProgress {
   const { scrub, limits } = member
@@ -296,7 +350,7 @@ function advanceCursor(
     scrub.narrowedLimit = Math.ceil(mostRows / 2)
     if (mostRows > 1) return progress // the cursor stays, and the next step reads half of the range
     const refusedIn = table === 'items' ? findRefusedRange(progress.refusedRanges ?? [], row.key) : undefined
-    return listRow(member, advanced, { table, row, at, refusedIn }, summaries)
+    return listRow(member, advanced, { ...step, table, row, refusedIn }, summaries)
   }
   // After a narrowed range, the limit doubles in each step until it is back to normal.
   scrub.narrowedLimit = 2 * limit < limits.scrubRowsMax ? 2 * limit : null
@@ -319,10 +373,9 @@ function earliestEnd(summaries: readonly ScrubSummary[]): { row: ScrubRowId | nu
   return { row, count }
 }
 
-interface FoundRow {
+interface FoundRow extends EndedStep {
   readonly table: ScrubTable
   readonly row: ScrubRowId
-  readonly at: Seq
   /** The range in which the key has been refused until now. */
   readonly refusedIn: RefusedRange | undefined
 }
@@ -332,37 +385,85 @@ interface FoundRow {
  * its request tells the members to refuse the key.
  */
 function listRow(
-  { scrub, wallMs }: ScrubbedMember,
+  member: ScrubbedMember,
   progress: ScrubProgress,
-  { refusedIn, ...found }: FoundRow,
+  found: FoundRow,
   summaries: SummariesByMember,
 ): ScrubProgress {
+  const { scrub, wallMs } = member
   const { differences, settled = [] } = progress
   const known = [...differences, ...settled].find(namesSameRowAs(found))
-  const wasUndecided = refusedIn?.wasUndecided ?? false
-  const verdict = compareRow({ text: '', wasUndecided, ...found, ...known }, summaries)
+  const verdict = compareFoundRow(progress, found, known, summaries)
   const isRepairable = verdict.type === 'newest-wins' && found.table === 'items'
   // A row that is about to be repaired may exceed the limit by one, so one listed row is not counted.
   const hasRoom =
     differences.some(namesSameRowAs(found)) || !isListFull(differences.slice(isRepairable ? 1 : 0))
   if (isRepairable && hasRoom) scrub.repairing = { row: found.row, triesLeft: REPAIR_STEPS_MAX }
-  // A majority is trusted only at the end, when its members have counted their rows.
+  // A majority that may not serve yet is listed without its digest, so that all members refuse the key.
   const { rightDigest, ...unproved } = verdict.difference
   const isNewMajority = verdict.type === 'majority-wins' && rightDigest !== known?.rightDigest
+  const mustWait = isNewMajority && !mayBeProvisional(found.table, found)
+  const winners = winnersOf(verdict.difference)
+  const trusted = (progress.trusted ?? winners).filter((one) => winners.includes(one) || !summaries.has(one))
+  const noted = { ...progress, trusted }
   const listed = hasRoom
-    ? withVerdict(progress, isNewMajority ? { type: 'undecided', difference: unproved } : verdict, wallMs)
-    : withOverflow(progress, verdict, [...summaries.keys()])
-  const isNewlyListedKey = found.table === 'items' && known?.at === undefined
-  if (!isNewlyListedKey) return listed
+    ? withVerdict(noted, mustWait ? { type: 'undecided', difference: unproved } : verdict, wallMs)
+    : withOverflow(noted, verdict, [...summaries.keys()], found)
+  if (found.table !== 'items') return listed
   scrub.stepsLeft = Math.max(scrub.stepsLeft, 1)
-  return { ...listed, copiesFrom: SEQ_NOT_CHOSEN }
+  // Only trusted members have supplied copies since they last began again (`isUnfitToCopy`). If those are
+  // right in this key, too, the copies go on. Otherwise none could finish while many keys are found.
+  // Mutant: each-key-restarts-copies
+  const suppliesOnlyTrusted =
+    trusted.some((one) => summaries.has(one)) && !found.mayHaveRelease05 && !found.hasSoleReader
+  const isNew = known?.at === undefined || known.rightDigest !== (mustWait ? undefined : rightDigest)
+  const mayCopiesBeWrong = suppliesOnlyTrusted ? trusted.join() !== scrub.trustedForCopies : isNew
+  return mayCopiesBeWrong ? restartCopies(member, listed) : listed
+}
+
+/** Compares a row that a range has been narrowed down to. `known` is what the lists say about it. */
+function compareFoundRow(
+  progress: ScrubProgress,
+  found: FoundRow,
+  known: ScrubDifference | undefined,
+  summaries: SummariesByMember,
+): RowVerdict {
+  const { table, row, at, refusedIn } = found
+  const listed = { text: '', wasUndecided: refusedIn?.wasUndecided ?? false, table, row, at, ...known }
+  const verdict = compareRow(listed, summaries, !mayBeProvisional(table, found))
+  const { wasUndecided, witnesses = [] } = verdict.difference
+  if (listed.wasUndecided || !wasUndecided) return verdict
+  // The voters are tied. If a trusted member is away, its vote may still decide when it returns.
+  // Mutant: absence-makes-lasting-tie
+  const absent = (progress.trusted ?? []).filter((one) => !summaries.has(one))
+  const postponed = { ...verdict.difference, wasUndecided: false, witnesses: [...witnesses, ...absent] }
+  return absent.length > 0 ? { type: 'undecided', difference: postponed } : verdict
+}
+
+/** Makes mirrors, slot moves and backups begin again, unless they are known to be right (`beginStep`). */
+function restartCopies({ scrub }: ScrubbedMember, progress: ScrubProgress): ScrubProgress {
+  scrub.trustedForCopies = progress.trusted?.join() ?? null
+  return { ...progress, copiesFrom: SEQ_NOT_CHOSEN }
 }
 
 /** Notes a differing row for which the list has no room. A key is refused as part of a range instead. */
-function withOverflow(progress: ScrubProgress, verdict: RowVerdict, voters: ServerId[]): ScrubProgress {
-  const { table, row, wasUndecided, holders = [] } = verdict.difference
+function withOverflow(
+  progress: ScrubProgress,
+  verdict: RowVerdict,
+  voters: ServerId[],
+  found: FoundRow,
+): ScrubProgress {
+  const { table, row, wasUndecided, witnesses = [], holders = [], majority } = verdict.difference
   const noted = withUnlisted(progress, 'outvoted' in verdict ? verdict.outvoted : voters)
-  const range = { first: row.key, last: row.key, wasUndecided, witnesses: voters, holders }
+  const range = {
+    first: row.key,
+    last: row.key,
+    wasUndecided,
+    witnesses: [...new Set([...voters, ...witnesses])],
+    holders,
+    ...(mayBeProvisional(table, found) && { winners: [...winnersOf(verdict.difference)] }),
+    ...(majority && { majority }),
+  }
   // Mutant: unlisted-key-served
   if (table === 'items') return withRefusedRange(noted, range)
   return noted
@@ -376,7 +477,7 @@ const withUnlisted = (progress: ScrubProgress, members: readonly ServerId[]): Sc
 
 /** Stores the progress if it has changed, so that an idle member does not write to its disk. */
 export function saveScrubProgress({ store }: ScrubbedMember, progress: ScrubProgress): void {
-  if (JSON.stringify(store.meta.scrub) !== JSON.stringify(progress)) store.setMeta({ scrub: progress })
+  if (!isSameJson(store.meta.scrub, progress)) store.setMeta({ scrub: progress })
 }
 
 /**
@@ -390,7 +491,8 @@ export function scrubOwnRows(member: ScrubbedMember, mayWork: () => boolean): st
     if (range === null) break
     const summary = readScrubRange(member, range)
     if (summary === null) return member.scrub.damage
-    endScrubStep(member, { range, at: member.store.meta.applied.seq }, new Map([[member.self, summary]]))
+    const step = { range, at: member.store.meta.applied.seq, mayHaveRelease05: false, hasSoleReader: false }
+    endScrubStep(member, step, new Map([[member.self, summary]]))
   }
   return null
 }

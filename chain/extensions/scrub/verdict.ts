@@ -31,8 +31,14 @@ const ROW_NAMES = { items: 'a key', expiries: 'an entry of the expiry index', se
  * the member lacks this one.
  *
  * @param listed - what earlier comparisons of this row have shown.
+ * @param haveCounted - whether all voters have counted their rows. Until then, a majority may serve a key,
+ * but its victory is provisional (`ScrubDifference.majority`).
  */
-export function compareRow(listed: ScrubDifference, summaries: SummariesByMember): RowVerdict {
+export function compareRow(
+  listed: ScrubDifference,
+  summaries: SummariesByMember,
+  haveCounted: boolean,
+): RowVerdict {
   const { table, row, wasUndecided } = listed
   const votes: Vote[] = []
   for (const [member, summary] of [...summaries].sort(([a], [b]) => (a < b ? -1 : 1))) {
@@ -51,17 +57,42 @@ export function compareRow(listed: ScrubDifference, summaries: SummariesByMember
   const newest = onlyVoteWithVersion(votes, version)
   const winner = newest ?? trustedMajority(votes, mayBeCopied)
 
-  const holders = (winner ? [winner] : votes)
-    .filter(({ found }) => table === 'items' && found !== null)
-    .map(({ members }) => members)
-  const { rightDigest: _, ...compared } = { ...listed, text, version, holders }
   const voters = votes.flatMap(({ members }) => members)
-  if (winner === undefined)
-    return { type: 'undecided', difference: { ...compared, wasUndecided: true, witnesses: voters } }
-  const difference = { ...compared, rightDigest: digestOfVote(winner), witnesses: winner.members }
+  const hasNewerVersion = newest !== undefined && votes.length > 1
+  if (!hasNewerVersion && awaitsCounts(listed, { voters, winner }, haveCounted))
+    return { type: 'undecided', difference: listed }
+
+  const holdersAmong = (some: readonly Vote[]) =>
+    some.filter(({ found }) => table === 'items' && found !== null).map(({ members }) => members)
+  const { rightDigest: _, majority: __, ...earlier } = listed
+  const open = { ...earlier, text, version, holders: holdersAmong(votes), witnesses: voters }
+  if (winner === undefined) return { type: 'undecided', difference: { ...open, wasUndecided: true } }
+  const rightDigest = digestOfVote(winner)
+  const difference = { ...open, rightDigest, holders: holdersAmong([winner]), witnesses: winner.members }
   if (votes.length === 1) return { type: 'agreed', difference: { ...difference, text: listed.text } }
   const outvoted = voters.filter((member) => !winner.members.includes(member))
-  return { type: newest === undefined ? 'majority-wins' : 'newest-wins', difference, outvoted }
+  if (newest !== undefined) return { type: 'newest-wins', difference, outvoted }
+  const isProvisional = !haveCounted && rightDigest !== listed.rightDigest
+  const provisional = { ...open, rightDigest, majority: winner.members }
+  return { type: 'majority-wins', difference: isProvisional ? provisional : difference, outvoted }
+}
+
+/**
+ * Whether a provisional majority must stay as it is. A member of it that is away may still fail its count, so
+ * the outvoted row is kept, unless the voters outvote it without that member. But an absence makes no tie,
+ * and the others go on serving.
+ */
+// Mutant: majority-wins-without-counts
+function awaitsCounts(
+  { majority, witnesses = [] }: ScrubDifference,
+  { voters, winner }: { readonly voters: readonly ServerId[]; readonly winner: Vote | undefined },
+  haveCounted: boolean,
+): boolean {
+  if (majority === undefined) return false
+  if (!haveCounted) return true
+  const hasOutvotedWitness = witnesses.some((witness) => !majority.includes(witness))
+  const isComplete = majority.every((member) => voters.includes(member))
+  return hasOutvotedWitness && !isComplete && (winner?.members.length ?? 0) < majority.length
 }
 
 const digestOfVote = ({ found }: Vote): number => found?.digest ?? digestOfRows([])

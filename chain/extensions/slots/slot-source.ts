@@ -19,6 +19,7 @@ import {
 } from '../../../protocol/ids.ts'
 import { rangesContainSlot, type SlotRange } from '../../../protocol/slots.ts'
 import type { ReplicaOutbox } from '../../events.ts'
+import { isUnfitToCopy } from '../../recovery/damage.ts'
 import { mayCopyHoldWrongRow } from '../../recovery/differing-keys.ts'
 import { addScannedRows, beginRecount, WHOLE_STORE } from '../../recovery/recount.ts'
 import { isHead, isServingHead, type Replica } from '../../state.ts'
@@ -70,7 +71,9 @@ export function onSlotsPageRequest(
   // The target already has everything up to the handover, and only checks that its copy is still complete.
   if (handover !== null && isChecked && upTo !== null && isAtOrAfter(upTo, handover.at))
     return out.sendToChain?.(message.chain, { server: from }, lastPage(replica, message, upTo))
-  if (!replica.lacksRows) sendNextPageOrHold(replica, from, message, move, handover, out)
+  // The copy waits for the next head. After the handover it cannot, because the slots take no writes.
+  if (handover === null && isUnfitToCopy(replica)) replica.slots.caughtUp = null
+  else if (!replica.lacksRows) sendNextPageOrHold(replica, from, message, move, handover, out)
 }
 
 /**

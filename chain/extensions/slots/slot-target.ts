@@ -13,6 +13,7 @@ import type { ReplicaOutbox } from '../../events.ts'
 import { beginRecount, WHOLE_STORE } from '../../recovery/recount.ts'
 import { isServingHead, type Replica } from '../../state.ts'
 import { appendAtHead, newestVersionOfKey } from '../../write-path.ts'
+import { isDrainingWrites } from '../leaving/leaving.ts'
 import { isSpaceWindowFull, memberShortOfSpace } from '../space/space-limits.ts'
 import { recordSlotCopyStep } from './slot-progress.ts'
 import {
@@ -43,6 +44,7 @@ export function requestSlotsPage(replica: Replica, out: ReplicaOutbox): void {
   const { config, slots, log, nowMs, limits } = replica
   const move = config?.moving
   if (config === null || move?.to !== replica.chain || !isServingHead(replica)) return
+  if (isDrainingWrites(replica)) return
   const hasAskedRecently = slots.pageRequest !== null && nowMs - slots.pageRequest.askedAt < limits.retryMs
   if ((slots.pageRequest?.isOpen === true && hasAskedRecently) || log.dirtyBytes >= DIRTY_BYTES_MAX) return
   // Leave the last room on the disks to clients. The manager aborts the move if no room appears.
@@ -95,7 +97,7 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: ReplicaOutbo
   const growth = pageGrowth(replica, page)
   const broughtKeys = page.after !== (state.copy?.after ?? null)
   slots.pageRequest = { ...slots.pageRequest, isOpen: false, broughtKeys }
-  if (!isServingHead(replica)) return
+  if (!isServingHead(replica) || isDrainingWrites(replica)) return
   if (page.upTo === null) {
     out.note(`${move.from} no longer has the changes that move ${move.number} lacks: it begins again`)
     return appendSlotMoveState(replica, { ...state, swept: NEEDS_SWEEP, copy: null }, [], out)

@@ -44,7 +44,7 @@ export function assessChain(chain: ChainContext): AssessedChain {
       condition,
       grade: condition?.grade ?? 'fine',
       isInHearing: !who.leaving && who.role !== 'spare' && isInHearing(chain, who, condition),
-      mayBeHead: mayBeHead(view, who.server),
+      mayBeHead: mayBeHead(view, who.server, config),
       probation: reviewProbation(chain, who, condition),
       whyRetiring: whyRetiring(view, who.server),
       isForcedOut: view.drains.get(who.server) === 'at-once',

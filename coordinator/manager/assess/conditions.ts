@@ -4,10 +4,21 @@
  * - If it works, but is to be replaced, extend `whyRetiring`.
  * - If it works, but must not be the head, extend `whyUnfitAsHead`.
  */
-import { protocolVersionOf, type ServerIncarnation } from '../../../protocol/chain-config.ts'
+import {
+  type ChainConfig,
+  protocolVersionOf,
+  type ServerIncarnation,
+  servingMembers,
+} from '../../../protocol/chain-config.ts'
 import type { ServerId } from '../../../protocol/ids.ts'
 import { type ChainContext, reportedReplicaState } from '../chain-context.ts'
-import { isMemberAlive, isServerDraining, type ManagerClusterView, reportedDamage } from '../view.ts'
+import {
+  isMemberAlive,
+  isServerDraining,
+  latestReplicaReport,
+  type ManagerClusterView,
+  reportedDamage,
+} from '../view.ts'
 import { cutOffFrom, findGoneFault, hearingDurations, stuckNeighbourOf } from './blame.ts'
 import { hungMemberWaitMs } from './futile-replacements.ts'
 import type { Condition, ServerInRole } from './grades.ts'
@@ -116,14 +127,41 @@ export const whyRetiring = (view: ManagerClusterView, server: ServerId): string 
   isServerDraining(view, server) ? 'is being drained' : null
 
 /**
- * Returns why a server may not be the head of a chain, or null if it may. Keys expire by the head's clock.
+ * Returns why a server may not be the head of a chain, or null if it may.
+ *
+ * @param config - the chain, or null if it is new.
  */
-// Mutant: wrong-clock-stays-head
-export const whyUnfitAsHead = (view: ManagerClusterView, server: ServerId): string | null =>
-  reportedHealth(view, server)?.isClockWrong ? `the clock of ${server} is wrong` : null
+export function whyUnfitAsHead(
+  view: ManagerClusterView,
+  server: ServerId,
+  config: ChainConfig | null,
+): string | null {
+  if (hasWrongClock(view, server)) return `the clock of ${server} is wrong`
+  return config && isOutvotedMember(view, server, config) ? `a scrub has outvoted ${server}` : null
+}
 
-export const mayBeHead = (view: ManagerClusterView, server: ServerId): boolean =>
-  whyUnfitAsHead(view, server) === null
+export const mayBeHead = (view: ManagerClusterView, server: ServerId, config: ChainConfig | null): boolean =>
+  whyUnfitAsHead(view, server, config) === null
+
+/** Keys expire by the head's clock. */
+// Mutant: wrong-clock-stays-head
+const hasWrongClock = (view: ManagerClusterView, server: ServerId): boolean =>
+  reportedHealth(view, server)?.isClockWrong === true
+
+/**
+ * Whether a member reports that it is outvoted, and another one would be a better head. Without that other
+ * one, a spare would replace a member, whose rows may be the only right ones of some keys. A report of an
+ * earlier epoch counts, too, so that the chain does not rotate back.
+ */
+export function isOutvotedMember(view: ManagerClusterView, server: ServerId, config: ChainConfig): boolean {
+  const reports = view.chains.get(config.chain)?.reports ?? []
+  const isOutvoted = (member: ServerIncarnation) => latestReplicaReport(reports, member)?.isOutvoted === true
+  const serving = servingMembers(config)
+  return (
+    serving.some((member) => member.server === server && isOutvoted(member)) &&
+    serving.some((member) => !isOutvoted(member) && !hasWrongClock(view, member.server))
+  )
+}
 
 /** Whether the server has reported in this epoch, which shows that its process and disk worked recently. */
 const hasReported = (chain: ChainContext, who: ServerInRole): boolean =>

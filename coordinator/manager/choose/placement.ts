@@ -123,7 +123,7 @@ export function buildInitialChainConfig(
         (servers.indexOf(one) - index - position + servers.length * (index + length)) % servers.length
       return [
         rankSiteForTail(view, toServerIds(chosen), one.site),
-        Number(isHead && !mayBeHead(view, one.server)),
+        Number(isHead && !mayBeHead(view, one.server, null)),
         chosen.filter(({ host }) => host === one.host).length,
         countInZoneOf(view, one.server, toServerIds(chosen)),
         isHead ? heads : tailLoad,

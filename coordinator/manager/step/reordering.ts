@@ -11,7 +11,7 @@ import {
   toServerIds,
 } from '../../../protocol/chain-config.ts'
 import type { ChainId, ServerId } from '../../../protocol/ids.ts'
-import { mayBeHead, whyUnfitAsHead } from '../assess/conditions.ts'
+import { isOutvotedMember, mayBeHead, whyUnfitAsHead } from '../assess/conditions.ts'
 import { type AssessedChain, isDelayInDoubt } from '../assess/grades.ts'
 import { type ChainConfigChange, reportedReplicaState } from '../chain-context.ts'
 import { chooseOrder } from '../choose/choose.ts'
@@ -25,8 +25,14 @@ export function replaceHead(chain: AssessedChain): ChainConfigChange | 'wait' | 
   const { config, view } = chain
   const [head] = config.members
   if (config.yielding) return finishRotation(chain)
-  if (!head || !mustYield(chain, config)) return null
-  return { step: 'yield', reason: `${whyUnfitAsHead(view, head.server)}: ${config.chain} rotates` }
+  if (!head) return null
+  // Writes wait for an outvoted head, so it does not wait for a join or a slot move. The joiner keeps what it
+  // has copied, and joins again after the rotation. The move goes on with the next head, as after a failover.
+  const { moving: _, ...withoutMove } = config
+  const isUrgent = isOutvotedMember(view, head.server, config)
+  if (!mustYield(chain, isUrgent ? { ...withoutMove, joining: null } : config)) return null
+  const reason = `${whyUnfitAsHead(view, head.server, config)}: ${config.chain} rotates`
+  return { step: 'yield', joining: null, reason }
 }
 
 /** Whether the first member may not be the head, another member may, and the chain can rotate now. */
@@ -34,7 +40,9 @@ export function mustYield(
   { view, state }: Pick<AssessedChain, 'view' | 'state'>,
   config: ChainConfig,
 ): boolean {
-  const [mayFirstBeHead, ...mayOthersBeHead] = config.members.map(({ server }) => mayBeHead(view, server))
+  const [mayFirstBeHead, ...mayOthersBeHead] = config.members.map(({ server }) =>
+    mayBeHead(view, server, config),
+  )
   return (
     !mayFirstBeHead &&
     mayOthersBeHead.includes(true) &&
@@ -128,7 +136,7 @@ export function whyCannotBeHead(
   const member = findMember(config, server)
   if (member === null || !member.serving || member.leaving)
     return `${server} does not serve ${config.chain}, so it cannot be its head`
-  const unfit = whyUnfitAsHead(view, server)
+  const unfit = whyUnfitAsHead(view, server, config)
   if (unfit !== null) return `${unfit}, so it cannot be the head of ${config.chain}`
   const site = preferredHeadSite(view, toServerIds(config.members))
   if (site !== undefined && site !== siteOfServer(view, server))

@@ -115,10 +115,7 @@ async function sendBackup(
   const { header, snapshot, mustCountKeys } = backup
   const chain = asChainId(header.chain)
   const begunMs = performance.now()
-  // A copy from before this seq may hold a wrong row. A scrub raises the seq when it finds that members
-  // differ.
-  const oldestTrustedSeq = () => server.hosted(chain)?.store.scrubProgress?.copiesFrom
-  const oldestTrustedSeqAtStart = oldestTrustedSeq()
+  const checkTrust = watchScrub(server, chain)
   try {
     const isDamaged = server.damage.reasonFor(chain) !== null
     if (isDamaged || server.hosted(chain)?.status.lostRows)
@@ -129,9 +126,7 @@ async function sendBackup(
       keys = sumOverSlots(header.slots, sizes.keys)
     }
     response.writeHead(200, { 'content-type': 'application/octet-stream' }).flushHeaders()
-    const items = await streamItems(response, { ...header, keys }, snapshot)
-    if (oldestTrustedSeq() !== oldestTrustedSeqAtStart)
-      throw new Error(`a scrub has found meanwhile that the members of ${chain} differ; try again`)
+    const items = await streamItems(response, { ...header, keys }, snapshot, checkTrust)
     response.end(encodeJsonBlock('chain-end', { chain: header.chain, items }))
     const ms = Math.round(performance.now() - begunMs)
     logger.info({ event: 'backup', ...header, items, ms }, `${chain} was copied at seq ${header.seq}`)
@@ -144,6 +139,21 @@ async function sendBackup(
       )
     logger.warn({ event: 'backup', ...header, err: error }, `the copy of ${chain} was aborted`)
     endWithError(response, asError(error).message)
+  }
+}
+
+/**
+ * Returns a check that throws if a scrub has found a difference since the last call, unless this server has
+ * had the right row in all of them. A scrub raises `copiesFrom` whenever it stops trusting a member.
+ */
+function watchScrub(server: DataServer, chain: ChainId): () => void {
+  const progress = () => server.hosted(chain)?.store.scrubProgress
+  let checkedCopiesFrom = progress()?.copiesFrom
+  return () => {
+    const { copiesFrom, trusted } = progress() ?? {}
+    if (copiesFrom !== checkedCopiesFrom && !trusted?.includes(server.id))
+      throw new Error(`a scrub has found meanwhile that the members of ${chain} differ; try again`)
+    checkedCopiesFrom = copiesFrom
   }
 }
 
@@ -260,12 +270,14 @@ function beginBackup(
 /**
  * Streams the items, one block in each event loop iteration. After each block it pauses for as long as that
  * block took, so that a backup uses at most half of one CPU core.
+ * @param checkTrust - called before each block, and at the end.
  * @returns the number of items.
  */
 async function streamItems(
   response: ServerResponse,
   header: HeaderWithSlots,
   snapshot: UncountedSnapshot,
+  checkTrust: () => void,
 ): Promise<number> {
   const disconnect = new AbortController()
   response.once('close', () => disconnect.abort(new Error('the reader has disconnected')))
@@ -273,6 +285,7 @@ async function streamItems(
   let itemCount = 0
   const remainingItems = itemsToBackUp(snapshot, header.slots)
   for (;;) {
+    checkTrust()
     const begunMs = performance.now()
     const blockItems = nextBlockItems(remainingItems)
     if (blockItems === null) break

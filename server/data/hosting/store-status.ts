@@ -1,4 +1,6 @@
 /** Describes the file and the scrub of a replica's store, for the server's status. */
+import type { ServerId } from '../../../protocol/ids.ts'
+import { type ScrubProgress, winnersOf } from '../../../protocol/scrub.ts'
 import type { ScrubStatus, StoreFileStatus } from '../../../protocol/status.ts'
 import type { DeferredStore } from '../../../storage/deferred-store.ts'
 import type { CompactableFile } from '../../../storage/durable-store.ts'
@@ -23,6 +25,7 @@ export function scrubStatus({ scrubProgress, rowCount, file }: DeferredStore): S
   if (scrubProgress === undefined) return null
   const { cursor, differences, order, isRunning, rows, beganAtWallMs, endedAtWallMs } = scrubProgress
   const { refusedRanges = [] } = scrubProgress
+  const majority = findCommonMajority(scrubProgress)
   const device = file?.deviceScrub.progressIn(scrubProgress)
   const rowShare = cursor?.table === 'items' ? rows / Math.max(rowCount, 1) : 1
   // A scrub also reads the whole file from the device. It counts as running until that read has ended.
@@ -44,5 +47,13 @@ export function scrubStatus({ scrubProgress, rowCount, file }: DeferredStore): S
       ),
     ],
     ...(refusedRanges.length > 0 && { refusedRanges: refusedRanges.length }),
+    ...(majority.length > 0 && { majority }),
   }
+}
+
+/** Returns the members that belong to a provisional majority in every key and range that differs. */
+function findCommonMajority({ differences, refusedRanges = [] }: ScrubProgress): ServerId[] {
+  const findings = [...differences.filter(({ table }) => table === 'items'), ...refusedRanges]
+  const [first = [], ...others] = findings.map((finding) => (finding.majority ? winnersOf(finding) : []))
+  return first.filter((member) => others.every((winners) => winners.includes(member)))
 }

@@ -67,4 +67,59 @@ export const BREAKABLE_SCRUB_RULES = {
     rule: 'a damaged store is not replaced while it may have the only good copy of a row',
     mutant: { change: () => false, noticed: { story: 'a rebuild waits until' } },
   },
+  'majority-serves-after-counts': {
+    rule: 'a majority serves a key as soon as a scrub has found it',
+    mutant: { change: () => false, noticed: { story: 'MajorityServes: clients go on' } },
+  },
+  'majority-refuses-range': {
+    rule: 'the members that have won in a range serve it',
+    mutant: { change: () => () => true, noticed: { story: 'a majority serves a range' } },
+  },
+  'outvoted-head-stays': {
+    rule: 'an outvoted head hands its role over',
+    mutant: { change: () => false, noticed: { story: 'an outvoted head hands its role over' } },
+  },
+  'outvoted-head-deletes': {
+    rule: 'an outvoted head does not guess whether a key exists',
+    mutant: { change: () => false, noticed: { story: 'a head that cannot hand over' } },
+  },
+  'outvoted-member-is-copied': {
+    rule: 'an outvoted member supplies no copies',
+    mutant: { change: () => false, noticed: { story: 'an outvoted member answers no scan' } },
+  },
+  'each-key-restarts-copies': {
+    rule: 'copies from trusted members go on while a scrub finds further keys',
+    mutant: { change: () => false, noticed: { story: 'copies begin again once' } },
+  },
+  'outvoting-scrub-is-paced': {
+    rule: 'a scrub that has outvoted a member is not paced',
+    mutant: { change: () => false, noticed: { story: 'a scrub that has outvoted' } },
+  },
+  'failed-count-keeps-majority': {
+    rule: 'a failed count in the majority makes a tie',
+    mutant: {
+      change: (_: unknown, progress: unknown) => progress,
+      noticed: { story: 'a failed count in the majority' },
+    },
+  },
+  'majority-rebuilt-before-tie': {
+    rule: 'a damaged member of a majority is rebuilt only after the tie is made',
+    mutant: { change: () => false, noticed: { story: 'a failed count in the majority' } },
+  },
+  'majority-wins-without-counts': {
+    rule: 'a majority stays as it is until its members have counted their rows',
+    mutant: { change: () => false, noticed: { story: 'a majority goes on serving' } },
+  },
+  'absence-makes-lasting-tie': {
+    rule: 'a trusted member that returns decides the ties of its absence',
+    mutant: { change: () => [], noticed: { story: 'a key that is found while one' } },
+  },
+  'absent-loser-is-forgotten': {
+    rule: 'an outvoted member is compared again if it was away at the end',
+    mutant: { change: () => false, noticed: { story: 'an outvoted member that was away' } },
+  },
+  'snapshot-replaces-outvoted-row': {
+    rule: 'no snapshot replaces an outvoted row before the counts',
+    mutant: { change: () => false, noticed: { story: 'no snapshot replaces' } },
+  },
 } as const satisfies Readonly<Record<string, BreakableRule>>

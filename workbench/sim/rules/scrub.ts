@@ -1,16 +1,19 @@
 import { SCRUB_HAS_FOUND } from '../../../chain/extensions/scrub/read-range.ts'
 import { OUTVOTED_IN_SCRUB } from '../../../chain/extensions/scrub/verdict.ts'
 import { orIfDamaged } from '../../../chain/recovery/damage.ts'
+import { hasRightRow } from '../../../chain/recovery/differing-keys.ts'
 import type { Replica } from '../../../chain/state.ts'
 import { invariant } from '../../../protocol/invariants.ts'
+import { mayGoBackToRelease05 } from '../../../protocol/release-0-5.ts'
 import { listedKeys } from '../../../protocol/scrub.ts'
 import type { SimDataServer } from '../server/sim-data-server.ts'
 
-/** Checks the invariants ScrubSparesHealthy and StaleRowRefused at one server. */
+/** Checks the invariants ScrubSparesHealthy, StaleRowRefused and MajorityServes at one server. */
 export function checkScrubInvariants(server: SimDataServer, allServers: readonly SimDataServer[]): void {
   for (const [chain, store] of server.stores) {
     const replica = server.replicas?.get(chain)
     if (replica?.serving && store.wasTamperedWith) checkStaleRowsRefused(replica, server.name)
+    if (replica?.serving && store.meta.scrub?.differences.length) checkMajorityServes(replica)
 
     const reason = server.server?.damage.reasonFor(chain) ?? ''
     // A server keeps the reason only as text. Both phrases come from the code that writes them.
@@ -27,6 +30,25 @@ export function checkScrubInvariants(server: SimDataServer, allServers: readonly
       'ScrubSparesHealthy',
       difference === undefined || allServers.some(({ stores }) => stores.get(chain)?.wasTamperedWith),
       () => `${chain}: ${difference?.text}`,
+    )
+  }
+}
+
+/** Checks the listed keys of which more than half of the witnesses, and at least two, have the same row. */
+function checkMajorityServes({ chain, store, self, config }: Replica): void {
+  if (config === null || mayGoBackToRelease05(config)) return
+  for (const difference of store.meta.scrub?.differences ?? []) {
+    const { row, wasUndecided, witnesses = [], holders = [] } = difference
+    const majority = holders.find(({ length }) => length > 1 && 2 * length > witnesses.length)
+    if (majority === undefined || wasUndecided || !witnesses.includes(self)) continue
+    // A rebuild gives an outvoted member the right row, and only then it may serve the key.
+    if (!majority.includes(self) && hasRightRow(store, difference)) continue
+    const isServed = !store.refused.has(row.key)
+    invariant(
+      'MajorityServes',
+      isServed === majority.includes(self),
+      () =>
+        `${self} ${isServed ? 'serves' : 'refuses'} ${JSON.stringify(row.key)} of ${chain}; the majority is ${majority}`,
     )
   }
 }

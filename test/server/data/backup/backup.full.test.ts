@@ -43,6 +43,7 @@ import type { DataServer } from '../../../../server/data/data-server.ts'
 import { openDataServer } from '../../../../server/data/process/open-data-server.ts'
 import type { ClusterMetadata } from '../../../../server/node/cluster/cluster-metadata.ts'
 import { openDataDirectory } from '../../../../storage/directory/data-directory.ts'
+import { progressWithTie } from '../../../chain/scrubbed-chain.ts'
 import { runProgram } from '../../../support/program-host.ts'
 import { CRAQ } from '../../../support/protocols.ts'
 
@@ -277,6 +278,27 @@ describe('a backup', () => {
     } finally {
       await target.close()
     }
+  })
+
+  test.each([
+    ['goes on', ['n1'], []],
+    ['begins again', [], [expect.stringContaining('a scrub has found meanwhile')]],
+  ])('%s if a scrub finds a difference, and then trusts %j', async (name, trusted, troubles) => {
+    const { store } = shared.server.hosted(asChainId('c0')) ?? expect.fail()
+    const found = { ...progressWithTie(asKey('')), copiesFrom: 1, trusted: trusted.map(asServerId) }
+    // The scrub finds the difference just after the backup has begun.
+    const progress = vi.spyOn(store, 'scrubProgress', 'get')
+    const openSnapshot = store.openSnapshot.bind(store)
+    const opening = vi.spyOn(store, 'openSnapshot').mockImplementationOnce(() => {
+      progress.mockReturnValueOnce(undefined).mockReturnValue(found)
+      return openSnapshot()
+    })
+    onTestFinished(() => {
+      for (const spy of [progress, opening]) spy.mockRestore()
+    })
+    const onTrouble = vi.fn()
+    await takeBackup(join(folder, name), async () => shared.metadata, { callbacks: { onTrouble } })
+    expect(onTrouble.mock.calls.flat()).toEqual(troubles)
   })
 
   test('overwrites no file', async () => {

@@ -13,6 +13,7 @@ import { stopClientsAndRunFinalChecks } from '../../../../workbench/sim/finish.t
 import { Rng } from '../../../../workbench/sim/kernel/rng.ts'
 import type { SimDataServer } from '../../../../workbench/sim/server/sim-data-server.ts'
 import { Bench, POSITIONS, type Position } from './bench.ts'
+import { OUTVOTED_STORIES } from './outvoted-stories.ts'
 import { begin as beginRestoreStory } from './restore-stories.ts'
 import { SCRUB_STORIES } from './scrub-stories.ts'
 
@@ -182,7 +183,7 @@ test('a restorer whose damaged value holds up a copy gets that row when a sound 
 })
 
 // Each story is a short simulation that throws if one rule of the scrub is broken.
-test.each(Object.entries(SCRUB_STORIES))('%s', (_, story) => story())
+test.each(Object.entries({ ...SCRUB_STORIES, ...OUTVOTED_STORIES }))('%s', (_, story) => story())
 
 test('a spare deletes its damaged log by itself', async () => {
   const { cluster } = await Bench.begin({ shape: { coordinators: 1 } })
