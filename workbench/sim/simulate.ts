@@ -443,7 +443,8 @@ async function runPhases(
   const beganUs = cluster.scheduler.nowUs
   nemesis.begin()
   const floorRng = new Rng(plan.seed).fork('floor')
-  if (cluster.shape.servers > 0 && floorRng.chance(RAISED_VERSIONS_SHARE))
+  // A new floor is a new configuration, which a run without faults must not have.
+  if (cluster.shape.servers > 0 && plan.actions.length > 0 && floorRng.chance(RAISED_VERSIONS_SHARE))
     cluster.scheduler.after(floorRng.below(plan.durationMs * 500), () => cluster.operator.raiseVersions())
   redis?.onBegun()
   faultProgress.faultsFromSeconds = beganUs / 1e6
