@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { shiftAbove } from '../../chain/extensions/slots/version-shift.ts'
 import { step } from '../../chain/step.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
-import { asEpoch, asKey, asMillis, asRequestId, asSeq, NEVER_EXPIRES } from '../../protocol/ids.ts'
+import { asChainId, asEpoch, asKey, asMillis, asRequestId, asSeq, NEVER_EXPIRES } from '../../protocol/ids.ts'
 import { RELEASE_0_5_PROTOCOL_VERSION } from '../../protocol/release-0-5.ts'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { LoneHead } from '../support/lone-head.ts'
@@ -92,16 +92,27 @@ test('versions rise no further than they must, so that moves of slots do not tak
   expect(shiftAbove(replica, 1)).toBe(0)
 })
 
+const COPYING: Partial<ChainConfig> = {
+  slots: [],
+  moving: { number: 1, from: asChainId('c1'), to: asChainId('c0'), slots: [[0, 16_383]] },
+}
+
 test.each([
   { after: 'a reset', reset: { isReset: true } as const, version: FLOOR + 2 },
   { after: 'a member has gone on alone', reset: {}, version: 1 },
+  {
+    after: 'a reset while it is copied from another chain',
+    reset: { isReset: true } as const,
+    move: COPYING,
+    version: 1,
+  },
 ])(
   'VersionsOnlyGrow: after $after, a value that was dirty has the version $version',
-  ({ reset, version }) => {
+  ({ reset, move, version }) => {
     const head = new LoneHead()
     head.write(PUT)
     const wentOnAlone = { epoch: asEpoch(2), last: head.replica.log.lastPosition, ...reset }
-    head.configure({ ...RAISED, wentOnAlone })
+    head.configure({ ...RAISED, ...move, wentOnAlone })
     head.commit()
     expect(head.store.get(PUT.key)).toMatchObject({ value: PUT.value, version })
   },

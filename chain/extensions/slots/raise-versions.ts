@@ -4,6 +4,7 @@ import type { ReplicaOutbox } from '../../events.ts'
 import { isServingHead, type Replica } from '../../state.ts'
 import { appendAtHead, newestVersionOfKey } from '../../write-path.ts'
 import { isDrainingWrites } from '../leaving/leaving.ts'
+import { ownedKeyFilter } from './slot-owner.ts'
 import { decodeStoredSlotMoveState, SLOT_MOVE_STATE_KEY } from './slot-records.ts'
 import { appendSlotMoveState } from './slot-target.ts'
 import { shiftAbove, versionOfLastEntry } from './version-shift.ts'
@@ -47,8 +48,10 @@ export function raiseVersionsAfterReset(replica: Replica, out: ReplicaOutbox): v
   raiseVersionsToFloor(replica, out)
   if (log.last === lastBefore) return
   const writes = [...log.dirtyKeys()].flatMap((key) => log.newestDirtyVersion(key)?.write ?? [])
+  // The copy of another chain's key must keep its version, or the store would ignore the newer copies.
+  const isOwn = ownedKeyFilter(replica)
   // Mutant: reset-keeps-dirty-versions
   for (const write of writes)
-    if (write.value !== null && !isReservedKey(write.key))
+    if (write.value !== null && !isReservedKey(write.key) && isOwn?.(write.key) !== false)
       appendAtHead(replica, { origin: null, writes: [write], sessions: null }, out)
 }
