@@ -436,6 +436,22 @@ export const DIFFERING_KEY_STORIES: Readonly<Record<string, () => Promise<void>>
     assert.deepEqual([...chain.damaged.keys()], ['n2'])
   },
 
+  async 'the operator decides for the rest of a majority if one of it is gone for good'() {
+    const chain = new StoryChain(3)
+    for (const key of LONG_KEYS) chain.store('n2').putSnapshotItem({ ...DIFFERING_ROW, key })
+    chain.scrubUntil(() => (chain.progress?.refusedRanges?.length ?? 0) > 2)
+    chain.configure(['n1', 'n2'])
+    chain.runForSeconds(5)
+    assert.ok(countRefusedLongKeys(chain, 'n1') > 0)
+    Object.assign(chain.server('n2'), { isMarkedByOperator: () => true }).reportDamage('it was outvoted')
+    chain.configure(['n1'])
+    chain.runForSeconds(5)
+    chain.world.scrubOrder = orderWithout('order', 'n3')
+    chain.runForSeconds(5)
+    assert.equal(countRefusedLongKeys(chain, 'n1'), 0)
+    assert.deepEqual(chain.progress?.differences, [])
+  },
+
   async 'an outvoted member that was away when the scrub ended is compared again'() {
     const chain = outvotingChain()
     chain.scrubUntil(() => chain.progress?.cursor === null)
