@@ -258,7 +258,7 @@ export class SimCluster extends SimWorld {
       leasesHold: options.leasesHold ?? true,
     })
     this.observer.chains.onReset = (survivor) =>
-      this.resets.push(describeReset(this.history, this.groups, this.observer.chains, survivor))
+      this.resets.push(describeReset(this.history, this.groups, this.observer, survivor))
     this.groupObserver = this.#createGroupObserver()
     for (let i = 0; i < shape.servers; i++) this.addServer()
     this.history = new HistoryRecorder(this.scheduler)

@@ -194,6 +194,7 @@ export const SIMULATION_PROFILES = {
       { faults: ['override', 'client-crash', 'link-break'] },
       { shape: MIRRORS, faults: ['override'] },
       { shape: { ...CACHES, mirroringClients: 1 }, faults: ['override', 'client-pause'] },
+      { shape: { chains: 2, replicationFactor: 2, mirroringClients: 1 }, faults: ['override', 'slot-moves'] },
     ],
   },
   /** Raft's followers read under leases, while leaders change, lease holders fail and clocks go wrong. */

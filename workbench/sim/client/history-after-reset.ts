@@ -2,9 +2,10 @@
 import { dirtyVersionToValue } from '../../../chain/log.ts'
 import type { Replica } from '../../../chain/state.ts'
 import type { Key } from '../../../protocol/ids.ts'
+import { rangesContainSlot, slotOfKey } from '../../../protocol/slots.ts'
 import { extractOperationFacts, toKeyValueOperation } from '../checker/explain/facts.ts'
 import type { HistoryEvent, HistoryOperation, KvVersionedValue } from '../checker/operations.ts'
-import type { ChainInvariantObserver } from '../observer/chain-observer.ts'
+import type { ClusterInvariantObserver } from '../observer/observer.ts'
 import { eventsToOperations, type HistoryRecorder } from './history-recorder.ts'
 import type { WorkloadKeyGroupPool } from './key-groups.ts'
 import { toCheckerValue } from './kv-operations.ts'
@@ -23,24 +24,27 @@ export interface ResetInHistory {
 
 const UNANSWERED = { output: null, return: Number.POSITIVE_INFINITY }
 
-/** Describes the moment at which a chain has just been reset. No slots may have moved. */
+/** Describes the moment at which a chain has just been reset. */
 export function describeReset(
   { events }: HistoryRecorder,
-  { all, chains }: WorkloadKeyGroupPool,
-  observer: ChainInvariantObserver,
+  { all }: WorkloadKeyGroupPool,
+  { tree, chains }: ClusterInvariantObserver,
   { log }: Replica,
 ): ResetInHistory {
   const kept = new Map<Key, KvVersionedValue>()
   const rewritten = new Map<Key, KvVersionedValue>()
-  for (const { chain, registers, counter } of all)
+  const logs = [...tree.chains].map((chain) => chains.committed(chain))
+  const logOf = (key: Key) =>
+    logs.find(({ chain }) => rangesContainSlot(tree.config(chain)?.slots ?? [], slotOfKey(key)))
+  for (const { registers, counter } of all)
     for (const key of [...registers, counter]) {
-      const found = toCheckerValue(observer.committed(chain).get(key))
+      const found = toCheckerValue(logOf(key)?.get(key) ?? null)
       if (found !== null) kept.set(key, found)
       const dirty = log.newestDirtyVersion(key)
       const again = toCheckerValue(dirty && dirtyVersionToValue(dirty))
       if (again !== null) rewritten.set(key, again)
     }
-  const highestVersion = Math.max(...chains.map((chain) => observer.committed(chain).highestVersion))
+  const highestVersion = Math.max(...logs.map((one) => one.highestVersion))
   return { eventCount: events.length, highestVersion, kept, rewritten }
 }
 

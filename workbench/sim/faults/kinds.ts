@@ -151,15 +151,14 @@ export const FAULTS_ALLOWED_AFTER_OLD_RESTORE: readonly FaultKind[] = [
 ]
 
 /**
- * Kinds of faults that are off in a run with resets. The survivor of a reset is the only copy, so nothing else
- * may lose data. The checks know the keys of a chain only if no slots move. And versions need right clocks.
+ * Kinds of faults that are off in a run with resets. The survivor of a reset is the only copy, so nothing
+ * else may lose data. And the new versions need right clocks.
  */
 export const FAULTS_OFF_WITH_RESETS: readonly FaultKind[] = [
   ...COORDINATOR_DATA_LOSS_FAULT_KINDS,
   'bit-rot',
   'lost-files',
   'damaged-row',
-  ...SLOT_MOVE_FAULT_KINDS,
   'clock-rate',
   'wall-jump',
 ]
