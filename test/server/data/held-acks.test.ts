@@ -182,9 +182,10 @@ test.each([
   const command = { type: 'get', keys: [asKey('old')] } as const
   const read = { type: 'read', call: 1, chain: C0, command, options: { consistency, atLeast } } as const
   cluster.network.open('reader', events).send(HEAD, encodeClientBatch([read]))
-  // The version of a key is the seq of the write that has set it.
   const payload = await vi.waitUntil(() => replies[0], WAIT_OPTIONS)
-  expect(decodeServerToClientBatch(payload)).toMatchObject([{ result: { values: [{ version: atLeast }] } }])
+  // The head does not know of the commit yet, so it gives the value no version.
+  const values = [{ value: new TextEncoder().encode('new'), version: 0 }]
+  expect(decodeServerToClientBatch(payload)).toMatchObject([{ result: { values, at: atLeast } }])
 })
 
 test('a slot move includes the write, although the head has not committed it at the start', async () => {
