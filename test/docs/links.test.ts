@@ -43,6 +43,10 @@ test('links lead to headings', () => {
   expect(links.filter(({ targetPage, anchor }) => !anchorsOf(read(targetPage)).includes(anchor))).toEqual([])
 })
 
+test('no page has the markers of a merge conflict', () => {
+  expect(PAGES.filter((page) => /^(<{7}|>{7}) /m.test(read(page)))).toEqual([])
+})
+
 test('every page in docs/ can be reached from its index', () => {
   const reached = new Set(['docs/README.md'])
   // The loop also visits the pages that it adds to the set.
