@@ -30,6 +30,8 @@ export interface KeyApiOptions {
   readonly readLocally?: LocalReader
   /** Returns why this server is cut off and must refuse requests, or null. Default: it is never cut off. */
   readonly whyCutOff?: () => string | null
+  /** Called when a request arrives, before any work is done for it. */
+  readonly onRequest?: () => void
   /** Handlers of further paths, for GET. */
   readonly routes?: Handlers
   /** Called with an exception that is not a `StoreError`. Only its request fails. */
@@ -73,6 +75,7 @@ export class KeyApi implements KeyRoutes {
     target: RequestTarget,
     logIn: () => Promise<Principal>,
   ): Promise<void> {
+    this.#options.onRequest?.()
     // Pipelined requests run one after the other. A response has no socket until the earlier ones end.
     if (response.socket === null) await new Promise((resolve) => response.once('socket', resolve))
     try {

@@ -535,6 +535,8 @@ function createKeyApi(
     },
     readLocally: createLocalReader(server),
     whyCutOff: () => server.health.cutOff,
+    // Without this, the CPU time of many requests in one iteration could hide a pause before or among them.
+    onRequest: () => server.interruptions.noticePause(),
     onFault: createBugLogger(logger, 'http'),
   })
 }

@@ -1,4 +1,4 @@
-/** A server after a pause, on real sockets. Each pause is a suspension, so no timer is due when it ends. */
+/** A server after a pause, on real sockets. Each pause only moves the clocks, so no timer is due when it ends. */
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { connect } from 'node:net'
@@ -23,10 +23,11 @@ const clientOver = (engine: ClientEngine) => new Client({ engine, timeoutMs: 60_
 
 async function start() {
   let suspendedMs = 0
+  let frozenMs = 0
   const clock = {
-    nowMs: () => performance.now(),
+    nowMs: () => performance.now() + frozenMs,
     get wallMs() {
-      return Math.floor(performance.timeOrigin + performance.now() + suspendedMs)
+      return Math.floor(performance.timeOrigin + performance.now() + frozenMs + suspendedMs)
     },
     wokeAtMs: Number.NEGATIVE_INFINITY,
   }
@@ -49,8 +50,14 @@ async function start() {
   const suspend = (ms = 10_000) => {
     suspendedMs += ms
   }
+  /** Lets 2 s pass without CPU time. @returns a function that then uses as much CPU time at once. */
+  const freeze = () => {
+    frozenMs += 2000
+    cpuMs.mockReturnValue(cpuMs.mock.results.at(-1)?.value)
+    return () => void cpuMs.mockImplementation(clock.nowMs)
+  }
   const expectUnchanged = async () => expect((await native.get('k'))?.text()).toBe('revoked')
-  return { server, listener, openEngine, suspend, expectUnchanged }
+  return { server, listener, openEngine, suspend, freeze, expectUnchanged }
 }
 
 async function startWithHttp() {
@@ -62,7 +69,11 @@ async function startWithHttp() {
     parts.server.interruptions.addForwarder(engine)
     return clientOver(engine)
   }
-  const keys = new KeyApi({ connect: connectClient, onFault: (error) => expect.fail(String(error)) })
+  const keys = new KeyApi({
+    connect: connectClient,
+    onRequest: () => parts.server.interruptions.noticePause(),
+    onFault: (error) => expect.fail(String(error)),
+  })
   const http = await openHttpListener({
     host: '127.0.0.1',
     port: 0,
@@ -82,7 +93,7 @@ async function startWithHttp() {
     socket.write(request)
     return socket
   }
-  return { ...parts, beforeConnect, send }
+  return { ...parts, keys, beforeConnect, send }
 }
 
 /** Opens connections from another process. This process stands still, so they all wait in the kernel. */
@@ -194,6 +205,17 @@ test('HTTP: a write that has not begun gets 503, and its connection is closed', 
   beforeConnect.mockImplementationOnce(suspend)
   const answer = await text(send('DELETE /kv/k HTTP/1.1\r\nhost: localhost\r\n\r\n'))
   expect(answer).toMatch(/^HTTP\/1.1 503 .*Connection: close.*was paused.*"definite"/s)
+  await expectUnchanged()
+})
+
+test('HTTP: the CPU time of the requests that have waited does not hide the pause', async () => {
+  const { keys, send, freeze, beforeConnect, expectUnchanged } = await startWithHttp()
+  vi.spyOn(keys, 'serves').mockImplementationOnce(() => {
+    beforeConnect.mockImplementationOnce(freeze())
+    return true
+  })
+  const request = 'DELETE /kv/k HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n'
+  expect(await text(send(request))).toMatch(/^HTTP\/1.1 503 .*was paused/s)
   await expectUnchanged()
 })
 
