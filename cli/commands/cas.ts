@@ -42,5 +42,5 @@ function parseExpectedAndNext(
   }
   if (secondWord !== undefined)
     throw new UsageError('cas KEY NEXT --version N: --version replaces EXPECTED, so leave that out')
-  return { expected: parseWholeNumber(version, '--version', 1), next: firstWord }
+  return { expected: parseWholeNumber(version, '--version', 0), next: firstWord }
 }

@@ -31,7 +31,7 @@ export const deleteCommand = defineCommand({
     if (ifVersion === undefined)
       return await withStoreClient(args, (client) => deleteEach(client, args.keys, args.json))
     if (args.keys.length > 1) throw new UsageError('--if-version works with only one key')
-    const version = parseWholeNumber(ifVersion, '--if-version', 1)
+    const version = parseWholeNumber(ifVersion, '--if-version', 0)
     const outcome = await withStoreClient(args, (client) => client.delete(key, { ifVersion: version }))
     printConditionalWriteResult('deleted', { key, json: args.json }, outcome)
   },

@@ -43,7 +43,7 @@ export const putCommand = defineCommand({
     const putOptions: PutOptions = {
       ifAbsent: args['if-absent'],
       ifPresent: args['if-present'],
-      ...(ifVersion === undefined ? {} : { ifVersion: parseWholeNumber(ifVersion, '--if-version', 1) }),
+      ...(ifVersion === undefined ? {} : { ifVersion: parseWholeNumber(ifVersion, '--if-version', 0) }),
       ...(expiresIn === undefined ? {} : { expiresInMs: parseDurationMs(expiresIn, '--expires-in') }),
       keepExpiry: args['keep-expiry'],
     }

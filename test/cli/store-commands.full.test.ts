@@ -116,6 +116,17 @@ test('a failed condition gives status 1, and shows the current state of the key'
   ])
 })
 
+test('the version 0 of an uncommitted value is a failed condition, and no error of usage', async () => {
+  await client.put('unseen', 'me')
+  const commands = [
+    'put unseen you --if-version 0',
+    'del unseen --if-version 0',
+    'cas unseen you --version 0',
+  ]
+  for (const command of commands) expect((await run(command.split(' '))).status, command).toBe(1)
+  expect((await client.get('unseen'))?.text()).toBe('me')
+})
+
 test('cas --version replaces the value of that version', async () => {
   await client.put('owner', 'me')
   const version = (await client.get('owner'))?.version

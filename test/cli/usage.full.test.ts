@@ -137,7 +137,7 @@ test.each<[args: string[], expectedError: RegExp]>([
   [['get', 'k', '--transport', 'smoke', '--servers', 'n1'], /use "tcp" or "nats/],
   [['get', 'a', 'b', '--raw'], /name one key/],
   [['put', 'k', 'v', '--if-absent', '--if-present'], /only one of/],
-  [['put', 'k', 'v', '--if-version', 'new'], /whole number from 1/],
+  [['put', 'k', 'v', '--if-version', 'new'], /whole number from 0/],
   [['put', 'k', 'v', '--expires-in', '10'], /10s/],
   [['delete', 'a', 'b', '--if-version', '3'], /only one key/],
   [['incr', 'k', '1.5'], /whole number/],
