@@ -117,3 +117,14 @@ test.each([
     expect(head.store.get(PUT.key)).toMatchObject({ value: PUT.value, version })
   },
 )
+
+test('VersionsOnlyGrow: a dirty value is written again if a power cut has left only the raise in the log', () => {
+  const head = new LoneHead()
+  head.write(PUT)
+  const wentOnAlone = { epoch: asEpoch(2), last: head.replica.log.lastPosition, isReset: true } as const
+  head.configure(RAISED) // this logs the raise alone
+  head.configure({ ...RAISED, wentOnAlone })
+  head.configure({ ...RAISED, wentOnAlone })
+  head.commit()
+  expect(head.store.get(PUT.key)).toMatchObject({ version: FLOOR + 2 })
+})

@@ -44,10 +44,14 @@ export function raiseVersionsToFloor(replica: Replica, out: ReplicaOutbox): void
 export function raiseVersionsAfterReset(replica: Replica, out: ReplicaOutbox): void {
   const { config, log } = replica
   if (!config?.wentOnAlone?.isReset || log.commit.epoch >= config.wentOnAlone.epoch) return
-  const lastBefore = log.last
   raiseVersionsToFloor(replica, out)
-  if (log.last === lastBefore) return
-  const writes = [...log.dirtyKeys()].flatMap((key) => log.newestDirtyVersion(key)?.write ?? [])
+  const { versionFloor = Number.POSITIVE_INFINITY } = config
+  if (!isServingHead(replica) || isDrainingWrites(replica) || versionOfLastEntry(replica) < versionFloor)
+    return
+  // Go by the versions, because a power cut may have interrupted an earlier call.
+  const writes = [...log.dirtyKeys()]
+    .flatMap((key) => log.newestDirtyVersion(key) ?? [])
+    .flatMap(({ version, write }) => (version < versionFloor ? write : []))
   // The copy of another chain's key must keep its version, or the store would ignore the newer copies.
   const isOwn = ownedKeyFilter(replica)
   // Mutant: reset-keeps-dirty-versions
