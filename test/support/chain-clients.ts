@@ -468,13 +468,21 @@ export class Clients implements Watcher {
       const dirty = log?.dirtyVersions(key)?.findLast(({ write }) => write.value === null)?.seq
       const commit = log?.commit.seq ?? 0
       const clean = this.committed.writtenAt(key, commit)
-      const shown = value?.version ?? dirty ?? clean
+      // An uncommitted value has the version 0. It is one of the replica's dirty versions with these bytes.
+      const candidates =
+        value?.version === 0
+          ? log?.dirtyVersions(key)?.filter(({ write }) => String(write.value) === String(value.value))
+          : undefined
+      const shown = candidates?.at(-1)?.seq ?? value?.version ?? dirty ?? clean
       const seen = op.seen.get(key) ?? 0
       if (shown < seen && this.committed.writtenAt(key, seen) === seen)
         throw new Violation(`a client that saw ${key} at ${seen} is shown ${shown}: ${what()}`)
       // If the key is absent, the read may have seen any of several deletions. Remember the oldest possible
       // version, so that a correct later read is not reported as going backwards.
-      const certain = value?.version ?? (this.committed.stateAt(key, commit) === null ? clean : shown)
+      const certain =
+        candidates?.[0]?.seq ??
+        value?.version ??
+        (this.committed.stateAt(key, commit) === null ? clean : shown)
       op.client.seen.set(key, Math.max(op.client.seen.get(key) ?? 0, certain))
     })
   }
