@@ -138,6 +138,12 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
   '## Replacing a coordinator': {
     after: (reader) => reader.stop('catenary-coordinator@coordinator-3', '10.0.0.3'),
   },
+  '## All nodes were set back': {
+    async after(reader) {
+      await putGreeting(reader)
+      expect(await reader.type('catenary get greeting --json')).toMatch(/"version":\d{16}\b/)
+    },
+  },
   '### A majority is lost for good': {
     before: (reader) => crash(reader, '10.0.0.2', '10.0.0.3'),
     isUnfinished: true,
