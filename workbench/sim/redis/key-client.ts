@@ -290,7 +290,10 @@ export class KeyClient extends SimRedisClient {
     if (reply === null || isOutcomeUnknown(reply)) return
     const isTransaction = operation.commands.length > 1
     operation.returnUs = this.context.nowUs
-    operation.outcome = isRetryableError(reply) || (isTransaction && reply === RESP_NULL) ? 'refused' : 'done'
+    // The copy of a long list may exceed the simulator's small limit of a write, which the model does not have.
+    const isTooLarge = isErrorReply(reply) && reply.startsWith('-ERR transaction: its values have')
+    const isRefused = isRetryableError(reply) || isTooLarge || (isTransaction && reply === RESP_NULL)
+    operation.outcome = isRefused ? 'refused' : 'done'
     operation.replies = isTransaction && typeof reply !== 'string' ? reply : [reply]
     // Inside a transaction, a script that the server does not know is refused, while the other commands still
     // run. Keep only the commands that ran.
