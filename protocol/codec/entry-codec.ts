@@ -151,11 +151,10 @@ function readOptionalFields(reader: FieldReader): OptionalFields {
   const optional = (flags & FLAGS.hasEvents) === 0 ? { sessions } : { sessions, events: reader.bytes() }
   if ((flags & FLAGS.hasMoveFields) === 0) return optional
   const shift = reader.count()
-  return {
-    ...optional,
-    ...(shift > 0 && { shift }),
-    ...(reader.flag() && { copied: reader.list(readSeq) }),
-  }
+  const isCopied = reader.flag()
+  // Once the versions were raised, nearly every entry has only a shift. Spreading objects is slow.
+  if (flags === FLAGS.hasMoveFields && shift > 0 && !isCopied) return { sessions: null, shift }
+  return { ...optional, ...(shift > 0 && { shift }), ...(isCopied && { copied: reader.list(readSeq) }) }
 }
 
 const NO_OPTIONAL_FIELDS: OptionalFields = { sessions: null }

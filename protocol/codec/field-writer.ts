@@ -101,13 +101,12 @@ export class FieldWriter {
     }
     if (!isNonNegativeSafeInteger(n)) throw new RangeError(`${n} is not a count`)
     let at = this.#at
-    // Bit operations cut a number to 32 bits, so a large number is divided until the rest fits.
-    let high = n
-    while (high >= 2 ** 28) {
-      memory[at++] = (high % 0x80) | 0x80
-      high = Math.floor(high / 0x80)
+    // Bit operations cut a number to 32 bits, so a large number is split once. A remainder of doubles is slow.
+    let low = n & 0xfff_ffff
+    if (n >= 2 ** 28) {
+      for (let i = 0; i < 4; i++, low >>>= 7) memory[at++] = (low & 0x7f) | 0x80
+      low = Math.floor(n / 2 ** 28) | 0
     }
-    let low = high | 0
     while (low >= 0x80) {
       memory[at++] = (low & 0x7f) | 0x80
       low >>>= 7
