@@ -36,6 +36,8 @@ const HIDING_HINT_PREFIX = `${HINT_PREFIX}-`
  * `g`, `t` or `n`, because those prefixes are taken by parts, tombstones, trim records and hints.
  */
 export const reservedKey = (name: string): Key => asKey(RESERVED_PREFIX + name)
+/** The keys of a chain's records of slot moves and raised versions (`chain/extensions/slots/slot-records.ts`). */
+export const SLOT_RECORD_KEYS = [reservedKey('sg'), reservedKey('ss')] as const
 /** The bytes with which every root begins. A client's plain value never begins with them. */
 const ROOT_MARKER = Uint8Array.from([0, 0xc5, 0xa7, 0x3e, 0x91, 0xd2, 0x6b, 0x0f])
 /** The size of `born` and of each count. Seven bytes hold any safe integer. */
@@ -75,6 +77,9 @@ export interface CollectionRoot {
 
 export const isReservedKey = (key: Key): boolean =>
   key.charCodeAt(0) === 0 && (key.startsWith(RESERVED_PREFIX) || key === RESERVED_KEYS_END)
+
+/** Whether a key may hold data of a collection. Every reserved key may, except those of the slot records. */
+export const mayBePartKey = (key: Key): boolean => isReservedKey(key) && !SLOT_RECORD_KEYS.includes(key)
 
 /** Whether a stored value is the root of a collection, and not a plain value. */
 export function isCollectionRoot(value: Uint8Array): boolean {

@@ -205,7 +205,10 @@ export interface CleanStore {
   readonly rowCount: number
   /** The disk space used by keys and values, if the store knows it. */
   readonly storedBytes?: number
-  /** Whether the store may have *parts*: the items, hidden from clients, in which collections keep data. */
+  /**
+   * Whether the store may have *parts*: the items, hidden from clients, in which collections keep data. The slot
+   * records do not count, because the head must look up each written key while this is true.
+   */
   readonly hasParts: boolean
   readonly sessionCount: number
   /** Counts all sessions, or those of one owner. */

@@ -1,7 +1,12 @@
 /** A clean store for the simulator, the teaching page and clusters without a disk. */
 
 import type { EntryBatch } from '../../protocol/codec/entry-batch.ts'
-import { isChangefeedHintKey, isCollectionRoot, isReservedKey } from '../../protocol/collections.ts'
+import {
+  isChangefeedHintKey,
+  isCollectionRoot,
+  isReservedKey,
+  SLOT_RECORD_KEYS,
+} from '../../protocol/collections.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
 import { type Entry, versionOfWrite } from '../../protocol/entry.ts'
 import {
@@ -168,7 +173,7 @@ export class MemoryStore implements CleanStore {
   }
 
   get hasParts(): boolean {
-    return this.#partCount > 0
+    return this.#partCount > SLOT_RECORD_KEYS.filter((key) => this.#items.has(key)).length
   }
 
   get sessionCount(): number {

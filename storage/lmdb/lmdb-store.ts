@@ -31,7 +31,12 @@ import {
   inPlace,
   type WriteInPlace,
 } from '../../protocol/codec/entry-batch.ts'
-import { isChangefeedHintKey, isReservedKey } from '../../protocol/collections.ts'
+import {
+  isChangefeedHintKey,
+  isReservedKey,
+  mayBePartKey,
+  SLOT_RECORD_KEYS,
+} from '../../protocol/collections.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
 import { type Entry, versionOfWrite } from '../../protocol/entry.ts'
 import {
@@ -532,7 +537,7 @@ export class LmdbStore implements DurableStore {
   #count(key: Key, by: 1 | -1): void {
     this.#rowCount += by
     this.#meta = withRowCounted(this.#meta, key, by)
-    if (isReservedKey(key)) this.hasParts = true
+    if (isReservedKey(key)) this.hasParts ||= mayBePartKey(key)
     else this.#keyCount += by
   }
 
@@ -741,7 +746,8 @@ export class LmdbStore implements DurableStore {
     this.#rowCount = rowCount
     this.#keyCount = keyCount
     this.storedBytes = this.#file.items.bytes
-    this.hasParts = rowCount > keyCount
+    this.hasParts =
+      rowCount > keyCount + SLOT_RECORD_KEYS.filter((key) => this.#file.items.hasRow(key)).length
     this.#applied = { epoch: applied.epoch, seq: asSeq(applied.seq) }
     this.#meta = {
       applied: this.#applied,

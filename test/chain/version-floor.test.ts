@@ -42,6 +42,19 @@ test('a head raises its versions above the floor, and only once', () => {
   expect(put(head)).toMatchObject({ version: FLOOR + 3 })
 })
 
+test('a put reads nothing from the store after the versions were raised', () => {
+  const head = headAfter(RAISED)
+  const itemsBefore = head.store.read.items
+  put(head)
+  expect(head.store.read.items).toBe(itemsBefore)
+})
+
+test('the shift is read from a store whose only reserved key is its record', () => {
+  const head = headAfter(RAISED)
+  head.replica.slots.cleanShift = null // as after a restart
+  expect(put(head)).toMatchObject({ version: FLOOR + 2 })
+})
+
 test('a write that arrives together with the configuration is above the floor', () => {
   const head = headAfter({})
   const config = { ...(head.replica.config as ChainConfig), ...RAISED, epoch: asEpoch(9) }

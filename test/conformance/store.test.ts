@@ -6,9 +6,11 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { SLOT_MOVE_STATE_KEY } from '../../chain/extensions/slots/slot-records.ts'
 import type { CleanStore, ClientSessionRecord, StoredItem } from '../../chain/store/clean-store.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { EntryBatch } from '../../protocol/codec/entry-batch.ts'
+import { collectionPartKeyPrefix } from '../../protocol/collections.ts'
 import type { Entry, EntryOriginRequest } from '../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asSeq, asSessionId, asSessionRequestNumber } from '../../protocol/ids.ts'
 import { DeferredStore } from '../../storage/deferred-store.ts'
@@ -192,6 +194,14 @@ describe.each([
       expect(allItems(store)).toHaveLength(0)
       expect(store.get(asKey('a'))).toBeNull()
     })
+  })
+
+  test('the slot records do not count as parts of collections, and do not hide a part', async () => {
+    const subject = openSubject()
+    subject.store.apply(entry(1, put('a', 'one'), put(SLOT_MOVE_STATE_KEY, '{}')))
+    await checkAtEachStage(subject, (store) => expect([store.rowCount, store.hasParts]).toEqual([2, false]))
+    subject.store.apply(entry(2, put(collectionPartKeyPrefix(asKey('h'), asSeq(2)), 'field')))
+    await checkAtEachStage(subject, (store) => expect([store.rowCount, store.hasParts]).toEqual([3, true]))
   })
 
   test('an entry’s writes are visible at once and move `applied`', async () => {

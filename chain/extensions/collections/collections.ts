@@ -4,7 +4,7 @@
  * background: it deletes its parts, such as the fields of the hash.
  */
 
-import { isChangefeedHintKey, isReservedKey } from '../../../protocol/collections.ts'
+import { isChangefeedHintKey, isReservedKey, mayBePartKey } from '../../../protocol/collections.ts'
 import type { Entry, KeyWrite } from '../../../protocol/entry.ts'
 import { type Key, NEVER_EXPIRES } from '../../../protocol/ids.ts'
 import type { ReplicaOutbox } from '../../events.ts'
@@ -44,11 +44,11 @@ export const newCollectionsState = (): CollectionsState => ({ hasLoggedParts: fa
 
 export function flagIfEntryHasCollectionParts({ collections }: Replica, entry: Entry): void {
   for (const { key } of entry.writes)
-    collections.hasLoggedParts ||= isReservedKey(key) && !isChangefeedHintKey(key)
+    collections.hasLoggedParts ||= mayBePartKey(key) && !isChangefeedHintKey(key)
 }
 
 export function flagIfLogHasDirtyCollectionParts({ collections, log }: Replica): void {
-  for (const key of log.dirtyKeys()) collections.hasLoggedParts ||= isReservedKey(key)
+  for (const key of log.dirtyKeys()) collections.hasLoggedParts ||= mayBePartKey(key)
 }
 
 /**

@@ -6,7 +6,7 @@ import {
   decodeCollectionPartKey,
   isReservedKey,
   partPrefixOfTombstoneOrTrim,
-  reservedKey,
+  SLOT_RECORD_KEYS,
   TOMBSTONE_KEY_PREFIX,
   TRIM_RECORD_KEY_PREFIX,
 } from '../../../protocol/collections.ts'
@@ -16,9 +16,9 @@ import type { ChainId, Epoch, Key, LogPosition, Seq } from '../../../protocol/id
 import { type SlotRange, slotOfKey } from '../../../protocol/slots.ts'
 
 /** The reserved key of the `SlotHandover` record. */
-export const SLOT_HANDOVER_KEY = reservedKey('sg')
+export const SLOT_HANDOVER_KEY = SLOT_RECORD_KEYS[0]
 /** The reserved key under which a chain stores its progress in slot moves (`StoredSlotMoveState`). */
-export const SLOT_MOVE_STATE_KEY = reservedKey('ss')
+export const SLOT_MOVE_STATE_KEY = SLOT_RECORD_KEYS[1]
 
 /**
  * The record with which a chain stops writing slots that move to another chain. Its entry is treated like a

@@ -11,8 +11,8 @@ import { decodeStoredSlotMoveState, SLOT_MOVE_STATE_KEY } from './slot-records.t
 /** Returns the shift at the commit point. */
 function cleanShift({ slots, store }: Replica): number {
   if (slots.cleanShift !== null) return slots.cleanShift
-  // `hasParts` is false only if the store has no reserved keys at all, so the record is then absent.
-  slots.cleanShift = decodeStoredSlotMoveState(store.hasParts ? store.get(SLOT_MOVE_STATE_KEY) : null).shift
+  const hasReservedKeys = store.rowCount > store.keyCount
+  slots.cleanShift = decodeStoredSlotMoveState(hasReservedKeys ? store.get(SLOT_MOVE_STATE_KEY) : null).shift
   return slots.cleanShift
 }
 
