@@ -4,7 +4,8 @@
  * servers of all releases accept it.
  */
 
-const UNNAMED_ID_LENGTH = 'client-'.length + 16
+const PREFIX_LENGTH = 'client-'.length
+const UNNAMED_ID_LENGTH = PREFIX_LENGTH + 16
 
 /** The name of the clients through which a server passes on the requests of its Redis and HTTP callers. */
 export const FORWARDER_NAME = 'catenary-forwarder'
@@ -19,6 +20,10 @@ export const formatClientId = ({
   randomHex: string
   name: string | undefined
 }): string => (name === undefined ? `client-${randomHex}` : `client-${randomHex}-${name}`)
+
+/** Returns the id with 16 other hex digits. It keeps the name, and the prefix, which may be a tunnel's. */
+export const replaceRandomPart = ({ id, randomHex }: { id: string; randomHex: string }): string =>
+  id.slice(0, PREFIX_LENGTH) + randomHex + id.slice(UNNAMED_ID_LENGTH)
 
 /** Returns the name in a client's id, or '' if it has none. */
 export const nameInClientId = (id: string): string => id.slice(UNNAMED_ID_LENGTH + 1)

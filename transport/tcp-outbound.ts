@@ -9,6 +9,7 @@ import { performance } from 'node:perf_hooks'
 import { clearTimeout, setTimeout } from 'node:timers'
 import { CLUSTER_MEMBER_PRINCIPAL, UNRESTRICTED_PRINCIPAL } from '../protocol/access.ts'
 import { formatAddress } from '../protocol/address.ts'
+import { replaceRandomPart } from '../protocol/client-id.ts'
 import type { Hello } from '../protocol/frame.ts'
 import {
   type Address,
@@ -86,8 +87,6 @@ interface DialledConnection {
 }
 
 const CONNECT_TIMEOUT_MS = 2000
-/** The longest id that `isValidNodeId` accepts. */
-const NODE_ID_LENGTH_MAX = 64
 /** The most doublings of a login's timeout. A server needs fewer, because it is admitted before clients. */
 const LOGIN_DOUBLINGS_MAX = { client: 2, server: 1 }
 /** When a connection fails after it was up for this long, the backoff is reset. */
@@ -209,12 +208,10 @@ const isAlias = (peer: string) => peer.startsWith('@')
 /**
  * Returns a new id for one connection to an alias. A server keeps one connection for each id. With the
  * client's own id, the server would close an existing connection of that client, and lose its requests in
- * flight. The new id begins with the client's id, so that it keeps a `TUNNEL_ID_PREFIX`.
+ * flight.
  */
-function idForAlias(self: string): string {
-  const suffix = `-${randomBytes(4).toString('hex')}`
-  return self.slice(0, NODE_ID_LENGTH_MAX - suffix.length) + suffix
-}
+const idForAlias = (self: string): string =>
+  replaceRandomPart({ id: self, randomHex: randomBytes(8).toString('hex') })
 
 /**
  * A link is the outgoing path to one peer. It has at most one connection at a time. It dials when there is a

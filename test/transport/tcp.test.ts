@@ -7,6 +7,7 @@ import { syncBuiltinESMExports } from 'node:module'
 import { type AddressInfo, connect, createServer, type Server, Socket } from 'node:net'
 import timers from 'node:timers'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { formatClientId, nameInClientId } from '../../protocol/client-id.ts'
 import { encodeFrame, encodeHello, FrameSplitter, type Hello } from '../../protocol/frame.ts'
 import type { Transport } from '../../protocol/transport.ts'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
@@ -311,6 +312,19 @@ describe('tcp connections', () => {
     await atServer.until('the client is connected', () => atServer.ups.length > 0)
     expect(atServer.ups[0]?.startsWith(TUNNEL_ID_PREFIX)).toBe(true)
   })
+
+  test.for([undefined, 'checkout-7'])(
+    'a connection to an alias keeps the client’s name: %s',
+    async (name) => {
+      const atServer = new EventRecorder()
+      const n1 = await listen('n1', atServer)
+      const client = openClient(formatClientId({ randomHex: '0'.repeat(16), name }), new EventRecorder())
+      client.setAddress('@seed', n1.address)
+      client.send('@seed', numbered(0))
+      await atServer.until('the client is connected', () => atServer.ups.length > 0)
+      expect(atServer.ups.map(nameInClientId)).toEqual([name ?? ''])
+    },
+  )
 
   test('a dial times out if the server sends no hello, but the server is not reported absent', async () => {
     const silent = await startRawServer()
