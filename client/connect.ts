@@ -24,6 +24,7 @@ import { ClientEngine, type ConnectionFailure } from './engine.ts'
 import { checkOptionFields } from './option-fields.ts'
 import { buildNumericOptionsSchema, type OptionsSchema, TLS_OPTION_FIELDS } from './options-schema.ts'
 import { Refusals } from './refusals.ts'
+import { SharedTransport } from './shared-transport.ts'
 import { mapsOfOneCluster, type OpenTransport, surveyAddresses } from './survey.ts'
 import { DEFAULT_NATIVE_PORT, whyInvalidCaFingerprint } from './url.ts'
 import { mergeUrlOptions } from './url-options.ts'
@@ -188,12 +189,19 @@ export async function connect(
   // might finish within `connectTimeoutMs` on a slow machine.
   const open = createTransportOpener(options, { isPatientWithAliases: true })
   if (!needsSurvey) return connectOverTransport(options, open, { maps: [], beganMs })
-  const refusals = new Refusals(addressesOf(options.servers).keys())
-  const maps = mapsOfOneCluster(
-    await surveyServers(options, connectTimeoutMs, refusals, open),
-    options.clusterId,
-  )
-  return connectOverTransport(options, open, { maps, refusals, beganMs })
+  const { signal, clusterId } = options
+  const addresses = addressesOf(options.servers)
+  const refusals = new Refusals(addresses.keys())
+  throwIfAborted('connect', signal)
+  const shared = new SharedTransport(open)
+  try {
+    const survey = { timeoutMs: connectTimeoutMs, signal, clusterId, refusals, leavesTransportOpen: true }
+    const maps = mapsOfOneCluster(await surveyAddresses(addresses, shared.takeOver, survey), clusterId)
+    return await connectOverTransport(options, shared.takeOver, { maps, refusals, beganMs })
+  } catch (error) {
+    await shared.close()
+    throw error
+  }
 }
 
 /**
@@ -201,12 +209,8 @@ export async function connect(
  * @param refusals - collects the reasons of the servers that refuse the connection.
  * @internal
  */
-export function surveyServers(
-  options: ConnectOptions,
-  timeoutMs: number,
-  refusals?: Refusals,
-  open = createTransportOpener(options),
-) {
+export function surveyServers(options: ConnectOptions, timeoutMs: number, refusals?: Refusals) {
+  const open = createTransportOpener(options)
   throwIfAborted('connect', options.signal)
   return surveyAddresses(addressesOf(options.servers), open, {
     timeoutMs,
@@ -245,8 +249,7 @@ function checkOptions(options: Partial<ConnectOptions>): void {
 }
 
 /**
- * Returns a function that opens the configured transport, each time under a new random client id. These
- * transports share their credentials, so that the key is derived from the password only once.
+ * Returns a function that opens the configured transport, each time under a new random client id.
  *
  * @param isPatientWithAliases - whether the transport waits for a slow login at a bootstrap peer (an address
  * in `servers`), instead of dialling again. The transport calls such a peer an alias.

@@ -189,6 +189,8 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
         refusals,
       }
       for (const map of maps) this.learnMap(map)
+      // A survey may have left connections. Release them now that the servers' addresses are known.
+      for (const peer of this.#bootstrap.keys()) this.release(peer)
       this.#fastPath.step({ type: 'start', nowMs: this.nowMs() })
       this.#startTicking()
       if (maps.length > 0 || refusals.final !== null) this.#checkReady()
@@ -207,9 +209,9 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
     return this.#state.routing.clusterId
   }
 
-  /** The name under which the servers know this client. It is empty before `start`. */
-  get self(): string {
-    return this.#transport?.self ?? ''
+  /** Returns the name under which a server knows this client. It is empty before `start`. */
+  ownIdAt(server: ServerId): string {
+    return this.#transport?.ownIdAt?.(server) ?? this.#transport?.self ?? ''
   }
 
   get isClosed(): boolean {
@@ -414,11 +416,11 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
   }
 
   /**
-   * Closes the connection to a bootstrap peer (an address given to `connect`). The address is kept, so the
-   * next message to it connects again.
+   * Gives up the connection to a bootstrap peer (an address given to `connect`). The transport closes it, or
+   * uses it for the server at that address. The next message to the bootstrap peer connects again.
    */
   release(peer: string): void {
-    this.#disconnect(peer, this.#bootstrap.get(peer))
+    this.#transport?.release?.(peer)
   }
 
   /** Closes a connection by removing the peer's address for a moment. Peers over nats have no address. */

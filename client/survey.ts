@@ -16,6 +16,7 @@ import { nodeTimers } from '../transport/node-timers.ts'
 import { awaitUnlessAborted } from './abort.ts'
 import { abortedStoreCallError } from './abortable-calls.ts'
 import { describePeer } from './bootstrap-peers.ts'
+import { NO_CALL } from './core/events.ts'
 import type { Refusal, Refusals } from './refusals.ts'
 import { resolveWildcardsInMap } from './wildcard-addresses.ts'
 
@@ -46,6 +47,8 @@ export interface SurveyOptions {
   readonly signal?: AbortSignal | undefined
   /** The id of the cluster that the caller is looking for. */
   readonly clusterId?: string | undefined
+  /** True: the caller goes on using the transport, and closes it. Default: the survey closes it. */
+  readonly leavesTransportOpen?: boolean
 }
 
 /** The servers to ask, by the names that the transport uses. The address is null over nats. */
@@ -56,8 +59,6 @@ export type OpenTransport = (events: TransportEvents) => Promise<Transport> | Tr
 const WAIT_FOR_OTHERS_MS = 1000
 /** The addresses that have not answered are asked again this often, because their servers may be starting. */
 const RETRY_MS = 2000
-/** The id of the request for the map. A survey's other requests have lower ids, and are answered first. */
-const MAP_CALL = 3
 
 /**
  * Asks each address for its cluster map.
@@ -95,7 +96,7 @@ type ReadAnswer = (message: ServerToClientMessage, server: SurveyedServer) => Pa
 export const readMap: ReadAnswer = (message) =>
   message.type === 'map-reply' ? { state: 'answered', map: message.map } : {}
 
-/** Opens its own transport, sends the same requests to each server, and records the answers. */
+/** Opens a transport, sends the same requests to each server, and records the answers. */
 export class Survey {
   readonly servers = new Map<string, SurveyedServer>()
   readonly #requests: readonly ClientToServerMessage[]
@@ -120,7 +121,7 @@ export class Survey {
   }
 
   /**
-   * Asks the peers, and waits until the survey is over or has timed out. Then it closes the transport.
+   * Asks the peers, and waits until the survey is over or has timed out.
    *
    * @param onChange - is called after each update of a server's record. Returns whether the survey is over.
    */
@@ -161,7 +162,7 @@ export class Survey {
       for (const timer of this.#timers) timer.cancel()
       const transport = this.#transport
       this.#transport = null
-      await transport.close()
+      if (!this.#options.leavesTransportOpen) await transport.close()
     }
   }
 
@@ -184,7 +185,9 @@ export class Survey {
 
   /** Each server needs its own copy of the requests, because the transport keeps the buffer. */
   #ask(peer: string): void {
-    const batch = encodeClientBatch([...this.#requests, { type: 'map-request', call: MAP_CALL }])
+    // A late answer may reach a client that has taken over the connection. With `NO_CALL`, it matches none of
+    // that client's requests.
+    const batch = encodeClientBatch([...this.#requests, { type: 'map-request', call: NO_CALL }])
     this.#transport?.send(peer, batch)
   }
 }

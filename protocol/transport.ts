@@ -84,6 +84,15 @@ export interface Transport {
    */
   setAddress(peer: string, address: Address | null): void
   /**
+   * Ends the link to a peer named `@...` without an event, and keeps its address. If the node that has
+   * answered there is known under its id at the same address, and was never dialled, the connection becomes
+   * the link to that node. It may then still deliver answers to earlier payloads. It is closed if nothing is
+   * sent to the node within a few seconds. Absent if the transport has no such peers.
+   */
+  release?(alias: string): void
+  /** Returns the name under which a peer knows this node. It is `self`, except after `release`. */
+  ownIdAt?(peer: string): string
+  /**
    * Sends the queued payloads to the peers that are still reading, and then closes every link and socket. No
    * event is emitted afterwards.
    */

@@ -230,6 +230,11 @@ export class TcpConnection {
     this.#accept(peer, principal, new SilenceDetector(nodeEventLoop, silenceMs, onSilent))
   }
 
+  /** Delivers the later payloads of an accepted connection under another name. */
+  renamePeer(peer: string): void {
+    this.#peer = peer
+  }
+
   /** Delivers all later frames as payloads of this peer. */
   #accept(peer: string, principal: Principal, activity: LinkActivityObserver): void {
     if (this.#isClosed) return

@@ -77,6 +77,11 @@ interface Dialler extends TcpTransportOptions {
   /** The name and password with which this process logs in at its peers. Null if it does not log in. */
   readonly scramCredentials: ScramCredentials | null
   readonly links: ReadonlyMap<string, TcpLink>
+  /**
+   * The id under which this process has connected to each peer, other than an alias. It never changes, so
+   * that the peer drops an older connection, whose payloads could otherwise arrive after those of a newer one.
+   */
+  readonly ownIdByPeer: Map<string, string>
 }
 
 /** A connection that a link has opened. */
@@ -91,6 +96,8 @@ const CONNECT_TIMEOUT_MS = 2000
 const LOGIN_DOUBLINGS_MAX = { client: 2, server: 1 }
 /** When a connection fails after it was up for this long, the backoff is reset. */
 const STABLE_MS = 1000
+/** A connection that an alias has passed on is closed if it is not used for this long. */
+const UNUSED_MS = 3000
 /** `close` waits at most this long for queued payloads to be sent. */
 export const CLOSE_GRACE_MS = 500
 
@@ -114,6 +121,7 @@ export class OutboundTcpTransport implements Transport {
       versions: options.versions ?? SUPPORTED_PROTOCOL_VERSIONS,
       flusher: new IterationFlusher(),
       links: this.links,
+      ownIdByPeer: new Map(),
       scramCredentials: options.credentials === undefined ? null : ScramCredentials.from(options.credentials),
     }
   }
@@ -160,6 +168,23 @@ export class OutboundTcpTransport implements Transport {
       this.links.delete(peer)
     }
     if (address !== null) this.links.set(peer, new TcpLink(peer, address, this.dialler))
+  }
+
+  ownIdAt(peer: string): string {
+    return this.dialler.ownIdByPeer.get(peer) ?? this.self
+  }
+
+  release(alias: string): void {
+    const link = this.links.get(alias)
+    if (link === undefined) return
+    this.links.set(alias, new TcpLink(alias, link.address, this.dialler))
+    const peer = link.remoteId
+    const address = peer === null ? undefined : this.links.get(peer)?.address
+    // Another address may be that of a load balancer, or of a server of another cluster with the same id.
+    const isSameAddress = address !== undefined && sameAddress(address, link.address)
+    if (peer === null || !isSameAddress || this.dialler.ownIdByPeer.has(peer)) return link.drop()
+    link.passOnTo(peer)
+    this.links.set(peer, link)
   }
 
   /**
@@ -221,7 +246,9 @@ const idForAlias = (self: string): string =>
  */
 class TcpLink {
   readonly address: Address
-  readonly #peer: string
+  #peer: string
+  /** The id under which this process has opened the latest connection. */
+  #ownId = ''
   readonly #dialler: Dialler
   #connection: TcpConnection | null = null
   #login: OutboundConnectionLogin | null = null
@@ -235,6 +262,8 @@ class TcpLink {
   #unfinishedLogins = 0
   #dialNotBeforeMs = 0
   #dialTimer: NodeJS.Timeout | null = null
+  /** The timer that closes the connection, from `passOnTo` until the first payload. */
+  #unusedTimer: NodeJS.Timeout | null = null
   #waiting: Uint8Array[] = []
   #waitingBytes = 0
   #isClosed = false
@@ -264,7 +293,27 @@ class TcpLink {
     return this.#isUp ? (this.#connection?.hello?.versions ?? null) : null
   }
 
+  /** The id of the node at the other end; null while the link is down. */
+  get remoteId(): string | null {
+    return this.#isUp ? (this.#connection?.hello?.from ?? null) : null
+  }
+
+  /** Makes this link to an alias, which is up, the link to the node at its other end. */
+  passOnTo(peer: string): void {
+    this.#peer = peer
+    this.#connection?.renamePeer(peer)
+    this.#dialler.ownIdByPeer.set(peer, this.#ownId)
+    // No `onDown` is due, because nothing has been sent to this peer.
+    this.#unusedTimer = setTimeout(() => this.#reset(), UNUSED_MS).unref()
+  }
+
+  #cancelUnusedTimer(): void {
+    if (this.#unusedTimer !== null) clearTimeout(this.#unusedTimer)
+    this.#unusedTimer = null
+  }
+
   send(payload: Uint8Array): boolean {
+    this.#cancelUnusedTimer()
     if (this.#isUp && this.#connection !== null) return this.#connection.send(payload)
     const { queueBytesMax } = this.#dialler.limits
     if (this.#waitingBytes > 0 && this.#waitingBytes + payload.length > queueBytesMax) {
@@ -296,10 +345,10 @@ class TcpLink {
   }
 
   #ownHello(): Hello {
-    const { self, cluster, listens, versions, scramCredentials } = this.#dialler
+    const { self, cluster, listens, versions, scramCredentials, ownIdByPeer } = this.#dialler
     const peer = this.#peer
     return {
-      from: isAlias(peer) ? idForAlias(self) : self,
+      from: isAlias(peer) ? idForAlias(self) : (ownIdByPeer.get(peer) ?? self),
       to: isAlias(peer) ? '' : peer,
       cluster,
       listens,
@@ -310,8 +359,9 @@ class TcpLink {
 
   #dial(): void {
     const { listens, scramCredentials, tls = null, limits, flusher, events } = this.#dialler
-    const peer = this.#peer
     const own = this.#ownHello()
+    this.#ownId = own.from
+    if (!isAlias(this.#peer)) this.#dialler.ownIdByPeer.set(this.#peer, own.from)
     const remote = formatAddress(this.address)
     this.#dialledMs = performance.now()
     const tlsOptions = typeof tls === 'function' ? tls() : tls
@@ -330,11 +380,11 @@ class TcpLink {
     socket.once('error', (error) => {
       isNobodyListening = 'code' in error && error.code === 'ECONNREFUSED'
       if (isPermanentTlsError(error))
-        events.onRefused?.(peer, `${remote}: ${outboundTlsFailureText(error)}`, 'UNAUTHENTICATED')
+        events.onRefused?.(this.#peer, `${remote}: ${outboundTlsFailureText(error)}`, 'UNAUTHENTICATED')
     })
     socket.once('data', (chunk: Uint8Array) => {
       const advice = adviceIfPeerUsesTls(chunk)
-      if (advice !== null) events.onRefused?.(peer, `${remote}: ${advice}`, 'UNAUTHENTICATED')
+      if (advice !== null) events.onRefused?.(this.#peer, `${remote}: ${advice}`, 'UNAUTHENTICATED')
     })
     const connection = new TcpConnection(socket, {
       limits,
@@ -481,6 +531,7 @@ class TcpLink {
     this.#waitingBytes = 0
     if (this.#dialTimer !== null) clearTimeout(this.#dialTimer)
     this.#dialTimer = null
+    this.#cancelUnusedTimer()
   }
 
   /** Closes the link and drops the queued payloads. No event follows. */

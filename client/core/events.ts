@@ -152,7 +152,7 @@ export interface ClientOutbox {
   /** Sets the address at which a server is dialled from now on. Null means that the server is gone. */
   setAddress(server: ServerId, address: Address | null): void
   /**
-   * Closes the connection to a bootstrap address (an address given to `connect`). The connection is no longer
+   * Gives up the connection to a bootstrap address (an address given to `connect`). That address is no longer
    * needed once the cluster map has arrived, because the client then reaches all servers by their ids.
    */
   release(bootstrapPeer: string): void

@@ -117,14 +117,14 @@ export function onClusterMapArrived(state: ClientState, from: string): void {
   state.mapAtMs = nowMs
   state.mapFailures = 0
   // Remember the server that sent this map, because it will also send us updates. If we reached it through an
-  // address given to `connect`, remember no server, because that connection is about to be closed.
+  // address given to `connect`, remember no server, because that connection is about to be released.
   state.mapFrom = state.routing.servers.find((server) => server === from) ?? null
   state.mapNotBeforeMs = nowMs + limits.mapPauseMs
   // A server that has just started may send a map without chains. In that case, ask again.
   state.mapWanted = !state.routing.hasMap
 }
 
-/** Closes the connection to an address given to `connect`, once it has sent a map, even a late one. */
+/** Releases the connection to an address given to `connect`, once it has sent a map, even a late one. */
 export function releaseBootstrapPeer(state: ClientState, peer: string, out: ClientOutbox): void {
   if (state.routing.hasMap && state.mapRequest?.peer !== peer && state.bootstrap.includes(peer))
     out.release(peer)

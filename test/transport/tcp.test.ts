@@ -3,9 +3,7 @@
  * names its sender, its cluster and its protocol versions. Every later frame carries one payload.
  */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
-import { syncBuiltinESMExports } from 'node:module'
 import { type AddressInfo, connect, createServer, type Server, Socket } from 'node:net'
-import timers from 'node:timers'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { formatClientId, nameInClientId } from '../../protocol/client-id.ts'
 import { encodeFrame, encodeHello, FrameSplitter, type Hello } from '../../protocol/frame.ts'
@@ -19,6 +17,7 @@ import {
 } from '../../transport/tcp.ts'
 import { openTcpClientTransport } from '../../transport/tcp-outbound.ts'
 import { TUNNEL_ID_PREFIX } from '../../transport/tunnel.ts'
+import { copyGlobalTimersToModule } from '../support/fake-timeouts.ts'
 import { EventRecorder, numbered, numberOf, PATIENT_HANDSHAKE } from './fabrics.ts'
 
 const open: (Transport | { close(): unknown })[] = []
@@ -120,12 +119,6 @@ function nextAcceptedSocket(): Promise<Socket> {
     subscribe('net.server.socket', onAccepted)
     onTestFinished(() => void unsubscribe('net.server.socket', onAccepted))
   })
-}
-
-/** Vitest fakes only the global timers, but the transport imports its timers from `node:timers`. */
-function copyGlobalTimersToModule(): void {
-  Object.assign(timers, { setTimeout, clearTimeout })
-  syncBuiltinESMExports()
 }
 
 const nextImmediate = () => new Promise((resolve) => setImmediate(resolve))
@@ -299,6 +292,24 @@ describe('tcp connections', () => {
       await atServer.until(`${peer} is connected`, () => atServer.ups.length > index)
     }
     expect(atServer.downs).toEqual([])
+  })
+
+  // The server would not drop the first connection for one with another id, so payloads could be reordered.
+  test('a released connection is not used for a server that was dialled before', async () => {
+    const [atServer, atClient] = [new EventRecorder(), new EventRecorder()]
+    const n1 = await listen('n1', atServer)
+    const client = openClient('client-1', atClient)
+    for (const peer of ['n1', '@seed']) {
+      client.setAddress(peer, n1.address)
+      client.send(peer, numbered(0))
+      await atClient.until(`${peer} is connected`, () => atClient.ups.includes(peer))
+    }
+    client.release?.('@seed')
+    client.send('n1', numbered(1))
+    await atServer.until('it arrives', () => atServer.payloads.some(({ payload }) => numberOf(payload) === 1))
+    expect(atServer.payloads.find(({ payload }) => numberOf(payload) === 1)?.from).toBe('client-1')
+    await atServer.until('the other is closed', () => atServer.downs.length === 1)
+    expect(atClient.downs).toEqual([])
   })
 
   // A connection to an alias gets a new id, made from the client's. Servers recognise a tunnel by the prefix.

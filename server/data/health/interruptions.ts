@@ -91,7 +91,7 @@ export class Interruptions {
     for (const client of this.#forwarders.splice(0)) {
       void client.abandon()
       // If this server is the head, the client's writes may wait here.
-      this.#server.dropClient(client.self)
+      this.#server.dropClient(client.ownIdAt(this.#server.id))
     }
   }
 }

@@ -167,10 +167,11 @@ test.for(['queued', 'waiting for a connection'])(
     const forwarder = clientOver(engine)
     server.interruptions.addForwarder(engine)
     await forwarder.put('other', 'opens the session')
+    const id = engine.ownIdAt(server.id)
     const onDown = vi.spyOn(server, 'onDown')
     if (state !== 'queued') {
       engine.setAddress(server.id, null)
-      await expect.poll(() => onDown.mock.calls).toEqual([[engine.self]])
+      await expect.poll(() => onDown.mock.calls).toEqual([[id]])
       engine.setAddress(server.id, server.address)
       onDown.mockClear()
     }
@@ -180,7 +181,7 @@ test.for(['queued', 'waiting for a connection'])(
     suspend()
     await expect(put).rejects.toMatchObject({ code: 'CLOSED' })
     // The first call drops the forwarder's requests, and the second reports the end of its connection.
-    await expect.poll(() => onDown.mock.calls.filter(([client]) => client === engine.self).length).toBe(2)
+    await expect.poll(() => onDown.mock.calls.filter(([client]) => client === id).length).toBe(2)
     expect(onPayload).not.toHaveBeenCalled()
   },
 )

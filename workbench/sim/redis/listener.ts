@@ -139,6 +139,7 @@ function proxyTransport(
     setAddress: (peer, address) => {
       if (address === null) transport.hangUp(peer)
     },
+    release: (alias) => transport.hangUp(alias),
     close: () => Promise.resolve(transport.hangUpAll()),
   }
 }
