@@ -1,6 +1,7 @@
 import { EventEmitter } from 'node:events'
 import type { CollectionType } from '../protocol/collections.ts'
-import type { WriteCommand } from '../protocol/commands.ts'
+import type { Mutation, WriteCommand } from '../protocol/commands.ts'
+import type { Key } from '../protocol/ids.ts'
 import { throwIfAborted } from './abortable-calls.ts'
 import {
   type Bytes,
@@ -505,6 +506,28 @@ export class Client extends EventEmitter<ClientEvents> {
    */
   static commandsOn(client: Client, key: Bytes): CollectionCommandSender {
     return client.#commandsOn(key)
+  }
+
+  /**
+   * Returns the calls with which the `catenary` command-line tool stores many keys. They take keys and writes
+   * in the protocol's form, which the caller has checked. `writeAll` is a transaction that is in no lane, so
+   * the caller must have no other unfinished write of its keys.
+   * @internal
+   */
+  static bulkCallsOf(client: Client) {
+    return {
+      chainOf: (key: Key): string | null => client.#engine.chainOf(key),
+      writeAll: (writes: readonly Mutation[], options: CallOptions): Promise<TransactionOutcome> =>
+        client.#submitter.write(
+          { name: 'transaction', key: undefined, fields: COMMON_CALL_OPTION_FIELDS, lanes: [] },
+          options,
+          () => {
+            client.#submitter.checkOneChain(writes.map(({ key }) => key))
+            return { type: 'transaction', compares: [], reads: [], writes }
+          },
+          (result) => toTransactionOutcome(result, true),
+        ),
+    }
   }
 
   #commandsOn(key: Bytes): CollectionCommandSender {

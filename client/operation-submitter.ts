@@ -209,7 +209,12 @@ export class OperationSubmitter {
    * @param call - the method's name and key, for errors and tracing, and the option fields that it accepts.
    */
   write<Outcome>(
-    call: { readonly name: string; readonly key: unknown; readonly fields: OptionsSchema<CallOptions> },
+    call: {
+      readonly name: string
+      readonly key: unknown
+      readonly fields: OptionsSchema<CallOptions>
+      readonly lanes?: readonly number[]
+    },
     options: CallOptions,
     buildCommand: () => WriteCommand,
     toOutcome: (result: WriteResult) => Outcome,
@@ -217,18 +222,24 @@ export class OperationSubmitter {
     const submit = () =>
       new Promise<Outcome>((resolve, reject) => {
         checkOptionFields(call.name, options, call.fields)
-        this.#submitWrite(buildCommand(), options, new PendingWrite(toOutcome, resolve, reject))
+        this.#submitWrite(buildCommand(), options, new PendingWrite(toOutcome, resolve, reject), call.lanes)
       })
     return runTracedOperation(call.name, call.key, submit)
   }
 
-  #submitWrite(command: WriteCommand, options: CallOptions, pending: OperationResultCallbacks): void {
+  #submitWrite(
+    command: WriteCommand,
+    options: CallOptions,
+    pending: OperationResultCallbacks,
+    lanes?: readonly number[],
+  ): void {
     this.#abortable.submit(
       {
         type: 'write',
         id: this.#engine.newId(),
         destination: { type: 'slot', slot: slotOfCommand(command) },
         command,
+        lanes,
         policy: this.#defaults.policy,
         timeoutMs: this.timeoutOf(options),
         bytes: commandBytes(command),
@@ -317,7 +328,9 @@ export class OperationSubmitter {
   checkOneChain(keys: readonly Key[]): void {
     const [first] = keys
     if (first === undefined) throw badArgumentError('name at least one key')
-    const other = keys.find((key) => this.#engine.chainOf(key) !== this.#engine.chainOf(first))
+    if (this.#engine.hasOneChain) return
+    const chain = this.#engine.chainOf(first)
+    const other = keys.find((key) => this.#engine.chainOf(key) !== chain)
     if (other === undefined) return
     const names = `${JSON.stringify(first)} and ${JSON.stringify(other)}`
     throw new StoreError(

@@ -22,8 +22,8 @@ export class BackupItemConverter {
     const key = bytesOfStoredName(item.key)
     const expiresAt = item.expiresAtWallMs > 0 ? item.expiresAtWallMs : null
     const type = collectionTypeOfItem(item)
-    if (type === null) return [...records, { key, value: Buffer.from(item.value), expiresAt }]
-    this.#collection = new CollectionRecordBatcher({ key, type, expiresAt })
+    if (type === null) records.push({ key, value: Buffer.from(item.value), expiresAt })
+    else this.#collection = new CollectionRecordBatcher({ key, type, expiresAt })
     return records
   }
 

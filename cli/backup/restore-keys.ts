@@ -43,7 +43,7 @@ export async function restoreKeys(
   let hasExpired = false
   const storeRecords = async (records: readonly ImportExportRecord[]) => {
     for (const record of records) {
-      if (!record.key.subarray(0, prefix.length).equals(prefix)) continue
+      if (prefix.length > 0 && !record.key.subarray(0, prefix.length).equals(prefix)) continue
       const continuesCollection = 'more' in record && record.more
       if (!continuesCollection) {
         keyCount++
@@ -70,7 +70,9 @@ export async function restoreKeys(
         }
         if (type === 'chain-end') await storeRecords(converter.end())
         if (type !== 'items') return
-        for (const item of decodeItemBlock(payload)) await storeRecords(converter.take(item))
+        const records: ImportExportRecord[] = []
+        for (const item of decodeItemBlock(payload)) records.push(...converter.take(item))
+        await storeRecords(records)
         progress?.setRecordCount(importer.stored)
       },
     })

@@ -32,7 +32,7 @@ export const importCommand = defineCommand({
   describe: 'Import a file of JSON lines, or an RDB file of Redis or Valkey',
   positionals: { file: requiredStringOption('File to read, or - for standard input') },
   options: {
-    ...outstandingOption,
+    ...outstandingOption(2048),
     'skip-bad': flagOption(
       'Report invalid lines, or keys of an RDB file that cannot be stored here, and do not fail',
     ),

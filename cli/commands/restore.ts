@@ -59,7 +59,8 @@ const options = {
     'Restore no keys, but only missing users and znodes. With --overwrite, restore everything but the keys',
   ),
   auth: znodeCommandOptions.auth,
-  ...outstandingOption,
+  // This is more than an import has, because a restore seldom has other clients that would wait behind it.
+  ...outstandingOption(8192),
   ...coordinatorConnectionOptions,
 } as const
 

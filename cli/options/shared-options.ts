@@ -82,9 +82,10 @@ export const keyPrefixOption = {
 } as const
 
 /** The option of `import` and `restore` that limits how many records are being written at a time. */
-export const outstandingOption = inHelpGroup(ADVANCED_OPTION_GROUP, {
-  outstanding: stringOptionWithDefault('2048', 'Number of records that may wait for an answer'),
-})
+export const outstandingOption = (defaultCount: number) =>
+  inHelpGroup(ADVANCED_OPTION_GROUP, {
+    outstanding: stringOptionWithDefault(`${defaultCount}`, 'Number of records that may wait for an answer'),
+  })
 
 export const logLevelOption = {
   'log-level': {

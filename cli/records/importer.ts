@@ -6,10 +6,12 @@
  * *line* is the position of a record in the input. In an RDB file or a backup, it counts keys or records.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { TIMEOUT_MS_MAX } from '../../client/arguments.ts'
+import { parseExpiryOptions, TIMEOUT_MS_MAX } from '../../client/arguments.ts'
 import { Client } from '../../client/client.ts'
 import { SendWindow } from '../../client/core/send-window.ts'
+import type { Mutation } from '../../protocol/commands.ts'
 import { ERRORS, StoreError } from '../../protocol/errors.ts'
+import { asKey, type Key } from '../../protocol/ids.ts'
 import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import { quoteForMessage } from '../output/bytes-as-text.ts'
@@ -30,7 +32,10 @@ interface ImporterOptions {
 }
 
 /** The part of a client that an importer uses. */
-export interface ImportDestination extends Pick<Client, 'put' | 'transaction' | 'chainOf'> {
+export interface ImportDestination extends Pick<Client, 'put'> {
+  chainOf(key: Key): string | null
+  /** Stores values of one chain in one transaction. */
+  writeAll(writes: readonly Mutation[]): Promise<unknown>
   /** Stores the members of a record and their time of expiry, in one step. */
   putMembers(record: CollectionRecord): Promise<unknown>
 }
@@ -42,13 +47,17 @@ export interface ImportDestination extends Pick<Client, 'put' | 'transaction' | 
  * Each write gets the longest timeout. Until then the client retries the write by itself, and the chain
  * applies it only once. A retry by the importer could add the items of a list twice.
  */
-export const createImportDestination = (client: Client): ImportDestination => ({
-  put: (key, value, options) => client.put(key, value, { timeoutMs: TIMEOUT_MS_MAX, ...options }),
-  transaction: (transaction) => client.transaction(transaction, { timeoutMs: TIMEOUT_MS_MAX }),
-  chainOf: (key) => client.chainOf(key),
-  putMembers: (record) =>
-    Client.commandsOn(client, record.key).write(recordToRedisCommands(record), { timeoutMs: TIMEOUT_MS_MAX }),
-})
+export function createImportDestination(client: Client): ImportDestination {
+  const { chainOf, writeAll } = Client.bulkCallsOf(client)
+  const timeoutMs = TIMEOUT_MS_MAX
+  return {
+    chainOf,
+    put: (key, value, options) => client.put(key, value, { timeoutMs, ...options }),
+    writeAll: (writes) => writeAll(writes, { timeoutMs }),
+    putMembers: (record) =>
+      Client.commandsOn(client, record.key).write(recordToRedisCommands(record), { timeoutMs }),
+  }
+}
 
 const DEFAULT_OUTSTANDING_BYTES_MAX = 16 * 1024 * 1024
 /**
@@ -66,9 +75,10 @@ const STOP_GRACE_MS = 3000
 
 /**
  * Most records in a group. A group holds small plain values of one chain. They are written in one
- * transaction, which is cheaper than one put for each.
+ * transaction, which is cheaper than one put for each. Even a group of the largest such records is within the
+ * limits of a transaction.
  */
-const GROUP_RECORDS_MAX = 256
+const GROUP_RECORDS_MAX = 512
 /**
  * Only records up to this size are grouped into transactions. It equals the key size limit, so a grouped
  * record never has a key that is too long.
@@ -84,7 +94,7 @@ interface OutstandingRecord {
   readonly firstLine: number
   readonly record: ImportExportRecord
   /** The key as a string with one character for each byte. */
-  readonly keyText: string
+  readonly keyText: Key
   /** The total size of the record's key, and of its value or members. */
   readonly bytes: number
 }
@@ -143,16 +153,16 @@ export class RecordImporter {
    */
   async put(line: number, record: ImportExportRecord): Promise<void> {
     const bytes = recordBytes(record)
-    const keyText = record.key.toString('latin1')
+    const keyText = asKey(record.key.toString('latin1'))
     // Wait until earlier writes of this key have finished. Otherwise a retry of an earlier write could
     // overwrite the value from a later input line.
     while (!this.#isStopped && (this.#outstandingKeys.has(keyText) || this.#isFull(bytes)))
       await this.#nextAnswer()
     if (this.#error !== null || this.#isStopped) return
 
-    // A record with an empty key is not grouped, because `chainOf` would throw. Its put reports the error.
+    // A record with an empty key is not grouped, because only its put checks the key and reports the error.
     const canBeGrouped = 'value' in record && bytes <= GROUPED_RECORD_BYTES_MAX && keyText.length > 0
-    const chain = canBeGrouped ? this.#destination.chainOf(record.key) : null
+    const chain = canBeGrouped ? this.#destination.chainOf(keyText) : null
     const continuesCollection = 'more' in record && record.more && this.#currentValue.keyText === keyText
     if (!continuesCollection) this.#currentValue = { keyText, line }
     const outstanding = { line, firstLine: this.#currentValue.line, record, keyText, bytes }
@@ -262,13 +272,17 @@ export class RecordImporter {
    * have moved or one record is invalid. Returns `finished` if the records are stored, or marked as failed.
    */
   async #storeGroup(group: readonly OutstandingRecord[]): Promise<'finished' | 'refused'> {
-    const write = group.flatMap(({ record }) => {
-      if (!('value' in record)) return []
-      const { key, value, expiresAt } = record
-      return expiresAt === null ? { key, value } : { key, value, expiresAt }
-    })
     try {
-      await this.#writeWithRetries(() => this.#destination.transaction({ write }))
+      const writes: Mutation[] = []
+      for (const { record, keyText } of group)
+        if ('value' in record)
+          writes.push({
+            type: 'put',
+            key: keyText,
+            value: record.value,
+            expiry: parseExpiryOptions(expiryOptionsOf(record)),
+          })
+      await this.#writeWithRetries(() => this.#destination.writeAll(writes))
       this.stored += group.length
     } catch (error) {
       if (error instanceof StoreError && error.outcome === 'definite') return 'refused'
@@ -279,12 +293,11 @@ export class RecordImporter {
 
   async #storeRecord(outstanding: OutstandingRecord): Promise<void> {
     const { record } = outstanding
-    const { key, expiresAt } = record
     try {
       if ('members' in record) await this.#storeMembers(record)
       else
         await this.#writeWithRetries(() =>
-          this.#destination.put(key, record.value, expiresAt === null ? {} : { expiresAt }),
+          this.#destination.put(record.key, record.value, expiryOptionsOf(record)),
         )
       this.stored++
     } catch (error) {
@@ -322,6 +335,8 @@ export class RecordImporter {
     this.#error ??= new Error(message, { cause })
   }
 }
+
+const expiryOptionsOf = ({ expiresAt }: ImportExportRecord) => (expiresAt === null ? {} : { expiresAt })
 
 function recordBytes(record: ImportExportRecord): number {
   if ('value' in record) return record.key.length + record.value.length

@@ -72,7 +72,7 @@ export interface WriteOperation extends OperationBase {
    * is applied after all earlier writes in its lanes. By default, the lanes are the hash slots of its keys. A
    * caller may define other lanes, with numbers from `SLOT_COUNT` up.
    */
-  readonly lanes?: readonly number[]
+  readonly lanes?: readonly number[] | undefined
   /** Which member gets the write, if every member accepts writes. Default: `spread`. */
   readonly policy?: ReadPolicy
 }

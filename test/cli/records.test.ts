@@ -3,8 +3,9 @@ import { type ImportDestination, RecordImporter } from '../../cli/records/import
 import { readNumberedLines } from '../../cli/records/numbered-lines.ts'
 import { type ImportExportRecord, parseImportRecord, recordToJsonLine } from '../../cli/records/record.ts'
 import type { WriteOutcome } from '../../client/index.ts'
+import type { Mutation } from '../../protocol/commands.ts'
 import { StoreError } from '../../protocol/errors.ts'
-import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
+import { KEY_BYTES_MAX, VALUE_BYTES_MAX, whyKeysExceedCommandLimit } from '../../protocol/limits.ts'
 
 async function* chunks(...texts: string[]): AsyncGenerator<Buffer, void, void> {
   for (const text of texts) yield Buffer.from(text)
@@ -145,7 +146,7 @@ describe('the importer', () => {
           this.puts.push({ key: Buffer.from(key as Uint8Array).toString(), complete })
         }),
       chainOf: () => null,
-      transaction: () => expect.fail('no keys share a chain'),
+      writeAll: () => expect.fail('no keys share a chain'),
       putMembers: () => expect.fail('there are no collections'),
     }
     get sentKeys(): string[] {
@@ -236,10 +237,9 @@ describe('the importer', () => {
         ...store.client,
         // The first letter of a key names its chain.
         chainOf: (key) => String(key).charAt(0),
-        async transaction({ write = [] }) {
-          groups.push(write.map(({ key }) => key).join())
+        async writeAll(writes) {
+          groups.push(writes.map(({ key }) => key).join())
           if (groups.at(-1) === 'b1,b2' && scenario.error !== null) throw scenario.error
-          return { applied: true, version: 1, reads: [] }
         },
       }
       const importer = new RecordImporter(client, { outstandingMax: 10, outstandingBytesMax: 1000 })
@@ -252,6 +252,29 @@ describe('the importer', () => {
       expect(importer.storedBelow).toBe(scenario.storedBelow)
     },
   )
+
+  test('groups keys of any bytes and values that expire, within the limits of a transaction', async () => {
+    const groups: (readonly Mutation[])[] = []
+    const client: ImportDestination = {
+      ...new PendingStore().client,
+      chainOf: () => 'c0',
+      writeAll: async (writes) => groups.push(writes),
+    }
+    const importer = new RecordImporter(client, { outstandingMax: 8192 })
+    const keyAt = (line: number) => `${line}`.padEnd(KEY_BYTES_MAX, '\xff')
+    // The send window grows meanwhile, until it no longer limits the groups.
+    for (let line = 1; line <= 3000; line++)
+      await importer.put(line, {
+        key: Buffer.from(keyAt(line), 'latin1'),
+        value: Buffer.alloc(0),
+        expiresAt: line,
+      })
+    await importer.drain()
+    expect(importer.stored).toBe(3000)
+    expect(groups[0]?.[6]).toMatchObject({ key: keyAt(7), expiry: { type: 'set', atWallMs: 7 } })
+    expect(Math.max(...groups.map(({ length }) => length))).toBe(512)
+    for (const writes of groups) expect(whyKeysExceedCommandLimit(writes.map(({ key }) => key))).toBeNull()
+  })
 
   test('stops at a put that fails, and counts only the lines before it as stored', async () => {
     const store = new PendingStore()
@@ -298,7 +321,7 @@ describe('the importer', () => {
     const client: ImportDestination = {
       chainOf: (key) => String(key).charAt(0),
       put: () => attempt('put'),
-      transaction: () => attempt('transaction'),
+      writeAll: () => attempt('transaction'),
       putMembers: () => attempt('putMembers'),
     }
     const importer = new RecordImporter(client, { outstandingMax: 10 })

@@ -1,13 +1,14 @@
-/** Chains are added and removed, and slots are rebalanced, while clients write, watch and take backups. */
+/** Chains are added and removed, and slots are rebalanced, while clients write, watch, back up and restore. */
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { countBackupKeys } from '../../cli/backup/backup-file.ts'
+import { countBackupKeys, openBackup } from '../../cli/backup/backup-file.ts'
+import { restoreKeys } from '../../cli/backup/restore-keys.ts'
 import { takeBackup } from '../../cli/backup/take-backup.ts'
 import type { Client } from '../../client/index.ts'
 import { readClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
 import { catenary } from '../cli/run-catenary.ts'
-import { type TestCluster, until, withCluster } from '../support/cluster.ts'
+import { memberAt, type TestCluster, until, withCluster } from '../support/cluster.ts'
 import { commandsBelow, Operator } from '../support/runbook.ts'
 
 const FEW_KEYS = 1000
@@ -137,6 +138,57 @@ test('rebalancing gives the chains similar sizes, and backups taken meanwhile ha
       expect(await countKeys(await other.connect())).toBe(MANY_KEYS)
     })
   }))
+
+test('a restore into several chains stores every key, while slots move and a head fails', () =>
+  withCluster({ coordinators: 1, servers: 1, replication: 1 }, async (source) => {
+    const original = await source.connect()
+    await fill(original, MANY_KEYS)
+    for (let i = 0; i < 256; i++) {
+      await original.put(Buffer.from(`key:${i}\xff`, 'latin1'), `not UTF-8 ${i}`)
+      await original.put(`key:${i} expires`, `${i}`, { expiresInMs: 3_600_000 })
+    }
+    await original.hash('key:5 hash').set('field', 'value')
+    const path = join(source.cluster.options.directory, 'all.backup')
+    await takeBackup(path, () => readClusterMetadata(source.coordinator()))
+    const backup = await openBackup(path)
+    const chunks: Buffer[] = []
+    for await (const chunk of backup.read()) chunks.push(chunk)
+
+    await withCluster({ coordinators: 1, chains: 3 }, async (target) => {
+      const client = await target.connect()
+      // The restore reads the file from here, so each event happens in its middle.
+      async function* read() {
+        const bytes = Buffer.concat(chunks)
+        const quarter = (i: number) => bytes.subarray((i * bytes.length) / 4, ((i + 1) * bytes.length) / 4)
+        yield quarter(0)
+        // The client may not know of this move when it forms its next transactions.
+        await run(target, 'slots', 'move', '0-2000', '--to', 'c1', '--wait')
+        yield quarter(1)
+        await run(target, 'slots', 'move', '3000-4000', '--to', 'c2') // this move goes on beside the writes
+        yield quarter(2)
+        await target.cluster.process(await memberAt(target.cluster, 'head')).kill()
+        yield quarter(3)
+      }
+      const counts = await restoreKeys({ ...backup, read }, client, { outstandingMax: 8192 })
+      expect(counts).toEqual({ stored: MANY_KEYS + 2 * 256 + 1, expired: 0 })
+      await until('the second move has ended', async () =>
+        (await target.cluster.chains()).some(
+          ({ chain, slots }) => chain === 'c2' && slots.flat().includes(3000),
+        ),
+      )
+      expect(await contentsOf(client)).toEqual(await contentsOf(original))
+      expect(String(await client.hash('key:5 hash').get('field'))).toBe('value')
+    })
+  }))
+
+/** Returns the key, the value and the time of expiry of each plain key, as text. */
+async function contentsOf(client: Client): Promise<string[]> {
+  const lines: string[] = []
+  for await (const item of client.scan({ prefix: 'key:' }))
+    if (item.type === 'string')
+      lines.push(`${Buffer.from(item.keyBytes).toString('hex')} ${item.text()} ${Number(item.expiresAt)}`)
+  return lines
+}
 
 /** Writes the keys `key:0`, `key:1` and so on, many at a time. */
 async function fill(client: Client, keyCount: number): Promise<void> {
