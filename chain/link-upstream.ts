@@ -314,6 +314,11 @@ export function onSnapshotPage(
   // After a new handshake, the snapshot continues from the last stored page.
   if (message.page !== incoming.nextPage || message.upTo < replica.log.commit.seq)
     return reconnectUpstream(replica, out)
+  // Mutant: pages-unchecked
+  if (!message.rows.isSound()) {
+    out.note(`a page of the snapshot from ${from} does not match its checksums`)
+    return reconnectUpstream(replica, out)
+  }
   incoming.nextPage++
   incoming.pages.push(message)
   storePagesAtCommitPoint(replica, incoming)

@@ -81,10 +81,10 @@ export const isReservedKey = (key: Key): boolean =>
 /** Whether a key may hold data of a collection. Every reserved key may, except those of the slot records. */
 export const mayBePartKey = (key: Key): boolean => isReservedKey(key) && !SLOT_RECORD_KEYS.includes(key)
 
-/** Whether a stored value is the root of a collection, and not a plain value. */
-export function isCollectionRoot(value: Uint8Array): boolean {
-  if (value.length <= ROOT_MARKER.length || value[1] !== ROOT_MARKER[1]) return false
-  for (let i = 0; i < ROOT_MARKER.length; i++) if (value[i] !== ROOT_MARKER[i]) return false
+/** Whether a stored value, which may be a range of `bytes`, is the root of a collection and no plain value. */
+export function isCollectionRoot(bytes: Uint8Array, from = 0, end = bytes.length): boolean {
+  if (end - from <= ROOT_MARKER.length || bytes[from + 1] !== ROOT_MARKER[1]) return false
+  for (let i = 0; i < ROOT_MARKER.length; i++) if (bytes[from + i] !== ROOT_MARKER[i]) return false
   return true
 }
 

@@ -48,7 +48,7 @@ export function peerMessageBytes(message: PeerMessage): number {
   if (message.type === 'slots-page') for (const item of message.items) bytes += itemBytes(item)
   if (message.type === 'snapshot-range') bytes += message.fingerprints.length
   if (message.type === 'snapshot-page') {
-    for (const item of message.items) bytes += itemBytes(item)
+    bytes += message.rows.bytes.length
     for (const { origins } of message.sessions) {
       bytes += ITEM_BYTES
       for (const { origin } of origins) bytes += entryOriginBytes(origin)

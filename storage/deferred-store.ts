@@ -2,7 +2,6 @@ import type {
   ClientSessionRecord,
   ExpiryIndexEntry,
   ItemReadMode,
-  RowChecksum,
   ScanOptions,
   SessionQuotaUsage,
   SessionWriteResults,
@@ -19,6 +18,7 @@ import {
   type Millis,
   type SessionId,
 } from '../protocol/ids.ts'
+import type { RowRun } from '../protocol/rows/row-run.ts'
 import type { ScrubProgress } from '../protocol/scrub.ts'
 import type { CompactableFile, DurableStore, StoreSnapshot } from './durable-store.ts'
 
@@ -47,7 +47,7 @@ export class DeferredStore implements DurableStore {
    */
   #wasUsed = false
 
-  /** @param onWork - gets the units of work (see `WorkSigns`) of each `get`, `scan` and `checksums`. */
+  /** @param onWork - gets the units of work (see `WorkSigns`) of each `get`, `scan` and `readRun`. */
   constructor(store: DurableStore, onWork: (units: number) => void = () => {}) {
     this.#store = store
     this.#onWork = onWork
@@ -104,10 +104,14 @@ export class DeferredStore implements DurableStore {
     return items
   }
 
-  checksums(options: Pick<ScanOptions, 'after' | 'limit' | 'bytesMax'>): RowChecksum[] {
-    const rows = this.#upToDateStore().checksums(options)
-    this.#onWork(1 + rows.length)
-    return rows
+  readRun(options: ScanOptions): RowRun {
+    const run = this.#upToDateStore().readRun(options)
+    this.#onWork(1 + run.count)
+    return run
+  }
+
+  putSnapshotRun(run: RowRun): void {
+    this.#upToDateStore().putSnapshotRun(run)
   }
 
   deleteSnapshotItem(key: Key): void {

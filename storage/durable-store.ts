@@ -1,6 +1,7 @@
 import type { ScrubConditions } from '../chain/extensions/scrub/scrub-state.ts'
 import type { CleanStore, DamagedRowError, StoredItem } from '../chain/store/clean-store.ts'
 import type { Epoch, Key, LogPosition } from '../protocol/ids.ts'
+import type { RowRun } from '../protocol/rows/row-run.ts'
 import type { ScrubProgress } from '../protocol/scrub.ts'
 
 /** A store of clean versions that is written to the disk in the background. */
@@ -25,18 +26,18 @@ export interface DurableStore extends CleanStore {
 export interface StoreSnapshot {
   readonly applied: LogPosition
   readonly keyCount: number
-  /** @throws in the same cases as `items`. */
+  /** @throws in the same cases as `runs`. */
   get(key: Key): StoredItem | null
   /**
-   * Yields the items in byte order. It yields null for a key that was created later, so that the caller can
-   * pause among many such keys.
+   * Yields the items in byte order, in runs that are short enough for one iteration of the event loop. A run
+   * may be empty, so that the caller can pause among many keys that were created later.
    *
    * @param prefix - only keys that begin with it are yielded. Default: all keys, whose number is then
    * checked.
    * @throws if the store was closed or emptied, or if the disk has no room for the snapshot.
    * @throws {DamagedRowError} if a row is damaged.
    */
-  items(prefix?: Key): Generator<StoredItem | null, void>
+  runs(prefix?: Key): Generator<RowRun, void>
   close(): void
 }
 

@@ -46,6 +46,8 @@ interface ExtensionLimits {
   readonly scrubPauseMs: number
   /** Most rows that a member reads in one step of a scrub. An extra step may read four times as many. */
   readonly scrubRowsMax: number
+  /** Replaces `scrubRowsMax` for items, if it is greater. They cost less, because they are read in runs. */
+  readonly scrubItemsMax: number
   /** A step of a scrub ends once the rows that it has read have this many bytes. */
   readonly scrubBytesMax: number
 
@@ -87,6 +89,7 @@ export const CHAIN_LIMITS: ChainLimits = {
   scrubDelayMs: 300_000,
   scrubPauseMs: 400,
   scrubRowsMax: 512,
+  scrubItemsMax: 2048,
   scrubBytesMax: 256 * 1024,
   sessionsMax: 100_000,
   sessionResultsMax: 20_000,

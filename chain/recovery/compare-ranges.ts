@@ -11,7 +11,8 @@
  * and so is a row that such an entry has created. The sender has sent every other row that it has.
  */
 import { asKey, type Key } from '../../protocol/ids.ts'
-import type { CleanStore, RowChecksum, StoredItem } from '../store/clean-store.ts'
+import { RowRun, viewOf } from '../../protocol/rows/row-run.ts'
+import type { CleanStore } from '../store/clean-store.ts'
 import { RowDigest } from '../store/row-digest.ts'
 import type { DescribedRanges, SnapshotPage, SnapshotRange } from './snapshot-state.ts'
 
@@ -23,7 +24,7 @@ export interface RowBounds {
 
 /** The sender's part of a page. */
 export interface DifferingRows {
-  readonly items: readonly StoredItem[]
+  readonly rows: RowRun
   /** The last row that was sent or kept, or the end of the range if that was reached. */
   readonly last: Key | null
   readonly compared: NonNullable<SnapshotPage['compared']>
@@ -40,12 +41,15 @@ const ALL_KEYS = asKey('')
  * Returns the half of a fingerprint that stands for the key and the version. The other half is the row's
  * checksum, because two logs that have diverged may give the same version to different values.
  */
-function hashOfKeyAndVersion({ key, version }: RowChecksum): number {
+function hashOfKeyAndVersion(run: RowRun, index: number): number {
   const digest = new RowDigest()
-  digest.addText(key)
-  digest.addNumber(version)
+  digest.addKey(run, index)
+  digest.addNumber(run.versionAt(index))
   return digest.word
 }
+
+const readRowsToCompare = (store: CleanStore, after: Key | null, bounds: RowBounds): RowRun =>
+  store.readRun({ prefix: ALL_KEYS, after, ...bounds, keysOnly: true })
 
 /** Reads the receiver's next range, and adds it to the open ranges. */
 export function describeNextRange(
@@ -53,22 +57,25 @@ export function describeNextRange(
   described: DescribedRanges,
   bounds: RowBounds,
 ): Pick<SnapshotRange, 'range' | 'until' | 'fingerprints'> {
-  const rows: RowChecksum[] = []
+  const runs: RowRun[] = []
+  let count = 0
   let until = described.after
   // The message includes the range's last key. Add rows until that key is at most half as long as the
   // fingerprints, so that the overhead per row stays small.
   do {
-    const found = store.checksums({ after: until, ...bounds })
-    rows.push(...found)
-    until = found.at(-1)?.key ?? null
-  } while (until !== null && until.length > (rows.length * FINGERPRINT_BYTES) / 2)
-  const fingerprints = new Uint8Array(rows.length * FINGERPRINT_BYTES)
-  const view = new DataView(fingerprints.buffer)
-  rows.forEach((row, index) => {
-    view.setInt32(index * FINGERPRINT_BYTES, hashOfKeyAndVersion(row))
-    view.setInt32(index * FINGERPRINT_BYTES + CHECKSUM_OFFSET, row.checksum)
-  })
-  described.open.push({ until, keys: rows.map(({ key }) => key), passedCount: 0 })
+    const found = readRowsToCompare(store, until, bounds)
+    runs.push(found)
+    count += found.count
+    until = found.lastKey
+  } while (until !== null && until.length > (count * FINGERPRINT_BYTES) / 2)
+  const rows = RowRun.concat(runs)
+  const fingerprints = new Uint8Array(count * FINGERPRINT_BYTES)
+  const view = viewOf(fingerprints)
+  for (let i = 0; i < count; i++) {
+    view.setInt32(i * FINGERPRINT_BYTES, hashOfKeyAndVersion(rows, i))
+    view.setInt32(i * FINGERPRINT_BYTES + CHECKSUM_OFFSET, rows.checksumAt(i))
+  }
+  described.open.push({ until, rows, passedCount: 0 })
   described.after = until
   described.hasLast = until === null
   return { range: described.count++, until, fingerprints }
@@ -85,41 +92,44 @@ export function findDifferingRows(
   // This bitmap has one bit for each fingerprint. A set bit marks a row that the receiver may keep.
   const kept = new Uint8Array(Math.ceil(fingerprints.length / FINGERPRINT_BYTES / 8))
   // If the receiver has no further rows, all rows differ, and their checksums need not be read.
-  const ownRows = fingerprints.length === 0 && until === null ? null : store.checksums({ after, ...bounds })
-  const inRange = ownRows?.filter(({ key }) => until === null || key <= until)
-  const fingerprintIndexes = inRange?.map(indexOf) ?? new Array<number>(bounds.limit).fill(NO_MATCH)
+  const own = fingerprints.length === 0 && until === null ? null : readRowsToCompare(store, after, bounds)
+  const count = own === null ? bounds.limit : until === null ? own.count : own.countUpTo(until)
+  const fingerprintIndexes = new Int32Array(count).fill(NO_MATCH)
+  if (own !== null) for (let i = 0; i < count; i++) fingerprintIndexes[i] = indexOf(own, i)
 
-  const items: StoredItem[] = []
+  const runs: RowRun[] = []
   let last = after
   let bytes = 0
   let at = 0
-  let isAtEnd = fingerprintIndexes.length === 0
-  while (at < fingerprintIndexes.length && bytes < bounds.bytesMax && !isAtEnd) {
-    const index = fingerprintIndexes[at] as number
-    if (index !== NO_MATCH) {
-      setBit(kept, index)
-      last = inRange?.[at]?.key ?? last
-      at++
-      continue
-    }
-    // Read all consecutive rows that the receiver lacks in one scan.
+  let isAtEnd = count === 0
+  while (at < count && bytes < bounds.bytesMax && !isAtEnd) {
+    const from = at
+    for (; at < count && fingerprintIndexes[at] !== NO_MATCH; at++)
+      setBit(kept, fingerprintIndexes[at] as number)
+    if (own !== null && at > from) last = own.keyAt(at - 1)
+    if (at === count) break
+    // Read all consecutive rows that the receiver lacks in one run.
     let limit = 1
     while (fingerprintIndexes[at + limit] === NO_MATCH) limit++
-    const differingRows = store.scan({
+    const differing = store.readRun({
       prefix: ALL_KEYS,
       after: last,
       limit,
       bytesMax: bounds.bytesMax - bytes,
     })
-    for (const { key, value } of differingRows) bytes += key.length + value.length
-    items.push(...differingRows)
-    at += differingRows.length
-    last = differingRows.at(-1)?.key ?? last
-    isAtEnd = differingRows.length === 0
+    isAtEnd = differing.count === 0
+    if (!isAtEnd) runs.push(differing)
+    bytes += differing.contentBytes
+    at += differing.count
+    last = differing.lastKey ?? last
   }
 
   const endsRange = isAtEnd || (until !== null && last === until) || !hasRowUpTo(store, last, until)
-  return { items, last: endsRange ? (until ?? last) : last, compared: { kept, endsRange } }
+  return {
+    rows: RowRun.concat(runs),
+    last: endsRange ? (until ?? last) : last,
+    compared: { kept, endsRange },
+  }
 }
 
 function setBit(bitmap: Uint8Array, index: number): void {
@@ -135,17 +145,17 @@ function hasRowUpTo(store: CleanStore, after: Key | null, until: Key | null): bo
 }
 
 /** @returns a function that gives the index of a row's fingerprint, or `NO_MATCH`. */
-function indexFingerprints(fingerprints: Uint8Array): (row: RowChecksum) => number {
-  const view = new DataView(fingerprints.buffer, fingerprints.byteOffset, fingerprints.length)
+function indexFingerprints(fingerprints: Uint8Array): (run: RowRun, row: number) => number {
+  const view = viewOf(fingerprints)
   // If two rows have the same hash, one of them is not found, and is sent although the receiver has it.
   const indexByHash = new Map<number, number>()
   for (let at = 0; at + FINGERPRINT_BYTES <= fingerprints.length; at += FINGERPRINT_BYTES)
     indexByHash.set(view.getInt32(at), at / FINGERPRINT_BYTES)
-  return (row) => {
-    const index = indexByHash.get(hashOfKeyAndVersion(row)) ?? NO_MATCH
+  return (run, row) => {
+    const index = indexByHash.get(hashOfKeyAndVersion(run, row)) ?? NO_MATCH
     if (index === NO_MATCH) return index
     // Mutant: versions-alone-compared
-    const isEqual = view.getInt32(index * FINGERPRINT_BYTES + CHECKSUM_OFFSET) === (row.checksum | 0)
+    const isEqual = view.getInt32(index * FINGERPRINT_BYTES + CHECKSUM_OFFSET) === run.checksumAt(row)
     return isEqual ? index : NO_MATCH
   }
 }
@@ -159,22 +169,22 @@ function indexFingerprints(fingerprints: Uint8Array): (row: RowChecksum) => numb
 export function deleteRowsNotKept(
   store: CleanStore,
   { open }: DescribedRanges,
-  { items, compared }: SnapshotPage,
+  { rows: sent, compared }: SnapshotPage,
 ): Key | null {
   const [range] = open
   if (range === undefined || compared === undefined) return null
-  const { keys, until } = range
-  const isKept = (index: number) => hasBit(compared.kept, index)
-  const lastKept = keys.findLast((_, index) => isKept(index))
-  const lastSent = items.at(-1)?.key
-  const endsWithKeptRow = lastSent === undefined || (lastKept !== undefined && lastKept > lastSent)
-  const last = (endsWithKeptRow ? lastKept : lastSent) ?? null
-  const sent = new Set(items.map(({ key }) => key))
-  for (; range.passedCount < keys.length; range.passedCount++) {
-    const key = keys[range.passedCount] as Key
-    if (!compared.endsRange && (last === null || key > last)) break
+  const { rows, until } = range
+  let keptEnd = rows.count
+  while (keptEnd > 0 && !hasBit(compared.kept, keptEnd - 1)) keptEnd--
+  const lastKept = keptEnd === 0 ? null : rows.keyAt(keptEnd - 1)
+  const lastSent = sent.lastKey
+  const last = lastSent === null || (lastKept !== null && lastKept > lastSent) ? lastKept : lastSent
+  const passedEnd = compared.endsRange ? rows.count : last === null ? 0 : rows.countUpTo(last)
+  for (; range.passedCount < passedEnd; range.passedCount++) {
+    if (hasBit(compared.kept, range.passedCount)) continue
+    const key = rows.keyAt(range.passedCount)
     // Mutant: missed-deletions-stay
-    if (!isKept(range.passedCount) && !sent.has(key)) store.deleteSnapshotItem(key)
+    if (sent.indexOf(key) === -1) store.deleteSnapshotItem(key)
   }
   if (!compared.endsRange) return last
   open.shift()

@@ -108,9 +108,8 @@ function isAtPositionOf({ log }: Replica, page: SnapshotPage): boolean {
 
 function storePage({ store, nowMs }: Replica, incoming: IncomingSnapshot, page: SnapshotPage): void {
   const { described, isRebuild } = incoming
-  const rightUpTo =
-    described === null ? (page.items.at(-1)?.key ?? null) : deleteRowsNotKept(store, described, page)
-  for (const item of page.items) store.putSnapshotItem(item)
+  const rightUpTo = described === null ? page.rows.lastKey : deleteRowsNotKept(store, described, page)
+  store.putSnapshotRun(page.rows)
   if (rightUpTo !== null) store.setMeta({ snapshotProgress: { rightUpTo, isRebuild } })
   for (const part of page.sessions)
     store.putSnapshotSession(mergeSnapshotSession(store.session(part.session), part))

@@ -6,6 +6,7 @@
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { asMillis, asSessionId, type ServerId } from '../../protocol/ids.ts'
 import { peerMessageBytes } from '../../protocol/message-bytes.ts'
+import { NO_ROWS } from '../../protocol/rows/row-run.ts'
 import type { ReplicaOutbox } from '../events.ts'
 import { countConfirmedBytes } from '../join-pace.ts'
 import { takeWhile } from '../log.ts'
@@ -19,11 +20,11 @@ import type { OutgoingSnapshot, SnapshotPage, SnapshotRange } from './snapshot-s
 
 type LinkAccept = Extract<ChainMessage, { type: 'link-accept' }>
 type SnapshotAck = Extract<ChainMessage, { type: 'snapshot-ack' }>
-type PageContent = Pick<SnapshotPage, 'items' | 'sessions' | 'done' | 'compared'>
+type PageContent = Pick<SnapshotPage, 'rows' | 'endsKeys' | 'sessions' | 'done' | 'compared'>
 
 export const ROWS_PER_PAGE = 2048
 /** Pages are smaller while clients use the replica, because their requests wait while a page is read. */
-const ROWS_PER_BUSY_PAGE = 512
+const ROWS_PER_BUSY_PAGE = 1024
 /** A receiver without rows describes no range. The sender compares with this one, which covers all keys. */
 const EMPTY_RANGE = { until: null, fingerprints: new Uint8Array(0) }
 
@@ -73,6 +74,7 @@ export function sendSnapshotPages(replica: Replica, out: ReplicaOutbox): void {
       rowCount: store.rowCount,
       sessionCount: store.sessionCount,
       ...content,
+      ...(downstream.accept.isRelease05 && { isRelease05: true, endsKeys: false }),
     }
     snapshot.sentLast = message.done
     snapshot.unconfirmed.push({
@@ -91,7 +93,7 @@ function readNextPage({ store, limits }: Replica, snapshot: OutgoingSnapshot): P
   if (from.keysDone) {
     const { sessions, sent, isLast } = sessionsPage(store, from, bytesMax)
     snapshot.sent = sent
-    return { items: [], sessions, done: isLast }
+    return { rows: NO_ROWS, endsKeys: false, sessions, done: isLast }
   }
   // The sender finds out whether clients use this replica by counting their requests between two
   // confirmations. Before the first one, it assumes that they do.
@@ -99,10 +101,11 @@ function readNextPage({ store, limits }: Replica, snapshot: OutgoingSnapshot): P
   const isBusy = snapshot.isBusy || isNothingConfirmed
   const bounds = { limit: isBusy ? ROWS_PER_BUSY_PAGE : ROWS_PER_PAGE, bytesMax }
   const range = ranges?.[0] ?? EMPTY_RANGE
-  const { items, last, compared } = findDifferingRows(store, from.key, range, bounds)
-  snapshot.sent = { ...from, key: last, keysDone: compared.endsRange && range.until === null }
+  const { rows, last, compared } = findDifferingRows(store, from.key, range, bounds)
+  const endsKeys = compared.endsRange && range.until === null
+  snapshot.sent = { ...from, key: last, keysDone: endsKeys }
   if (compared.endsRange) ranges?.shift()
-  return { items, sessions: [], done: false, ...(ranges !== null && { compared }) }
+  return { rows, endsKeys, sessions: [], done: false, ...(ranges !== null && { compared }) }
 }
 
 /** Handles what the receiver of a snapshot sends: the confirmation of pages, or its next range. */

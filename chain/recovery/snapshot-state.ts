@@ -1,5 +1,6 @@
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { Key, Millis, Seq, ServerId, SessionId } from '../../protocol/ids.ts'
+import type { RowRun } from '../../protocol/rows/row-run.ts'
 
 export type SnapshotPage = Extract<ChainMessage, { type: 'snapshot-page' }>
 export type SnapshotRange = Extract<ChainMessage, { type: 'snapshot-range' }>
@@ -92,8 +93,8 @@ export interface IncomingSnapshot {
 
 /** The ranges of rows whose fingerprints the receiver has sent (`compare-ranges.ts`). */
 export interface DescribedRanges {
-  /** The ranges that are not wholly answered yet. Pages have passed the first `passedCount` keys of each. */
-  readonly open: { readonly until: Key | null; readonly keys: readonly Key[]; passedCount: number }[]
+  /** The ranges that are not wholly answered yet. Pages have passed the first `passedCount` rows of each. */
+  readonly open: { readonly until: Key | null; readonly rows: RowRun; passedCount: number }[]
   /** How many ranges have been described. This is also the number of the next one. */
   count: number
   /** The next range begins after this key. */

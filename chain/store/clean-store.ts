@@ -11,6 +11,7 @@ import type {
   SessionId,
   SessionRequestNumber,
 } from '../../protocol/ids.ts'
+import type { RowRun } from '../../protocol/rows/row-run.ts'
 import type { CountedRows, ScrubProgress } from '../../protocol/scrub.ts'
 
 /** The newest results of one client session, as replicated state. */
@@ -47,14 +48,6 @@ export interface SessionQuotaUsage {
 /** An *item* is a clean version with its key. Each item is one row of the store, and so is each session. */
 export interface StoredItem extends VersionedValue {
   readonly key: Key
-}
-
-/** Describes an item by the checksum that the store has kept for it. */
-export interface RowChecksum {
-  readonly key: Key
-  readonly version: Seq
-  /** A 32-bit checksum of the value and the expiry time. It is comparable between stores of one kind. */
-  readonly checksum: number
 }
 
 /**
@@ -147,10 +140,12 @@ export interface CleanStore {
   /** Returns items in byte order. The cost does not depend on how many other keys share their prefix. */
   scan(options: ScanOptions): StoredItem[]
   /**
-   * Returns the checksums of the items after the key `after`, in byte order. A store may count less than the
-   * full size of a large value towards `bytesMax`.
+   * Returns the items that `scan` would return, as a run. With `keysOnly`, the run serves to compare two
+   * stores, and a damaged value is no error:
+   * - Each row keeps the checksum of its value. If a small value is damaged, that checksum is changed.
+   * - A large value is not checked. The values count towards `bytesMax`, but a large one may count less.
    */
-  checksums(options: Pick<ScanOptions, 'after' | 'limit' | 'bytesMax'>): RowChecksum[]
+  readRun(options: ScanOptions): RowRun
   /**
    * Applies a committed entry, and moves `meta.applied` to it. Entries arrive in seq order. A write that is
    * older than the stored version of its key is skipped.
@@ -160,6 +155,8 @@ export interface CleanStore {
   applyBatch(entries: EntryBatch): void
   /** Stores an item of another store, whatever version its key has here. Does not move `applied`. */
   putSnapshotItem(item: StoredItem): void
+  /** Stores each item of a run like `putSnapshotItem`. The run must be sound, and may be kept. */
+  putSnapshotRun(run: RowRun): void
   deleteSnapshotItem(key: Key): void
   putSnapshotSession(record: ClientSessionRecord): void
   deleteSessions(): void

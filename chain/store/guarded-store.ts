@@ -11,6 +11,7 @@ import type { VersionedValue } from '../../protocol/commands.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { asKey, type Key, type Millis, type ServerId, type SessionId } from '../../protocol/ids.ts'
 import { isSameJson } from '../../protocol/json.ts'
+import type { RowRun } from '../../protocol/rows/row-run.ts'
 import {
   findRefusedRange,
   listedKeys,
@@ -27,7 +28,6 @@ import {
   DamagedRowError,
   type ExpiryIndexEntry,
   type ItemReadMode,
-  type RowChecksum,
   type ScanOptions,
   type StoredItem,
   type StoreMeta,
@@ -129,22 +129,22 @@ export class GuardedStore implements CleanStore {
   scan(options: ScanOptions): StoredItem[] {
     const items = this.unguarded.scan(options)
     // Mutant: differing-key-scanned
-    if (this.#mayRefuse) this.#checkScan(options, items)
+    if (this.#mayRefuse) this.#checkScan(options, items.length, items.at(-1)?.key ?? null)
     return items
   }
 
-  checksums(options: Pick<ScanOptions, 'after' | 'limit' | 'bytesMax'>): RowChecksum[] {
-    const rows = this.unguarded.checksums(options)
-    if (this.#mayRefuse) this.#checkScan({ prefix: asKey(''), ...options }, rows)
-    return rows
+  readRun(options: ScanOptions): RowRun {
+    const run = this.unguarded.readRun(options)
+    // Mutant: differing-key-copied
+    if (this.#mayRefuse) this.#checkScan(options, run.count, run.lastKey)
+    return run
   }
 
   /** Throws if a scan has returned a refused key, or has shown it to be absent. */
-  #checkScan({ prefix, after, limit }: ScanOptions, rows: readonly { readonly key: Key }[]): void {
-    const last = rows.at(-1)?.key ?? after
+  #checkScan({ prefix, after, limit }: ScanOptions, count: number, lastKey: Key | null): void {
+    const last = lastKey ?? after
     const hasReachedEnd = () =>
-      rows.length < limit &&
-      this.unguarded.scan({ prefix, after: last, limit: 1, keysOnly: true }).length === 0
+      count < limit && this.unguarded.scan({ prefix, after: last, limit: 1, keysOnly: true }).length === 0
     // This is the least key that the scan covers. Appending a zero byte gives the next key in byte order.
     const start = after === null || after < prefix ? prefix : asKey(`${after}\0`)
     const firstKeysOfRanges = this.#refusedRanges
@@ -199,6 +199,11 @@ export class GuardedStore implements CleanStore {
   putSnapshotItem(item: StoredItem): void {
     this.unguarded.putSnapshotItem(item)
     this.#onRowChanged(item.key)
+  }
+
+  putSnapshotRun(run: RowRun): void {
+    this.unguarded.putSnapshotRun(run)
+    this.#refusedCache = null
   }
 
   deleteSnapshotItem(key: Key): void {

@@ -10,7 +10,6 @@ import {
 import type { VersionedValue } from '../../protocol/commands.ts'
 import { type Entry, versionOfWrite } from '../../protocol/entry.ts'
 import {
-  asKey,
   EMPTY_LOG_POSITION,
   type Key,
   type Millis,
@@ -18,12 +17,12 @@ import {
   NO_EPOCH,
   type SessionId,
 } from '../../protocol/ids.ts'
+import { RowRun } from '../../protocol/rows/row-run.ts'
 import type {
   CleanStore,
   ClientSessionRecord,
   ExpiryIndexEntry,
   ItemReadMode,
-  RowChecksum,
   ScanOptions,
   SessionQuotaUsage,
   SessionWriteResults,
@@ -33,7 +32,6 @@ import type {
 import { withRowCounted } from './clean-store.ts'
 import { EXPIRY_INDEX_START, ExpiryIndex } from './expiry-index.ts'
 import { OrderedKeys } from './ordered-keys.ts'
-import { RowDigest } from './row-digest.ts'
 import { SessionTable } from './session-table.ts'
 import { takeFirstMatching } from './sorted-list.ts'
 
@@ -80,13 +78,8 @@ export class MemoryStore implements CleanStore {
     return found
   }
 
-  checksums(options: Pick<ScanOptions, 'after' | 'limit' | 'bytesMax'>): RowChecksum[] {
-    return this.scan({ prefix: asKey(''), ...options }).map(({ key, value, version, expiresAtWallMs }) => {
-      const digest = new RowDigest()
-      digest.addNumber(expiresAtWallMs)
-      digest.addBytes(value)
-      return { key, version, checksum: digest.word }
-    })
+  readRun({ keysOnly = false, ...options }: ScanOptions): RowRun {
+    return RowRun.of(this.scan(options), { withoutValues: keysOnly })
   }
 
   apply(entry: Entry): void {
@@ -109,6 +102,10 @@ export class MemoryStore implements CleanStore {
   putSnapshotItem(item: StoredItem): void {
     const { value, version, expiresAtWallMs } = item
     this.#put(item.key, { value: ownCopyOf(value), version, expiresAtWallMs })
+  }
+
+  putSnapshotRun(run: RowRun): void {
+    for (const item of run) this.putSnapshotItem(item)
   }
 
   deleteSnapshotItem(key: Key): void {

@@ -1,5 +1,6 @@
 import type { VersionedValue } from '../../protocol/commands.ts'
 import type { Key } from '../../protocol/ids.ts'
+import { type RowRun, viewOf } from '../../protocol/rows/row-run.ts'
 
 const float = new DataView(new ArrayBuffer(8))
 
@@ -33,21 +34,30 @@ export class RowDigest {
     for (let i = 0; i < text.length; i += 2) this.#add(text.charCodeAt(i) | (text.charCodeAt(i + 1) << 16))
   }
 
-  addBytes(bytes: Uint8Array): void {
-    this.#add(bytes.length)
-    const words = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+  /** Adds the key of a run's item, with the same result as `addText`. */
+  addKey(run: RowRun, index: number): void {
+    const { view } = run
+    const end = run.rowOffset(index)
+    let at = run.keyOffset(index)
+    this.#add(end - at)
+    for (; at + 1 < end; at += 2) this.#add(view.getUint8(at) | (view.getUint8(at + 1) << 16))
+    if (at < end) this.#add(view.getUint8(at))
+  }
+
+  addBytes(words: DataView, from: number, end: number): void {
+    this.#add(end - from)
     // This loop is most of a scrub's CPU time, so it keeps the two hashes in local variables.
     let a = this.#a
     let b = this.#b
-    let i = 0
-    for (const end = bytes.length - 4; i <= end; i += 4) {
+    let i = from
+    for (; i + 4 <= end; i += 4) {
       const word = words.getInt32(i, true)
       a = mixMurmur(a, word)
       b = mixXxHash(b, word)
     }
     this.#a = a
     this.#b = b
-    for (; i < bytes.length; i++) this.#add(words.getUint8(i))
+    for (; i < end; i++) this.#add(words.getUint8(i))
   }
 
   #add(word: number): void {
@@ -74,7 +84,20 @@ export function digestOfRows(rows: readonly DigestedRow[]): number {
     digest.addNumber(version)
     digest.addNumber(expiresAtWallMs)
     if (typeof content === 'string') digest.addText(content)
-    else digest.addBytes(content)
+    else digest.addBytes(viewOf(content), 0, content.length)
+  }
+  return digest.value
+}
+
+/** Returns the same digest as `digestOfRows` for the items of a run. */
+export function digestOfRun(run: RowRun): number {
+  const digest = new RowDigest()
+  for (let i = 0; i < run.count; i++) {
+    digest.addNumber(0)
+    digest.addKey(run, i)
+    digest.addNumber(run.versionAt(i))
+    digest.addNumber(run.expiryAt(i))
+    digest.addBytes(run.view, run.valueOffset(i), run.endOffset(i))
   }
   return digest.value
 }

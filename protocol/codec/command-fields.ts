@@ -321,3 +321,19 @@ export const readLogPosition = (reader: FieldReader): LogPosition => ({
   epoch: asEpoch(reader.count()),
   seq: asSeq(reader.count()),
 })
+
+export function writeStoredItem(to: FieldWriter, item: { readonly key: Key } & VersionedValue): void {
+  to.key(item.key)
+  writeNonNullVersionedValue(to, item)
+}
+
+/** Reads a key and its value. The value is a view of the payload. */
+export function readStoredItem(reader: FieldReader): { readonly key: Key } & VersionedValue {
+  const key = reader.key()
+  return {
+    key,
+    value: reader.bytesInPlace(),
+    version: asSeq(reader.count()),
+    expiresAtWallMs: reader.millis(),
+  }
+}

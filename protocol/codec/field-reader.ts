@@ -233,6 +233,12 @@ export class FieldReader {
     return this.#readValue(this.count())
   }
 
+  /** Reads what `bytes` reads, but always returns a view of the payload. */
+  bytesInPlace(): Uint8Array {
+    const at = this.#advance(this.count())
+    return this.payload.subarray(at, this.#at)
+  }
+
   /** Reads a value that may be null. The count before it is 0 for null, and otherwise the length plus one. */
   bytesOrNull(): Uint8Array | null {
     const length = this.count() - 1

@@ -6,7 +6,6 @@
 
 import { chainConfigToJson, parseChainConfigJson } from '../chain-config.ts'
 import type { ChainMessage, KeptRows, SlotMoveKeyValue, SnapshotClientSession } from '../chain-messages.ts'
-import type { VersionedValue } from '../commands.ts'
 import {
   asChainId,
   asEpoch,
@@ -31,15 +30,17 @@ import {
   type PeerMessage,
   type WallClockReading,
 } from '../peer-messages.ts'
+import { RowRun } from '../rows/row-run.ts'
 import { type ScrubProgress, scrubProgressSchema, scrubRangeSchema, scrubSummarySchema } from '../scrub.ts'
 import { type MemberSpaceLimit, SPACE_LEVELS } from '../space.ts'
 import { type AddedMessageField, readAddedField, skipUnknownFields, writeAddedField } from './added-fields.ts'
 import {
   readKeyField,
   readLogPosition,
+  readStoredItem,
   writeKeyField,
   writeLogPositions,
-  writeNonNullVersionedValue,
+  writeStoredItem,
 } from './command-fields.ts'
 import { EntryBatch } from './entry-batch.ts'
 import {
@@ -55,6 +56,7 @@ import {
 import { CodecError, FieldReader, throwUnknownKind, tooManyMessagesError } from './field-reader.ts'
 import { beginPayload, type FieldWriter } from './field-writer.ts'
 import { encodePayloads, PAYLOAD_KIND, readPayloadKind } from './payloads.ts'
+import { RELEASE_0_5_PAGE_KIND, readItemsAsRun, writeRunAsItems } from './release-0-5.ts'
 
 /** A message and the chain that it belongs to. */
 export interface PeerMessageWithChainId {
@@ -75,7 +77,6 @@ const KIND = {
   'barrier-reply': 5,
   'link-request': 6,
   'link-accept': 7,
-  'snapshot-page': 8,
   'snapshot-ack': 9,
   config: 10,
   'config-request': 11,
@@ -95,6 +96,7 @@ const KIND = {
   'probe-reply': 31,
   'work-sign': 32,
   'snapshot-range': 40,
+  'snapshot-page': 41,
   'row-request': 44,
   'row-reply': 45,
 } as const satisfies Record<PeerMessage['type'], number>
@@ -118,7 +120,9 @@ export function encodePeerBatch(items: readonly PeerMessageWithChainId[]): Uint8
 
 function writePeerMessage(to: FieldWriter, { chain, message }: PeerMessageWithChainId): void {
   to.name(chain)
-  to.byte(KIND[message.type])
+  to.byte(
+    message.type === 'snapshot-page' && message.isRelease05 ? RELEASE_0_5_PAGE_KIND : KIND[message.type],
+  )
   if (isHealthProbeOrReply(message)) return writeProbe(to, message)
   if (message.type === 'work-sign') {
     to.name(message.server)
@@ -336,6 +340,7 @@ function writeLinkRequest(to: FieldWriter, message: ChainMessage & { type: 'link
   to.integer(message.transfer)
   writeLogPositions(to, message.last, message.commit)
   if (message.keptRows !== undefined) writeAddedField(to, KEPT_ROWS, message.keptRows)
+  if (!message.isRelease05) writeAddedField(to, KNOWS_RUNS, true)
 }
 
 function writeLinkAccept(to: FieldWriter, message: ChainMessage & { type: 'link-accept' }): void {
@@ -346,6 +351,7 @@ function writeLinkAccept(to: FieldWriter, message: ChainMessage & { type: 'link-
   writeLogPositions(to, message.from)
   if (message.keptRows !== undefined) writeAddedField(to, KEPT_ROWS, message.keptRows)
   if (message.scrub !== undefined) writeAddedField(to, LINK_SCRUB, message.scrub)
+  if (!message.isRelease05) writeAddedField(to, KNOWS_RUNS, true)
 }
 
 function writeScrubRequest(to: FieldWriter, message: ChainMessage & { type: 'scrub-request' }): void {
@@ -368,7 +374,11 @@ function writeSnapshotPage(to: FieldWriter, message: ChainMessage & { type: 'sna
   writeCounts(to, message.attempt, message.page)
   to.flag(message.done)
   writeCounts(to, message.upTo, message.rowCount, message.sessionCount)
-  to.list(message.items, writeStoredItem)
+  if (message.isRelease05) writeRunAsItems(to, message.rows)
+  else {
+    to.bytes(message.rows.bytes)
+    to.flag(message.endsKeys)
+  }
   to.list(message.sessions, writeSnapshotSession)
   if (message.compared !== undefined) writeAddedField(to, PAGE_COMPARED, message.compared)
 }
@@ -387,6 +397,9 @@ const LINK_SCRUB: AddedMessageField<ScrubProgress> = {
   write: (to, progress) => to.text(JSON.stringify(progress)),
   read: (reader) => readScrubJson(reader, scrubProgressSchema),
 }
+
+/** Says that a link's end knows runs. The field has no content, and is absent if `isRelease05` is set. */
+const KNOWS_RUNS: AddedMessageField<true> = { tag: 2, isRequired: false, write: () => {}, read: () => true }
 
 const VOTES_WITHDRAWN: AddedMessageField<{ readonly isOperatorDecision: boolean }> = {
   tag: 0,
@@ -512,7 +525,8 @@ function readChainMessage(reader: FieldReader, kind: number): ChainMessage {
       return { type: 'snapshot-range', epoch, attempt, range, until, fingerprints: reader.bytes() }
     }
     case KIND['snapshot-page']:
-      return readSnapshotPage(reader, epoch)
+    case RELEASE_0_5_PAGE_KIND:
+      return readSnapshotPage(reader, epoch, kind === RELEASE_0_5_PAGE_KIND)
     case KIND['snapshot-ack']:
       return { type: 'snapshot-ack', epoch, attempt: reader.count(), page: reader.count() }
     case KIND.config: {
@@ -642,6 +656,7 @@ function readLinkRequest(reader: FieldReader, epoch: Epoch): ChainMessage {
     commit,
     transfer,
     ...readIfAdded(reader, 'keptRows', KEPT_ROWS),
+    ...(!readAddedField(reader, KNOWS_RUNS) && { isRelease05: true }),
   }
 }
 
@@ -663,23 +678,26 @@ function readLinkAccept(reader: FieldReader, epoch: Epoch): ChainMessage {
     ...(lacksCommit && { lacksCommit }),
     ...readIfAdded(reader, 'keptRows', KEPT_ROWS),
     ...readIfAdded(reader, 'scrub', LINK_SCRUB),
+    ...(!readAddedField(reader, KNOWS_RUNS) && { isRelease05: true }),
   }
 }
 
-function readSnapshotPage(reader: FieldReader, epoch: Epoch): ChainMessage {
+function readSnapshotPage(reader: FieldReader, epoch: Epoch, isRelease05: boolean): ChainMessage {
   const attempt = reader.count()
   const page = reader.count()
   const done = reader.flag()
   const upTo = readSeq(reader)
   const rowCount = reader.count()
   const sessionCount = reader.count()
-  const items = reader.list(readStoredItem)
+  const rows = isRelease05 ? readItemsAsRun(reader) : RowRun.decode(reader.bytesInPlace())
   return {
     type: 'snapshot-page',
     epoch,
     attempt,
     page,
-    items,
+    rows,
+    endsKeys: !isRelease05 && reader.flag(),
+    ...(isRelease05 && { isRelease05 }),
     sessions: reader.list(readSnapshotSession),
     done,
     upTo,
@@ -713,20 +731,6 @@ function writeMovedItem(to: FieldWriter, item: SlotMoveKeyValue): void {
 function readMovedItem(reader: FieldReader): SlotMoveKeyValue {
   const { key, value, expiresAtWallMs } = readKeyWrite(reader)
   return { key, value, version: readSeq(reader), expiresAtWallMs }
-}
-
-function writeStoredItem(to: FieldWriter, item: { readonly key: Key } & VersionedValue): void {
-  to.key(item.key)
-  writeNonNullVersionedValue(to, item)
-}
-
-/** Reads a key and its value. The value is not copied, because the store writes a page's values together. */
-function readStoredItem(reader: FieldReader): { readonly key: Key } & VersionedValue {
-  const key = reader.key()
-  const length = reader.count()
-  reader.skip(length)
-  const value = reader.payload.subarray(reader.at - length, reader.at)
-  return { key, value, version: readSeq(reader), expiresAtWallMs: reader.millis() }
 }
 
 function writeSnapshotSession(to: FieldWriter, session: SnapshotClientSession): void {

@@ -13,17 +13,21 @@
 import type { Database, RangeOptions, RootDatabase, RootDatabaseOptions } from 'lmdb'
 import { DamagedRowError } from '../../chain/store/clean-store.ts'
 import { asKey, asSessionId, type RowId } from '../../protocol/ids.ts'
+import { crcOfRange } from '../../protocol/rows/crc32.ts'
+import { hasSoundKeyAt, hasSoundPayloadAt, LARGE_ROW_BYTES } from '../../protocol/rows/row-layout.ts'
+import { type RowRunBuilder, viewOf } from '../../protocol/rows/row-run.ts'
 import { asError } from '../../runtime/as-error.ts'
 import { SUB_DATABASE_NAMES, type SubDatabaseName } from './encoded-write-batch.ts'
 import type { LastKeys } from './last-keys.ts'
 import {
   decodeOrderedNumber,
   isLongKey,
+  KEY_SEGMENT_BYTES,
   ORDERED_NUMBER_BYTES,
   PHYSICAL_KEY_ENCODER,
   type PhysicalKey,
 } from './physical-keys.ts'
-import { hasSoundKey, hasSoundPayload } from './row-checksums.ts'
+import { hasSoundKey, hasSoundPayload, viewOfRow } from './row-checksums.ts'
 
 /** The library does not export this type by name. */
 export type LmdbTransaction = ReturnType<RootDatabase['useReadTransaction']>
@@ -35,6 +39,13 @@ export type LmdbTransaction = ReturnType<RootDatabase['useReadTransaction']>
 export interface StoredRow {
   readonly key: string
   readonly value: Buffer
+}
+
+/** A range for `CheckedDatabase.copyRows`. `start` is no long key. Without `end`, all further rows are in it. */
+export interface RowsToCopy {
+  readonly start: PhysicalKey
+  readonly end: string | undefined
+  readonly transaction?: LmdbTransaction
 }
 
 /** LMDB's statistics of a sub-database. */
@@ -58,6 +69,18 @@ type Range = Omit<RangeOptions, 'start' | 'end' | 'transaction'> &
  */
 const ZERO_COPY_ENCODER = { encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Array) => bytes }
 
+/** The key that a cursor of `copyRows` has read last. It is in the library's buffer, with its first byte. */
+const keyInPlace = { bytes: new Uint8Array(0) as Uint8Array, view: viewOf(new Uint8Array(0)), at: 0, end: 0 }
+const KEY_IN_PLACE_ENCODER = {
+  writeKey: PHYSICAL_KEY_ENCODER.writeKey,
+  readKey(source: Buffer, at: number, end: number): PhysicalKey {
+    if (source !== keyInPlace.bytes) Object.assign(keyInPlace, { bytes: source, view: viewOf(source) })
+    keyInPlace.at = at
+    keyInPlace.end = end
+    return ''
+  },
+}
+
 /** The number of rows that `readAround` reads on each side of a key. A page holds fewer. */
 const ROWS_AROUND = 256
 
@@ -70,6 +93,8 @@ export class CheckedDatabase {
   readonly #lastKeys: LastKeys | null
   readonly #databaseIndex: number
   readonly #database: Database<Buffer, PhysicalKey>
+  /** The same sub-database, whose cursors leave each key in `keyInPlace`. Null unless it has items. */
+  readonly #databaseInPlace: Database<Buffer, PhysicalKey> | null
   /** The last gap that was checked. New keys often arrive in order, and then all fall into one gap. */
   #lastGap: Gap | null = null
   /** The number of absent keys that `get` has met since it last found a row. */
@@ -97,6 +122,8 @@ export class CheckedDatabase {
       encoder: ZERO_COPY_ENCODER,
       keyEncoder: PHYSICAL_KEY_ENCODER,
     }
+    const optionsInPlace: typeof options = { ...options, keyEncoder: KEY_IN_PLACE_ENCODER }
+    this.#databaseInPlace = name === 'items' ? root.openDB(optionsInPlace) : null
     const database: Database<Buffer, PhysicalKey> | undefined = root.openDB(options)
     if (database === undefined) throw new DamagedRowError(`the table "${name}" is missing`)
     this.#database = database
@@ -163,6 +190,34 @@ export class CheckedDatabase {
       rows?.return?.() // closes the cursor
     }
     this.#checkIsLast(previous, transaction)
+  }
+
+  /**
+   * Copies the items from `start` and before `end` into a run, until it is full. That takes half the time of
+   * `from`, because no key becomes a string. It may stop at any row, and does at a marker or a damaged value.
+   * The caller must go on with `from`, and check the order of the run.
+   */
+  copyRows(run: RowRunBuilder, { start, end, transaction }: RowsToCopy): void {
+    if (this.#databaseInPlace === null || this.#lastKeys !== null) return // only `from` notes the keys
+    const [first] = this.from(start, transaction) // checks that no row is hidden at the start
+    if (first === undefined) return
+    const range = { start, end: end?.slice(0, KEY_SEGMENT_BYTES), transaction }
+    try {
+      for (const { value } of this.#databaseInPlace.getRange(range as RangeOptions)) {
+        const { view: key, at, end: keyEnd } = keyInPlace
+        const row = viewOfRow(value)
+        const { length } = value
+        if (!hasSoundKeyAt(row, 0, length, crcOfRange(key, at, keyEnd, this.#databaseIndex)))
+          throw this.#damagedKey()
+        const isMarker = keyEnd - at - 1 > KEY_SEGMENT_BYTES
+        const needsCheck = !run.withoutValues || length < LARGE_ROW_BYTES
+        if (isMarker || (needsCheck && !hasSoundPayloadAt(row, 0, length))) return
+        run.copyRow(key, at + 1, keyEnd, row, length)
+        if (run.isFull) return
+      }
+    } catch (error) {
+      throw this.#asDamage(error)
+    }
   }
 
   /**
@@ -240,8 +295,11 @@ export class CheckedDatabase {
   }
 
   #checkKey(key: PhysicalKey, value: Buffer): void {
-    if (!hasSoundKey(this.#databaseIndex, key, value))
-      throw new DamagedRowError(`a key in the table "${this.name}" does not match its checksum`)
+    if (!hasSoundKey(this.#databaseIndex, key, value)) throw this.#damagedKey()
+  }
+
+  #damagedKey(): DamagedRowError {
+    return new DamagedRowError(`a key in the table "${this.name}" does not match its checksum`)
   }
 
   #outOfOrder(): DamagedRowError {

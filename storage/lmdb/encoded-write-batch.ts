@@ -1,5 +1,6 @@
+import { PAYLOAD_OFFSET } from '../../protocol/rows/row-layout.ts'
+import type { RowRun } from '../../protocol/rows/row-run.ts'
 import { PHYSICAL_KEY_ENCODER, type PhysicalKey } from './physical-keys.ts'
-import { PAYLOAD_OFFSET } from './row-checksums.ts'
 
 /** The sub-databases of a store's file. An encoded write names one by its index in this list. */
 export const SUB_DATABASE_NAMES = ['items', 'expiries', 'sessions', 'state', 'branches', 'tails'] as const
@@ -33,6 +34,14 @@ export const MARKER_FLAG = 0x80
 /** `PHYSICAL_KEY_ENCODER` puts one constant byte before every key. */
 const encodedKeyBytes = (key: PhysicalKey): number => 1 + key.length
 
+/** The bytes of a batch. No two arrays share memory, so all can be handed to another thread. */
+export interface EncodedWrites {
+  /** Runs of items that follow all items of the file. They are appended first, with their checksums. */
+  readonly runs: readonly Uint8Array<ArrayBuffer>[]
+  /** The puts and removals in their order. No write spans two chunks. */
+  readonly chunks: readonly Uint8Array<ArrayBuffer>[]
+}
+
 /**
  * The puts and removals of one transaction, as bytes that can be handed to another thread without a copy.
  * Each write has the index of its sub-database (1 byte), the lengths of its key (2) and its value (4; -1 for
@@ -41,6 +50,7 @@ const encodedKeyBytes = (key: PhysicalKey): number => 1 + key.length
  * with the branch, and removes it otherwise.
  */
 export class EncodedWriteBatch {
+  readonly #runs: Uint8Array<ArrayBuffer>[] = []
   readonly #fullChunks: Uint8Array<ArrayBuffer>[] = []
   #chunk = Buffer.allocUnsafeSlow(0)
   #usedBytes = 0
@@ -49,6 +59,11 @@ export class EncodedWriteBatch {
    * order of its segments.
    */
   readonly #markers = new Map<string, LongKeyMarkerRow>()
+
+  /** Adds a run to `EncodedWrites.runs`. It is copied, because reads need it until the batch is written. */
+  append({ bytes }: RowRun): void {
+    this.#runs.push(new Uint8Array(bytes))
+  }
 
   put(database: SubDatabaseName, key: PhysicalKey, value: Uint8Array): void {
     this.reserve(database, key, value.length).set(value)
@@ -72,17 +87,15 @@ export class EncodedWriteBatch {
     this.#markers.set(marker.branch, marker)
   }
 
-  /** Returns all writes in their order. No two chunks share memory, and no write spans two chunks. */
-  end(): Uint8Array<ArrayBuffer>[] {
+  end(): EncodedWrites {
     // Update the markers of later segments first. A marker is kept only if rows exist under it, and the next
     // segment's marker is such a row.
     for (const { database, rowKey, branch } of [...this.#markers.values()].reverse()) {
       this.#addMarker({ database, rowKey, branch })
       this.#addMarker({ database: 'branches', rowKey: branch, branch })
     }
-    return this.#usedBytes === 0
-      ? this.#fullChunks
-      : [...this.#fullChunks, this.#chunk.subarray(0, this.#usedBytes)]
+    if (this.#usedBytes > 0) this.#fullChunks.push(this.#chunk.subarray(0, this.#usedBytes))
+    return { runs: this.#runs, chunks: this.#fullChunks }
   }
 
   #addMarker({ database, rowKey, branch }: LongKeyMarkerRow): void {

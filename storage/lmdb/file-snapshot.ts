@@ -9,25 +9,26 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { open, type RootDatabase } from 'lmdb'
-import type { StoredItem } from '../../chain/store/clean-store.ts'
 import type { Key } from '../../protocol/ids.ts'
+import { VALUE_OFFSET, VERSION_OFFSET } from '../../protocol/rows/row-layout.ts'
+import type { RowRunBuilder } from '../../protocol/rows/row-run.ts'
 import { asError } from '../../runtime/as-error.ts'
 import { diskSpaceAt } from '../files/disk-space.ts'
 import { removePath } from '../files/large-files.ts'
-import { CheckedDatabase, type StoredRow } from './checked-database.ts'
+import { CheckedDatabase, type RowsToCopy, type StoredRow } from './checked-database.ts'
 import { SUB_DATABASE_NAMES, type SubDatabaseName } from './encoded-write-batch.ts'
 import { buildLmdbOpenOptions, prepareStoreDirectory } from './file-options.ts'
 import { readSnapshotProblem } from './old-rows.ts'
 import { PHYSICAL_KEY_ENCODER } from './physical-keys.ts'
-import { PAYLOAD_OFFSET, ROW_LAYOUT } from './row-checksums.ts'
 import type { StoreReader } from './store-reader.ts'
+import type { ItemRows } from './stored-items.ts'
 import { runInWriterThread, withExclusiveWriter } from './writer-thread.ts'
 
 const FOLDER_PREFIX = 'snapshot-'
 /** The sub-databases that hold items. A snapshot keeps only their old rows. */
 const KEPT_DATABASES: readonly SubDatabaseName[] = ['items', 'tails']
 /** The version in the old row of a key that did not exist when the snapshot was taken. */
-const ABSENT_VERSION = -1
+export const ABSENT_VERSION = -1
 /**
  * The limits on the second file, as multiples of the disk's reserve. Up to `freelyUsed`, the file may use the
  * reserve, so that a full disk can be backed up. A larger file must leave `leftFree` on the disk, or the
@@ -37,15 +38,12 @@ const RESERVE_FACTORS = { freelyUsed: 1 / 16, leftFree: 3 / 2 }
 
 let snapshotCount = 0
 
-/** Whether an item of a snapshot only stands for a key that was created later. */
-export const isAbsentItem = ({ version }: StoredItem): boolean => version === ABSENT_VERSION
-
 /** Deletes the files of the snapshots that a crash has left in a store's directory. */
 export function deleteSnapshotFiles(path: string): void {
   for (const name of fs.readdirSync(path)) if (name.startsWith(FOLDER_PREFIX)) removePath(join(path, name))
 }
 
-export class FileSnapshot {
+export class FileSnapshot implements ItemRows {
   readonly #storePath: string
   readonly #reader: () => StoreReader
   /** The options with which the second file is opened. */
@@ -81,8 +79,8 @@ export class FileSnapshot {
       if (this.#closing !== null) return
       prepareStoreDirectory(target.path)
       const { reserveBytes } = diskSpaceAt(target.path)
-      const absentRow = Buffer.alloc(PAYLOAD_OFFSET + ROW_LAYOUT.itemHeaderBytes)
-      absentRow.writeDoubleLE(ABSENT_VERSION, PAYLOAD_OFFSET)
+      const absentRow = Buffer.alloc(VALUE_OFFSET)
+      absentRow.writeDoubleLE(ABSENT_VERSION, VERSION_OFFSET)
       const options = {
         path: target.path,
         databases: KEPT_DATABASES.map((name) => SUB_DATABASE_NAMES.indexOf(name)),
@@ -103,7 +101,7 @@ export class FileSnapshot {
   }
 
   /**
-   * Yields the rows from `start` on. Each key that was created later also has a row (see `isAbsentItem`),
+   * Yields the rows from `start` on. Each key that was created later also has a row (see `ABSENT_VERSION`),
    * so that the caller can pause among many such keys. The caller must close the generator before it returns
    * to the event loop.
    */
@@ -111,11 +109,7 @@ export class FileSnapshot {
     const { root, items } = this.#reader()
     const transaction = root.useReadTransaction()
     try {
-      // Read the state and the old rows only after the transaction has begun. They then cover every change
-      // that the transaction sees.
-      const { problem } = this
-      if (problem !== null) throw new Error(problem)
-      this.#root?.resetReadTxn()
+      this.#refreshOldRows()
       yield* items.from(start, (database, first) => {
         const present = database.from(first, transaction)
         const old = this.#oldRows.get(database.name)
@@ -124,6 +118,27 @@ export class FileSnapshot {
     } finally {
       transaction.done()
     }
+  }
+
+  /** Copies present rows, up to the first key that has changed. */
+  copyRows(run: RowRunBuilder, { start, end }: RowsToCopy): void {
+    const { root, items } = this.#reader()
+    const transaction = root.useReadTransaction()
+    try {
+      this.#refreshOldRows()
+      const [changed] = this.#oldRows.get('items')?.from(start) ?? []
+      const isChangedFirst = changed !== undefined && (end === undefined || changed.key < end)
+      items.copyRows(run, { start, end: isChangedFirst ? changed.key : end, transaction })
+    } finally {
+      transaction.done()
+    }
+  }
+
+  /** Must be called after a read transaction has begun. The old rows then cover every change that it sees. */
+  #refreshOldRows(): void {
+    const { problem } = this
+    if (problem !== null) throw new Error(problem)
+    this.#root?.resetReadTxn()
   }
 
   /** Deletes the second file. It may be called more than once, and never rejects. */

@@ -13,7 +13,6 @@ import {
   DamagedRowError,
   type ExpiryIndexEntry,
   type ItemReadMode,
-  type RowChecksum,
   type ScanOptions,
   type SessionQuotaUsage,
   type SessionWriteResults,
@@ -22,7 +21,7 @@ import {
   withRowCounted,
 } from '../../chain/store/clean-store.ts'
 import { EXPIRY_INDEX_START, expiresBefore } from '../../chain/store/expiry-index.ts'
-import { EMPTY_STORE_META, scanStartKey } from '../../chain/store/memory-store.ts'
+import { EMPTY_STORE_META } from '../../chain/store/memory-store.ts'
 import { SessionTable } from '../../chain/store/session-table.ts'
 import { takeFirstMatching } from '../../chain/store/sorted-list.ts'
 import {
@@ -51,19 +50,20 @@ import {
   type Seq,
   type SessionId,
 } from '../../protocol/ids.ts'
+import type { RowRun } from '../../protocol/rows/row-run.ts'
 import { asError } from '../../runtime/as-error.ts'
 import type { CompactableFile, DurableStore, DurableStoreCallbacks, StoreSnapshot } from '../durable-store.ts'
 import { isDiskFull } from '../files/disk-space.ts'
 import { BatchMemoryQuota } from './batch-memory-quota.ts'
 import { damagedValueError } from './checked-database.ts'
 import { PAGE_BYTES } from './file-options.ts'
-import { isAbsentItem } from './file-snapshot.ts'
+import { ABSENT_VERSION } from './file-snapshot.ts'
 import { ItemReadCache } from './item-read-cache.ts'
 import type { LastKey } from './last-keys.ts'
 import {
-  checksumsOfOverlaysAndLmdb,
   overlaysSinceLastClear,
   type RangeReader,
+  runOfOverlaysAndLmdb,
   scanOverlaysAndLmdb,
 } from './merged-items.ts'
 import { Overlay, type SealedOverlay, type UnflushedItem } from './overlay.ts'
@@ -117,9 +117,10 @@ const memoryQuotas = new Set<BatchMemoryQuota>()
  * written twice.
  */
 const SLOT_MOVE_BATCH_KEYS = 2048
-/** An open snapshot reads its items in chunks with these limits. */
-const SNAPSHOT_CHUNK_ITEMS_MAX = 2048
-const SNAPSHOT_CHUNK_BYTES = 128 * 1024
+/** An appended row counts as this share of a key towards a batch. It needs no object, and no page of its own. */
+const APPENDED_KEY_SHARE = 1 / 4
+/** An open snapshot reads its items in runs with these limits. */
+const SNAPSHOT_RUN_BOUNDS = { limit: 2048, bytesMax: 128 * 1024 }
 
 /** A {@link DurableStore} in LMDB. Use {@link openLmdbStore}. */
 export class LmdbStore implements DurableStore {
@@ -227,19 +228,21 @@ export class LmdbStore implements DurableStore {
   }
 
   scan(options: ScanOptions): StoredItem[] {
-    return this.#readRange(options, scanOverlaysAndLmdb)
+    const items = this.#readRange(options, scanOverlaysAndLmdb)
+    this.#file.readAhead.onScanned(items.length)
+    return items
   }
 
-  checksums(options: Pick<ScanOptions, 'after' | 'limit' | 'bytesMax'>): RowChecksum[] {
-    return this.#readRange({ prefix: asKey(''), ...options }, checksumsOfOverlaysAndLmdb)
+  readRun(options: ScanOptions): RowRun {
+    const run = this.#readRange(options, runOfOverlaysAndLmdb)
+    this.#file.readAhead.onScanned(run.count)
+    return run
   }
 
-  #readRange<Row>(options: ScanOptions, read: RangeReader<Row>): Row[] {
+  #readRange<Rows>(options: ScanOptions, read: RangeReader<Rows>): Rows {
     const overlays = this.#overlays()
-    const stored = overlays.at(-1)?.cleared === true ? null : this.#file.items.from(scanStartKey(options))
-    const rows = this.#withDamageReport(() => read(overlays, stored, options))
-    this.#file.readAhead.onScanned(rows.length)
-    return rows
+    const stored = overlays.at(-1)?.cleared === true ? null : this.#file.items
+    return this.#withDamageReport(() => read(overlays, stored, options))
   }
 
   apply(entry: Entry): void {
@@ -288,6 +291,36 @@ export class LmdbStore implements DurableStore {
   putSnapshotItem(item: StoredItem): void {
     this.#write(inPlace(item), item.version, 'snapshot')
     this.#schedule()
+  }
+
+  putSnapshotRun(run: RowRun): void {
+    if (run.count === 0) return
+    if (this.#mayHaveKeyFrom(run.keyAt(0))) {
+      for (const item of run) this.putSnapshotItem(item)
+      return
+    }
+    // Only a key that begins with a zero byte can be reserved, and only a scrub's count needs each key.
+    const decodedCount = this.#meta.countedRows ? run.count : run.countUpTo(asKey('\x01'))
+    for (let i = 0; i < decodedCount; i++) this.#count(run.keyAt(i), 1)
+    this.#rowCount += run.count - decodedCount
+    this.#keyCount += run.count - decodedCount
+    this.#active.append(run)
+    this.#schedule()
+  }
+
+  /** Whether the store may have a row or an unwritten deletion of `start`, or of a greater key. */
+  #mayHaveKeyFrom(start: Key): boolean {
+    for (const overlay of [this.#active, ...this.#sealed.map((sealed) => sealed.overlay)]) {
+      if (overlay.reaches(start)) return true
+      if (overlay.cleared) return false
+    }
+    try {
+      const [next] = this.#withDamageReport(() => takeFirstMatching(this.#file.items.from(start), 1))
+      return next !== undefined
+    } catch (error) {
+      if (error instanceof DamagedRowError) return true
+      throw error
+    }
   }
 
   deleteSnapshotItem(key: Key): void {
@@ -479,14 +512,16 @@ export class LmdbStore implements DurableStore {
    * was cleared, although LMDB may still have the old data.
    */
   #overlaid(key: Key): UnflushedItem | null | undefined {
-    return this.#active.items.get(key) ?? this.#overlaidInSealed(key)
+    return this.#active.items.get(key) ?? this.#overlaidBeforeActiveItems(key)
   }
 
-  /** Looks up a key like `#overlaid`, but only in the sealed overlays. */
-  #overlaidInSealed(key: Key): UnflushedItem | null | undefined {
+  /** Looks up a key like `#overlaid`, but not in the `items` of the active overlay. */
+  #overlaidBeforeActiveItems(key: Key): UnflushedItem | null | undefined {
+    const appended = this.#active.getAppended(key)
+    if (appended !== undefined) return appended
     if (this.#active.cleared) return null
     for (const { overlay } of this.#sealed) {
-      const sealed = overlay.items.get(key)
+      const sealed = overlay.get(key)
       if (sealed !== undefined) return sealed
       if (overlay.cleared) return null
     }
@@ -498,9 +533,9 @@ export class LmdbStore implements DurableStore {
     return overlaysSinceLastClear([this.#active, ...this.#sealed.map(({ overlay }) => overlay)])
   }
 
-  /** Returns the header that a key has without the changes of the active overlay. */
+  /** Returns the header that a key has without the `items` of the active overlay. */
   #olderHeader(key: Key): ItemHeader | null {
-    const overlaid = this.#overlaidInSealed(key)
+    const overlaid = this.#overlaidBeforeActiveItems(key)
     if (overlaid === undefined) return this.#readCache.get(key, 'without-value') ?? this.#readHeader(key)
     return overlaid?.isDeleted ? null : overlaid
   }
@@ -566,32 +601,26 @@ export class LmdbStore implements DurableStore {
       if (!isOpen) throw new Error(`the store in ${this.#options.path} was closed while it was copied`)
       return this.#withDamageReport(work)
     }
-    const readChunk = (prefix: Key, after: Key | null, bytesMax: number) => {
-      const options = { prefix, after, limit: SNAPSHOT_CHUNK_ITEMS_MAX, bytesMax }
-      const found = read(() =>
-        scanOverlaysAndLmdb(overlays, fileSnapshot?.from(scanStartKey(options)) ?? null, options),
-      )
-      this.#file.readAhead.onScanned(found.length)
-      return found
-    }
-    function* items(prefix = asKey('')): Generator<StoredItem | null, void> {
+    const readRange = <Rows>(options: ScanOptions, reader: RangeReader<Rows>) =>
+      read(() => reader(overlays, fileSnapshot, options))
+    function* runs(prefix = asKey('')): Generator<RowRun, void> {
       let count = 0
       for (let after: Key | null = null; ; ) {
-        const found = readChunk(prefix, after, SNAPSHOT_CHUNK_BYTES)
-        const last = found.at(-1)
-        if (last === undefined) break
-        after = last.key
-        for (const item of found) {
-          if (!isAbsentItem(item)) count++
-          yield isAbsentItem(item) ? null : item
-        }
+        const found: RowRun = readRange({ prefix, after, ...SNAPSHOT_RUN_BOUNDS }, runOfOverlaysAndLmdb)
+        file.readAhead.onScanned(found.count)
+        if (found.count === 0) break
+        after = found.lastKey
+        const run = found.filter((index) => found.versionAt(index) !== ABSENT_VERSION)
+        count += run.count
+        yield run
       }
       if (prefix === '') read(() => checkCount('items', count, rowCount))
     }
-    // With a limit of one byte, a chunk ends after its first item.
-    const get = (key: Key) =>
-      readChunk(key, null, 1).find((item) => item.key === key && !isAbsentItem(item)) ?? null
-    return { applied, keyCount, get, items, close }
+    const get = (key: Key) => {
+      const [item] = readRange({ prefix: key, after: null, limit: 1 }, scanOverlaysAndLmdb)
+      return item?.key === key && item.version !== ABSENT_VERSION ? item : null
+    }
+    return { applied, keyCount, get, runs, close }
   }
 
   /**
@@ -614,7 +643,8 @@ export class LmdbStore implements DurableStore {
     const pageBytes = Math.min(active.items.size * PAGE_BYTES, this.storedBytes)
     const fullBatchBytes = bytes + keys * PAGE_BYTES
     const mayGrow = this.#memoryQuota.mayGrow((active.bytes + pageBytes) / fullBatchBytes)
-    if (!mayGrow || active.bytes >= bytes || active.items.size >= keysMax) {
+    const keyCount = active.items.size + active.appendedCount * APPENDED_KEY_SHARE
+    if (!mayGrow || active.bytes >= bytes || keyCount >= keysMax) {
       this.#seal()
       this.#writeImmediate ??= setImmediate(() => {
         this.#writeImmediate = null

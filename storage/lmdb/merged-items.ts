@@ -1,10 +1,15 @@
-import type { RowChecksum, ScanOptions, StoredItem } from '../../chain/store/clean-store.ts'
+import { DamagedRowError, type ScanOptions, type StoredItem } from '../../chain/store/clean-store.ts'
 import { KEYS_ONLY_EMPTY_VALUE, scanStartKey } from '../../chain/store/memory-store.ts'
+import { takeFirstMatching } from '../../chain/store/sorted-list.ts'
 import { asKey, type Key } from '../../protocol/ids.ts'
+import { type RowRun, RowRunBuilder } from '../../protocol/rows/row-run.ts'
 import type { StoredRow } from './checked-database.ts'
-import { PAGE_BYTES } from './file-options.ts'
 import type { Overlay, UnflushedItem } from './overlay.ts'
-import { checksumOfItem, checksumOfRow, decodeItemRow } from './stored-items.ts'
+import { isLongKey } from './physical-keys.ts'
+import { addItemRow, decodeItemRow, type ItemRows } from './stored-items.ts'
+
+/** Copying rows needs a cursor of its own, which pays off from about this many rows on. */
+const COPIED_ROWS_MIN = 64
 
 /**
  * Returns the overlays (sets of changes that are not in LMDB yet) that a read must check, newest first. If
@@ -12,64 +17,94 @@ import { checksumOfItem, checksumOfRow, decodeItemRow } from './stored-items.ts'
  */
 export function overlaysSinceLastClear(overlays: readonly Overlay[]): readonly Overlay[] {
   const cleared = overlays.findIndex((overlay) => overlay.cleared)
-  return cleared === -1 ? overlays : overlays.slice(0, cleared + 1)
+  const visible = cleared === -1 ? overlays : overlays.slice(0, cleared + 1)
+  return visible.some(({ runs }) => runs.length > 0)
+    ? visible.flatMap((one) => one.withRunsDecoded())
+    : visible
 }
 
 /**
  * Scans the overlays and LMDB together. A newer version of a key hides an older one.
  *
  * @param overlays - the overlays, newest first.
- * @param stored - LMDB's rows from `scanStartKey` on, or null if a cleared overlay hides them.
+ * @param stored - LMDB's rows, or null if a cleared overlay hides them.
  */
 export function scanOverlaysAndLmdb(
   overlays: readonly Overlay[],
-  stored: Generator<StoredRow, void> | null,
+  stored: ItemRows | null,
   options: ScanOptions,
 ): StoredItem[] {
   const { after, limit, bytesMax = Infinity, keysOnly = false } = options
   const found: StoredItem[] = []
   let bytes = 0
   if (limit <= 0) return found
-  for (const [key, newest] of newestVersions(overlays, stored, options)) {
+  visitNewestVersions(overlays, stored, options, (key, newest) => {
     const item = key === after ? null : itemOf(key, newest, keysOnly)
-    if (item === null) continue
+    if (item === null) return true
     found.push(item)
     bytes += key.length + item.value.length
-    if (found.length >= limit || bytes >= bytesMax) break
-  }
+    return found.length < limit && bytes < bytesMax
+  })
   return found
 }
 
 /** Reads a range of the overlays and LMDB together, as `scanOverlaysAndLmdb` does. */
-export type RangeReader<Row> = (...range: Parameters<typeof scanOverlaysAndLmdb>) => Row[]
+export type RangeReader<Rows> = (...range: Parameters<typeof scanOverlaysAndLmdb>) => Rows
 
 /**
- * Returns the checksums of the items in a range. A large row counts as only one page towards `bytesMax`, so
- * that a range of large values still has dozens of rows.
+ * Reads a range as a run. It visits the keys one by one, like a scan. But where many rows of LMDB follow each
+ * other, with no change in memory between them, it copies them.
  */
-export const checksumsOfOverlaysAndLmdb: RangeReader<RowChecksum> = (overlays, stored, options) => {
-  const { after, limit, bytesMax = Infinity } = options
-  const found: RowChecksum[] = []
-  let bytes = 0
-  for (const [key, newest] of newestVersions(overlays, stored, options)) {
+export const runOfOverlaysAndLmdb: RangeReader<RowRun> = (overlays, stored, options) => {
+  const { prefix, limit, bytesMax = Infinity, keysOnly = false } = options
+  const builder = new RowRunBuilder({ withoutValues: keysOnly, limit, bytesMax })
+  let { after } = options
+  let visitsLeft = stored === null || limit < COPIED_ROWS_MIN ? Infinity : 1
+  const visit = (key: Key, newest: UnflushedItem | StoredRow) => {
+    if (key === after) return true
+    after = key
     const { value } = newest
-    if (key === after || value === null) continue
-    found.push(isStoredRow(newest) ? checksumOfRow(newest) : checksumOfItem(key, value, newest))
-    bytes += Math.min(key.length + value.length, PAGE_BYTES)
-    if (found.length >= limit || bytes >= bytesMax) break
+    if (isStoredRow(newest)) addItemRow(builder, newest)
+    else if (value !== null)
+      builder.addItem(key, { value, version: newest.version, expiresAtWallMs: newest.expiresAtWallMs })
+    visitsLeft--
+    return !builder.isFull && (visitsLeft > 0 || isLongKey(`${key}\0`))
   }
-  return found
+  while (!builder.isFull) {
+    const isAtEnd = visitNewestVersions(overlays, stored, { prefix, after }, visit)
+    if (isAtEnd || builder.isFull) break
+    const { count } = builder
+    const start = asKey(`${after}\0`)
+    stored?.copyRows(builder, { start, end: endOfUnchangedRows(overlays, prefix, start) })
+    if (builder.count > count) after = builder.lastKey
+    visitsLeft = builder.count - count < COPIED_ROWS_MIN ? COPIED_ROWS_MIN : 1
+  }
+  const run = builder.end()
+  if (!run.isInOrder()) throw new DamagedRowError('the rows of the table "items" are out of order')
+  return run
+}
+
+/** Returns a key before which all keys from `start` on have the prefix, and are in no overlay. */
+function endOfUnchangedRows(overlays: readonly Overlay[], prefix: Key, start: Key): string | undefined {
+  const ends = overlays.flatMap((overlay): string[] => takeFirstMatching(overlay.from(start), 1))
+  if (prefix !== '') ends.push(`${prefix}\xff`)
+  return ends.sort()[0]
 }
 
 /**
- * Yields the newest version of each key with the prefix, including deletions. It stops at the first key
+ * Visits the newest version of each key with the prefix, including deletions. It stops at the first key
  * without the prefix, so that a scan does not walk through deleted keys after its range.
+ *
+ * @param visit - returns whether to go on.
+ * @returns whether it has reached the end of the range.
  */
-function* newestVersions(
+function visitNewestVersions(
   overlays: readonly Overlay[],
-  stored: Generator<StoredRow, void> | null,
-  options: ScanOptions,
-): Generator<readonly [Key, UnflushedItem | StoredRow], void> {
+  rows: ItemRows | null,
+  options: Pick<ScanOptions, 'prefix' | 'after'>,
+  visit: (key: Key, newest: UnflushedItem | StoredRow) => boolean,
+): boolean {
+  const stored = rows?.from(scanStartKey(options)) ?? null
   const cursors = overlays.map((overlay) => {
     const source = overlay.from(scanStartKey(options))
     return { overlay, source, key: nextOf(source) }
@@ -80,7 +115,7 @@ function* newestVersions(
       let smallestKey = lmdbRow === null ? null : asKey(lmdbRow.key)
       for (const { key } of cursors)
         if (key !== null && (smallestKey === null || key < smallestKey)) smallestKey = key
-      if (smallestKey === null || !smallestKey.startsWith(options.prefix)) return
+      if (smallestKey === null || !smallestKey.startsWith(options.prefix)) return true
       let overlaid: UnflushedItem | undefined
       for (const cursor of cursors) {
         if (cursor.key !== smallestKey) continue
@@ -88,7 +123,7 @@ function* newestVersions(
         cursor.key = nextOf(cursor.source)
       }
       const newest = overlaid ?? lmdbRow
-      if (newest !== null) yield [smallestKey, newest]
+      if (newest !== null && !visit(smallestKey, newest)) return false
       // Advance LMDB's cursor only now, because that overwrites the memory of the row's value.
       if (stored !== null && lmdbRow?.key === smallestKey) lmdbRow = nextOf(stored)
     }

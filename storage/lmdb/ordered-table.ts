@@ -1,5 +1,6 @@
-import type { CheckedDatabase, StoredRow } from './checked-database.ts'
-import { type EncodedWriteBatch, type LongKeyMarkerRow, SUB_DATABASE_NAMES } from './encoded-write-batch.ts'
+import type { RowRunBuilder } from '../../protocol/rows/row-run.ts'
+import type { CheckedDatabase, RowsToCopy, StoredRow } from './checked-database.ts'
+import type { EncodedWriteBatch, LongKeyMarkerRow } from './encoded-write-batch.ts'
 import { PAGE_BYTES } from './file-options.ts'
 import {
   branchOfSegment,
@@ -8,7 +9,6 @@ import {
   longKeyMarkerRowKey,
   type PhysicalKey,
 } from './physical-keys.ts'
-import { checksumOfKey } from './row-checksums.ts'
 
 type TableName = 'items' | 'expiries'
 
@@ -78,6 +78,11 @@ export class OrderedTable {
     return this.#rows({ keyPrefix: '', branch: '' }, start, source)
   }
 
+  /** Copies rows with short keys, as `CheckedDatabase.copyRows` describes. */
+  copyRows(run: RowRunBuilder, range: RowsToCopy): void {
+    this.#database.copyRows(run, range)
+  }
+
   *#rows({ keyPrefix, branch }: Level, start: string, source: RowSource): Generator<StoredRow, void> {
     const first = branch + (isLongKey(start) ? longKeyMarkerRowKey(start) : start)
     for (const { key: rowKey, value } of source(branch === '' ? this.#database : this.#tails, first)) {
@@ -92,12 +97,6 @@ export class OrderedTable {
       const below = { keyPrefix: keyPrefix + segment, branch: branchOfSegment(branch || this.#name, segment) }
       yield* this.#rows(below, start.startsWith(segment) ? start.slice(KEY_SEGMENT_BYTES) : '', source)
     }
-  }
-
-  /** Returns the checksum of the key under which LMDB has this key's row. */
-  static checksumOfKey(name: TableName, key: string): number {
-    const [database, rowKey] = isLongKey(key) ? (['tails', pathOf(name, key).rowKey] as const) : [name, key]
-    return checksumOfKey(SUB_DATABASE_NAMES.indexOf(database), rowKey)
   }
 
   /**

@@ -1,8 +1,9 @@
 import type { ClientSessionRecord, ExpiryIndexEntry, StoreMeta } from '../../chain/store/clean-store.ts'
 import { ExpiryIndex } from '../../chain/store/expiry-index.ts'
 import { OrderedKeys } from '../../chain/store/ordered-keys.ts'
-import type { WriteInPlace } from '../../protocol/codec/entry-batch.ts'
+import { inPlace, type WriteInPlace } from '../../protocol/codec/entry-batch.ts'
 import { type Key, type Millis, NEVER_EXPIRES, NO_SEQ, type Seq, type SessionId } from '../../protocol/ids.ts'
+import type { RowRun } from '../../protocol/rows/row-run.ts'
 
 /**
  * The newest version of a key that has not been written to LMDB yet. Later writes change this object in
@@ -80,6 +81,13 @@ const GARBAGE_BYTES = 2 * 1024 * 1024
  */
 export class Overlay {
   readonly items = new Map<Key, UnflushedItem>()
+  /**
+   * Runs of new items, in the order of their keys. Each begins after all keys that the store had when it was
+   * added. So the writer appends them, and anything in `items` is newer.
+   */
+  readonly runs: RowRun[] = []
+  /** The number of items in `runs`. */
+  appendedCount = 0
   /** Sessions that changed. */
   readonly sessions = new Set<SessionId>()
   /** Whether some item's `replacedExpiresAtWallMs` is null. */
@@ -88,6 +96,12 @@ export class Overlay {
   hasCopiedKeys = false
   readonly #keys = new OrderedKeys()
   readonly #expiries = new ExpiryIndex()
+  /** The last key of each run. */
+  #runEnds: Key[] = []
+  /** The greatest key in `items` and `runs`, or null if there is none. */
+  #greatestKey: Key | null = null
+  /** The items of the runs, as far as a scan has needed them. */
+  #decodedRuns: { readonly overlay: Overlay; runCount: number } | null = null
   #bytes = 0
   /** The size of the buffers, mostly those of an `EntryBatch`, that the items may point into. */
   #bufferBytes = 0
@@ -109,9 +123,57 @@ export class Overlay {
     return this.#bytes
   }
 
+  /** Returns the overlay's newest version of a key, or undefined if it has none. */
+  get(key: Key): UnflushedItem | undefined {
+    // A restore writes its keys in order. This comparison spares it a search of each sealed overlay.
+    return this.reaches(key) ? (this.items.get(key) ?? this.getAppended(key)) : undefined
+  }
+
+  /** Looks up a key only in `runs`. */
+  getAppended(key: Key): UnflushedItem | undefined {
+    const run = this.runs.length === 0 ? undefined : this.runs[this.#runEnds.findIndex((end) => key <= end)]
+    const index = run?.indexOf(key) ?? -1
+    if (run === undefined || index === -1) return undefined
+    const found = run.itemAt(index)
+    const item = new UnflushedItem(NEVER_EXPIRES)
+    item.set(inPlace(found), found.version)
+    return item
+  }
+
+  /** Whether the overlay has an item or a deletion of `start`, or of a greater key. */
+  reaches(start: Key): boolean {
+    return this.#greatestKey !== null && this.#greatestKey >= start
+  }
+
+  /** Adds a run that is not empty to `runs`. */
+  append(run: RowRun): void {
+    this.runs.push(run)
+    this.#greatestKey = run.keyAt(run.count - 1)
+    this.#runEnds.push(this.#greatestKey)
+    this.appendedCount += run.count
+    this.#bytes += run.bytes.length
+    this.#hasChanges = true
+  }
+
+  /**
+   * Returns this overlay, and then an older one that has the rows of `runs` as its `items`. Reads of ranges
+   * need that. They are rare while runs arrive, so the rows are decoded only on demand.
+   */
+  withRunsDecoded(): Overlay[] {
+    this.#decodedRuns ??= { overlay: new Overlay(), runCount: 0 }
+    const { overlay, runCount } = this.#decodedRuns
+    for (const run of this.runs.slice(runCount))
+      for (const item of run)
+        overlay.change(overlay.add(item.key, NEVER_EXPIRES), inPlace(item), item.version)
+    this.#decodedRuns.runCount = this.runs.length
+    overlay.#cleared = this.#cleared
+    return [this, overlay]
+  }
+
   /** Adds an item without a value. The caller then sets it with `change`. */
   add(key: Key, replacedExpiresAtWallMs: Millis | null): UnflushedItem {
     const item = new UnflushedItem(replacedExpiresAtWallMs)
+    if (!this.reaches(key)) this.#greatestKey = key
     this.#keys.add(key)
     this.items.set(key, item)
     if (replacedExpiresAtWallMs === null) this.replacesDamagedRow = true
@@ -153,6 +215,9 @@ export class Overlay {
 
   clear(): void {
     this.items.clear()
+    this.runs.length = this.appendedCount = 0
+    this.#runEnds = []
+    this.#decodedRuns = this.#greatestKey = null
     this.sessions.clear()
     this.#keys.clear()
     this.#expiries.clear()

@@ -16,9 +16,9 @@
  */
 import { createHash } from 'node:crypto'
 import { latin1 } from '../../protocol/codec/field-reader.ts'
+import { FIRST_KEY_BYTE } from '../../protocol/rows/row-layout.ts'
 
 export const KEY_SEGMENT_BYTES = 1940
-export const FIRST_KEY_BYTE = 1
 
 /**
  * A byte string that LMDB accepts as a key once {@link PHYSICAL_KEY_ENCODER} has put the first byte before

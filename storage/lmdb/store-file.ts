@@ -2,6 +2,7 @@ import { setImmediate as nextIteration } from 'node:timers/promises'
 import { type ClientSessionRecord, DamagedRowError } from '../../chain/store/clean-store.ts'
 import { EXPIRY_INDEX_START } from '../../chain/store/expiry-index.ts'
 import { asMillis, type Key, type Millis, NEVER_EXPIRES, type SessionId } from '../../protocol/ids.ts'
+import type { RowRun } from '../../protocol/rows/row-run.ts'
 import { asError } from '../../runtime/as-error.ts'
 import type { CompactableFile, CompactionProgress, StoreFileUsage } from '../durable-store.ts'
 import { closeReplacedFile, compactFile, deleteUnfinishedCompactionCopy } from './compaction.ts'
@@ -19,7 +20,7 @@ import { replaceFileIfOrdered } from './file-replacement.ts'
 import { deleteSnapshotFiles, FileSnapshot } from './file-snapshot.ts'
 import type { LastKey } from './last-keys.ts'
 import type { SealedOverlay, UnflushedItem } from './overlay.ts'
-import { encodeOrderedNumber } from './physical-keys.ts'
+import { encodeOrderedNumber, KEY_SEGMENT_BYTES } from './physical-keys.ts'
 import { FileReadAhead } from './read-ahead.ts'
 import { encodeClientSessionRecord } from './session-codec.ts'
 import { putMeta, type StoredMeta, StoreReader } from './store-reader.ts'
@@ -160,7 +161,7 @@ export class StoreFile implements CompactableFile {
       const keptExpiryRows = clears ? 0 : (meta?.expiryCount ?? 0)
       meta = { ...batch.meta, expiryCount: keptExpiryRows + addedExpiryRows }
       putMeta(meta, writes)
-      return { type: 'write', file: buildLmdbOpenOptions(this.#path), clears, chunks: writes.end() }
+      return { type: 'write', file: buildLmdbOpenOptions(this.#path), clears, ...writes.end() }
     })
     padToLastPage(this.#path)
     // A snapshot that has run out of room gives its space back at once, even if its reader is slow.
@@ -296,7 +297,7 @@ export class StoreFile implements CompactableFile {
 }
 
 /**
- * Encodes the items and sessions of a batch.
+ * Encodes the runs, items and sessions of a batch.
  *
  * @param lostExpiries - the expiry times of the damaged rows that the batch replaces.
  * @returns by how many rows the expiry index grows.
@@ -310,6 +311,11 @@ async function encodeBatch(
   let keys = 0
   let bytes = 0
   let addedExpiryRows = 0
+  for (const run of overlay.runs) {
+    addedExpiryRows += encodeRun(run, writes)
+    onWork?.(run.count)
+    if (!isUrgent()) await nextIteration()
+  }
   for (const [key, item] of overlay.items) {
     addedExpiryRows += encodeItem(
       key,
@@ -330,6 +336,21 @@ async function encodeBatch(
     if (record === null) writes.remove('sessions', encodeOrderedNumber(session))
     else writes.put('sessions', encodeOrderedNumber(session), encodeClientSessionRecord(record))
   }
+  return addedExpiryRows
+}
+
+/** Encodes a run of new items, and returns by how many rows the expiry index grows. */
+function encodeRun(run: RowRun, writes: EncodedWriteBatch): number {
+  let addedExpiryRows = 0
+  const hasLongKey = (index: number) => run.rowOffset(index) - run.keyOffset(index) > KEY_SEGMENT_BYTES
+  for (let i = 0; i < run.count; i++) {
+    // A long key has several rows in the file, with other checksums.
+    if (hasLongKey(i)) LmdbItemTable.put(run.keyAt(i), run.itemAt(i), writes)
+    if (run.expiryAt(i) === NEVER_EXPIRES) continue
+    LmdbExpiryIndex.put(run.keyAt(i), run.expiryAt(i), writes)
+    addedExpiryRows++
+  }
+  writes.append(run.filter((index) => !hasLongKey(index)))
   return addedExpiryRows
 }
 

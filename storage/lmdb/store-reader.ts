@@ -10,6 +10,7 @@ import {
   type Schema,
   seqSchema,
 } from '../../protocol/json.ts'
+import { PAYLOAD_OFFSET } from '../../protocol/rows/row-layout.ts'
 import { countedRowsSchema, scrubProgressSchema } from '../../protocol/scrub.ts'
 import { asError } from '../../runtime/as-error.ts'
 import { FormatError } from '../files/format-error.ts'
@@ -20,7 +21,7 @@ import { type LastKey, LastKeys } from './last-keys.ts'
 import { OrderedTable } from './ordered-table.ts'
 import type { StoreMetaAfterOverlay } from './overlay.ts'
 import { decodeOrderedNumber, encodeOrderedNumber, PHYSICAL_KEY_ENCODER } from './physical-keys.ts'
-import { hasSoundPayload, PAYLOAD_OFFSET } from './row-checksums.ts'
+import { hasSoundPayload } from './row-checksums.ts'
 import { decodeClientSessionRecord } from './session-codec.ts'
 import { LmdbExpiryIndex, LmdbItemTable } from './stored-items.ts'
 

@@ -1,42 +1,36 @@
-import { crc32 } from 'node:zlib'
-import type {
-  ExpiryIndexEntry,
-  ItemReadMode,
-  RowChecksum,
-  StoredItem,
-} from '../../chain/store/clean-store.ts'
+import type { ExpiryIndexEntry, ItemReadMode, StoredItem } from '../../chain/store/clean-store.ts'
 import { KEYS_ONLY_EMPTY_VALUE } from '../../chain/store/memory-store.ts'
 import { mayBeCollectionRoot } from '../../protocol/collections.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
 import { asKey, asMillis, asSeq, type Key, type Millis, type Seq } from '../../protocol/ids.ts'
+import {
+  EXPIRY_OFFSET,
+  PAYLOAD_OFFSET,
+  VALUE_OFFSET,
+  VERSION_OFFSET,
+} from '../../protocol/rows/row-layout.ts'
+import type { RowRunBuilder } from '../../protocol/rows/row-run.ts'
 import { SlabAllocator } from '../../protocol/slab.ts'
-import { checkPayload, type StoredRow } from './checked-database.ts'
+import { checkPayload, type RowsToCopy, type StoredRow } from './checked-database.ts'
 import type { EncodedWriteBatch } from './encoded-write-batch.ts'
 import { OrderedTable, type RowSource } from './ordered-table.ts'
-import { decodeOrderedNumber, encodeOrderedNumber, ORDERED_NUMBER_BYTES } from './physical-keys.ts'
-import {
-  hasSoundPayload,
-  isLargeRow,
-  PAYLOAD_OFFSET,
-  type ROW_LAYOUT,
-  storedRowChecksum,
-  viewOfRow,
-} from './row-checksums.ts'
+import { decodeOrderedNumber, encodeOrderedNumber, isLongKey, ORDERED_NUMBER_BYTES } from './physical-keys.ts'
+import { hasSoundPayload, isLargeRow, viewOfRow } from './row-checksums.ts'
 
-/**
- * An item's *header* is its version and its expiry time. It precedes the value in a row. The type makes sure
- * that the key checksum of a large row covers exactly the header.
- */
-const ITEM_HEADER_BYTES: typeof ROW_LAYOUT.itemHeaderBytes = 16
-const EXPIRY_OFFSET = 8
-const VALUE_OFFSET = PAYLOAD_OFFSET + ITEM_HEADER_BYTES
+/** The items in a store's file, as they are now or as a snapshot sees them. */
+export interface ItemRows {
+  /** Yields all rows in byte order, beginning at the key `start`. `decodeItemRow` decodes a row. */
+  from(start: Key): Generator<StoredRow, void>
+  /** Copies some of the rows that `from` would yield next (`CheckedDatabase.copyRows`). */
+  copyRows(run: RowRunBuilder, range: RowsToCopy): void
+}
 
 /**
  * The clean versions in LMDB. Reads are synchronous, and copy the value, because the next read reuses LMDB's
  * memory. Writes are only encoded here, and are applied with their transaction. Every read throws a
  * `DamagedRowError` rather than return or skip a damaged row.
  */
-export class LmdbItemTable {
+export class LmdbItemTable implements ItemRows {
   readonly #table: OrderedTable
 
   constructor(table: OrderedTable) {
@@ -74,16 +68,24 @@ export class LmdbItemTable {
     return this.#table.hasRow(key)
   }
 
-  /** Yields all rows in byte order, beginning at the key `start`. `decodeItemRow` decodes a row. */
   from(start: Key, source?: RowSource): Generator<StoredRow, void> {
     return this.#table.from(start, source)
   }
 
+  copyRows(run: RowRunBuilder, range: RowsToCopy): void {
+    this.#table.copyRows(run, range)
+  }
+
   static put(key: Key, item: VersionedValue, writes: EncodedWriteBatch): void {
-    const bytes = OrderedTable.reserve('items', key, ITEM_HEADER_BYTES + item.value.length, writes)
-    bytes.writeDoubleLE(item.version, 0)
-    bytes.writeDoubleLE(item.expiresAtWallMs, EXPIRY_OFFSET)
-    bytes.set(item.value, ITEM_HEADER_BYTES)
+    const payload = OrderedTable.reserve(
+      'items',
+      key,
+      VALUE_OFFSET - PAYLOAD_OFFSET + item.value.length,
+      writes,
+    )
+    payload.writeDoubleLE(item.version, VERSION_OFFSET - PAYLOAD_OFFSET)
+    payload.writeDoubleLE(item.expiresAtWallMs, EXPIRY_OFFSET - PAYLOAD_OFFSET)
+    payload.set(item.value, VALUE_OFFSET - PAYLOAD_OFFSET)
   }
 
   static remove(key: Key, writes: EncodedWriteBatch): void {
@@ -138,32 +140,16 @@ export function decodeItemRow({ key, value }: StoredRow, keysOnly: boolean): Sto
   }
 }
 
-/**
- * Returns the checksum that is stored in a row. For a damaged small row it returns the inverted checksum, so
- * that the row differs from a sound copy and is replaced.
- */
-export function checksumOfRow({ key, value }: StoredRow): RowChecksum {
-  const stored = storedRowChecksum(value)
-  const checksum = isLargeRow(value) || hasSoundPayload(value) ? stored : ~stored
-  return { key: asKey(key), version: versionIn(value), checksum }
+/** Checks a row, and adds it to a run. In a run without values, a damaged value is no error. */
+export function addItemRow(run: RowRunBuilder, { key, value }: StoredRow): void {
+  if (!run.withoutValues) checkPayload('items', value, asKey(key))
+  run.addRow(asKey(key), viewOfRow(value), value.length)
+  if (isLongKey(key)) run.convertChecksums(value.length)
+  if (run.withoutValues && !isLargeRow(value) && !hasSoundPayload(value)) run.markDamaged()
 }
 
-/** Returns the checksum that an item's row will have in the file. */
-export function checksumOfItem(
-  key: Key,
-  value: Uint8Array,
-  { version, expiresAtWallMs }: Omit<VersionedValue, 'value'>,
-): RowChecksum {
-  const header = Buffer.allocUnsafe(ITEM_HEADER_BYTES)
-  header.writeDoubleLE(version, 0)
-  header.writeDoubleLE(expiresAtWallMs, EXPIRY_OFFSET)
-  const headerChecksum = crc32(header, OrderedTable.checksumOfKey('items', key) >>> 0)
-  return { key, version, checksum: (value.length === 0 ? headerChecksum : crc32(value, headerChecksum)) | 0 }
-}
-
-const versionIn = (bytes: Buffer) => asSeq(viewOfRow(bytes).getFloat64(PAYLOAD_OFFSET, true))
-const expiryIn = (bytes: Buffer) =>
-  asMillis(viewOfRow(bytes).getFloat64(PAYLOAD_OFFSET + EXPIRY_OFFSET, true))
+const versionIn = (bytes: Buffer) => asSeq(viewOfRow(bytes).getFloat64(VERSION_OFFSET, true))
+const expiryIn = (bytes: Buffer) => asMillis(viewOfRow(bytes).getFloat64(EXPIRY_OFFSET, true))
 const valueIn = (bytes: Buffer) => copyOf(bytes, VALUE_OFFSET)
 
 const LOOP_COPY_BYTES_MAX = 256

@@ -1,6 +1,7 @@
 /** The messages between the main thread (`writer-thread.ts`) and the writer thread (`writer-thread-main.ts`). */
 import type { StatsFs } from 'node:fs'
 import type { RootDatabaseOptionsWithPath } from 'lmdb'
+import type { EncodedWrites } from './encoded-write-batch.ts'
 import type { CopyProgress } from './file-copy.ts'
 import type { OldRowsOptions } from './old-rows.ts'
 
@@ -8,14 +9,12 @@ import type { OldRowsOptions } from './old-rows.ts'
 export type FileOptions = RootDatabaseOptionsWithPath & { readonly path: string }
 
 export type Job =
-  | {
+  | (EncodedWrites & {
       readonly type: 'write'
       readonly file: FileOptions
       /** Whether the transaction begins by emptying all databases. */
       readonly clears: boolean
-      /** The chunks of an `EncodedWriteBatch`. */
-      readonly chunks: readonly Uint8Array<ArrayBuffer>[]
-    }
+    })
   | { readonly type: 'close'; readonly file: FileOptions }
   /** Begins a compaction: an `IncrementalFileCopy` of `file` into `target`. */
   | {
@@ -56,4 +55,4 @@ export interface WriterThreadOptions {
 
 /** Returns the buffers of a job that move between the threads without a copy. */
 export const transferredBuffers = (job: Job): ArrayBuffer[] =>
-  job.type === 'write' ? job.chunks.map(({ buffer }) => buffer) : []
+  job.type === 'write' ? [...job.runs, ...job.chunks].map(({ buffer }) => buffer) : []

@@ -5,6 +5,8 @@ import { type MessagePort, parentPort, workerData } from 'node:worker_threads'
 import { open } from 'lmdb'
 import { DamagedRowError } from '../../chain/store/clean-store.ts'
 import { unreachable } from '../../protocol/invariants.ts'
+import { ITEMS_DATABASE, PAYLOAD_OFFSET } from '../../protocol/rows/row-layout.ts'
+import { RowRun } from '../../protocol/rows/row-run.ts'
 import { asError } from '../../runtime/as-error.ts'
 import {
   MARKER_FLAG,
@@ -23,7 +25,7 @@ import {
 import { isDamageErrorCode } from './file-options.ts'
 import { createKeyWriter } from './last-keys.ts'
 import { createOldRowsWriter, type OldRowsWriter } from './old-rows.ts'
-import { PAYLOAD_OFFSET, sealRow } from './row-checksums.ts'
+import { sealRow } from './row-checksums.ts'
 import {
   type FileOptions,
   type Job,
@@ -34,6 +36,7 @@ import {
 
 /** This increment of the nice value still leaves the thread a quarter of a busy CPU. */
 const NICE = { increment: 5, max: 19 }
+const APPEND = { append: true }
 
 const port = parentPort as MessagePort
 const { busy }: WriterThreadOptions = workerData
@@ -127,6 +130,7 @@ function writeBatch(
   const changes: RowChange[] | undefined = copies.has(path) ? [] : undefined
   root.transactionSync(() => {
     if (job.clears) for (const database of databases) database.clearSync()
+    for (const run of job.runs) appendRun(databases, new RowRun(run), beforeChange, changes)
     writeChunks(databases, job.chunks, beforeChange, changes)
     for (const snapshot of openSnapshots) snapshot.commit()
   })
@@ -170,6 +174,26 @@ function writeChunks(
       else database.putSync(key, value)
       changes?.push({ database: index, key, value })
     }
+  }
+}
+
+/** Appends items with the checksums that they have. The other parameters are those of `writeChunks`. */
+function appendRun(
+  databases: readonly RawLmdbDatabase[],
+  run: RowRun,
+  beforeChange: (database: number, key: Buffer) => void,
+  changes?: RowChange[],
+): void {
+  const items = databases[ITEMS_DATABASE] as RawLmdbDatabase
+  const bytes = Buffer.from(run.bytes.buffer)
+  for (let i = 0; i < run.count; i++) {
+    const key = bytes.subarray(run.keyOffset(i) - 1, run.rowOffset(i)) // with its constant first byte
+    const value = bytes.subarray(run.rowOffset(i), run.endOffset(i))
+    beforeChange(ITEMS_DATABASE, key)
+    // The library's types say that `putSync` returns nothing.
+    const isAppended: unknown = items.putSync(key, value, APPEND)
+    if (isAppended === false) throw new DamagedRowError('the rows of the table "items" are out of order')
+    changes?.push({ database: ITEMS_DATABASE, key, value })
   }
 }
 

@@ -3,6 +3,7 @@
  * the replica has not asked for, or are meant for another role, so they have no effect. The scenarios in
  * test/chain/scenarios show the whole exchanges. `describeEffect` explains the notation of the tables.
  */
+
 import { inspect } from 'node:util'
 import { describe, expect, test } from 'vitest'
 import type { ReplicaEvent } from '../../chain/events.ts'
@@ -22,6 +23,7 @@ import {
   asSessionId,
   type ServerId,
 } from '../../protocol/ids.ts'
+import { NO_ROWS } from '../../protocol/rows/row-run.ts'
 import { type ChainServer, ChainWorld, type Effect } from '../support/chain-world.ts'
 import { announceConfig, deliverMessages, publishChange, settle } from './settle-world.ts'
 
@@ -265,7 +267,8 @@ function eventOf(type: EventType, { world, server }: ServerInWorld): ReplicaEven
     case 'snapshot-page': {
       const page = {
         page: 0,
-        items: [],
+        rows: NO_ROWS,
+        endsKeys: false,
         sessions: [],
         done: true,
         upTo: log.commit.seq,

@@ -7,6 +7,7 @@
  * ends or finds damage, and calls `meanwhile` before each delivery of messages. `chain.damaged` maps each
  * member that was found damaged to the reason. `chain.progress` is the head's record of the scrub.
  */
+
 import { describe, expect, test } from 'vitest'
 import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
 import { ROW_OVERHEAD_BYTES } from '../../chain/extensions/scrub/pace.ts'
@@ -14,9 +15,10 @@ import { newScrubState } from '../../chain/extensions/scrub/scrub-state.ts'
 import { planScrubSteps, scrubOwnRows } from '../../chain/extensions/scrub/steps.ts'
 import type { ScanOptions } from '../../chain/store/clean-store.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
-import { RowDigest } from '../../chain/store/row-digest.ts'
+import { digestOfRows, digestOfRun, RowDigest } from '../../chain/store/row-digest.ts'
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import { asEpoch, asKey, asMillis, asSeq, asServerId, asSessionId } from '../../protocol/ids.ts'
+import { RowRun, viewOf } from '../../protocol/rows/row-run.ts'
 import { primaryBackup } from '../workbench/protocols/primary-backup/stories.ts'
 import { DIFFERING_KEY_STORIES } from './differing-key-stories.ts'
 import { FAR_WALL_MS, KEYS, keyAt, ScrubbedChain } from './scrubbed-chain.ts'
@@ -105,9 +107,18 @@ test('the row digest is the same as in the last release, so that members of both
   const digest = new RowDigest()
   digest.addNumber(7)
   digest.addText('key')
-  digest.addBytes(Uint8Array.from({ length: 12 }, (_, i) => 250 - i).subarray(1))
+  digest.addBytes(viewOf(Uint8Array.from({ length: 12 }, (_, i) => 250 - i)), 1, 12)
   // This value was recorded with the last release.
   expect(digest.value).toBe(3425991720941111)
+
+  const items = ['', 'k', 'ke', 'key\xff'].map((key, i) => ({
+    key: asKey(key),
+    value: Uint8Array.from({ length: 3 * i }, (_, at) => 200 + at),
+    version: asSeq(2 ** 40 + i),
+    expiresAtWallMs: asMillis(i),
+  }))
+  const rows = items.map((item) => ({ ...item, number: 0, content: item.value }))
+  expect(digestOfRun(RowRun.of(items))).toBe(digestOfRows(rows))
 })
 
 test('a member whose client session differs from the majority’s is found', () => {

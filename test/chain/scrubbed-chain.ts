@@ -19,7 +19,7 @@ export class ScrubbedChain {
   requestCount = 0
 
   constructor(members: number, options: Partial<WorldOptions> = {}, limits: Partial<ChainLimits> = {}) {
-    const all = { scrubRowsMax: 8, ...limits }
+    const all = { scrubRowsMax: 8, scrubItemsMax: 8, ...limits }
     this.world = new ChainWorld({ seed: 1, servers: members, members, limits: all, ...options })
     this.world.onEffect = ({ id }, effect) => {
       if (effect.type === 'damage' && !this.damaged.has(id)) this.damaged.set(id, effect.reason)

@@ -65,7 +65,7 @@ function bytesOf(messages: readonly ChainMessage[]): number {
   let bytes = 0
   for (const message of messages) {
     if (message.type === 'append') for (const entry of message.entries) bytes += entryBytes(entry)
-    if (message.type === 'snapshot-page') for (const item of message.items) bytes += item.value.length
+    if (message.type === 'snapshot-page') for (const item of message.rows) bytes += item.value.length
   }
   return bytes
 }
@@ -169,7 +169,7 @@ test('entries and snapshot pages together stay below half the queue limit, and a
     for (const message of messages) {
       if (message.type === 'append') received += message.entries.length
       if (message.type !== 'snapshot-page') continue
-      for (const { key } of message.items) keys.add(key)
+      for (const { key } of message.rows) keys.add(key)
       step(replica, pageAck(message.page), out)
     }
     step(replica, entriesAck(received), out)

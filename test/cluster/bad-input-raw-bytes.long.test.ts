@@ -13,6 +13,7 @@ import { PAYLOAD_KIND } from '../../protocol/codec/payloads.ts'
 import { encodePeerBatch, type PeerMessageWithChainId } from '../../protocol/codec/peer-codec.ts'
 import { encodeFrame, FrameSplitter } from '../../protocol/frame.ts'
 import { asChainId, asEpoch, asIncarnation, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
+import { NO_ROWS } from '../../protocol/rows/row-run.ts'
 import type { LocalCluster } from '../../server/node/local/local-cluster.ts'
 import { memberAt, membersOf, until } from '../support/cluster.ts'
 import { rawPayload } from '../support/raw-payload.ts'
@@ -226,7 +227,8 @@ function forgedReplicaMessages(currentEpoch: number): PeerMessageWithChainId[] {
         epoch,
         attempt: LARGE,
         page: 0,
-        items: [],
+        rows: NO_ROWS,
+        endsKeys: true,
         sessions: [],
         done: true,
         upTo: asSeq(HUGE),

@@ -1,4 +1,5 @@
 /** Every store of committed data must pass these tests: examples first, then random steps against a model. */
+
 import fs from 'node:fs'
 import os from 'node:os'
 import { join } from 'node:path'
@@ -13,6 +14,7 @@ import { EntryBatch } from '../../protocol/codec/entry-batch.ts'
 import { collectionPartKeyPrefix } from '../../protocol/collections.ts'
 import type { Entry, EntryOriginRequest } from '../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asSeq, asSessionId, asSessionRequestNumber } from '../../protocol/ids.ts'
+import { RowRun } from '../../protocol/rows/row-run.ts'
 import { DeferredStore } from '../../storage/deferred-store.ts'
 import type { DurableStore } from '../../storage/durable-store.ts'
 import { DATA_FILE, PAGE_BYTES } from '../../storage/lmdb/file-options.ts'
@@ -357,7 +359,10 @@ describe.each([
     const items = KEYS.map((key, i) =>
       item(key, values[i % values.length] ?? '', { version: i + 1, expiresAtWallMs: i % 2 }),
     )
-    const checksums = (store: CleanStore) => store.checksums({ after: null, limit: 100 })
+    const checksums = (store: CleanStore) => {
+      const run = store.readRun({ prefix: asKey(''), after: null, limit: 100, keysOnly: true })
+      return [...run].map((row, i) => ({ ...row, checksum: run.checksumAt(i) }))
+    }
     for (const one of items) subject.store.putSnapshotItem(one)
     const before = checksums(subject.store)
     expect(before.map((row) => row.key)).toEqual(KEYS.toSorted())
@@ -584,7 +589,7 @@ function contentOf(store: CleanStore): unknown {
 }
 
 const arbitraryKey = () => fc.constantFrom(...KEYS)
-const arbitraryValue = () => fc.constantFrom('', 'x', 'some value', 'y'.repeat(3000))
+const arbitraryValue = () => fc.constantFrom('', 'x', 'some value', 'y'.repeat(3000), 'z'.repeat(5000))
 const arbitraryExpiry = () => fc.constantFrom(0, 0, 10, 20, 30)
 const arbitraryWrite = () =>
   fc.oneof(
@@ -596,6 +601,11 @@ const arbitraryWrite = () =>
     },
     { weight: 1, arbitrary: arbitraryKey().map(del) },
   )
+
+const arbitraryItem = () =>
+  fc
+    .tuple(arbitraryKey(), arbitraryValue(), fc.integer({ min: 1, max: 40 }), arbitraryExpiry())
+    .map(([key, value, version, expiresAtWallMs]) => item(key, value, { version, expiresAtWallMs }))
 
 type Step = ReturnType<typeof arbitraryStep> extends fc.Arbitrary<infer Value> ? Value : never
 function arbitraryStep() {
@@ -627,9 +637,16 @@ function arbitraryStep() {
       weight: 3,
       arbitrary: fc.record({
         type: fc.constant('item' as const),
-        item: fc
-          .tuple(arbitraryKey(), arbitraryValue(), fc.integer({ min: 1, max: 40 }), arbitraryExpiry())
-          .map(([key, value, version, expiresAtWallMs]) => item(key, value, { version, expiresAtWallMs })),
+        item: arbitraryItem(),
+      }),
+    },
+    {
+      weight: 6,
+      arbitrary: fc.record({
+        type: fc.constant('run' as const),
+        items: fc.uniqueArray(arbitraryItem(), { selector: ({ key }) => key, maxLength: 5 }),
+        // Whether the run has only keys after those of the store, which the LMDB store appends.
+        isAtEnd: fc.boolean(),
       }),
     },
     {
@@ -660,12 +677,16 @@ async function applyAndCompare(subject: Subject, model: StoreModel, next: Step):
 }
 
 /** Applies steps to a store or to the model, and returns it. Disturbances change no data, and are skipped. */
-function applySteps<Store extends Omit<CleanStore, 'checksums'>>(
-  store: Store,
-  steps: readonly Step[],
-): Store {
+function applySteps<Store extends Omit<CleanStore, 'readRun'>>(store: Store, steps: readonly Step[]): Store {
   for (const next of steps) {
     if (next.type === 'item') store.putSnapshotItem(next.item)
+    if (next.type === 'run') {
+      const last = next.isAtEnd
+        ? store.scan({ prefix: asKey(''), after: null, limit: NO_LIMIT }).at(-1)
+        : undefined
+      const items = next.items.filter(({ key }) => last === undefined || key > last.key)
+      store.putSnapshotRun(RowRun.of(items.sort((a, b) => (a.key < b.key ? -1 : 1))))
+    }
     if (next.type === 'clear') store.clear()
     if (next.type === 'delete-item') store.deleteSnapshotItem(asKey(next.key))
     if (next.type === 'delete-sessions') store.deleteSessions()
@@ -704,6 +725,10 @@ function expectSameAsModel(store: CleanStore, model: StoreModel): void {
   for (const after of KEYS) {
     const page = { prefix: asKey(after.slice(0, 1)), after: asKey(after), limit: 3 }
     expect(store.scan(page)).toEqual(model.scan(page))
+    for (const keysOnly of [false, true]) {
+      const expected = RowRun.of(model.scan(page), { withoutValues: keysOnly })
+      expect(Buffer.compare(store.readRun({ ...page, keysOnly }).bytes, expected.bytes)).toBe(0)
+    }
   }
   for (const { at, limit } of [
     { at: 10, limit: 100 },

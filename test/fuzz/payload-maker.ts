@@ -21,6 +21,7 @@ import {
   type LogPosition,
 } from '../../protocol/ids.ts'
 import type { PeerMessage } from '../../protocol/peer-messages.ts'
+import { RowRun } from '../../protocol/rows/row-run.ts'
 import type { Rng } from '../../workbench/sim/kernel/rng.ts'
 import { changedOnce, randomBytes } from './mutations.ts'
 
@@ -377,7 +378,16 @@ export class PayloadMaker {
           { key: this.#key(), value: this.#value(), version: last, expiresAtWallMs: asMillis(0) },
         ]
         const end = { done: rng.chance(0.5), upTo: last, rowCount: 1, sessionCount: 0 }
-        return { type, epoch, attempt, page, items, sessions: [], ...end }
+        return {
+          type,
+          epoch,
+          attempt,
+          page,
+          rows: RowRun.of(items),
+          endsKeys: rng.chance(0.5),
+          sessions: [],
+          ...end,
+        }
       }
       case 'config': {
         const member = { server: asServerId('stranger'), incarnation, serving: true, leaving: false }

@@ -127,7 +127,7 @@ test('a snapshot keeps its state through two compactions', async () => {
     await store.flush()
     await store.file.compact(() => {})
   }
-  expect(summarize([...snapshot.items()].filter((item) => item !== null))).toEqual(expected)
+  expect(summarize([...snapshot.runs()].flatMap((run) => [...run]))).toEqual(expected)
   expect(contentOf(store)).toEqual(contentOf(model))
 })
 

@@ -37,8 +37,7 @@ const WRITES = Array.from({ length: 60 }, (_, i) => ({
 const asText = (item: { value: Uint8Array } | null) =>
   item && { ...item, value: Buffer.from(item.value).toString('latin1') }
 /** Reads all items from a snapshot, as a backup does. */
-const readBackup = (store: LmdbStore) =>
-  [...store.snapshot().items()].flatMap((item) => (item ? asText(item) : []))
+const readBackup = (store: LmdbStore) => [...store.snapshot().runs()].flatMap((run) => [...run].map(asText))
 const checkAllRows = (store: LmdbStore) => [...store.checkRows(null)]
 
 /** Every way to read a store. */
@@ -50,6 +49,7 @@ const READS: readonly ((store: LmdbStore) => unknown)[] = [
   ),
   (store) => store.scan({ prefix: asKey(''), after: null, limit: 100 }).map(asText),
   (store) => store.scan({ prefix: asKey('key 3'), after: null, limit: 100, keysOnly: true }).map(asText),
+  (store) => [...store.readRun({ prefix: asKey(''), after: null, limit: 100 })].map(asText),
   (store) => store.expired(asMillis(5000), 100),
   readBackup,
   (store) => [store.meta, store.rowCount, store.sessionsAfter(asSessionId(0), 100)],
@@ -221,6 +221,24 @@ function expectRightOrRefused(store: LmdbStore, label: string): void {
 }
 
 // A stored key is the byte 1 and then its text. So these offsets hit that byte, `k`, `e`, and the two digits.
+test.each(['items', 'tails'])(
+  'in a comparison, a damaged value in the table %s differs, and is no error',
+  async (table) => {
+    const readChecksums = async (path: string) => {
+      const store = openLmdbStore({ path })
+      const run = store.readRun({ prefix: asKey(''), after: null, limit: 100, keysOnly: true })
+      await store.close()
+      return Array.from({ length: run.count }, (_, index) => run.checksumAt(index))
+    }
+    const sound = await readChecksums(copyOfOriginal())
+    const path = copyOfOriginal()
+    // The bit is in the version, which only the row checksum of a small row covers.
+    await damage(path, { table, kind: 'flip-value', row: table === 'items' ? 0 : 1, bit: 8 * 8 })
+    const found = await readChecksums(path)
+    expect(found.filter((checksum, index) => checksum !== sound[index])).toHaveLength(1)
+  },
+)
+
 test.each([0, 1, 2, 5, 6])('a key with a flip in byte %i is refused, and not absent', async (offset) => {
   for (const key of ['key 11', 'key 31', 'key 45', 'key 59']) {
     const path = copyOfOriginal()

@@ -177,7 +177,7 @@ test('a snapshot fails before the disk is full, frees its space, and the store g
   // Overwriting all 2,000 keys makes the snapshot keep 10 MB of old values. It gives up while the disk still
   // has spare room for the store.
   await writeAll({ firstSeq: 2001 })
-  expect(() => [...snapshot.items()]).toThrow('the disk has no room for the old values')
+  expect(() => [...snapshot.runs()]).toThrow('the disk has no room for the old values')
   expect(store.failure).toBeNull()
   expect(readdirSync(path).sort(), 'the file of old values is gone').toEqual(['data.mdb', 'lock.mdb'])
   await store.close()

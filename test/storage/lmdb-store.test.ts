@@ -5,14 +5,16 @@ import os from 'node:os'
 import { join } from 'node:path'
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
+import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { EntryPacker } from '../../protocol/codec/entry-batch.ts'
 import { FieldReader } from '../../protocol/codec/field-reader.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import { asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
+import { RowRun } from '../../protocol/rows/row-run.ts'
 import { CheckedDatabase } from '../../storage/lmdb/checked-database.ts'
 import { type LmdbStore, type LmdbStoreOptions, openLmdbStore } from '../../storage/lmdb/lmdb-store.ts'
-import { PHYSICAL_KEY_ENCODER } from '../../storage/lmdb/physical-keys.ts'
+import { KEY_SEGMENT_BYTES, PHYSICAL_KEY_ENCODER } from '../../storage/lmdb/physical-keys.ts'
 import { builtEntry } from '../support/cluster.ts'
 
 let path: string
@@ -41,6 +43,109 @@ const entry = (seq: number, key: string, value: Uint8Array): Entry => ({
   origin: null,
   writes: [{ key: asKey(key), value, expiresAtWallMs: asMillis(0) }],
   sessions: null,
+})
+
+/** Returns the run with this number, of 100 keys that expire. */
+const numberedRun = (number: number) =>
+  RowRun.of(
+    Array.from({ length: 100 }, (_, i) => ({
+      key: asKey(`k${100_000 + 100 * number + i}`),
+      value: new Uint8Array(100).fill(i),
+      version: asSeq(1),
+      expiresAtWallMs: asMillis(5),
+    })),
+  )
+
+test('long runs have the items of a scan, also beside changes in memory and in a snapshot', async () => {
+  // The keys with these endings are long, or just not, or follow the end of a prefix.
+  const endings = [
+    '',
+    '\0',
+    '\xff',
+    '\xff\xff',
+    ...[-4, -3, 9].map((more) => 'l'.repeat(KEY_SEGMENT_BYTES + more)),
+  ]
+  const key = fc.tuple(fc.integer({ min: 100, max: 399 }), fc.constantFrom(...endings))
+  const changes = fc.array(fc.tuple(key, fc.constantFrom(null, 0, 50, 5000)), { maxLength: 12 })
+  const range = fc.record({
+    prefix: fc.constantFrom('', 'k2', 'k25').map(asKey),
+    after: fc.option(key.map(([number, ending]) => asKey(`k${number}${ending}`))),
+    limit: fc.constantFrom(64, 100, 1000),
+    bytesMax: fc.constantFrom(1500, Infinity),
+  })
+  const store = start()
+  const copies = vi.spyOn(CheckedDatabase.prototype, 'copyRows')
+  let seq = 0
+  const change = (some: typeof changes extends fc.Arbitrary<infer List> ? List : never) => {
+    for (const [[number, ending], bytes] of some) {
+      const { writes, ...header } = entry(++seq, `k${number}${ending}`, new Uint8Array(bytes ?? 0).fill(seq))
+      store.apply({
+        ...header,
+        writes: writes.map((one) => (bytes === null ? { ...one, value: null } : one)),
+      })
+    }
+  }
+  const expectRun = (run: RowRun, expected: RowRun) => {
+    if (Buffer.compare(run.bytes, expected.bytes) !== 0) expect([...run]).toEqual([...expected])
+    expect(Buffer.compare(run.bytes, expected.bytes)).toBe(0)
+  }
+  await fc.assert(
+    fc.asyncProperty(changes, changes, changes, fc.array(range), async (stored, inMemory, later, ranges) => {
+      store.clear()
+      change(Array.from({ length: 300 }, (_, i) => [[100 + i, ''], 50]))
+      change(stored)
+      await store.flush()
+      change(inMemory)
+      for (const options of ranges) {
+        expectRun(store.readRun(options), RowRun.of(store.scan(options)))
+        const all = { ...options, bytesMax: Infinity }
+        expectRun(
+          store.readRun({ ...all, keysOnly: true }),
+          RowRun.of(store.scan(all), { withoutValues: true }),
+        )
+      }
+      const before = RowRun.of(store.scan({ prefix: asKey(''), after: null, limit: Infinity }))
+      const snapshot = store.snapshot()
+      change(later)
+      await store.flush()
+      expectRun(RowRun.concat([...snapshot.runs()]), before)
+      snapshot.close()
+    }),
+    { numRuns: 40 },
+  )
+  expect(copies).toHaveBeenCalled()
+})
+
+test('runs after the last key are appended without a lookup of their keys, also after a restart', async () => {
+  const first = start()
+  first.putSnapshotRun(numberedRun(0))
+  await first.close()
+  const store = start()
+  const lookups = vi.spyOn(CheckedDatabase.prototype, 'get')
+  for (const number of [1, 2]) store.putSnapshotRun(numberedRun(number))
+  await store.flush()
+  expect(lookups).not.toHaveBeenCalled()
+  expect(store.keyCount).toBe(300)
+  expect(store.expired(asMillis(5), 1000)).toHaveLength(300)
+  expect(() => [...store.checkRows(null)]).not.toThrow()
+})
+
+test('appended runs reach the copy of a running compaction, and stay out of an open snapshot', async () => {
+  const store = start()
+  for (const number of [0, 1]) store.putSnapshotRun(numberedRun(number))
+  const snapshot = store.snapshot()
+  await store.flush()
+  let runCount = 2
+  await store.file.compact(() => {
+    if (runCount === 6) return
+    store.putSnapshotRun(numberedRun(runCount++))
+    void store.flush()
+  }, 4096)
+  await store.flush()
+  const expected = Array.from({ length: 6 }, (_, number) => [...numberedRun(number)]).flat()
+  expect([...snapshot.runs()].flatMap((run) => [...run])).toEqual(expected.slice(0, 200))
+  expect([...store.readRun({ prefix: asKey(''), after: null, limit: 1000 })]).toEqual(expected)
+  expect(() => [...store.checkRows(null)]).not.toThrow()
 })
 
 test('a value that was read from the file shares no buffer with the values of requests', async () => {
@@ -213,7 +318,7 @@ describe('reaching the disk', () => {
     expect(fs.readdirSync(join(path, 'store'))).not.toContain('data.mdb')
     const snapshot = store.snapshot()
     await store.flush()
-    expect([...snapshot.items()]).toHaveLength(1)
+    expect([...snapshot.runs()].flatMap((run) => [...run])).toHaveLength(1)
     expect(fs.readdirSync(join(path, 'store'))).toContain('data.mdb')
     expect(seen()).toEqual({ absentKey: null, scannedCount: 1, expired: [] })
   })

@@ -11,9 +11,10 @@ import type { EntryBatch } from '../../protocol/codec/entry-batch.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
 import { bytesOfWriteResult, type Entry } from '../../protocol/entry.ts'
 import { asSessionId, type Key, type Millis, NO_EPOCH, NO_SEQ, type SessionId } from '../../protocol/ids.ts'
+import type { RowRun } from '../../protocol/rows/row-run.ts'
 
 /** A slow, obvious model of the clean store: plain arrays that are searched and sorted for every query. */
-export class StoreModel implements Omit<CleanStore, 'checksums'> {
+export class StoreModel implements Omit<CleanStore, 'readRun'> {
   #items: StoredItem[] = []
   #sessions: ClientSessionRecord[] = []
   meta: StoreMeta = {
@@ -67,6 +68,10 @@ export class StoreModel implements Omit<CleanStore, 'checksums'> {
   putSnapshotItem(item: StoredItem): void {
     this.deleteSnapshotItem(item.key)
     this.#items.push(item)
+  }
+
+  putSnapshotRun(run: RowRun): void {
+    for (const item of run) this.putSnapshotItem(item)
   }
 
   deleteSnapshotItem(key: Key): void {

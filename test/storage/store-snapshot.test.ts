@@ -27,10 +27,10 @@ const entry = (seq: number, ...writes: Entry['writes'][number][]): Entry => ({
   sessions: null,
 })
 
-/** Lists the items as `key=value@version`. It skips the nulls, at which a snapshot lets its reader pause. */
+/** Lists the items as `key=value@version`. */
 const listItems = (snapshot: StoreSnapshot): string[] =>
-  [...snapshot.items()].flatMap((item) =>
-    item ? `${item.key}=${Buffer.from(item.value)}@${item.version}` : [],
+  [...snapshot.runs()].flatMap((run) =>
+    [...run].map((item) => `${item.key}=${Buffer.from(item.value)}@${item.version}`),
   )
 
 const LONG_KEY = 'l'.repeat(3000)
@@ -122,10 +122,11 @@ test('a snapshot pins no pages, and lets its reader pause among the keys that we
   for (let i = 0; i < 20; i++) await writeAll()
   expect(store.file.size.fileBytes).toBeLessThan(1.5 * fileBytes)
 
-  // The snapshot yields one null, a chance to pause, for each new key that it skips.
-  await writeAll({ suffix: '+' })
+  // The new keys that the snapshot skips make its runs shorter, so that its reader can pause among them.
+  const runCountBefore = [...snapshot.runs()].length
+  for (const suffix of ['+', '-']) await writeAll({ suffix })
   expect(listItems(snapshot)).toEqual(expected)
-  expect([...snapshot.items()].filter((item) => item === null)).toHaveLength(keys.length)
+  expect([...snapshot.runs()].length).toBeGreaterThan(runCountBefore)
   expect(snapshot.get(asKey('k1000+'))).toBeNull()
   await store.close()
   expect(readdirSync(folder).sort(), 'no file of the snapshot is left').toEqual(['data.mdb', 'lock.mdb'])

@@ -29,6 +29,7 @@ import {
   type LogPosition,
   type RequestId,
 } from '../../protocol/ids.ts'
+import { RowRun } from '../../protocol/rows/row-run.ts'
 import type { ScrubRange } from '../../protocol/scrub.ts'
 import { SPACE_LEVELS } from '../../protocol/space.ts'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
@@ -126,6 +127,19 @@ export class ScenarioWorld {
       case 'lose':
         this.#running.link(this.#server(first), this.#server(words[1])).length = 0
         return
+      case 'as-0.5.0':
+        return this.#changeMessages(words, (message) =>
+          message.type === 'link-request' ? { ...message, isRelease05: true } : message,
+        )
+      case 'flip-bit':
+        return this.#changeMessages(words, (message) => {
+          if (message.type !== 'snapshot-page') return message
+          const { bytes } = message.rows
+          return {
+            ...message,
+            rows: new RowRun(bytes.map((byte, at) => (at === bytes.length - 1 ? byte ^ 1 : byte))),
+          }
+        })
       case 'unreadable': {
         const [by, of] = [this.#server(first), this.#server(words[1])]
         const decodeFailure = { seq: asSeq(Number(words[2])), reason: 'expected a time' }
@@ -257,6 +271,12 @@ export class ScenarioWorld {
     for (const server of world.servers) world.tellConfig(server)
     this.#settle()
     this.#lines = []
+  }
+
+  /** Changes the messages that are on their way from one server to another. */
+  #changeMessages([from, to]: readonly string[], change: (message: ChainMessage) => ChainMessage): void {
+    const messages = this.#running.link(this.#server(from), this.#server(to))
+    messages.splice(0, messages.length, ...messages.map(change))
   }
 
   #deliver([from, to, count]: readonly string[]): void {
@@ -542,7 +562,7 @@ function describeMessage(message: ChainMessage): string {
     case 'ack':
       return `${head} commit=${message.commit} received=${message.received}`
     case 'snapshot-page':
-      return `${head} page=${message.page} [${message.items.map((item) => `${item.key}=${showVersion(item)}`).join(' ')}] sessions=[${message.sessions.map(({ session }) => session).join(' ')}]${showCompared(message.compared)}${message.done ? ` done upTo=${message.upTo}` : ''}`
+      return `${head} page=${message.page} [${[...message.rows].map((item) => `${item.key}=${showVersion(item)}`).join(' ')}] sessions=[${message.sessions.map(({ session }) => session).join(' ')}]${showCompared(message.compared)}${message.done ? ` done upTo=${message.upTo}` : ''}`
     case 'snapshot-range':
       return `${head} range=${message.range} rows=${message.fingerprints.length / 8} until=${message.until ?? 'end'}`
     case 'snapshot-ack':

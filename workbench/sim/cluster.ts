@@ -105,6 +105,7 @@ const FREQUENT_SCRUB_LIMITS = {
   scrubIntervalMs: 1_000,
   scrubPauseMs: 100,
   scrubRowsMax: 8,
+  scrubItemsMax: 8,
 }
 
 export interface SimClusterOptions {

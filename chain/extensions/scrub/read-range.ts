@@ -1,7 +1,7 @@
 /** Reads one range of a member's own rows, runs the checks that need no other member, and summarizes it. */
-import { asKey, asMillis, asSessionId, type Key, NEVER_EXPIRES, NO_SEQ } from '../../../protocol/ids.ts'
-import { unreachable } from '../../../protocol/invariants.ts'
+import { asKey, asMillis, asSessionId, type Key } from '../../../protocol/ids.ts'
 import { MILLIS_MAX } from '../../../protocol/limits.ts'
+import { RowRun } from '../../../protocol/rows/row-run.ts'
 import {
   isRowBefore,
   isSameRow,
@@ -9,14 +9,10 @@ import {
   type ScrubRowId,
   type ScrubSummary,
 } from '../../../protocol/scrub.ts'
-import {
-  type CleanStore,
-  DamagedRowError,
-  type ScanOptions,
-  type StoredItem,
-} from '../../store/clean-store.ts'
+import { UNKNOWN_VERSION } from '../../recovery/damage.ts'
+import { type CleanStore, DamagedRowError, type ScanOptions } from '../../store/clean-store.ts'
 import { GuardedStore } from '../../store/guarded-store.ts'
-import { type DigestedRow, digestOfRows } from '../../store/row-digest.ts'
+import { type DigestedRow, digestOfRows, digestOfRun } from '../../store/row-digest.ts'
 import { payOwedBytes, ROW_OVERHEAD_BYTES } from './pace.ts'
 import type { ScrubbedMember } from './scrub-state.ts'
 
@@ -46,11 +42,11 @@ export function readScrubRange(
   const { limits, scrub } = member
   const store = member.store instanceof GuardedStore ? member.store.unguarded : member.store
   try {
-    const rows = readRows(store, range, limits.scrubBytesMax, isLost)
+    if (range.table === 'items') return readItems(member, store, range, isLost)
+    const rows = readRows(store, range, limits.scrubBytesMax)
     if (range.type === 'row') return summarize(rows.filter((row) => isSameRow(row, range.row)))
     payOwedBytes(member, rows.reduce(addRowBytes, 0))
     checkOrder(range.after, rows)
-    if (range.table === 'items') countItemsAndCheckTotal(store, range.after, rows)
     if (range.table === 'sessions') {
       const last = rows.at(-1)
       const upTo = last === undefined ? null : asSessionId(last.number)
@@ -67,42 +63,40 @@ export function readScrubRange(
 const addRowBytes = (bytes: number, { key, content }: DigestedRow): number =>
   bytes + ROW_OVERHEAD_BYTES + key.length + content.length
 
-/** Reads the rows of a range. If the range names one row that does not exist, another row may be returned. */
-function readRows(
+/** Reads and summarizes a range of items. Unlike `get`, a run neither uses nor fills the read cache. */
+function readItems(
+  member: ScrubbedMember,
   store: CleanStore,
   range: ScrubRange,
-  bytesMax: number,
   isLost: (key: Key) => boolean,
-): DigestedRow[] {
+): ScrubSummary {
+  if (range.type === 'row') {
+    const found = readUpToLostRow(store, { prefix: range.row.key, after: null, limit: 1 }, isLost)
+    return summarizeRun(found.filter((index) => found.keyAt(index) === range.row.key))
+  }
+  const after = range.after?.key ?? null
+  const bounds = { limit: range.limit, bytesMax: member.limits.scrubBytesMax }
+  const run = readUpToLostRow(store, { prefix: NO_KEY, after, ...bounds }, isLost)
+  payOwedBytes(member, run.contentBytes + run.count * ROW_OVERHEAD_BYTES)
+  if (after !== null && run.countUpTo(after) > 0) throw outOfOrder()
+  countItemsAndCheckTotal(store, after, run)
+  return summarizeRun(run)
+}
+
+/**
+ * Reads a range of the expiry index or of the sessions. If the range names one row that does not exist,
+ * another row may be returned.
+ */
+function readRows(store: CleanStore, range: ScrubRange, bytesMax: number): DigestedRow[] {
   const row = range.type === 'row' ? range.row : null
   const after = range.type === 'row' ? null : range.after
   const limit = range.type === 'row' ? 1 : range.limit
-  const { table } = range
-  switch (table) {
-    case 'items':
-      // Unlike `get`, a scan neither uses nor fills the read cache.
-      return scanUpToLostRow(
-        store,
-        { prefix: row?.key ?? NO_KEY, after: after?.key ?? null, limit, bytesMax },
-        isLost,
-      ).map(({ key, value, version, expiresAtWallMs }) => ({
-        number: 0,
-        key,
-        version,
-        expiresAtWallMs,
-        content: value,
-      }))
-    case 'expiries': {
-      const from = row ?? firstRowIdAfter(after)
-      return store
-        .expired(asMillis(MILLIS_MAX), limit, { at: asMillis(from.number), key: from.key })
-        .map(({ at, key }) => ({ number: at, key, version: 0, expiresAtWallMs: 0, content: '' }))
-    }
-    case 'sessions':
-      return readSessions(store, row === null ? (after?.number ?? 0) : row.number - 1, { limit, bytesMax })
-    default:
-      return unreachable(table)
-  }
+  if (range.table === 'sessions')
+    return readSessions(store, row === null ? (after?.number ?? 0) : row.number - 1, { limit, bytesMax })
+  const from = row ?? firstRowIdAfter(after)
+  return store
+    .expired(asMillis(MILLIS_MAX), limit, { at: asMillis(from.number), key: from.key })
+    .map(({ at, key }) => ({ number: at, key, version: 0, expiresAtWallMs: 0, content: '' }))
 }
 
 /** Returns the least id that follows `after`. No key lies between a key and that key plus a zero byte. */
@@ -110,21 +104,17 @@ const firstRowIdAfter = (after: ScrubRowId | null): ScrubRowId =>
   after === null ? { number: 0, key: NO_KEY } : { number: after.number, key: asKey(`${after.key}\0`) }
 
 /**
- * Scans items, but stops before a lost row, which is damaged at every member. If that row comes first, it is
+ * Reads items, but stops before a lost row, which is damaged at every member. If that row comes first, it is
  * returned alone with an empty value. So the members agree on it, and the scrub continues.
  */
-function scanUpToLostRow(
-  store: CleanStore,
-  options: ScanOptions,
-  isLost: (key: Key) => boolean,
-): StoredItem[] {
+function readUpToLostRow(store: CleanStore, options: ScanOptions, isLost: (key: Key) => boolean): RowRun {
   try {
-    return store.scan(options)
+    return store.readRun(options)
   } catch (error) {
     if (!(error instanceof DamagedRowError && typeof error.row === 'string' && isLost(error.row))) throw error
     // Halve the page until it ends before the lost row.
-    if (options.limit > 1) return scanUpToLostRow(store, { ...options, limit: options.limit >> 1 }, isLost)
-    return [{ key: error.row, value: new Uint8Array(0), version: NO_SEQ, expiresAtWallMs: NEVER_EXPIRES }]
+    if (options.limit > 1) return readUpToLostRow(store, { ...options, limit: options.limit >> 1 }, isLost)
+    return RowRun.of([{ key: error.row, ...UNKNOWN_VERSION }])
   }
 }
 
@@ -148,12 +138,13 @@ function readSessions(
   return rows
 }
 
-/** Throws if the rows are out of order. A misplaced page can cause that, and the scrub would never end. */
+/** A misplaced page can put rows out of order. The scrub would then never end. */
+const outOfOrder = () => new DamagedRowError('the rows of the store are out of order')
+
 function checkOrder(after: ScrubRowId | null, rows: readonly DigestedRow[]): void {
   let previous = after
   for (const row of rows) {
-    if (previous !== null && !isRowBefore(previous, row))
-      throw new DamagedRowError('the rows of the store are out of order')
+    if (previous !== null && !isRowBefore(previous, row)) throw outOfOrder()
     previous = row
   }
 }
@@ -163,19 +154,15 @@ function checkOrder(after: ScrubRowId | null, rows: readonly DigestedRow[]): voi
  * store's `rowCount`. The store keeps `countedRows` correct while keys are written and deleted between the
  * steps. A member that has missed a range cannot check its count in this scrub.
  */
-function countItemsAndCheckTotal(
-  store: CleanStore,
-  after: ScrubRowId | null,
-  rows: readonly DigestedRow[],
-): void {
+function countItemsAndCheckTotal(store: CleanStore, after: Key | null, run: RowRun): void {
   const counted = after === null ? null : (store.meta.countedRows ?? null)
-  const hasMissedRange = after !== null && (counted === null || counted.upTo < after.key)
+  const hasMissedRange = after !== null && (counted === null || counted.upTo < after)
   if (hasMissedRange) return
-  const added = rows.filter(({ key }) => counted === null || key > counted.upTo)
-  const count = (counted?.count ?? 0) + added.length
-  const last = added.at(-1)
-  if (last !== undefined) store.setMeta({ countedRows: { upTo: last.key, count } })
-  const isEndOfTable = rows.length === 0
+  const addedCount = run.count - (counted === null ? 0 : run.countUpTo(counted.upTo))
+  const count = (counted?.count ?? 0) + addedCount
+  const upTo = run.lastKey
+  if (upTo !== null && addedCount > 0) store.setMeta({ countedRows: { upTo, count } })
+  const isEndOfTable = upTo === null
   if (!isEndOfTable) return
   store.setMeta({ countedRows: null })
   if (count !== store.rowCount)
@@ -189,5 +176,15 @@ function summarize(rows: readonly DigestedRow[]): ScrubSummary {
     digest: digestOfRows(rows),
     last: last === undefined ? null : { number: last.number, key: last.key },
     version: last?.version ?? 0,
+  }
+}
+
+function summarizeRun(run: RowRun): ScrubSummary {
+  const { count, lastKey } = run
+  return {
+    count,
+    digest: digestOfRun(run),
+    last: lastKey === null ? null : { number: 0, key: lastKey },
+    version: lastKey === null ? 0 : run.versionAt(count - 1),
   }
 }

@@ -220,8 +220,9 @@ export function takeNextScrubRange(member: ScrubbedMember): ScrubRange | null {
   scrub.stepsLeft = Math.max(scrub.stepsLeft - 1, 0)
   const rowsMax = limits.scrubRowsMax * (owesStep(member) ? EXTRA_STEP_ROWS_FACTOR : 1)
   if (scrub.repairing !== null) return { type: 'row', table: 'items', row: scrub.repairing.row }
+  const limit = Math.max(rowsMax, progress.cursor?.table === 'items' ? limits.scrubItemsMax : 0)
   if (progress.cursor !== null)
-    return { type: 'rows', ...progress.cursor, limit: scrub.narrowedLimit ?? rowsMax }
+    return { type: 'rows', ...progress.cursor, limit: scrub.narrowedLimit ?? limit }
   const listed = nextRowToRecheck(member, progress)
   if (listed !== undefined) return { type: 'row', table: listed.table, row: listed.row }
   return progress.isRunning || scrub.rechecked.length > 0 ? EMPTY_RANGE : null

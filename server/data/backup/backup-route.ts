@@ -9,7 +9,7 @@
 import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { DamagedRowError, type StoredItem } from '../../../chain/store/clean-store.ts'
+import { DamagedRowError } from '../../../chain/store/clean-store.ts'
 import { asChainId, asKey, type ChainId } from '../../../protocol/ids.ts'
 import { parseJsonWithSchema, slotRangesSchema } from '../../../protocol/json.ts'
 import { GREATEST_KEY } from '../../../protocol/limits.ts'
@@ -21,6 +21,7 @@ import type { RouteHandler } from '../../../runtime/http/listener.ts'
 import type { Logger } from '../../../runtime/logger.ts'
 import type { UncountedSnapshot } from '../../../storage/durable-store.ts'
 import type { DataServer } from '../data-server.ts'
+import { createHalfCorePause } from '../half-core-pause.ts'
 import type { ReplicaHost } from '../hosting/replica-host.ts'
 import { createHttpProcessingHeartbeat, measureSlotSizes } from '../status/slot-usage.ts'
 import {
@@ -28,9 +29,7 @@ import {
   BACKUP_ERROR_TRAILER,
   BACKUP_FORMAT_VERSION,
   type BackupChainHeader,
-  encodeItemBlock,
   encodeJsonBlock,
-  ITEM_BLOCK_TARGET_BYTES,
 } from './format.ts'
 import { itemsToBackUp } from './items-to-back-up.ts'
 import { withLogEntries } from './with-log-entries.ts'
@@ -52,8 +51,6 @@ const BACKUPS_MAX = 2
 const STALL_TIMEOUT_MS = 30_000
 /** The timeout of the strong read with which a backup begins. */
 const CATCH_UP_TIMEOUT_MS = 3000
-/** One iteration of the event loop reads at most this many items, including those that it leaves out. */
-const ITERATION_ITEMS_MAX = 1024
 
 interface BackupRouteOptions {
   readonly server: DataServer
@@ -268,8 +265,8 @@ function beginBackup(
 }
 
 /**
- * Streams the items, one block in each event loop iteration. After each block it pauses for as long as that
- * block took, so that a backup uses at most half of one CPU core.
+ * Streams the items, one block in each event loop iteration. It pauses after each block, so that a
+ * backup uses about half of one CPU core.
  * @param checkTrust - called before each block, and at the end.
  * @returns the number of items.
  */
@@ -282,23 +279,22 @@ async function streamItems(
   const disconnect = new AbortController()
   response.once('close', () => disconnect.abort(new Error('the reader has disconnected')))
   response.write(encodeJsonBlock('chain', header))
+  const pause = createHalfCorePause()
   let itemCount = 0
-  const remainingItems = itemsToBackUp(snapshot, header.slots)
-  for (;;) {
+  let begunMs = performance.now()
+  for (const block of itemsToBackUp(snapshot, header.slots)) {
     checkTrust()
-    const begunMs = performance.now()
-    const blockItems = nextBlockItems(remainingItems)
-    if (blockItems === null) break
-    itemCount += blockItems.length
-    const block = encodeItemBlock(blockItems)
-    const tookMs = performance.now() - begunMs
-    if (!response.write(block)) {
+    itemCount += block.itemCount
+    response.write(block.bytes)
+    await pause(begunMs)
+    if (response.writableNeedDrain) {
       const signal = AbortSignal.any([disconnect.signal, AbortSignal.timeout(STALL_TIMEOUT_MS)])
       await once(response, 'drain', { signal })
     }
-    await sleep(tookMs)
     disconnect.signal.throwIfAborted()
+    begunMs = performance.now()
   }
+  checkTrust()
   return itemCount
 }
 
@@ -312,25 +308,11 @@ async function readWithoutSending(
   snapshot: UncountedSnapshot,
 ): Promise<void> {
   const heartbeat = createHttpProcessingHeartbeat(response)
-  const items = itemsToBackUp(snapshot, slots)
-  for (let begunMs = performance.now(); nextBlockItems(items) !== null; begunMs = performance.now()) {
-    await sleep(performance.now() - begunMs)
+  const pause = createHalfCorePause()
+  let begunMs = performance.now()
+  for (const _ of itemsToBackUp(snapshot, slots)) {
+    await pause(begunMs)
     heartbeat()
+    begunMs = performance.now()
   }
-}
-
-/**
- * Takes the items of one block. The list is empty if all items that it has read were left out.
- * @returns null at the end.
- */
-function nextBlockItems(remainingItems: Iterator<StoredItem | null, void>): StoredItem[] | null {
-  const items: StoredItem[] = []
-  for (let count = 0, bytes = 0; count < ITERATION_ITEMS_MAX && bytes < ITEM_BLOCK_TARGET_BYTES; count++) {
-    const next = remainingItems.next()
-    if (next.done === true) return count === 0 ? null : items
-    if (next.value === null) continue
-    items.push(next.value)
-    bytes += next.value.key.length + next.value.value.length
-  }
-  return items
 }

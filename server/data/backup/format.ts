@@ -24,7 +24,7 @@ import {
   isReservedKey,
   RESERVED_KEYS_START,
 } from '../../../protocol/collections.ts'
-import { asKey, asMillis, asSeq, NO_SEQ } from '../../../protocol/ids.ts'
+import { asKey, asMillis, asSeq, type Key, NO_SEQ } from '../../../protocol/ids.ts'
 import {
   countSchema,
   parseJsonOrThrow,
@@ -33,6 +33,7 @@ import {
   slotRangesSchema,
 } from '../../../protocol/json.ts'
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../../protocol/limits.ts'
+import { copyRange, type RowRun, viewOf } from '../../../protocol/rows/row-run.ts'
 
 export const BACKUP_MAGIC_BYTES = Buffer.from('CTNRYBK1', 'latin1')
 export const BACKUP_FORMAT_VERSION = 3
@@ -148,20 +149,10 @@ const BLOCK_HEADER_BYTES = 5
 const CHECKSUM_BYTES = 4
 const ITEM_OFFSETS = { valueLength: 2, version: 6, expiry: 14 } as const
 const ITEM_HEADER_BYTES = 22
-/** The approximate size of the keys and values in one block of the backup file. */
-export const ITEM_BLOCK_TARGET_BYTES = 64 * 1024
-/** Every key has at least one byte, so a block reaches its target size with at most this many items. */
-const BLOCK_ITEMS_MAX = ITEM_BLOCK_TARGET_BYTES
-/**
- * The largest payload of a block. It is above `ITEM_BLOCK_TARGET_BYTES`, because the item that crosses that
- * size is still included.
- */
-const PAYLOAD_BYTES_MAX =
-  2 * ITEM_BLOCK_TARGET_BYTES +
-  ITEM_HEADER_BYTES +
-  KEY_BYTES_MAX +
-  VALUE_BYTES_MAX +
-  BLOCK_ITEMS_MAX * ITEM_HEADER_BYTES
+/** A block of items ends with the item that brings it to this size. */
+export const ITEM_BLOCK_TARGET_BYTES = 160 * 1024
+/** The largest payload of a block. Earlier releases have counted only keys and values towards a block's size. */
+const PAYLOAD_BYTES_MAX = 1536 * 1024 + ITEM_HEADER_BYTES + KEY_BYTES_MAX + VALUE_BYTES_MAX
 
 /** The file is not a backup, or it is damaged. */
 export class BackupDamagedError extends Error {
@@ -186,35 +177,94 @@ export const encodeJsonBlock = (
   data: BackupHeader | readonly SavedZnode[] | BackupChainHeader | BackupChainTrailer | BackupTrailer,
 ): Buffer => encodeBlock(type, Buffer.from(JSON.stringify(data)))
 
-export function encodeItemBlock(items: readonly StoredItem[]): Buffer {
-  let length = 0
-  for (const { key, value } of items) length += ITEM_HEADER_BYTES + key.length + value.length
-  const payload = Buffer.allocUnsafe(length)
-  let at = 0
-  for (const { key, value, version, expiresAtWallMs } of items) {
-    payload.writeUInt16LE(key.length, at)
-    payload.writeUInt32LE(value.length, at + ITEM_OFFSETS.valueLength)
-    payload.writeDoubleLE(version, at + ITEM_OFFSETS.version)
-    payload.writeDoubleLE(expiresAtWallMs, at + ITEM_OFFSETS.expiry)
-    at += ITEM_HEADER_BYTES
-    at += payload.write(key, at, 'latin1')
-    payload.set(value, at)
-    at += value.length
-  }
-  return encodeBlock('items', payload)
+export interface ItemBlock {
+  readonly bytes: Buffer
+  readonly itemCount: number
 }
+
+/** Encodes items into blocks. */
+export class ItemBlockBuilder {
+  #payload = Buffer.allocUnsafeSlow(ITEM_BLOCK_TARGET_BYTES)
+  #view = viewOf(this.#payload)
+  #usedBytes = 0
+  #itemCount = 0
+
+  get isFull(): boolean {
+    return this.#usedBytes >= ITEM_BLOCK_TARGET_BYTES
+  }
+
+  addItem({ key, value, version, expiresAtWallMs }: StoredItem): void {
+    const keyAt = this.#addHeader(key.length, value.length, version, expiresAtWallMs)
+    this.#payload.write(key, keyAt, 'latin1')
+    this.#payload.set(value, keyAt + key.length)
+  }
+
+  /** Adds an item of a run without decoding it. */
+  addRow(run: RowRun, index: number): void {
+    const keyFrom = run.keyOffset(index)
+    const keyEnd = run.rowOffset(index)
+    const valueFrom = run.valueOffset(index)
+    const end = run.endOffset(index)
+    const keyAt = this.#addHeader(
+      keyEnd - keyFrom,
+      end - valueFrom,
+      run.versionAt(index),
+      run.expiryAt(index),
+    )
+    copyRange(run.view, keyFrom, keyEnd, this.#view, keyAt)
+    copyRange(run.view, valueFrom, end, this.#view, keyAt + keyEnd - keyFrom)
+  }
+
+  /** Ends the block, which may be empty, and begins the next one. */
+  take(): ItemBlock {
+    const bytes = encodeBlock('items', this.#payload.subarray(0, this.#usedBytes))
+    const itemCount = this.#itemCount
+    this.#usedBytes = this.#itemCount = 0
+    return { bytes, itemCount }
+  }
+
+  /** Writes an item's header, and makes room for its key and value. Returns the offset of the key. */
+  #addHeader(keyBytes: number, valueBytes: number, version: number, expiresAtWallMs: number): number {
+    const at = this.#usedBytes
+    this.#usedBytes += ITEM_HEADER_BYTES + keyBytes + valueBytes
+    this.#itemCount++
+    if (this.#usedBytes > this.#payload.length) {
+      this.#payload = Buffer.concat([this.#payload], this.#usedBytes)
+      this.#view = viewOf(this.#payload)
+    }
+    this.#view.setUint16(at, keyBytes, true)
+    this.#view.setUint32(at + ITEM_OFFSETS.valueLength, valueBytes, true)
+    this.#view.setFloat64(at + ITEM_OFFSETS.version, version, true)
+    this.#view.setFloat64(at + ITEM_OFFSETS.expiry, expiresAtWallMs, true)
+    return at + ITEM_HEADER_BYTES
+  }
+}
+
+/**
+ * Returns the offset at which the item that begins at `at` ends.
+ * @throws {BackupDamagedError} if that is beyond the end of the payload.
+ */
+function endOfItem(payload: Buffer, at: number): number {
+  const keyFrom = at + ITEM_HEADER_BYTES
+  const hasHeader = keyFrom <= payload.length
+  const end = hasHeader
+    ? keyFrom + payload.readUInt16LE(at) + payload.readUInt32LE(at + ITEM_OFFSETS.valueLength)
+    : keyFrom
+  if (end > payload.length) throw new BackupDamagedError('an item is cut off')
+  return end
+}
+
+const keyOfItem = (payload: Buffer, at: number): Key =>
+  asKey(payload.toString('latin1', at + ITEM_HEADER_BYTES, at + ITEM_HEADER_BYTES + payload.readUInt16LE(at)))
 
 /** @throws {BackupDamagedError} if an item reaches beyond the end of the payload. */
 export function* decodeItemBlock(payload: Buffer): Generator<StoredItem, void> {
   for (let at = 0; at < payload.length; ) {
-    if (at + ITEM_HEADER_BYTES > payload.length) throw new BackupDamagedError('an item is cut off')
-    const keyFrom = at + ITEM_HEADER_BYTES
-    const valueFrom = keyFrom + payload.readUInt16LE(at)
-    const end = valueFrom + payload.readUInt32LE(at + ITEM_OFFSETS.valueLength)
-    if (end > payload.length) throw new BackupDamagedError('an item is cut off')
+    const end = endOfItem(payload, at)
+    const key = keyOfItem(payload, at)
     yield {
-      key: asKey(payload.toString('latin1', keyFrom, valueFrom)),
-      value: payload.subarray(valueFrom, end),
+      key,
+      value: payload.subarray(at + ITEM_HEADER_BYTES + key.length, end),
       version: asSeq(payload.readDoubleLE(at + ITEM_OFFSETS.version)),
       expiresAtWallMs: asMillis(payload.readDoubleLE(at + ITEM_OFFSETS.expiry)),
     }
@@ -254,9 +304,11 @@ export const collectionMemberNameOfItem = ({ key }: StoredItem): string | null =
 export function countItemsAndKeysInBlock(payload: Buffer): { readonly items: number; readonly keys: number } {
   let items = 0
   let keys = 0
-  for (const { key } of decodeItemBlock(payload)) {
+  for (let at = 0, end = 0; at < payload.length; at = end) {
+    end = endOfItem(payload, at)
     items++
-    if (!isReservedKey(key)) keys++
+    // Every reserved key begins with a zero byte, so no other key is decoded.
+    if (payload[at + ITEM_HEADER_BYTES] !== 0 || !isReservedKey(keyOfItem(payload, at))) keys++
   }
   return { items, keys }
 }

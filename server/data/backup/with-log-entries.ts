@@ -2,7 +2,11 @@ import type { StoredItem } from '../../../chain/store/clean-store.ts'
 import { isChangefeedHintKey } from '../../../protocol/collections.ts'
 import { type Entry, versionOfWrite } from '../../../protocol/entry.ts'
 import { asKey, type Key } from '../../../protocol/ids.ts'
+import { NO_ROWS, RowRun } from '../../../protocol/rows/row-run.ts'
 import type { UncountedSnapshot } from '../../../storage/durable-store.ts'
+
+/** The log may add many keys between two of the store. They are yielded in runs of at most this many. */
+const RUN_ITEMS_MAX = 1024
 
 /**
  * Returns what a snapshot would hold if `entries` were applied to it. A stale backup needs them, because an
@@ -25,18 +29,27 @@ export function withLogEntries(snapshot: UncountedSnapshot, entries: Iterable<En
   const keys = [...written.keys()].sort()
   const get = (key: Key) => (written.has(key) ? (written.get(key) ?? null) : snapshot.get(key))
 
-  /** Merges the written keys into the snapshot's items, in key order. A written key replaces its item. */
-  function* items(prefix = asKey('')): Generator<StoredItem | null, void> {
+  /** Merges the written keys into the snapshot's runs. A written key replaces its item. */
+  function* runs(prefix = asKey('')): Generator<RowRun, void> {
     let nextIndex = countKeysBefore(keys, prefix)
-    for (const item of snapshot.items(prefix)) {
-      if (item !== null)
-        for (let key = keys[nextIndex]; key !== undefined && key <= item.key; key = keys[++nextIndex])
-          yield get(key)
-      if (item === null || !written.has(item.key)) yield item
+    /** Yields the items of a run with the written ones up to the key `last`, or with all that are left. */
+    function* merged(run: RowRun, last: Key | null): Generator<RowRun, void> {
+      const items = [...run].filter(({ key }) => !written.has(key))
+      for (
+        let key = keys[nextIndex];
+        key?.startsWith(prefix) && (last === null || key <= last);
+        key = keys[++nextIndex]
+      ) {
+        const item = written.get(key)
+        if (item) items.push(item)
+      }
+      items.sort((a, b) => (a.key < b.key ? -1 : 1))
+      while (items.length > 0) yield RowRun.of(items.splice(0, RUN_ITEMS_MAX))
     }
-    for (let key = keys[nextIndex]; key?.startsWith(prefix); key = keys[++nextIndex]) yield get(key)
+    for (const run of snapshot.runs(prefix)) yield* run.count === 0 ? [run] : merged(run, run.lastKey)
+    yield* merged(NO_ROWS, null)
   }
-  return { applied, get, items, close: () => snapshot.close() }
+  return { applied, get, runs, close: () => snapshot.close() }
 }
 
 /** Returns how many of the sorted keys are less than `bound`, by binary search. */

@@ -79,7 +79,7 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
   override step(event: ChainHostEvent): void {
     if (needsLease(event, this.replica)) this.noteReader()
     if (event.type === 'message' && event.message.type === 'snapshot-page')
-      for (const { key, value } of event.message.items) this.server.space.spend(key.length + value.length)
+      this.server.space.spend(event.message.rows.contentBytes)
     if (asksForDelegation(event) && isHead(this.replica)) this.#hasCachingReader = true
     super.step(event)
     if (event.type !== 'tick') return

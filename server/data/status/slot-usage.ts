@@ -12,6 +12,7 @@ import { asError } from '../../../runtime/as-error.ts'
 import type { RouteHandler } from '../../../runtime/http/listener.ts'
 import type { UncountedSnapshot } from '../../../storage/durable-store.ts'
 import type { DataServer } from '../data-server.ts'
+import { createHalfCorePause } from '../half-core-pause.ts'
 
 /** A list with one number for each slot. */
 export const countPerSlotSchema = v.array(countSchema)
@@ -22,10 +23,6 @@ export const slotSizesSchema = v.object({ keys: countPerSlotSchema, bytes: count
 
 /** `/slot-load` counts the clients' requests for this long. */
 export const LOAD_SAMPLE_SECONDS = 3
-/** A snapshot is read in pages of this size, with a pause after each page. */
-const PAGE_BYTES = 128 * 1024
-/** A smaller item counts as this large, so that a page has a limited number of items. */
-const ITEM_BYTES_MIN = 64
 /** The most requests that the two routes work on at once. Further ones get the status 503. */
 const CONCURRENT_COUNTS_MAX = 4
 const HEARTBEAT_EVERY_MS = 1000
@@ -33,29 +30,25 @@ const HEARTBEAT_EVERY_MS = 1000
 export const zeroForEachSlot = (): number[] => new Array<number>(SLOT_COUNT).fill(0)
 
 /**
- * Counts the keys and bytes of each slot in a snapshot, using at most half of one core.
+ * Counts the keys and bytes of each slot in a snapshot, using about half of one core.
  *
  * @param onPage - called after each page. It may throw to abort the count.
  */
 export async function measureSlotSizes(snapshot: UncountedSnapshot, onPage: () => void): Promise<SlotSizes> {
   const keys = zeroForEachSlot()
   const bytes = zeroForEachSlot()
+  const pause = createHalfCorePause()
   let pageBeganAtMs = performance.now()
-  let readBytes = 0
-  for (const item of snapshot.items()) {
-    // Null stands for a key that was created after the snapshot. It counts only towards the next pause.
-    const itemBytes = item === null ? 0 : item.key.length + item.value.length
-    const slot = item === null ? null : slotOfStoredKey(item.key)
-    if (item !== null && slot !== null) {
-      if (!isReservedKey(item.key)) keys[slot] = (keys[slot] ?? 0) + 1
-      bytes[slot] = (bytes[slot] ?? 0) + itemBytes
+  for (const run of snapshot.runs()) {
+    for (const { key, value } of run) {
+      const slot = slotOfStoredKey(key)
+      if (slot === null) continue
+      if (!isReservedKey(key)) keys[slot] = (keys[slot] ?? 0) + 1
+      bytes[slot] = (bytes[slot] ?? 0) + key.length + value.length
     }
-    readBytes += Math.max(itemBytes, ITEM_BYTES_MIN)
-    if (readBytes < PAGE_BYTES) continue
-    await sleep(performance.now() - pageBeganAtMs) // rest for as long as the page took
+    await pause(pageBeganAtMs)
     onPage()
     pageBeganAtMs = performance.now()
-    readBytes = 0
   }
   return { keys, bytes }
 }

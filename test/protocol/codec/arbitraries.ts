@@ -31,6 +31,7 @@ import {
 } from '../../../protocol/ids.ts'
 import { MILLIS_MAX } from '../../../protocol/limits.ts'
 import type { PeerMessage } from '../../../protocol/peer-messages.ts'
+import { RowRun } from '../../../protocol/rows/row-run.ts'
 import { SCRUB_TABLES } from '../../../protocol/scrub.ts'
 import { SPACE_LEVELS } from '../../../protocol/space.ts'
 
@@ -338,6 +339,12 @@ const ackFields = {
 
 const transfer = fc.oneof(fc.constant(-1), count)
 const keptRows = fc.record({ rightUpTo: orNull(key) })
+const isRelease05 = fc.constant(true as const)
+const rowRun = listOf(fc.tuple(key, versioned)).map((pairs) =>
+  RowRun.of(
+    [...new Map(pairs)].sort(([a], [b]) => (a < b ? -1 : 1)).map(([k, value]) => ({ key: k, ...value })),
+  ),
+)
 const chainMessage: Arbitrary<PeerMessage> = one<PeerMessage>(
   fc.record(
     {
@@ -349,6 +356,7 @@ const chainMessage: Arbitrary<PeerMessage> = one<PeerMessage>(
       commit: position,
       transfer,
       keptRows,
+      isRelease05,
     },
     { requiredKeys: ['type', 'epoch', 'incarnation', 'attempt', 'last', 'commit', 'transfer'] },
   ),
@@ -364,6 +372,7 @@ const chainMessage: Arbitrary<PeerMessage> = one<PeerMessage>(
       lacksCommit: fc.constant(true as const),
       keptRows,
       scrub: scrubProgress,
+      isRelease05,
     },
     { requiredKeys: ['type', 'epoch', 'incarnation', 'attempt', 'from', 'transfer', 'last'] },
   ),
@@ -380,37 +389,42 @@ const chainMessage: Arbitrary<PeerMessage> = one<PeerMessage>(
   }),
   fc.record(ackFields),
   fc.record({ ...ackFields, space: fc.array(spaceLimit, { minLength: 1, maxLength: 3 }) }),
-  fc.record(
-    {
-      type: kind('snapshot-page'),
-      epoch,
-      attempt: count,
-      page: count,
-      items: listOf(fc.tuple(key, versioned).map(([k, value]) => ({ key: k, ...value }))),
-      sessions: listOf(
-        fc.record({ session, owner: text, lastSeq: seq, origins: listOf(fc.record({ seq, origin })) }),
-      ),
-      done: fc.boolean(),
-      upTo: seq,
-      rowCount: count,
-      sessionCount: count,
-      compared: fc.record({ kept: bytes, endsRange: fc.boolean() }),
-    },
-    {
-      requiredKeys: [
-        'type',
-        'epoch',
-        'attempt',
-        'page',
-        'items',
-        'sessions',
-        'done',
-        'upTo',
-        'rowCount',
-        'sessionCount',
-      ],
-    },
-  ),
+  fc
+    .record(
+      {
+        type: kind('snapshot-page'),
+        epoch,
+        attempt: count,
+        page: count,
+        rows: rowRun,
+        endsKeys: fc.boolean(),
+        isRelease05,
+        sessions: listOf(
+          fc.record({ session, owner: text, lastSeq: seq, origins: listOf(fc.record({ seq, origin })) }),
+        ),
+        done: fc.boolean(),
+        upTo: seq,
+        rowCount: count,
+        sessionCount: count,
+        compared: fc.record({ kept: bytes, endsRange: fc.boolean() }),
+      },
+      {
+        requiredKeys: [
+          'type',
+          'epoch',
+          'attempt',
+          'page',
+          'rows',
+          'endsKeys',
+          'sessions',
+          'done',
+          'upTo',
+          'rowCount',
+          'sessionCount',
+        ],
+      },
+    )
+    .map((page) => (page.isRelease05 ? { ...page, endsKeys: false } : page)),
   fc.record({
     type: kind('snapshot-range'),
     epoch,

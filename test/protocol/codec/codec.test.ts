@@ -299,12 +299,13 @@ describe('malformed payloads', () => {
 
   test('a message that is cut short is refused, unless it lacks only added fields', () => {
     /**
-     * Returns the lengths of the message as earlier releases encode it: without the newer added fields
-     * (`scrub`, `withdraws`), and also without the older ones (`keptRows`, `compared`).
+     * Returns the lengths of the message as earlier releases encode it: without the field that 0.5.0 lacks, also
+     * without the ones before it (`scrub`, `withdraws`), and also without the oldest (`keptRows`, `compared`).
      */
     const lengthsWithoutAddedFields = ({ chain, message }: PeerMessageWithChainId) => {
-      const previous = { ...message, scrub: undefined, withdraws: undefined }
-      return [previous, { ...previous, keptRows: undefined, compared: undefined }].map(
+      const last = message.type.startsWith('link-') ? { ...message, isRelease05: true } : message
+      const previous = { ...last, scrub: undefined, withdraws: undefined }
+      return [last, previous, { ...previous, keptRows: undefined, compared: undefined }].map(
         (older) => encodePeerBatch([{ chain, message: older as unknown as typeof message }]).length,
       )
     }

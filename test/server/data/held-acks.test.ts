@@ -2,10 +2,12 @@
  * A client may have its answer from the tail while the ack is still on its way to the head. These tests hold
  * the acks to the head back. Most of them then let the tail commit a write, and check that the head shows it.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { decodeServerToClientBatch, encodeClientBatch } from '../../../protocol/codec/client-codec.ts'
 import { asChainId, asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
+import { RowRun } from '../../../protocol/rows/row-run.ts'
 import { SLOT_COUNT, slotOfKey } from '../../../protocol/slots.ts'
 import { openHttpListener } from '../../../runtime/http/listener.ts'
 import { backupRoute } from '../../../server/data/backup/backup-route.ts'
@@ -60,8 +62,8 @@ test('a backup has a committed write whose ack is held back', async () => {
       applied: store.meta.applied,
       keyCount: items.length,
       get: () => null,
-      items: function* () {
-        yield* items
+      runs: function* () {
+        yield RowRun.of(items)
       },
       close: () => {},
     }

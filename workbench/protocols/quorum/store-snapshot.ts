@@ -13,6 +13,7 @@ import { decodePeerBatch, encodePeerBatch } from '../../../protocol/codec/peer-c
 import { concatBytes } from '../../../protocol/concat-bytes.ts'
 import { asChainId, asEpoch, asKey, asSeq, asSessionId, type Key, NO_SEQ } from '../../../protocol/ids.ts'
 import type { PeerMessage } from '../../../protocol/peer-messages.ts'
+import { NO_ROWS } from '../../../protocol/rows/row-run.ts'
 
 const PAGE_BYTES = 256 * 1024
 const ITEMS_PER_PAGE = 1_000
@@ -28,17 +29,19 @@ const PLACEHOLDER_EPOCH = asEpoch(0)
 export const storeSnapshotMeta = ({ meta }: CleanStore): SnapshotMeta =>
   ({ lastIndex: meta.applied.seq as number, lastTerm: meta.applied.epoch as number }) as SnapshotMeta
 
-/** @throws {DamagedRowError} a row is damaged or missing. */
-export function encodeStoreSnapshot(store: CleanStore): Uint8Array {
+/**
+ * @param forRelease05 - whether the follower may run release 0.5.0.
+ * @throws {DamagedRowError} a row is damaged or missing.
+ */
+export function encodeStoreSnapshot(store: CleanStore, forRelease05 = false): Uint8Array {
   const pages: Uint8Array[] = []
   let rows = 0
   for (let after = null as Key | null; ; ) {
-    const items = store.scan({ prefix: asKey(''), after, limit: ITEMS_PER_PAGE, bytesMax: PAGE_BYTES })
-    const last = items.at(-1)
-    if (last === undefined) break
-    pages.push(encodePage({ items }))
-    rows += items.length
-    after = last.key
+    const run = store.readRun({ prefix: asKey(''), after, limit: ITEMS_PER_PAGE, bytesMax: PAGE_BYTES })
+    if (run.count === 0) break
+    pages.push(encodePage({ rows: run }, forRelease05))
+    rows += run.count
+    after = run.lastKey
   }
   if (rows !== store.rowCount)
     throw new DamagedRowError(`the store should have ${store.rowCount} rows, but ${rows} can be read`)
@@ -46,7 +49,7 @@ export function encodeStoreSnapshot(store: CleanStore): Uint8Array {
     const sessions = store.sessionsAfter(after, SESSIONS_PER_PAGE)
     const last = sessions.at(-1)
     if (last === undefined) break
-    pages.push(encodePage({ sessions }))
+    pages.push(encodePage({ sessions }, forRelease05))
     after = last.session
   }
   return joinWithLengthPrefixes(pages)
@@ -54,13 +57,18 @@ export function encodeStoreSnapshot(store: CleanStore): Uint8Array {
 
 type Page = Extract<PeerMessage, { type: 'snapshot-page' }>
 
-function encodePage({ items = [], sessions = [] }: Partial<Pick<Page, 'items' | 'sessions'>>): Uint8Array {
+function encodePage(
+  { rows = NO_ROWS, sessions = [] }: Partial<Pick<Page, 'rows' | 'sessions'>>,
+  forRelease05: boolean,
+): Uint8Array {
   const message: Page = {
     type: 'snapshot-page',
     epoch: PLACEHOLDER_EPOCH,
     attempt: 0,
     page: 0,
-    items,
+    rows,
+    endsKeys: false,
+    ...(forRelease05 && { isRelease05: true }),
     sessions,
     done: false,
     upTo: NO_SEQ,
@@ -96,7 +104,8 @@ export function replaceStoreFromSnapshot(store: CleanStore, bytes: Uint8Array, m
     const end = at + LENGTH_BYTES + view.getUint32(at)
     for (const { message } of decodePeerBatch(bytes.subarray(at + LENGTH_BYTES, end))) {
       if (message.type !== 'snapshot-page') throw new CodecError('not a snapshot page')
-      for (const item of message.items) store.putSnapshotItem(item)
+      if (!message.rows.isSound()) throw new CodecError('a page does not match its checksums')
+      store.putSnapshotRun(message.rows)
       for (const session of message.sessions) store.putSnapshotSession(session)
     }
     at = end
@@ -111,6 +120,7 @@ export function replaceStoreFromSnapshot(store: CleanStore, bytes: Uint8Array, m
 export class QuorumSnapshotStore implements SnapshotStore {
   readonly #store: CleanStore
   readonly #logBaseIndex: () => number
+  readonly #mayHaveRelease05: () => boolean
   readonly isWantedBy: (follower: RaftMemberId) => boolean
   /** The snapshot that followers are being sent. It is kept as long as a follower needs it. */
   #outgoing: { readonly meta: SnapshotMeta; readonly bytes: Uint8Array } | null = null
@@ -121,12 +131,15 @@ export class QuorumSnapshotStore implements SnapshotStore {
    * useless.
    * @param isWantedBy - whether a follower is alive. Making a snapshot stalls the leader, so a dead follower
    * gets none.
+   * @param mayHaveRelease05 - whether a follower may run release 0.5.0.
    */
   constructor(
     store: CleanStore,
     logBaseIndex: () => number,
     isWantedBy: (follower: RaftMemberId) => boolean = () => true,
+    mayHaveRelease05: () => boolean = () => false,
   ) {
+    this.#mayHaveRelease05 = mayHaveRelease05
     this.isWantedBy = isWantedBy
     this.#store = store
     this.#logBaseIndex = logBaseIndex
@@ -143,7 +156,7 @@ export class QuorumSnapshotStore implements SnapshotStore {
       cached !== null && (continuesTransfer || cached.meta.lastIndex >= this.#logBaseIndex())
     const { meta, bytes } = isCacheUsable
       ? cached
-      : { meta: this.newest, bytes: encodeStoreSnapshot(this.#store) }
+      : { meta: this.newest, bytes: encodeStoreSnapshot(this.#store, this.#mayHaveRelease05()) }
     this.#outgoing = { meta, bytes }
     const offset = continuesTransfer ? from : 0
     const end = Math.min(bytes.length, offset + bytesMax)

@@ -24,7 +24,11 @@ export const BREAKABLE_SCRUB_RULES = {
     mutant: { change: 'remove', noticed: { story: 'a tied key is refused by' } },
   },
   'differing-key-scanned': {
-    rule: 'a scan or copy stops at a key in which the members differ',
+    rule: 'a scan stops at a key in which the members differ',
+    mutant: { change: 'remove', noticed: { story: 'a key that one member lacks' } },
+  },
+  'differing-key-copied': {
+    rule: 'a snapshot stops at a key in which the members differ',
     mutant: { change: 'remove', noticed: { story: 'a key that one member lacks' } },
   },
   'restart-forgets-differences': {

@@ -30,4 +30,8 @@ export const BREAKABLE_SNAPSHOT_RULES = {
     rule: 'a joiner confirms no page while its disk is behind',
     mutant: { change: () => false, noticed: { story: 'snapshot-to-a-slow-disk' } },
   },
+  'pages-unchecked': {
+    rule: 'a joiner stores only rows that match their checksums',
+    mutant: { change: () => false, noticed: { story: 'snapshot-page-damaged' } },
+  },
 } as const satisfies Readonly<Record<string, BreakableRule>>

@@ -1,9 +1,9 @@
+import { sameBytes } from '../../../chain/commands/evaluate.ts'
 import {
   type ClientSessionRecord,
   DamagedRowError,
   type ExpiryIndexEntry,
   type ItemReadMode,
-  type RowChecksum,
   type ScanOptions,
   type SessionWriteResults,
   type StoredItem,
@@ -21,6 +21,7 @@ import {
   type SessionId,
 } from '../../../protocol/ids.ts'
 import { invariant } from '../../../protocol/invariants.ts'
+import { type RowRun, RowRunBuilder } from '../../../protocol/rows/row-run.ts'
 import type { DurableStoreCallbacks } from '../../../storage/durable-store.ts'
 
 /**
@@ -39,10 +40,10 @@ export type RowDamageKind = (typeof ROW_DAMAGE_KINDS)[number]
 const COPY_ROWS_MIN = 512
 
 /**
- * The values with a flipped bit, of all stores. A store returns one only in a mutant that has removed a call of
+ * Stands for every value with a flipped bit. A store returns it only in a mutant that has removed a call of
  * `#throwDamaged`. That is also why `scan` has one call for copies, and one for other reads.
  */
-const flipped = new WeakSet<Uint8Array>()
+const FLIPPED_VALUE = new TextEncoder().encode('a bit has flipped')
 
 /** A store in memory that can have damaged rows, and treats them as the checksums of `LmdbStore` do. */
 export class DamageableStore extends MemoryStore {
@@ -193,18 +194,21 @@ export class DamageableStore extends MemoryStore {
   }
 
   /**
-   * Returns a changed checksum for each small row that is damaged. `LmdbStore` does not read the value of a
-   * large row, so its damage stays hidden. Here the rows with an even version count as large.
+   * With `keysOnly`, this changes the checksum of each small row that is damaged. `LmdbStore` does not read the
+   * value of a large row, so its damage stays hidden. Here the rows with an even version count as large.
    */
-  override checksums(options: Pick<ScanOptions, 'after' | 'limit' | 'bytesMax'>): RowChecksum[] {
-    // The base class reads rows through this store's methods, which would throw. So hide the damage meanwhile.
+  override readRun(options: ScanOptions): RowRun {
+    if (!options.keysOnly) return super.readRun(options)
+    // A scan would throw at a damaged value. So hide the damage meanwhile.
     const damaged = [...this.damagedValues]
     this.damagedValues.clear()
     try {
-      const isChanged = ({ key, version }: RowChecksum) => damaged.includes(key) && version % 2 === 1
-      return super
-        .checksums(options)
-        .map((row) => (isChanged(row) ? { ...row, checksum: ~row.checksum } : row))
+      const run = new RowRunBuilder({ withoutValues: true })
+      for (const item of this.scan({ ...options, keysOnly: false })) {
+        run.addItem(item.key, item)
+        if (damaged.includes(item.key) && item.version % 2 === 1) run.markDamaged()
+      }
+      return run.end()
     } finally {
       for (const row of damaged) this.damagedValues.add(row)
     }
@@ -235,14 +239,9 @@ export class DamageableStore extends MemoryStore {
 function checkNotFlipped(key: Key, value: Uint8Array | null): void {
   invariant(
     'DamageStaysLocal',
-    value === null || !flipped.has(value),
+    value === null || !sameBytes(value, FLIPPED_VALUE),
     () => `the damaged value of ${JSON.stringify(key)} is stored again`,
   )
 }
 
-function withFlippedBit<Item extends VersionedValue>(item: Item): Item {
-  const value = Uint8Array.from(item.value.length === 0 ? [0] : item.value)
-  value[value.length - 1] = (value.at(-1) ?? 0) ^ 1
-  flipped.add(value)
-  return { ...item, value }
-}
+const withFlippedBit = <Item extends VersionedValue>(item: Item): Item => ({ ...item, value: FLIPPED_VALUE })

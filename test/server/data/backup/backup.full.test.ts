@@ -8,6 +8,7 @@ import { createServer, get } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { Readable } from 'node:stream'
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { type Logger, pino } from 'pino'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
@@ -37,6 +38,7 @@ import {
   BACKUP_MAGIC_BYTES,
   collectionMemberNameOfItem,
   decodeItemBlock,
+  readBlocks,
 } from '../../../../server/data/backup/format.ts'
 import { itemsToBackUp } from '../../../../server/data/backup/items-to-back-up.ts'
 import type { DataServer } from '../../../../server/data/data-server.ts'
@@ -540,9 +542,9 @@ test.each(['list', 'zset'] as const)(
     const { client, server, close } = await startServer(`trimmed-${type}`, 'cluster-5', { chains: 1 })
     try {
       const commands = Client.commandsOn(client, 'k')
-      // The collection gets 12,000 members in this order, a few of them large. The trim removes most.
+      // The collection gets 15,000 members in this order, a few of them large. The trim removes most.
       const trimmedCount = 11_000
-      const names = Array.from({ length: 12_000 }, (_, i) =>
+      const names = Array.from({ length: 15_000 }, (_, i) =>
         i % 1000 === 0 ? `${i}${'x'.repeat(3000)}` : `${i}`,
       )
       const add = (some: string[]) =>
@@ -575,15 +577,17 @@ test.each(['list', 'zset'] as const)(
       await trimmed
 
       const saved: string[] = []
-      for (const item of itemsToBackUp(snapshot, splitSlotsEvenly(1))) {
-        const name = item && collectionMemberNameOfItem(item)
-        if (item === null || name === null) continue
-        saved.push(type === 'list' ? Buffer.from(item.value).toString() : name)
-        // Change the key while the snapshot is being read.
-        if (saved.length === 10) await add(names.slice(0, 500))
-        if (saved.length === 20) await client.delete('k')
-        if (saved.length === 30) await store.flush()
+      // Change the key between the blocks, while the snapshot is being read.
+      const changes = [() => add(names.slice(0, 500)), () => client.delete('k'), () => store.flush()]
+      for (const { bytes } of itemsToBackUp(snapshot, splitSlotsEvenly(1))) {
+        for await (const { payload } of readBlocks(Readable.from([bytes])))
+          for (const item of decodeItemBlock(payload)) {
+            const name = collectionMemberNameOfItem(item)
+            if (name !== null) saved.push(type === 'list' ? Buffer.from(item.value).toString() : name)
+          }
+        if (saved.length > 0) await changes.shift()?.()
       }
+      expect(changes).toEqual([])
       snapshot.close()
       expect(saved).toEqual(names.slice(trimmedCount))
     } finally {
