@@ -141,15 +141,15 @@ export class CheckedDatabase {
 
   /** Returns the value of a `StoredRow`, or undefined if the key is certainly absent. */
   get(key: PhysicalKey): Buffer | undefined {
-    const isInLastGap = this.#lastGap !== null && isInGap(key, this.#lastGap)
+    if (this.#lastGap !== null && isInGap(key, this.#lastGap)) return undefined
     // Checking the gap alone proves that a key is absent. Doing that first saves one of three searches.
-    if (this.#absentStreak >= ABSENT_STREAK_MIN && !isInLastGap) {
+    if (this.#absentStreak >= ABSENT_STREAK_MIN) {
       this.#lastKeys?.note(this.#databaseIndex, key)
       if (this.#isAbsent(key)) return undefined
     }
     const value = this.getUnchecked(key)
     if (value !== undefined) this.#checkKey(key, value)
-    else if (!isInLastGap && !this.#isAbsent(key)) throw this.#outOfOrder()
+    else if (!this.#isAbsent(key)) throw this.#outOfOrder()
     this.#absentStreak = value === undefined ? this.#absentStreak + 1 : 0
     return value
   }
