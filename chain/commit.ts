@@ -15,7 +15,7 @@ import { commitBoundForCatchUp } from './catch-up.ts'
 import type { ReplicaEvent, ReplicaOutbox } from './events.ts'
 import { takeWhile } from './log.ts'
 import { applyDuringRecounts } from './recovery/recount.ts'
-import { storePagesAtCommitPoint } from './recovery/snapshot-incoming.ts'
+import { storePagesAtCommitPoint, withoutSkippedWrites } from './recovery/snapshot-incoming.ts'
 import { durableSeqFromHeadToHere, isHead, isTail, type Replica } from './state.ts'
 
 /** Starts writing the log's new entries to the disk, and tells the extensions about them. */
@@ -66,7 +66,7 @@ export function learnCommitPoint(replica: Replica, commit: Seq, out: ReplicaOutb
 
 /** Makes the entries up to `commit` clean. The head then answers the writes that waited for them. */
 export function advanceCommitPoint(replica: Replica, commit: Seq, out: ReplicaOutbox): void {
-  const { log, store, hooks } = replica
+  const { log, hooks } = replica
   invariant(
     'CleanMeansCommitted',
     commit <= log.last,
@@ -81,8 +81,7 @@ export function advanceCommitPoint(replica: Replica, commit: Seq, out: ReplicaOu
   while (log.commit.seq < commit) {
     const entries = log.commitNext(Math.min(commit, nextCommitStop(replica)))
     hooks.beforeApply(replica, entries)
-    if (replica.recounts.size === 0) store.applyBatch(entries)
-    else for (const entry of entries) applyDuringRecounts(replica, entry)
+    applyToStore(replica, entries)
     if (replica.incoming !== null) storePagesAtCommitPoint(replica, replica.incoming)
     hooks.onCommit(replica, entries)
   }
@@ -93,6 +92,14 @@ export function advanceCommitPoint(replica: Replica, commit: Seq, out: ReplicaOu
     }
   out.persist({ type: 'commit', position: log.commit })
   trimLogToLimits(replica)
+}
+
+function applyToStore(replica: Replica, entries: EntryBatch): void {
+  const skipped = replica.incoming?.skipped ?? null
+  if (skipped !== null)
+    for (const entry of entries) replica.store.apply(entry, withoutSkippedWrites(entry, skipped.after))
+  else if (replica.recounts.size === 0) replica.store.applyBatch(entries)
+  else for (const entry of entries) applyDuringRecounts(replica, entry)
 }
 
 /**

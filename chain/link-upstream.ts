@@ -159,6 +159,8 @@ export function sendAck(replica: Replica, out: ReplicaOutbox): void {
  * Discards the upstream link, and starts a new handshake with the predecessor, or as a joiner with the tail.
  */
 export function reconnectUpstream(replica: Replica, out: ReplicaOutbox): void {
+  // The request names the last stored page of a snapshot. So no page of the old link may be stored after it.
+  replica.incoming?.pages.splice(0)
   const source = upstreamServer(replica)
   if (source === null) {
     replica.upstream = null

@@ -8,7 +8,8 @@
  *
  * The two stores are read at different positions, and that is safe. An entry holds the whole row that it
  * writes, and the receiver applies all entries in between. So a kept row is right at the later position,
- * and so is a row that such an entry has created. The sender has sent every other row that it has.
+ * and so is a row that such an entry has created. The sender has sent every other row that it has. If the
+ * receiver skips the writes that no page has passed yet, its rows are still those that it has described.
  */
 import { asKey, type Key } from '../../protocol/ids.ts'
 import { RowRun, viewOf } from '../../protocol/rows/row-run.ts'

@@ -9,6 +9,7 @@
  */
 
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
+import type { Entry } from '../../protocol/entry.ts'
 import { type Key, NO_EPOCH, NO_SEQ } from '../../protocol/ids.ts'
 import type { ReplicaOutbox } from '../events.ts'
 import { takeWhile } from '../log.ts'
@@ -35,6 +36,7 @@ export const interruptedSnapshot = ({ store, nowMs }: Replica): IncomingSnapshot
   isSecondTry: false,
   isRebuild: store.meta.snapshotProgress?.isRebuild ?? false,
   described: null,
+  skipped: null,
   pages: [],
   nextPage: 0,
   unconfirmedPage: null,
@@ -74,6 +76,7 @@ export function expectSnapshotPages(replica: Replica, accept: LinkAccept, out: R
     isSecondTry: before?.from === upstream.server && (before.isSecondTry || before.state === 'miscounted'),
     isRebuild,
     described: accept.keptRows === undefined ? null : { open: [], count: 0, after, hasLast: false },
+    skipped: skipsWrites(accept) ? { after } : null,
   }
   if (continuesSnapshot(accept)) return
   replica.recounts.clear()
@@ -89,6 +92,25 @@ export function expectSnapshotPages(replica: Replica, accept: LinkAccept, out: R
   replica.decodeFailure = null
   if (replica.reportState === 'synced') replica.reportState = 'member' // it is no longer caught up
   persistRewrite(replica, { type: 'reset', to: accept.from }, out)
+}
+
+/** Whether writes may be skipped. A sender of 0.5.0 does not mark its last page of keys, which ends that. */
+// Mutant: skips-without-last-page
+function skipsWrites(accept: LinkAccept): boolean {
+  return accept.isRelease05 !== true
+}
+
+/**
+ * Returns an entry without its writes of keys that no page has reached yet. A later page has their result,
+ * because it is read at this entry or after it. So the rows of a store that began empty arrive in order, and
+ * fill the pages of its file. Rows that were written ahead of them would make those pages split in half.
+ */
+export function withoutSkippedWrites(entry: Entry, after: Key | null): Entry {
+  const { writes, copied } = entry
+  // Mutant: copied-keys-skipped
+  const isKept = writes.map(({ key }) => after !== null && key <= after)
+  const kept = <Item>(list: readonly Item[]) => list.filter((_, index) => isKept[index])
+  return { ...entry, writes: kept(writes), ...(copied && { copied: kept(copied) }) }
 }
 
 /** Stores the pages that were read at the commit point. Called for each new page, and after each commit. */
@@ -111,6 +133,9 @@ function storePage({ store, nowMs }: Replica, incoming: IncomingSnapshot, page: 
   const rightUpTo = described === null ? page.rows.lastKey : deleteRowsNotKept(store, described, page)
   store.putSnapshotRun(page.rows)
   if (rightUpTo !== null) store.setMeta({ snapshotProgress: { rightUpTo, isRebuild } })
+  if (rightUpTo !== null && incoming.skipped !== null) incoming.skipped = { after: rightUpTo }
+  // Mutant: skipping-outlasts-keys
+  if (page.endsKeys) incoming.skipped = null
   for (const part of page.sessions)
     store.putSnapshotSession(mergeSnapshotSession(store.session(part.session), part))
   incoming.unconfirmedPage = page.page

@@ -82,6 +82,11 @@ export interface IncomingSnapshot {
   isRebuild: boolean
   /** The ranges of its own rows that this replica has described. Null if the sender sends all rows. */
   readonly described: DescribedRanges | null
+  /**
+   * While pages of keys arrive, the writes of the keys after `after` are skipped, or all if that is null.
+   * Null while no write is skipped.
+   */
+  skipped: { readonly after: Key | null } | null
   /** The pages that wait until the store is at the position at which they were read. */
   readonly pages: SnapshotPage[]
   nextPage: number

@@ -160,8 +160,9 @@ export class GuardedStore implements CleanStore {
     if (hasPassedIt || hasReachedEnd()) this.#checkKey(firstRefused)
   }
 
-  apply(entry: Entry): void {
-    this.unguarded.apply(entry)
+  /** @param stored - the entry without the writes that a snapshot will bring. They still end a difference. */
+  apply(entry: Entry, stored = entry): void {
+    this.unguarded.apply(stored)
     if (this.#listed.size > 0) this.#unlistWrittenKeys(entry)
   }
 

@@ -40,6 +40,11 @@ export class PrimaryBackupObserver extends ReplicaGroupObserver {
     }
   }
 
+  protected override maySkipWrites(server: SimDataServer, chain: ChainId): boolean {
+    const isReceiving = server.stores.get(chain)?.meta.receivingSnapshot === true
+    return isReceiving && stateAt(server, chain)?.replica.incoming?.skipped !== null
+  }
+
   protected override checkFirstCommit(server: SimDataServer, chain: ChainId, entry: Entry): void {
     checkEntrySurvivesPowerCut(entry, server.name, stateAt(server, chain)?.config ?? null, (member) => {
       // The observer sees an entry only when a store applies it, which can be long after the commit. A member

@@ -44,6 +44,7 @@ export abstract class ReplicaGroupObserver {
 
   /** Called when a replica applies an entry. The replica may have applied the same entry before. */
   readonly onCommitted = (server: SimDataServer, chain: ChainId, entry: Entry): void => {
+    if (this.maySkipWrites(server, chain)) return
     const log = this.committed(chain)
     if (entry.seq === log.last + 1) {
       this.checkFirstCommit(server, chain, entry)
@@ -56,6 +57,14 @@ export abstract class ReplicaGroupObserver {
       () =>
         `commits ${entry.epoch}/${entry.seq} of ${chain}, which does not match the committed log (up to ${log.last})`,
     )
+  }
+
+  /**
+   * Whether a replica's store may get entries without some of their writes, because a snapshot brings those.
+   * `checkWholeState` compares that store later.
+   */
+  protected maySkipWrites(_server: SimDataServer, _chain: ChainId): boolean {
+    return false
   }
 
   /** Called when an entry is committed for the first time, by any replica. */
