@@ -79,7 +79,8 @@ export class ChainInvariantObserver {
   onCommitted: (chain: string, entry: Entry) => void = () => {}
   /** Called when a chain goes on after a reset, once the lost entries are removed from its committed log. */
   onReset: (survivor: Replica) => void = () => {}
-  readonly #checkedSnapshots = new WeakSet<IncomingSnapshot>()
+  /** The number of pages that each snapshot had when it was last checked. */
+  readonly #checkedSnapshots = new WeakMap<IncomingSnapshot, number>()
   readonly #view: ObservedCluster
   readonly #hasSyncDurability: boolean
   readonly #leasesHold: boolean
@@ -258,11 +259,11 @@ export class ChainInvariantObserver {
 
   /**
    * Checks the rows that a snapshot has copied so far. This is slow, so it is done only when the transfer
-   * begins, or resumes after a restart or on a new link.
+   * begins, or resumes after a restart or on a new link, and whenever its number of pages has doubled.
    */
   #checkSnapshot({ log }: ObservedChain, { stores, name }: ObservedServer, incoming: IncomingSnapshot): void {
-    if (this.#checkedSnapshots.has(incoming)) return
-    this.#checkedSnapshots.add(incoming)
+    if (incoming.nextPage <= 2 * (this.#checkedSnapshots.get(incoming) ?? -1)) return
+    this.#checkedSnapshots.set(incoming, incoming.nextPage)
     const store = stores?.get(asChainId(log.chain))
     // A sender with a damaged store may skip a row. The row counts reveal that only when the copy ends.
     const isDamaged = this.#view.servers.some((one) => one.stores?.get(asChainId(log.chain))?.wasTamperedWith)
