@@ -233,8 +233,8 @@ export class RowRun implements Iterable<Item> {
 
 export const NO_ROWS = new RowRun(new Uint8Array(0))
 
-/** A builder's first buffer has this much room for each item, unless their number may be very large. */
-const EXPECTED = { itemBytes: 160, countMax: 4096 }
+/** A builder's buffer begins small, because many runs are, and then grows by a large factor. */
+const BUFFER = { firstBytes: 1280, growth: 4 }
 
 /** Builds a run. The caller adds the items in the order of their keys. */
 export class RowRunBuilder {
@@ -243,7 +243,7 @@ export class RowRunBuilder {
   readonly #bytesMax: number
   count = 0
   #countedBytes = 0
-  #view: DataView
+  #view = new DataView(new ArrayBuffer(BUFFER.firstBytes))
   #usedBytes = 0
   /** Where the key and the row of the newest item begin. */
   #keyAt = 0
@@ -259,8 +259,6 @@ export class RowRunBuilder {
     this.withoutValues = withoutValues
     this.#limit = limit
     this.#bytesMax = bytesMax
-    const expectedCount = limit <= EXPECTED.countMax ? limit : 1
-    this.#view = new DataView(new ArrayBuffer(expectedCount * EXPECTED.itemBytes))
   }
 
   get isFull(): boolean {
@@ -348,7 +346,7 @@ export class RowRunBuilder {
     const contentBytes = keyBytes + rowBytes - VALUE_OFFSET
     this.#countedBytes += this.withoutValues ? Math.min(contentBytes, LARGE_ROW_BYTES) : contentBytes
     if (this.#usedBytes > this.#view.byteLength) {
-      const larger = new DataView(new ArrayBuffer(Math.max(this.#usedBytes, 2 * at)))
+      const larger = new DataView(new ArrayBuffer(Math.max(this.#usedBytes, BUFFER.growth * at)))
       copyRange(this.#view, 0, at, larger, 0)
       this.#view = larger
     }
