@@ -776,8 +776,11 @@ export class LmdbStore implements DurableStore {
     this.#rowCount = rowCount
     this.#keyCount = keyCount
     this.storedBytes = this.#file.items.bytes
+    // The slot records are no parts. Look for them only if that decides it, because a page may be damaged.
+    const reservedCount = rowCount - keyCount
+    const countRecords = () => SLOT_RECORD_KEYS.filter((key) => this.#file.items.hasRow(key)).length
     this.hasParts =
-      rowCount > keyCount + SLOT_RECORD_KEYS.filter((key) => this.#file.items.hasRow(key)).length
+      reservedCount > SLOT_RECORD_KEYS.length || (reservedCount > 0 && reservedCount > countRecords())
     this.#applied = { epoch: applied.epoch, seq: asSeq(applied.seq) }
     this.#meta = {
       applied: this.#applied,
