@@ -9,8 +9,8 @@ interface Connection {
   readonly remote: string
   /** The client's IPv4 address or IPv6 subnet. */
   readonly network: string
-  /** The requests without an answer, and their responses. */
-  readonly unanswered: Map<IncomingMessage, ServerResponse>
+  /** The responses of the requests without an answer. It is no `Map`, which would keep ended ones for long. */
+  readonly unanswered: ServerResponse[]
   hasSentRequest: boolean
   /** Whether its client has passed the login, or the listener needs none. */
   isAuthenticated: boolean
@@ -55,7 +55,7 @@ export class HttpConnectionLimiter {
       socket,
       remote,
       network: networkOfAddress(socket.remoteAddress ?? ''),
-      unanswered: new Map<IncomingMessage, ServerResponse>(),
+      unanswered: [],
       hasSentRequest: false,
       isAuthenticated: false,
     }
@@ -71,7 +71,8 @@ export class HttpConnectionLimiter {
   #makeRoom({ network }: Connection): boolean {
     if (this.#open.size < this.#networkMax) return true
     const counted = [...this.#open.values()].filter(
-      ({ unanswered, exemptRequest }) => !exemptRequest || !unanswered.has(exemptRequest),
+      ({ unanswered, exemptRequest }) =>
+        !exemptRequest || !unanswered.some(({ req }) => req === exemptRequest),
     )
     const sameNetwork = counted.filter((other) => other.network === network)
     const isFull = counted.length >= this.#max
@@ -105,12 +106,12 @@ export class HttpConnectionLimiter {
     const remote = formatRemoteAddress(request.socket)
     const connection = this.#open.get(remote)
     if (connection === undefined) return () => 'the connection is being closed'
-    connection.unanswered.set(request, response)
+    connection.unanswered.push(response)
     connection.hasSentRequest = true
     this.#open.delete(remote)
     this.#open.set(remote, connection)
     response.once('close', () => {
-      connection.unanswered.delete(request)
+      connection.unanswered.splice(connection.unanswered.indexOf(response), 1)
       if (connection.whyEnding !== undefined) request.socket.destroySoon()
     })
     return () => connection.whyEnding ?? null
@@ -121,13 +122,13 @@ export class HttpConnectionLimiter {
     for (const connection of this.#open.values()) {
       connection.whyEnding = reason
       if (!awaitsAnswer(connection)) connection.socket.destroy()
-      for (const response of connection.unanswered.values()) response.shouldKeepAlive = false
+      for (const response of connection.unanswered) response.shouldKeepAlive = false
     }
   }
 
   /** Returns the number of unanswered requests on a connection, or 0 if it is being closed. */
   unansweredCount(socket: Socket): number {
-    return this.#open.get(formatRemoteAddress(socket))?.unanswered.size ?? 0
+    return this.#open.get(formatRemoteAddress(socket))?.unanswered.length ?? 0
   }
 }
 
@@ -145,5 +146,4 @@ function chooseConnectionToClose(candidates: readonly Connection[]): Connection 
 }
 
 /** Whether a whole request is unanswered. A client that never finishes its request counts as idle. */
-const awaitsAnswer = ({ unanswered }: Connection): boolean =>
-  [...unanswered.keys()].some(({ complete }) => complete)
+const awaitsAnswer = ({ unanswered }: Connection): boolean => unanswered.some(({ req }) => req.complete)
