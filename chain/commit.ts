@@ -94,7 +94,8 @@ export function advanceCommitPoint(replica: Replica, commit: Seq, out: ReplicaOu
   trimLogToLimits(replica)
 }
 
-function applyToStore(replica: Replica, entries: EntryBatch): void {
+/** Applies committed entries to the store, without the writes that an incoming snapshot will bring. */
+export function applyToStore(replica: Replica, entries: EntryBatch): void {
   const skipped = replica.incoming?.skipped ?? null
   if (skipped !== null)
     for (const entry of entries) replica.store.apply(entry, withoutSkippedWrites(entry, skipped.after))

@@ -13,6 +13,7 @@ import {
   type Seq,
 } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
+import { applyToStore } from '../commit.ts'
 import type { DecodeFailure, ReplicaOutbox, ReplicaRecord } from '../events.ts'
 import type { Replica } from '../state.ts'
 import { mayHoldOnlyGoodCopy } from './differing-keys.ts'
@@ -68,7 +69,7 @@ export function restoreReplica(replica: Replica, records: Iterable<ReplicaRecord
     // next restart, although it lacks the real entry's writes.
     applyUpTo = Math.min(applyUpTo, decodeFailure.seq - 1)
   }
-  while (log.commit.seq < applyUpTo) store.applyBatch(log.commitNext(applyUpTo))
+  while (log.commit.seq < applyUpTo) applyToStore(replica, log.commitNext(applyUpTo))
   replica.walDurable = log.last
   replica.hooks.onLogReplaced(replica)
   if (replayed.memberEpoch > store.meta.memberEpoch) store.setMeta({ memberEpoch: replayed.memberEpoch })

@@ -29,14 +29,17 @@ type LinkAccept = Extract<ChainMessage, { type: 'link-accept' }>
  */
 const RANGES_PER_ITERATION = 2
 
-/** Returns the state of a snapshot that a restart has interrupted. It goes on with the next link. */
+/**
+ * Returns the state of a snapshot that a restart has interrupted. It goes on with the next link, which compares
+ * all rows after the last page. So the replay of the log may skip their writes, whoever the next sender is.
+ */
 export const interruptedSnapshot = ({ store, nowMs }: Replica): IncomingSnapshot => ({
   from: null,
   state: 'copying',
   isSecondTry: false,
   isRebuild: store.meta.snapshotProgress?.isRebuild ?? false,
   described: null,
-  skipped: null,
+  skipped: { after: store.meta.snapshotProgress?.rightUpTo ?? null },
   pages: [],
   nextPage: 0,
   unconfirmedPage: null,
