@@ -97,8 +97,11 @@ export function updatePaceAfterConfirmation(
   const periodMs = Math.min(workMs / limits.copyShare, workMs + owedMs)
   snapshot.busyPagesMax = isFar ? Math.ceil(distanceMs / periodMs) : 1
   snapshot.owedPauseMs = Math.min(PAUSE_MS_MAX, (workMs + owedMs - periodMs) * pages.length)
+  // Pages that were in flight together are often confirmed together, with no request in between. That does
+  // not show that the clients have gone. A far joiner always has several pages in flight.
+  const staysBusy = snapshot.isBusy && !isFar && page.sentAt < snapshot.confirmedAt
   // Ignore a single request, because its pause is shorter than any timer.
-  snapshot.isBusy = owedMs > PAUSE_MS_PER_REQUEST
+  snapshot.isBusy = owedMs > PAUSE_MS_PER_REQUEST || staysBusy
   snapshot.confirmedAt = nowMs
   snapshot.requestsAtConfirmation = handledRequestCount(replica)
   const nextAt = page.sentAt + periodMs * snapshot.busyPagesMax

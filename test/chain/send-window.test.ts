@@ -288,3 +288,20 @@ test.each([
     }
   },
 )
+
+test('a snapshot yields to clients, also if its pages are confirmed together', () => {
+  const { replica, sent, out, put, commitAll, link } = soleMember()
+  for (let i = 0; i < 20; i++) put(`key ${i}`, CHAIN_LIMITS.snapshotPageBytes)
+  commitAll()
+  link(NOT_IN_LOG, NEEDS_SNAPSHOT)
+  const takePages = () => sent.splice(0).flatMap((one) => (one.type === 'snapshot-page' ? one.page : []))
+  const pages = takePages()
+  expect(pages.length).toBeGreaterThan(1)
+
+  // All these reads come before the first confirmation, and none between the confirmations.
+  replica.counters.localReads += 10
+  replica.nowMs = asMillis(replica.nowMs + 5)
+  for (const page of pages) step(replica, pageAck(page), out)
+  step(replica, { type: 'flush' }, out)
+  expect(takePages()).toHaveLength(1)
+})
