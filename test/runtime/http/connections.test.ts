@@ -34,9 +34,10 @@ function createLimiter() {
   }
   /** Lets a whole request arrive. Its connection waits for the answer until `finish` is called. */
   const beginRequest = (socket: FakeSocket, { isAuthenticated = true } = {}) => {
-    const response = new EventEmitter()
+    const req = { socket, complete: true }
+    const response = Object.assign(new EventEmitter(), { req })
     if (isAuthenticated) limiter.markAuthenticated(socket as never)
-    limiter.trackRequest({ socket, complete: true } as never, response as never)
+    limiter.trackRequest(req as never, response as never)
     return { finish: () => response.emit('close') }
   }
   return { open, beginRequest }
