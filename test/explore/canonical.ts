@@ -1,4 +1,5 @@
 import { EntryBatch } from '../../protocol/codec/entry-batch.ts'
+import { RowRun } from '../../protocol/rows/row-run.ts'
 
 /** How to serialize a property: `skip` leaves it out, and a function replaces its value. */
 type PropertyRule = 'skip' | ((value: unknown) => unknown)
@@ -33,7 +34,7 @@ export function serializeCanonically(value: unknown, rules: CanonicalRules): str
     return `m(${pairs.join()})`
   }
   if (value instanceof Set) return `s(${[...value].map((part) => serializeCanonically(part, rules)).join()})`
-  const opened = value instanceof EntryBatch ? value.toJSON() : rules.open(value)
+  const opened = value instanceof EntryBatch || value instanceof RowRun ? value.toJSON() : rules.open(value)
   if (opened !== undefined) return serializeCanonically(opened, rules)
   const prototype: unknown = Object.getPrototypeOf(value)
   if (prototype !== Object.prototype && prototype !== null)
