@@ -15,7 +15,7 @@ const nextState = (state: number, byte: number): number =>
 for (let i = 0; i < 256; i++) TABLES[i] = multiply(i, X_TO_THE_8)
 for (let i = 256; i < TABLES.length; i++) TABLES[i] = nextState(TABLES[i - 256] as number, 0)
 
-/** From about this length on, a call of zlib is faster than JavaScript. Most rows are shorter. */
+/** The length from which a call of zlib is faster than JavaScript. Most rows are shorter. */
 const NATIVE_FROM_BYTES = 256
 let nativeCrc32: ((bytes: Uint8Array, seed: number) => number) | null = null
 

@@ -93,7 +93,7 @@ export class CheckedDatabase {
   readonly #lastKeys: LastKeys | null
   readonly #databaseIndex: number
   readonly #database: Database<Buffer, PhysicalKey>
-  /** The same sub-database, whose cursors leave each key in `keyInPlace`. Null unless it has items. */
+  /** A second handle of the sub-database, whose cursors leave each key in `keyInPlace`. Only `items` has it. */
   readonly #databaseInPlace: Database<Buffer, PhysicalKey> | null
   /** The last gap that was checked. New keys often arrive in order, and then all fall into one gap. */
   #lastGap: Gap | null = null

@@ -194,7 +194,7 @@ export class DamageableStore extends MemoryStore {
   }
 
   /**
-   * With `keysOnly`, this changes the checksum of each small row that is damaged. `LmdbStore` does not read the
+   * Changes the checksum of each small damaged row, if `keysOnly` is set. `LmdbStore` does not read the
    * value of a large row, so its damage stays hidden. Here the rows with an even version count as large.
    */
   override readRun(options: ScanOptions): RowRun {
