@@ -98,3 +98,9 @@ export const CHAIN_CONFIG_JSON_BYTES_MAX = 512 * 1024
 export const SCRIPT_WORK_UNITS = 256_000
 /** The highest value of `scriptWork`. It is bounded because the head answers nobody else during a script. */
 export const SCRIPT_WORK_UNITS_MAX = 1_024_000
+
+/**
+ * The most connections of native clients at one server. A client may connect to every server. So this leaves
+ * room for 10,000 mirrors of one user, twice over while a deployment replaces them, and for other clients.
+ */
+export const NATIVE_CONNECTIONS_MAX = 25_000

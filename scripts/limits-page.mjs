@@ -133,7 +133,11 @@ const SECTIONS = {
     ['protocol', 'PEER_MESSAGES_PER_PAYLOAD_MAX', 'messages of a server in one payload'],
     ['protocol', 'PAYLOAD_LIST_ITEMS_MAX', 'the items of all lists in one payload'],
     ['protocol', 'CHAIN_CONFIG_JSON_BYTES_MAX', 'the configuration of a chain'],
-    ['transport', 'CONNECTIONS_MAX', 'connections of a process'],
+    [
+      'protocol',
+      'NATIVE_CONNECTIONS_MAX',
+      'connections of a server, if it has enough [open files](../operating/CAPACITY.md#open-files); nine tenths of them for one user or address',
+    ],
     ['transport', 'UNAUTHENTICATED_MAX', 'connections in their login; a further one closes the oldest'],
     ['transport', 'HELLO_TIMEOUT_MS', 'the time for the first message of a connection'],
     ['transport', 'FRAME_TIMEOUT_MS', 'the time in which a frame must end'],

@@ -3,6 +3,7 @@ import { type Principal, sessionOwnerName } from '../protocol/access.ts'
 import { formatRemoteAddress } from '../protocol/address.ts'
 import type { Hello } from '../protocol/frame.ts'
 import { isValidNodeId } from '../protocol/ids.ts'
+import { NATIVE_CONNECTIONS_MAX } from '../protocol/limits.ts'
 import type { Address, Transport } from '../protocol/transport.ts'
 import { ScramAuthenticator, type ScramAuthenticatorOptions } from './authenticator.ts'
 import { BufferMemoryLimit } from './buffer-memory-limit.ts'
@@ -29,7 +30,7 @@ export interface TcpServerTransportOptions extends TcpTransportOptions {
   readonly frameTimeoutMs?: number
   /**
    * The maximum number of incoming connections. If a login is required, the cluster's own processes are
-   * not counted, and `UserQuotas` divides the connections among the users. Default: 10,000.
+   * not counted, and `UserQuotas` divides the connections among the users. Default: 25,000.
    */
   readonly connectionsMax?: number
   /** The maximum number of connections from one IP address. Default: nine tenths of `connectionsMax`. */
@@ -62,7 +63,6 @@ export interface ListeningTransport extends Transport {
 }
 
 const HELLO_TIMEOUT_MS = 10_000
-const CONNECTIONS_MAX = 10_000
 const UNAUTHENTICATED_MAX = 1000
 const HELD_BYTES_MAX = 256 * 1024 * 1024
 /** The reason for a refusal because of `connectionsPerAddressMax`, and also because of `connectionsMax`. */
@@ -92,7 +92,7 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
   constructor(options: TcpServerTransportOptions) {
     super({ ...(options.secure && { tls: options.secure.dial }), ...options, listens: true })
     this.#options = options
-    const { connectionsMax = CONNECTIONS_MAX, secure = null, authenticator, certificates } = options
+    const { connectionsMax = NATIVE_CONNECTIONS_MAX, secure = null, authenticator, certificates } = options
     this.#requiresLogin = authenticator !== undefined || (certificates ?? null) !== null
     const { listener = 'native' } = options
     this.#counts = connectionCountsOf(listener)

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { NATIVE_CONNECTIONS_MAX } from '../../protocol/limits.ts'
 import { MAIN_CONNECTION_SHARE, UserQuotas } from '../../transport/user-quotas.ts'
 
 /** Takes connections for a user until one is refused, and returns how many were granted. */
@@ -21,4 +22,10 @@ test('a user still gets nine tenths of the connections if another user has taken
   expect(quotas.take('monitor')).toBe(true)
   // Ann gets nine tenths of the other 9,999 connections, rounded down.
   expect(takeAll(quotas, 'ann')).toBe(8999)
+})
+
+test('two generations of 10,000 mirrors of one user fit at a server, beside the clients of another', () => {
+  const quotas = new UserQuotas(NATIVE_CONNECTIONS_MAX, MAIN_CONNECTION_SHARE)
+  expect(quotas.take('shop', 2000)).toBe(true)
+  expect(takeAll(quotas, 'flags')).toBeGreaterThanOrEqual(20_000)
 })

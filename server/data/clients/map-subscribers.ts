@@ -1,3 +1,4 @@
+import { NATIVE_CONNECTIONS_MAX } from '../../../protocol/limits.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { OutgoingMessageBatcher } from '../network/outgoing.ts'
 
@@ -6,7 +7,7 @@ import type { OutgoingMessageBatcher } from '../network/outgoing.ts'
  * server may not notice that a client is gone. At the limit, the client with the oldest map request is
  * forgotten.
  */
-const CLIENTS_MAX = 10_000
+const CLIENTS_MAX = NATIVE_CONNECTIONS_MAX
 /** Most maps that are sent in one iteration, so that many clients do not block the event loop. */
 const MAPS_PER_ITERATION_MAX = 200
 /**
