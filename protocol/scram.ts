@@ -10,7 +10,7 @@
  * Departs: a password is encoded as UTF-8 without the normalisation of RFC 4013. Attributes that are not in
  * the RFCs are refused, not ignored.
  */
-import type { Principal } from './access.ts'
+import { CLUSTER_MEMBER_PRINCIPAL, type Principal } from './access.ts'
 import { fromBase64, toBase64 } from './base64.ts'
 
 /** The size of each SCRAM key, which is that of a SHA-256 hash. */
@@ -431,3 +431,14 @@ function fromSaslName(text: string): string | null {
   const name = text.replaceAll('=2C', ',').replaceAll('=3D', '=')
   return toSaslName(name) === text && text !== '' ? name : null
 }
+
+/**
+ * Whether a name exists, so that a log may show it. Any other name may be a password that was typed in the
+ * wrong place.
+ */
+export const isKnownUserName = (users: UserDirectory, name: string): boolean =>
+  name === CLUSTER_MEMBER_PRINCIPAL.name || users.find(name) !== null
+
+/** Names the user of a failed login, for a log. */
+export const describeClaimedUser = (users: UserDirectory, name: string): string =>
+  isKnownUserName(users, name) ? `user "${name}"` : 'an unknown user'

@@ -8,6 +8,7 @@
 import { CLUSTER_MEMBER_PRINCIPAL, type Principal } from '../protocol/access.ts'
 import { FrameError } from '../protocol/frame.ts'
 import {
+  describeClaimedUser,
   type LoginOutcome,
   loginRefusalMessage,
   ScramError,
@@ -47,8 +48,6 @@ const FAILURES_PER_NETWORK_MAX = 16
  * many clients with one outdated password would otherwise lock out the other users at their address.
  */
 const FAILURES_PER_USER_MAX = 12
-/** Longest user name that we repeat in the log. */
-const QUOTED_NAME_LENGTH_MAX = 64
 
 interface LoginContext {
   readonly connection: TcpConnection
@@ -81,6 +80,10 @@ export class ScramAuthenticator {
 
   constructor(options: ScramAuthenticatorOptions) {
     this.#options = options
+  }
+
+  get users(): UserDirectory {
+    return this.#options.users
   }
 
   /** Starts to authenticate a peer that has sent its first frame, the hello. */
@@ -216,7 +219,7 @@ export class InboundConnectionLogin {
   /** Reports the failure now. After the delay, it sends the refusal and closes the connection. */
   #refuse(why: string, code: ScramRefusalCode): void {
     const { connection, onFailed } = this.#context
-    const reason = `user ${JSON.stringify(this.#scram.user.slice(0, QUOTED_NAME_LENGTH_MAX))} ${why}`
+    const reason = `${describeClaimedUser(this.#authenticator.users, this.#scram.user)} ${why}`
     onFailed(reason)
     this.#authenticator.delayRefusal(this.#origin, () => {
       connection.sendLoginMessage(loginRefusalMessage(this.#wereUsersLoaded ? code : TRY_AGAIN_LATER))

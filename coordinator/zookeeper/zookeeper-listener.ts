@@ -161,6 +161,7 @@ const NOT_AN_ADMIN_WARNING =
 const OUTPUT_FULL_REASON = 'its output buffer is full, because it does not read its replies'
 /** Only this many bytes of a ticket or of an operator's announcement are read. */
 const LOGIN_TEXT_BYTES_MAX = 256
+const LOGIN_SCHEMES = ['digest', ADMIN_TICKET_AUTH_SCHEME]
 const REQUEST_HEADER_BYTES = 8
 const NO_PASSWORD = new Uint8Array(16)
 
@@ -447,7 +448,11 @@ export class ZookeeperListener {
       if (this.#hasTrustedIdentity(login.identities)) this.#markTrusted(connection)
     } else
       this.#options.logger.warn(
-        { remote: connection.remote, scheme: request.scheme },
+        // An unknown scheme is left out, because it may be a password that was typed in the wrong place.
+        {
+          remote: connection.remote,
+          scheme: LOGIN_SCHEMES.find((scheme) => scheme === request.scheme) ?? 'unknown',
+        },
         'authentication failed',
       )
     this.#services.step({

@@ -15,7 +15,13 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { CLUSTER_MEMBER_PRINCIPAL, type Principal } from '../../protocol/access.ts'
 import { forgetOldest } from '../../protocol/forget-oldest.ts'
 import { hasGeneratedForm } from '../../protocol/generated-password.ts'
-import { type LoginOutcome, listPasswords, type UserDirectory } from '../../protocol/scram.ts'
+import {
+  describeClaimedUser,
+  isKnownUserName,
+  type LoginOutcome,
+  listPasswords,
+  type UserDirectory,
+} from '../../protocol/scram.ts'
 import { networkOfAddress } from '../../transport/per-address-limiter.ts'
 import { createClosedConnectionLogger } from '../closed-connection-logger.ts'
 import type { Logger } from '../logger.ts'
@@ -38,8 +44,6 @@ const PENDING_PER_NETWORK_MAX = 16
  * forgotten first.
  */
 const FAILED_NETWORKS_MAX = 10_000
-/** A user name is cut to this length in the log. */
-const QUOTED_NAME_LENGTH_MAX = 64
 /** A longer password is refused, after the usual time for a check. */
 const PASSWORD_LENGTH_MAX = 1024
 /** The rate limit for warnings that a client can cause without waiting for a check of its own. */
@@ -148,7 +152,7 @@ export class LoginChecker {
     const isOverLimit = slots.size >= PENDING_PER_NETWORK_MAX
     const isRepeat = mayCompare && slots.has(fingerprint.toString('base64'))
     if (isOverLimit && !isRepeat) {
-      this.#logUnchecked(remote, describeAttempt(attempt))
+      this.#logUnchecked(remote, this.#describe(attempt))
       return 'busy'
     }
     if (users.isComplete?.() === false && users.find(name) === null) return 'busy'
@@ -221,15 +225,19 @@ export class LoginChecker {
 
   #noteFailure({ attempt, network, isRepeat }: PendingLogin): void {
     const { name, remote, listener } = attempt
-    if (isRepeat) return this.#logRepeated(remote, describeAttempt(attempt))
+    if (isRepeat) return this.#logRepeated(remote, this.#describe(attempt))
     const failureCount = this.#failureCounts.get(network) ?? 0
     this.#failureCounts.delete(network) // this makes it the newest entry
     this.#failureCounts.set(network, failureCount + 1)
     forgetOldest(this.#failureCounts, FAILED_NETWORKS_MAX)
     this.#options.logger.warn(
-      { user: name.slice(0, QUOTED_NAME_LENGTH_MAX), remote, listener },
+      { ...(isKnownUserName(this.users, name) && { user: name }), remote, listener },
       REFUSED_WARNING,
     )
+  }
+
+  #describe({ name, listener }: LoginAttempt): string {
+    return `${describeClaimedUser(this.users, name)} at the ${listener} port`
   }
 
   /**
@@ -240,6 +248,3 @@ export class LoginChecker {
     return hashOnce('sha256', this.#fingerprintKey + JSON.stringify([name, password]), 'buffer')
   }
 }
-
-const describeAttempt = ({ name, listener }: LoginAttempt): string =>
-  `user ${JSON.stringify(name.slice(0, QUOTED_NAME_LENGTH_MAX))} at the ${listener} port`

@@ -213,14 +213,15 @@ describe('failed authentication', () => {
     'a wrong secret': clusterMemberCredentials(secretOf(2)),
   }
   for (const [what, credentials] of Object.entries(invalidLogins)) {
-    test(`${what} is refused after a delay, with one report that has the name but no password`, async () => {
+    test(`${what} is refused after a delay, with one report that has no password and no unknown name`, async () => {
       const begunMs = performance.now()
       const client = dial('client-1', credentials)
       await client.recorder.until('the client is refused', () => client.recorder.refusals.length === 1)
       expect(performance.now() - begunMs).toBeGreaterThan(REFUSAL_MS)
       const reason = `as user "${credentials.user}": wrong user name or password`
       expect(client.recorder.refusals).toEqual([{ peer: 'n1', reason }])
-      expect(reasons()).toEqual([`user "${credentials.user}" failed to log in: wrong user name or password`])
+      const who = what === 'an unknown user' ? what : `user "${credentials.user}"`
+      expect(reasons()).toEqual([`${who} failed to log in: wrong user name or password`])
       expect(JSON.stringify(recorder.errors)).not.toContain(credentials.password)
       expect(recorder.ups).toEqual([])
       expect(recorder.payloads).toEqual([])

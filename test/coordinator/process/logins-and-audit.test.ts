@@ -68,7 +68,11 @@ function newListener({ restrictsApplications }: { restrictsApplications: boolean
     onInterval = run
     return timer
   }
-  const warn = (...words: unknown[]) => void seen.warnings.push(String(words.at(-1)))
+  const loggedFields: unknown[] = []
+  const warn = (...words: unknown[]) => {
+    loggedFields.push(words[0])
+    seen.warnings.push(String(words.at(-1)))
+  }
   const listener = new ZookeeperListener({
     limits: zookeeperListenerLimits(settings as CoordinatorMemberSettings),
     environment: { timers: { nowMs: () => nowMs, after: () => timer, every }, atIterationEnd: noop },
@@ -92,7 +96,7 @@ function newListener({ restrictsApplications }: { restrictsApplications: boolean
     nowMs += ms
     onInterval()
   }
-  return { seen, send, advance }
+  return { seen, send, advance, loggedFields }
 }
 
 test('an open listener accepts 16 distinct digests a second from an address, and delays the others', () => {
@@ -109,6 +113,12 @@ test('an open listener accepts 16 distinct digests a second from an address, and
   advance(1000)
   expect(seen.logins).toBe(LOGINS_PER_SECOND + 2 + 4)
   expect(seen.warnings).toEqual([expect.stringContaining('login was delayed')])
+})
+
+test('a login that was typed in place of its scheme is not logged', () => {
+  const { send, loggedFields } = newListener({ restrictsApplications: false })
+  send([auth('ann:secret', 'digest')])
+  expect(loggedFields).toEqual([{ remote: expect.any(String), scheme: 'unknown' }])
 })
 
 test('a closed listener delays even the superuser’s right password once the limit is reached', () => {

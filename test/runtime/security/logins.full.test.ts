@@ -62,6 +62,16 @@ describe('logins with a plain password', () => {
     expect(JSON.stringify(warnings)).not.toContain('wrong-guess')
   })
 
+  test('only a name that exists is logged, because another one may be a password', async () => {
+    const logins = newLogins()
+    // These attempts cause all three warnings: for a refusal, for its repeat, and for a login that is not checked.
+    const passwords = ['ann', 'ann', ...Array.from({ length: PENDING_LOGINS_MAX }, (_, i) => `guess ${i}`)]
+    await Promise.all(passwords.map((password) => logins.check(attempt('my-password', password))))
+    await logins.check(attempt('ann', 'wrong-guess'))
+    expect(JSON.stringify(warnings)).toMatch(/not checked.*"user":"ann"/)
+    expect(JSON.stringify(warnings)).not.toContain('my-password')
+  })
+
   test('a process of the cluster logs in with the password that is derived from the secret', async () => {
     expect(await newLogins().check(attempt('member', MEMBER_PASSWORD))).toBe(CLUSTER_MEMBER_PRINCIPAL)
   })
