@@ -134,7 +134,8 @@ export class Sentinel {
     const failed = before.filter((proxy) => !isAmong(ready, proxy))
     const returned = ready.filter((proxy) => !isAmong(before, proxy))
     this.#readyAtLastTick = ready
-    for (const { server } of failed) this.#reports.delete(server)
+    // Keep a report that says "not ready". Without it, that proxy would count as ready until its next report.
+    for (const { server } of failed) if (this.#reports.get(server) !== null) this.#reports.delete(server)
     // A proxy that appears for the first time has not failed, so the time in its own report counts.
     const recovered = returned.filter(({ server }) => this.#failureEndedAtMs.has(server))
     for (const { server } of [...failed, ...recovered]) this.#failureEndedAtMs.set(server, nowMs)

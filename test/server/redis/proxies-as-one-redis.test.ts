@@ -428,6 +428,19 @@ describe('sentinels', () => {
     expect(masterOfAddress('10.0.0.7:5000')).toBe('n3')
   })
 
+  test('a server that says it is not ready is not listed again between its reports', () => {
+    makeAllServersEligible()
+    const { sentinel } = proxyOf('n1')
+    const listedAfterReport = (readyMs: number | null) => {
+      sentinel.onReport(asServerId('n2'), { type: 'sentinel', readyMs, addresses: [], wantsReport: false })
+      sentinel.onTick()
+      return sentinel.replicas.map(({ server }) => server)
+    }
+    expect(listedAfterReport(10_000)).toContain('n2')
+    expect(listedAfterReport(null)).not.toContain('n2')
+    expect(listedAfterReport(0)).toContain('n2')
+  })
+
   test('a server that has returned becomes the master of new clients only after 10 s', async () => {
     // All servers have been ready for more than 10 s when n2 fails.
     advanceSeconds(11)
