@@ -1,5 +1,7 @@
 import type { EventLoop } from '../protocol/timers.ts'
-import { BACKLOG } from './listen.ts'
+
+/** The length of the kernel's queue of connections that we have not accepted yet. */
+export const BACKLOG = 1024
 
 /** The first iteration may have begun before `mark`, so only the second shows that no connection waits. */
 const QUIET_ITERATIONS = 2

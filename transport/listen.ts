@@ -1,9 +1,8 @@
-import type { Server } from 'node:net'
+import { isIP, type Server } from 'node:net'
 import { formatAddress } from '../protocol/address.ts'
 import type { Address } from '../protocol/transport.ts'
-
-/** The length of the kernel's queue of connections that we have not accepted yet. */
-export const BACKLOG = 1024
+import { BACKLOG } from './accept-queue.ts'
+import { lookUpName } from './name-lookup.ts'
 
 /**
  * Starts to listen. Port 0 selects a free port.
@@ -12,10 +11,16 @@ export const BACKLOG = 1024
  * not affected.
  * @returns the bound address. Rejects as `listen` does (`EADDRINUSE`, `EACCES`).
  */
-export function listen(server: Server, address: Address, onError: (error: Error) => void): Promise<Address> {
+export async function listen(
+  server: Server,
+  address: Address,
+  onError: (error: Error) => void,
+): Promise<Address> {
+  // Unlike `server.listen`, `lookUpName` keeps its last answer, in case the name server fails during a start.
+  const [found] = isIP(address.host) === 0 && address.host !== '' ? await lookUpName(address.host) : []
   return new Promise((resolve, reject) => {
     server.once('error', reject)
-    server.listen({ ...address, backlog: BACKLOG }, () => {
+    server.listen({ ...address, ...(found && { host: found.address }), backlog: BACKLOG }, () => {
       server.off('error', reject)
       server.on('error', onError)
       const bound = server.address()

@@ -1,3 +1,4 @@
+import { waitUntilNameResolves } from '../../runtime/wait-for-name.ts'
 import { defineCommand } from '../command.ts'
 import { allowInsecureBindOption, refuseInsecureBind } from '../options/insecure-bind.ts'
 import { ADVANCED_OPTION_GROUP, inHelpGroup } from '../options/option-groups.ts'
@@ -45,9 +46,10 @@ export const managerCommand = defineCommand({
   },
   handler: async (args) => {
     const options = parseNewClusterOptions(args)
-    await refuseInsecureBind(args, args['http-host'], '--http-host')
-    return runServerUntilSignal(args['log-level'], async (logger) =>
-      (await import('../../coordinator/manager-process/manager-process.ts')).startManagerProcess({
+    return runServerUntilSignal(args['log-level'], async (logger) => {
+      await waitUntilNameResolves(args['http-host'], logger)
+      await refuseInsecureBind(args, args['http-host'], '--http-host')
+      return (await import('../../coordinator/manager-process/manager-process.ts')).startManagerProcess({
         coordinator: splitCommaList(args.coordinator),
         name: args.name,
         secret: readSecretOption(args),
@@ -56,7 +58,7 @@ export const managerCommand = defineCommand({
         http: { host: args['http-host'], port: args['http-port'] },
         options,
         logger,
-      }),
-    )
+      })
+    })
   },
 })

@@ -1,4 +1,5 @@
 import { packageVersion } from '../../runtime/package-version.ts'
+import { waitUntilNameResolves } from '../../runtime/wait-for-name.ts'
 import { MEMBER_CERTIFICATE_OU } from '../../transport/certificates.ts'
 import { defineCommand } from '../command.ts'
 import { connectStore } from '../connection/connect-store.ts'
@@ -42,6 +43,7 @@ export const natsGatewayCommand = defineCommand({
     const target = resolveClusterTarget(args)
     const rights = describeNatsClientRights(target, args.insecure)
     return runServerUntilSignal(args['log-level'], async (logger) => {
+      await waitUntilNameResolves(args['http-host'], logger)
       const client = await connectStore(target)
       const { openNatsGateway } = await import('../nats-gateway/gateway.ts')
       const { cluster } = target

@@ -1,6 +1,7 @@
 import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
 import { checkBoundPorts, replicaPortFor } from '../../runtime/binding.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
+import { waitUntilNameResolves } from '../../runtime/wait-for-name.ts'
 import { defineCommand } from '../command.ts'
 import { bindOptions, parseBindOptions } from '../options/bind-options.ts'
 import { allowInsecureBindOption, refuseInsecureBind } from '../options/insecure-bind.ts'
@@ -94,8 +95,9 @@ export const serverCommand = defineCommand({
     if (args['redis-port'] === undefined)
       refuseOptionsIfGiven(['redis-proxy', 'redis-replica-port'], 'needs --redis-port')
     const binding = parseBindOptions(args)
-    await refuseInsecureBind(args, args.host, '--host')
     return runServerUntilSignal(args['log-level'], async (logger) => {
+      await waitUntilNameResolves(binding.host ?? args.host, logger)
+      await refuseInsecureBind(args, args.host, '--host')
       const { startDataServerInThisProcess } = await import('../../server/node/process/server-process.ts')
       const { replicationProtocolByName } = await import('../../workbench/protocols/hosts.ts')
       const redis = args['redis-port']

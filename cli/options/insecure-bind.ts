@@ -1,8 +1,8 @@
 /** A process without logins listens only on loopback, unless the operator overrides that. */
 
-import { lookup } from 'node:dns/promises'
 import { BlockList } from 'node:net'
 import { unbracketedHost } from '../../protocol/address.ts'
+import { lookUpName } from '../../transport/name-lookup.ts'
 import { flagOption } from './option-kinds.ts'
 import { UsageError } from './parse-values.ts'
 
@@ -44,7 +44,7 @@ export async function refuseInsecureBind(args: BindArguments, host: string, opti
 
 async function isLoopback(host: string): Promise<boolean> {
   if (host === '') return false // Node.js listens on all addresses if the host is empty
-  // An unknown host name passes as loopback, because `listen` later refuses it with a better message.
-  const addresses = await lookup(host, { all: true }).catch(() => [])
+  // An unknown name passes as loopback. The name at which a process listens has resolved by now.
+  const addresses = await lookUpName(host).catch(() => [])
   return addresses.every(({ address, family }) => LOOPBACK.check(address, family === 6 ? 'ipv6' : 'ipv4'))
 }

@@ -1,5 +1,5 @@
-import { lookup } from 'node:dns/promises'
 import { BlockList } from 'node:net'
+import { lookUpName } from '../../transport/name-lookup.ts'
 
 const LOOPBACK = new BlockList()
 LOOPBACK.addSubnet('127.0.0.0', 8, 'ipv4')
@@ -10,8 +10,8 @@ WILDCARD.addAddress('::', 'ipv6')
 
 /** Says what kind of address a host has on this machine. `unknown` means that its name does not resolve. */
 export async function classifyHost(host: string): Promise<'loopback' | 'wildcard' | 'network' | 'unknown'> {
-  const found = host === '' ? null : await lookup(host).catch(() => null)
-  if (found === null) return 'unknown'
+  const [found] = host === '' ? [] : await lookUpName(host).catch(() => [])
+  if (found === undefined) return 'unknown'
   const family = found.family === 6 ? 'ipv6' : 'ipv4'
   if (WILDCARD.check(found.address, family)) return 'wildcard'
   return LOOPBACK.check(found.address, family) ? 'loopback' : 'network'

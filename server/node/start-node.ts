@@ -19,6 +19,7 @@ import { type ClusterSecret, readSecretFile } from '../../runtime/security/secre
 import type { ProcessTlsCertificates, TlsFilePaths } from '../../runtime/security/tls.ts'
 import { userToJson } from '../../runtime/security/user-znode.ts'
 import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
+import { waitUntilNameResolves } from '../../runtime/wait-for-name.ts'
 import { waitForInodes } from '../../storage/directory/restart-with-room.ts'
 import { writeFileAtomically } from '../../storage/files/atomic-file.ts'
 import { nodeStorage } from '../../storage/files/node-storage.ts'
@@ -148,6 +149,7 @@ async function openDirectory(
   const change = { isChanging: options.formerSecretFile !== null }
   if (options.peers !== null) adoptGivenSecret(directory, options.peers.secretFile, change)
   checkSecret(directory, change)
+  await waitForOwnNames(directory, options)
   const knownTls = await openNodeTls(directory, options)
   await answerHealthChecksDuring(directory, options, async () => {
     await waitForInodes({ path: directory.path, logger })
@@ -160,6 +162,19 @@ async function openDirectory(
       '--tls-names is for the certificates of the cluster’s own CA, which this node does not use',
     )
   return { directory, tls, tlsFiles }
+}
+
+/**
+ * Waits until the name at which the node listens resolves. A new node also checks its advertised name. If a
+ * restart has the wrong `--host`, nothing is awaited, so that this mistake is reported at once.
+ */
+async function waitForOwnNames(
+  directory: NodeDirectory,
+  { host, binding, logger }: NodeOptions,
+): Promise<void> {
+  if (!directory.hasNode) await waitUntilNameResolves(host, logger)
+  else if (directory.state.host !== host) return
+  await waitUntilNameResolves(binding.host ?? host, logger)
 }
 
 /** Returns whether the node's host is a loopback address, and warns if its name does not show that. */

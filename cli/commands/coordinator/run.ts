@@ -15,6 +15,7 @@ import {
   DEFAULT_PACKET_BYTES_MAX,
 } from '../../../protocol/zookeeper/packet-splitter.ts'
 import { checkBoundPorts } from '../../../runtime/binding.ts'
+import { waitUntilNameResolves } from '../../../runtime/wait-for-name.ts'
 import { DamagedFilesError } from '../../../storage/files/damaged-files-error.ts'
 import { defineCommand } from '../../command.ts'
 import { parseEnsembleMembers } from '../../coordinators/ensemble-members.ts'
@@ -144,8 +145,9 @@ export const runCoordinatorCommand = defineCommand({
     const binding = parseBindOptions(args)
     if (ownMember !== undefined)
       checkBoundPorts(binding, [ownMember.peerPort, ownMember.clientPort, args['http-port']])
-    await refuseInsecureBind(args, host, '--members: this coordinator’s host')
     return runServerUntilSignal(args['log-level'], async (logger) => {
+      await waitUntilNameResolves(binding.host ?? host, logger)
+      await refuseInsecureBind(args, host, '--members: this coordinator’s host')
       const { startCoordinatorProcess } = await import('../../../coordinator/process/coordinator-process.ts')
       const { RestartWithRoom } = await import('../../../storage/directory/restart-with-room.ts')
       const settings = {
