@@ -1,5 +1,6 @@
 import type { DestinationStream, Logger } from 'pino'
 import { exitDespiteWaitingOutput, serverOutput } from '../runtime/server-output.ts'
+import { logReachedLimitsTo } from '../transport/reached-limits.ts'
 
 /** The exit status for an internal error: EX_SOFTWARE of sysexits.h. */
 const EXIT_CODE_BUG = 70
@@ -26,6 +27,7 @@ export async function runServerUntilSignal(
   // pino is imported only now, because commands such as `node list` load this file too, and need no logger.
   const { pino } = await import('pino')
   const logger = pino({ level, base: null, timestamp: pino.stdTimeFunctions.isoTime }, destination)
+  logReachedLimitsTo((fields, text) => logger.warn(fields, text))
   const exitOnBug = (error: unknown) => {
     logger.fatal({ err: error }, 'stopping: this is a bug')
     process.exit(EXIT_CODE_BUG)

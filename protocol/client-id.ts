@@ -10,6 +10,9 @@ const UNNAMED_ID_LENGTH = PREFIX_LENGTH + 16
 /** The name of the clients through which a server passes on the requests of its Redis and HTTP callers. */
 export const FORWARDER_NAME = 'catenary-forwarder'
 
+/** The name of the clients of the `catenary` command. */
+export const COMMAND_NAME = 'catenary-cli'
+
 /** Whether a name fits into an id, which has at most 64 characters. */
 export const isValidClientName = (name: string): boolean => /^[\w-]{1,40}$/.test(name)
 

@@ -10,6 +10,7 @@ import { chainConfigSchema, memberSchema, serverIncarnationSchema } from './chai
 import { clusterOptionsSchema, DURABILITY_MODES } from './cluster.ts'
 import { healthReportSchema } from './health.ts'
 import { chainIdSchema, incarnationSchema, portSchema, type SchemaOutput, serverIdSchema } from './json.ts'
+import { reachedLimitSchema } from './reached-limits.ts'
 import { SPACE_LEVELS } from './space.ts'
 
 const number = v.number()
@@ -262,6 +263,8 @@ export const dataServerStatusSchema = v.object({
   node: optional(v.object({ plainRedisLogins: number })),
   /** The Redis requests that were too large, by user. `isRecent` is true if one came in the last hour. */
   refusedWork: optional(v.array(v.object({ user: text, count: number, isRecent: flag }))),
+  /** The limits on connections that clients have reached since the start. */
+  reachedLimits: optional(v.array(reachedLimitSchema)),
 
   // The server's session with the coordinators.
   /** The client addresses of the coordinators, as this server dials them. Commands find them this way. */

@@ -12,8 +12,14 @@ const RESERVE_MAX = 8192
 export const DESCRIPTORS_MAX = readLimit()
 
 const limit = DESCRIPTORS_MAX ?? Number.POSITIVE_INFINITY
-/** The most connections that all clients together may have. */
-export const CLIENT_DESCRIPTORS_MAX = limit - Math.min(Math.ceil(limit / 2), RESERVE_MAX)
+/** The size of each `AdminReserve`. */
+export const ADMIN_RESERVE = Math.min(64, Math.ceil(limit / 32))
+/**
+ * The most connections that all clients together may have, without those of three reserves: for admins at the
+ * native port, for admins at the Redis port, and for Redis connections that may yet log in as an admin.
+ */
+export const CLIENT_DESCRIPTORS_MAX =
+  DESCRIPTORS_MAX === null ? limit : limit - Math.min(Math.ceil(limit / 2), RESERVE_MAX) - 3 * ADMIN_RESERVE
 let clientDescriptorsLeft = CLIENT_DESCRIPTORS_MAX
 
 function readLimit(): number | null {
@@ -34,6 +40,21 @@ export function takeClientDescriptor(socket: Socket): boolean {
     clientDescriptorsLeft += 1
   })
   return true
+}
+
+/** Connections that a port takes beyond its limits, so that an admin can still look at a full server. */
+export class AdminReserve {
+  #taken = 0
+
+  /** Counts a connection until it closes. Returns false if this share of the reserve is used up. */
+  take(socket: Socket, share = 1): boolean {
+    if (this.#taken >= share * ADMIN_RESERVE || socket.closed) return false
+    this.#taken += 1
+    socket.once('close', () => {
+      this.#taken -= 1
+    })
+    return true
+  }
 }
 
 /**

@@ -1,21 +1,25 @@
 import type { Server, Socket } from 'node:net'
-import { type Principal, sessionOwnerName } from '../protocol/access.ts'
+import { isAdmin, type Principal, sessionOwnerName } from '../protocol/access.ts'
 import { formatRemoteAddress } from '../protocol/address.ts'
+import { COMMAND_NAME, nameInClientId } from '../protocol/client-id.ts'
 import type { Hello } from '../protocol/frame.ts'
 import { isValidNodeId } from '../protocol/ids.ts'
 import { NATIVE_CONNECTIONS_MAX } from '../protocol/limits.ts'
+import type { ReportedLimit } from '../protocol/reached-limits.ts'
 import type { Address, Transport } from '../protocol/transport.ts'
 import { ScramAuthenticator, type ScramAuthenticatorOptions } from './authenticator.ts'
 import { BufferMemoryLimit } from './buffer-memory-limit.ts'
 import type { CertificateAuthenticator } from './certificates.ts'
 import { type ConnectionCounts, connectionCountsOf, type ListenerName } from './connection-counts.ts'
-import { takeClientDescriptor, unidentifiedConnectionsMax } from './descriptor-limits.ts'
+import { AdminReserve, takeClientDescriptor, unidentifiedConnectionsMax } from './descriptor-limits.ts'
 import { InboundConnection } from './inbound.ts'
 import { listen } from './listen.ts'
 import { PerAddressConnectionLimiter } from './per-address-limiter.ts'
+import { noteReachedLimit } from './reached-limits.ts'
 import { createSocketServer } from './socket-server.ts'
 import { CLOSE_GRACE_MS, OutboundTcpTransport, type TcpTransportOptions } from './tcp-outbound.ts'
 import type { ListenerTlsCertificates } from './tls-options.ts'
+import { TUNNEL_ID_PREFIX } from './tunnel.ts'
 import { MAIN_CONNECTION_SHARE, UserQuotas } from './user-quotas.ts'
 
 export interface TcpServerTransportOptions extends TcpTransportOptions {
@@ -85,6 +89,7 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
   readonly #unauthenticated = new Set<InboundConnection>()
   readonly #addressLimiter: PerAddressConnectionLimiter
   readonly #userQuotas: UserQuotas
+  readonly #adminReserve = new AdminReserve()
   /** Whether every peer must log in, with a password or a certificate. */
   readonly #requiresLogin: boolean
   readonly #memoryLimit: BufferMemoryLimit
@@ -162,6 +167,7 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
   /** Counts a connection against the limit of its address and the total limit. Reports a refusal. */
   #admitWithoutLogin(socket: Socket): boolean {
     if (this.#addressLimiter.admits(socket)) return true
+    noteReachedLimit('connections', `the address ${socket.remoteAddress}`)
     this.#options.events.onProtocolError?.(formatRemoteAddress(socket), CONNECTION_LIMIT_REASON)
     return false
   }
@@ -216,31 +222,55 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
   }
 
   /**
-   * Counts an authenticated client against the limits of descriptors, of its address and of its user. Whatever
-   * was counted is released when the socket closes, also after a refusal.
+   * Admits an authenticated peer, and counts a client against the limits.
    *
    * @returns null if the peer is admitted. Otherwise it returns the reason: a limit is reached, or a user
    * announces the name of a server or of another user's client.
    */
-  #admitOrRefuse({ peer, listens, principal, socket }: InboundConnection): string | null {
+  #admitOrRefuse(inbound: InboundConnection): string | null {
+    const { peer, listens, principal, socket } = inbound
     // `principal.member` grants the rights of the cluster's own processes. Without logins every peer has
     // them, so only `listens` tells a server from a client.
-    const isClusterProcess = principal.member && (this.#requiresLogin || listens)
-    if (!isClusterProcess && !takeClientDescriptor(socket))
-      return this.#countRefusal(
-        'no file descriptors are left for clients: raise the limit of open files (ulimit -n)',
-      )
-    if (principal.member) return null
-    if (listens || this.links.has(peer))
-      return `user "${principal.name}" connects as a server, which only the servers of the cluster may do`
-    const older = this.#inbound.get(peer)
-    if (older !== undefined && older.principal.name !== principal.name)
-      return `user "${principal.name}" uses the client id of another user's connection`
+    if (principal.member && (this.#requiresLogin || listens)) return null
+    if (!principal.member) {
+      if (listens || this.links.has(peer))
+        return `user "${principal.name}" connects as a server, which only the servers of the cluster may do`
+      const older = this.#inbound.get(peer)
+      if (older !== undefined && older.principal.name !== principal.name)
+        return `user "${principal.name}" uses the client id of another user's connection`
+    }
+    const reached = this.#countAgainstLimits(inbound)
+    if (reached === null) return null
+    // Applications that log in as an admin get only half of the reserve, so that they cannot lock out `health`.
+    const isCommand = nameInClientId(peer) === COMMAND_NAME || peer.startsWith(TUNNEL_ID_PREFIX)
+    const isAdmitted = isAdmin(principal) && this.#adminReserve.take(socket, isCommand ? 1 : 1 / 2)
+    noteReachedLimit(
+      reached.limit,
+      isAdmitted ? null : `the user ${principal.name} at ${socket.remoteAddress}`,
+    )
+    return isAdmitted ? null : this.#countRefusal(reached.reason)
+  }
+
+  /**
+   * Counts a client against the limits of descriptors, of its address and of its user. Whatever was counted is
+   * released when the socket closes, also after a refusal.
+   *
+   * @returns the limit that is reached, or null.
+   */
+  #countAgainstLimits({
+    principal,
+    socket,
+  }: InboundConnection): { limit: ReportedLimit; reason: string } | null {
+    if (!takeClientDescriptor(socket))
+      return {
+        limit: 'open-files',
+        reason: 'no file descriptors are left for clients: raise the limit of open files (ulimit -n)',
+      }
     if (!this.#requiresLogin) return null
-    if (!this.#addressLimiter.admits(socket)) return this.#countRefusal(CONNECTION_LIMIT_REASON)
+    if (!this.#addressLimiter.admits(socket)) return { limit: 'connections', reason: CONNECTION_LIMIT_REASON }
     const owner = sessionOwnerName(principal)
     if (!this.#userQuotas.take(owner))
-      return this.#countRefusal(`user "${principal.name}" has too many connections`)
+      return { limit: 'connections', reason: `user "${principal.name}" has too many connections` }
     socket.once('close', () => this.#userQuotas.release(owner))
     return null
   }

@@ -14,6 +14,7 @@ import {
   describeOngoingClusterChanges,
   describeSingleMachine,
 } from '../health/problems.ts'
+import { describeReachedLimits } from '../health/reached-limits.ts'
 import { describeRefusedWork } from '../health/refused-work.ts'
 import { describeUnfinishedUpgrade } from '../health/upgrade-progress.ts'
 import { formatTable, printJson, printToStdout } from '../output/print.ts'
@@ -51,7 +52,7 @@ export const healthCommand = defineCommand({
         upgrade: describeUnfinishedUpgrade(cluster),
         machines: describeSingleMachine(cluster),
         unencrypted: describePlainTraffic(cluster),
-        refused: describeRefusedWork(cluster),
+        refused: [...describeRefusedWork(cluster), ...describeReachedLimits(cluster).remarks],
         processes: processRows(cluster),
       })
     else printToStdout(formatHealthReport(cluster, problems))
@@ -125,6 +126,7 @@ export function formatHealthReport(cluster: CollectedClusterState, problems: rea
     ...describeSingleMachine(cluster),
     ...describePlainTraffic(cluster),
     ...describeRefusedWork(cluster),
+    ...describeReachedLimits(cluster).remarks,
     ...describeUnfinishedUpgrade(cluster),
     ...problems.map((problem) => `! ${problem}`),
     problems.length === 0 ? 'all is well' : `${problems.length} to look at`,

@@ -1,4 +1,5 @@
 /** The cluster that a command works on, with its login. */
+import { COMMAND_NAME } from '../../protocol/client-id.ts'
 import { clusterMemberCredentials } from '../../runtime/security/link-authentication.ts'
 import { type ClusterSecret, readSecretFile } from '../../runtime/security/secret.ts'
 import { clusterCaFingerprint } from '../../transport/ca-fingerprint.ts'
@@ -150,6 +151,7 @@ const CONNECT_TIMEOUT_MS_MIN = 5_000
 export function toConnectOptions(target: ClusterTarget) {
   const { servers, transport, cluster, clusterId, nativeTls: tls, timeoutMs } = target
   return {
+    name: COMMAND_NAME,
     servers,
     transport,
     cluster,

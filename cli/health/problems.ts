@@ -18,6 +18,7 @@ import { FOREIGN_STATE } from '../coordinators/foreign-coordinators.ts'
 import { type CollectedClusterState, DAY_MS } from './cluster-state.ts'
 import { coordinatorLabel, coordinatorProblems, TIMEOUT_ADVICE } from './coordinator-problems.ts'
 import { describeDamageProblems } from './damage.ts'
+import { describeReachedLimits } from './reached-limits.ts'
 
 /** A certificate that expires in fewer days than this is reported. */
 const CERTIFICATE_DAYS_MIN = 14
@@ -53,6 +54,7 @@ export function describeHealthProblems(cluster: CollectedClusterState): string[]
     ...chains.flatMap(lagProblems),
     ...coordinatorConnectionProblems(cluster),
     ...certificateProblems(cluster),
+    ...describeReachedLimits(cluster).problems,
     ...lateClientProblems(cluster),
     ...slowCacheProblems(cluster),
     ...secretProblems(cluster),

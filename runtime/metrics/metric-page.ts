@@ -3,6 +3,7 @@
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom-client'
 import { type CumulativeLatencyHistogram, LATENCY_BUCKET_BOUNDS_MS } from '../../protocol/status.ts'
 import { connectionCountsByListener } from '../../transport/connection-counts.ts'
+import { listReachedLimits } from '../../transport/reached-limits.ts'
 import { packageVersion } from '../package-version.ts'
 import { droppedLineCount } from '../server-output.ts'
 
@@ -98,6 +99,9 @@ const CONNECTION_METRICS: readonly MetricFamily<unknown>[] = [
     [...connectionCountsByListener].flatMap(([listener, { refused }]) =>
       Object.entries(refused).map(([reason, count]): MetricSample => [{ listener, reason }, count]),
     ),
+  ),
+  defineCounter('catenary_limits_reached_total', 'Clients that have met a limit on connections', () =>
+    listReachedLimits().map(({ limit, count }): MetricSample => [{ reason: limit }, count]),
   ),
 ]
 

@@ -63,6 +63,8 @@ export interface ServerSettings {
   readonly nodeStatus?: () => { readonly plainRedisLogins: number }
   /** Returns the field `refusedWork` of the status. Default: it is absent. */
   readonly refusedWork?: () => NonNullable<DataServerStatus['refusedWork']>
+  /** Returns the field `reachedLimits` of the status. Default: it is absent. */
+  readonly reachedLimits?: () => NonNullable<DataServerStatus['reachedLimits']>
   /** Called with each report of a replica for the manager. */
   readonly onReport: (chain: ChainId, report: ReplicaReport) => void
   /**

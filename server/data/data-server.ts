@@ -513,6 +513,7 @@ export class DataServer {
       ...(this.options.hasGuessableSecret && { hasGuessableSecret: true }),
       ...(this.options.nodeStatus && { node: this.options.nodeStatus() }),
       ...(this.options.refusedWork && { refusedWork: this.options.refusedWork() }),
+      ...(this.options.reachedLimits && { reachedLimits: this.options.reachedLimits() }),
       ...this.replicas.leaseStatus,
       usersWithoutCache: this.delegations.pausedUsers,
       lateHolder: this.delegations.lateHolder,

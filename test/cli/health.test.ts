@@ -74,6 +74,19 @@ test('the client that has most often returned cached keys late is named', () => 
   ])
 })
 
+test('a limit that clients have reached is a problem for a minute, and then a remark for an hour', () => {
+  const reportAfter = (agoMs: number) => {
+    const reachedLimits = [{ limit: 'open-files', count: 7, agoMs, client: 'the user app' }]
+    const state = clusterState([serverStatus('n1', { reachedLimits }), ...healthyServers.slice(1)])
+    return formatHealthReport(state, describeHealthProblems(state))
+  }
+  expect(reportAfter(3000)).toMatch(
+    /! n1 .* open files for clients 7 times, last 3 s ago for the user app: .*ulimit/,
+  )
+  expect(reportAfter(60_000)).toMatch(/open files.*\nall is well$/)
+  expect(reportAfter(3_600_000)).not.toContain('open files')
+})
+
 test('a server that was replaced is not a problem', () => {
   const replaced: ServerStatus = { server: 'n9', status: null, error: new Error('no reply') }
   expect(describeHealthProblems(clusterState([...healthyServers, replaced]))).toEqual([])

@@ -5,12 +5,15 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { readTrimmedFile } from '../../server/node/node-directory.ts'
 import {
+  addressOf,
   clientOf,
   command,
   directory,
   httpPage,
   init,
   node,
+  passwordOf,
+  Run,
   root,
   tokenOf,
   useNodes,
@@ -59,12 +62,12 @@ const DESCRIPTORS_MAX = 256
 const CONNECTIONS_PER_PORT = 300
 
 /** Opens more idle connections at each port than the node has descriptors. Those at the Redis port log in. */
-async function floodAllPorts() {
+async function floodPorts(names = Object.keys(directory('a').state.ports)) {
   const login = `AUTH admin ${readTrimmedFile(directory('a').passwordFile('admin'))}\r\n`
   const sockets: Socket[] = []
   let replies = ''
   for (const [name, port] of Object.entries(directory('a').state.ports))
-    for (let i = 0; i < CONNECTIONS_PER_PORT; i++) {
+    for (let i = 0; i < CONNECTIONS_PER_PORT && names.includes(name); i++) {
       const socket = connect(port, '127.0.0.1').on('error', () => {})
       socket.on('data', (chunk) => {
         replies += chunk
@@ -85,7 +88,7 @@ test.runIf(isLinux)(
     const client = await clientOf(['a'])
     await client.put('key', 'value')
 
-    const { sockets, getReplies } = await floodAllPorts()
+    const { sockets, getReplies } = await floodPorts()
     try {
       await expect.poll(getReplies).toContain('max number of clients reached')
       // These 80 MiB fill a segment of the chain's log (64 MiB), so the server has to open another file.
@@ -94,6 +97,29 @@ test.runIf(isLinux)(
       await node('b', { join: await tokenOf('a') }).says('2 of 3 copies')
       expect((await command('get key', ['a'])).output).toBe('value\n')
       expect(a.output).not.toContain('EMFILE')
+    } finally {
+      for (const socket of sockets) socket.destroy()
+    }
+  },
+)
+
+test.runIf(isLinux)(
+  'an admin runs health and top at a node whose clients have used up its descriptors',
+  async () => {
+    await init('a').status
+    const a = node('a', {}, `ulimit -n ${DESCRIPTORS_MAX}`)
+    await a.says('is ready')
+    const { sockets } = await floodPorts(['redis-port'])
+    const url = `catenarys://admin:${passwordOf('admin')}@${addressOf('a')}`
+    try {
+      await a.says('the limit on open files for clients is reached')
+      // Applications that log in as an admin take their half of the 8 reserved connections.
+      for (let i = 0; i < 4; i++) await clientOf(['a'])
+      const health = new Run(['health'], `export CATENARY_URL=${url}`)
+      expect(await health.status).toBe(1)
+      expect(health.output).toContain('n1 has reached its limit on open files for clients')
+      const top = new Run(['top'], `export CATENARY_URL=${url}`)
+      expect(await top.status, top.output).toBe(0)
     } finally {
       for (const socket of sockets) socket.destroy()
     }

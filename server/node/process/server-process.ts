@@ -57,6 +57,7 @@ import type { DataDirectory } from '../../../storage/directory/directory-identit
 import { isOutOfSpaceError } from '../../../storage/directory/reserve.ts'
 import { NoRoomToStartError, RestartWithRoom } from '../../../storage/directory/restart-with-room.ts'
 import { checkTransportName, openClientTransport } from '../../../transport/open-client.ts'
+import { listReachedLimits } from '../../../transport/reached-limits.ts'
 import { ChainHost } from '../../data/chain-host/host.ts'
 import { createLocalReader } from '../../data/clients/http-reads.ts'
 import { LOCAL_REQUEST_DEADLINE_MS } from '../../data/clients/local-calls.ts'
@@ -355,6 +356,7 @@ function openServer(
     hasGuessableSecret: secret?.isGuessable ?? false,
     ...(options.isNode && { nodeStatus: () => ({ plainRedisLogins: redis()?.plainLogins ?? 0 }) }),
     refusedWork: () => redis()?.refusedWork.byUser ?? [],
+    reachedLimits: listReachedLimits,
     logger,
     syncTimes,
     ...wiring.callbacks(crashOnBug, onFailure),

@@ -44,7 +44,6 @@ const SLICE_CHECK_INTERVAL_BYTES = 4096
 /** Longer replies do not wait for a burst (`reply-bursts.ts`): copying them costs more than it saves. */
 const BURST_REPLY_BYTES_MAX = 4000
 const MESSAGE_BUFFER_INITIAL_BYTES = 256
-const TOO_MANY_USER_CONNECTIONS = 'max number of clients of this user reached'
 
 /** The parts of a listener that a connection needs, besides those that commands may use. */
 export interface RedisConnectionServices extends RedisListenerServices {
@@ -61,8 +60,8 @@ export interface RedisConnectionServices extends RedisListenerServices {
   admit(connection: RedisClientConnection, command: RedisCommand, args: RespRequestArguments): void
   /** Logs the command if it is about to change the server, or to delete all keys. */
   audit(connection: RedisClientConnection, command: RedisCommand, args: RespRequestArguments): void
-  /** Counts the connection against a user's quota. Returns false if the user has too many connections. */
-  countAgainstQuota(connection: RedisClientConnection, principal: Principal | null): boolean
+  /** Counts the connection against a user's quota. Returns why the login is refused, or null. */
+  countAgainstQuota(connection: RedisClientConnection, principal: Principal | null): string | null
   onClosed(connection: RedisClientConnection): void
   /** Reports why we close a connection: it has broken the protocol, or exceeded a limit. */
   onProtocolError(remote: string, reason: string): void
@@ -172,8 +171,9 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   get principal(): Principal | null {
     if (this.#principal !== null || this.#closed) return this.#principal
     const identified = this.listener.access.identify?.(this.#socket) ?? null
-    if (identified === null || this.listener.countAgainstQuota(this, identified)) this.#principal = identified
-    else this.giveUp(TOO_MANY_USER_CONNECTIONS)
+    const refusal = identified === null ? null : this.listener.countAgainstQuota(this, identified)
+    if (refusal === null) this.#principal = identified
+    else this.giveUp(refusal)
     return this.#principal
   }
 
@@ -183,8 +183,8 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
    */
   set principal(principal: Principal | null) {
     if (this.#closed) return // the client has left during its login, so nothing would free the slot
-    if (!this.listener.countAgainstQuota(this, principal))
-      throw new ReplyError(`ERR ${TOO_MANY_USER_CONNECTIONS}`)
+    const refusal = this.listener.countAgainstQuota(this, principal)
+    if (refusal !== null) throw new ReplyError(`ERR ${refusal}`)
     if (principal !== this.#principal) this.listener.tracking.onRightsChanged(this)
     this.#principal = principal
     if (principal === null) this.#expectLogin()

@@ -272,20 +272,20 @@ export class RedisListenerCore implements RedisConnectionServices {
 
   /**
    * Counts a connection against a user's quota, or stops counting it if `principal` is null.
-   * @returns false if the user has too many connections.
+   * @returns why the login is refused, or null.
    */
-  countAgainstQuota(connection: RedisClientConnection, principal: Principal | null): boolean {
+  countAgainstQuota(connection: RedisClientConnection, principal: Principal | null): string | null {
     const previousOwner = this.#quotaOwners.get(connection)
     const owner = principal === null ? undefined : sessionOwnerName(principal)
-    if (owner === previousOwner) return true
+    if (owner === previousOwner) return null
     if (owner !== undefined && !this.#connectionQuotas.take(owner)) {
       connectionCountsOf('redis').refused.limit++
-      return false
+      return 'max number of clients of this user reached'
     }
     if (previousOwner !== undefined) this.#connectionQuotas.release(previousOwner)
     if (owner === undefined) this.#quotaOwners.delete(connection)
     else this.#quotaOwners.set(connection, owner)
-    return true
+    return null
   }
 
   onClosed(connection: RedisClientConnection): void {

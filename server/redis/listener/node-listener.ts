@@ -2,12 +2,17 @@
 
 import { createServer, type Server, type Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
+import { isAdmin, type Principal } from '../../../protocol/access.ts'
+import { formatRemoteAddress } from '../../../protocol/address.ts'
 import type { Address } from '../../../protocol/transport.ts'
 import type { ProcessTlsCertificates } from '../../../runtime/security/tls.ts'
-import { takeClientDescriptor } from '../../../transport/descriptor-limits.ts'
+import { connectionCountsOf } from '../../../transport/connection-counts.ts'
+import { ADMIN_RESERVE, AdminReserve, takeClientDescriptor } from '../../../transport/descriptor-limits.ts'
 import { listen } from '../../../transport/listen.ts'
 import { PerAddressConnectionLimiter } from '../../../transport/per-address-limiter.ts'
+import { noteReachedLimit } from '../../../transport/reached-limits.ts'
 import { createSocketServer, type SocketServer } from '../../../transport/socket-server.ts'
+import type { RedisClientConnection } from '../connection/connection.ts'
 import { RedisListenerCore, type RedisListenerCoreOptions } from './listener.ts'
 import { REDIS_LISTENER_LIMITS } from './settings.ts'
 
@@ -31,6 +36,8 @@ export interface NodeRedisListenerOptions extends RedisListenerCoreOptions {
 const KEEP_ALIVE_MS = 300_000
 /** The pause between attempts to open a port that another program took while this server was starting. */
 const LISTEN_RETRY_MS = 1000
+/** Clients recognise this text of Redis. */
+const TOO_MANY_CLIENTS = 'max number of clients reached'
 
 export class NodeRedisListener extends RedisListenerCore {
   readonly #options: NodeRedisListenerOptions
@@ -39,6 +46,12 @@ export class NodeRedisListener extends RedisListenerCore {
   readonly #replicaSocketServer: SocketServer | null
   /** The plain connections that a port with TLS has accepted. */
   readonly #plainSockets = new Set<Socket>()
+  /**
+   * The connections beyond a limit that have not logged in yet, oldest first. Only an admin's may stay. The key
+   * is the remote address, because TLS makes a new socket object.
+   */
+  readonly #beyondLimit = new Map<string, Socket>()
+  readonly #adminReserve = new AdminReserve()
   #isClosed = false
   /** The replica port, or 0 if there is none. */
   replicaPort = 0
@@ -66,7 +79,7 @@ export class NodeRedisListener extends RedisListenerCore {
       takesPlain,
       plainRefusal: '-ERR this port takes only TLS: use rediss://, or redis-cli --tls\r\n',
       admits: (socket) => this.#admits(socket),
-      limitRefusal: '-ERR max number of clients reached\r\n',
+      limitRefusal: `-ERR ${TOO_MANY_CLIENTS}\r\n`,
       onSocket: (socket) => {
         socket.allowHalfOpen = true // a client that has finished sending may still wait for replies
         socket.setNoDelay(true)
@@ -125,17 +138,53 @@ export class NodeRedisListener extends RedisListenerCore {
     for (const socket of this.#plainSockets) socket.destroy()
   }
 
-  /** Counts a new connection, and returns whether the limits on connections allow it. */
+  /** Counts a new connection, and returns whether it may go on to its login. */
   #admits(socket: Socket): boolean {
     this.statistics.connectionsReceived++
-    if (
-      this.connectionCount < this.connectionsMax &&
-      this.#addressLimiter.admits(socket) &&
-      takeClientDescriptor(socket)
-    )
-      return true
+    const hasSlot = this.connectionCount < this.connectionsMax && this.#addressLimiter.admits(socket)
+    if (hasSlot && takeClientDescriptor(socket)) return true
+    noteReachedLimit(hasSlot ? 'open-files' : 'connections', `the address ${socket.remoteAddress}`)
+    const hasLogins = this.access.initial === null
+    if (hasLogins) this.#awaitAdminLogin(socket)
+    else this.statistics.connectionsRejected++
+    return hasLogins
+  }
+
+  /** Keeps a connection beyond a limit until its login. If too many wait for that, the oldest is closed. */
+  #awaitAdminLogin(socket: Socket): void {
+    const remote = formatRemoteAddress(socket)
+    this.#beyondLimit.get(remote)?.destroy()
+    const [oldest] = this.#beyondLimit
+    if (oldest !== undefined && this.#beyondLimit.size >= ADMIN_RESERVE) {
+      this.#beyondLimit.delete(oldest[0])
+      oldest[1].destroy()
+      this.#countRefusal()
+    }
+    this.#beyondLimit.set(remote, socket)
+    socket.once('close', () => {
+      if (this.#beyondLimit.get(remote) === socket) this.#beyondLimit.delete(remote)
+    })
+  }
+
+  override countAgainstQuota(connection: RedisClientConnection, principal: Principal | null): string | null {
+    const socket = this.#beyondLimit.get(connection.remote)
+    if (socket === undefined || principal === null) {
+      const refusal = super.countAgainstQuota(connection, principal)
+      if (refusal !== null) noteReachedLimit('connections', `the user ${principal?.name}`)
+      return refusal
+    }
+    if (isAdmin(principal) && this.#adminReserve.take(socket)) {
+      this.#beyondLimit.delete(connection.remote)
+      return null
+    }
+    this.#countRefusal()
+    connection.endAfterReplies()
+    return TOO_MANY_CLIENTS
+  }
+
+  #countRefusal(): void {
     this.statistics.connectionsRejected++
-    return false
+    connectionCountsOf('redis').refused.limit++
   }
 
   override async close(): Promise<void> {

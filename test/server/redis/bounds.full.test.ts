@@ -1,11 +1,13 @@
 /**
  * Tests the limits on the resources that one client, and all clients together, can use at the Redis listener.
  */
+
 import { connect, type Socket } from 'node:net'
 import { afterEach, describe, expect, test } from 'vitest'
 import { type AccessGrant, grantFromText, type Principal } from '../../../protocol/access.ts'
 import type { RedisAuthenticator } from '../../../server/redis/access/authenticator.ts'
 import { connectionCountsOf } from '../../../transport/connection-counts.ts'
+import { ADMIN_RESERVE } from '../../../transport/descriptor-limits.ts'
 import { useCountedTime } from '../../support/counted-time.ts'
 import { encodeRequest } from '../../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
@@ -130,6 +132,31 @@ describe('connections that never log in', () => {
     expect(solo.listener.connectionCount).toBe([loggedIn, late].length + newer.length - 1)
     expect(connectionCountsOf('redis').refused.limit).toBe(refusedBefore + older.length + 1)
   })
+})
+
+test('at a full port an admin logs in, although silent connections wait, and another user is told why not', async () => {
+  const grants = [grantFromText('admin:') as AccessGrant]
+  const access: RedisAuthenticator = {
+    initial: null,
+    login: async (name) => ({ name, member: false, grants: name === 'root' ? grants : [] }),
+    users: () => [],
+    onChange: () => {},
+  }
+  const solo = await start({ bounds: { connectionsPerAddressMax: 1 }, access })
+  const login = async (name: string) => {
+    const { socket, closed } = dial(solo)
+    socket.write(`AUTH ${name} x\r\n`)
+    return { closed, reply: await receive(socket, '+OK\r\n'.length) }
+  }
+  expect((await login('ann')).reply).toBe('+OK\r\n')
+  const refused = await login('ann')
+  expect(refused.reply).toBe('-ERR max number of clients reached\r\n')
+  await refused.closed
+
+  const [oldestSilent] = Array.from({ length: ADMIN_RESERVE + 1 }, () => dial(solo))
+  await oldestSilent?.closed
+  for (let i = 0; i < ADMIN_RESERVE; i++) expect((await login('root')).reply).toBe('+OK\r\n')
+  expect((await login('root')).reply).toBe(refused.reply)
 })
 
 test('one user cannot take the connections of others', async () => {
