@@ -15,6 +15,7 @@ export const REPORTED_LIMITS = {
     what: 'the connections of a port, a user or an address',
     advice: 'look for leaked connections with `catenary top`',
   },
+  streams: { what: 'event streams', advice: `spread them over the nodes, or ${RAISE_OPEN_FILES}` },
 } as const
 
 export type ReportedLimit = keyof typeof REPORTED_LIMITS

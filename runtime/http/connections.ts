@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { formatRemoteAddress } from '../../protocol/address.ts'
+import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import { connectionCountsOf } from '../../transport/connection-counts.ts'
 import { networkOfAddress } from '../../transport/per-address-limiter.ts'
 
@@ -14,8 +15,6 @@ interface Connection {
   hasSentRequest: boolean
   /** Whether its client has passed the login, or the listener needs none. */
   isAuthenticated: boolean
-  /** A request that another quota limits. While it is unanswered, this connection is not counted here. */
-  exemptRequest?: IncomingMessage
   /** The reason that was given to `endAll`. */
   whyEnding?: string
 }
@@ -33,6 +32,8 @@ export class HttpConnectionLimiter {
    * different socket object than its connection.
    */
   readonly #open = new Map<string, Connection>()
+  /** The connections that are not counted here, each with its unanswered request, which another quota limits. */
+  readonly #exempt = new ShortLivedMap<Connection, IncomingMessage>()
 
   /**
    * @param max - the total number of connections.
@@ -45,7 +46,7 @@ export class HttpConnectionLimiter {
 
   /** Whether more than half of the connections are in use. */
   get isCrowded(): boolean {
-    return this.#open.size > this.#max / 2
+    return this.#open.size - this.#exempt.size > this.#max / 2
   }
 
   /** Adds a new connection, and closes another one if necessary. Returns false if there is no room. */
@@ -62,6 +63,7 @@ export class HttpConnectionLimiter {
     if (!this.#makeRoom(connection)) return false
     this.#open.set(remote, connection)
     socket.once('close', () => {
+      this.#exempt.delete(connection)
       if (this.#open.get(remote) === connection) this.#open.delete(remote)
     })
     return true
@@ -69,11 +71,8 @@ export class HttpConnectionLimiter {
 
   /** Closes a connection if the listener or this network is at its limit. Returns whether there is room. */
   #makeRoom({ network }: Connection): boolean {
-    if (this.#open.size < this.#networkMax) return true
-    const counted = [...this.#open.values()].filter(
-      ({ unanswered, exemptRequest }) =>
-        !exemptRequest || !unanswered.some(({ req }) => req === exemptRequest),
-    )
+    if (this.#open.size - this.#exempt.size < this.#networkMax) return true
+    const counted = [...this.#open.values()].filter((connection) => !this.#exempt.has(connection))
     const sameNetwork = counted.filter((other) => other.network === network)
     const isFull = counted.length >= this.#max
     if (!isFull && sameNetwork.length < this.#networkMax) return true
@@ -95,7 +94,7 @@ export class HttpConnectionLimiter {
   /** Leaves the connection of a request out of the count until the request is answered. */
   exempt(request: IncomingMessage): void {
     const connection = this.#open.get(formatRemoteAddress(request.socket))
-    if (connection !== undefined) connection.exemptRequest = request
+    if (connection !== undefined) this.#exempt.set(connection, request)
   }
 
   /**
@@ -112,6 +111,7 @@ export class HttpConnectionLimiter {
     this.#open.set(remote, connection)
     response.once('close', () => {
       connection.unanswered.splice(connection.unanswered.indexOf(response), 1)
+      if (this.#exempt.get(connection) === request) this.#exempt.delete(connection)
       if (connection.whyEnding !== undefined) request.socket.destroySoon()
     })
     return () => connection.whyEnding ?? null

@@ -3,6 +3,7 @@
  * and repeats a write safely. That client does not log in as the caller, so each caller's grants and quotas
  * are checked here. A `GET` of one key tries this server's own replica first.
  */
+
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { badArgumentError } from '../../client/arguments.ts'
@@ -15,7 +16,8 @@ import type { RequestTarget } from '../../runtime/http/guard.ts'
 import { HEADERS_OF_ERRORS, type KeyRoutes } from '../../runtime/http/listener.ts'
 import { errorToJson, httpStatusOfError } from '../../runtime/json-records.ts'
 import { unidentifiedConnectionsMax } from '../../transport/descriptor-limits.ts'
-import { UserQuotas } from '../../transport/user-quotas.ts'
+import { noteReachedLimit } from '../../transport/reached-limits.ts'
+import { MAIN_CONNECTION_SHARE, UserQuotas } from '../../transport/user-quotas.ts'
 import { type KeyCall, type LocalReader, sendJson } from './call.ts'
 import { streamChanges } from './change-stream.ts'
 import { ETags } from './etags.ts'
@@ -40,8 +42,11 @@ export interface KeyApiOptions {
 
 type Handlers = Readonly<Record<string, (call: KeyCall) => Promise<void>>>
 
-/** The most unanswered requests, the most streams, and the most bytes that they hold together. */
-export const KEY_API_LIMITS = { requests: 1024, streams: 512, bytes: 128 * 1024 * 1024 }
+/**
+ * The most unanswered requests, the most streams, and the most bytes that they hold together. The streams stay
+ * below the number of operations that their shared client may have outstanding.
+ */
+export const KEY_API_LIMITS = { requests: 1024, streams: 8192, bytes: 128 * 1024 * 1024 }
 /** The quota ignores this many bytes of each call, so small calls succeed even when the quota is used up. */
 const UNCOUNTED_BYTES = 16 * 1024
 /** A server that stops waits this long for the requests that are under way. */
@@ -52,7 +57,10 @@ export class KeyApi implements KeyRoutes {
   readonly #options: KeyApiOptions
   // Each call needs a file descriptor, so a low descriptor limit lowers the next two quotas.
   readonly #requests = new UserQuotas(unidentifiedConnectionsMax(KEY_API_LIMITS.requests))
-  readonly #streams = new UserQuotas(unidentifiedConnectionsMax(KEY_API_LIMITS.streams))
+  readonly #streams = new UserQuotas(
+    unidentifiedConnectionsMax(KEY_API_LIMITS.streams),
+    MAIN_CONNECTION_SHARE,
+  )
   readonly #bytes = new UserQuotas(KEY_API_LIMITS.bytes)
   /** The calls that are under way, with a way to end those that are streams. */
   readonly #running = new ShortLivedMap<Promise<void>, AbortController | null>()
@@ -108,11 +116,13 @@ export class KeyApi implements KeyRoutes {
     const owner = sessionOwnerName(principal)
     const isStream = handle === streamChanges
     const quota = isStream ? this.#streams : this.#requests
-    if (!quota.take(owner))
+    if (!quota.take(owner)) {
+      if (isStream) noteReachedLimit('streams', `the user ${principal.name}`)
       throw new StoreError(
         'OVERLOADED',
         `you have too many ${isStream ? 'streams' : 'requests'} at this server`,
       )
+    }
     target.exemptFromLimit()
 
     let heldBytes = 0

@@ -4,9 +4,13 @@ import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { readTrimmedFile } from '../../server/node/node-directory.ts'
+import { buildBasicAuthHeader } from '../../transport/basic-authorization.ts'
+import { httpGet } from '../../transport/http-get.ts'
 import {
   addressOf,
+  caOf,
   clientOf,
+  closeAfterTest,
   command,
   directory,
   httpPage,
@@ -56,6 +60,25 @@ test('output for a reader that is stuck is dropped, and does not keep the proces
   expect(status).toBe(0)
   // The script has printed how many of its 5,000 lines of 1 kB were dropped. About 1 MB may wait in buffers.
   expect(Number(stderr)).toBeGreaterThan(3000)
+})
+
+test.runIf(isLinux)('a user gets most of the event streams, and health names their limit', async () => {
+  await init('a').status
+  const a = node('a', {}, 'ulimit -n 640') // 40 streams
+  await a.says('is ready')
+  const authorization = buildBasicAuthHeader({ user: 'app', password: passwordOf('app') })
+  const request = { host: '127.0.0.1', port: directory('a').state.ports['http-port'], path: '/changes' }
+  const openStream = () =>
+    new Promise((resolve) => {
+      const sent = httpGet({ ...request, authorization, tls: caOf('a') }, (response) =>
+        resolve(response.statusCode),
+      )
+      closeAfterTest({ close: async () => void sent.on('error', () => {}).destroy() })
+    })
+  for (let i = 0; i < 36; i++) expect(await openStream()).toBe(200)
+  expect(await openStream()).toBe(429)
+  await a.says('the limit on event streams is reached')
+  expect((await command('health', ['a'])).output).toMatch(/n1 .* event streams once .* for the user app/)
 })
 
 const DESCRIPTORS_MAX = 256

@@ -101,3 +101,18 @@ test('a listener that is more than half full tells its clients to close', async 
   const answerWhenFull = await askForKey(await openConnection(port))
   expect(answerWhenFull).toMatch(/connection: close/i)
 })
+
+test('streams, which have their own quota, do not make a listener tell its clients to close', async () => {
+  const answer: KeyRoutes['answer'] = async (request, response, target) => {
+    if (request.url !== '/changes') return void response.end()
+    target.exemptFromLimit()
+    response.flushHeaders()
+  }
+  const port = await startListener({ keys: { serves: () => true, answer }, connectionsMax: 2 })
+  for (let i = 0; i < 3; i++) {
+    const stream = await openConnection(port)
+    stream.write('GET /changes HTTP/1.1\r\nHost: localhost\r\n\r\n')
+    await readAnswer(stream)
+  }
+  expect(await askForKey(await openConnection(port))).toMatch(/connection: keep-alive/i)
+})

@@ -1,4 +1,5 @@
 /** Tests the HTTP key API of a store in this process. test/cluster/http.full.test.ts uses real nodes. */
+
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { type IncomingMessage, request } from 'node:http'
@@ -20,6 +21,7 @@ let store: DevStore
 let client: Client
 
 beforeAll(async () => {
+  KEY_API_LIMITS.streams = 512 // a machine with many open files would need thousands to reach the limit
   store = await startDevStore({ directory, logger: pino({ level: 'silent' }) })
   client = await connect(`catenary://127.0.0.1:${store.ports.native}`, { timeoutMs: 60_000 })
 })
