@@ -16,6 +16,10 @@ export const REPORTED_LIMITS = {
     advice: 'look for leaked connections with `catenary top`',
   },
   streams: { what: 'event streams', advice: `spread them over the nodes, or ${RAISE_OPEN_FILES}` },
+  'zookeeper-connections': {
+    what: 'ZooKeeper connections (from one address, or in all)',
+    advice: `${RAISE_OPEN_FILES}. Without nodes, also raise \`catenary coordinator --max-client-connections\``,
+  },
 } as const
 
 export type ReportedLimit = keyof typeof REPORTED_LIMITS

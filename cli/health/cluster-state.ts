@@ -1,6 +1,7 @@
 /** The state of a cluster that `catenary health` collects and then checks. */
 
 import type { ServerStatus } from '../../client/index.ts'
+import type { ReachedLimit } from '../../protocol/reached-limits.ts'
 import type { RefusedClone } from '../../runtime/clone-znodes.ts'
 import type { UnfinishedRestore } from '../../server/data/backup/format.ts'
 import type { ClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
@@ -19,6 +20,7 @@ export interface DetailedCoordinatorProbeResult extends CoordinatorProbeResult {
   readonly freeMiB: number | null
   /** Whether its last check of its files has found damage. */
   readonly isDamaged?: boolean
+  readonly reachedLimits?: readonly ReachedLimit[]
   /** Whether the ensemble's member list gives it no vote. That is known even if the coordinator is down. */
   readonly isLearner?: boolean
 }

@@ -1,6 +1,7 @@
 /** Collects the state of every process of a cluster, for `catenary health`. */
 
 import type { DetailedPeerCertificate, TLSSocket } from 'node:tls'
+import * as v from 'valibot'
 import { describePeer, toBootstrapPeer } from '../../client/bootstrap-peers.ts'
 import { surveyServers } from '../../client/connect.ts'
 import { parseCoordinatorAddresses } from '../../client/coordinator/addresses.ts'
@@ -11,6 +12,8 @@ import { mapsOfOneCluster } from '../../client/survey.ts'
 import { ensembleClientAddresses } from '../../coordinator/process/fetch-members.ts'
 import type { EnsembleConfig } from '../../coordinator/znodes/ensemble-rows.ts'
 import { formatAddress } from '../../protocol/address.ts'
+import { parseJsonWithSchema } from '../../protocol/json.ts'
+import { reachedLimitSchema } from '../../protocol/reached-limits.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { readRefusedClones } from '../../runtime/clone-znodes.ts'
@@ -195,6 +198,9 @@ async function probeCoordinatorInDetail(
       protocolVersion: Number(environment.get('catenary.protocol.version')),
     }),
     isDamaged: environment.get('catenary.files') === 'damaged',
+    reachedLimits:
+      parseJsonWithSchema(v.array(reachedLimitSchema), environment.get('catenary.limits.reached') ?? '[]') ??
+      [],
     freeMiB: Number.isNaN(freeMiB) ? null : freeMiB,
   }
 }

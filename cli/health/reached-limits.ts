@@ -2,6 +2,7 @@ import { escapeLine } from '../../protocol/escape-text.ts'
 import { REPORTED_LIMITS } from '../../protocol/reached-limits.ts'
 import { statusesOfAnsweringServers } from '../cluster/cluster-status.ts'
 import type { CollectedClusterState } from './cluster-state.ts'
+import { coordinatorLabel } from './coordinator-problems.ts'
 
 /** A limit that was reached within this time is a problem. */
 const PROBLEM_MS = 60_000
@@ -9,11 +10,14 @@ const PROBLEM_MS = 60_000
 const REMARK_MS = 3_600_000
 
 /** Returns one sentence for each limit on connections that the clients of a process have reached lately. */
-export function describeReachedLimits({ servers }: CollectedClusterState): {
+export function describeReachedLimits({ servers, coordinators, nodes = [] }: CollectedClusterState): {
   problems: string[]
   remarks: string[]
 } {
-  const processes = statusesOfAnsweringServers(servers).map((status) => ({ name: status.server, ...status }))
+  const processes = [
+    ...statusesOfAnsweringServers(servers).map((status) => ({ name: status.server, ...status })),
+    ...coordinators.map((probe) => ({ name: coordinatorLabel(nodes, probe.client), ...probe })),
+  ]
   const reached = processes.flatMap(({ name, reachedLimits = [] }) =>
     reachedLimits.map(({ limit, count, agoMs, client }) => {
       const [, { what = limit, advice = 'see its log' } = {}] =

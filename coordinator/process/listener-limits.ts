@@ -15,7 +15,7 @@ const MAX_SESSION_TIMEOUT_FLOOR_MS = 40_000
 const INT_MAX = 0x7fffffff
 
 // `CoordinatorMemberSettings` describes the settings that these defaults belong to.
-const DEFAULT_MAX_CLIENT_CONNECTIONS = 60
+export const DEFAULT_MAX_CLIENT_CONNECTIONS = 60
 /** This many sessions take 100 MB of memory. */
 const DEFAULT_SESSIONS_MAX = 200_000
 const DEFAULT_SLOW_CLIENT_MS = 30_000

@@ -9,6 +9,7 @@ import { packageVersion } from '../../runtime/package-version.ts'
 import { residentBytes } from '../../runtime/resident-bytes.ts'
 import { diskSpaceAt } from '../../storage/files/disk-space.ts'
 import { DESCRIPTORS_MAX } from '../../transport/descriptor-limits.ts'
+import { listReachedLimits } from '../../transport/reached-limits.ts'
 import { placeholderElectionPort } from '../znodes/ensemble-rows.ts'
 import type { NameValuePairs, ProcessFacts } from '../zookeeper/server-view.ts'
 import { zookeeperListenerLimits } from './listener-limits.ts'
@@ -32,6 +33,7 @@ export function createProcessFacts(
       ['catenary.protocol.version', SUPPORTED_PROTOCOL_VERSIONS.newest],
       ...(options.httpPort ? [['catenary.http.port', options.httpPort()] as const] : []),
       ...(isDamaged() ? [['catenary.files', 'damaged'] as const] : []),
+      ...reachedLimitLines(),
       ['disk.free', `${megabytes(diskSpaceAt(options.data.path).freeBytes)}MB`],
       ['os.name', os.type()],
       ['os.arch', os.arch()],
@@ -45,6 +47,12 @@ export function createProcessFacts(
     logDirectoryBytes: () => directoryBytes(walPath(options)),
     fileDescriptors,
   }
+}
+
+/** Returns the line that tells `health` of reached limits. It names no client, because `envi` needs no login. */
+function reachedLimitLines(): NameValuePairs {
+  const reached = listReachedLimits().map(({ client: _, ...rest }) => rest)
+  return reached.length === 0 ? [] : [['catenary.limits.reached', JSON.stringify(reached)]]
 }
 
 /** Returns the number of open file descriptors and their limit (0 if unknown), or null without `/proc`. */

@@ -4,7 +4,7 @@
  * slots of that address, and the server's session would expire.
  *
  * A new connection has not authenticated yet. If no slot is free, it is *on trial*: it has a short time to
- * authenticate as a process of the cluster, and gets no replies until then. The listener also puts a
+ * authenticate as a process of the cluster, and gets no session until then. The listener also puts a
  * connection on trial if it may get a session only after such a login.
  */
 import { PerAddressConnectionLimiter } from '../../transport/per-address-limiter.ts'

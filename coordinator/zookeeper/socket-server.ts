@@ -1,4 +1,5 @@
 /** The sockets of the ZooKeeper listener. */
+
 import type { Server, Socket } from 'node:net'
 import type { Logger } from 'pino'
 import type { Address } from '../../protocol/transport.ts'
@@ -7,6 +8,7 @@ import { MEMBER_CERTIFICATE_ACL_ID } from '../../runtime/security/znode-access.t
 import { isClusterMemberSocket } from '../../transport/certificates.ts'
 import { connectionCountsOf } from '../../transport/connection-counts.ts'
 import { listen } from '../../transport/listen.ts'
+import { noteReachedLimit } from '../../transport/reached-limits.ts'
 import { createSocketServer } from '../../transport/socket-server.ts'
 import type { ZookeeperListener } from './zookeeper-listener.ts'
 
@@ -42,17 +44,27 @@ export class ZookeeperSocketServer {
       isClusterMemberSocket(socket) ? [MEMBER_CERTIFICATE_ACL_ID] : [],
     )
     const { refused } = connectionCountsOf('zookeeper')
+    const client = `the address ${socket.remoteAddress}`
     if (connection === null) {
       refused.limit++
+      noteReachedLimit('zookeeper-connections', client)
       socket.destroy()
       return
     }
     socket.setNoDelay(true)
-    socket.on('data', (chunk) => connection.onData(chunk))
+    let receivedBytes = 0
+    socket.on('data', (chunk) => {
+      receivedBytes += chunk.length
+      connection.onData(chunk)
+    })
     const beganOnTrial = this.#listener.isOnTrial(connection)
     socket.on('close', () => {
       // It found no free connection slot, and has not authenticated since. So it counts as refused.
-      if (beganOnTrial && !connection.isTrusted) refused.limit++
+      if (beganOnTrial && !connection.isTrusted) {
+        refused.limit++
+        // The probes of `health` send a four-letter word at most, and must not report themselves.
+        if (receivedBytes > 'srvr'.length) noteReachedLimit('zookeeper-connections', client)
+      }
       connection.onClosed()
     })
   }

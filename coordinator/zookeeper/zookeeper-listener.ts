@@ -161,6 +161,8 @@ const NOT_AN_ADMIN_WARNING =
 const OUTPUT_FULL_REASON = 'its output buffer is full, because it does not read its replies'
 /** Only this many bytes of a ticket or of an operator's announcement are read. */
 const LOGIN_TEXT_BYTES_MAX = 256
+/** The words with which `health` and `top` probe a coordinator. They are answered even if no slot is free. */
+const PROBE_WORDS = ['srvr', 'envi']
 const LOGIN_SCHEMES = ['digest', ADMIN_TICKET_AUTH_SCHEME]
 const REQUEST_HEADER_BYTES = 8
 const NO_PASSWORD = new Uint8Array(16)
@@ -296,7 +298,7 @@ export class ZookeeperListener {
 
   #answerFourLetterWord(connection: ClientConnection, word: string, argument: Uint8Array): void {
     this.#countReceived(connection)
-    if (this.#slots.isOnTrial(connection)) return connection.destroy()
+    if (this.#slots.isOnTrial(connection) && !PROBE_WORDS.includes(word)) return connection.destroy()
     const { fourLetterWords: allowed } = this.#options.limits
     const answer = answerFourLetterWord(word, argument, {
       allowed,

@@ -7,11 +7,13 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import type { DestinationStream, Logger } from 'pino'
+import { DEFAULT_MAX_CLIENT_CONNECTIONS } from '../../coordinator/process/listener-limits.ts'
 import type { CoordinatorReport } from '../../coordinator/process/status.ts'
 import { bracketedHost } from '../../protocol/address.ts'
 import { asError } from '../../runtime/as-error.ts'
 import type { Binding } from '../../runtime/binding.ts'
 import type { TlsFilePaths } from '../../runtime/security/tls.ts'
+import { unidentifiedConnectionsMax } from '../../transport/descriptor-limits.ts'
 import { confirmPause, isPauseWanted, PAUSE_POLL_MS } from './coordinator-pause.ts'
 import type { NodeDirectory } from './node-directory.ts'
 import { NODEJS_MEMORY_FLAGS } from './process/memory-flags.ts'
@@ -37,6 +39,8 @@ const RESTART_MS_MAX = 10_000
 const STOP_GRACE_MS = 10_000
 /** A coordinator whose last report is older than this counts as hanging. */
 const REPORT_AGE_MS_MAX = 3000
+/** The most ZooKeeper connections from one address, however many open files the node may have. */
+const ADDRESS_CONNECTIONS_MAX = 4096
 
 export class CoordinatorChildProcess {
   /** Why the coordinator's directory is damaged or lost, or null. */
@@ -204,6 +208,11 @@ export class CoordinatorChildProcess {
       'bind-ports': portMappings.join(',') || null,
       // The first node serves at once, and does not wait for more servers.
       'gather-time': 0,
+      // A node has no option for this, so it follows the limit on open files, which the child inherits.
+      'max-client-connections': Math.max(
+        DEFAULT_MAX_CLIENT_CONNECTIONS,
+        unidentifiedConnectionsMax(ADDRESS_CONNECTIONS_MAX),
+      ),
       'secret-file': secretFile,
       'former-secret-file': formerSecretFile,
       'tls-cert': tls?.cert,

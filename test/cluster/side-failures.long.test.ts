@@ -1,8 +1,10 @@
 /** A node keeps serving if its log cannot be written, or if clients try to use up its file descriptors. */
+
 import { execFileSync, spawnSync } from 'node:child_process'
 import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { encodeConnectRequest } from '../../protocol/zookeeper/packets.ts'
 import { readTrimmedFile } from '../../server/node/node-directory.ts'
 import { buildBasicAuthHeader } from '../../transport/basic-authorization.ts'
 import { httpGet } from '../../transport/http-get.ts'
@@ -143,6 +145,42 @@ test.runIf(isLinux)(
       expect(health.output).toContain('n1 has reached its limit on open files for clients')
       const top = new Run(['top'], `export CATENARY_URL=${url}`)
       expect(await top.status, top.output).toBe(0)
+    } finally {
+      for (const socket of sockets) socket.destroy()
+    }
+  },
+)
+
+test.runIf(isLinux)(
+  'ZooKeeper connections of one address follow the open files, and health names that limit',
+  async () => {
+    const connectionsMax = 80
+    await init('a').status
+    const a = node('a', {}, `ulimit -n ${16 * connectionsMax}`)
+    await a.says('is ready')
+    await command('settings --zookeeper-apps plain', ['a'])
+    const session = { sessionId: 0n, password: new Uint8Array(16), timeoutMs: 40_000 }
+    const request = encodeConnectRequest({ protocolVersion: 0, lastZxidSeen: 0, readOnly: null, ...session })
+    const sockets: Socket[] = []
+    const getsSession = () =>
+      new Promise<boolean>((resolve) => {
+        const socket = connect(directory('a').state.ports['coordinator-port'], '127.0.0.1').on(
+          'error',
+          () => {},
+        )
+        sockets.push(socket)
+        socket
+          .once('data', () => resolve(true))
+          .once('close', () => resolve(false))
+          .write(request)
+      })
+    try {
+      for (let i = 0; i < connectionsMax; i++) await expect.poll(getsSession).toBe(true)
+      expect(await getsSession()).toBe(false)
+      await a.says('the limit on ZooKeeper connections')
+      const { output } = await command('health', ['a'])
+      expect(output).toContain('coordinator n1 has reached its limit on ZooKeeper connections')
+      expect(output).not.toContain('does not answer')
     } finally {
       for (const socket of sockets) socket.destroy()
     }
