@@ -314,6 +314,18 @@ export const dataServerStatusSchema = v.object({
   lateHolder: optional(
     v.nullable(v.object({ name: text, user: text, address: text, lateCount: number, longestWaitMs: number })),
   ),
+  /**
+   * The number of clients for which writes lately spend most of their time waiting, and the worst of them.
+   * `waitMs` is the mean of the long waits for one client.
+   */
+  slowHolders: optional(
+    v.nullable(
+      v.object({
+        count: number,
+        worst: v.array(v.object({ name: text, user: text, address: text, waitMs: number })),
+      }),
+    ),
+  ),
 
   // The server's load.
   pendingRequests: number,

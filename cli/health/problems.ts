@@ -56,6 +56,7 @@ export function describeHealthProblems(cluster: CollectedClusterState): string[]
     ...certificateProblems(cluster),
     ...describeReachedLimits(cluster).problems,
     ...lateClientProblems(cluster),
+    ...slowHolderProblems(cluster),
     ...slowCacheProblems(cluster),
     ...secretProblems(cluster),
   ]
@@ -119,13 +120,24 @@ function lateClientProblems({ servers }: CollectedClusterState): string[] {
     .flatMap((status) => status.lateHolder ?? [])
     .sort((a, b) => b.lateCount - a.lateCount)
   if (worst === undefined) return []
-  const { name, user, address, lateCount, longestWaitMs } = worst
-  const client = escapeLine(
-    `${name === '' ? 'a client' : `the client ${name}`} of the user ${user} at ${address}`,
-  )
+  const { lateCount, longestWaitMs } = worst
   return [
-    `${client} has kept writes waiting ${lateCount} times, for up to ${longestWaitMs} ms, so its mirrors and cache were paused: look for a blocked event loop, or raise \`catenary settings --late-after\` if it is far away. \`catenary top\` lists such clients`,
+    `${describeClient(worst)} has kept writes waiting ${lateCount} times, for up to ${longestWaitMs} ms, so its mirrors and cache were paused: look for a blocked event loop, or raise \`catenary settings --late-after\` if it is far away. \`catenary top\` lists such clients`,
   ]
+}
+
+const describeClient = ({ name, user, address }: Record<'name' | 'user' | 'address', string>): string =>
+  escapeLine(`${name === '' ? 'a client' : `the client ${name}`} of the user ${user} at ${address}`)
+
+/** Reports the servers whose writes mostly wait for mirrors or caches, even if those are never late. */
+function slowHolderProblems({ servers }: CollectedClusterState): string[] {
+  return statusesOfAnsweringServers(servers).flatMap(({ server, slowHolders }) => {
+    if (!slowHolders) return []
+    const { count, worst } = slowHolders
+    const clients = worst.map((holder) => `${holder.waitMs} ms for ${describeClient(holder)}`)
+    if (count > worst.length) clients.push(`and for ${count - worst.length} more`)
+    return `writes of mirrored or cached keys at ${server} mostly wait for their holders: ${clients.join(', ')}. Look for a busy event loop there, or raise \`catenary settings --late-after\` if they are far away. \`catenary top\` lists their prefixes`
+  })
 }
 
 /** Reports the users who may not cache for now, because their clients have kept writes waiting. */

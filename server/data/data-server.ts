@@ -16,7 +16,7 @@ import { WalDurabilitySetting } from '../../storage/chain-log/durability-setting
 import { isOutOfSpaceError } from '../../storage/directory/reserve.ts'
 import { ClientActivity } from './activity/activity.ts'
 import { CacheDelegationRelay } from './clients/delegations.ts'
-import { collectLatenciesAndFailures } from './clients/listener-times.ts'
+import { collectLatenciesAndFailures, sumWriteLatencies } from './clients/listener-times.ts'
 import { LocalCalls } from './clients/local-calls.ts'
 import { NativeProtocolListener } from './clients/native-listener.ts'
 import { ScanQueue } from './clients/scan-queue.ts'
@@ -248,6 +248,7 @@ export class DataServer {
       outgoing,
       replicas,
       queuedClients: (sinceMs) => this.incoming.queuedClients(sinceMs),
+      writeTotals: () => sumWriteLatencies([this.local.times, this.native.times]),
     })
     const activity = new ClientActivity(environment)
     const local = new LocalCalls({ view, scheduler, replicas, health, activity })
@@ -517,6 +518,7 @@ export class DataServer {
       ...this.replicas.leaseStatus,
       usersWithoutCache: this.delegations.pausedUsers,
       lateHolder: this.delegations.lateHolder,
+      slowHolders: this.delegations.slowHolders,
       pendingRequests: this.native.pendingCount + this.local.count,
       ...collectLatenciesAndFailures({ redis: this.local.times, native: this.native.times }),
       durability: this.durability.present,

@@ -87,6 +87,19 @@ test('a limit that clients have reached is a problem for a minute, and then a re
   expect(reportAfter(3_600_000)).not.toContain('open files')
 })
 
+test('the holders for which writes mostly wait are named', () => {
+  const slowHolders = {
+    count: 3,
+    worst: [{ name: 'shop', user: 'app', address: '10.0.0.9:4000', waitMs: 70 }],
+  }
+  const servers = [serverStatus('n1', { slowHolders }), ...healthyServers.slice(1)]
+  expect(describeHealthProblems(clusterState(servers))).toEqual([
+    expect.stringMatching(
+      /at n1 mostly wait for their holders: 70 ms for the client shop .*, and for 2 more/,
+    ),
+  ])
+})
+
 test('a server that was replaced is not a problem', () => {
   const replaced: ServerStatus = { server: 'n9', status: null, error: new Error('no reply') }
   expect(describeHealthProblems(clusterState([...healthyServers, replaced]))).toEqual([])

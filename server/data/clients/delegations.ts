@@ -16,6 +16,7 @@ import { supportsFeature } from '../../../protocol/replication.ts'
 import type { ServerContext } from '../context.ts'
 import type { HostedReplicas } from '../hosting/hosted-replicas.ts'
 import type { OutgoingMessageBatcher } from '../network/outgoing.ts'
+import type { WriteTotals } from './listener-times.ts'
 import { RecallStopwatch } from './recall-stopwatch.ts'
 import { type DelegationRequest, SlowHolders } from './slow-holders.ts'
 
@@ -27,6 +28,7 @@ export interface DataServerForDelegations extends ServerContext {
   readonly replicas: Pick<HostedReplicas, 'get' | 'values'>
   /** Returns the clients whose requests are queued, and have not been served since the given time. */
   readonly queuedClients: (sinceMs: number) => readonly string[]
+  readonly writeTotals: () => WriteTotals
 }
 
 export class CacheDelegationRelay {
@@ -53,6 +55,7 @@ export class CacheDelegationRelay {
     this.#slowHolders = new SlowHolders({
       stopwatch: this.#stopwatch,
       lateAfterMs: () => server.environment.savedState?.options?.lateAfterMs ?? DEFAULT_LATE_AFTER_MS,
+      writeTotals: server.writeTotals,
       delegationMs: this.longestMs,
       nowMs: () => server.environment.clock.nowMs(),
       onPause: (user) =>
@@ -89,6 +92,10 @@ export class CacheDelegationRelay {
 
   get lateHolder(): SlowHolders['lateHolder'] {
     return this.#slowHolders.lateHolder
+  }
+
+  get slowHolders(): SlowHolders['slowHolders'] {
+    return this.#slowHolders.slowHolders
   }
 
   /** The users whose new connections may not cache now, because they have kept writes waiting. */

@@ -162,6 +162,22 @@ export class ListenerTimes {
   }
 }
 
+/** The number of successful writes since the server started, and the sum of their latencies. */
+export interface WriteTotals {
+  readonly count: number
+  readonly sumMs: number
+}
+
+export function sumWriteLatencies(listeners: readonly ListenerTimes[]): WriteTotals {
+  const totals = { count: 0, sumMs: 0 }
+  for (const { consistency, times } of listeners.flatMap(({ byCategory }) => byCategory)) {
+    if (consistency !== '') continue
+    totals.count += times.count
+    totals.sumMs += times.sumMs
+  }
+  return totals
+}
+
 /** Returns the latencies and failures of these listeners, for the server's status. */
 export function collectLatenciesAndFailures(
   listeners: Readonly<Record<string, ListenerTimes>>,

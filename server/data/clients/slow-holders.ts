@@ -9,6 +9,7 @@
  * A holder is one connection, and the string `client` is its name.
  * Nothing here ends a delegation, so no read's safety depends on it.
  */
+
 import type { EndedRecall } from '../../../chain/extensions/client-caches/cache-events.ts'
 import { type Principal, sessionOwnerName } from '../../../protocol/access.ts'
 import { ACTIVITY_LIMITS, type DelegationHolder, worstHolderFirst } from '../../../protocol/activity.ts'
@@ -17,6 +18,7 @@ import type { CacheRefusal } from '../../../protocol/commands.ts'
 import type { Key } from '../../../protocol/ids.ts'
 import type { DataServerStatus } from '../../../protocol/status.ts'
 import { type Caller, identifyCaller, truncatedCopy } from '../activity/caller.ts'
+import type { WriteTotals } from './listener-times.ts'
 import type { RecallStopwatch } from './recall-stopwatch.ts'
 
 /**
@@ -43,6 +45,18 @@ const USER_LIMIT = { share: 0.2, burstDelegations: 5, pauseMs: 60_000, tolerated
  * So its overdue time is multiplied by `weight`, except within `forgivenMs` after a pause of its user.
  */
 const OLD_CONNECTION = { afterMs: 5_000, weight: 0.25, forgivenMs: 600_000 } as const
+/**
+ * A holder that is never late can still make every write slow. A wait is *long* above `shareOfLate` of
+ * `late-after`. Each long wait adds one to a score, up to `scoreMax`, and each short wait takes one off. From
+ * `reportedScore` on, the holder is reported until `reportedMs` after its last long wait.
+ */
+const LONG_WAITS = {
+  shareOfLate: 1 / 5,
+  scoreMax: 16,
+  reportedScore: 8,
+  reportedMs: 60_000,
+  namesMax: 3,
+} as const
 /** A connection is forgotten after this time without a request for a delegation. */
 const FORGET_AFTER_MS = 90_000
 /**
@@ -66,9 +80,20 @@ interface SlowHoldersOptions {
   readonly delegationMs: number
   readonly stopwatch: Pick<RecallStopwatch, 'causedMs'>
   lateAfterMs(): number
+  /** Returns the number and the total latency of the writes that this server has answered. */
+  writeTotals(): WriteTotals
   nowMs(): number
   /** Called when a user is paused, but not when a single connection is. */
   onPause(user: string): void
+}
+
+/** A run of mostly long waits for one connection (`LONG_WAITS`). */
+interface LongWaits {
+  readonly writesBefore: WriteTotals
+  score: number
+  count: number
+  sumMs: number
+  lastAtMs: number
 }
 
 interface User {
@@ -114,6 +139,28 @@ export class SlowHolders {
     if (worst === undefined) return null
     const { client, lateCount, longestWaitMs } = worst.describe(nowMs)
     return { name: client.name, user: client.user, address: client.address, lateCount, longestWaitMs }
+  }
+
+  /** The clients for which writes have lately waited longer than for everything else, or null if there are none. */
+  get slowHolders(): NonNullable<DataServerStatus['slowHolders']> | null {
+    const nowMs = this.#options.nowMs()
+    const writes = this.#options.writeTotals()
+    const slow = []
+    for (const connection of this.#connections.values()) {
+      const waits = connection.longWaits
+      if (waits === null || waits.score < LONG_WAITS.reportedScore) continue
+      if (nowMs - waits.lastAtMs >= LONG_WAITS.reportedMs) continue
+      const waitMs = waits.sumMs / waits.count
+      const writeMs = (writes.sumMs - waits.writesBefore.sumMs) / (writes.count - waits.writesBefore.count)
+      if (waitMs > writeMs / 2) slow.push({ connection, waitMs })
+    }
+    if (slow.length === 0) return null
+    slow.sort((a, b) => b.waitMs - a.waitMs)
+    const worst = slow.slice(0, LONG_WAITS.namesMax).map(({ connection, waitMs }) => {
+      const { name, user, address } = connection.describe(nowMs).client
+      return { name, user, address, waitMs: Math.round(waitMs) }
+    })
+    return { count: slow.length, worst }
   }
 
   /** The names of the users whose new connections get no delegations now. */
@@ -186,12 +233,36 @@ export class SlowHolders {
     connection.waitedMs += causedSince(Math.max(endedAtMs - waitedMs, connection.countedUntilMs))
     connection.countedUntilMs = Math.max(endedAtMs, connection.countedUntilMs)
     const lateAfterMs = this.#options.lateAfterMs()
+    this.#scoreWait(connection, recall, causedMs)
     if (causedMs > lateAfterMs) connection.onLate(recall)
     if (isAnswered && causedMs <= USER_LIMIT.toleratedMs) return
     // A high `late-after` is meant for distant clients. It must not excuse clients that never answer.
     const allowedMs = isAnswered ? lateAfterMs : DEFAULT_LATE_AFTER_MS
     if (causedMs > allowedMs && connection.user.isLimited)
       this.#chargeUser(connection, recall, causedMs - allowedMs)
+  }
+
+  /** Updates the connection's run of long waits. */
+  #scoreWait(connection: Connection, { waitedMs, endedAtMs }: EndedRecall, causedMs: number): void {
+    const lastAtMs = connection.longWaits?.lastAtMs ?? Number.NEGATIVE_INFINITY
+    if (endedAtMs - waitedMs < lastAtMs) return // one stall ends many recalls, and counts once
+    if (endedAtMs - lastAtMs >= LONG_WAITS.reportedMs) connection.longWaits = null
+    if (causedMs <= LONG_WAITS.shareOfLate * this.#options.lateAfterMs()) {
+      if (connection.longWaits !== null && --connection.longWaits.score === 0) connection.longWaits = null
+      return
+    }
+    connection.longWaits ??= {
+      writesBefore: this.#options.writeTotals(),
+      score: 0,
+      count: 0,
+      sumMs: 0,
+      lastAtMs,
+    }
+    const waits = connection.longWaits
+    waits.score = Math.min(waits.score + 1, LONG_WAITS.scoreMax)
+    waits.count++
+    waits.sumMs += causedMs
+    waits.lastAtMs = endedAtMs
   }
 
   /** Adds to the overdue time of a connection's user, and pauses the user if that exceeds the limit. */
@@ -220,6 +291,7 @@ class Connection {
   /** The total wait that it has caused up to `countedUntilMs`. Waits that overlap count once. */
   waitedMs = 0
   countedUntilMs = Number.NEGATIVE_INFINITY
+  longWaits: LongWaits | null = null
   readonly #client: string
   #caller: Caller
   #hasCache = false

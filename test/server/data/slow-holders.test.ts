@@ -104,7 +104,7 @@ async function startServer(onSent = (_client: string, _message: ServerToClientMe
   }
   const replies: ServerToClientMessage[] = []
   const warnings: unknown[] = []
-  const environment = environmentWithoutDisk(unexpected)
+  const environment = environmentWithoutDisk(unexpected, loop.environment.atIterationEnd)
   const logger = { ...environment.logger, warn: (fields: unknown) => void warnings.push(fields) }
   const server = new DataServer(
     {
@@ -239,6 +239,30 @@ test('a distant client keeps its cache only if `lateAfterMs` allows for its dist
   expect(grantedCount(101, 'far')).toBe(LATE_RETURNS_UNTIL_PAUSE)
   settings.lateAfterMs = 300
   expect(grantedCount(250, 'farther')).toBe(15)
+})
+
+test('a holder that is never late is reported while writes mostly wait for it', async () => {
+  const { returnAfter, advanceMs, server } = await startScenario()
+  const reportAfter = (times: number, ms: number, client: string) => {
+    for (let i = 0; i < times; i++) returnAfter(ms, client)
+    return server.delegations.slowHolders
+  }
+  expect(reportAfter(10, 15, 'prompt')).toBeNull()
+  expect(reportAfter(1, 900, 'prompt'), 'one stall is not enough').toBeNull()
+  expect(reportAfter(10, 60, 'busy')).toMatchObject({ count: 1, worst: [{ waitMs: 60 }] })
+  expect(reportAfter(3, 1, 'busy'), 'it has recovered').toBeNull()
+  expect(reportAfter(3, 60, 'busy')).not.toBeNull()
+  advanceMs(60_000)
+  expect(server.delegations.slowHolders).toBeNull()
+})
+
+test('a holder is not reported if writes take most of their time for another reason', async () => {
+  const { returnAfter, server } = await startScenario()
+  for (let i = 0; i < 10; i++) {
+    returnAfter(30, 'busy')
+    returnAfter(500, `stalled-${i}`)
+  }
+  expect(server.delegations.slowHolders).toBeNull()
 })
 
 test('a stall now and then is forgiven, however many writes it holds up', async () => {
