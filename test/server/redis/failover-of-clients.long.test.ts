@@ -24,6 +24,10 @@ for (;; await new Promise((resolve) => setTimeout(resolve, 50))) {
   const began = Date.now()
   console.log(await redis.incr('key' + process.pid).then((n) => [began, Date.now(), n].join(' '), () => 'failed'))
 }`
+/** Prints such a line for each message that `subscriber` hears. The message is the time of its `PUBLISH`. */
+const JS_SUBSCRIBER_LOOP = `
+await subscriber.on('message', (_, began) => console.log(began, Date.now())).subscribe('ticks')
+setInterval(() => redis.publish('ticks', Date.now()).catch(() => {}), 50)`
 const PYTHON_LOOP = `
 import time
 while True:
@@ -61,6 +65,11 @@ const sentinelCommands = (nodes: ThreeNodes, first: string) => ({
   'redis-rb': ['ruby', '-rredis', '-e', nodes.example('**redis-rb**', first) + RUBY_LOOP],
   Django: pythonCommand(nodes.example('**Django**', first) + DJANGO_SETUP),
 })
+
+function subscriberCommand(nodes: ThreeNodes, first: string): string[] {
+  const code = nodes.example('**ioredis**', first) + nodes.example('**An ioredis subscriber**', first)
+  return [process.execPath, '--input-type=module', '-e', code + JS_SUBSCRIBER_LOOP]
+}
 
 /**
  * Makes the timeouts of an example 30 times as long. On a busy machine, a failover can take more than two
@@ -138,6 +147,7 @@ test(
       // A DNS name does not help if the node is frozen or cut off, because it still accepts connections.
       const commands = {
         ...sentinelCommands(nodes, master),
+        'ioredis subscriber': subscriberCommand(nodes, master),
         ...((fault === 'kill' || fault === 'unplug') && { 'DNS name': dnsCommand }),
       }
       const writers = Object.entries(commands).map(([name, words]) => ({ name, writer: new Writer(words) }))
