@@ -1,6 +1,7 @@
 import type { ChangefeedCommand } from '../../../protocol/commands.ts'
 import type { Key, LogPosition, Millis, RequestId, Seq } from '../../../protocol/ids.ts'
 import type { MirrorSender } from '../client-caches/cache-events.ts'
+import { roundName } from '../client-caches/mirror-table.ts'
 import { PrefixIndex } from './prefix-index.ts'
 
 /** A changefeed request that waits for changes after the position `after`. */
@@ -45,6 +46,8 @@ export class WaitingChangefeedRequests {
   isDue = false
   readonly #idle = new PrefixIndex<Set<WaitingChangefeedRequest>>()
   readonly #idleMirrorRequests = new Set<WaitingChangefeedRequest>()
+  /** The requests for a delegation that are not active, by `roundName`. */
+  readonly #byRound = new Map<string, WaitingChangefeedRequest>()
   #idleCount = 0
 
   get count(): number {
@@ -61,14 +64,25 @@ export class WaitingChangefeedRequests {
     requests.add(waiting)
     if (waiting.command.mirror !== undefined) this.#idleMirrorRequests.add(waiting)
     this.#idleCount++
+    this.#addRound(waiting)
   }
 
-  /** Returns the requests of exactly this prefix. */
-  withPrefix(prefix: Key): WaitingChangefeedRequest[] {
-    return [
-      ...(this.#idle.get(prefix) ?? []),
-      ...this.active.filter((waiting) => waiting.command.prefix === prefix),
-    ]
+  #addRound(waiting: WaitingChangefeedRequest): void {
+    const name = roundNameOf(waiting)
+    if (name !== null) this.#byRound.set(name, waiting)
+  }
+
+  /** Makes sure that the reply to a mirror's waiting request carries no delegation. */
+  cancelRound(prefix: Key, client: string, round: number): void {
+    const name = roundName(client, round)
+    const cancelIfNamed = (waiting: WaitingChangefeedRequest | undefined) => {
+      if (waiting?.command.mirror?.round !== round || waiting.sender?.client !== client) return
+      if (waiting.command.prefix !== prefix) return
+      waiting.sender = undefined
+      this.#byRound.delete(name)
+    }
+    cancelIfNamed(this.#byRound.get(name))
+    for (const waiting of this.active) cancelIfNamed(waiting)
   }
 
   /** Wakes the idle requests that watch `key`: they become active, and their search continues after `at`. */
@@ -97,6 +111,12 @@ export class WaitingChangefeedRequests {
     this.#idleMirrorRequests.delete(waiting)
     this.#idleCount--
     waiting.after = at
+    this.#activate(waiting)
+  }
+
+  #activate(waiting: WaitingChangefeedRequest): void {
+    const name = roundNameOf(waiting)
+    if (name !== null) this.#byRound.delete(name)
     this.active.push(waiting)
     this.isDue = true
   }
@@ -113,3 +133,6 @@ export class WaitingChangefeedRequests {
     return taken
   }
 }
+
+const roundNameOf = ({ command: { mirror }, sender }: WaitingChangefeedRequest): string | null =>
+  mirror?.round && sender !== undefined ? roundName(sender.client, mirror.round) : null

@@ -40,15 +40,23 @@ interface Delegation {
   readonly number: number
   /** When the first write began to wait for this delegation, or null if none has. */
   recalledAtMs: Millis | null
+  /** The neighbours in the list of its prefix's delegations. */
+  older: Delegation | null
+  newer: Delegation | null
 }
 
 /** A prefix of which at least one mirror has a delegation. */
 interface MirroredPrefix {
   readonly prefix: Key
-  /** The delegations, oldest first. */
-  readonly delegations: Set<Delegation>
+  /** The ends of the list of delegations. A `Set` would search its deleted members for the first one. */
+  oldest: Delegation | null
+  newest: Delegation | null
+  /** No delegation expires before this time. */
+  earliestEndMs: number
   /** The delegations by the ids of their mirrors. Clients choose the ids, so two may use the same. */
   readonly byMirrorId: Map<number, Delegation[]>
+  /** The id of the mirror that has each delegation, by `roundName`. A `returned` message names no id. */
+  readonly mirrorIdByRound: Map<string, number>
   /** The delegations for which no write waits yet. */
   readonly unrecalled: Set<Delegation>
   /** The number of each open notice, by its key. */
@@ -69,6 +77,9 @@ interface MirroredPrefix {
 const CONFIRMED = 0
 /** A mirror has two delegations at a time, and a few more if replies get lost. */
 const DELEGATIONS_PER_MIRROR_MAX = 8
+
+/** Identifies one request for a delegation among those of all clients. */
+export const roundName = (client: string, round: number): string => `${round} ${client}`
 
 export class MirrorTable {
   /** The number of delegations. */
@@ -132,8 +143,14 @@ export class MirrorTable {
    */
   add(holder: MirrorHolder, times: DelegationTimes, dirty: readonly Key[]): void {
     const mirrored = this.#prefixes.get(holder.prefix) ?? this.#addPrefix(holder.prefix, dirty)
-    const delegation: Delegation = { holder, number: ++this.#counter, recalledAtMs: null, times }
-    mirrored.delegations.add(delegation)
+    const older = mirrored.newest
+    const number = ++this.#counter
+    const delegation: Delegation = { holder, number, recalledAtMs: null, times, older, newer: null }
+    if (older === null) mirrored.oldest = delegation
+    else older.newer = delegation
+    mirrored.newest = delegation
+    mirrored.earliestEndMs = Math.min(mirrored.earliestEndMs, times.untilMs)
+    mirrored.mirrorIdByRound.set(roundName(holder.client, holder.round), holder.id)
     mirrored.unrecalled.add(delegation)
     const withSameId = mirrored.byMirrorId.get(holder.id)
     if (withSameId === undefined) mirrored.byMirrorId.set(holder.id, [delegation])
@@ -144,8 +161,11 @@ export class MirrorTable {
   #addPrefix(prefix: Key, dirty: readonly Key[]): MirroredPrefix {
     const mirrored = this.#prefixes.add(prefix, {
       prefix,
-      delegations: new Set(),
+      oldest: null,
+      newest: null,
+      earliestEndMs: Infinity,
       byMirrorId: new Map(),
+      mirrorIdByRound: new Map(),
       unrecalled: new Set(),
       notices: new Map(dirty.map((key) => [key, CONFIRMED])),
       unconfirmed: new Set(),
@@ -240,16 +260,23 @@ export class MirrorTable {
    */
   giveBack(prefix: Key, { client, call }: CacheDelegationHolder, nowMs: Millis): Key[] {
     const mirrored = this.#prefixes.get(prefix)
-    if (mirrored === undefined) return []
-    const returned = [...mirrored.delegations].filter(
-      ({ holder }) => holder.round === call && holder.client === client,
+    const id = mirrored?.mirrorIdByRound.get(roundName(client, call))
+    if (mirrored === undefined || id === undefined) return []
+    const returned = delegationsOfMirror(mirrored, { client, id }).filter(
+      ({ holder }) => holder.round === call,
     )
     return this.#remove(mirrored, returned, nowMs, { isAnswered: true })
   }
 
   expire(nowMs: Millis): void {
     for (const mirrored of this.#prefixes.values()) {
-      const expired = [...mirrored.delegations].filter(({ times }) => times.untilMs <= nowMs)
+      if (nowMs < mirrored.earliestEndMs) continue
+      const expired: Delegation[] = []
+      mirrored.earliestEndMs = Infinity
+      for (let one = mirrored.oldest; one !== null; one = one.newer) {
+        if (one.times.untilMs <= nowMs) expired.push(one)
+        else mirrored.earliestEndMs = Math.min(mirrored.earliestEndMs, one.times.untilMs)
+      }
       this.#remove(mirrored, expired, nowMs, { isAnswered: false })
     }
   }
@@ -264,16 +291,12 @@ export class MirrorTable {
     if (ended.length === 0) return []
     for (const delegation of ended) {
       const { holder, recalledAtMs } = delegation
-      const others = mirrored.byMirrorId.get(holder.id)?.filter((other) => other !== delegation) ?? []
-      if (others.length > 0) mirrored.byMirrorId.set(holder.id, others)
-      else mirrored.byMirrorId.delete(holder.id)
-      mirrored.delegations.delete(delegation)
-      mirrored.unrecalled.delete(delegation)
+      unlinkDelegation(mirrored, delegation)
       this.count--
       if (recalledAtMs !== null)
         this.#recalls.end({ client: holder.client, waitedMs: nowMs - recalledAtMs, isAnswered }, nowMs)
     }
-    if (mirrored.delegations.size === 0) {
+    if (mirrored.oldest === null) {
       this.#prefixes.delete(mirrored.prefix)
       this.#prefixesWithNotices.delete(mirrored)
     }
@@ -291,13 +314,26 @@ export class MirrorTable {
   }
 }
 
+/** Removes a delegation from the list and the indexes of its prefix. */
+function unlinkDelegation(mirrored: MirroredPrefix, delegation: Delegation): void {
+  const { holder, older, newer } = delegation
+  if (older === null) mirrored.oldest = newer
+  else older.newer = newer
+  if (newer === null) mirrored.newest = older
+  else newer.older = older
+  const others = mirrored.byMirrorId.get(holder.id)?.filter((other) => other !== delegation) ?? []
+  if (others.length > 0) mirrored.byMirrorId.set(holder.id, others)
+  else mirrored.byMirrorId.delete(holder.id)
+  mirrored.mirrorIdByRound.delete(roundName(holder.client, holder.round))
+  mirrored.unrecalled.delete(delegation)
+}
+
 const delegationsOfMirror = (
   mirrored: MirroredPrefix | undefined,
-  { client, id }: MirrorHolder,
+  { client, id }: Pick<MirrorHolder, 'client' | 'id'>,
 ): Delegation[] => mirrored?.byMirrorId.get(id)?.filter(({ holder }) => holder.client === client) ?? []
 
-const oldestNumber = ({ delegations }: MirroredPrefix): number =>
-  delegations.values().next().value?.number ?? Infinity
+const oldestNumber = ({ oldest }: MirroredPrefix): number => oldest?.number ?? Infinity
 
 /** Whether a mirror may answer reads of the key, because some delegation does not list it as dirty. */
 const mayMirrorAnswer = (mirrored: MirroredPrefix, key: Key): boolean =>
@@ -308,7 +344,8 @@ const mayMirrorAnswer = (mirrored: MirroredPrefix, key: Key): boolean =>
  * the head's wall clock has jumped forward since the head granted its delegation.
  */
 // Mutant: mirror-trusts-the-wall-clock
-function hasPassedAtAllMirrors({ delegations }: MirroredPrefix, wallMs: number, nowMs: Millis): boolean {
-  for (const { times } of delegations) if (nowMs + times.wallLeadMs < wallMs) return false
+function hasPassedAtAllMirrors({ oldest }: MirroredPrefix, wallMs: number, nowMs: Millis): boolean {
+  for (let one = oldest; one !== null; one = one.newer)
+    if (nowMs + one.times.wallLeadMs < wallMs) return false
   return true
 }

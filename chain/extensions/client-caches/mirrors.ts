@@ -80,9 +80,7 @@ export function onDelegationReturned(
   out: ReplicaOutbox,
 ): void {
   const { changefeed, delegations, nowMs } = replica
-  for (const waiting of changefeed.requests.withPrefix(key))
-    if (waiting.command.mirror?.round === holder.call && waiting.sender?.client === holder.client)
-      waiting.sender = undefined
+  changefeed.requests.cancelRound(key, holder.client, holder.call)
   delegations.giveBack(key, holder, nowMs)
   resumeWritesOfKeys(replica, [key, ...delegations.mirrors.giveBack(key, holder, nowMs)], out)
 }
