@@ -18,6 +18,8 @@ const REFUSALS = {
   'late-connection':
     'this client has repeatedly kept writes waiting, so it reads from the servers for a while; its event loop is blocked, or it is too far away for `catenary settings --late-after`',
   'late-user': 'the clients of this user keep writes waiting, so new ones may not cache for a minute',
+  crowd:
+    'the head has as many mirrors as it can carry, so this one reads from the other replicas, and asks again from time to time',
 } as const satisfies Record<CacheRefusal | 'off' | 'no-gain' | 'locked-out', string>
 
 /** @internal */

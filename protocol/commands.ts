@@ -249,9 +249,10 @@ export interface MirrorPage {
 
 /**
  * The reasons why a server grants a client no delegation: the user lacks the grant, this connection has kept
- * writes waiting, or the user's connections have done so. A reason is sent as its index in this list.
+ * writes waiting, the user's connections have done so, or the head has as many mirrors as it can carry. A
+ * reason is sent as its index in this list.
  */
-export const CACHE_REFUSALS = ['no-grant', 'late-connection', 'late-user'] as const
+export const CACHE_REFUSALS = ['no-grant', 'late-connection', 'late-user', 'crowd'] as const
 export type CacheRefusal = (typeof CACHE_REFUSALS)[number]
 
 /** One write of one committed entry. */
@@ -280,6 +281,11 @@ export interface ChangefeedPage {
   readonly move?: ChangefeedSlotMove
   readonly mirror?: MirrorPage
   readonly cacheRefusal?: CacheRefusal
+  /**
+   * Set by a head that paces its mirrors: the time between two pages for one of them. The mirror then lets its
+   * requests wait longer, and sends its other reads to the other replicas.
+   */
+  readonly paceMs?: number
 }
 
 /**

@@ -48,6 +48,11 @@ export interface HealthReport {
   readonly loadMs: number
   /** Whether the process uses over a quarter of a CPU core. Slow syncs may then be due to load alone. */
   readonly isBusy: boolean
+  /**
+   * Whether the server is busy with a crowd of mirrors. They would follow the head to any other server, so its
+   * round trips do not make it slow. Default: false.
+   */
+  readonly isCrowded?: boolean
   /** Whether the wall clocks of the other servers have outvoted this server's clock. Default: false. */
   readonly isClockWrong?: boolean
   /** The links that have been measured. A missing one is unknown. */
@@ -64,6 +69,7 @@ export const healthReportSchema: Schema<HealthReport> = v.object({
   lagMs: durationSchema,
   loadMs: durationSchema,
   isBusy: v.boolean(),
+  isCrowded: v.exactOptional(v.boolean()),
   isClockWrong: v.exactOptional(v.boolean()),
   links: lenientRecordSchema(
     v.object({

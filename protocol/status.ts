@@ -120,6 +120,11 @@ const replicaStatusSchema = v.object({
   recalls: optional(number),
   /** The total time that writes have waited for clients to drop the written keys from their caches. */
   delegationWaitMs: optional(number),
+  /**
+   * Present while a head paces or refuses mirrors: how many have a delegation, the time between two pages for
+   * one of them, and whether it has lately refused any.
+   */
+  crowd: optional(v.object({ mirrors: number, paceMs: number, isRefusing: flag })),
 })
 
 /** The file of a replica's store. Deletions free pages in it, and a compaction returns them to the disk. */

@@ -39,7 +39,7 @@ import {
   reportRecalls,
   withCacheDelegation,
 } from './client-caches/delegations.ts'
-import { endFinishedNotices, onDelegationReturned } from './client-caches/mirrors.ts'
+import { endFinishedNotices, onDelegationReturned, updateMirrorPace } from './client-caches/mirrors.ts'
 import {
   flagIfEntryHasCollectionParts,
   flagIfLogHasDirtyCollectionParts,
@@ -230,6 +230,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     flagIfLogHasDirtyCollectionParts(replica)
     replica.expiry.hasExpiringKeys = null // unknown until the store is checked again
     replica.deletions.clear()
+    replica.changefeed.recentChanges.clear()
     replica.largeEntries.length = 0
     replica.longReads.clear()
     restartRowRepairs(replica)
@@ -366,6 +367,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     dropReadsOfDisconnectedClients(replica, out)
     forgetUnwantedLongReads(replica, out)
     timeOutWeakReads(replica, out)
+    updateMirrorPace(replica, out)
     timeOutChangefeedRequests(replica, out)
     timeOutParkedReads(replica, out)
     sendSlotsUnwrittenQuery(replica, out)

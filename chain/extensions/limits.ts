@@ -14,8 +14,16 @@ interface ExtensionLimits {
   /**
    * How long a client may answer reads of a key from its cache. This is also the longest time that a write of
    * the key waits for that client. A server with such clients asks for a lease that is longer by this time.
+   * A head that paces its mirrors gives them longer delegations.
    */
   readonly delegationMs: number
+  /** A head with a whole CPU core paces its mirrors beyond this rate of pages (`mirror-pace.ts`). */
+  readonly mirrorPagesPerSecond: number
+  /**
+   * Most mirrors that have a delegation from one replica. It is below a server's limit on the waiting requests
+   * of one user, so that this user can still write.
+   */
+  readonly mirrorsMax: number
 
   /** An entry is large if its keys and values have this many bytes (`large-writes.ts`). */
   readonly largeWriteBytes: number
@@ -77,6 +85,8 @@ export const CHAIN_LIMITS: ChainLimits = {
   pageBytesMax: 4 * 1024 * 1024,
   delegationsMax: 100_000,
   delegationMs: 1_000,
+  mirrorPagesPerSecond: 2_000,
+  mirrorsMax: 15_000,
   largeWriteBytes: 64 * 1024,
   changesPageBytes: 1024 * 1024,
   changesWaitMsMax: 30_000,

@@ -46,6 +46,14 @@ export const MIRROR_PAGE: AddedMessageField<MirrorPage> = {
   },
 }
 
+/** Encodes `ChangefeedPage.paceMs`. */
+export const MIRROR_PACE: AddedMessageField<number> = {
+  tag: 2,
+  isRequired: false,
+  write: (to, ms) => to.count(ms),
+  read: (reader) => reader.count(),
+}
+
 /** Encodes `ChangefeedCommand.seen`. */
 const SEEN_POSITIONS: AddedMessageField<readonly LogPosition[]> = {
   tag: 1,

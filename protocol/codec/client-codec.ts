@@ -45,6 +45,7 @@ import {
   writeAddedField,
 } from './added-fields.ts'
 import {
+  MIRROR_PACE,
   MIRROR_PAGE,
   PAGE_STAMP,
   readChangefeedCommand,
@@ -478,12 +479,13 @@ function writeServerMessage(to: FieldWriter, message: ServerToClientMessage): vo
 }
 
 function writeChangesReply(to: FieldWriter, call: number, result: ChangefeedPage): void {
-  const { move, mirror, cacheRefusal } = result
+  const { move, mirror, cacheRefusal, paceMs } = result
   writeKindAndCall(to, move === undefined ? SERVER.changes : SERVER['changes-moved'], call)
   writeChangefeedPage(to, result)
   if (move !== undefined) writeChangefeedSlotMove(to, move)
   if (mirror !== undefined) writeAddedField(to, MIRROR_PAGE, mirror)
   if (cacheRefusal !== undefined) writeAddedField(to, CACHE_REFUSAL, cacheRefusal)
+  if (paceMs !== undefined) writeAddedField(to, MIRROR_PACE, paceMs)
 }
 
 function readChangesReply(reader: FieldReader, kind: number): ChangefeedPage {
@@ -491,7 +493,14 @@ function readChangesReply(reader: FieldReader, kind: number): ChangefeedPage {
   const move = kind === SERVER['changes-moved'] ? readChangefeedSlotMove(reader) : undefined
   const mirror = readAddedField(reader, MIRROR_PAGE)
   const cacheRefusal = readAddedField(reader, CACHE_REFUSAL)
-  return { ...page, ...(move && { move }), ...(mirror && { mirror }), ...(cacheRefusal && { cacheRefusal }) }
+  const paceMs = readAddedField(reader, MIRROR_PACE)
+  return {
+    ...page,
+    ...(move && { move }),
+    ...(mirror && { mirror }),
+    ...(cacheRefusal && { cacheRefusal }),
+    ...(paceMs !== undefined && { paceMs }),
+  }
 }
 
 function writeWriteReply(to: FieldWriter, call: number, result: WriteResult): void {

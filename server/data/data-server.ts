@@ -247,6 +247,7 @@ export class DataServer {
       ...context,
       outgoing,
       replicas,
+      health,
       queuedClients: (sinceMs) => this.incoming.queuedClients(sinceMs),
       writeTotals: () => sumWriteLatencies([this.local.times, this.native.times]),
     })
@@ -481,7 +482,7 @@ export class DataServer {
   }
 
   get delegationMs(): number {
-    return this.delegations.longestMs
+    return this.delegations.wantedMs
   }
 
   get storageError(): Error | null {

@@ -66,6 +66,8 @@ export interface DataServerEnvironment {
   isStoreWriting?(): boolean
   /** The CPU time that this process has used so far, in milliseconds. Default: 0. */
   cpuMs?(): number
+  /** The time in which the event loop has not been waiting for input so far, in milliseconds. Default: 0. */
+  activeMs?(): number
   /** Stores on disk what this server knows about the cluster. If absent, nothing is stored. */
   readonly savedState?: {
     readonly options: ClusterOptions | null

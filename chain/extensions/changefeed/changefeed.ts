@@ -6,7 +6,8 @@
  * A mirror's requests also carry its delegations (`client-caches/mirrors.ts`).
  *
  * A *watch* is a client's series of requests for the changes of one prefix, and not ZooKeeper's watch. A
- * waiting request is *idle* if it has seen all committed entries, and *active* otherwise.
+ * waiting request is *idle* if it has seen all committed entries, and *active* otherwise. A head with a
+ * crowd of mirrors first keeps their requests as *paced* (`client-caches/mirror-pace.ts`).
  */
 
 import type { EntryBatch } from '../../../protocol/codec/entry-batch.ts'
@@ -40,6 +41,7 @@ import {
   hasNewsForMirror,
   isMirrorOfOtherSlots,
   onMirrorRequest,
+  pacedUntilMs,
   pageForMirror,
 } from '../client-caches/mirrors.ts'
 import { wrongChainFailure } from '../slots/parked-reads.ts'
@@ -52,12 +54,14 @@ import {
   isOfOtherLog,
   positionForClient,
 } from './client-positions.ts'
+import { RecentChanges } from './recent-changes.ts'
 import { isTrimStep, writesForChangefeed, writesForMirror } from './visible-writes.ts'
 import { type WaitingChangefeedRequest, WaitingChangefeedRequests } from './waiting-requests.ts'
 import { skipUnwatchedEntries, visitWatchedKeys, watchedKeyOf } from './watched-keys.ts'
 
 interface ChangefeedState {
   readonly requests: WaitingChangefeedRequests
+  readonly recentChanges: RecentChanges
   /** The commit point at which the active requests were last handled. */
   handledUpTo: Seq
   /**
@@ -89,6 +93,7 @@ declare module '../../state.ts' {
 
 export const newChangefeedState = (): ChangefeedState => ({
   requests: new WaitingChangefeedRequests(),
+  recentChanges: new RecentChanges(),
   handledUpTo: NO_SEQ,
   scannedCount: 0,
   timeoutsCheckedAtMs: -Infinity,
@@ -120,6 +125,8 @@ const WRITES_PER_SCANNED_ENTRY = 8
  * waits.
  */
 const PAGE_BYTES_PER_SCANNED_ENTRY = 2048
+/** A page for a mirror counts as this many scanned entries, so that a recall of a crowd takes many iterations. */
+const SCANNED_PER_MIRROR_PAGE = 8
 /** A request waits at most this long if its client's position is before the middle of the log in memory. */
 const OLD_POSITION_WAIT_MS_MAX = 2_000
 /**
@@ -155,7 +162,14 @@ export function onChangefeedRequest(
     ...(command.seen ?? []).map((position) => clientPositionToLogPosition(replica, position)),
   ]
   const isBeyondLog = seen.some(({ seq }) => seq > log.last)
-  const waiting = { request, command, after, knownSeq: after.seq, seen, since: nowMs, isBeyondLog, sender }
+  const dueAtMs = pacedUntilMs(replica, { command, sender, since: nowMs })
+  const wasPaced = dueAtMs > nowMs
+  const knownSeq = after.seq
+  const waiting = { request, command, after, knownSeq, seen, since: nowMs, isBeyondLog, wasPaced, sender }
+  if (wasPaced) {
+    changefeed.recentChanges.track(command.prefix, log.commit.seq, nowMs)
+    return changefeed.requests.addPaced(waiting, dueAtMs)
+  }
   const isNearCommit = log.commit.seq - after.seq <= SCANNED_ON_ARRIVAL_MAX
   if (isNearCommit && changefeed.scannedCount < SCANNED_PER_ITERATION_MAX)
     return answerOrKeep(replica, waiting, out)
@@ -223,10 +237,9 @@ function replyWithPage(
 ): void {
   const { type, changes, move } = page
   const next = positionForClient(replica, page.next)
-  const result =
-    waiting.command.mirror === undefined
-      ? { type, changes, next }
-      : { type, changes, next, mirror: pageForMirror(replica, waiting, page) }
+  const isMirror = waiting.command.mirror !== undefined
+  if (isMirror) replica.changefeed.scannedCount += SCANNED_PER_MIRROR_PAGE
+  const result = isMirror ? pageForMirror(replica, waiting, page, next) : { type, changes, next }
   out.reply(waiting.request, move === undefined ? result : { move, ...result })
 }
 
@@ -316,9 +329,11 @@ function pageAfter(replica: Replica, { after, command }: WaitingChangefeedReques
   let scannedCount = 0
   // Mutant: changes-before-commit
   const upTo = log.commit.seq
+  const isPlainMirror = command.mirror !== undefined && !command.withEvents
+  const skip = isPlainMirror ? changefeed.recentChanges.createSkipper(command.prefix, after.seq, upTo) : null
   while (next.seq < upTo && scannedCount < scannedMax) {
     if (changes.length >= command.limit || bytes >= limits.changesPageBytes) break
-    const entry = log.entryAt(asSeq(next.seq + 1))
+    const entry = log.entryAt(skip?.(next.seq) ?? asSeq(next.seq + 1))
     if (entry === null) break
     const { epoch } = entry
     move = slotMoveInEntry(entry)
@@ -345,14 +360,17 @@ function pageAfter(replica: Replica, { after, command }: WaitingChangefeedReques
 }
 
 /** Wakes the idle requests whose keys may be changed by entries that have just committed. */
-export function wakeRequestsForCommit({ changefeed: { requests }, log }: Replica, entries: EntryBatch): void {
-  if (!requests.hasIdle) return
+export function wakeRequestsForCommit({ changefeed, log, nowMs }: Replica, entries: EntryBatch): void {
+  const { requests, recentChanges } = changefeed
+  if (!requests.hasIdle && recentChanges.isEmpty) return
   const before = log.positionAt(asSeq(entries.firstSeq - 1)) ?? log.base
   requests.wakeWatchersOf(ALL_KEYS_PREFIX, before)
   // A null key stands for a slot move, which concerns all requests.
-  visitWatchedKeys(entries, (key) =>
-    key === null ? requests.wakeIf(() => true, before) : requests.wakeWatchersOf(key, before),
-  )
+  visitWatchedKeys(entries, (key, seq) => {
+    recentChanges.note(key, seq, nowMs)
+    if (key === null) requests.wakeIf(() => true, before)
+    else requests.wakeWatchersOf(key, before)
+  })
 }
 
 /** Wakes the idle requests of mirrors whose delegations must be granted, replaced or ended. */
@@ -372,7 +390,10 @@ export function wakeMirrorsWithNews(replica: Replica, prefix?: Key): void {
 export function answerChangefeedRequests(replica: Replica, out: ReplicaOutbox): void {
   const { log, changefeed } = replica
   const { requests } = changefeed
-  const { changed } = replica.delegations.mirrors
+  const { mirrors } = replica.delegations
+  const { changed } = mirrors
+  if (mirrors.hasUrgentRecall) requests.wakePacedIf((waiting) => pacedUntilMs(replica, waiting) <= replica.nowMs)
+  mirrors.hasUrgentRecall = false
   if (changed.size > 0) {
     for (const prefix of changed) wakeMirrorsWithNews(replica, prefix)
     changed.clear()
@@ -413,17 +434,20 @@ const maySkip = (replica: Replica, waiting: WaitingChangefeedRequest): boolean =
   waiting.after.seq >= replica.log.base.seq &&
   waiting.after.seq < replica.log.commit.seq &&
   waiting.command.prefix !== ALL_KEYS_PREFIX &&
+  !waiting.wasPaced && // `recentChanges` skips for it
   !waiting.isBeyondLog &&
   !isOfOtherLog(replica, waiting)
 
 /**
  * Answers the changefeed requests that have timed out (see `answerTimedOutRequest`), and drops the requests
- * of disconnected clients. Also wakes the requests of mirrors whose delegations must change.
+ * of disconnected clients. Also wakes the requests of mirrors that are due, or whose delegations must change.
  */
 export function timeOutChangefeedRequests(replica: Replica, out: ReplicaOutbox): void {
   const { nowMs, log, changefeed } = replica
   const { count } = changefeed.requests
+  changefeed.recentChanges.forgetOld(nowMs)
   if (count === 0) return
+  changefeed.requests.wakePacedIf((_waiting, dueAtMs) => dueAtMs <= nowMs)
   wakeMirrorsWithNews(replica)
   const pauseMs = Math.min(Math.floor(count / TIMEOUT_CHECK.requestsPerMs), TIMEOUT_CHECK.pauseMsMax)
   if (nowMs - changefeed.timeoutsCheckedAtMs < pauseMs) return

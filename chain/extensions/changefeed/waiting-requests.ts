@@ -26,6 +26,8 @@ export interface WaitingChangefeedRequest {
    * changes.
    */
   readonly isBeyondLog: boolean
+  /** Whether the head has put off the answer, because it paces its mirrors. */
+  readonly wasPaced: boolean
   /**
    * The client that sent the request, if it is a mirror's request. A request without a sender gets no
    * delegation, so this field is cleared if the client returns the delegation before it is granted.
@@ -38,20 +40,27 @@ type RequestPredicate = (waiting: WaitingChangefeedRequest) => boolean
 /**
  * The changefeed requests that wait. A request is *idle* when it has seen everything up to the commit point.
  * Idle requests are indexed by their prefixes, so a commit costs nothing for those that it does not concern.
+ * A mirror's request is *paced* while the head puts off its answer. It keeps its position meanwhile.
  */
 export class WaitingChangefeedRequests {
-  /** The requests that are not idle, in the order in which the log is searched for their changes. */
+  /** The requests that are neither idle nor paced, in the order in which the log is searched for their changes. */
   active: WaitingChangefeedRequest[] = []
   /** Whether the `active` requests must be handled at the end of this iteration, even if nothing commits. */
   isDue = false
   readonly #idle = new PrefixIndex<Set<WaitingChangefeedRequest>>()
   readonly #idleMirrorRequests = new Set<WaitingChangefeedRequest>()
+  /** The paced requests, and when each is due. */
+  readonly #paced = new Map<WaitingChangefeedRequest, number>()
   /** The requests for a delegation that are not active, by `roundName`. */
   readonly #byRound = new Map<string, WaitingChangefeedRequest>()
   #idleCount = 0
 
   get count(): number {
-    return this.active.length + this.#idleCount
+    return this.active.length + this.#idleCount + this.#paced.size
+  }
+
+  get pacedCount(): number {
+    return this.#paced.size
   }
 
   get hasIdle(): boolean {
@@ -65,6 +74,20 @@ export class WaitingChangefeedRequests {
     if (waiting.command.mirror !== undefined) this.#idleMirrorRequests.add(waiting)
     this.#idleCount++
     this.#addRound(waiting)
+  }
+
+  addPaced(waiting: WaitingChangefeedRequest, dueAtMs: number): void {
+    this.#paced.set(waiting, dueAtMs)
+    this.#addRound(waiting)
+  }
+
+  /** Makes the paced requests active that pass a test. */
+  wakePacedIf(test: (waiting: WaitingChangefeedRequest, dueAtMs: number) => boolean): void {
+    this.#paced.forEach((dueAtMs, waiting) => {
+      if (!test(waiting, dueAtMs)) return
+      this.#paced.delete(waiting)
+      this.#activate(waiting)
+    })
   }
 
   #addRound(waiting: WaitingChangefeedRequest): void {
@@ -128,6 +151,7 @@ export class WaitingChangefeedRequests {
    */
   take(test: RequestPredicate, commit: LogPosition): WaitingChangefeedRequest[] {
     this.wakeIf(test, commit)
+    this.wakePacedIf(test)
     const taken = this.active.filter(test)
     if (taken.length > 0) this.active = this.active.filter((waiting) => !test(waiting))
     return taken

@@ -23,6 +23,8 @@ declare module '../../events.ts' {
     returned: { readonly type: 'returned'; readonly key: Key; readonly holder: CacheDelegationHolder }
   }
   interface ReplicaOutbox {
+    /** Returns the share of a CPU core that this replica can get for its mirrors, up to 1. Default: 1. */
+    cpuShareForMirrors?(): number
     /** Asks a client to stop answering reads of `key` from its cache. Absent if clients may not cache. */
     recall?(holder: CacheDelegationHolder, key: Key): void
     /** Tells the server at the end of an iteration that a recall is still unanswered. */

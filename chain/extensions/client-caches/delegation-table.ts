@@ -4,6 +4,7 @@
  */
 import { asMillis, asSeq, type Key, type Millis, NO_SEQ, type Seq } from '../../../protocol/ids.ts'
 import type { CacheDelegationHolder } from '../../events.ts'
+import { MirrorPace } from './mirror-pace.ts'
 import { MirrorTable } from './mirror-table.ts'
 import { RecallLog } from './recall-log.ts'
 
@@ -49,6 +50,7 @@ interface ClientState {
 export class DelegationTable {
   readonly recalls = new RecallLog()
   readonly mirrors = new MirrorTable(this.recalls)
+  readonly pace = new MirrorPace()
   readonly #clients = new Map<string, ClientState>()
   /** All delegations by key, and then by client. */
   readonly #byKey = new Map<Key, Map<string, Delegation>>()

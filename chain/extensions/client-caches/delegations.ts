@@ -45,8 +45,10 @@ const WALL_CLOCK_STEP_MS = 1
  * Returns how long a new delegation lasts, or 0 if this replica may grant none now. A delegation never
  * outlasts the replica's lease. So when the manager removes a failed replica, its delegations have expired
  * too.
+ *
+ * @param wantedMs - the length if the lease allows it. Default: that of a cached key.
  */
-export function delegationLengthMs(replica: Replica): number {
+export function delegationLengthMs(replica: Replica, wantedMs = replica.limits.delegationMs): number {
   const { delegations, limits, nowMs, leaseUntil } = replica
   // Mutant: any-member-delegates
   if (!isHead(replica)) return 0
@@ -54,7 +56,7 @@ export function delegationLengthMs(replica: Replica): number {
     return 0
   // Mutant: delegation-outlasts-lease
   const leaseMs = leaseUntil - nowMs
-  const ms = Math.floor(Math.min(limits.delegationMs, leaseMs))
+  const ms = Math.floor(Math.min(wantedMs, leaseMs))
   return ms < DELEGATION_MS_MIN ? 0 : ms
 }
 

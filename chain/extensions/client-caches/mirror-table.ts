@@ -24,6 +24,8 @@ export interface MirrorHolder extends MirrorRequest {
 interface DelegationTimes {
   /** From this time on, the delegation is outdated, and the mirror should get a new one. */
   readonly renewAtMs: number
+  /** If the head has granted it while pacing: when it will send the next page at the latest. Otherwise 0. */
+  readonly pacedUntilMs: number
   /** When the delegation expires. */
   readonly untilMs: number
   /**
@@ -38,8 +40,11 @@ interface Delegation {
   readonly holder: MirrorHolder
   /** The counter's value when the delegation was granted. */
   readonly number: number
-  /** When the first write began to wait for this delegation, or null if none has. */
-  recalledAtMs: Millis | null
+  /**
+   * From when on the holder has kept a write waiting, or null if no write waits. While the head paces, that is
+   * when the page with the notice leaves, and so it may be in the future.
+   */
+  recalledAtMs: number | null
   /** The neighbours in the list of its prefix's delegations. */
   older: Delegation | null
   newer: Delegation | null
@@ -68,6 +73,8 @@ interface MirroredPrefix {
    * delegation with a lower number is outdated.
    */
   lastChangeNumber: number
+  /** The delegations below this number must end soon, because more than the prefix's writes wait for them. */
+  urgentBelow: number
 }
 
 /**
@@ -84,6 +91,10 @@ export const roundName = (client: string, round: number): string => `${round} ${
 export class MirrorTable {
   /** The number of delegations. */
   count = 0
+  /** The number of mirrors that have a delegation. */
+  mirrorCount = 0
+  /** Whether some delegation has become urgent. The changefeed wakes its paced request, and clears this. */
+  hasUrgentRecall = false
   /**
    * The prefixes whose delegations have become outdated, because a notice began or ended, or by `recallAll`.
    * The changefeed wakes the requests of their mirrors, and empties the set.
@@ -125,15 +136,36 @@ export class MirrorTable {
    */
   stateOf(holder: MirrorHolder, nowMs: Millis): 'none' | 'current' | 'outdated' {
     const mirrored = this.#prefixes.get(holder.prefix)
-    const own = holder.returnsBelow < holder.round ? delegationsOfMirror(mirrored, holder) : []
-    const used = own.find((delegation) => delegation.holder.round === holder.returnsBelow)
+    const used = usedDelegation(mirrored, holder)
     if (mirrored === undefined || used === undefined) return 'none'
     return used.number > mirrored.lastChangeNumber && nowMs < used.times.renewAtMs ? 'current' : 'outdated'
   }
 
-  hasRoomFor(holder: MirrorHolder): boolean {
+  /** Returns until when a pacing head may put off a mirror's page, or null if the mirror uses no delegation. */
+  latestPageAtMs(holder: MirrorHolder): number | null {
+    const mirrored = this.#prefixes.get(holder.prefix)
+    const used = usedDelegation(mirrored, holder)
+    if (mirrored === undefined || used === undefined) return null
+    // Mutant: urgent-recall-is-paced
+    const isUrgent = used.number < mirrored.urgentBelow
+    return isUrgent ? -Infinity : Math.max(used.times.renewAtMs, used.times.pacedUntilMs)
+  }
+
+  /** Notes that a paced mirror gets its page only now. The mirror is not to blame for the wait until then. */
+  countLatenessFrom(holder: MirrorHolder, nowMs: Millis): void {
+    const used = usedDelegation(this.#prefixes.get(holder.prefix), holder)
+    if (used !== undefined && used.recalledAtMs !== null) used.recalledAtMs = nowMs
+  }
+
+  /** Whether a mirror may get a delegation if at most `mirrorsMax` mirrors may have one. */
+  isWithin(mirrorsMax: number, holder: MirrorHolder): boolean {
+    if (this.mirrorCount !== mirrorsMax) return this.mirrorCount < mirrorsMax
+    return delegationsOfMirror(this.#prefixes.get(holder.prefix), holder).length > 0
+  }
+
+  hasTooManyDelegations(holder: MirrorHolder): boolean {
     const own = delegationsOfMirror(this.#prefixes.get(holder.prefix), holder)
-    return own.length < DELEGATIONS_PER_MIRROR_MAX
+    return own.length >= DELEGATIONS_PER_MIRROR_MAX
   }
 
   /**
@@ -143,6 +175,7 @@ export class MirrorTable {
    */
   add(holder: MirrorHolder, times: DelegationTimes, dirty: readonly Key[]): void {
     const mirrored = this.#prefixes.get(holder.prefix) ?? this.#addPrefix(holder.prefix, dirty)
+    if (delegationsOfMirror(mirrored, holder).length === 0) this.mirrorCount++
     const older = mirrored.newest
     const number = ++this.#counter
     const delegation: Delegation = { holder, number, recalledAtMs: null, times, older, newer: null }
@@ -170,6 +203,7 @@ export class MirrorTable {
       notices: new Map(dirty.map((key) => [key, CONFIRMED])),
       unconfirmed: new Set(),
       lastChangeNumber: CONFIRMED,
+      urgentBelow: CONFIRMED,
     })
     if (dirty.length > 0) this.#prefixesWithNotices.add(mirrored)
     return mirrored
@@ -199,7 +233,9 @@ export class MirrorTable {
       if (isExpiredAtMirrors || !mayMirrorAnswer(mirrored, key)) continue
       mustWait = true
       const number = mirrored.notices.get(key) ?? Infinity
-      if (write.seq !== null) this.#waitingEntries.push({ mirrored, number, seq: write.seq })
+      if (write.seq === null) continue
+      this.#waitingEntries.push({ mirrored, number, seq: write.seq })
+      this.#makeUrgent(mirrored, number) // all later entries wait for this one
     }
     return mustWait
   }
@@ -213,7 +249,7 @@ export class MirrorTable {
     if (number === CONFIRMED) return
     mirrored.unconfirmed.add(key)
     for (const delegation of mirrored.unrecalled) {
-      delegation.recalledAtMs = nowMs
+      delegation.recalledAtMs = Math.max(nowMs, delegation.times.pacedUntilMs)
       this.#recalls.begin(nowMs)
     }
     mirrored.unrecalled.clear()
@@ -222,6 +258,11 @@ export class MirrorTable {
   #noteChange(mirrored: MirroredPrefix): void {
     mirrored.lastChangeNumber = ++this.#counter
     this.changed.add(mirrored.prefix)
+  }
+
+  #makeUrgent(mirrored: MirroredPrefix, belowNumber: number): void {
+    mirrored.urgentBelow = Math.max(mirrored.urgentBelow, belowNumber)
+    this.hasUrgentRecall = true
   }
 
   /** Ends the notices of the keys that are no longer being written. */
@@ -237,10 +278,11 @@ export class MirrorTable {
     }
   }
 
-  /** Makes all delegations outdated. If `seq` is given, that entry commits only after they have ended. */
+  /** Makes all delegations outdated and urgent. If `seq` is given, that entry commits only after they have ended. */
   recallAll(seq: Seq | null = null): void {
     for (const mirrored of this.#prefixes.values()) {
       this.#noteChange(mirrored)
+      this.#makeUrgent(mirrored, mirrored.lastChangeNumber)
       if (seq !== null) this.#waitingEntries.push({ mirrored, number: mirrored.lastChangeNumber, seq })
     }
   }
@@ -293,8 +335,10 @@ export class MirrorTable {
       const { holder, recalledAtMs } = delegation
       unlinkDelegation(mirrored, delegation)
       this.count--
-      if (recalledAtMs !== null)
-        this.#recalls.end({ client: holder.client, waitedMs: nowMs - recalledAtMs, isAnswered }, nowMs)
+      if (delegationsOfMirror(mirrored, holder).length === 0) this.mirrorCount--
+      if (recalledAtMs === null) continue
+      const waitedMs = Math.max(0, nowMs - recalledAtMs)
+      this.#recalls.end({ client: holder.client, waitedMs, isAnswered }, nowMs)
     }
     if (mirrored.oldest === null) {
       this.#prefixes.delete(mirrored.prefix)
@@ -332,6 +376,12 @@ const delegationsOfMirror = (
   mirrored: MirroredPrefix | undefined,
   { client, id }: Pick<MirrorHolder, 'client' | 'id'>,
 ): Delegation[] => mirrored?.byMirrorId.get(id)?.filter(({ holder }) => holder.client === client) ?? []
+
+/** Returns the delegation that a mirror still uses while its request waits. */
+const usedDelegation = (mirrored: MirroredPrefix | undefined, holder: MirrorHolder): Delegation | undefined =>
+  holder.returnsBelow < holder.round
+    ? delegationsOfMirror(mirrored, holder).find((one) => one.holder.round === holder.returnsBelow)
+    : undefined
 
 const oldestNumber = ({ oldest }: MirroredPrefix): number => oldest?.number ?? Infinity
 

@@ -10,26 +10,33 @@
  *    the log.
  * 4. The write commits, and the notice ends. The next page has the change, and no longer lists the key.
  *
- * Each page is complete by itself, so a lost or repeated message needs no further rule.
+ * Each page is complete by itself, so a lost or repeated message needs no further rule. For the same reason,
+ * a head with a crowd of mirrors may put pages off (`mirror-pace.ts`).
  */
 import { lastSlotMoveNumber } from '../../../protocol/chain-config.ts'
 import { isReservedKey } from '../../../protocol/collections.ts'
 import type { ChangefeedCommand, ChangefeedPage, MirrorPage } from '../../../protocol/commands.ts'
-import { asMillis, type Key } from '../../../protocol/ids.ts'
+import { asMillis, type Key, type LogPosition, type Millis, type Seq } from '../../../protocol/ids.ts'
 import type { CacheDelegationHolder, ReplicaOutbox } from '../../events.ts'
 import { advanceCommitAndRecovery } from '../../link-upstream.ts'
 import { orIfDamaged } from '../../recovery/damage.ts'
-import type { Replica } from '../../state.ts'
+import { isHead, type Replica } from '../../state.ts'
 import type { WaitingChangefeedRequest } from '../changefeed/waiting-requests.ts'
 import { newestSlotHandover } from '../slots/slot-owner.ts'
 import { releaseWritesOfKey } from './cached-key-writes.ts'
 import { delegationLengthMs, moveBeforeHandover } from './delegations.ts'
+import { RENEW_SHARE } from './mirror-pace.ts'
 import type { MirrorHolder } from './mirror-table.ts'
 
 type RequestWithSender = Pick<WaitingChangefeedRequest, 'command' | 'sender'>
 
-/** A delegation is replaced after this share of its time. The rest covers a tick and two round trips. */
-const RENEW_SHARE = 1 / 4
+/**
+ * A pacing head replaces a delegation after this share of its time, even if the mirror's page is not due. That
+ * happens while the server's lease is still too short for the interval.
+ */
+const PACED_RENEW_SHARE = 0.6
+/** A pacing head answers within this share of the request's `waitMs`. The rest covers its tick. */
+const PACED_WAIT_SHARE = 0.75
 /**
  * Mirrors stop showing a key this long before it expires. The head can then delete it without a wait, even if
  * its two clocks have drifted a little apart.
@@ -60,6 +67,25 @@ export function isMirrorOfOtherSlots(
   { mirror, lastMove = 0 }: ChangefeedCommand,
 ): boolean {
   return mirror !== undefined && config !== null && lastMove !== lastSlotMoveNumber(config)
+}
+
+/** Adapts the pace to the number of mirrors, and to the CPU time that this replica can get. */
+export function updateMirrorPace(replica: Replica, out: ReplicaOutbox): void {
+  const { delegations, changefeed, limits, nowMs } = replica
+  // Mirrors that get no delegation for now, as during an import, cost as many pages as the others.
+  const mirrorCount = Math.max(delegations.mirrors.mirrorCount, changefeed.requests.pacedCount)
+  delegations.pace.update(limits, { nowMs, mirrorCount, cpuShare: out.cpuShareForMirrors?.() ?? 1 })
+}
+
+/** Returns until when the head puts off the answer to a request. A time in the past means that it does not. */
+export function pacedUntilMs(replica: Replica, waiting: RequestWithSender & { readonly since: Millis }): number {
+  const { pace, mirrors } = replica.delegations
+  const holder = pace.intervalMs > 0 && isHead(replica) ? mirrorHolderOf(waiting) : null
+  if (holder === null || holder.round === ROUND_WITHOUT_DELEGATION) return -Infinity
+  // A mirror without a delegation sends all its reads to the servers, so it should get one at once.
+  const latestMs = mirrors.latestPageAtMs(holder) ?? (possibleDelegation(replica, waiting) ? -Infinity : Infinity)
+  const { since, command } = waiting
+  return Math.min(pace.nextPageAtMs(holder.id, since), since + command.waitMs * PACED_WAIT_SHARE, latestMs)
 }
 
 /** Ends the delegations that a mirror's request returns, and releases the writes that waited for them. */
@@ -109,27 +135,53 @@ export function hasNewsForMirror(replica: Replica, request: RequestWithSender): 
   return state === 'none' ? possibleDelegation(replica, request) !== null : state === 'outdated'
 }
 
-/** Returns the mirror's part of a page that is about to be sent. It grants a delegation if it may. */
+/** Returns a page with the fields that a mirror needs. It grants a delegation if it may. */
 export function pageForMirror(
   replica: Replica,
   waiting: WaitingChangefeedRequest,
-  { next }: ChangefeedPage,
-): MirrorPage {
-  const { nowMs, log, delegations } = replica
+  { changes, next }: ChangefeedPage,
+  clientPosition: LogPosition,
+): ChangefeedPage {
+  const { mirrors, pace } = replica.delegations
+  const mirror = grantDelegation(replica, waiting, next.seq)
+  const page = { type: 'changes', changes, next: clientPosition, mirror } as const
+  const holder = mirrorHolderOf(waiting)
+  if (holder === null || holder.round === ROUND_WITHOUT_DELEGATION || !isHead(replica)) return page
+  pace.notePage()
+  // Mutant: paced-mirror-is-late
+  if (waiting.wasPaced || pace.intervalMs > 0) mirrors.countLatenessFrom(holder, replica.nowMs)
+  const pacedPage = pace.intervalMs === 0 ? page : { paceMs: pace.intervalMs, ...page }
+  if (mirror.delegation !== undefined || hasRoomForMirror(replica, holder)) return pacedPage
+  pace.refusedAtMs = replica.nowMs
+  return { cacheRefusal: 'crowd', ...pacedPage }
+}
+
+/** Returns the clock and the delegation of a page that ends at `seq`, and records that delegation. */
+function grantDelegation(replica: Replica, waiting: WaitingChangefeedRequest, seq: Seq): MirrorPage {
+  const { nowMs, log, limits } = replica
+  const { mirrors, pace } = replica.delegations
   // The client counts all times from its request, which has waited here.
   const waitedMs = Math.floor(nowMs - waiting.since)
   const wallLeadMs = replica.wallMs + EXPIRY_MARGIN_MS - nowMs
   // The mirror gets the wall clock as of the request's arrival, plus the margin, and expires keys by it.
   const wallMs = asMillis(Math.max(0, Math.ceil(waiting.since + wallLeadMs)))
   // Mutant: mirror-delegated-behind
-  const isUpToDate = next.seq === log.commit.seq
+  const isUpToDate = seq === log.commit.seq
   const delegation = isUpToDate ? possibleDelegation(replica, waiting) : null
   if (delegation === null) return { wallMs }
   const { holder, ms, dirty } = delegation
-  const times = { renewAtMs: nowMs + ms * RENEW_SHARE, untilMs: nowMs + ms, wallLeadMs }
-  delegations.mirrors.add(holder, times, dirty)
+  const times = {
+    renewAtMs: nowMs + Math.min(ms, limits.delegationMs) * RENEW_SHARE,
+    pacedUntilMs: pace.intervalMs === 0 ? 0 : nowMs + ms * PACED_RENEW_SHARE,
+    untilMs: nowMs + ms,
+    wallLeadMs,
+  }
+  mirrors.add(holder, times, dirty)
   return { wallMs, delegation: { ms: waitedMs + ms, dirty } }
 }
+
+const hasRoomForMirror = ({ delegations: { mirrors, pace } }: Replica, holder: MirrorHolder): boolean =>
+  mirrors.isWithin(pace.mirrorsMax, holder)
 
 /** Returns the delegation that a request may get now, or null. It lasts `ms`, and excludes `dirty` keys. */
 function possibleDelegation(
@@ -140,8 +192,9 @@ function possibleDelegation(
   const holder = mirrorHolderOf(request)
   if (holder === null || holder.round === ROUND_WITHOUT_DELEGATION || sender?.mayDelegate !== true)
     return null
-  const ms = delegationLengthMs(replica)
-  if (ms === 0 || !replica.delegations.mirrors.hasRoomFor(holder)) return null
+  const { mirrors, pace } = replica.delegations
+  const ms = delegationLengthMs(replica, pace.delegationMs(replica.limits))
+  if (ms === 0 || !hasRoomForMirror(replica, holder) || mirrors.hasTooManyDelegations(holder)) return null
   if (replica.waitingWrites.blocksPrefix(command.prefix) || isMirrorOfOtherSlots(replica, command))
     return null
   // Mutant: mirror-delegated-in-handover
@@ -149,7 +202,7 @@ function possibleDelegation(
     return null
   const dirty: Key[] = []
   let bytes = 0
-  const notices = replica.delegations.mirrors.noticesOf(command.prefix)
+  const notices = mirrors.noticesOf(command.prefix)
   for (const key of notices ?? keysBeingWritten(replica, command)) {
     bytes += DIRTY_KEY_OVERHEAD_BYTES + key.length
     if (bytes > DIRTY_KEYS_BYTES_MAX) return null

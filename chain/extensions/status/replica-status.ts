@@ -48,6 +48,7 @@ export function replicaStatus(replica: Replica): ReplicaStatus {
     delegations: replica.delegations.count,
     recalls: replica.delegations.recalls.count,
     delegationWaitMs: Math.round(replica.delegations.recalls.waitedMs),
+    ...describeCrowd(replica),
     waitingReads: waitingReadCount(replica),
     suspects: replica.suspects,
     ...(damagedRows.length > 0 && {
@@ -62,6 +63,15 @@ export function replicaStatus(replica: Replica): ReplicaStatus {
         : { seq: replica.decodeFailure.seq, text: describeDecodeFailure(replica) ?? '' },
     counters: { ...replica.counters },
   }
+}
+
+/** A head counts as refusing mirrors for this long after a refusal. A refused mirror asks again sooner. */
+const REFUSING_MS = 30_000
+
+function describeCrowd({ delegations: { mirrors, pace }, nowMs }: Replica): Pick<ReplicaStatus, 'crowd'> {
+  const isRefusing = nowMs - pace.refusedAtMs < REFUSING_MS
+  if (pace.intervalMs === 0 && !isRefusing) return {}
+  return { crowd: { mirrors: mirrors.mirrorCount, paceMs: pace.intervalMs, isRefusing } }
 }
 
 /**

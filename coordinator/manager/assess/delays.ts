@@ -193,9 +193,10 @@ function deferSlowParts(
 
 /**
  * Returns the delay for which a part is to blame. The copying of the data loads a joiner's disk and links, so
- * only the lag of its event loop counts.
+ * only the lag of its event loop counts. A crowd of mirrors delays the probes on all links of its head.
  */
 function attributableDelayOf(view: ManagerClusterView, part: Part): number {
+  if (part.length === 2 && part.some(({ server }) => reportedHealth(view, server)?.isCrowded)) return 0
   if (part.every(({ role }) => role !== 'joiner')) return measuredDelayOf(view, part)
   return part.length === 1 ? (reportedHealth(view, part[0].server)?.lagMs ?? 0) : 0
 }

@@ -126,6 +126,11 @@ export class ChainHost extends ChainOutboxHost {
     return this.replica.delegations.count
   }
 
+  get pacedDelegationMs(): number {
+    const { pace } = this.replica.delegations
+    return pace.intervalMs === 0 ? 0 : pace.delegationMs(this.replica.limits)
+  }
+
   get configurationCount(): number {
     return this.#reconfigurations.configurationCount
   }

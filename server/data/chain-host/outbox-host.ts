@@ -267,6 +267,10 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
     this.server.delegations.recall(holder, this.chain, key)
   }
 
+  cpuShareForMirrors(): number {
+    return this.server.delegations.cpuShareOfEachHead
+  }
+
   onRecallsOpen(): void {
     this.server.delegations.onRecallsOpen()
   }

@@ -14,6 +14,7 @@ import type { CacheRefusal } from '../../../protocol/commands.ts'
 import type { ChainId, Key } from '../../../protocol/ids.ts'
 import { supportsFeature } from '../../../protocol/replication.ts'
 import type { ServerContext } from '../context.ts'
+import type { HealthMonitor } from '../health/health-monitor.ts'
 import type { HostedReplicas } from '../hosting/hosted-replicas.ts'
 import type { OutgoingMessageBatcher } from '../network/outgoing.ts'
 import type { WriteTotals } from './listener-times.ts'
@@ -26,6 +27,7 @@ const END_POLL_MS = 10
 export interface DataServerForDelegations extends ServerContext {
   readonly outgoing: Pick<OutgoingMessageBatcher, 'toClient'>
   readonly replicas: Pick<HostedReplicas, 'get' | 'values'>
+  readonly health: Pick<HealthMonitor, 'availableCpuShare'>
   /** Returns the clients whose requests are queued, and have not been served since the given time. */
   readonly queuedClients: (sinceMs: number) => readonly string[]
   readonly writeTotals: () => WriteTotals
@@ -35,14 +37,14 @@ export class CacheDelegationRelay {
   readonly #server: DataServerForDelegations
   readonly #slowHolders: SlowHolders
   readonly #stopwatch: RecallStopwatch
-  /** The longest time for which a client may answer reads of a key from its cache. */
-  readonly longestMs: number
+  /** The length of a delegation, unless it is for a mirror of a pacing head. */
+  readonly #usualMs: number
   #hasStoppedGranting = false
   #isClosed = false
 
   constructor(server: DataServerForDelegations) {
     this.#server = server
-    this.longestMs = server.options.limits?.delegationMs ?? CHAIN_LIMITS.delegationMs
+    this.#usualMs = server.options.limits?.delegationMs ?? CHAIN_LIMITS.delegationMs
     this.#stopwatch = new RecallStopwatch({
       environment: server.environment,
       hasOpenRecalls: () =>
@@ -56,7 +58,7 @@ export class CacheDelegationRelay {
       stopwatch: this.#stopwatch,
       lateAfterMs: () => server.environment.savedState?.options?.lateAfterMs ?? DEFAULT_LATE_AFTER_MS,
       writeTotals: server.writeTotals,
-      delegationMs: this.longestMs,
+      delegationMs: this.#usualMs,
       nowMs: () => server.environment.clock.nowMs(),
       onPause: (user) =>
         server.environment.logger.warn(
@@ -66,12 +68,27 @@ export class CacheDelegationRelay {
     })
   }
 
+  /** The longest delegation that a replica wants to grant now. The server's lease should cover it. */
+  get wantedMs(): number {
+    let ms = this.#usualMs
+    for (const { pacedDelegationMs = 0 } of this.#server.replicas.values()) ms = Math.max(ms, pacedDelegationMs)
+    return ms
+  }
+
+  /** The share of a CPU core that this process can get, divided among the replicas that have delegations. */
+  get cpuShareOfEachHead(): number {
+    const { replicas, health } = this.#server
+    let count = 0
+    for (const { delegationCount = 0 } of replicas.values()) if (delegationCount > 0) count++
+    return health.availableCpuShare / Math.max(1, count)
+  }
+
   /** Whether a delegation from this server may still be valid, so that a client may answer reads itself. */
   get mayExist(): boolean {
     return [...this.#server.replicas.values()].some(({ delegationCount = 0 }) => delegationCount > 0)
   }
 
-  /** Grants no more delegations, and resolves when all have expired. That takes at most `longestMs`. */
+  /** Grants no more delegations, and resolves when all have expired. That takes a few seconds at most. */
   async end(): Promise<void> {
     this.#hasStoppedGranting = true
     const { timers } = this.#server.environment

@@ -16,6 +16,7 @@ import { ACTIVITY_LIMITS, type DelegationHolder, worstHolderFirst } from '../../
 import { DEFAULT_LATE_AFTER_MS } from '../../../protocol/cluster.ts'
 import type { CacheRefusal } from '../../../protocol/commands.ts'
 import type { Key } from '../../../protocol/ids.ts'
+import { CACHE_DELEGATION_MS_MAX } from '../../../protocol/leases.ts'
 import type { DataServerStatus } from '../../../protocol/status.ts'
 import { type Caller, identifyCaller, truncatedCopy } from '../activity/caller.ts'
 import type { WriteTotals } from './listener-times.ts'
@@ -59,6 +60,7 @@ const LONG_WAITS = {
 } as const
 /** A connection is forgotten after this time without a request for a delegation. */
 const FORGET_AFTER_MS = 90_000
+const FORGET_EVERY_MS = 1_000
 /**
  * Reports treat a request or a pause as current for this long. So they keep listing a late client between
  * two of its pauses.
@@ -109,8 +111,9 @@ interface User {
 export class SlowHolders {
   readonly #options: SlowHoldersOptions
   readonly #users = new Map<string, User>()
-  /** The connections that have asked for a delegation, ordered by their last request. Some may be closed. */
+  /** The connections that have asked for a delegation. Some may be closed. */
   readonly #connections = new Map<string, Connection>()
+  #forgottenAtMs = Number.NEGATIVE_INFINITY
 
   constructor(options: SlowHoldersOptions) {
     this.#options = options
@@ -185,16 +188,15 @@ export class SlowHolders {
     if (nowMs < user.pausedUntilMs && (known?.user !== user || user.isWhollyPaused)) return 'late-user'
     const connection = known?.user === user ? known : new Connection(request, user, nowMs)
     connection.onRequest(request, nowMs)
-    this.#connections.delete(client) // this makes it the newest entry
-    this.#connections.set(client, connection)
+    if (connection !== known) this.#connections.set(client, connection)
     return nowMs < connection.pausedUntilMs ? 'late-connection' : null
   }
 
   #forgetIdleConnections(nowMs: number): void {
-    for (const [client, { askedAtMs }] of this.#connections) {
-      if (nowMs - askedAtMs < FORGET_AFTER_MS) break
-      this.#connections.delete(client)
-    }
+    if (nowMs - this.#forgottenAtMs < FORGET_EVERY_MS) return
+    this.#forgottenAtMs = nowMs
+    for (const [client, { askedAtMs }] of this.#connections)
+      if (nowMs - askedAtMs >= FORGET_AFTER_MS) this.#connections.delete(client)
   }
 
   #userOf(principal: Principal): User {
@@ -217,8 +219,8 @@ export class SlowHolders {
   isNameHeldByOtherUser(principal: Principal, client: string): boolean {
     const known = this.#connections.get(client)
     if (known === undefined || known.user === this.#users.get(sessionOwnerName(principal))) return false
-    // A delegation lasts for `delegationMs`. The factor of two is a safety margin.
-    return this.#options.nowMs() - known.askedAtMs < 2 * this.#options.delegationMs
+    // A request may wait for as long as its delegation then lasts.
+    return this.#options.nowMs() - known.askedAtMs < 2 * CACHE_DELEGATION_MS_MAX
   }
 
   /** Records the wait that a client has caused. If it was late, its connection or its user may be paused. */

@@ -5,7 +5,7 @@ import { HEALTH_LIMITS } from './limits.ts'
  * The way in which a report differs from the published one.
  * - `state`: a link, the disk or the clock has stopped working or works again, or the report is the first
  *   of its incarnation. The manager must know at once.
- * - `numbers`: a duration has changed considerably, `isBusy` has changed, or the set of links has changed.
+ * - `numbers`: a duration has changed considerably, or `isBusy`, `isCrowded` or the set of links has.
  */
 export type HealthReportChangeKind = 'state' | 'numbers' | 'nothing'
 
@@ -21,6 +21,7 @@ export function classifyHealthReportChange(
   let hasChanged =
     links.length !== before.size ||
     report.isBusy !== published.isBusy ||
+    report.isCrowded !== published.isCrowded ||
     differMuch(report.syncMs, published.syncMs) ||
     differMuch(report.lagMs, published.lagMs) ||
     differMuch(report.loadMs, published.loadMs)

@@ -48,7 +48,7 @@ export interface DataServerForHealth extends ServerContext {
   readonly iteration: Pick<CurrentIteration, 'schedule'>
   readonly outgoing: Pick<OutgoingMessageBatcher, 'toServer' | 'sender'>
   readonly wallClock: WallClockSensor
-  readonly replicas: Pick<HostedReplicas, 'incarnation'>
+  readonly replicas: Pick<HostedReplicas, 'incarnation' | 'values'>
   readonly configs: Pick<ChainConfigReceiver, 'isWriting'>
   readonly work: Pick<WorkSigns, 'send' | 'hasDelayed' | 'mayHaveSlowedSync'>
   readonly interruptions: Pick<Interruptions, 'interrupt'>
@@ -94,6 +94,7 @@ export class HealthMonitor {
   get report(): HealthReport {
     const { id, replicas, durability } = this.#server
     const hungMs = Math.max(HEALTH_LIMITS.hungMs, HEALTH_LIMITS.hungSilences * this.#silenceMs)
+    const isCrowded = this.#isCrowded
     const links: [ServerId, LinkHealth][] = []
     for (const [server, { sensor }] of this.#links) {
       const { health } = sensor
@@ -107,7 +108,8 @@ export class HealthMonitor {
       isDiskHung: this.#disk.runningMs >= hungMs,
       lagMs: Math.round(this.#loop.lagMs),
       loadMs: Math.round(this.#loop.loadMs),
-      isBusy: this.#loop.isBusy,
+      isBusy: this.#loop.isBusy || isCrowded,
+      ...(isCrowded && { isCrowded }),
       ...(this.wallClock.isProvenWrong && { isClockWrong: true }),
       links: Object.fromEntries(links),
     }
@@ -228,7 +230,19 @@ export class HealthMonitor {
   }
 
   #loopTime(): ClockAndCpuTime {
-    return { nowMs: this.#nowMs, cpuMs: this.#server.environment.cpuMs?.() ?? 0 }
+    const { environment } = this.#server
+    return { nowMs: this.#nowMs, cpuMs: environment.cpuMs?.() ?? 0, activeMs: environment.activeMs?.() ?? 0 }
+  }
+
+  /** See `EventLoopSensor.availableCpuShare`. */
+  get availableCpuShare(): number {
+    return this.#loop.availableCpuShare
+  }
+
+  /** Whether this server paces a crowd of mirrors, and has so much work that probes may wait for it. */
+  get #isCrowded(): boolean {
+    if (this.#loop.activeShare < HEALTH_LIMITS.crowdedActiveShare) return false
+    return [...this.#server.replicas.values()].some(({ pacedDelegationMs = 0 }) => pacedDelegationMs > 0)
   }
 
   // The wall clock.

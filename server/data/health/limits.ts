@@ -64,6 +64,8 @@ export const HEALTH_LIMITS = {
    */
   busyCpuShare: 0.25,
   calmCpuShare: 0.15,
+  /** A head that paces its mirrors is crowded while its event loop is active for this share of the time. */
+  crowdedActiveShare: 0.3,
   /** The wall clock in an answer to a probe is ignored if the round trip took longer than this. */
   clockRoundTripMsMax: 5000,
   /** A duration is reported again if it has changed by this many milliseconds, and by `changeFactorMin`. */

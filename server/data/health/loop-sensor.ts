@@ -10,6 +10,8 @@ import { RecentDurationSamples } from './recent-samples.ts'
 export interface ClockAndCpuTime {
   readonly nowMs: number
   readonly cpuMs: number
+  /** The time in which the event loop has had work so far, whether or not the machine let it run. */
+  readonly activeMs?: number
 }
 
 /** Lag and load are the medians of this many samples. */
@@ -24,6 +26,13 @@ const SAMPLE_GAP_MS_MIN = 0.9 * SAMPLE_EVERY_MS
 const DELAYS_MS = [15, 35, 55]
 /** `isBusy` is decided from the CPU share over this much time. */
 const CPU_WINDOW_MS = 1000
+/**
+ * The estimate of the CPU share that the process can get.
+ * - Only a window in which the event loop is active for `activeShareMin` of the time shows a limit.
+ * - The estimate grows by the factor `growth` after each other window, until the limit shows again.
+ * - It stays above `min`, so that a head never paces a few mirrors.
+ */
+const AVAILABLE_CPU = { activeShareMin: 0.5, growth: 1.05, min: 1 / 16 } as const
 
 export class EventLoopSensor {
   readonly #lags = new RecentDurationSamples(SAMPLES)
@@ -33,6 +42,12 @@ export class EventLoopSensor {
   /** The start of the present window in which the CPU share is measured. */
   #windowStart: ClockAndCpuTime | null = null
   #isBusy = false
+  /** The share of the last window in which the event loop was active. */
+  activeShare = 0
+  /** The share of a CPU core that the process can get, up to 1. It is less under a quota, or among others. */
+  availableCpuShare = 1
+  /** The share of a core that the process got while it was active in the last window, or 1 if that is unknown. */
+  #lastGrantedShare = 1
 
   /** @returns the delay of a timer that the caller must start now, or null if no sample is due. */
   onTick(nowMs: number): number | null {
@@ -57,7 +72,18 @@ export class EventLoopSensor {
     this.#isBusy =
       cpuShare(this.#windowStart, ended) >=
       (this.#isBusy ? HEALTH_LIMITS.calmCpuShare : HEALTH_LIMITS.busyCpuShare)
+    this.#estimateAvailableCpu(this.#windowStart, ended)
     this.#windowStart = ended
+  }
+
+  #estimateAvailableCpu(from: ClockAndCpuTime, to: ClockAndCpuTime): void {
+    const { activeShareMin, growth, min } = AVAILABLE_CPU
+    this.activeShare = ((to.activeMs ?? 0) - (from.activeMs ?? 0)) / (to.nowMs - from.nowMs)
+    const grantedShare = this.activeShare < activeShareMin ? 1 : cpuShare(from, to) / this.activeShare
+    // Two windows must agree, because a single one may contain a pause of the process.
+    const limit = Math.max(min, grantedShare, this.#lastGrantedShare)
+    this.availableCpuShare = Math.min(1, limit, this.availableCpuShare * growth)
+    this.#lastGrantedShare = grantedShare
   }
 
   /** The median lateness of the timer. A sample counts as 0 unless the process was nearly idle. */

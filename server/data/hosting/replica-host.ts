@@ -134,6 +134,8 @@ export interface ReplicaHost {
   readonly scrubsItself?: boolean
   /** How many keys clients may read from their caches on behalf of this replica. */
   readonly delegationCount?: number
+  /** The length of the delegations that it wants for its mirrors while it paces them. Otherwise 0. */
+  readonly pacedDelegationMs?: number
   /** Whether this replica waits for a client to return a delegation. */
   readonly hasOpenRecalls?: boolean
   /** The clients whose mirrors get their next page later, because this iteration had too much work. */

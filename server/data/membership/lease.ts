@@ -16,6 +16,7 @@ import { tryLinearizableSync } from '../../../client/coordinator/session-client.
 import type { Incarnation } from '../../../protocol/ids.ts'
 import {
   BASE_LEASE_MS,
+  CACHE_DELEGATION_MS_MAX,
   HIGH_LATENCY_LEASE_MS_MAX,
   LEASE_MS_MAX,
   type LeaseFence,
@@ -184,7 +185,9 @@ export class ServerLease {
   async #readEarlierLease(): Promise<void> {
     const { id, clock, delegationMs, seen = {} } = this.#server
     // If the znode is missing although this server has been in a cluster, the coordinators have lost it.
-    const ifMissing: PublishedLease = { ms: Object.keys(seen).length > 0 ? this.#lengthMs + delegationMs : 0 }
+    // An earlier incarnation may have paced its mirrors, and given them the longest delegations.
+    const lostMs = this.#lengthMs + (delegationMs === 0 ? 0 : CACHE_DELEGATION_MS_MAX)
+    const ifMissing: PublishedLease = { ms: Object.keys(seen).length > 0 ? lostMs : 0 }
     const { data } = await this.#readOrCreate(leasePath(id), ifMissing)
     const publishedMs = leaseMsFromJson(decoder.decode(data))
     // Mutant: restart-forgets-lease

@@ -30,7 +30,7 @@ export interface DataServerForMembership {
   readonly delegations?: { readonly mayExist: boolean; end(): Promise<void> }
   /** Knows whether long work has just delayed the server. Absent: it never does. */
   readonly work?: { readonly hasDelayed: boolean }
-  /** The longest time for which a client may answer reads from its cache. */
+  /** The longest delegation that the server wants to grant now. It grows while a head paces its mirrors. */
   readonly delegationMs: number
   /**
    * Extends the server's lease to this time on its `clock`. Until then, the server may assume that it has not

@@ -138,6 +138,7 @@ function nodeMachine(options: OpenDataServerOptions, sent: SentTrafficCounters):
     storeFiles: lmdbStoreFiles(storePath, (chain) => stores.get(chain)?.startOver()),
     disk: options.disk ?? (() => diskSpaceAt(options.data.path)),
     isStoreWriting: isAnyStoreWritingToDisk,
+    activeMs: () => performance.eventLoopUtilization().active,
     cpuMs: () => {
       const { user, system } = process.cpuUsage()
       return (user + system) / 1000
