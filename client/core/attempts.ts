@@ -29,6 +29,7 @@ import { requestClusterMapIfDue } from './map-refresh.ts'
 import { findLockout } from './refused-logins.ts'
 import type { ChainRoute } from './routing.ts'
 import {
+  type ClientMirror,
   type ClientState,
   createPendingRequest,
   getChainSession,
@@ -627,7 +628,12 @@ function report(
     state.dueMirrors.add(operation.mirror)
   } else if ('type' in outcome) out.complete(operation.id, outcome)
   else out.fail(operation.id, outcome)
+  if (operation.id !== INTERNAL_REQUEST_ID) mirrorOfOperation(state, operation)?.onReadEnded(state, request, outcome, out)
 }
+
+/** Returns the open mirror that has made a read, or through which the application has made it. */
+export const mirrorOfOperation = ({ mirrors }: ClientState, operation: SubmittedOperation): ClientMirror | undefined =>
+  operation.type === 'read' && operation.mirror !== undefined ? mirrors.get(operation.mirror) : undefined
 
 /**
  * Called when the session with a chain could not be opened. Fails the queued writes that need this session,

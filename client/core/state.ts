@@ -131,6 +131,8 @@ export interface ClientMirror {
   find(name: string, nowMs: number): MirrorItem | null | undefined
   /** Takes a strong `get` of one key of the prefix, or a `scan`, which stands for all keys at once. */
   onRead(state: ClientState, request: PendingRequest, out: ClientOutbox): void
+  /** Tells the mirror that a read which `onRead` has taken has ended. Other reads may share its outcome. */
+  onReadEnded(state: ClientState, request: PendingRequest, outcome: OperationResult | StoreError, out: ClientOutbox): void
   /** Handles the answers to the mirror's own reads, and sends the next ones. It also runs at each tick. */
   advance(state: ClientState, out: ClientOutbox): void
   /** Returns the delegation of one chain, or of all. The mirror goes on, and asks for new ones. */

@@ -18,6 +18,7 @@ import { unreachable } from '../../protocol/invariants.ts'
 import type { SuspendDetector } from '../../protocol/suspend-detector.ts'
 import {
   asksForPrefixDelegation,
+  mirrorOfOperation,
   backOffBeforeRetry,
   completeRequest,
   dispatchRequest,
@@ -58,7 +59,6 @@ import { findLockout } from './refused-logins.ts'
 import { noteWriteProgress, tryExtendWait } from './resends.ts'
 import { countReadCandidates } from './routing.ts'
 import {
-  type ClientMirror,
   type ClientState,
   createPendingRequest,
   type PendingRequest,
@@ -132,9 +132,6 @@ function onMirror(
   state.dueMirrors.add(mirror)
 }
 
-const mirrorOf = ({ mirrors }: ClientState, operation: SubmittedOperation): ClientMirror | undefined =>
-  operation.type === 'read' && operation.mirror !== undefined ? mirrors.get(operation.mirror) : undefined
-
 function onSubmit(
   state: ClientState,
   event: ClientStateMachineEvent & { type: 'submit' },
@@ -168,7 +165,7 @@ function onSubmit(
   if (operation.type === 'write' && usesWriteSessions(state))
     request.positions = state.lanes.join(operation, request)
   if (event.isAbortable) state.abortable.set(operation.id, request)
-  const mirror = mirrorOf(state, operation)
+  const mirror = mirrorOfOperation(state, operation)
   if (mirror !== undefined) mirror.onRead(state, request, out)
   else dispatchRequest(state, request, out)
 }
@@ -437,7 +434,7 @@ function onFailed(state: ClientState, call: number, failure: Failure, out: Clien
   // A head that is leaving the chain refuses a mirror's request, and waits until the delegation is returned.
   const { operation } = request
   if (code === 'NOT_SERVING' && asksForPrefixDelegation(operation))
-    mirrorOf(state, operation)?.returnDelegation(state, out, request.chain)
+    mirrorOfOperation(state, operation)?.returnDelegation(state, out, request.chain)
   if (code === 'OTHER_CLUSTER') return onOtherCluster(state, request, failure, out)
   if (code === 'SESSION_EXPIRED') return onSessionExpired(state, request, out)
   if (code === 'POSITION_LOST') return onPositionLost(state, request, failure, out)

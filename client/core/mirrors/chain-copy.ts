@@ -117,6 +117,11 @@ export class ChainCopy {
     return nowMs < this.#untilMs && (this.#dirty.size === 0 || !this.#dirty.has(name))
   }
 
+  /** Whether the head has announced a write of the key with this name, or of any key if the name is null. */
+  isDirty(name: string | null): boolean {
+    return name === null ? this.#dirty.size > 0 : this.#dirty.has(name)
+  }
+
   /** Whether an item that the delegation covers may be shown. */
   mayShow(item: MirrorItem, nowMs: number): boolean {
     return !item.isCollection && !this.mayHaveExpired(item, nowMs)

@@ -10,9 +10,9 @@ import { StoreError } from '../../../protocol/errors.ts'
 import { asKey, NEVER_EXPIRES, NO_SEQ } from '../../../protocol/ids.ts'
 import { withJitter } from '../../../protocol/jitter.ts'
 import { SLOT_COUNT } from '../../../protocol/slots.ts'
-import { completeRequest, dispatchRequest, failRequest } from '../attempts.ts'
+import { completeRequest, failRequest } from '../attempts.ts'
 import { keyOfStrongGet } from '../delegated-reads.ts'
-import type { ClientOutbox, MirrorHandle } from '../events.ts'
+import type { ClientOutbox, MirrorHandle, OperationResult } from '../events.ts'
 import type { RequestRouter } from '../routing.ts'
 import type { ClientMirror, ClientState, MirrorCondition, PendingRequest } from '../state.ts'
 import { ChainCopy, type ChainLayout } from './chain-copy.ts'
@@ -20,6 +20,7 @@ import { MirrorFreshness } from './freshness.ts'
 import { type MirrorItem, MirrorItems } from './items.ts'
 import { MirrorListing } from './listing.ts'
 import { isUnfinished, type MirrorContext } from './own-reads.ts'
+import { MISS_GAP_MS, SharedMisses } from './shared-misses.ts'
 
 /** The pause before a mirror without a copy tries again. It doubles with each failure. */
 const RETRY_MS = { min: 500, max: 30_000 } as const
@@ -40,12 +41,18 @@ export class MirrorState implements ClientMirror {
   hasAllSlots = false
   /** The value of the router's `changeCount` for which the chain copies were made. */
   #routerChangeCount: number | null = null
-  /** The reads that were sent to the chain. The mirror answers one if its key becomes clean first. */
-  #reads: PendingRequest[] = []
+  /** The reads that must ask the chain. The mirror answers one if its key becomes clean first. */
+  readonly #misses = new SharedMisses({
+    tryAnswer: (context, name, request) => this.#tryAnswerRead(context, name, request),
+    gapMs: (name) => this.#missGapMs(name),
+  })
   /** The running listings, each with the calls of `sync` that were made before it began. */
   readonly #listings = new Map<MirrorListing, readonly PendingRequest[]>()
   /** The calls of `sync` that wait for the next listing. A running one may miss writes that precede them. */
   readonly #waitingSyncs: PendingRequest[] = []
+  /** When the last listing began, and when the next one must, so that each `sync` has half of its time left. */
+  #listedAtMs = Number.NEGATIVE_INFINITY
+  #latestListingAtMs = Number.POSITIVE_INFINITY
   readonly #freshness = new MirrorFreshness()
   /** When a mirror without a copy tries again, and the last pause before its jitter. */
   #retry = { atMs: 0, pauseMs: 0 }
@@ -96,27 +103,45 @@ export class MirrorState implements ClientMirror {
 
   onRead(state: ClientState, request: PendingRequest, out: ClientOutbox): void {
     // The application's `sync` arrives as a `scan`. Every other read of a mirror is a strong `get`.
-    const isSync = keyOfStrongGet(request.operation) === null
+    const key = keyOfStrongGet(request.operation)
     request.wakeAtMs = request.deadlineMs
     request.phase = 'queued'
     state.waiting.add(request)
-    if (isSync) {
-      if (this.condition.type === 'no-copy') return failRequest(state, request, this.condition.error, out)
-      request.lastFailure = { code: 'TIMEOUT', message: 'the mirror has not caught up with its chains' }
-      this.#waitingSyncs.push(request)
-      state.dueMirrors.add(this.handle)
-    } else if (!this.#tryAnswerRead({ state, out, mirror: this }, request)) {
-      this.#reads.push(request)
-      dispatchRequest(state, request, out)
-    }
+    if (key === null) return this.#onSync(state, request, out)
+    const context = { state, out, mirror: this }
+    const name = this.items.nameOf(key)
+    if (!this.#tryAnswerRead(context, name, request)) this.#misses.add(context, name, request)
   }
 
-  #tryAnswerRead({ state, out }: MirrorContext, request: PendingRequest): boolean {
+  #onSync(state: ClientState, request: PendingRequest, out: ClientOutbox): void {
+    if (this.condition.type === 'no-copy') return failRequest(state, request, this.condition.error, out)
+    request.lastFailure = { code: 'TIMEOUT', message: 'the mirror has not caught up with its chains' }
+    this.#waitingSyncs.push(request)
+    const halfTimeAtMs = request.deadlineMs - request.operation.timeoutMs / 2
+    this.#latestListingAtMs = Math.min(this.#latestListingAtMs, halfTimeAtMs)
+    if (this.#isListingDue(state.nowMs)) state.dueMirrors.add(this.handle)
+  }
+
+  onReadEnded(
+    state: ClientState,
+    request: PendingRequest,
+    outcome: OperationResult | StoreError,
+    out: ClientOutbox,
+  ): void {
     const key = keyOfStrongGet(request.operation)
-    const item = key === null ? undefined : this.find(this.items.nameOf(key), state.nowMs)
+    if (key !== null) this.#misses.onReadEnded({ state, out, mirror: this }, this.items.nameOf(key), request, outcome)
+  }
+
+  #tryAnswerRead({ state, out }: MirrorContext, name: string, request: PendingRequest): boolean {
+    const item = this.find(name, state.nowMs)
     if (item === undefined) return false
     completeRequest(state, request, { type: 'values', values: [item], committed: true, at: NO_SEQ }, out)
     return true
+  }
+
+  /** Returns the least time between two requests for the key with this name, or for `sync` if it is null. */
+  #missGapMs(name: string | null): number {
+    return this.#chainCopies.some((chainCopy) => chainCopy.isDirty(name)) ? MISS_GAP_MS : 0
   }
 
   advance(state: ClientState, out: ClientOutbox): void {
@@ -125,10 +150,7 @@ export class MirrorState implements ClientMirror {
     if (state.nowMs >= this.#retry.atMs) this.#advanceChainCopies(context)
     if (this.error?.code === 'OTHER_CLUSTER') return this.end(state, this.error, out)
     if (this.error !== null) this.#dropCopyAndPause(context, this.error)
-    if (this.#reads.length > 0)
-      this.#reads = this.#reads.filter(
-        (read) => isUnfinished(state, read) && !this.#tryAnswerRead(context, read),
-      )
+    this.#misses.advance(context)
     out.onMirrorAdvance?.(this.handle)
   }
 
@@ -144,11 +166,19 @@ export class MirrorState implements ClientMirror {
 
   #advanceListings(context: MirrorContext): void {
     for (const [listing, requests] of this.#listings) this.#advanceListing(context, listing, requests)
-    if (this.#waitingSyncs.length === 0 || this.#listings.size >= LISTINGS_MAX) return
-    const listing = new MirrorListing(context.state.nowMs)
+    const { nowMs } = context.state
+    if (this.#waitingSyncs.length === 0 || !this.#isListingDue(nowMs)) return
+    this.#listedAtMs = nowMs
+    this.#latestListingAtMs = Number.POSITIVE_INFINITY
+    const listing = new MirrorListing(nowMs)
     const requests = this.#waitingSyncs.splice(0)
     this.#listings.set(listing, requests)
     this.#advanceListing(context, listing, requests)
+  }
+
+  #isListingDue(nowMs: number): boolean {
+    const dueAtMs = Math.min(this.#listedAtMs + this.#missGapMs(null), this.#latestListingAtMs)
+    return nowMs >= dueAtMs && this.#listings.size < LISTINGS_MAX
   }
 
   #advanceListing(context: MirrorContext, listing: MirrorListing, requests: readonly PendingRequest[]): void {
@@ -244,7 +274,7 @@ export class MirrorState implements ClientMirror {
   end(state: ClientState, error: StoreError, out: ClientOutbox): void {
     if (!state.mirrors.delete(this.handle)) return
     this.condition = { type: 'closed', error }
-    this.#reads = []
+    this.#misses.end({ state, out, mirror: this })
     this.#dropCopy({ state, out, mirror: this }, error)
     out.onMirrorEnd?.(this.handle, error)
   }

@@ -78,6 +78,14 @@ export const BREAKABLE_MIRROR_RULES = {
     rule: 'a sync asks the chain while any key is dirty',
     mutant: { change: () => true, noticed: { profile: 'mirrors' } },
   },
+  'miss-shares-earlier-request': {
+    rule: 'a read of a mirror shares only a request that leaves after the read has begun',
+    mutant: {
+      change: (_real: never, { waiting, sent }: { waiting: unknown[]; sent: Map<unknown, unknown[]> }) =>
+        [...sent.values()].at(-1) ?? waiting,
+      noticed: { story: 'reads of a dirty key share' },
+    },
+  },
   'mirror-age-without-proof': {
     rule: 'only a delegation or a commit point proves that a mirror is current',
     mutant: { change: () => true, noticed: { story: 'a mirror that only gets pages' } },
