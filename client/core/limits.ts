@@ -33,7 +33,10 @@ export interface ClientLimits {
    * lowest unanswered one. The limit exists because the head stores a result for each number in between.
    */
   readonly sessionWindowMax: number
-  /** A mirror that has not been read for this long returns its delegations, so that no write waits for it. */
+  /**
+   * A mirror that has not been read for this long returns its delegations, so that no write waits for it. It
+   * asks for new ones after two reads within this time.
+   */
   readonly mirrorUnreadMs: number
 }
 

@@ -119,8 +119,8 @@ export interface ClientMirror {
   error: StoreError | null
   /** Why a head has refused the last delegation, or null. */
   readonly refusal: CacheRefusal | null
-  /** When the mirror was opened, or a strong read last used it or waited for it. */
-  readonly readAtMs: number
+  /** Whether strong reads are so frequent that a delegation pays: a single one would never get its answer from it. */
+  isBeingRead(state: ClientState): boolean
   /** Answers the application's `sync` in constant time. @returns false if the chains must be asked. */
   trySync(nowMs: number): boolean
   /**

@@ -167,13 +167,17 @@ export class ChainCopy {
     if (this.isLost || context.mirror.error !== null || context.state.nowMs < this.#pausedUntilMs) return
     // The mirror is being read again and needs a delegation, so cancel the long poll that asks for none.
     // Mutant: mirror-wakes-late
-    if (this.#snapshot === null && this.#pageRequest?.round === NO_ROUND && isBeingRead(context)) {
+    if (this.#snapshot === null && this.#pageRequest?.round === NO_ROUND && this.#wantsDelegation(context)) {
       cancelOwnRead(context, this.#pageRequest.request)
       this.#pageRequest = null
     }
     if (this.#pageRequest === null) this.#requestNextPage(context)
     if (this.#catchUp === null && (this.shownSeq ?? Infinity) < this.wantedSeq)
       this.#catchUp = this.#requestChanges(context, { round: NO_ROUND, returnsBelow: NO_ROUND }, asMillis(0))
+  }
+
+  #wantsDelegation({ state, mirror }: MirrorContext): boolean {
+    return mirror.isBeingRead(state)
   }
 
   #requestNextPage(context: MirrorContext): void {
@@ -186,7 +190,7 @@ export class ChainCopy {
       this.#pageRequest = { request, round: NO_ROUND, sentAtMs: state.nowMs }
       return
     }
-    const wantsDelegation = isBeingRead(context)
+    const wantsDelegation = this.#wantsDelegation(context)
     if (!wantsDelegation || state.nowMs >= this.#untilMs) this.returnDelegation(context)
     // A round takes a call id, so that the head cannot confuse its `returned` message with a cached key's.
     const round = wantsDelegation ? state.nextCall++ : NO_ROUND
@@ -281,7 +285,7 @@ export class ChainCopy {
     const { state, mirror } = context
     const delegation = page.mirror?.delegation
     const { server } = pageRequest.request
-    if (delegation !== undefined && !isBeingRead(context)) {
+    if (delegation !== undefined && !this.#wantsDelegation(context)) {
       // No further request goes to the head, so both the new and the old delegation need a message.
       this.#sendReturned(context, { round: pageRequest.round, server })
       return this.returnDelegation(context)
@@ -342,11 +346,6 @@ export class ChainCopy {
     cancelOwnRead(context, pending?.request ?? null)
     cancelOwnRead(context, this.#catchUp)
   }
-}
-
-// Mutant: unread-mirror-keeps-lease
-function isBeingRead({ state, mirror }: MirrorContext): boolean {
-  return state.nowMs - mirror.readAtMs <= state.limits.mirrorUnreadMs
 }
 
 function applyChange({ mirror, out }: MirrorContext, key: Key, item: MirrorItem | null): void {

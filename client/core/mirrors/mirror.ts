@@ -35,7 +35,9 @@ export class MirrorState implements ClientMirror {
   items: MirrorItems
   error: StoreError | null = null
   condition: MirrorCondition = { type: 'opening', error: null }
-  readAtMs: number
+  /** When a strong read last used the mirror, and when the one before it did. Opening counts as both. */
+  #readAtMs: number
+  #previousReadAtMs: number
   /** No two chain copies share a slot. */
   #chainCopies: ChainCopy[] = []
   hasAllSlots = false
@@ -58,7 +60,8 @@ export class MirrorState implements ClientMirror {
   #retry = { atMs: 0, pauseMs: 0 }
 
   constructor(handle: MirrorHandle, nowMs: number) {
-    this.readAtMs = nowMs
+    this.#readAtMs = nowMs
+    this.#previousReadAtMs = nowMs
     this.handle = handle
     this.items = new MirrorItems(handle.prefix)
   }
@@ -75,9 +78,21 @@ export class MirrorState implements ClientMirror {
     return this.condition.type === 'current' || this.condition.type === 'cut-off'
   }
 
+  // Mutant: unread-mirror-keeps-lease
+  isBeingRead({ nowMs, limits: { mirrorUnreadMs } }: ClientState): boolean {
+    return nowMs - this.#readAtMs <= mirrorUnreadMs && this.#readAtMs - this.#previousReadAtMs <= mirrorUnreadMs
+  }
+
+  /** Counts a read: one that is answered at once, or else one that `onRead` takes. */
+  #noteRead(nowMs: number): void {
+    this.#previousReadAtMs = this.#readAtMs
+    this.#readAtMs = nowMs
+  }
+
   trySync(nowMs: number): boolean {
-    this.readAtMs = nowMs
-    return this.#mayShowAll(nowMs)
+    if (!this.#mayShowAll(nowMs)) return false
+    this.#noteRead(nowMs)
+    return true
   }
 
   #mayShowAll(nowMs: number): boolean {
@@ -86,7 +101,12 @@ export class MirrorState implements ClientMirror {
   }
 
   find(name: string, nowMs: number): MirrorItem | null | undefined {
-    this.readAtMs = nowMs
+    const item = this.#lookUp(name, nowMs)
+    if (item !== undefined) this.#noteRead(nowMs)
+    return item
+  }
+
+  #lookUp(name: string, nowMs: number): MirrorItem | null | undefined {
     const item = this.items.byName.get(name) ?? null
     // Nearly always all chain copies can answer, so that the key's slot need not be computed.
     const isPlain = item === null || (item.expiresAtWallMs === NEVER_EXPIRES && !item.isCollection)
@@ -104,6 +124,7 @@ export class MirrorState implements ClientMirror {
   onRead(state: ClientState, request: PendingRequest, out: ClientOutbox): void {
     // The application's `sync` arrives as a `scan`. Every other read of a mirror is a strong `get`.
     const key = keyOfStrongGet(request.operation)
+    this.#noteRead(state.nowMs)
     request.wakeAtMs = request.deadlineMs
     request.phase = 'queued'
     state.waiting.add(request)
@@ -133,7 +154,7 @@ export class MirrorState implements ClientMirror {
   }
 
   #tryAnswerRead({ state, out }: MirrorContext, name: string, request: PendingRequest): boolean {
-    const item = this.find(name, state.nowMs)
+    const item = this.#lookUp(name, state.nowMs)
     if (item === undefined) return false
     completeRequest(state, request, { type: 'values', values: [item], committed: true, at: NO_SEQ }, out)
     return true
@@ -146,7 +167,9 @@ export class MirrorState implements ClientMirror {
 
   advance(state: ClientState, out: ClientOutbox): void {
     const context = { state, out, mirror: this }
-    if (this.#listings.size + this.#waitingSyncs.length > 0) this.readAtMs = state.nowMs
+    // A mirror that is being read stays so while its readers wait.
+    const hasWaitingReads = this.#listings.size + this.#waitingSyncs.length > 0 || this.#misses.hasReads
+    if (hasWaitingReads && this.isBeingRead(state)) this.#noteRead(state.nowMs)
     if (state.nowMs >= this.#retry.atMs) this.#advanceChainCopies(context)
     if (this.error?.code === 'OTHER_CLUSTER') return this.end(state, this.error, out)
     if (this.error !== null) this.#dropCopyAndPause(context, this.error)

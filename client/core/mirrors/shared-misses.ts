@@ -46,6 +46,11 @@ export class SharedMisses {
     this.#policy = policy
   }
 
+  /** Whether a read is waiting, or has just been answered. */
+  get hasReads(): boolean {
+    return this.#byName.size > 0
+  }
+
   /** Takes a read that the mirror cannot answer. It must be in the phase `queued`. */
   add(context: MirrorContext, name: string, request: PendingRequest): void {
     let missed = this.#byName.get(name)
