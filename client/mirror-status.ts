@@ -96,5 +96,26 @@ export class MirrorStatusTracker {
   }
 }
 
+/** One process rarely needs more mirrors of one prefix than this. Node.js has the same limit for listeners. */
+const OPEN_MIRRORS_MAX = 10
+/** The open mirrors of each prefix in this process, and whether there has been a warning about them. */
+const openMirrors = new Map<string, { count: number; hasWarned: boolean }>()
+
+/**
+ * Counts a mirror that was opened or has ended, and warns once if the mirrors of a prefix seem to leak.
+ * @internal
+ */
+export function countOpenMirror(prefix: string, change: 1 | -1): void {
+  const open = openMirrors.get(prefix) ?? { count: 0, hasWarned: false }
+  open.count += change
+  if (open.count === 0) openMirrors.delete(prefix)
+  else openMirrors.set(prefix, open)
+  if (open.count <= OPEN_MIRRORS_MAX || open.hasWarned) return
+  open.hasWarned = true
+  warn(
+    `mirror ${JSON.stringify(prefix)}: ${open.count} mirrors of this prefix are open in one process, which may be a leak. Each is kept up to date until it is closed; open one and share it`,
+  )
+}
+
 /** Prints a warning, so that operators see the problem even if the application has no listener. */
 const warn = (message: string): void => process.emitWarning(message, 'CatenaryWarning')

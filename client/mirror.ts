@@ -16,7 +16,7 @@ import type { MirrorItem } from './core/mirrors/items.ts'
 import type { ClientMirror } from './core/state.ts'
 import { runTracedOperation } from './diagnostics.ts'
 import type { ClientEngine } from './engine.ts'
-import { type MirrorStatus, MirrorStatusTracker } from './mirror-status.ts'
+import { countOpenMirror, type MirrorStatus, MirrorStatusTracker } from './mirror-status.ts'
 import type { OperationSubmitter } from './operation-submitter.ts'
 import { COMMON_CALL_OPTION_FIELDS, checkOptionFields } from './option-fields.ts'
 import type { CallOptions } from './options.ts'
@@ -176,11 +176,13 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
       },
       onAdvance: () => this.#onAdvance(),
       onEnd: (error) => {
+        countOpenMirror(prefix, -1)
         this.#onAdvance()
         loop.nextIteration(() => this.emit('close', error))
       },
     })
     this.#tracker = new MirrorStatusTracker(this.#state, loop)
+    countOpenMirror(prefix, 1)
   }
 
   /** Applications do not call this. They call `view.mirror`. @internal */

@@ -45,6 +45,16 @@ async function mirrorOf<Value>(prefix: string, options?: MirrorOptions): Promise
 const fill = (prefix: string, count: number) =>
   Promise.all(Array.from({ length: count }, (_, n) => writer.put(`${prefix}${n}`, `${n}`)))
 
+test('the eleventh open mirror of a prefix causes one warning, and closed ones do not count', async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+  onTestFinished(() => warn.mockRestore())
+  for (let count = 0; count < 5; count++) (await mirrorOf('leaked:')).close()
+  for (let count = 0; count < 10; count++) await mirrorOf('leaked:')
+  expect(warn).not.toHaveBeenCalled()
+  for (let count = 0; count < 2; count++) await mirrorOf('leaked:')
+  expect(warn.mock.calls).toEqual([[expect.stringContaining('11 mirrors of this prefix'), 'CatenaryWarning']])
+})
+
 test('a mirror is complete when it resolves, and answers from memory, also for an absent key', async () => {
   await fill('many:', 3000)
   const mirror = await mirrorOf<number>('many:')
