@@ -191,13 +191,25 @@ function dispatchRead(
     route &&
     (headForMirror(state, operation, route, failedServer) ??
       (isOutage ? state.routing.chooseAnyReader(route, operation.policy) : hotKeyTail) ??
-      state.routing.chooseReader(route, operation.policy, state.health, failedServer))
+      state.routing.chooseReader(
+        route,
+        operation.policy,
+        state.health,
+        failedServer ?? crowdedHead(state, operation, route),
+      ))
   if (route === null || server === null) return backOffBeforeRetry(state, request, { requestsMap: true }, out)
   request.epoch = route.config.epoch
   const head = failedServer === null ? seekDelegation(state, operation, { route, server }, out) : null
   if (head === null) sendRequestAttempt(state, request, server, out)
   else sendRequestAttempt(state, request, head, out, ASK_FOR_DELEGATION)
 }
+
+/** Returns the head if this is a mirror's read, and the head has a crowd of mirrors to serve. */
+const crowdedHead = (
+  state: ClientState,
+  operation: ReadOperation,
+  { config, head }: ChainRoute,
+): ServerId | null => (mirrorOfOperation(state, operation)?.isPacedBy(config.chain) ? head : null)
 
 /** Whether this is a mirror's request for a delegation. Its other requests have no round, or round 0. */
 export const asksForPrefixDelegation = (operation: SubmittedOperation): boolean =>
@@ -628,11 +640,15 @@ function report(
     state.dueMirrors.add(operation.mirror)
   } else if ('type' in outcome) out.complete(operation.id, outcome)
   else out.fail(operation.id, outcome)
-  if (operation.id !== INTERNAL_REQUEST_ID) mirrorOfOperation(state, operation)?.onReadEnded(state, request, outcome, out)
+  if (operation.id !== INTERNAL_REQUEST_ID)
+    mirrorOfOperation(state, operation)?.onReadEnded(state, request, outcome, out)
 }
 
 /** Returns the open mirror that has made a read, or through which the application has made it. */
-export const mirrorOfOperation = ({ mirrors }: ClientState, operation: SubmittedOperation): ClientMirror | undefined =>
+export const mirrorOfOperation = (
+  { mirrors }: ClientState,
+  operation: SubmittedOperation,
+): ClientMirror | undefined =>
   operation.type === 'read' && operation.mirror !== undefined ? mirrors.get(operation.mirror) : undefined
 
 /**

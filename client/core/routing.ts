@@ -331,7 +331,8 @@ export class RequestRouter {
   /**
    * Chooses the replica for a read. It follows the last call of `planNextRead` or `planReplicaSwitch`.
    *
-   * @param failedServer - the replica that has just failed this read. It is chosen only if there is no other.
+   * @param failedServer - the replica that has just failed this read, or that should be spared. It is chosen
+   * only if there is no other.
    */
   chooseReader(
     route: ChainRoute,

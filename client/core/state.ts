@@ -121,6 +121,8 @@ export interface ClientMirror {
   readonly refusal: CacheRefusal | null
   /** Whether strong reads are so frequent that a delegation pays: a single one would never get its answer from it. */
   isBeingRead(state: ClientState): boolean
+  /** Whether the head of a chain paces its mirrors. Reads that any replica can answer then avoid it. */
+  isPacedBy(chain: ChainId): boolean
   /** Answers the application's `sync` in constant time. @returns false if the chains must be asked. */
   trySync(nowMs: number): boolean
   /**
@@ -132,7 +134,12 @@ export interface ClientMirror {
   /** Takes a strong `get` of one key of the prefix, or a `scan`, which stands for all keys at once. */
   onRead(state: ClientState, request: PendingRequest, out: ClientOutbox): void
   /** Tells the mirror that a read which `onRead` has taken has ended. Other reads may share its outcome. */
-  onReadEnded(state: ClientState, request: PendingRequest, outcome: OperationResult | StoreError, out: ClientOutbox): void
+  onReadEnded(
+    state: ClientState,
+    request: PendingRequest,
+    outcome: OperationResult | StoreError,
+    out: ClientOutbox,
+  ): void
   /** Handles the answers to the mirror's own reads, and sends the next ones. It also runs at each tick. */
   advance(state: ClientState, out: ClientOutbox): void
   /** Returns the delegation of one chain, or of all. The mirror goes on, and asks for new ones. */

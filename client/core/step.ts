@@ -18,7 +18,6 @@ import { unreachable } from '../../protocol/invariants.ts'
 import type { SuspendDetector } from '../../protocol/suspend-detector.ts'
 import {
   asksForPrefixDelegation,
-  mirrorOfOperation,
   backOffBeforeRetry,
   completeRequest,
   dispatchRequest,
@@ -26,6 +25,7 @@ import {
   endRequestAttempt,
   failRequest,
   isRequestSafeToRetry,
+  mirrorOfOperation,
   onSessionExpired,
   outageBackoffMs,
   releaseWindowBytes,

@@ -7,6 +7,7 @@
  */
 import assert from 'node:assert/strict'
 import type { ChainLimits } from '../../chain/limits.ts'
+import { MISS_GAP_MS } from '../../client/core/mirrors/shared-misses.ts'
 import type { ClientMirror } from '../../client/core/state.ts'
 import { readClockAndDetectSuspend } from '../../client/core/step.ts'
 import type { ClientToServerMessage, ServerToClientMessage } from '../../protocol/client-messages.ts'
@@ -25,7 +26,7 @@ const CLIENT_TICK_MS = 20
 const MOVE = { number: 1, from: asChainId('c0'), to: asChainId('c1'), slots: [[0, 99]] } as const
 
 /** A client that mirrors `f:`. Its messages and the head's answers move only when the story says so. */
-class MirrorWorld {
+export class MirrorWorld {
   head: LoneHead
   readonly client: Driver
   readonly mirror: ClientMirror
@@ -125,17 +126,18 @@ class MirrorWorld {
   }
 
   /** Begins a read through the mirror. @returns a function that gives its values, or null while it waits. */
-  read(command: ReadCommand): () => (number | undefined)[] | null {
+  read(command: ReadCommand, timeoutMs = 5000): () => (number | undefined)[] | null {
     const id = asRequestId(++this.#reads)
     const options = {
       consistency: STRONG_READ_OPTIONS.consistency,
       policy: 'spread',
-      timeoutMs: 5000,
+      timeoutMs,
       bytes: 1,
     } as const
     const destination = { type: 'slot', slot: 0 } as const
     this.client.step({
       type: 'submit',
+      isAbortable: true,
       operation: { type: 'read', id, destination, command, mirror: this.mirror.handle, ...options },
     })
     return () => {
@@ -146,17 +148,21 @@ class MirrorWorld {
     }
   }
 
+  get(name: string) {
+    return this.read({ type: 'get', keys: [asKey(PREFIX + name)] })
+  }
+
   list() {
     return this.read({ type: 'scan', prefix: PREFIX, after: null, limit: Infinity })
   }
 }
 
-function put(head: LoneHead, key: string, value: number, expiresAt = 0): void {
+export function put(head: LoneHead, key: string, value: number, expiresAt = 0): void {
   const expiry = { type: 'set', atWallMs: asMillis(expiresAt) } as const
   head.write({ type: 'put', key: asKey(key), value: Uint8Array.of(value), expiry, condition: null })
 }
 
-const committedValue = ({ store }: LoneHead, key: string) => store.get(asKey(key))?.value[0] ?? null
+export const committedValue = ({ store }: LoneHead, key: string) => store.get(asKey(key))?.value[0] ?? null
 /** Whether the message is anything but a request for changes that asks for a delegation. */
 const asksForNoDelegation = (message: ClientToServerMessage) =>
   message.type !== 'changes' || !message.command.mirror?.round
@@ -187,6 +193,17 @@ function unreadMirror(): MirrorWorld {
   assert.equal(world.head.replica.delegations.count, 0)
   return world
 }
+
+/** Returns a mirror that knows of an uncommitted write, which sets `f:k` to 2. */
+function dirtyMirror(): MirrorWorld {
+  const world = MirrorWorld.start()
+  put(world.head, 'f:k', 2)
+  world.exchange()
+  return world
+}
+
+const sentReads = ({ client }: MirrorWorld) =>
+  client.sent.filter(({ message }) => message.type === 'read').length
 
 /** Returns a mirror that has read `f:later`. Its delegation has ended, and its next request is on its way. */
 function mirrorBeforeOutage(): MirrorWorld {
@@ -388,6 +405,7 @@ export const MIRROR_STORIES = {
     world.client.take()
     world.client.after(1000) // the lost request is repeated
     assert.equal(world.local('k'), 'asks')
+    for (const name of ['k', 'other']) world.get(name)
     world.client.after(1000)
     let pagesBehind = 0
     for (let round = 0; round < 8; round++) {
@@ -475,12 +493,14 @@ export const MIRROR_STORIES = {
     put(world.head, 'f:k', 2)
     world.exchange()
     const early = Array.from({ length: 100 }, () => world.list())
-    assert.ok(world.client.sent.length <= 10, `${world.client.sent.length} reads were sent`)
+    assert.equal(world.client.sent.length, 1)
     world.send()
     const answersBeforeCommit = world.answers.length
     world.head.commit()
     world.answers.length = answersBeforeCommit // the page with the change is lost
     const late = world.list()
+    world.exchange()
+    world.client.after(MISS_GAP_MS)
     world.exchange()
     assert.deepEqual(early[0]?.(), [1])
     assert.ok(early.every((listed) => listed() !== null))
@@ -561,15 +581,25 @@ export const MIRROR_STORIES = {
     }
   },
 
-  async 'the first read of an unread mirror asks the chain, and the next tick brings a delegation'() {
+  async 'the second read of an unread mirror brings a delegation at the next tick, and rare reads bring none'() {
     const world = unreadMirror()
-    assert.equal(world.local('k'), 'asks')
-    world.client.after(CLIENT_TICK_MS)
-    world.exchange()
+    const readAndTick = () => {
+      const read = world.get('k')
+      world.client.after(CLIENT_TICK_MS)
+      world.exchange()
+      assert.deepEqual(read(), [1])
+    }
+    for (let round = 0; round < 3; round++) {
+      world.passTime(world.client.state.limits.mirrorUnreadMs)
+      world.exchange()
+      readAndTick()
+      assert.equal(world.head.replica.delegations.count, 0)
+    }
+    readAndTick()
     assert.equal(world.local('k'), 1)
   },
 
-  async 'a listing of an unread mirror has the change that the mirror has missed, and brings a delegation'() {
+  async 'a listing of an unread mirror has the change that the mirror has missed'() {
     const world = unreadMirror()
     put(world.head, 'f:k', 2)
     world.head.commit()
@@ -577,7 +607,61 @@ export const MIRROR_STORIES = {
     const listed = world.list()
     world.exchange()
     assert.deepEqual(listed(), [2])
-    assert.equal(world.local('k'), 2)
+  },
+
+  async 'reads of a dirty key share the next request, and never one that has left before they began'() {
+    const world = dirtyMirror()
+    const first = world.get('k')
+    world.send() // the answer, which has the old value, is still on its way
+    world.head.commit()
+    world.answers.length = 1 // the page with the change is lost
+    const later = Array.from({ length: 100 }, () => world.get('k'))
+    world.receive()
+    assert.deepEqual(first(), [1])
+    world.client.after(MISS_GAP_MS - 1)
+    assert.equal(sentReads(world), 0)
+    world.client.after(1)
+    assert.equal(sentReads(world), 1)
+    world.exchange()
+    for (const read of later) assert.deepEqual(read(), [2])
+  },
+
+  async 'reads that share a request go on if its own read is aborted, or the mirror is closed'() {
+    const world = dirtyMirror()
+    const reads = [world.get('k'), world.get('k'), world.get('k')]
+    world.client.after(MISS_GAP_MS)
+    world.client.take()
+    world.client.step({ type: 'abort', ids: [asRequestId(reads.length)], reason: null })
+    world.client.after(MISS_GAP_MS)
+    world.exchange()
+    assert.deepEqual(reads[1]?.(), [1])
+    const waiting = [world.get('k'), world.get('k')]
+    world.client.step({ type: 'mirror', mirror: world.mirror.handle, isOpen: false })
+    world.exchange()
+    for (const read of waiting) assert.deepEqual(read(), [1])
+  },
+
+  async 'a refusal of a shared request fails all its reads'() {
+    const world = dirtyMirror()
+    for (let count = 0; count < 5; count++) world.get('k')
+    world.client.after(MISS_GAP_MS)
+    const failure = { type: 'failure', code: 'FORBIDDEN', message: 'no grant' } as const
+    for (const { message } of world.client.take())
+      world.client.reply('n1', { type: 'failed', call: message.call, failure, map: null })
+    assert.deepEqual(
+      [...world.client.errors.values()].map(({ code }) => code),
+      Array(5).fill('FORBIDDEN'),
+    )
+  },
+
+  async 'a read with a short timeout does not wait for the next request of a dirty key'() {
+    const world = dirtyMirror()
+    world.get('k')
+    world.exchange()
+    const read = world.read({ type: 'get', keys: [asKey('f:k')] }, 2 * CLIENT_TICK_MS)
+    world.client.after(CLIENT_TICK_MS)
+    world.exchange()
+    assert.deepEqual(read(), [1])
   },
 
   async 'reads from memory keep the delegation of a mirror'() {

@@ -24,6 +24,7 @@ import {
   NEVER_EXPIRES,
   NO_EPOCH,
 } from '../../../protocol/ids.ts'
+import { withJitter } from '../../../protocol/jitter.ts'
 import { rangesContainSlot, type SlotRange, slotOfKey } from '../../../protocol/slots.ts'
 import { delegatedUntilMs } from '../delegated-reads.ts'
 import type { PendingRequest } from '../state.ts'
@@ -61,7 +62,11 @@ const NO_ROUND = 0
 const ID_LIMIT = 2 ** 48
 const PAGE_KEYS = 1_024
 /** How long a replica without changes may hold a request. The head renews a delegation sooner. */
-const WAIT_MS = asMillis(500)
+const WAIT_MS = 500
+/** A pacing head may hold a request for this many of its intervals, which leaves room for a longer interval. */
+const PACED_WAIT_INTERVALS = 2
+/** A head that cannot carry this mirror is asked again after up to this long. */
+const CROWD_PAUSE_MS = 20_000
 /** The pause after a request that has failed. */
 const RETRY_PAUSE_MS = 100
 
@@ -75,6 +80,8 @@ export class ChainCopy {
   isLost = false
   /** Why the head has refused the last delegation, or null. */
   refusal: CacheRefusal | null = null
+  /** The time between two pages if the head paced its mirrors when we last asked for a delegation, or else 0. */
+  paceMs = 0
   /** The highest seq that a listing (`listing.ts`) has asked this copy to reach. */
   wantedSeq = 0
   /** The log positions that this copy has seen. With them, a replica notices that its chain was set back. */
@@ -92,6 +99,8 @@ export class ChainCopy {
   /** A request for the changes up to `wantedSeq`, which does not wait for the head's next page. */
   #catchUp: PendingRequest | null = null
   #pausedUntilMs = LONG_AGO
+  /** Until when this copy asks for no delegation, because the head has too many mirrors. */
+  #refusedUntilMs = LONG_AGO
 
   constructor({ state, mirror }: MirrorContext, layout: ChainLayout) {
     this.layout = layout
@@ -119,7 +128,7 @@ export class ChainCopy {
 
   /** Whether the head has announced a write of the key with this name, or of any key if the name is null. */
   isDirty(name: string | null): boolean {
-    return name === null ? this.#dirty.size > 0 : this.#dirty.has(name)
+    return this.#delegation !== null && (name === null ? this.#dirty.size > 0 : this.#dirty.has(name))
   }
 
   /** Whether an item that the delegation covers may be shown. */
@@ -177,7 +186,7 @@ export class ChainCopy {
   }
 
   #wantsDelegation({ state, mirror }: MirrorContext): boolean {
-    return mirror.isBeingRead(state)
+    return mirror.isBeingRead(state) && state.nowMs >= this.#refusedUntilMs
   }
 
   #requestNextPage(context: MirrorContext): void {
@@ -198,7 +207,8 @@ export class ChainCopy {
     // idle chain that grants no delegation would otherwise hold the request.
     const isComplete = this.#snapshot !== null && (this.#position?.seq ?? 0) >= this.#changedUpTo
     const returnsBelow = this.#delegation?.round ?? round
-    const request = this.#requestChanges(context, { round, returnsBelow }, isComplete ? asMillis(0) : WAIT_MS)
+    const waitMs = isComplete ? 0 : Math.max(WAIT_MS, PACED_WAIT_INTERVALS * this.paceMs)
+    const request = this.#requestChanges(context, { round, returnsBelow }, asMillis(waitMs))
     this.#pageRequest = { request, round, sentAtMs: state.nowMs }
   }
 
@@ -266,13 +276,22 @@ export class ChainCopy {
   /** Handles a page: its changes, the snapshot that they may complete, and its delegation. */
   #onChangesPage(context: MirrorContext, page: ChangefeedPage, pageRequest: PageRequest): void {
     this.#onChanges(context, page)
-    if (pageRequest.round !== NO_ROUND) this.refusal = page.cacheRefusal ?? null
-    // Keep only `no-grant`, which lasts until the user's permissions change. Other refusals end by
-    // themselves, and a mirror that asks for no delegation would never learn that they have ended.
-    else if (this.refusal !== 'no-grant') this.refusal = null
+    this.#notePaceAndRefusal(context, page, pageRequest)
     if (page.mirror !== undefined) this.#clock = { wallMs: page.mirror.wallMs, atMs: pageRequest.sentAtMs }
     if (this.#snapshot !== null && this.#isNewest(page)) this.#install(context, this.#snapshot)
     this.#adoptDelegation(context, page, pageRequest)
+  }
+
+  #notePaceAndRefusal({ state }: MirrorContext, page: ChangefeedPage, { round }: PageRequest): void {
+    if (round !== NO_ROUND) {
+      this.paceMs = page.paceMs ?? 0
+      this.refusal = page.cacheRefusal ?? null
+      if (this.refusal === 'crowd')
+        this.#refusedUntilMs = state.nowMs + withJitter(CROWD_PAUSE_MS, state.rng.next())
+    }
+    // Keep only `no-grant`, which lasts until the user's permissions change. Other refusals end by
+    // themselves, and a mirror that asks for no delegation would never learn that they have ended.
+    else if (this.refusal !== 'no-grant' && state.nowMs >= this.#refusedUntilMs) this.refusal = null
   }
 
   /** Whether no item of this copy shows a later seq than the page's end. */

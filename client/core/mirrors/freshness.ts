@@ -7,6 +7,8 @@ import type { MirrorContext } from './own-reads.ts'
 
 /** A mirror begins a probe when it was last known to be current this long ago. */
 const PROBE_AFTER_MS = 1_000
+/** Under a pacing head, it waits for this many intervals, because one write keeps a key dirty for that long. */
+const PACED_PROBE_INTERVALS = 2
 /** A mirror is cut off when it has waited this long for a proof that it is current. */
 const CUT_OFF_AFTER_MS = 1_000
 /** A gap between two events adds at most this much to the wait, because a busy process reads no answers. */
@@ -37,7 +39,11 @@ export class MirrorFreshness {
     const { nowMs, outages } = context.state
     if (this.#probe !== null) this.#waitedMs += Math.min(nowMs - this.#advancedAtMs, GAP_MS_MAX)
     this.#advancedAtMs = nowMs
-    const isOld = nowMs - this.currentAtMs >= PROBE_AFTER_MS
+    const probeAfterMs = copies.reduce(
+      (ms, { paceMs }) => Math.max(ms, PACED_PROBE_INTERVALS * paceMs),
+      PROBE_AFTER_MS,
+    )
+    const isOld = nowMs - this.currentAtMs >= probeAfterMs
     if (isOld || copies.some(({ layout }) => outages.areReadsFailing(layout.chain)))
       this.#probe ??= new MirrorListing(nowMs)
     const probe = this.#probe

@@ -7,7 +7,7 @@
 import { lastSlotMoveNumber } from '../../../protocol/chain-config.ts'
 import type { CacheRefusal } from '../../../protocol/commands.ts'
 import { StoreError } from '../../../protocol/errors.ts'
-import { asKey, NEVER_EXPIRES, NO_SEQ } from '../../../protocol/ids.ts'
+import { asKey, type ChainId, NEVER_EXPIRES, NO_SEQ } from '../../../protocol/ids.ts'
 import { withJitter } from '../../../protocol/jitter.ts'
 import { SLOT_COUNT } from '../../../protocol/slots.ts'
 import { completeRequest, failRequest } from '../attempts.ts'
@@ -28,6 +28,8 @@ const RETRY_MS = { min: 500, max: 30_000 } as const
 const RETRY_BYTES_PER_MS = 8 * 1024
 /** The limit on running listings (`listing.ts`). Further calls of `sync` wait, and then share one. */
 const LISTINGS_MAX = 8
+/** Under a pacing head, the requests for a dirty key are this share of its interval apart. */
+const PACED_GAP_SHARE = 1 / 3
 const CURRENT = { type: 'current', error: null } as const
 
 export class MirrorState implements ClientMirror {
@@ -70,6 +72,10 @@ export class MirrorState implements ClientMirror {
     return this.#chainCopies.find((chainCopy) => chainCopy.refusal !== null)?.refusal ?? null
   }
 
+  isPacedBy(chain: ChainId): boolean {
+    return this.#chainCopies.some(({ layout, paceMs }) => paceMs > 0 && layout.chain === chain)
+  }
+
   get currentAtMs(): number {
     return this.#freshness.currentAtMs
   }
@@ -80,7 +86,9 @@ export class MirrorState implements ClientMirror {
 
   // Mutant: unread-mirror-keeps-lease
   isBeingRead({ nowMs, limits: { mirrorUnreadMs } }: ClientState): boolean {
-    return nowMs - this.#readAtMs <= mirrorUnreadMs && this.#readAtMs - this.#previousReadAtMs <= mirrorUnreadMs
+    return (
+      nowMs - this.#readAtMs <= mirrorUnreadMs && this.#readAtMs - this.#previousReadAtMs <= mirrorUnreadMs
+    )
   }
 
   /** Counts a read: one that is answered at once, or else one that `onRead` takes. */
@@ -150,7 +158,8 @@ export class MirrorState implements ClientMirror {
     out: ClientOutbox,
   ): void {
     const key = keyOfStrongGet(request.operation)
-    if (key !== null) this.#misses.onReadEnded({ state, out, mirror: this }, this.items.nameOf(key), request, outcome)
+    if (key !== null)
+      this.#misses.onReadEnded({ state, out, mirror: this }, this.items.nameOf(key), request, outcome)
   }
 
   #tryAnswerRead({ state, out }: MirrorContext, name: string, request: PendingRequest): boolean {
@@ -162,7 +171,10 @@ export class MirrorState implements ClientMirror {
 
   /** Returns the least time between two requests for the key with this name, or for `sync` if it is null. */
   #missGapMs(name: string | null): number {
-    return this.#chainCopies.some((chainCopy) => chainCopy.isDirty(name)) ? MISS_GAP_MS : 0
+    let gapMs = 0
+    for (const chainCopy of this.#chainCopies)
+      if (chainCopy.isDirty(name)) gapMs = Math.max(gapMs, MISS_GAP_MS, chainCopy.paceMs * PACED_GAP_SHARE)
+    return gapMs
   }
 
   advance(state: ClientState, out: ClientOutbox): void {
