@@ -56,6 +56,8 @@ export class PendingCalls {
   readonly #ring: (PendingCall | null)[] = new Array<PendingCall | null>(RING_SIZE).fill(null)
   /** The requests that are not in the ring buffer, because an older request still occupied their position. */
   readonly #overflow = new ShortLivedMap<RequestId, PendingCall>()
+  /** The same requests by their clients, so that a crowd which disconnects does not take quadratic time. */
+  readonly #overflowByClient = new Map<string, Set<RequestId>>()
   readonly #weightByUser = new ShortLivedMap<string, number>()
   #lastRequestId = 0
   #count = 0
@@ -88,8 +90,16 @@ export class PendingCalls {
       this.#weightByUser.set(user.principal.name, this.weightOf(user.principal) + user.weight)
     if (this.#ring[index] === null)
       this.#ring[index] = { request, client, call, category, timestamp, user, begun }
-    else this.#overflow.set(request, { request, client, call, category, timestamp, user, begun })
+    else this.#addToOverflow({ request, client, call, category, timestamp, user, begun })
     return request
+  }
+
+  #addToOverflow(pending: PendingCall): void {
+    const { request, client } = pending
+    this.#overflow.set(request, pending)
+    const requests = this.#overflowByClient.get(client)
+    if (requests === undefined) this.#overflowByClient.set(client, new Set([request]))
+    else requests.add(request)
   }
 
   /** Returns a pending request, or null if it has been answered or its client has disconnected. */
@@ -105,7 +115,10 @@ export class PendingCalls {
     this.#count--
     if (pending.user !== null) this.#subtractWeight(pending.user)
     if (this.#ring[request % RING_SIZE] === pending) this.#ring[request % RING_SIZE] = null
-    else this.#overflow.delete(request)
+    else {
+      this.#overflow.delete(request)
+      this.#overflowByClient.get(pending.client)?.delete(request)
+    }
     return pending
   }
 
@@ -121,6 +134,9 @@ export class PendingCalls {
   }
 
   forgetClient(client: string): void {
-    for (const pending of this.list()) if (pending.client === client) this.take(pending.request)
+    for (const request of this.#overflowByClient.get(client) ?? []) this.take(request)
+    this.#overflowByClient.delete(client)
+    if (this.#count === 0) return
+    for (const pending of this.#ring) if (pending?.client === client) this.take(pending.request)
   }
 }
