@@ -8,6 +8,7 @@ import { type ClusterTarget, resolveClusterTarget } from '../connection/target.t
 import type { CollectedClusterState } from '../health/cluster-state.ts'
 import { collectClusterState } from '../health/collect-state.ts'
 import { describeRepairsAndScrubs } from '../health/damage.ts'
+import { describeMirrorCrowds } from '../health/mirror-crowds.ts'
 import { describePlainTraffic } from '../health/plain-traffic.ts'
 import {
   describeHealthProblems,
@@ -53,6 +54,7 @@ export const healthCommand = defineCommand({
         machines: describeSingleMachine(cluster),
         unencrypted: describePlainTraffic(cluster),
         refused: [...describeRefusedWork(cluster), ...describeReachedLimits(cluster).remarks],
+        crowds: describeMirrorCrowds(cluster).remarks,
         processes: processRows(cluster),
       })
     else printToStdout(formatHealthReport(cluster, problems))
@@ -127,6 +129,7 @@ export function formatHealthReport(cluster: CollectedClusterState, problems: rea
     ...describePlainTraffic(cluster),
     ...describeRefusedWork(cluster),
     ...describeReachedLimits(cluster).remarks,
+    ...describeMirrorCrowds(cluster).remarks,
     ...describeUnfinishedUpgrade(cluster),
     ...problems.map((problem) => `! ${problem}`),
     problems.length === 0 ? 'all is well' : `${problems.length} to look at`,

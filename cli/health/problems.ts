@@ -18,6 +18,7 @@ import { FOREIGN_STATE } from '../coordinators/foreign-coordinators.ts'
 import { type CollectedClusterState, DAY_MS } from './cluster-state.ts'
 import { coordinatorLabel, coordinatorProblems, TIMEOUT_ADVICE } from './coordinator-problems.ts'
 import { describeDamageProblems } from './damage.ts'
+import { describeMirrorCrowds } from './mirror-crowds.ts'
 import { describeReachedLimits } from './reached-limits.ts'
 
 /** A certificate that expires in fewer days than this is reported. */
@@ -55,6 +56,7 @@ export function describeHealthProblems(cluster: CollectedClusterState): string[]
     ...coordinatorConnectionProblems(cluster),
     ...certificateProblems(cluster),
     ...describeReachedLimits(cluster).problems,
+    ...describeMirrorCrowds(cluster).problems,
     ...lateClientProblems(cluster),
     ...slowHolderProblems(cluster),
     ...slowCacheProblems(cluster),

@@ -100,6 +100,19 @@ test('the holders for which writes mostly wait are named', () => {
   ])
 })
 
+test('a crowd of mirrors is a remark while the head paces it, and a problem when some are refused', () => {
+  const reportWith = (isRefusing: boolean) => {
+    const crowd = { mirrors: 4000, paceMs: 1500, isRefusing }
+    const replicas = serverStatus('n1').status?.replicas.map((replica) => ({ ...replica, crowd })) ?? []
+    const state = clusterState([serverStatus('n1', { replicas }), ...healthyServers.slice(1)])
+    return formatHealthReport(state, describeHealthProblems(state))
+  }
+  expect(reportWith(false)).toMatch(
+    /n1, the head of c0, has a crowd of 4000 mirrors.* 1500 ms more\nall is well$/,
+  )
+  expect(reportWith(true)).toMatch(/! n1, the head of c0, has a crowd of 4000 mirrors, and cannot carry more/)
+})
+
 test('a server that was replaced is not a problem', () => {
   const replaced: ServerStatus = { server: 'n9', status: null, error: new Error('no reply') }
   expect(describeHealthProblems(clusterState([...healthyServers, replaced]))).toEqual([])
