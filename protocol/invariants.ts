@@ -16,6 +16,8 @@ export const INVARIANTS = {
   CommitAtPrimary:
     'a backup that answers strong reads commits an entry only after a primary has committed it',
   CommitAfterReturn: 'no write commits while a client may still answer reads of its key by itself',
+  DelegationWithinLease:
+    'no delegation outlasts the lease that its server has stated, even as their lengths change',
   RecallBeforeAppend: 'the head appends no write of a client while it has a delegation of one of its keys',
   NewHistoryAfterOutage: 'a chain that comes back after it was down begins a history with a new id',
   ExpiryByHead:

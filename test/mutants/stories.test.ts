@@ -6,6 +6,7 @@
 import { test } from 'vitest'
 import { BROADCAST_STORIES } from '../chain/broadcast-stories.ts'
 import { CACHE_STORIES } from '../chain/cache-stories.ts'
+import { CROWD_STORIES } from '../chain/crowd-stories.ts'
 import { FAST_PATH_STORIES } from '../chain/fast-path-stories.ts'
 import { HEAD_STORIES } from '../chain/head-stories.ts'
 import { MIRROR_STORIES } from '../chain/mirror-stories.ts'
@@ -20,6 +21,7 @@ const STORIES = [
   SHORT_READ_STORIES,
   CACHE_STORIES,
   MIRROR_STORIES,
+  CROWD_STORIES,
   EARLY_ANSWER_STORIES,
   BROADCAST_STORIES,
   HEAD_STORIES,

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { BROADCAST_STORIES } from '../chain/broadcast-stories.ts'
 import { CACHE_STORIES } from '../chain/cache-stories.ts'
+import { CROWD_STORIES } from '../chain/crowd-stories.ts'
 import { DAMAGE_STORIES } from '../chain/damage-stories.ts'
 import { DIFFERING_KEY_STORIES } from '../chain/differing-key-stories.ts'
 import { FAST_PATH_STORIES } from '../chain/fast-path-stories.ts'
@@ -78,6 +79,7 @@ const stories = [
   SHORT_READ_STORIES,
   CACHE_STORIES,
   MIRROR_STORIES,
+  CROWD_STORIES,
   EARLY_ANSWER_STORIES,
   BROADCAST_STORIES,
   HEAD_STORIES,

@@ -162,10 +162,10 @@ export class LoneHead {
     this.run({ type: 'read', request: asRequestId(1), command, options: STRONG_READ_OPTIONS })
   }
 
-  write(command: WriteCommand): void {
+  write(command: WriteCommand, request = asRequestId(2)): void {
     this.run({
       type: 'write',
-      request: asRequestId(2),
+      request,
       owner: NON_USER_SESSION_OWNER,
       identity: null,
       command,

@@ -1,4 +1,5 @@
 import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
+import type { ChainLimits } from '../../chain/limits.ts'
 import type { EarlyAnswerOptions } from '../../client/core/early-answers.ts'
 import type { Durability } from '../../protocol/cluster.ts'
 import type { Key } from '../../protocol/ids.ts'
@@ -51,6 +52,8 @@ export interface SimClusterShape {
   readonly mirroredPrefix?: Key
   /** How long an unread mirror keeps its delegations. Default: a short time for half of the clients. */
   readonly mirrorUnreadMs?: number
+  /** Limits that make a crowd of a few mirrors, so that heads pace or refuse them. Default: those that we ship. */
+  readonly crowd?: Partial<Pick<ChainLimits, 'mirrorPagesPerSecond' | 'mirrorsMax'>>
   /**
    * Whether caching clients have the cluster's secret, so that servers trust them. If an untrusted client
    * misses an invalidation, servers forbid it to cache for a while. That would hide bugs in caching.

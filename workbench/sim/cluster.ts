@@ -675,6 +675,7 @@ function chainLimitsFor(shape: SimClusterShape): ChainLimits {
   return {
     ...CHAIN_LIMITS,
     delegationMs: shape.delegationMs,
+    ...shape.crowd,
     valueBytesMax: shape.valueBytesMax ?? SIM_VALUE_BYTES_MAX,
     largeWriteBytes: shape.largeWriteBytes ?? CHAIN_LIMITS.largeWriteBytes,
     retainedBytesMax,

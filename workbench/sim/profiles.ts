@@ -55,6 +55,15 @@ const ONE_QUIET_CLIENT = { clients: 1, thinkMs: [50, 1_500] } as const
 
 const TWO_CHAINS = { chains: 2, replicationFactor: 2 } as const
 const MIRRORS = { mirroringClients: 3 } as const
+/**
+ * A head paces these mirrors, and refuses the fourth. Their number changes as they crash or are no longer read.
+ * Their delegations then change between 1 and 3 s, and so does the head's lease.
+ */
+const CROWD = {
+  mirroringClients: 4,
+  trustedCaches: true,
+  crowd: { mirrorPagesPerSecond: 2.5, mirrorsMax: 3 },
+} as const
 const CACHES = { cachingClients: 1, trustedCaches: true, lostRecalls: 0.3, delegationMs: 1_000 } as const
 const OTHER_PROTOCOLS = REPLICATION_PROTOCOL_NAMES.filter((name) => name !== 'craq' && isLinearizable(name))
 
@@ -124,6 +133,12 @@ export const SIMULATION_PROFILES = {
         shape: { ...TWO_CHAINS, ...CACHES, mirroringClients: 2 },
         faults: ['slot-moves', 'scale-chains', 'crash-in-move', 'outage-in-move'],
         faultsPerSecond: 1.5,
+      },
+      { shape: CROWD, faults: ['crash', 'partition', 'reshape', 'client-crash'], faultsPerSecond: 1 },
+      {
+        shape: { ...TWO_CHAINS, ...CROWD },
+        faults: ['slot-moves', 'client-crash', 'pause', 'wall-jump'],
+        faultsPerSecond: 1,
       },
     ],
   },

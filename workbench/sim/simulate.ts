@@ -202,6 +202,9 @@ function drawShape(rng: Rng, options: SimulationOptions): SimClusterShape {
     pipeliningClients: rng.fork('pipelines').pick([0, 2]),
     cachingClients: rng.fork('caches').pick([0, 0, 0, 1]),
     mirroringClients: rng.fork('mirrors').pick([0, 0, 0, 0, 1, 3]),
+    crowd: rng
+      .fork('crowds')
+      .pick([{}, {}, { mirrorPagesPerSecond: 2 }, { mirrorPagesPerSecond: 8, mirrorsMax: 2 }]),
     trustedCaches: rng.fork('trust').chance(0.5),
     delegationMs: rng.fork('delegations').pick([1_000, 3_000]),
     lostRecalls: rng.fork('recalls').pick([0, 0.05, 0.3]),

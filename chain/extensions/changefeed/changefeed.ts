@@ -392,7 +392,8 @@ export function answerChangefeedRequests(replica: Replica, out: ReplicaOutbox): 
   const { requests } = changefeed
   const { mirrors } = replica.delegations
   const { changed } = mirrors
-  if (mirrors.hasUrgentRecall) requests.wakePacedIf((waiting) => pacedUntilMs(replica, waiting) <= replica.nowMs)
+  if (mirrors.hasUrgentRecall)
+    requests.wakePacedIf((waiting) => pacedUntilMs(replica, waiting) <= replica.nowMs)
   mirrors.hasUrgentRecall = false
   if (changed.size > 0) {
     for (const prefix of changed) wakeMirrorsWithNews(replica, prefix)

@@ -125,6 +125,14 @@ export class MirrorTable {
     return first
   }
 
+  /** When the last delegation ends, or minus infinity. It looks at all delegations. */
+  get latestEndMs(): number {
+    let latestMs = -Infinity
+    for (const { oldest } of this.#prefixes.values())
+      for (let one = oldest; one !== null; one = one.newer) latestMs = Math.max(latestMs, one.times.untilMs)
+    return latestMs
+  }
+
   /** Returns the keys of the open notices of a prefix, or null if it has no delegation. */
   noticesOf(prefix: Key): Iterable<Key> | null {
     return this.#prefixes.get(prefix)?.notices.keys() ?? null
@@ -378,7 +386,10 @@ const delegationsOfMirror = (
 ): Delegation[] => mirrored?.byMirrorId.get(id)?.filter(({ holder }) => holder.client === client) ?? []
 
 /** Returns the delegation that a mirror still uses while its request waits. */
-const usedDelegation = (mirrored: MirroredPrefix | undefined, holder: MirrorHolder): Delegation | undefined =>
+const usedDelegation = (
+  mirrored: MirroredPrefix | undefined,
+  holder: MirrorHolder,
+): Delegation | undefined =>
   holder.returnsBelow < holder.round
     ? delegationsOfMirror(mirrored, holder).find((one) => one.holder.round === holder.returnsBelow)
     : undefined

@@ -78,12 +78,16 @@ export function updateMirrorPace(replica: Replica, out: ReplicaOutbox): void {
 }
 
 /** Returns until when the head puts off the answer to a request. A time in the past means that it does not. */
-export function pacedUntilMs(replica: Replica, waiting: RequestWithSender & { readonly since: Millis }): number {
+export function pacedUntilMs(
+  replica: Replica,
+  waiting: RequestWithSender & { readonly since: Millis },
+): number {
   const { pace, mirrors } = replica.delegations
   const holder = pace.intervalMs > 0 && isHead(replica) ? mirrorHolderOf(waiting) : null
   if (holder === null || holder.round === ROUND_WITHOUT_DELEGATION) return -Infinity
   // A mirror without a delegation sends all its reads to the servers, so it should get one at once.
-  const latestMs = mirrors.latestPageAtMs(holder) ?? (possibleDelegation(replica, waiting) ? -Infinity : Infinity)
+  const latestMs =
+    mirrors.latestPageAtMs(holder) ?? (possibleDelegation(replica, waiting) ? -Infinity : Infinity)
   const { since, command } = waiting
   return Math.min(pace.nextPageAtMs(holder.id, since), since + command.waitMs * PACED_WAIT_SHARE, latestMs)
 }

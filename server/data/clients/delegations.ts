@@ -71,7 +71,8 @@ export class CacheDelegationRelay {
   /** The longest delegation that a replica wants to grant now. The server's lease should cover it. */
   get wantedMs(): number {
     let ms = this.#usualMs
-    for (const { pacedDelegationMs = 0 } of this.#server.replicas.values()) ms = Math.max(ms, pacedDelegationMs)
+    for (const { pacedDelegationMs = 0 } of this.#server.replicas.values())
+      ms = Math.max(ms, pacedDelegationMs)
     return ms
   }
 

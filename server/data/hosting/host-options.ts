@@ -62,7 +62,10 @@ export interface DataServerForHost extends ServerContext {
   readonly work: Pick<WorkSigns, 'nextStep'>
   readonly health: Pick<HealthMonitor, 'deliveredUntilMs' | 'refuses'>
   readonly peers: Pick<PeerRouter, 'sendToChain'>
-  readonly delegations: Pick<CacheDelegationRelay, 'recall' | 'onRecallsOpen' | 'onRecallEnded' | 'cpuShareOfEachHead'>
+  readonly delegations: Pick<
+    CacheDelegationRelay,
+    'recall' | 'onRecallsOpen' | 'onRecallEnded' | 'cpuShareOfEachHead'
+  >
   readonly local: Pick<LocalCalls, 'reply' | 'isWanted' | 'later' | 'failAll'>
   readonly native: Pick<NativeProtocolListener, 'reply' | 'isWanted' | 'later' | 'onHeld'>
   readonly log: Pick<ChainLog, 'append' | 'hold' | 'release' | 'onStoreFlushed'>

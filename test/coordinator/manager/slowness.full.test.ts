@@ -70,6 +70,20 @@ describe('a slow member', () => {
   })
 
   test.each([
+    ['no crowd of mirrors', {}, /demote: n1- n2 n3/],
+    ['a crowd', { isCrowded: true }, /^nothing/],
+    ['a crowd and a slow disk', { isCrowded: true, syncMs: 500 }, /demote: n1- n2 n3/],
+  ])('may be a head whose probes wait: it has %s', (_, own, expected) => {
+    const slow = { roundTripMs: 200, shortestMs: 0.3 }
+    const reports = [
+      health('n1', { n2: slow, n3: slow }, { isBusy: true, ...own }),
+      health('n2', { n1: slow, n3: {} }),
+      health('n3', { n1: slow, n2: {} }),
+    ]
+    expect(planUntilStep({ servers: THREE_SERVERS, chain, health: reports })).toMatch(expected)
+  })
+
+  test.each([
     [0, /demote: n1 n2- n3/],
     [150, /^nothing/],
   ])('is compared with the jitter of the other links, here %i ms', (jitterMs, expected) => {

@@ -164,7 +164,7 @@ test('a request may have the added fields `mirror`, `delegate` and `seen`', () =
   expect(decodeClientBatch(encodeClientBatch(requests))).toEqual(requests)
 })
 
-test('a reply may have the added fields `mirror`, `cacheRefusal` and `stamp`', () => {
+test('a reply may have the added fields `mirror`, `cacheRefusal`, `paceMs` and `stamp`', () => {
   const page = { type: 'changes', changes: [], next: position } as const
   const wallMs = asMillis(5)
   const move = { chain, upTo: null }
@@ -178,7 +178,7 @@ test('a reply may have the added fields `mirror`, `cacheRefusal` and `stamp`', (
     {
       type: 'changes-reply',
       call: 2,
-      result: { ...page, move, mirror: { wallMs }, cacheRefusal: 'late-user' },
+      result: { ...page, move, mirror: { wallMs }, cacheRefusal: 'crowd', paceMs: 1500 },
     },
     { type: 'read-reply', call: 3, result: { ...value, cacheRefusal: 'no-grant' } },
     {

@@ -219,6 +219,25 @@ test.each([
   expect({ lagMs: loop.lagMs, loadMs: loop.loadMs, isBusy: loop.isBusy }).toEqual(expected)
 })
 
+test('the available CPU share follows a quota that the process reaches, but not one pause', () => {
+  const loop = new EventLoopSensor()
+  let now = { nowMs: 0, cpuMs: 0, activeMs: 0 }
+  const shareAfter = (seconds: number, each: { cpuMs: number; activeMs: number }) => {
+    for (let second = 0; second < seconds; second++) {
+      const began = now
+      now = { nowMs: now.nowMs + 1000, cpuMs: now.cpuMs + each.cpuMs, activeMs: now.activeMs + each.activeMs }
+      loop.onTimer(35, began, now)
+    }
+    return loop.availableCpuShare
+  }
+  expect(shareAfter(5, { cpuMs: 1000, activeMs: 1000 })).toBe(1)
+  expect(shareAfter(1, { cpuMs: 10, activeMs: 1000 })).toBe(1)
+  expect(shareAfter(5, { cpuMs: 20, activeMs: 100 })).toBe(1)
+  expect(shareAfter(2, { cpuMs: 100, activeMs: 1000 })).toBeCloseTo(0.1)
+  expect(shareAfter(5, { cpuMs: 20, activeMs: 100 })).toBeLessThan(0.15)
+  expect(shareAfter(60, { cpuMs: 20, activeMs: 100 })).toBe(1)
+})
+
 test('a report has changed only if a state or the set of links differs, or a number differs much', () => {
   const reportOf = (own: Partial<HealthReport> = {}, link: Partial<LinkHealth> = {}): HealthReport => ({
     server: asServerId('n1'),

@@ -56,7 +56,7 @@ export const BREAKABLE_MIRROR_RULES = {
   },
   'mirror-wakes-late': {
     rule: 'a mirror that is read again asks for a delegation at its next tick',
-    mutant: { change: 'remove', noticed: { story: 'the first read of an unread mirror' } },
+    mutant: { change: 'remove', noticed: { story: 'the second read of an unread mirror' } },
   },
   'commit-passes-mirror': {
     rule: 'an entry that was not held commits only when no mirror answers for its keys',
@@ -93,6 +93,18 @@ export const BREAKABLE_MIRROR_RULES = {
   'mirror-catch-up-is-clean': {
     rule: 'a key that changes between two delegations is dirty until the second',
     mutant: { change: 'remove', noticed: { story: 'a key that a listing has brought' } },
+  },
+  'paced-page-skips-changes': {
+    rule: 'a paced page skips only the entries that do not concern its prefix',
+    mutant: { change: 'remove', noticed: { story: 'a paced page has all changes' } },
+  },
+  'urgent-recall-is-paced': {
+    rule: 'a head that leaves recalls its mirrors at once, even if it paces them',
+    mutant: { change: () => false, noticed: { story: 'a pacing head recalls its crowd' } },
+  },
+  'paced-mirror-is-late': {
+    rule: 'a paced mirror is late only from the page that carries the notice',
+    mutant: { change: () => false, noticed: { story: 'a paced mirror is late only' } },
   },
   'mirror-delegated-in-handover': {
     rule: 'a head that is about to hand slots over delegates no prefix',

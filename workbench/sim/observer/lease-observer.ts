@@ -65,6 +65,15 @@ export class LeaseInvariantObserver {
           `states a lease of ${leaseMs} ms, while ${chain} has one for another ${Math.round(leaseUntil - nowMs)} ms ` +
           `and ${delegations.count} delegations`,
       )
+      // A head that has paced its mirrors may shorten its lease only as their long delegations end.
+      const { latestEndMs } = delegations.mirrors
+      assertInvariant(
+        'DelegationWithinLease',
+        latestEndMs <= nowMs + leaseMs,
+        name,
+        () =>
+          `states a lease of ${leaseMs} ms, while a mirror of ${chain} has ${Math.round(latestEndMs - nowMs)} ms left`,
+      )
     }
   }
 
