@@ -17,7 +17,7 @@ const PROGRAMS = {
       'large/main.js',
       'starts, repairs, scrubs and backups of a large store, on nodes with little memory',
     ],
-    mirrors: ['mirrors.js', 'the reads of a mirror, and what mirrors and idle watches cost a write'],
+    mirrors: ['mirrors.js', 'the reads of a mirror, and what mirrors, crowds of them and idle watches cost'],
     paired: ['paired/main.js', 'two builds, in alternating slices'],
     redis: ['redis/main.js', 'Redis commands against redis-server'],
     screenshots: ['page-screenshots.js', 'makes the pictures in docs/learning/screenshots again'],

@@ -3,7 +3,11 @@
  * they cost a write. A second process holds the mirrors and the watches. If `redis-server` is on the PATH, a
  * read is also compared with pipelined `GET`s.
  *
- *     npm run bench mirrors -- [rounds]
+ *     npm run bench mirrors -- [--rounds 10]
+ *
+ * With `--crowd`, it measures that many mirrors instead. `--build` names a checkout whose servers are used.
+ *
+ *     npm run bench mirrors -- --crowd 10000 [--build DIRECTORY]
  */
 
 import { fork, spawn, spawnSync } from 'node:child_process'
@@ -13,6 +17,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
+import { parseArgs } from 'node:util'
 import { createClient } from 'redis'
 import type { ConnectOptions } from '../../client/connect.ts'
 import { type Client, connect } from '../../client/index.ts'
@@ -20,6 +25,7 @@ import { formatFactor, formatMicroseconds, formatRatePerSecond } from '../../run
 import { startLocalNodes } from '../../server/node/local/local-nodes.ts'
 import { medianOrZero } from '../../workbench/compare/statistics.ts'
 import { buildOutputPath } from '../../workbench/compare/systems/built-files.ts'
+import { measureCrowd } from './mirror-crowd/crowd.ts'
 import { inSlices, warmUp } from './slices.ts'
 
 const KEYS = 10_000
@@ -27,6 +33,9 @@ const NAMES = Array.from({ length: KEYS }, (_, n) => `name-${(n * 7919) % KEYS}`
 const nameOf = (n: number) => NAMES[n % KEYS] as string
 const VALUE = JSON.stringify({ isOn: true, share: 0.5 })
 const SLICE_MS = 500
+
+const text = { type: 'string' } as const
+const { values: options } = parseArgs({ options: { rounds: text, crowd: text, build: text, hold: text } })
 
 /** The mirrors and watches of the second process. Each mirror has a client of its own, and each client 1,000 watches. */
 interface Holding {
@@ -66,7 +75,9 @@ async function whileHolding<Result>(
   holding: Holding,
   work: (ask: () => Promise<unknown>) => Promise<Result>,
 ) {
-  const child = fork(fileURLToPath(import.meta.url), ['--hold', JSON.stringify(holding)])
+  const child = fork(fileURLToPath(import.meta.url), ['--hold', JSON.stringify(holding)], {
+    execArgv: ['--no-warnings'],
+  })
   try {
     await once(child, 'message')
     return await work(() => {
@@ -93,7 +104,7 @@ async function medians<Side>(
   sides: readonly Side[],
   measure: (side: Side) => Promise<number>,
 ): Promise<number[]> {
-  return (await inSlices(sides, Number(process.argv[2] ?? 10), measure)).map(medianOrZero)
+  return (await inSlices(sides, Number(options.rounds ?? 10), measure)).map(medianOrZero)
 }
 
 async function compareReads(client: Client, directory: string): Promise<void> {
@@ -143,8 +154,8 @@ async function writeMs(client: Client, prefix: string): Promise<number> {
 async function compareWrites(client: Client, store: ConnectOptions): Promise<void> {
   const measure = (prefix: string) => writeMs(client, prefix)
   await warmUp(['other:'], SLICE_MS, (prefix) => rateOf((n) => client.put(prefix + nameOf(n), VALUE), 8))
-  for (const mirrors of [0, 10, 100, 1000]) {
-    // A thousand copies of 10,000 keys would not fit into one process.
+  for (const mirrors of [0, 10, 100]) {
+    // A hundred copies of 10,000 keys would not fit into one process.
     const prefix = mirrors > 10 ? 'few:' : 'flag:'
     await whileHolding({ store, prefix, mirrors, watches: 0 }, async (stats) => {
       await medians([prefix], measure)
@@ -183,11 +194,12 @@ async function compareWatches(clients: readonly Client[], store: ConnectOptions)
 
 async function main(): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'catenary-mirrors-'))
-  const start = (name: string) =>
-    startLocalNodes({ directory: join(directory, name), entry: buildOutputPath('cli/main.js'), count: 3 })
+  const entry = options.build ? join(options.build, 'dist/cli/main.js') : buildOutputPath('cli/main.js')
+  const start = (name: string) => startLocalNodes({ directory: join(directory, name), entry, count: 3 })
   const first = await start('first')
   const clusters = [first]
   try {
+    if (options.crowd !== undefined) return await measureCrowd(first, Number(options.crowd))
     const store = first.connectOptions
     const client = await connect(store)
     for (let n = 0; n < KEYS; n += 1000)
@@ -205,4 +217,4 @@ async function main(): Promise<void> {
   }
 }
 
-await (process.argv[2] === '--hold' ? hold(JSON.parse(process.argv[3] ?? '')) : main())
+await (options.hold === undefined ? main() : hold(JSON.parse(options.hold)))
