@@ -64,7 +64,21 @@ const SECTIONS = {
   Leases: [
     ['protocol', 'BASE_LEASE_MS', 'the shortest lease'],
     ['protocol', 'HIGH_LATENCY_LEASE_MS_MAX', 'the longest lease if the coordinators are far away'],
-    ['protocol', 'CACHE_DELEGATION_MS_MAX', 'what `--delegation-time` may add to a lease'],
+    [
+      'protocol',
+      'CACHE_DELEGATION_MS_MAX',
+      'what `--delegation-time` or a crowd of mirrors may add to a lease',
+    ],
+    [
+      'chain',
+      'mirrorPagesPerSecond',
+      'pages a second beyond which a head with a whole core [paces its mirrors](../internals/mirrors.md#a-crowd-of-mirrors)',
+    ],
+    [
+      'chain',
+      'mirrorsMax',
+      'mirrors with a lease from one head; [the largest crowd that we ran](../comparing/PERFORMANCE.md#a-crowd-of-mirrors) had 10,000',
+    ],
     [
       'server/data',
       'KEEP_AFTER_READER_MS',
