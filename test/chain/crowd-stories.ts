@@ -30,6 +30,8 @@ class Crowd {
   readonly head: LoneHead
   readonly holders: Holder[] = []
   readonly recalls: EndedRecall[] = []
+  /** Whether the server admits the holders' next requests for a delegation. */
+  mayDelegate = true
   readonly #waitMs: number
   readonly #requests = new Map<number, { holder: Holder; sentAtMs: number }>()
   #answered: Holder[] = []
@@ -89,7 +91,7 @@ class Crowd {
       type: 'changes',
       request: asRequestId(round),
       command: { type: 'changes', prefix: asKey('f:'), after, limit: 1024, waitMs, mirror },
-      sender: { client: `c${id}`, mayDelegate: true },
+      sender: { client: `c${id}`, mayDelegate: this.mayDelegate },
     })
   }
 
@@ -189,6 +191,14 @@ export const CROWD_STORIES = {
     crowd.head.run({ type: 'lease', untilMs: asMillis(0) })
     crowd.run(2 * TICK_MS)
     assert.equal(crowd.head.replica.delegations.count, 0)
+  },
+
+  async 'a pacing server that stops granting, as before it stops, has no delegation after one interval'() {
+    const crowd = new Crowd(100)
+    crowd.mayDelegate = false
+    crowd.run(1000 + 20 * TICK_MS)
+    assert.equal(crowd.head.replica.delegations.count, 0)
+    assert.ok(crowd.run(2000) <= 200) // the mirrors without a delegation are still paced
   },
 
   async 'a paced mirror is late only from the page that carries the notice'() {

@@ -85,9 +85,11 @@ export function pacedUntilMs(
   const { pace, mirrors } = replica.delegations
   const holder = pace.intervalMs > 0 && isHead(replica) ? mirrorHolderOf(waiting) : null
   if (holder === null || holder.round === ROUND_WITHOUT_DELEGATION) return -Infinity
+  const renewByMs = mirrors.latestPageAtMs(holder)
+  // A delegation that may not be renewed should end soon, because a server that stops waits for it.
+  if (renewByMs !== null && waiting.sender?.mayDelegate !== true) return -Infinity
   // A mirror without a delegation sends all its reads to the servers, so it should get one at once.
-  const latestMs =
-    mirrors.latestPageAtMs(holder) ?? (possibleDelegation(replica, waiting) ? -Infinity : Infinity)
+  const latestMs = renewByMs ?? (possibleDelegation(replica, waiting) ? -Infinity : Infinity)
   const { since, command } = waiting
   return Math.min(pace.nextPageAtMs(holder.id, since), since + command.waitMs * PACED_WAIT_SHARE, latestMs)
 }
