@@ -6,7 +6,15 @@ import { expect, test } from 'vitest'
 import { createReplica } from '../../../chain/extensions/create-replica.ts'
 import { MemoryStore } from '../../../chain/store/memory-store.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
-import { asChainId, asEpoch, asIncarnation, asMillis, asSeq, asServerId } from '../../../protocol/ids.ts'
+import {
+  asChainId,
+  asEpoch,
+  asIncarnation,
+  asKey,
+  asMillis,
+  asSeq,
+  asServerId,
+} from '../../../protocol/ids.ts'
 import { LeaseInvariantObserver } from '../../../workbench/sim/observer/lease-observer.ts'
 import { ReplicaRuleObserver } from '../../../workbench/sim/observer/replica-observer.ts'
 
@@ -63,6 +71,16 @@ test('a lease must end within 90 % of the length that its server has stated', ()
   expect(checkLeases).not.toThrow()
   replica.leaseUntil = asMillis(NOW_MS + 0.95 * leaseMs)
   expect(checkLeases).toThrow(/ReadUnderLease.*lease ends at 1950/)
+})
+
+test('a server may not state a lease that ends before the delegation of a mirror', () => {
+  const { replica, leaseObserver } = observeTail()
+  const holder = { client: 'app', prefix: asKey('f:'), id: 1, round: 1, returnsBelow: 1 }
+  const times = { renewAtMs: NOW_MS, pacedUntilMs: 0, untilMs: NOW_MS + 3_000, wallLeadMs: 0 }
+  replica.delegations.mirrors.add(holder, times, [])
+  const stateLease = (ms: number) => leaseObserver.onLeaseStated('n2', ms, true)
+  expect(() => stateLease(3_000)).not.toThrow()
+  expect(() => stateLease(1_250)).toThrow(/DelegationWithinLease.*3000 ms left/)
 })
 
 test('a tail may answer a version query only under its lease, and not while it is leaving', () => {
