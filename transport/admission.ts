@@ -28,12 +28,13 @@ export const ADMISSION_LIMITS = {
   /** Handshakes are also put off for at most this long, because a busy process has long iterations. */
   deferralMsMax: 250,
   /** The time for beginning handshakes, as a share of the time for which other work has just run. */
-  timeShare: 1 / 8,
+  timeShare: 1 / 4,
 } as const
 
 type Loop = Pick<EventLoop, 'timers' | 'nextIteration'>
 
 export class AdmissionQueue {
+  acceptedCount = 0
   readonly #loop: Loop
   /** New callers. They wait for one iteration, because only then do we learn if they have hung up already. */
   readonly #arrived = new Set<Caller>()
@@ -51,6 +52,7 @@ export class AdmissionQueue {
 
   /** Notes that a port has accepted a connection, which suggests that more are waiting in the kernel. */
   onAccepted(): void {
+    this.acceptedCount++
     this.#hasAccepted = true
   }
 

@@ -62,6 +62,9 @@ const CLIENT_HELLO_BYTES_MAX = 16 * 1024
 const queue = new AdmissionQueue(nodeEventLoop)
 const memberHostSources = new Set<() => readonly string[]>()
 
+/** Counts the connections that all ports of this process have accepted. */
+export const countAcceptedConnections = (): number => queue.acceptedCount
+
 const isMemberAddress = (address: string): boolean =>
   [...memberHostSources].some((hosts) => hosts().some((host) => isAddressOfHost({ address, host })))
 
