@@ -181,6 +181,7 @@ export class DataServer {
     const scheduler = new ClientWorkScheduler({
       nowMs: environment.stopwatchMs ?? (() => environment.clock.nowMs()),
       needsEnd: () => iteration.schedule(),
+      acceptedCount: environment.acceptedCount,
       beforeWork: (waitedSinceMs) => {
         this.tellTime()
         if (waitedSinceMs !== null) this.activity.inputBeganMs = waitedSinceMs

@@ -25,6 +25,8 @@ export interface DataServerEnvironment {
   readonly clock: Pick<SuspendDetector, 'nowMs' | 'wallMs' | 'wokeAtMs'>
   /** A clock for measuring how long the clients' requests take. It is read very often. Default: `clock`. */
   readonly stopwatchMs?: () => number
+  /** Counts the connections that the ports of this process have accepted. Default: there are none. */
+  readonly acceptedCount?: () => number
   readonly timers: Timers
   readonly logger: Logger
   /** Calls `run` once, after all input of the current iteration has been handled, and never synchronously. */

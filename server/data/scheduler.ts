@@ -4,28 +4,19 @@
  *
  * Each connection has a `WorkQueue` of *pieces*, which are units of work that cannot be interrupted. All
  * queues together get a time budget in each iteration of the event loop. Replication, leases and timers
- * bypass the scheduler, so they wait for at most one budget and one piece. The queue that has used the least
- * time runs first: this is start-time fair queueing (Goyal, Vin and Cheng, 1996). The cost of a piece is not
- * known before it runs, so it is measured.
+ * bypass the scheduler, so they wait for at most one budget and one piece. The cost of a piece is not known
+ * before it runs, so it is measured.
  *
- * When hundreds of connections begin long pieces together, none of them has used any time yet, and a short
- * request would wait for all of them. So a queue that has been idle, and whose last run was short, joins a
- * list of *sparse* queues that have priority, as in FQ-CoDel (RFC 8290). That list gets at most half of the
- * time.
+ * The port that has used the least time is next, however many connections it has. `PortQueues` chooses among
+ * the queues of that port.
  */
+import { BUDGET_MS, CREDIT_MS, PortQueues, type Turn } from './port-queues.ts'
 
-/** The time that client work may take in one event loop iteration. None starts after it is used up. */
-const BUDGET_MS = 20
 /**
  * The time slice of one queue, which usually holds one connection's requests. After it has run for this long,
  * the queue starts no further work.
  */
 const SLICE_MS = 5
-/**
- * The head start of a queue that has been idle: it runs before the busy queues until it has used this much
- * time.
- */
-const CREDIT_MS = 10
 /**
  * A queue gets priority if its work usually takes little time. After this many short runs in a row, the queue
  * keeps its priority even after one long run. That run was probably slowed by garbage collection or a busy
@@ -38,11 +29,42 @@ const SHORT_RUNS_TRUSTED = 8
  */
 const BYTES_PER_MS = 256 * 1024
 
+/**
+ * While the server is behind, the budget is as long as the time since the last iteration, up to this. Sockets
+ * are read outside the scheduler. With a fixed budget, a crowd would leave a server reading ever more
+ * requests and executing few (receive livelock).
+ */
+const BUDGET_MS_MAX = 100
+/**
+ * Node.js accepts one connection of a port in each iteration. So while connections arrive, a server that is
+ * behind runs no queue for up to this long, which makes its iterations short. Otherwise it would reach new
+ * callers only after they have given up.
+ */
+const ACCEPTING_MS_MAX = 200
+/** One gap between two readings of the clock counts at most this much. The process may have been paused. */
+const BACKLOG_STEP_MS_MAX = 500
+/**
+ * A queue that has more work than one run can do waits because of its own backlog. So this multiple of its
+ * last run is left out of `waitedMs`, and a few long pipelines side by side are slow but not overdue.
+ */
+const OWN_BACKLOG_FACTOR = 8
+
+/** A request that has waited this long behind other clients is *overdue*, and its port refuses it. */
+export const BEHIND_OTHERS_MS_MAX = 2_000
+
+/**
+ * The groups of queues that get equal shares of the time. `forwarded` has the connections over which servers
+ * pass on the requests of all their Redis and HTTP clients. Background tasks belong to `native`.
+ */
+export type Port = 'native' | 'redis' | 'http' | 'forwarded'
+
 export interface SchedulerEnvironment {
   /** Reads a monotonic clock, in milliseconds. */
   readonly nowMs: () => number
   /** Asks for one call of `runWaiting` and then `endIteration`, when this iteration ends. */
   readonly needsEnd: () => void
+  /** Counts the connections that the process has accepted. Default: it accepts none. */
+  readonly acceptedCount?: (() => number) | undefined
   /**
    * Called before a queue runs. Its requests may have waited, so the replicas' clocks must be updated.
    * @param waitedSinceMs - when new input of the queue began to wait, or null if none has waited.
@@ -54,6 +76,11 @@ export interface SchedulerEnvironment {
 export interface WorkQueue {
   /** Whether the time slice is over, so that the caller must stop. Check it between any two pieces. */
   readonly isOver: boolean
+  /**
+   * The total time for which this queue has waited beside other queues, while the server was behind. Its
+   * growth since a request arrived is the time that the request has waited behind other clients.
+   */
+  readonly waitedMs: number
   /** Whether the client has disconnected. Its writes are still applied, but its reads may be skipped. */
   isAbandoned: boolean
   /** Runs the queue now if budget is left and no other queue waits. Otherwise it acts like `wake`. */
@@ -71,28 +98,37 @@ export interface WorkQueue {
 
 export class ClientWorkScheduler {
   readonly #environment: SchedulerEnvironment
-  /**
-   * The queues that have work to do. `#sparse` has those with priority, which were idle and whose last run
-   * was short. `#normal` has the others. In both lists, the last element runs next.
-   */
-  readonly #normal: Queue[] = []
-  readonly #sparse: Queue[] = []
-  /** How much time the sparse queues may still use before the other queues run. */
-  #sparseMs = BUDGET_MS
-  #current: Queue | null = null
-  /**
-   * The virtual time of fair queueing: the time that a queue would have used so far if it had always been
-   * busy.
-   */
+  readonly #ports: Readonly<Record<Port, PortQueues<Queue>>> = {
+    native: new PortQueues(),
+    redis: new PortQueues(),
+    http: new PortQueues(),
+    forwarded: new PortQueues(),
+  }
+  readonly #portList = Object.values(this.#ports)
+  /** The time that a port would have used so far if it had always been busy. */
   #virtualMs = 0
+  #waitingCount = 0
+  /** The turn that did not fit into the rest of the last budget. It is the first of the next iteration. */
+  #postponed: Turn<Queue> | null = null
+  #current: Queue | null = null
+  #runCount = 0
   /**
    * The estimated time of work that clients have caused but that happens later, such as encoding their
    * replies. The scheduler adds it to its clock, so that the work counts against the client's time slice.
    */
   #deferredWorkMs = 0
+  #budgetMs = BUDGET_MS
+  /** When the last iteration that ran queues, and left the server behind, has ended. */
+  #endedAtMs = 0
+  #acceptedCount = 0
+  /** Since when the queues have made way for new connections, or null if they ran in the last iteration. */
+  #acceptingSinceMs: number | null = null
   /** When this iteration's budget ends, or null if no queue has run in it yet. */
   #budgetEndMs: number | null = null
   #isBehind = false
+  #backlogMs = 0
+  /** When `#backlogMs` was last advanced. */
+  #backlogReadAtMs = 0
 
   constructor(environment: SchedulerEnvironment) {
     this.#environment = environment
@@ -102,8 +138,8 @@ export class ClientWorkScheduler {
    * Creates a queue.
    * @param work - handles a connection's input until `isOver`, and calls `wake` if input is left.
    */
-  queue(work: () => void = () => {}): WorkQueue {
-    return new Queue(this.#forQueues, work, this.#virtualMs)
+  queue(work: () => void = () => {}, port: Port = 'native'): WorkQueue {
+    return new Queue(this.#forQueues, work, this.#ports[port])
   }
 
   /** The queue that is running; null outside of client work. */
@@ -116,12 +152,28 @@ export class ClientWorkScheduler {
     return this.#isBehind
   }
 
+  /** Reads a clock that runs only while the server is behind. It skips most of a pause of the process. */
+  backlogMs(): number {
+    if (this.#isBehind) this.#advanceBacklog(this.#environment.nowMs())
+    return this.#backlogMs
+  }
+
+  #advanceBacklog(nowMs: number): void {
+    this.#backlogMs += Math.min(BACKLOG_STEP_MS_MAX, nowMs - this.#backlogReadAtMs)
+    this.#backlogReadAtMs = nowMs
+  }
+
+  /** Charges the running queue for work that it has caused, but that happens after its run. */
+  spendMs(ms: number): void {
+    if (this.#current !== null) this.#deferredWorkMs += ms
+  }
+
   /**
    * Charges the running queue for the time that these bytes will cost later. For example, log entries and
    * replies are encoded and written only at the end of the event loop iteration.
    */
   spendBytes(bytes: number): void {
-    if (this.#current !== null) this.#deferredWorkMs += bytes / BYTES_PER_MS
+    this.spendMs(bytes / BYTES_PER_MS)
   }
 
   /**
@@ -129,28 +181,54 @@ export class ClientWorkScheduler {
    * iteration always runs, however long it is likely to take.
    */
   runWaiting(): void {
-    while (this.#hasWaiting) {
-      if (this.#normal.length === 0) this.#sparseMs = BUDGET_MS
-      const isSparse = this.#sparse.length > 0 && this.#sparseMs > 0
-      const list = isSparse ? this.#sparse : this.#normal
-      const next = list.at(-1) as Queue
-      const nowMs = this.#nowMs()
-      if (!this.#hasTimeFor(next, nowMs)) return
-      list.pop()
-      next.isWaiting = false
-      this.#serve(next, nowMs, isSparse)
+    if (this.#isBehind) {
+      const nowMs = this.#environment.nowMs()
+      if (this.#makesWayForConnections(nowMs)) return
+      this.#budgetMs = Math.min(BUDGET_MS_MAX, Math.max(BUDGET_MS, nowMs - this.#endedAtMs))
+      this.#advanceBacklog(nowMs)
+      for (const port of this.#portList) port.findStarved(this.#backlogMs)
+    }
+    while (this.#waitingCount > 0) {
+      const clockMs = this.#environment.nowMs()
+      if (this.#isBehind) this.#advanceBacklog(clockMs)
+      const nowMs = clockMs + this.#deferredWorkMs
+      if (this.#budgetEndMs !== null && nowMs >= this.#budgetEndMs) return
+      const turn = this.#postponed ?? this.#nextPort().takeTurn()
+      this.#postponed = this.#hasTimeFor(turn.queue, nowMs) ? null : turn
+      if (this.#postponed !== null) return
+      this.#endWait(turn.queue)
+      this.#serve(turn.queue, nowMs, turn.list)
     }
   }
 
   /** Renews the budget. */
   endIteration(): void {
     this.#budgetEndMs = null
-    this.#isBehind = this.#hasWaiting
-    if (this.#isBehind) this.#environment.needsEnd()
+    this.#budgetMs = BUDGET_MS
+    this.backlogMs() // counts the rest of this iteration
+    this.#isBehind = this.#waitingCount > 0
+    if (!this.#isBehind) return
+    this.#backlogReadAtMs = this.#environment.nowMs()
+    if (this.#acceptingSinceMs === null) this.#endedAtMs = this.#backlogReadAtMs
+    this.#environment.needsEnd()
   }
 
-  get #hasWaiting(): boolean {
-    return this.#normal.length > 0 || this.#sparse.length > 0
+  /** Whether no queue runs in this iteration (`ACCEPTING_MS_MAX`). */
+  #makesWayForConnections(nowMs: number): boolean {
+    const countBefore = this.#acceptedCount
+    this.#acceptedCount = this.#environment.acceptedCount?.() ?? 0
+    const sinceMs = this.#acceptingSinceMs ?? nowMs
+    const makesWay = this.#acceptedCount > countBefore && nowMs - sinceMs < ACCEPTING_MS_MAX
+    this.#acceptingSinceMs = makesWay ? sinceMs : null
+    return makesWay
+  }
+
+  /** Returns the port that has used the least time, among those that have a waiting queue. */
+  #nextPort(): PortQueues<Queue> {
+    let next: PortQueues<Queue> | null = null
+    for (const port of this.#portList)
+      if (port.hasWaiting && (next === null || port.usedMs < next.usedMs)) next = port
+    return next as PortQueues<Queue>
   }
 
   #nowMs(): number {
@@ -165,12 +243,14 @@ export class ClientWorkScheduler {
     return this.#budgetEndMs === null || nowMs + queue.lastRunMs < this.#budgetEndMs
   }
 
-  #serve(queue: Queue, beganMs: number, isSparse: boolean): void {
+  #serve(queue: Queue, beganMs: number, list: Turn<Queue>['list']): void {
     if (this.#budgetEndMs === null) {
-      this.#budgetEndMs = beganMs + BUDGET_MS
+      this.#budgetEndMs = beganMs + this.#budgetMs
       this.#environment.needsEnd()
     }
-    if (!isSparse) this.#virtualMs = Math.max(this.#virtualMs, queue.usedMs)
+    const { port } = queue
+    this.#virtualMs = Math.max(this.#virtualMs, port.usedMs)
+    this.#runCount++
     queue.sliceEndMs = beganMs + SLICE_MS
     this.#current = queue
     try {
@@ -181,34 +261,35 @@ export class ClientWorkScheduler {
       this.#current = null
     }
     queue.noteRun(this.#nowMs() - beganMs)
-    this.#charge(queue, isSparse)
+    const { hasWork } = queue
+    port.charge(queue, list, hasWork)
+    if (hasWork) this.#beginWait(queue, OWN_BACKLOG_FACTOR * queue.lastRunMs)
   }
 
-  /** Charges a queue for its last run, and enqueues it again if it has more work. */
-  #charge(queue: Queue, isSparse: boolean): void {
-    const { lastRunMs } = queue
-    // A short run with priority is charged only to the shared `#sparseMs`, and not to the queue.
-    if (!isSparse || !queue.isShort) queue.usedMs += lastRunMs
-    this.#sparseMs = Math.min(BUDGET_MS, this.#sparseMs + (isSparse ? -lastRunMs : lastRunMs))
-    // The sparse queues have used up their share of the time. Move the remaining ones to the normal list.
-    // They may turn out to be slow too, and would then delay short requests that arrive later.
-    if (isSparse && this.#sparseMs <= 0)
-      for (const other of this.#sparse.splice(0).reverse()) insert(this.#normal, other)
-    const shareMs = lastRunMs / (this.#normal.length + 1)
-    if (queue.hasWork) this.#enqueue(queue, this.#normal)
-    // Advance the virtual time, but not beyond the time that the next waiting queue has used. An idle queue
-    // that gets new work starts just below the virtual time, and should run before the busy queues. With a
-    // higher virtual time, it would run after them.
-    const nextMs = this.#normal.at(-1)?.usedMs ?? Number.POSITIVE_INFINITY
-    if (nextMs > this.#virtualMs) this.#virtualMs = Math.min(nextMs, this.#virtualMs + shareMs)
-  }
-
-  #enqueue(queue: Queue, list = queue.isShort ? this.#sparse : this.#normal): void {
+  #enqueue(queue: Queue): void {
     if (queue.isWaiting || queue === this.#current) return
+    this.#limitCredit(queue.port)
+    queue.port.add(queue)
+    this.#beginWait(queue, 0)
+  }
+
+  #beginWait(queue: Queue, uncountedMs: number): void {
     queue.isWaiting = true
-    this.#limitCredit(queue)
-    insert(list, queue)
+    queue.waitsSinceMs = this.backlogMs() + uncountedMs
+    queue.runCountAtWait = this.#runCount
+    this.#waitingCount++
     this.#environment.needsEnd()
+  }
+
+  #endWait(queue: Queue): void {
+    queue.endedWaitsMs += this.#presentWaitMs(queue, this.#backlogMs)
+    queue.isWaiting = false
+    this.#waitingCount--
+  }
+
+  #presentWaitMs({ runCountAtWait, waitsSinceMs }: Queue, backlogMs: number): number {
+    const isBehindOthers = runCountAtWait !== this.#runCount || this.#waitingCount > 1
+    return isBehindOthers ? Math.max(0, backlogMs - waitsSinceMs) : 0
   }
 
   #enqueueInput(queue: Queue): void {
@@ -216,40 +297,26 @@ export class ClientWorkScheduler {
     this.#enqueue(queue)
   }
 
-  #limitCredit(queue: Queue): void {
-    queue.usedMs = Math.max(queue.usedMs, this.#virtualMs - CREDIT_MS)
+  #limitCredit(port: PortQueues<Queue>): void {
+    port.usedMs = Math.max(port.usedMs, this.#virtualMs - CREDIT_MS)
   }
 
   readonly #forQueues: QueueOwner = {
     nowMs: () => this.#nowMs(),
     enqueue: (queue) => this.#enqueue(queue),
     runOrEnqueue: (queue) => {
-      if (this.#current !== null || this.#hasWaiting) return this.#enqueueInput(queue)
+      if (this.#current !== null || this.#waitingCount > 0) return this.#enqueueInput(queue)
       const nowMs = this.#nowMs()
       if (!this.#hasTimeFor(queue, nowMs)) return this.#enqueueInput(queue)
-      this.#limitCredit(queue)
-      this.#serve(queue, nowMs, queue.isShort)
-      this.#sparseMs = BUDGET_MS // no other queue was waiting for this run
+      this.#limitCredit(queue.port)
+      this.#serve(queue, nowMs, queue.port.takeTurnAlone(queue))
+      queue.port.endTurnAlone()
     },
+    presentWaitMs: (queue) => (queue.isWaiting ? this.#presentWaitMs(queue, this.backlogMs()) : 0),
     spend: (ms) => {
       this.#deferredWorkMs += ms
     },
   }
-}
-
-/**
- * Inserts a queue into a list that is ordered by used time. It will run after all queues that have used less
- * time than it, or the same.
- */
-function insert(list: Queue[], queue: Queue): void {
-  let low = 0
-  let high = list.length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if ((list[middle] as Queue).usedMs > queue.usedMs) low = middle + 1
-    else high = middle
-  }
-  list.splice(low, 0, queue)
 }
 
 /** The parts of the scheduler that only its queues use. */
@@ -257,14 +324,12 @@ interface QueueOwner {
   nowMs(): number
   enqueue(queue: Queue): void
   runOrEnqueue(queue: Queue): void
+  presentWaitMs(queue: Queue): number
   spend(ms: number): void
 }
 
 class Queue implements WorkQueue {
-  /**
-   * The time that this queue has used, in the scheduler's virtual time. The queue with the lowest value runs
-   * next.
-   */
+  readonly port: PortQueues<Queue>
   usedMs: number
   lastRunMs = 0
   sliceEndMs = 0
@@ -274,6 +339,11 @@ class Queue implements WorkQueue {
    */
   inputWaitsSinceMs: number | null = null
   isWaiting = false
+  waitsSinceMs = 0
+  /** The number of runs of all queues when the present wait began. */
+  runCountAtWait = 0
+  /** The part of `waitedMs` that came before the present wait. */
+  endedWaitsMs = 0
   isAbandoned = false
   readonly #owner: QueueOwner
   readonly #work: () => void
@@ -289,10 +359,15 @@ class Queue implements WorkQueue {
   /** The index of the first piece that has not run. */
   #nextPieceIndex = 0
 
-  constructor(owner: QueueOwner, work: () => void, usedMs: number) {
+  constructor(owner: QueueOwner, work: () => void, port: PortQueues<Queue>) {
     this.#owner = owner
     this.#work = work
-    this.usedMs = usedMs
+    this.port = port
+    this.usedMs = port.virtualMs
+  }
+
+  get waitedMs(): number {
+    return this.endedWaitsMs + this.#owner.presentWaitMs(this)
   }
 
   /** Whether its next run is likely to be short. */

@@ -6,14 +6,16 @@ import { ClientWorkScheduler } from '../../server/data/scheduler.ts'
  */
 export function handScheduler() {
   const clock = { ms: 0 }
+  const accepted = { count: 0 }
   const scheduler = new ClientWorkScheduler({
     nowMs: () => clock.ms,
     needsEnd: () => {},
+    acceptedCount: () => accepted.count,
     beforeWork: () => {},
   })
   const iterate = () => {
     scheduler.runWaiting()
     scheduler.endIteration()
   }
-  return { scheduler, clock, iterate }
+  return { scheduler, clock, accepted, iterate }
 }

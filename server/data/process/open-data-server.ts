@@ -23,6 +23,7 @@ import { isAnyStoreWritingToDisk } from '../../../storage/lmdb/writer-thread.ts'
 import type { CertificateAuthenticator } from '../../../transport/certificates.ts'
 import { nodeTimers } from '../../../transport/node-timers.ts'
 import { openServerTransport } from '../../../transport/open-server.ts'
+import { countAcceptedConnections } from '../../../transport/socket-server.ts'
 import { TUNNEL_ID_PREFIX } from '../../../transport/tunnel.ts'
 import type { DataServer } from '../data-server.ts'
 import { createMessageSender, type SentTrafficCounters } from '../network/outgoing.ts'
@@ -121,6 +122,7 @@ function nodeMachine(options: OpenDataServerOptions, sent: SentTrafficCounters):
   return {
     clock: new SuspendDetector({ monotonicMs: () => performance.now(), wallMs: () => Date.now() }),
     stopwatchMs: () => performance.now(),
+    acceptedCount: countAcceptedConnections,
     timers: nodeTimers,
     logger: options.logger,
     atIterationEnd: setImmediate,

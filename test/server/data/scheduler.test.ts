@@ -1,5 +1,6 @@
 /** Tests how `ClientWorkScheduler` shares the event loop between the queues of connections. */
 import { expect, test } from 'vitest'
+import type { Port } from '../../../server/data/scheduler.ts'
 import { handScheduler } from '../../support/scheduler.ts'
 
 /** The time that client work may take in one iteration, and the time slice of one queue. */
@@ -11,9 +12,9 @@ const SLICE_MS = 5
  * piece that runs advances the clock, and adds the name of its connection to `ran`.
  */
 function createScheduler() {
-  const { scheduler, clock, iterate } = handScheduler()
+  const { scheduler, clock, accepted, iterate } = handScheduler()
   const ran: string[] = []
-  const connection = (name: string, { pieceMs }: { pieceMs: number }) => {
+  const connection = (name: string, { pieceMs, port }: { pieceMs: number; port?: Port }) => {
     let piecesLeft = 0
     const queue = scheduler.queue(() => {
       do {
@@ -22,7 +23,7 @@ function createScheduler() {
         ran.push(name)
       } while (piecesLeft > 0 && !queue.isOver)
       if (piecesLeft > 0) queue.wake()
-    })
+    }, port)
     /** Asks for this many pieces. The queue runs at once if the scheduler allows that. */
     const askForPieces = (count: number) => {
       piecesLeft += count
@@ -35,7 +36,7 @@ function createScheduler() {
     iterate()
     return ran.splice(0)
   }
-  return { scheduler, ran, connection, nextIteration }
+  return { scheduler, clock, accepted, ran, connection, nextIteration }
 }
 
 test('a request runs at once if nobody waits', () => {
@@ -172,4 +173,62 @@ test('one slow run does not put a connection with short requests behind all othe
   request(SHORT_MS)
   iterate()
   expect(runCount).toBe(runsBefore + 1)
+})
+
+test('ports get equal time, however many connections they have', () => {
+  const { connection, nextIteration } = createScheduler()
+  const counts = { native: 200, redis: 20, http: 1, forwarded: 2 } as const
+  for (const port of Object.keys(counts) as Port[])
+    for (let i = 0; i < counts[port]; i++) connection(port, { pieceMs: 1, port }).askForPieces(10_000)
+  const ran = Array.from({ length: 200 }, nextIteration).flat()
+  for (const port of Object.keys(counts))
+    expect(ran.filter((name) => name === port).length / ran.length, port).toBeCloseTo(1 / 4, 1)
+})
+
+test('a connection that was charged for one stall does not wait until a crowd has used as much', () => {
+  const { connection, nextIteration } = createScheduler()
+  const stalled = connection('stalled', { pieceMs: 100 })
+  stalled.askForPieces(1)
+  for (let i = 0; i < 100; i++) connection('crowd', { pieceMs: 1 }).askForPieces(10_000)
+  nextIteration()
+  stalled.askForPieces(1)
+  // By used time alone, it would wait for 10,000 pieces of the crowd.
+  expect(Array.from({ length: 100 }, nextIteration).flat()).toContain('stalled')
+})
+
+test('a long piece whose turn has come is not put off by short requests in every iteration', () => {
+  const { connection, nextIteration } = createScheduler()
+  const light = connection('light', { pieceMs: 0.01 })
+  connection('heavy', { pieceMs: 30 }).askForPieces(10)
+  nextIteration()
+  const ran = Array.from({ length: 20 }, () => {
+    light.askForPieces(1)
+    return nextIteration()
+  })
+  expect(ran.flat().filter((name) => name === 'heavy')).toHaveLength(9)
+})
+
+test.each([
+  { outsideMs: 5, budgetMs: BUDGET_MS },
+  { outsideMs: 60, budgetMs: 60 },
+  { outsideMs: 5000, budgetMs: 100 },
+])('after $outsideMs ms of reading sockets, waiting queues get $budgetMs ms', ({ outsideMs, budgetMs }) => {
+  const { clock, connection, nextIteration } = createScheduler()
+  for (let i = 0; i < 300; i++) connection('a', { pieceMs: 1 }).askForPieces(1)
+  nextIteration()
+  clock.ms += outsideMs
+  expect(nextIteration()).toHaveLength(budgetMs)
+})
+
+test('waiting queues make way while connections are accepted, but not for ever', () => {
+  const { clock, accepted, connection, nextIteration } = createScheduler()
+  for (let i = 0; i < 500; i++) connection('a', { pieceMs: 1 }).askForPieces(1)
+  nextIteration()
+  const pieceCounts = Array.from({ length: 6 }, () => {
+    accepted.count++
+    clock.ms += 50
+    return nextIteration().length
+  })
+  expect(pieceCounts).toEqual([0, 0, 0, 0, 100, 0])
+  expect(nextIteration().length, 'no further connection has arrived').toBeGreaterThan(0)
 })
