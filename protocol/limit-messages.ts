@@ -20,3 +20,8 @@ export const valueGrowthMessage = (
 ): string => overLimitMessage(`${command}: the ${VALUE_WOULD_HAVE} ${bytes} bytes`, bytesMax)
 
 export const isValueGrowthMessage = (message: string): boolean => message.includes(VALUE_WOULD_HAVE)
+
+/** Says that a request was refused, without any effect, because it had waited too long in a server's queue. */
+export const OVERDUE_MESSAGE = 'the request has waited too long in the queue of this server; try again later'
+
+export const isOverdueMessage = (message: string): boolean => message.endsWith(OVERDUE_MESSAGE)

@@ -69,7 +69,9 @@ export function dispatchRequest(state: ClientState, request: PendingRequest, out
   // While the servers refuse our login, the next tick fails the request. If it failed at once, a caller's
   // retry loop would block the event loop.
   if (findLockout(state) !== null) return backOffBeforeRetry(state, request, { requestsMap: false }, out)
-  const { operation } = request
+  const { operation, inheritedRefusal } = request
+  if (inheritedRefusal !== null && !mayWriteHaveBeenApplied(request))
+    return failRequest(state, request, inheritedRefusal, out)
   switch (operation.type) {
     case 'status':
       sendRequestAttempt(state, request, operation.server, out)

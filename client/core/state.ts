@@ -80,6 +80,8 @@ export interface PendingRequest {
   /** The write's position in each of its lanes (see `lanes.ts`). Empty if the request is not ordered. */
   positions: readonly LanePosition<PendingRequest>[]
   lastFailure: { readonly code: ErrorCode; readonly message: string } | null
+  /** The refusal of an earlier write in its lanes, if a forwarder must pass it on for this write too. */
+  inheritedRefusal: PendingRequest['lastFailure']
   /** The session that an internal `open-session` request opens. It is null for all other requests. */
   readonly sessionToOpen: ChainSession<PendingRequest> | null
   /** The result or error of a mirror's own read. It is null until the read ends, and for other requests. */
@@ -164,6 +166,8 @@ export interface ClientState {
   readonly exactlyOnce: boolean
   /** Whether a message can be lost without a `down` event, as over NATS. */
   readonly mayLoseMessages: boolean
+  /** Whether this client passes on the requests of a server's Redis or HTTP clients. */
+  readonly isForwarder: boolean
   /**
    * The servers that were given to `connect`. They are asked for the cluster map while no other server is
    * known, or no known server answers.
@@ -250,6 +254,8 @@ interface ClientOptions extends EarlyAnswerOptions {
   readonly exactlyOnce: boolean
   /** Default: true. */
   readonly mayLoseMessages?: boolean
+  /** Default: false. */
+  readonly isForwarder?: boolean
   readonly limits: ClientLimits
   /** The only cluster that this client may read and write. Default: that of the first map. */
   readonly clusterId?: string | undefined
@@ -266,6 +272,7 @@ export function createClientState(options: ClientOptions): ClientState {
     rng,
     exactlyOnce,
     mayLoseMessages: options.mayLoseMessages ?? true,
+    isForwarder: options.isForwarder ?? false,
     bootstrap,
     routing: new RequestRouter({ zone, site, rng, clusterId: options.clusterId ?? null }),
     health,
@@ -339,6 +346,7 @@ export const createPendingRequest = (
   windowBytes: 0,
   positions: NO_POSITIONS,
   lastFailure: null,
+  inheritedRefusal: null,
   sessionToOpen,
   outcome: null,
 })

@@ -15,6 +15,7 @@ import type { Failure } from '../../protocol/commands.ts'
 import { ERRORS, StoreError } from '../../protocol/errors.ts'
 import { asMillis, type ChainId, type Millis } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
+import { isOverdueMessage } from '../../protocol/limit-messages.ts'
 import type { SuspendDetector } from '../../protocol/suspend-detector.ts'
 import {
   asksForPrefixDelegation,
@@ -61,6 +62,7 @@ import { countReadCandidates } from './routing.ts'
 import {
   type ClientState,
   createPendingRequest,
+  mayWriteHaveBeenApplied,
   type PendingRequest,
   setClientTime,
   usesWriteSessions,
@@ -444,6 +446,7 @@ function onFailed(state: ClientState, call: number, failure: Failure, out: Clien
     case 'never':
       return failRequest(state, request, failure, out)
     case 'after-backoff':
+      if (mustPassOnRefusal(state, request, failure)) return passOnRefusal(state, request, failure, out)
       return backOffBeforeRetry(state, request, { requestsMap: false }, out)
     case 'after-earlier':
       return onWriteOutOfOrder(state, request, call, out)
@@ -453,6 +456,39 @@ function onFailed(state: ClientState, call: number, failure: Failure, out: Clien
     default:
       return unreachable(ERRORS[code])
   }
+}
+
+/**
+ * Whether a forwarder fails a request that a server has refused as overdue. With retries, its callers would
+ * learn of the overload only at the deadline, and no load would be shed. A scan keeps its retries, because
+ * its earlier pages would be lost.
+ */
+const mustPassOnRefusal = (state: ClientState, request: PendingRequest, { message }: Failure): boolean =>
+  state.isForwarder &&
+  isOverdueMessage(message) &&
+  request.operation.type !== 'status' &&
+  request.operation.command.type !== 'scan' &&
+  !mayWriteHaveBeenApplied(request) &&
+  request.positions.every(({ previous }) => previous === null)
+
+/**
+ * Fails a request. The writes behind it in its lanes fail too, instead of their next attempt, because they
+ * would overtake the caller's retry. The head refuses those in flight, which name a write that it never got.
+ */
+function passOnRefusal(
+  state: ClientState,
+  request: PendingRequest,
+  failure: Failure,
+  out: ClientOutbox,
+): void {
+  const refused = [request]
+  for (const { positions } of refused)
+    for (const { next } of positions) {
+      if (next === null || next.write.inheritedRefusal !== null) continue
+      next.write.inheritedRefusal = failure
+      refused.push(next.write)
+    }
+  failRequest(state, request, failure, out)
 }
 
 /**

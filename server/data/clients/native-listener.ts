@@ -18,6 +18,7 @@ import type {
 } from '../../../protocol/commands.ts'
 import { ERRORS } from '../../../protocol/errors.ts'
 import type { ChainId, RequestId } from '../../../protocol/ids.ts'
+import { OVERDUE_MESSAGE } from '../../../protocol/limit-messages.ts'
 import { commandBytes } from '../../../protocol/message-bytes.ts'
 import type { DataServerStatus } from '../../../protocol/status.ts'
 import type { ClientActivity } from '../activity/activity.ts'
@@ -73,7 +74,7 @@ const TOO_MANY_SCANS: Failure = {
 const OVERDUE: Failure = {
   type: 'failure',
   code: 'OVERLOADED',
-  message: 'the request has waited too long in the queue of this server; try again later',
+  message: OVERDUE_MESSAGE,
 }
 
 /** Returns the weight of a user's request, and the permission check that runs before its reply. */

@@ -294,6 +294,7 @@ export class ProxyRedisStore implements RedisStore {
       limits: DEFAULT_CLIENT_LIMITS,
       clusterId: this.view.map.clusterId,
       ownServer: this.id,
+      isForwarder: true,
     })
     const client = new ClientEngine({ state, bootstrap, loop: environment })
     const transport = await dial(self, client.events)

@@ -38,6 +38,7 @@ export class Driver implements ClientOutbox {
       limits?: Partial<ClientLimits>
       exactlyOnce?: boolean
       mayLoseMessages?: boolean
+      isForwarder?: boolean
       zone?: string
       site?: string
       draw?: () => number
@@ -52,6 +53,7 @@ export class Driver implements ClientOutbox {
       site: options.site,
       exactlyOnce,
       mayLoseMessages: options.mayLoseMessages ?? true,
+      isForwarder: options.isForwarder ?? false,
       limits: { ...DEFAULT_CLIENT_LIMITS, ...limits },
       cache,
       listens: options.listens,

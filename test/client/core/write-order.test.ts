@@ -10,6 +10,7 @@ import { describe, expect, test } from 'vitest'
 import { DEFAULT_CLIENT_LIMITS } from '../../../client/core/limits.ts'
 import type { WriteResult } from '../../../protocol/commands.ts'
 import { asKey } from '../../../protocol/ids.ts'
+import { OVERDUE_MESSAGE } from '../../../protocol/limit-messages.ts'
 import { SLOT_COUNT } from '../../../protocol/slots.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
 import { Driver, type Sent } from './driver.ts'
@@ -237,5 +238,52 @@ describe('WriteOrder: slots that move', () => {
     expect(textOf(acknowledge(driver))).toBe('n2 put 50/1')
     expect(textOf(acknowledge(driver))).toBe('n2 put 50/2')
     expect(driver.ending(id)).toBe('written')
+  })
+})
+
+describe('a request that the head refuses as overdue', () => {
+  function refuse(driver: Driver, { to, message }: Sent): void {
+    const failure = { type: 'failure', code: 'OVERLOADED', message: OVERDUE_MESSAGE } as const
+    driver.reply(to, { type: 'failed', call: message.call, failure, map: null })
+  }
+  const forwarder = () => Driver.inSession(map, SESSION_ID, { isForwarder: true })
+
+  test('is retried by an application, and fails at once at a forwarder', () => {
+    const endings = [Driver.inSession(map), forwarder()].map((driver) => {
+      const ids = [driver.put(), driver.get()]
+      for (const sent of driver.takeRequests()) refuse(driver, sent)
+      return ids.map((id) => driver.ending(id))
+    })
+    expect(endings).toEqual([
+      ['open', 'open'],
+      ['OVERLOADED definite', 'OVERLOADED definite'],
+    ])
+  })
+
+  test('takes the writes behind it along, so that they do not overtake its retry', () => {
+    const driver = forwarder()
+    const ids = [driver.put(), driver.put(), driver.put()]
+    const [put2, put3, put4] = expectSent(
+      driver,
+      'n1 put 100/2',
+      'n1 put 100/3 after 2',
+      'n1 put 100/4 after 3',
+    )
+    refuse(driver, put2)
+    driver.fails(put3, 'OUT_OF_ORDER')
+    driver.fails(put4, 'OUT_OF_ORDER')
+    expect(ids.map((id) => driver.ending(id))).toEqual(ids.map(() => 'OVERLOADED definite'))
+    driver.put()
+    expectSent(driver, 'n1 put 100/5')
+  })
+
+  test('is retried by a forwarder if an earlier attempt may have been applied', () => {
+    const driver = forwarder()
+    const id = driver.put()
+    driver.take()
+    driver.down('n1')
+    driver.after(tryTimeoutMs)
+    refuse(driver, expectSent(driver, 'n1 put 100/2')[0])
+    expect(driver.ending(id)).toBe('open')
   })
 })
