@@ -2,6 +2,7 @@
 import { isUtf8 } from 'node:buffer'
 import type { Change, StoredValue, WriteOutcome } from '../client/index.ts'
 import { ERRORS, type ErrorCode, type StoreError } from '../protocol/errors.ts'
+import { isOverdueMessage } from '../protocol/limit-messages.ts'
 
 /** Returns `{ [name]: text }`, or `{ [name]Base64: ... }` if the bytes are not UTF-8. */
 export function bytesToJsonField(name: string, bytes: Uint8Array): Record<string, string> {
@@ -82,5 +83,8 @@ const HTTP_STATUS: Partial<Record<ErrorCode, number>> = {
   DISK_FULL: 507,
 }
 
-export const httpStatusOfError = ({ code }: StoreError): number =>
-  HTTP_STATUS[code] ?? (ERRORS[code].retry === 'never' ? 500 : 503)
+export function httpStatusOfError({ code, message }: StoreError): number {
+  // 429 would blame the caller, but an overdue request has waited behind other clients.
+  if (code === 'OVERLOADED' && isOverdueMessage(message)) return 503
+  return HTTP_STATUS[code] ?? (ERRORS[code].retry === 'never' ? 500 : 503)
+}

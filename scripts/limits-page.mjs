@@ -46,6 +46,11 @@ const SECTIONS = {
   ],
   'All chains of a server together': [
     ['chain', 'retainedBytesMax', 'committed entries that stay in memory for successors and the changefeed'],
+    [
+      'server/data',
+      'BEHIND_OTHERS_MS_MAX',
+      'the wait behind other clients after which [any port refuses a request](../internals/server.md#overload)',
+    ],
     ['storage', 'RESERVE_BYTES_MAX', 'the reserve of a large disk; a small one keeps a quarter'],
     ['storage', 'LAG_BYTES', 'the growth of the log after which the records of an idle chain are moved'],
   ],

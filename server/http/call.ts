@@ -9,6 +9,7 @@ import type { ETags } from './etags.ts'
  * Tries a strong read on the fast path of this server's own replica.
  *
  * @returns the value, null if the key is absent, or undefined if the read must be forwarded.
+ * @throws {StoreError} `OVERLOADED`: the read has waited too long behind other clients.
  */
 export type LocalReader = (key: Key) => Promise<VersionedValue | null | undefined>
 
@@ -20,6 +21,11 @@ export interface KeyCall {
   readonly query: string
   /** Reads at this server's own replica. It is undefined in a process without replicas. */
   readonly readLocally: LocalReader | undefined
+  /**
+   * Waits while the server is busy with other clients. Call it before the request has any effect.
+   * @throws {StoreError} `OVERLOADED`: the request has waited too long.
+   */
+  awaitTurn(): Promise<void> | undefined
   /**
    * Returns a signal that aborts when the caller hangs up, and for a stream also when the server stops.
    * It is a function because Node.js creates a signal lazily, and that costs more than reading a key.

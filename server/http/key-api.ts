@@ -30,6 +30,8 @@ export interface KeyApiOptions {
   readonly connect: () => Promise<Client>
   /** Reads at this server's replicas. Default: the client makes every read. */
   readonly readLocally?: LocalReader
+  /** See `KeyCall.awaitTurn`. Default: no request waits. */
+  readonly awaitTurn?: KeyCall['awaitTurn']
   /** Returns why this server is cut off and must refuse requests, or null. Default: it is never cut off. */
   readonly whyCutOff?: () => string | null
   /** Called when a request arrives, before any work is done for it. */
@@ -140,6 +142,7 @@ export class KeyApi implements KeyRoutes {
       response,
       query: target.query,
       readLocally: this.#options.readLocally,
+      awaitTurn: () => this.#options.awaitTurn?.(),
       signal: () => ending.signal,
       client: () => this.#sharedClient(isStream ? 'streams' : 'requests', target),
       etags: ({ clusterId }) => new ETags(clusterId),

@@ -44,6 +44,7 @@ export async function listKeys(call: KeyCall): Promise<void> {
   }
   if (!isAscii(listing.separators)) throw badArgumentError('separators: use only ASCII')
   const keysOnly = parameters.flag('keysOnly')
+  await call.awaitTurn()
   call.demand('read', parsePrefixArgument(listing.prefix))
   const client = await call.client()
   const page: KeyOrGroup[] = []

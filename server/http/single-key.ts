@@ -58,6 +58,7 @@ export async function putKey(call: KeyCall, key: Buffer): Promise<void> {
   const etags = call.etags(await call.client())
   const condition = conditionOfWrite(request, etags)
   const value = await readValue(request, call.hold)
+  await call.awaitTurn()
   const client = await call.client()
   call.demand('write', parseKeyArgument(key)) // the grant may have been revoked meanwhile
   const outcome = await client.put(key, value, { ...condition, ...options })
@@ -66,6 +67,7 @@ export async function putKey(call: KeyCall, key: Buffer): Promise<void> {
 
 export async function deleteKey(call: KeyCall, key: Buffer): Promise<void> {
   refuseParameters(call)
+  await call.awaitTurn()
   call.demand('write', parseKeyArgument(key))
   const client = await call.client()
   const etags = call.etags(client)

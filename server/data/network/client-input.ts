@@ -5,14 +5,15 @@ import { FrameError } from '../../../protocol/frame.ts'
 import type { BufferingConnection, BufferMemoryLimit } from '../../../transport/buffer-memory-limit.ts'
 import type { NativeProtocolListener } from '../clients/native-listener.ts'
 import type { ServerContext } from '../context.ts'
-import type { ClientWorkScheduler, WorkQueue } from '../scheduler.ts'
+import { BEHIND_OTHERS_MS_MAX, type ClientWorkScheduler, type WorkQueue } from '../scheduler.ts'
 import type { OutgoingMessageBatcher } from './outgoing.ts'
 
 /** Reading from a connection is paused while more than this many bytes of its requests are queued. */
 const PAUSE_BYTES = 256 * 1024
 /**
- * A read or write that has been queued for this long is refused. This is the default timeout of a client, so
- * the caller has probably given up. A client that still waits retries the request.
+ * A read or write that has been queued for this long is refused, even if it has waited only behind its own
+ * connection. This is the default timeout of a client, so the caller has probably given up. A client that
+ * still waits retries the request.
  */
 export const QUEUED_MS_MAX = 10_000
 /** An estimate of the memory that a queued payload needs besides its bytes. */
@@ -48,7 +49,14 @@ interface QueuedPayload {
   messages: readonly ClientToServerMessage[] | null
   handledCount: number
   /** Null until the payload has to wait, so that the usual case reads no clock. */
-  queuedAtMs: number | null
+  queuedAt: QueueClocks | null
+}
+
+/** The readings of the server's clock, of the queue's `waitedMs`, and of the scheduler's `backlogMs`. */
+interface QueueClocks {
+  readonly nowMs: number
+  readonly waitedMs: number
+  readonly backlogMs: number
 }
 
 /** The requests of one native client, queued in order until the scheduler runs them. */
@@ -56,6 +64,8 @@ export class ClientInput implements BufferingConnection {
   readonly queue: WorkQueue
   heldBytes = 0
   readonly #client: string
+  /** Whether a server passes on the requests of its Redis or HTTP clients over this connection. */
+  readonly #isForwarder: boolean
   readonly #server: DataServerForClientInput
   readonly #dispatcher: Dispatcher
   #payloads: QueuedPayload[] = []
@@ -65,11 +75,16 @@ export class ClientInput implements BufferingConnection {
   /** When a time slice of this client last ended while requests were still queued. */
   #interruptedAtMs = Number.NEGATIVE_INFINITY
 
-  constructor(client: string, server: DataServerForClientInput, dispatcher: Dispatcher) {
+  constructor(
+    { client, isForwarder }: { client: string; isForwarder: boolean },
+    server: DataServerForClientInput,
+    dispatcher: Dispatcher,
+  ) {
     this.#client = client
+    this.#isForwarder = isForwarder
     this.#dispatcher = dispatcher
     this.#server = server
-    this.queue = server.scheduler.queue(() => this.#work())
+    this.queue = server.scheduler.queue(() => this.#work(), isForwarder ? 'forwarded' : 'native')
   }
 
   push(payload: Payload, principal: Principal): void {
@@ -80,13 +95,13 @@ export class ClientInput implements BufferingConnection {
       bytes,
       messages: null,
       handledCount: 0,
-      queuedAtMs: null,
+      queuedAt: null,
     }
     this.#payloads.push(queued)
     this.heldBytes += bytes
     this.queue.run()
     if (this.heldBytes === 0) return
-    queued.queuedAtMs = this.#server.environment.clock.nowMs()
+    queued.queuedAt = this.#readClocks()
     this.#applyBackpressure()
   }
 
@@ -150,13 +165,12 @@ export class ClientInput implements BufferingConnection {
   #handleMessages(queued: QueuedPayload): boolean {
     const { payload, principal } = queued
     queued.messages ??= this.#dispatcher.decodeRequests(this.#client, payload, principal)
-    const { messages, queuedAtMs } = queued
-    const isOverdue =
-      queuedAtMs !== null && this.#server.environment.clock.nowMs() - queuedAtMs >= QUEUED_MS_MAX
+    const { messages, queuedAt } = queued
+    const now = queuedAt === null ? null : this.#readClocks()
     let shortCount = 0
     while (queued.handledCount < messages.length) {
       const message = messages[queued.handledCount++] as ClientToServerMessage
-      if (isOverdue && (message.type === 'read' || message.type === 'write'))
+      if (queuedAt !== null && now !== null && this.#isOverdue(message, queuedAt, now))
         this.#server.native.refuseOverdue(this.#client, message)
       else this.#server.native.onMessage(this.#client, message, principal)
       if (isShort(message)) {
@@ -166,6 +180,28 @@ export class ClientInput implements BufferingConnection {
       if (queued.handledCount < messages.length && this.queue.isOver) return false
     }
     return true
+  }
+
+  #readClocks(): QueueClocks {
+    const { environment, scheduler } = this.#server
+    return {
+      nowMs: environment.clock.nowMs(),
+      waitedMs: this.queue.waitedMs,
+      backlogMs: scheduler.backlogMs(),
+    }
+  }
+
+  /** Whether a request has waited for so long that it is refused. */
+  #isOverdue(message: ClientToServerMessage, queuedAt: QueueClocks, now: QueueClocks): boolean {
+    if (message.type !== 'read' && message.type !== 'write') return false
+    if (now.nowMs - queuedAt.nowMs >= QUEUED_MS_MAX) return true
+    // The client's other writes wait for these two, so a refusal would only make the overload last longer.
+    if (message.command.type === 'open-session' || message.command.type === 'settle') return false
+    // The requests before a forwarded one are those of other clients, unless it names one as its predecessor.
+    const followsOthers =
+      this.#isForwarder && (message.type === 'read' || message.identity?.after === undefined)
+    const waitedMs = followsOthers ? now.backlogMs - queuedAt.backlogMs : now.waitedMs - queuedAt.waitedMs
+    return waitedMs >= BEHIND_OTHERS_MS_MAX
   }
 
   #applyBackpressure(): void {

@@ -4,6 +4,7 @@
  */
 
 import { type Principal, UNRESTRICTED_PRINCIPAL } from '../../../protocol/access.ts'
+import { FORWARDER_NAME, nameInClientId } from '../../../protocol/client-id.ts'
 import type { ClientToServerMessage } from '../../../protocol/client-messages.ts'
 import {
   type ClientOrPeerBatch,
@@ -74,7 +75,8 @@ export class IncomingMessageDispatcher {
    */
   readonly onPayload = (from: string, payload: Uint8Array, principal: Principal): void => {
     this.#server.work.advance(payload.length / DECODED_BYTES_PER_UNIT)
-    if (!principal.member || !isServerPayload(payload)) return this.#inputOf(from).push(payload, principal)
+    if (!principal.member || !isServerPayload(payload))
+      return this.#inputOf(from, principal).push(payload, principal)
     this.onBatch(from, this.#decodeFromServer(asServerId(from), payload), principal)
   }
 
@@ -85,7 +87,7 @@ export class IncomingMessageDispatcher {
    * @throws {FrameError} the sender claims to be a server, but is not in this cluster.
    */
   onBatch(from: string, batch: MessageBatch, principal: Principal = UNRESTRICTED_PRINCIPAL): void {
-    if (batch.type === 'client') return this.#inputOf(from).push(batch, principal)
+    if (batch.type === 'client') return this.#inputOf(from, principal).push(batch, principal)
     if (batch.type === 'server') return // replies to a client; messages between servers have the type `chain`
     const { view, replicas, iteration, peers, health, options } = this.#server
     this.#checkServer(batch, principal)
@@ -127,10 +129,11 @@ export class IncomingMessageDispatcher {
     for (const client of [...this.#inputs.keys()]) this.onDown(client)
   }
 
-  #inputOf(client: string): ClientInput {
+  #inputOf(client: string, principal?: Principal): ClientInput {
     let input = this.#inputs.get(client)
     if (input === undefined) {
-      input = new ClientInput(client, this.#server, this)
+      const isForwarder = principal?.member === true && nameInClientId(client) === FORWARDER_NAME
+      input = new ClientInput({ client, isForwarder }, this.#server, this)
       this.#inputs.set(client, input)
     }
     return input

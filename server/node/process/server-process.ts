@@ -59,7 +59,7 @@ import { NoRoomToStartError, RestartWithRoom } from '../../../storage/directory/
 import { checkTransportName, openClientTransport } from '../../../transport/open-client.ts'
 import { listReachedLimits } from '../../../transport/reached-limits.ts'
 import { ChainHost } from '../../data/chain-host/host.ts'
-import { createLocalReader } from '../../data/clients/http-reads.ts'
+import { HttpTurns } from '../../data/clients/http-turns.ts'
 import { LOCAL_REQUEST_DEADLINE_MS } from '../../data/clients/local-calls.ts'
 import { Compactor } from '../../data/compaction/compactor.ts'
 import type { DataServer } from '../../data/data-server.ts'
@@ -521,6 +521,7 @@ function createKeyApi(
   server: DataServer,
   tls: ProcessTlsCertificates | null,
 ): KeyApi {
+  const { readLocally, awaitTurn } = new HttpTurns(server)
   return new KeyApi({
     connect: async () => {
       const engine = await startClientEngine({
@@ -535,7 +536,8 @@ function createKeyApi(
       server.interruptions.addForwarder(engine)
       return new Client({ engine, timeoutMs: LOCAL_REQUEST_DEADLINE_MS, readPolicy: 'spread' })
     },
-    readLocally: createLocalReader(server),
+    readLocally,
+    awaitTurn,
     whyCutOff: () => server.health.cutOff,
     // Without this, the CPU time of many requests in one iteration could hide a pause before or among them.
     onRequest: () => server.interruptions.noticePause(),

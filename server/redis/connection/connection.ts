@@ -5,10 +5,11 @@
 
 import type { Principal } from '../../../protocol/access.ts'
 import { formatRemoteAddress } from '../../../protocol/address.ts'
+import { OVERDUE_MESSAGE } from '../../../protocol/limit-messages.ts'
 import type { BufferMemoryLimit } from '../../../transport/buffer-memory-limit.ts'
 import { adviceIfPeerUsesTls } from '../../../transport/tls-mistakes.ts'
 import type { WorkQueue } from '../../data/scheduler.ts'
-import { extractCommandKeys, type RedisCommand } from '../command.ts'
+import { extractCommandKeys, isWriteCommand, type RedisCommand } from '../command.ts'
 import { submitReadWithAbsentKeyCheck, watchedKeysThatWereAbsent } from '../commands/transactions.ts'
 import { databaseKeyPrefix } from '../keys/databases.ts'
 import type { ClientSocket } from '../listener/environment.ts'
@@ -23,6 +24,7 @@ import { ReplyWriter } from '../resp/reply-writer.ts'
 import { isHttpRequest, type RespRequestArguments, RespRequestReader } from '../resp/request-reader.ts'
 import { RedisClientState } from './client-state.ts'
 import { MultiState } from './multi-state.ts'
+import { OverdueInput } from './overdue-input.ts'
 import { CommandPipeline } from './pipeline.ts'
 import { countRedisRequest, recordEndedRequest } from './redis-activity.ts'
 import {
@@ -44,6 +46,7 @@ const SLICE_CHECK_INTERVAL_BYTES = 4096
 /** Longer replies do not wait for a burst (`reply-bursts.ts`): copying them costs more than it saves. */
 const BURST_REPLY_BYTES_MAX = 4000
 const MESSAGE_BUFFER_INITIAL_BYTES = 256
+const ERR_OVERDUE = `TRYAGAIN ${OVERDUE_MESSAGE}`
 
 /** The parts of a listener that a connection needs, besides those that commands may use. */
 export interface RedisConnectionServices extends RedisListenerServices {
@@ -83,6 +86,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   readonly #socket: ClientSocket
   #principal: Principal | null
   readonly #reader = new RespRequestReader(REDIS_LISTENER_LIMITS)
+  readonly #overdue: OverdueInput
   /** Whether a command's handler has returned a promise, and the command's reply is not written yet. */
   #hasAsyncCommand = false
   /** Writes the reply of the asynchronous command. Null until its promise has settled. */
@@ -136,10 +140,11 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     this.#socket = socket
     this.openedMs = listener.environment.timers.nowMs()
     this.lastActiveMs = this.openedMs
-    this.queue = listener.store.scheduler.queue(() => this.#work())
+    this.queue = listener.store.scheduler.queue(() => this.#work(), 'redis')
+    this.#overdue = new OverdueInput(this.#reader, this.queue, listener.store.scheduler)
     this.#principal = listener.access.initial
     this.pipeline = new CommandPipeline(this, this.#reader, () => {
-      if (!this.#isWorking) this.queue.wake()
+      if (!this.#isWorking) this.#onOutcome()
     })
     this.remote = formatRemoteAddress(socket)
     this.isEncrypted = socket.encrypted === true
@@ -235,7 +240,10 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     const tlsAdvice = this.lastCommand === NO_COMMAND ? adviceIfPeerUsesTls(chunk) : null
     if (tlsAdvice !== null) return this.giveUp(tlsAdvice)
     this.listener.statistics.inputBytes += chunk.length
+    this.#overdue.beforeArrival()
     this.#reader.push(chunk)
+    // A run could do nothing now, and the wait for it would count as a wait behind other clients.
+    if (this.#overdue.awaitsOutcome) return this.#applyBackpressure()
     // The scheduler may call `#work` at once, or later. `#work` clears `#awaitsScheduler`, so the flag is
     // still set afterwards only if the input has to wait.
     this.#awaitsScheduler = true
@@ -243,6 +251,11 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     this.queue.run()
     this.#isOnFastPath = false
     if (this.#awaitsScheduler) this.#applyBackpressure()
+  }
+
+  #onOutcome(): void {
+    this.#overdue.endAwaitingOutcome()
+    this.queue.wake()
   }
 
   /**
@@ -293,6 +306,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   #work(): void {
     if (this.#closed) return
     this.#awaitsScheduler = false
+    this.#overdue.update()
     const { reply } = this.listener
     const { takenBytes } = this.#reader
     this.#isWorking = true
@@ -350,6 +364,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       // No further read can join the open batch now. If there is one, the next pass of this loop sends it.
       if (this.pipeline.closeReadBatch()) continue
       if (step === 'no-request') this.#endIfDone(reply)
+      else if (!this.#isIdle) this.#overdue.beginAwaitingOutcome()
       return
     }
   }
@@ -381,7 +396,8 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       this.#waitingRequest !== null ||
       !this.pipeline.allowsShortRead ||
       this.#protocolError !== null ||
-      this.#isDraining
+      this.#isDraining ||
+      this.#overdue.mayHaveNextRequest
     )
       return false
     // Mutant: get-ignores-modes
@@ -479,7 +495,9 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       reply.protocol = this.protocol
       this.listener.writeReplyOrError(reply, () => writeReply(reply))
     }
-    return !this.#hasAsyncCommand && this.pipeline.advance(reply)
+    if (!this.#hasAsyncCommand && this.pipeline.advance(reply)) return true
+    this.#overdue.beginAwaitingOutcome()
+    return false
   }
 
   /**
@@ -494,6 +512,8 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       this.listener.admit(this, command, args)
       checkCommandAllowedWhileSubscribed(this, command, args)
       admitted = command
+      if (this.#overdue.hasCurrentRequest && this.#mayRefuseAsOverdue(command))
+        return this.#refuseAsOverdue(command, args, reply)
       if (command.serve === undefined) this.noteUseOfData()
       if (command.expandScriptHash !== undefined && this.#waitsForScript(args)) return false
       // A command with `serve` is dispatched repeatedly until the connection is idle. Audit it only once.
@@ -512,6 +532,25 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       if (!(error instanceof ReplyError)) throw error
       return this.#refuseRequest(args, admitted, error.message, reply)
     }
+  }
+
+  /**
+   * Whether a command may be refused in an overload. One about the connection or the server may not, because
+   * clients do not expect that, and their later commands rely on it. Nor is a request refused if its client
+   * would not learn of that.
+   */
+  #mayRefuseAsOverdue(command: SessionCommand): boolean {
+    const isOnData =
+      command.serve === undefined || isWriteCommand(command) || command.flags.includes('readonly')
+    return isOnData && !this.#isSilent && !this.#isHalfClosed && !this.queue.isAbandoned
+  }
+
+  /** @returns false if the refusal has to wait for earlier requests. */
+  #refuseAsOverdue(command: SessionCommand, args: RespRequestArguments, reply: ReplyWriter): boolean {
+    if (!this.#isIdle) return false
+    // Later requests must not overtake the retry of a write, a message or a transaction (`refused-writes.ts`).
+    if (this.multi.isOpen || !command.flags.includes('readonly')) this.#overdue.includeAllInput()
+    return this.#refuseRequest(args, command, ERR_OVERDUE, reply)
   }
 
   /**
@@ -646,7 +685,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     this.#hasAsyncCommand = true
     const finish = (writeReply: AsyncReply) => {
       this.#asyncReply = writeReply
-      this.queue.wake()
+      this.#onOutcome()
     }
     const fail = (error: unknown) => {
       const { message } = this.listener.programServices.errorFor(error)

@@ -7,7 +7,7 @@ import { connect } from '../../../client/index.ts'
 import { UNRESTRICTED_PRINCIPAL } from '../../../protocol/access.ts'
 import { asKey, asServerId } from '../../../protocol/ids.ts'
 import type { ScrubProgress } from '../../../protocol/scrub.ts'
-import { createLocalReader } from '../../../server/data/clients/http-reads.ts'
+import { HttpTurns } from '../../../server/data/clients/http-turns.ts'
 import type { DataServer } from '../../../server/data/data-server.ts'
 import { KeyApi } from '../../../server/http/key-api.ts'
 import { progressWithTie } from '../../chain/scrubbed-chain.ts'
@@ -51,7 +51,7 @@ async function start(scrub: ScrubProgress) {
 async function listenForHttp(server: DataServer): Promise<string> {
   const api = new KeyApi({
     connect: () => connect({ servers: [`127.0.0.1:${server.address?.port}`] }),
-    readLocally: createLocalReader(server),
+    readLocally: new HttpTurns(server).readLocally,
     onFault: (error) => expect.fail(String(error)),
   })
   const http = createServer((request, response) => {

@@ -17,7 +17,7 @@ import { type UserZnode, userToJson } from '../../../runtime/security/user-znode
 import { ClusterUserCache } from '../../../runtime/security/users.ts'
 import { HttpActivity } from '../../../server/data/activity/http-activity.ts'
 import { ActivityWindow } from '../../../server/data/activity/window.ts'
-import { createLocalReader } from '../../../server/data/clients/http-reads.ts'
+import { HttpTurns } from '../../../server/data/clients/http-turns.ts'
 import type { DataServer } from '../../../server/data/data-server.ts'
 import { KEY_API_LIMITS, KeyApi } from '../../../server/http/key-api.ts'
 import { DamageableVolatileStore } from '../../support/damageable-volatile-store.ts'
@@ -56,7 +56,7 @@ async function startServer({ chains = 1 } = {}) {
     expect(bugs).toEqual([])
   })
   await client.put(KEY, 'one')
-  return { server, client, clock, stores, readLocally: vi.fn(createLocalReader(server)) }
+  return { server, client, clock, stores, readLocally: vi.fn(new HttpTurns(server).readLocally) }
 }
 
 function createLogins() {
@@ -248,7 +248,7 @@ describe('the next request on a connection', () => {
     const { server, users, get, readLocally } = await start()
     readLocally.mockClear().mockImplementation((key) => {
       users.learn('ann', userToJson({ ...ANN, grants: [] }))
-      return createLocalReader(server)(key)
+      return new HttpTurns(server).readLocally(key)
     })
     // The grant is revoked during the first read. The second request is refused before it reads.
     expect((await get()).status).toBe(403)
