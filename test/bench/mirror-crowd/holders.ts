@@ -1,7 +1,7 @@
 /**
  * A process that holds mirrors, each with a client of its own. The parent calls `commands` through IPC.
  *
- * *Light* holders are real clients, and so send all that a mirror sends. But their timers tick four times a
+ * *Light* holders are real clients, and so send all that a mirror sends. But their timers tick twice a
  * second instead of 50, and they share the hash of their password. So one process can hold thousands.
  */
 import type { ConnectOptions } from '../../../client/connect.ts'
@@ -12,10 +12,10 @@ import { nodeTimers } from '../../../transport/node-timers.ts'
 
 export type Commands = typeof commands
 
-const LIGHT_TICK_MS = 250
+const LIGHT_TICK_MS = 500
 /** Each mirror reads one of these keys at a time, and the benchmark writes them in turn. */
 const KEY_COUNT = Number(process.argv[3])
-const READ_EVERY_MS = { light: 500, real: 20 }
+const READ_EVERY_MS = { light: 1000, real: 20 }
 const READ_BATCH_MS = 20
 const OPENINGS_MAX = 8
 const OPEN_TIMEOUT_MS = 120_000
