@@ -4,15 +4,17 @@ import { EventEmitter, once } from 'node:events'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect, type View } from '../../../client/index.ts'
+import { asKey } from '../../../protocol/ids.ts'
 import type { LocalNodes } from '../../../server/node/local/local-nodes.ts'
 import { medianOrZero } from '../../../workbench/compare/statistics.ts'
 import { cpuUsOf } from '../slices.ts'
 import type { Commands } from './holders.ts'
+import type { LightCluster } from './light-mirror.ts'
 
-const PREFIX = 'crowd:'
+const PREFIX = asKey('crowd:')
 const KEY_COUNT = 100
 const REAL_MIRRORS = 5
-/** A client has up to three connections, and many systems allow a process only some thousands. */
+/** A mirror has three connections, and many systems allow a process only some thousands. */
 const LIGHT_MIRRORS_PER_PROCESS = 2_500
 const PHASE_MS = 20_000
 /** The writes a second in each phase. */
@@ -25,10 +27,8 @@ class Holders {
   readonly #replies = new EventEmitter().setMaxListeners(0)
   #callCount = 0
 
-  constructor(kind: 'light' | 'real') {
-    this.child = fork(join(import.meta.dirname, 'holders.js'), [kind, `${KEY_COUNT}`], {
-      execArgv: ['--no-warnings'],
-    })
+  constructor() {
+    this.child = fork(join(import.meta.dirname, 'holders.js'), [`${KEY_COUNT}`])
     this.child.on('message', ({ id, result }: { id: number; result: unknown }) =>
       this.#replies.emit(`${id}`, result),
     )
@@ -50,9 +50,9 @@ class Holders {
 
 class Crowd {
   readonly light: Holders[] = []
-  readonly real = new Holders('real')
+  readonly real = new Holders()
   /** One real mirror, whose process will be killed. */
-  readonly doomed = new Holders('real')
+  readonly doomed = new Holders()
   staleCount = 0
   checkedCount = 0
   readonly #view: View<number>
@@ -154,6 +154,18 @@ async function measureFaults(cluster: LocalNodes, crowd: Crowd): Promise<void> {
   throw new Error('the mirrors have not got their leases back')
 }
 
+async function describeCluster(cluster: LocalNodes): Promise<LightCluster> {
+  const nodes = await cluster.members()
+  const addresses = nodes.map(({ name, options }) => [name, { host: options.host, port: options.ports.port }])
+  return {
+    store: cluster.connectOptions,
+    prefix: PREFIX,
+    addresses: Object.fromEntries(addresses),
+    members: nodes.map(({ name }) => name),
+    epoch: (await cluster.chain())?.epoch ?? 0,
+  }
+}
+
 /** @throws if a real mirror has shown a stale value, or the chain has changed before the failover. */
 export async function measureCrowd(cluster: LocalNodes, count: number): Promise<void> {
   const store = cluster.connectOptions
@@ -161,25 +173,27 @@ export async function measureCrowd(cluster: LocalNodes, count: number): Promise<
   const crowd = new Crowd(client.view<number>(PREFIX))
   try {
     for (let key = 0; key < KEY_COUNT; key++) await client.put(PREFIX + key, '0')
-    await crowd.real.call('open', { store, prefix: PREFIX, count: REAL_MIRRORS })
-    await crowd.doomed.call('open', { store, prefix: PREFIX, count: 1 })
+    const described = await describeCluster(cluster)
+    await crowd.real.call('openReal', { cluster: described, count: REAL_MIRRORS })
+    await crowd.doomed.call('openReal', { cluster: described, count: 1 })
     await sleep(SETTLE_MS)
     const [idleShare = 0] = await cpuSharesDuring(cluster, () => sleep(SETTLE_MS))
-    const epoch = (await cluster.chain())?.epoch
     const beganMs = performance.now()
-    const lightCount = count - REAL_MIRRORS - 1
-    for (let opened = 0; opened < lightCount; opened += LIGHT_MIRRORS_PER_PROCESS) {
-      const holders = new Holders('light')
+    for (let left = count - REAL_MIRRORS - 1; left > 0; left -= LIGHT_MIRRORS_PER_PROCESS) {
+      const holders = new Holders()
       crowd.light.push(holders)
-      await holders.call('open', {
-        store,
-        prefix: PREFIX,
-        count: Math.min(LIGHT_MIRRORS_PER_PROCESS, lightCount - opened),
+      await holders.call('connectLight', {
+        cluster: described,
+        count: Math.min(LIGHT_MIRRORS_PER_PROCESS, left),
       })
     }
-    console.log(`${count} mirrors have opened in ${((performance.now() - beganMs) / 1000).toFixed(0)} s`)
+    console.log(
+      `${count} mirrors have logged in within ${((performance.now() - beganMs) / 1000).toFixed(0)} s`,
+    )
+    await Promise.all(crowd.light.map((holders) => holders.call('openLight', null)))
+    await sleep(SETTLE_MS)
     await measurePhases(cluster, crowd, count, idleShare)
-    const isWhole = (await cluster.chain())?.epoch === epoch
+    const isWhole = (await cluster.chain())?.epoch === described.epoch
     console.log(isWhole ? 'the chain has stayed as it was' : 'THE CHAIN HAS CHANGED')
     await measureFaults(cluster, crowd)
     console.log(`${crowd.staleCount} of ${crowd.checkedCount} reads after a write were stale`)

@@ -1,56 +1,56 @@
-/**
- * A process that holds mirrors, each with a client of its own. The parent calls `commands` through IPC.
- *
- * *Light* holders are real clients, and so send all that a mirror sends. But their timers tick twice a
- * second instead of 50, and they share the hash of their password. So one process can hold thousands.
- */
-import type { ConnectOptions } from '../../../client/connect.ts'
-import { CLIENT_TICK_MS } from '../../../client/core/limits.ts'
+/** A process that holds real or light mirrors, and reads them. The parent calls `commands` through IPC. */
 import { connect, type Mirror } from '../../../client/index.ts'
 import { ScramCredentials } from '../../../transport/node-scram.ts'
-import { nodeTimers } from '../../../transport/node-timers.ts'
+import { type LightCluster, LightMirror } from './light-mirror.ts'
 
 export type Commands = typeof commands
 
-const LIGHT_TICK_MS = 500
-/** Each mirror reads one of these keys at a time, and the benchmark writes them in turn. */
-const KEY_COUNT = Number(process.argv[3])
-const READ_EVERY_MS = { light: 1000, real: 20 }
-const READ_BATCH_MS = 20
-const OPENINGS_MAX = 8
-const OPEN_TIMEOUT_MS = 120_000
+/** Each read is for one of these keys, and the benchmark writes them in turn. */
+const KEY_COUNT = Number(process.argv[2])
+/** A real mirror is read at each tick. A light one is read once a second, which keeps its lease. */
+const TICK_MS = 20
+const LIGHT_READ_EVERY_MS = 1000
+const LOGINS_AT_ONCE = 16
 
-const kind = process.argv[2] === 'light' ? 'light' : 'real'
-const mirrors: Mirror<number>[] = []
+const real: Mirror<number>[] = []
+const connected: LightMirror[] = []
+const light: LightMirror[] = []
 const newTally = () => ({ get: { all: 0, local: 0 }, sync: { all: 0, local: 0 }, failed: 0 })
 let tally = newTally()
+const randomName = () => `${Math.floor(Math.random() * KEY_COUNT)}`
 
-if (kind === 'light') {
-  const { every } = nodeTimers
-  nodeTimers.every = (ms, run) => every(ms === CLIENT_TICK_MS ? LIGHT_TICK_MS : ms, run)
-  const deriveKey = ScramCredentials.prototype.salted
-  let sharedKey: Promise<Uint8Array> | null = null
-  ScramCredentials.prototype.salted = function (record) {
-    sharedKey ??= deriveKey.call(this, record)
-    return sharedKey
-  }
+// Real clients derive the key of their password on their own machines. The servers' work stays the same.
+const deriveKey = ScramCredentials.prototype.salted
+let sharedKey: Promise<Uint8Array> | null = null
+ScramCredentials.prototype.salted = function (record) {
+  sharedKey ??= deriveKey.call(this, record)
+  return sharedKey
 }
 
 const commands = {
-  async open({ store, prefix, count }: { store: ConnectOptions; prefix: string; count: number }) {
-    let begunCount = 0
-    const openInTurn = async () => {
-      while (begunCount++ < count) {
-        const client = await connect({ ...store, connectTimeoutMs: OPEN_TIMEOUT_MS })
-        mirrors.push(await client.view<number>(prefix).mirror({ timeoutMs: OPEN_TIMEOUT_MS }))
-      }
-    }
-    await Promise.all(Array.from({ length: OPENINGS_MAX }, openInTurn))
+  async openReal({ cluster: { store, prefix }, count }: { cluster: LightCluster; count: number }) {
+    while (real.length < count) real.push(await (await connect(store)).view<number>(prefix).mirror())
   },
 
-  /** Counts the mirrors that show an older value than one which has been acknowledged. */
+  async connectLight({ cluster, count }: { cluster: LightCluster; count: number }) {
+    const connectInTurn = async () => {
+      while (connected.length < count) {
+        const mirror = new LightMirror(cluster)
+        connected.push(mirror)
+        await mirror.connect()
+      }
+    }
+    await Promise.all(Array.from({ length: LOGINS_AT_ONCE }, connectInTurn))
+  },
+
+  async openLight(_: null) {
+    light.push(...connected)
+    for (const mirror of light) mirror.open()
+  },
+
+  /** Counts the real mirrors that show an older value than one which has been acknowledged. */
   async countStale({ key, value }: { key: string; value: number }) {
-    const values = await Promise.all(mirrors.map((mirror) => mirror.get(key)))
+    const values = await Promise.all(real.map((mirror) => mirror.get(key)))
     return values.filter((shown) => (shown ?? 0) < value).length
   },
 
@@ -61,9 +61,9 @@ const commands = {
   },
 }
 
-function read(mirror: Mirror<number>, call: 'get' | 'sync'): void {
+function readReal(mirror: Mirror<number>, call: 'get' | 'sync'): void {
   const { hits } = mirror.stats
-  const reading = call === 'get' ? mirror.get(`${Math.floor(Math.random() * KEY_COUNT)}`) : mirror.sync()
+  const reading = call === 'get' ? mirror.get(randomName()) : mirror.sync()
   reading.catch(() => tally.failed++)
   tally[call].all++
   tally[call].local += mirror.stats.hits - hits
@@ -71,15 +71,15 @@ function read(mirror: Mirror<number>, call: 'get' | 'sync'): void {
 
 let [readCount, dueCount, lastMs] = [0, 0, performance.now()]
 setInterval(() => {
+  for (const mirror of real) for (const call of ['get', 'sync'] as const) readReal(mirror, call)
   const nowMs = performance.now()
-  dueCount += mirrors.length * Math.min(1, (nowMs - lastMs) / READ_EVERY_MS[kind])
+  dueCount += light.length * Math.min(1, (nowMs - lastMs) / LIGHT_READ_EVERY_MS)
   lastMs = nowMs
   for (; dueCount >= 1; dueCount--) {
-    const mirror = mirrors[readCount++ % mirrors.length] as Mirror<number>
-    read(mirror, 'get')
-    if (kind === 'real') read(mirror, 'sync')
+    tally.get.all++
+    if (light[readCount++ % light.length]?.get(randomName(), nowMs)) tally.get.local++
   }
-}, READ_BATCH_MS)
+}, TICK_MS)
 
 process.on('disconnect', () => process.exit())
 process.on('message', ({ id, name, argument }: { id: number; name: keyof Commands; argument: never }) => {
