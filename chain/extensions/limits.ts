@@ -85,7 +85,7 @@ export const CHAIN_LIMITS: ChainLimits = {
   pageBytesMax: 4 * 1024 * 1024,
   delegationsMax: 100_000,
   delegationMs: 1_000,
-  mirrorPagesPerSecond: 2_000,
+  mirrorPagesPerSecond: 1_250,
   mirrorsMax: 15_000,
   largeWriteBytes: 64 * 1024,
   changesPageBytes: 1024 * 1024,

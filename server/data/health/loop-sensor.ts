@@ -32,7 +32,7 @@ const CPU_WINDOW_MS = 1000
  * - The estimate grows by the factor `growth` after each other window, until the limit shows again.
  * - It stays above `min`, so that a head never paces a few mirrors.
  */
-const AVAILABLE_CPU = { activeShareMin: 0.5, growth: 1.05, min: 1 / 16 } as const
+const AVAILABLE_CPU = { activeShareMin: 0.5, growth: 1.05, min: 0.1 } as const
 
 export class EventLoopSensor {
   readonly #lags = new RecentDurationSamples(SAMPLES)
