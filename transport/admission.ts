@@ -28,7 +28,7 @@ export const ADMISSION_LIMITS = {
   /** Handshakes are also put off for at most this long, because a busy process has long iterations. */
   deferralMsMax: 250,
   /** The time for beginning handshakes, as a share of the time for which other work has just run. */
-  timeShare: 1 / 4,
+  timeShare: 1 / 2,
 } as const
 
 type Loop = Pick<EventLoop, 'timers' | 'nextIteration'>
