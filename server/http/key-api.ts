@@ -142,7 +142,11 @@ export class KeyApi implements KeyRoutes {
       response,
       query: target.query,
       readLocally: this.#options.readLocally,
-      awaitTurn: () => this.#options.awaitTurn?.(),
+      // Turns need not be in order. So a write whose caller has hung up could overtake that caller's next one.
+      awaitTurn: () =>
+        this.#options.awaitTurn?.()?.then(() => {
+          if (ending.signal.aborted) throw new StoreError('ABORTED', 'the caller has hung up')
+        }),
       signal: () => ending.signal,
       client: () => this.#sharedClient(isStream ? 'streams' : 'requests', target),
       etags: ({ clusterId }) => new ETags(clusterId),

@@ -8,13 +8,29 @@ import type { LocalReader } from '../../http/call.ts'
 import type { DataServer } from '../data-server.ts'
 import { BEHIND_OTHERS_MS_MAX, type WorkQueue } from '../scheduler.ts'
 
+/** If the oldest request has waited this long, the queue does not drain, and the newest is served first. */
+const STANDING_QUEUE_MS = 250
+
+interface WaitingRequest {
+  /** The scheduler's `backlogMs` when the request began to wait. */
+  readonly sinceMs: number
+  serve(): void
+  refuse(error: StoreError): void
+}
+
 /**
  * Gives the requests of the http listener their turns in the scheduler. They share one queue. A connection
  * has one request under way at a time, so the whole wait in that queue is a wait behind others.
+ *
+ * Under an overload, the newest request goes first (adaptive LIFO: Maurer, "Fail at Scale", 2015). In their
+ * order, all requests would wait until they are nearly overdue. A client with a few connections would then
+ * queue further ones itself, where they get neither an answer nor a refusal.
  */
 export class HttpTurns {
   readonly #server: DataServer
   readonly #queue: WorkQueue
+  /** The waiting requests, oldest first. The queue has one piece for each. */
+  readonly #waiting: WaitingRequest[] = []
   /** The time that a request needed after its turn, when that was last measured. */
   #afterTurnMs = 0
   /** The number of turns whose requests have not gone on yet, if they are being measured. */
@@ -36,15 +52,21 @@ export class HttpTurns {
     this.#server.scheduler.isBehind ? this.#inTurn(() => {}) : undefined
 
   #inTurn<Result>(work: () => Result): Promise<Result> {
+    const sinceMs = this.#server.scheduler.backlogMs()
+    return new Promise((resolve, refuse) => {
+      this.#waiting.push({ sinceMs, serve: () => resolve(work()), refuse })
+      this.#queue.add(this.#takeTurn)
+    })
+  }
+
+  readonly #takeTurn = (): void => {
     const { scheduler } = this.#server
-    const sinceMs = scheduler.backlogMs()
-    return new Promise((resolve, reject) =>
-      this.#queue.add(() => {
-        if (scheduler.isBehind) this.#chargeWorkAfterTurn()
-        if (scheduler.backlogMs() - sinceMs < BEHIND_OTHERS_MS_MAX) resolve(work())
-        else reject(new StoreError('OVERLOADED', OVERDUE_MESSAGE))
-      }),
-    )
+    if (scheduler.isBehind) this.#chargeWorkAfterTurn()
+    const longestWaitMs = scheduler.backlogMs() - (this.#waiting[0]?.sinceMs ?? 0)
+    if (longestWaitMs >= BEHIND_OTHERS_MS_MAX)
+      this.#waiting.shift()?.refuse(new StoreError('OVERLOADED', OVERDUE_MESSAGE))
+    else if (longestWaitMs >= STANDING_QUEUE_MS) this.#waiting.pop()?.serve()
+    else this.#waiting.shift()?.serve()
   }
 
   /**

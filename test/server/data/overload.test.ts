@@ -327,3 +327,19 @@ test.each(['GET /kv/a', 'PUT /kv/a', 'DELETE /kv/a', 'GET /kv'])(
     expect((await client.get('a'))?.text()).toBe('old')
   },
 )
+
+test('HTTP serves the newest request first if its queue does not drain, and otherwise the oldest', async () => {
+  const { server, fallBehind, wait, catchUp } = await start()
+  const turns = new HttpTurns(server)
+  const orderAfter = async (ms: number) => {
+    await fallBehind()
+    const order: string[] = []
+    const served = ['old', 'new'].map((name) => turns.awaitTurn()?.then(() => order.push(name)))
+    wait(ms)
+    catchUp()
+    await Promise.all(served)
+    return order
+  }
+  expect(await orderAfter(0)).toEqual(['old', 'new'])
+  expect(await orderAfter(5 * PIECE_MS)).toEqual(['new', 'old'])
+})
