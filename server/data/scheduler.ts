@@ -128,7 +128,7 @@ export class ClientWorkScheduler {
   #isBehind = false
   #backlogMs = 0
   /** When `#backlogMs` was last advanced. */
-  #backlogReadAtMs = 0
+  #backlogReadAtMs = Number.NEGATIVE_INFINITY
 
   constructor(environment: SchedulerEnvironment) {
     this.#environment = environment
@@ -156,6 +156,16 @@ export class ClientWorkScheduler {
   backlogMs(): number {
     if (this.#isBehind) this.#advanceBacklog(this.#environment.nowMs())
     return this.#backlogMs
+  }
+
+  /** Reads the scheduler's monotonic clock. */
+  clockMs(): number {
+    return this.#environment.nowMs()
+  }
+
+  /** Whether the server has been behind at some time since `sinceMs` on that clock. */
+  wasBehindSince(sinceMs: number): boolean {
+    return this.#isBehind || this.#backlogReadAtMs >= sinceMs
   }
 
   #advanceBacklog(nowMs: number): void {

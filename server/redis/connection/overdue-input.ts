@@ -12,6 +12,8 @@ const RESOLUTION_MS = 50
  */
 const ROUND_TRIP_UNCOUNTED_MS = 250
 const ROUND_TRIP_COUNTED_MS_MAX = 650
+/** A server that forwards its writes to an overloaded head is itself behind only now and then. */
+const RECENTLY_BEHIND_MS = 1_000
 
 /** The input up to `untilByte` had arrived when `#waitedMs` had this value. */
 interface Mark {
@@ -22,13 +24,13 @@ interface Mark {
 export class OverdueInput {
   readonly #input: ConnectionInputOffsets
   readonly #queue: Pick<WorkQueue, 'waitedMs'>
-  readonly #scheduler: Pick<ClientWorkScheduler, 'backlogMs'>
+  readonly #scheduler: Pick<ClientWorkScheduler, 'clockMs' | 'wasBehindSince'>
   /** The marks of the input that is not overdue yet, oldest first. The newest input has none. */
   readonly #marks: Mark[] = []
   /** The value of `#waitedMs` when the newest input arrived. */
   #newestWaitedMs = 0
   #overdueUntilByte = 0
-  /** The scheduler's `backlogMs` when the connection began to wait for an outcome, or null if it does not. */
+  /** The time when the connection began to wait for an outcome, or null if it does not. */
   #awaitsOutcomeSinceMs: number | null = null
   /** The counted time of the round trips that have ended. */
   #roundTripsMs = 0
@@ -36,7 +38,7 @@ export class OverdueInput {
   constructor(
     input: ConnectionInputOffsets,
     queue: Pick<WorkQueue, 'waitedMs'>,
-    scheduler: Pick<ClientWorkScheduler, 'backlogMs'>,
+    scheduler: Pick<ClientWorkScheduler, 'clockMs' | 'wasBehindSince'>,
   ) {
     this.#input = input
     this.#queue = queue
@@ -50,7 +52,8 @@ export class OverdueInput {
 
   get #presentRoundTripMs(): number {
     if (this.#awaitsOutcomeSinceMs === null) return 0
-    const slowMs = this.#scheduler.backlogMs() - this.#awaitsOutcomeSinceMs - ROUND_TRIP_UNCOUNTED_MS
+    if (!this.#scheduler.wasBehindSince(this.#awaitsOutcomeSinceMs - RECENTLY_BEHIND_MS)) return 0
+    const slowMs = this.#scheduler.clockMs() - this.#awaitsOutcomeSinceMs - ROUND_TRIP_UNCOUNTED_MS
     return Math.min(ROUND_TRIP_COUNTED_MS_MAX, Math.max(0, slowMs))
   }
 
@@ -60,7 +63,7 @@ export class OverdueInput {
   }
 
   beginAwaitingOutcome(): void {
-    this.#awaitsOutcomeSinceMs = this.#scheduler.backlogMs()
+    this.#awaitsOutcomeSinceMs = this.#scheduler.clockMs()
   }
 
   endAwaitingOutcome(): void {
