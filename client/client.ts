@@ -34,6 +34,7 @@ import type { ReadPolicy } from './core/read-policy.ts'
 import { runTracedOperation } from './diagnostics.ts'
 import type { ClientEngine } from './engine.ts'
 import { Hash } from './hash.ts'
+import { type Lock, type LockOptions, LockTaker } from './lock.ts'
 import { OperationSubmitter } from './operation-submitter.ts'
 import {
   CALL_AND_EXPIRY_OPTION_FIELDS,
@@ -107,6 +108,7 @@ export class Client extends EventEmitter<ClientEvents> {
   readonly #engine: ClientEngine
   readonly #submitter: OperationSubmitter
   readonly #updates: UpdateRunner
+  readonly #locks: LockTaker
   /** The number of open watches. It decides how long a server may hold a request for changes. */
   #watchCount = 0
 
@@ -117,6 +119,7 @@ export class Client extends EventEmitter<ClientEvents> {
     this.#engine = options.engine
     this.#submitter = new OperationSubmitter(options)
     this.#updates = new UpdateRunner(this, options.engine.loop.timers)
+    this.#locks = new LockTaker(this, options.engine.loop)
   }
 
   /**
@@ -205,8 +208,8 @@ export class Client extends EventEmitter<ClientEvents> {
    * @returns the new version or, if the condition did not hold, the current value.
    *
    * @example
-   * const outcome = await client.put('lock', 'me', { ifAbsent: true, expiresInMs: 30_000 })
-   * if (!outcome.applied) console.log(`held by ${outcome.current?.text()}`)
+   * const outcome = await client.put('seat:7', 'Ada', { ifAbsent: true, expiresInMs: 30_000 })
+   * if (!outcome.applied) console.log(`reserved by ${outcome.current?.text()}`)
    */
   put(key: Bytes, value: Bytes, options: PutOptions = NO_OPTIONS): Promise<WriteOutcome> {
     const buildCommand = (): WriteCommand => ({
@@ -445,6 +448,28 @@ export class Client extends EventEmitter<ClientEvents> {
       buildCommand,
       (result) => toTransactionOutcome(result, (transaction.write?.length ?? 0) > 0),
     )
+  }
+
+  /**
+   * Waits for a lock, and takes it. The lock is a key with an expiry, which this client renews until the lock
+   * is released or lost, or the client is closed. Waiters watch the key, and are served in no fixed order. A
+   * second call for a key waits like any other, even if this client holds the lock.
+   *
+   * A holder that was paused may not have noticed that it has lost the lock. So stop when `lock.signal`
+   * aborts, and give `lock.token` to what the lock guards: only the token is safe (docs/using/RECIPES.md).
+   * Use the key for nothing else, and keep it outside mirrored prefixes, because each renewal is a write.
+   *
+   * @throws {StoreError} `TIMEOUT`, `ABORTED`, `CLOSED`: the wait has ended, and the caller has no lock. If
+   * the outcome is indefinite, the key may have been written; the client deletes it, or else it expires.
+   * `WRONG_TYPE`: the key holds a collection, or a value without an expiry. `FORBIDDEN`: the user may not
+   * read and write the key.
+   *
+   * @example
+   * await using lock = await client.lock('lock:report')
+   * await writeReport({ token: lock.token, signal: lock.signal })
+   */
+  lock(key: Bytes, options: LockOptions = NO_OPTIONS): Promise<Lock> {
+    return this.#locks.take(key, options)
   }
 
   /**
@@ -694,6 +719,7 @@ export class Client extends EventEmitter<ClientEvents> {
    * if its outcome is indefinite.
    */
   close(): Promise<void> {
+    this.#locks.close()
     return this.#engine.close()
   }
 

@@ -16,6 +16,7 @@ export type { CacheLimits } from './core/read-cache.ts'
 export type { ReadPolicy } from './core/read-policy.ts'
 export type { OperationMessage } from './diagnostics.ts'
 export type { Hash, HashFields } from './hash.ts'
+export type { Lock, LockOptions } from './lock.ts'
 export type {
   Mirror,
   MirrorChange,

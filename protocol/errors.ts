@@ -63,6 +63,8 @@ export const ERRORS = {
    * `name` is `AbortError`, and its `cause` is the signal's reason.
    */
   ABORTED: { outcome: 'definite', retry: 'never' },
+  /** A lock of `client.lock` is lost, or may be. This is the reason of its `signal`; no server sends it. */
+  LOCK_LOST: { outcome: 'definite', retry: 'never' },
 } as const satisfies Record<string, { outcome: 'definite' | 'indefinite'; retry: string }>
 
 /** The code of a `StoreError`, such as `TIMEOUT`. docs/using/ERRORS.md explains each code. */

@@ -28,7 +28,12 @@ const PAGES = [
   },
   { file: 'client.md', title: 'The client', entry: '.', names: /^Client$/ },
   { file: 'options.md', title: 'Options and results', entry: '.' },
-  { file: 'views.md', title: 'Views and hashes', entry: '.', names: /^(View|Codec|Entry|Hash|Field)/ },
+  {
+    file: 'views.md',
+    title: 'Views, hashes and locks',
+    entry: '.',
+    names: /^(View|Codec|Entry|Hash|Field|Lock)/,
+  },
   { file: 'mirrors.md', title: 'Watches and mirrors', entry: '.', names: /^(Watch|Change|Mirror)/ },
   { file: 'errors.md', title: 'Errors and events', entry: '.', names: /error|events?$|^OperationMessage$/i },
   { file: 'coordinator.md', title: 'The coordinator client', entry: './coordinator' },
