@@ -37,7 +37,8 @@ export interface MirrorReadOptions extends CallOptions {
    * Accepts an old answer in place of none. If the mirror is cut off, or the call times out, the call uses a
    * copy that was current at most this many milliseconds ago. In a known outage, the call does not wait: if
    * the copy is older, it throws at once. A refusal, such as `FORBIDDEN` or `UNAUTHENTICATED`, is always
-   * thrown. Default: no old answer is accepted.
+   * thrown. From an old copy, `get` and `entries` drop the keys that have expired by this machine's clock.
+   * Default: no old answer is accepted.
    */
   readonly ageMsMax?: number | undefined
 }
@@ -239,10 +240,10 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     return isHit
   }
 
-  #syncAtChains(options: MirrorReadOptions): Promise<void> {
-    return this.#readOrFallBack(options, {
-      atChain: () => this.#catchUp(options),
-      fromCopy: () => undefined,
+  #syncAtChains(options: MirrorReadOptions): Promise<'current' | 'old'> {
+    return this.#readOrFallBack<'current' | 'old'>(options, {
+      atChain: () => this.#catchUp(options).then(() => 'current'),
+      fromCopy: () => 'old',
       mayChainAnswer: () => false,
     })
   }
@@ -339,7 +340,7 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     const wholeKey = asKey(handle.prefix + name)
     return this.#readOrFallBack(options, {
       atChain: () => this.#getAtChain(key, wholeKey, options),
-      fromCopy: () => this.#valueByName(name),
+      fromCopy: () => (this.#hasExpired(name) ? null : this.#valueByName(name)),
       mayChainAnswer: () => !this.#engine.areReadsFailing(wholeKey),
     })
   }
@@ -366,11 +367,13 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     options: MirrorReadOptions = NO_OPTIONS,
   ): Promise<readonly (readonly [key: string, value: MirrorValue<Value>])[]> {
     checkReadOptions('entries', options)
-    if (!this.#trySyncLocally(options)) await this.#syncAtChains(options)
+    const copy = this.#trySyncLocally(options) ? 'current' : await this.#syncAtChains(options)
     this.#prepareToRead()
+    const { names, expiring } = this.#state.items
+    if (copy === 'old' && expiring.size > 0)
+      return Object.freeze(names.filter((name) => !this.#hasExpired(name)).map((name) => this.#entryOf(name)))
     const old = this.#lastEntries
     if (old?.changed.size === 0) return old.entries
-    const { names } = this.#state.items
     const reusable = old?.names === names ? old : null
     const entries = names.map((name, index) => {
       const unchanged = reusable?.changed.has(name) === false ? reusable.entries[index] : undefined

@@ -259,14 +259,18 @@ test('in an outage, only a call with ageMsMax is answered from the old copy', LO
   await expect(mirror.sync(allowOld)).rejects.toMatchObject({ code: 'TIMEOUT' })
   expect(mirror.peek('k')).toBeNull() // by that clock, the key has expired
   expect(mirror.keys()).toEqual([])
+  expect(await mirror.get('k', { ageMsMax: 3 * HOUR_MS })).toBeNull()
+  expect(await mirror.entries({ ageMsMax: 3 * HOUR_MS })).toEqual([])
 
   // In an outage, a mirror expires keys by its own clock only if no `sync` has ever succeeded. This one is
   // the first to succeed, so the key is visible again.
   await mirror.sync({ ageMsMax: 3 * HOUR_MS })
   expect(mirror.peek('k')).toBe(1)
   expect(mirror.keys()).toEqual(['k'])
+  expect(await mirror.get('k', { ageMsMax: 3 * HOUR_MS })).toBeNull()
 
   suspension.mockRestore()
+  expect(await mirror.entries(allowOld)).toEqual([['k', 1]])
   outage.mockRestore()
   await mirror.sync()
   expect(states).toEqual(['cut-off', 'current'])
