@@ -1,6 +1,7 @@
 import { EventEmitter } from 'node:events'
 import type { CollectionType } from '../protocol/collections.ts'
 import type { Mutation, WriteCommand } from '../protocol/commands.ts'
+import { StoreError } from '../protocol/errors.ts'
 import type { Key } from '../protocol/ids.ts'
 import { throwIfAborted } from './abortable-calls.ts'
 import {
@@ -42,6 +43,7 @@ import {
   checkOptionFields,
   DELETE_OPTION_FIELDS,
   GET_OPTION_FIELDS,
+  INCREMENT_OPTION_FIELDS,
   PUT_OPTION_FIELDS,
   SCAN_OPTION_FIELDS,
   SCRIPT_OPTION_FIELDS,
@@ -51,6 +53,7 @@ import type {
   CallOptions,
   DeleteOptions,
   GetOptions,
+  IncrementOptions,
   PutOptions,
   ScanOptions,
   ScriptOptions,
@@ -347,30 +350,47 @@ export class Client extends EventEmitter<ClientEvents> {
    *
    * The increment is applied once, even if it has to be retried.
    *
+   * @param options.expiresInMs - the time to live if this call creates the key. It is set in the same step.
    * @returns the sum.
    * @throws {StoreError} `NOT_A_NUMBER`: the value is not a number, or the sum would leave ±(2^53 - 1);
-   * nothing changed.
+   * nothing changed. Only with `expiresInMs` is such a sum stored, if it fits into 64 bits, and the error is
+   * then `indefinite`.
    *
    * @example
    * const visits = await client.increment('visits')
+   * const isAllowed = (await client.increment('hits:ann', 1, { expiresInMs: 60_000 })) <= 100
    */
-  increment(key: Bytes, by = 1, options: CallOptions = NO_OPTIONS): Promise<number> {
+  increment(key: Bytes, by = 1, options: IncrementOptions = NO_OPTIONS): Promise<number> {
+    return this.#add('increment', key, () => parseIncrementAmount(by), options)
+  }
+
+  /** Subtracts, and is otherwise like `increment`. */
+  decrement(key: Bytes, by = 1, options: IncrementOptions = NO_OPTIONS): Promise<number> {
+    return this.#add('decrement', key, () => -parseIncrementAmount(by), options)
+  }
+
+  #add(name: string, key: Bytes, parseAmount: () => number, options: IncrementOptions): Promise<number> {
+    if (options?.expiresInMs !== undefined) return this.#addWithExpiry(name, key, parseAmount, options)
     return this.#submitter.write(
-      { name: 'increment', key, fields: COMMON_CALL_OPTION_FIELDS },
+      { name, key, fields: INCREMENT_OPTION_FIELDS },
       options,
-      () => ({ type: 'increment', key: parseKeyArgument(key), by: parseIncrementAmount(by) }),
+      () => ({ type: 'increment', key: parseKeyArgument(key), by: parseAmount() }),
       incrementedValue,
     )
   }
 
-  /** Subtracts, and is otherwise like `increment`. */
-  decrement(key: Bytes, by = 1, options: CallOptions = NO_OPTIONS): Promise<number> {
-    return this.#submitter.write(
-      { name: 'decrement', key, fields: COMMON_CALL_OPTION_FIELDS },
-      options,
-      () => ({ type: 'increment', key: parseKeyArgument(key), by: -parseIncrementAmount(by) }),
-      incrementedValue,
-    )
+  async #addWithExpiry(name: string, key: Bytes, parseAmount: () => number, options: IncrementOptions) {
+    checkOptionFields(name, options, INCREMENT_OPTION_FIELDS)
+    parseExpiryOptions(options) // if the head refused the SET, INCRBY would create a key that never expires
+    const { expiresInMs, ...callOptions } = options
+    const commands = [
+      ['SET', '0', 'NX', 'PX', String(Math.ceil(Number(expiresInMs)))],
+      ['INCRBY', String(parseAmount())],
+    ] as const
+    const sum = Number(await this.#commandsOn(key).write(commands, callOptions, 'NOT_A_NUMBER', name))
+    if (Number.isSafeInteger(sum)) return sum
+    const message = `${name}: the sum was stored, but it is beyond ±(2^53 - 1); read it as text`
+    throw new StoreError('NOT_A_NUMBER', message, { outcome: 'indefinite' })
   }
 
   /**
@@ -574,11 +594,10 @@ export class Client extends EventEmitter<ClientEvents> {
    * @throws {StoreError} `SCRIPT_FAILED`: the script ended with an error.
    *
    * @example
-   * const count = await client.script(
-   *   `local count = redis.call('INCR', KEYS[1])
-   *    if count == 1 then redis.call('PEXPIRE', KEYS[1], ARGV[1]) end
-   *    return count`,
-   *   { keys: ['hits:42'], args: ['60000'] },
+   * const left = await client.script(
+   *   `if tonumber(redis.call('GET', KEYS[1]) or 0) < tonumber(ARGV[1]) then return nil end
+   *    return redis.call('DECRBY', KEYS[1], ARGV[1])`,
+   *   { keys: ['stock:42'], args: ['3'] },
    * )
    */
   script(source: string, options: ScriptOptions = NO_OPTIONS): Promise<ScriptValue> {

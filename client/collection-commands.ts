@@ -47,14 +47,15 @@ export class CollectionCommandSender {
    * Runs Redis commands that change the key, in one atomic step.
    *
    * @param errorCode - the error code to throw if the server rejects an argument.
+   * @param name - the call's name in errors and traces. Default: that of the last command.
    * @returns the reply to the last command.
    */
   write(
     commands: readonly CollectionKeyCommand[],
     options: CallOptions,
     errorCode: ErrorCode = 'BAD_ARGUMENT',
+    name = commands.at(-1)?.[0] ?? '',
   ): Promise<unknown> {
-    const name = commands.at(-1)?.[0] ?? ''
     return runTracedOperation(name, this.#key, async () => {
       checkOptionFields(name, options, COMMON_CALL_OPTION_FIELDS)
       const commandsWithKey = commands.map((command) => this.#withKey(command))

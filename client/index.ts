@@ -30,6 +30,7 @@ export type {
   CallOptions,
   DeleteOptions,
   GetOptions,
+  IncrementOptions,
   PutOptions,
   ScanOptions,
   ScriptOptions,

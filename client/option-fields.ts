@@ -4,6 +4,7 @@ import type {
   CallOptions,
   DeleteOptions,
   GetOptions,
+  IncrementOptions,
   PutOptions,
   ScanOptions,
   ScriptOptions,
@@ -52,6 +53,10 @@ export const PUT_OPTION_FIELDS: OptionsSchema<PutOptions> = {
 export const CALL_AND_EXPIRY_OPTION_FIELDS: OptionsSchema<CallOptions & ExpiryOptions> = {
   ...COMMON_CALL_OPTION_FIELDS,
   ...EXPIRY,
+}
+export const INCREMENT_OPTION_FIELDS: OptionsSchema<IncrementOptions> = {
+  ...COMMON_CALL_OPTION_FIELDS,
+  expiresInMs: ['number'],
 }
 export const DELETE_OPTION_FIELDS: OptionsSchema<DeleteOptions> = {
   ...COMMON_CALL_OPTION_FIELDS,

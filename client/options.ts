@@ -29,6 +29,14 @@ export interface PutOptions extends CallOptions, ExpiryOptions, ConditionOptions
  */
 export interface UpdateOptions extends CallOptions, ExpiryOptions {}
 
+export interface IncrementOptions extends CallOptions {
+  /**
+   * The time to live in milliseconds, if this call creates the key. A key that exists keeps its expiry, or its
+   * lack of one. Default: a new key never expires.
+   */
+  readonly expiresInMs?: number
+}
+
 export interface DeleteOptions extends CallOptions {
   /** Deletes the key only if it has this version. */
   readonly ifVersion?: number
