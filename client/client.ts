@@ -3,6 +3,7 @@ import type { CollectionType } from '../protocol/collections.ts'
 import type { Mutation, WriteCommand } from '../protocol/commands.ts'
 import { StoreError } from '../protocol/errors.ts'
 import type { Key } from '../protocol/ids.ts'
+import { awaitUnlessAborted } from './abort.ts'
 import { throwIfAborted } from './abortable-calls.ts'
 import {
   type Bytes,
@@ -36,9 +37,10 @@ import { runTracedOperation } from './diagnostics.ts'
 import type { ClientEngine } from './engine.ts'
 import { Hash } from './hash.ts'
 import { type Lock, type LockOptions, LockTaker } from './lock.ts'
-import { OperationSubmitter } from './operation-submitter.ts'
+import { asStepOfWrite, OperationSubmitter } from './operation-submitter.ts'
 import {
   CALL_AND_EXPIRY_OPTION_FIELDS,
+  CLOSE_OPTION_FIELDS,
   COMMON_CALL_OPTION_FIELDS,
   checkOptionFields,
   DELETE_OPTION_FIELDS,
@@ -51,6 +53,7 @@ import {
 } from './option-fields.ts'
 import type {
   CallOptions,
+  CloseOptions,
   DeleteOptions,
   GetOptions,
   IncrementOptions,
@@ -86,6 +89,7 @@ const NO_OPTIONS = {}
 const PAGE_SIZE = 256
 /** Pause before a watch retries a failed request to a chain. */
 const WATCH_PAUSE_MS = 100
+const CLOSE_TIMEOUT_MS = 5_000
 
 /**
  * A connection to a store. Operations may be issued without waiting for earlier ones; those issued in one
@@ -114,6 +118,10 @@ export class Client extends EventEmitter<ClientEvents> {
   readonly #locks: LockTaker
   /** The number of open watches. It decides how long a server may hold a request for changes. */
   #watchCount = 0
+  /** Resolves when the writes that were called before `close` have ended. Null until `close` waits for them. */
+  #earlierWrites: Promise<void> | null = null
+  /** The releases of locks that `close` has caused. */
+  readonly #releases: Promise<unknown>[] = []
 
   /** Applications do not call this constructor. They get a client from `connect`. @internal */
   constructor(options: { engine: ClientEngine; timeoutMs: number; readPolicy: ReadPolicy }) {
@@ -122,7 +130,10 @@ export class Client extends EventEmitter<ClientEvents> {
     this.#engine = options.engine
     this.#submitter = new OperationSubmitter(options)
     this.#updates = new UpdateRunner(this, options.engine.loop.timers)
-    this.#locks = new LockTaker(this, options.engine.loop)
+    this.#locks = new LockTaker(
+      { get: this.get.bind(this), watch: this.watch.bind(this), compareAndSet: this.#writeLock.bind(this) },
+      options.engine.loop,
+    )
   }
 
   /**
@@ -313,6 +324,8 @@ export class Client extends EventEmitter<ClientEvents> {
   ): Promise<StoredValue | null> {
     return runTracedOperation('update', key, async () => {
       checkOptionFields('update', options, CALL_AND_EXPIRY_OPTION_FIELDS)
+      if (this.#engine.isClosed)
+        throw new StoreError('CLOSED', 'update: the client is closed', { outcome: 'definite' })
       return this.#updates.run(key, updater, { ...options, timeoutMs: this.#submitter.timeoutOf(options) })
     })
   }
@@ -490,6 +503,16 @@ export class Client extends EventEmitter<ClientEvents> {
    */
   lock(key: Bytes, options: LockOptions = NO_OPTIONS): Promise<Lock> {
     return this.#locks.take(key, options)
+  }
+
+  /** Writes a lock's key. In `close`, a release follows the earlier writes, because the lock may guard them. */
+  #writeLock(key: Bytes, expected: string | null, next: string | null, options: CallOptions = NO_OPTIONS) {
+    if (this.#earlierWrites === null || next !== null) return this.compareAndSet(key, expected, next, options)
+    const release = this.#earlierWrites.then(() =>
+      this.compareAndSet(key, expected, null, asStepOfWrite(options)),
+    )
+    this.#releases.push(release)
+    return release
   }
 
   /**
@@ -734,12 +757,34 @@ export class Client extends EventEmitter<ClientEvents> {
   }
 
   /**
-   * Closes all connections. Outstanding operations fail with `CLOSED`. A write among them may have happened
-   * if its outcome is indefinite.
+   * Waits for the writes and updates that were called before, and then closes all connections. Everything
+   * else ends at once with `CLOSED`: reads, watches, mirrors and new calls. The leases of the cache and the
+   * mirrors are given back. The signals of locks abort at once, and the locks are released after those writes.
+   *
+   * @param options.timeoutMs - limits the wait. Default: 5000. A write that has not ended by then fails with
+   * `CLOSED`, and may have happened if its outcome is indefinite. A lock is then left to expire. A second
+   * call can shorten the wait.
+   * @throws {StoreError} only `BAD_ARGUMENT`. Each write reports its own outcome.
    */
-  close(): Promise<void> {
+  async close(options: CloseOptions = NO_OPTIONS): Promise<void> {
+    checkOptionFields('close', options, CLOSE_OPTION_FIELDS)
+    const { timeoutMs = CLOSE_TIMEOUT_MS } = options
+    if (!(timeoutMs >= 0 && timeoutMs <= TIMEOUT_MS_MAX))
+      throw badArgumentError(`close: timeoutMs ${timeoutMs}: use a number from 0 to ${TIMEOUT_MS_MAX}`)
+    if (timeoutMs > 0) await this.#finishWrites(timeoutMs)
     this.#locks.close()
-    return this.#engine.close()
+    await this.#engine.close()
+  }
+
+  async #finishWrites(timeoutMs: number): Promise<void> {
+    const engine = this.#engine
+    engine.beginClose()
+    this.#earlierWrites ??= this.#updates.untilEnded().then(() => engine.untilIdle())
+    this.#locks.close()
+    const writes = this.#earlierWrites.then(() => Promise.allSettled(this.#releases))
+    const timer = engine.loop.timers.after(timeoutMs, () => void engine.close())
+    await awaitUnlessAborted(writes, engine.closeSignal).catch(() => {}) // the time is up
+    timer.cancel()
   }
 
   /**

@@ -100,6 +100,10 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
   /** How many reads on the fast path were answered since the last batch was sent. */
   #answeredReadCount = 0
   #nextId = 1
+  #transportClosed: PromiseLike<void> | undefined
+  readonly #closed = new AbortController()
+  /** The calls of `untilIdle` that wait. */
+  readonly #idleWaiters: (() => void)[] = []
   #isSendPlanned = false
   /**
    * The timer that checks timeouts. It runs while any request is outstanding, and keeps the process alive
@@ -214,6 +218,12 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
     return this.#transport?.ownIdAt?.(server) ?? this.#transport?.self ?? ''
   }
 
+  /** Aborts at `close`. */
+  get closeSignal(): AbortSignal {
+    return this.#closed.signal
+  }
+
+  /** Whether `beginClose` or `close` was called. */
   get isClosed(): boolean {
     return this.#state.closed
   }
@@ -374,16 +384,29 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
     return this.close()
   }
 
+  /** Ends everything but the outstanding writes, and refuses new operations. `close` must follow. */
+  beginClose(): void {
+    this.#fastPath.step({ type: 'close', nowMs: this.nowMs(), letsWritesFinish: true })
+    this.#endIteration() // the delegations must be returned now, because `close` drops unsent messages
+  }
+
+  /** Resolves when no submitted operation is outstanding. */
+  async untilIdle(): Promise<void> {
+    if (this.#callbacks.size > 0) await new Promise<void>((resolve) => this.#idleWaiters.push(resolve))
+  }
+
   async close(): Promise<void> {
     this.#batches.clear()
     this.#fastPath.step({ type: 'close', nowMs: this.nowMs() })
+    this.#closed.abort()
     this.#pendingStart?.ready(false)
     this.#pendingStart = null
     this.#slowTicker?.cancel()
     this.#ticker?.cancel()
     this.#ticker = null
     this.#endIteration()
-    await this.#transport?.close()
+    this.#transportClosed ??= this.#transport?.close()
+    await this.#transportClosed
   }
 
   send(to: string, message: ClientToServerMessage): void {
@@ -431,15 +454,19 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
   }
 
   complete(id: RequestId, result: OperationResult): void {
-    const callbacks = this.#callbacks.get(id)
-    this.#callbacks.delete(id)
-    callbacks?.done(result)
+    this.#takeCallbacks(id)?.done(result)
   }
 
   fail(id: RequestId, error: StoreError): void {
+    this.#takeCallbacks(id)?.failed(error)
+  }
+
+  #takeCallbacks(id: RequestId): OperationResultCallbacks | undefined {
     const callbacks = this.#callbacks.get(id)
     this.#callbacks.delete(id)
-    callbacks?.failed(error)
+    if (this.#idleWaiters.length > 0 && this.#callbacks.size === 0)
+      for (const wake of this.#idleWaiters.splice(0)) wake()
+    return callbacks
   }
 
   #endIteration(): void {

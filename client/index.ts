@@ -28,6 +28,7 @@ export type {
 export type { MirrorStatus } from './mirror-status.ts'
 export type {
   CallOptions,
+  CloseOptions,
   DeleteOptions,
   GetOptions,
   IncrementOptions,

@@ -194,7 +194,7 @@ class LockWaiter {
     const sinceSentMs = startStopwatch(context.loop)
     const put = store.compareAndSet(key, null, id, { expiresInMs, signal })
     this.#idsInDoubt.add(id)
-    // Delete inside the abort, because a client that is closing accepts no write afterwards.
+    // Delete inside the abort, because a client that is closing waits for no later release.
     const stopListening = onAbort(signal, () => void deleteIfOwn(context, id))
     const outcome = await put.finally(stopListening).catch((error: StoreError) => {
       if (error.outcome === 'definite') this.#idsInDoubt.delete(id)

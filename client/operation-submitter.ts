@@ -45,6 +45,16 @@ const NO_OPTIONS: GetOptions = {}
 /** The version of Redis's protocol that the replies to a program use. `redis-replies.ts` parses them. */
 const RESP_VERSION = 3
 
+/**
+ * An option that only the client's own calls can give. It marks a step of a write that `close` waits for,
+ * such as the read of an `update`.
+ */
+const FINISHES_WRITE = Symbol('finishesWrite')
+export const asStepOfWrite = <Options extends CallOptions>(options: Options): Options => ({
+  ...options,
+  [FINISHES_WRITE]: true,
+})
+
 type FailureCallback = (error: Error) => void
 
 /** The keys of one chain, and the position of each in the caller's list. */
@@ -85,11 +95,11 @@ export class OperationSubmitter {
     }
   }
 
-  /** Returns null if the read cannot take the fast path, because it is not strong or is aborted already. */
+  /** Returns null if the read cannot take the fast path: it is not strong, is aborted, or must outlast `close`. */
   #parseGetOptions(options: GetOptions): FastReadOptions | null {
     checkOptionFields('get', options, GET_OPTION_FIELDS)
-    if (parseReadConsistencyOption(options.consistency).type !== 'strong' || options.signal?.aborted)
-      return null
+    const isStrong = parseReadConsistencyOption(options.consistency).type === 'strong'
+    if (!isStrong || options.signal?.aborted || FINISHES_WRITE in options) return null
     return { timeoutMs: this.timeoutOf(options), policy: this.#policyOf(options) }
   }
 
@@ -200,6 +210,7 @@ export class OperationSubmitter {
       policy: this.#policyOf(options),
       timeoutMs: this.timeoutOf(options),
       bytes: commandBytes(command),
+      finishesWrite: FINISHES_WRITE in options,
     }
   }
 
@@ -243,6 +254,7 @@ export class OperationSubmitter {
         policy: this.#defaults.policy,
         timeoutMs: this.timeoutOf(options),
         bytes: commandBytes(command),
+        finishesWrite: FINISHES_WRITE in options,
       },
       pending,
       options.signal,

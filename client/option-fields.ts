@@ -2,6 +2,7 @@
 import { badArgumentError, type ConditionOptions, type ExpiryOptions } from './arguments.ts'
 import type {
   CallOptions,
+  CloseOptions,
   DeleteOptions,
   GetOptions,
   IncrementOptions,
@@ -40,6 +41,7 @@ export const COMMON_CALL_OPTION_FIELDS: OptionsSchema<CallOptions> = {
   timeoutMs: ['number'],
   signal: ['AbortSignal'],
 }
+export const CLOSE_OPTION_FIELDS: OptionsSchema<CloseOptions> = { timeoutMs: ['number'] }
 export const GET_OPTION_FIELDS: OptionsSchema<GetOptions> = {
   ...COMMON_CALL_OPTION_FIELDS,
   consistency: ['string', 'object'],

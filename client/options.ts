@@ -14,6 +14,11 @@ export interface CallOptions {
   readonly signal?: AbortSignal | undefined
 }
 
+export interface CloseOptions {
+  /** How long to wait for the writes that were called before. With 0, they fail at once. Default: 5000. */
+  readonly timeoutMs?: number
+}
+
 export interface GetOptions extends CallOptions {
   /** How fresh the read must be. Default: `'strong'`, which is linearizable. */
   readonly consistency?: ConsistencyOption

@@ -12,6 +12,7 @@ import {
   parseKeyArgument,
   parseValueArgument,
 } from './arguments.ts'
+import { asStepOfWrite } from './operation-submitter.ts'
 import type { CallOptions, UpdateOptions, WriteOutcome } from './options.ts'
 import { sleep } from './sleep.ts'
 import { StoredValue } from './stored-value.ts'
@@ -51,6 +52,11 @@ export class UpdateRunner {
   constructor(store: Store, timers: Timers) {
     this.#store = store
     this.#timers = timers
+  }
+
+  /** Resolves when the updates that have been called so far have ended. */
+  untilEnded(): Promise<unknown> {
+    return Promise.all(this.#queues.values())
   }
 
   run(
@@ -154,7 +160,7 @@ class Deadline {
   nextCallOptions(timeoutReason: string): CallOptions {
     const timeoutMs = Math.floor(this.#atMs - this.#timers.nowMs())
     if (timeoutMs <= 0) throw this.#timeout(timeoutReason)
-    return { timeoutMs, signal: this.signal }
+    return asStepOfWrite({ timeoutMs, signal: this.signal })
   }
 
   /** Waits for something that writes nothing, so a timeout or an abort is definite. */

@@ -26,7 +26,8 @@ export async function withStoreClientForTarget<Result>(
   try {
     return await work(client)
   } finally {
-    await client.close()
+    // Writes are left only if the work has failed or was interrupted. They must not go on.
+    await client.close({ timeoutMs: 0 })
   }
 }
 

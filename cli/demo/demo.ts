@@ -138,7 +138,7 @@ async function runScenario(cluster: LocalNodes, cities: readonly CityRecord[]): 
     await workload.stop()
     return await verifyDemoData(clients[0], cities, workload)
   } finally {
-    await Promise.all(clients.map((client) => client.close()))
+    await Promise.all(clients.map((client) => client.close({ timeoutMs: 0 })))
   }
 }
 

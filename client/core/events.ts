@@ -48,6 +48,11 @@ interface OperationBase {
    * ends.
    */
   readonly bytes: number
+  /**
+   * Whether the operation belongs to a write of several steps, such as an `update`. A client that lets its
+   * writes finish before it closes still accepts it, and does not end it. Default: false.
+   */
+  readonly finishesWrite?: boolean
 }
 
 export interface ReadOperation extends OperationBase {
@@ -125,8 +130,11 @@ export type ClientStateMachineEvent =
       readonly mirror: MirrorHandle
       readonly isOpen: boolean
     }
-  /** The client closes. All outstanding requests fail. */
-  | { readonly type: 'close'; readonly nowMs: Millis }
+  /**
+   * The client closes. All outstanding requests fail, and so do new ones. With `letsWritesFinish`, the
+   * outstanding writes go on until another `close`.
+   */
+  | { readonly type: 'close'; readonly nowMs: Millis; readonly letsWritesFinish?: boolean }
 
 interface StatusResult {
   readonly type: 'status'

@@ -244,6 +244,8 @@ export interface ClientState {
   /** When the members of each chain were last asked for the map, because one of them was silent. */
   readonly membersAskedAtMs: Map<ChainId, number>
   closed: boolean
+  /** Whether the client is closed, but still lets its earlier writes finish. */
+  isFinishingWrites: boolean
 }
 
 interface ClientOptions extends EarlyAnswerOptions {
@@ -310,6 +312,7 @@ export function createClientState(options: ClientOptions): ClientState {
     mapCursor: Math.floor(rng.next() * bootstrap.length),
     membersAskedAtMs: new Map(),
     closed: false,
+    isFinishingWrites: false,
   }
 }
 

@@ -107,7 +107,7 @@ export function step(state: ClientState, event: ClientStateMachineEvent, out: Cl
       onMirror(state, event, out)
       break
     case 'close':
-      onClose(state, out)
+      onClose(state, event, out)
       break
     default:
       unreachable(event)
@@ -146,7 +146,8 @@ function onSubmit(
       operation.id,
       new StoreError(code, `${describeOperationForError(operation)}: ${why}`, { outcome: 'definite' }),
     )
-  if (state.closed) return refuse('CLOSED', 'the client is closed')
+  if (state.closed && !(state.isFinishingWrites && operation.finishesWrite))
+    return refuse('CLOSED', 'the client is closed')
   if (tryAnswerFromCache(state, operation, out)) return
   if (outstandingCount >= limits.outstandingMax) {
     return refuse(
@@ -740,19 +741,27 @@ function failureAtDeadline(state: ClientState, request: PendingRequest): Omit<Fa
   return { code: 'TIMEOUT', message: `${reason}${inTime}` }
 }
 
-function onClose(state: ClientState, out: ClientOutbox): void {
+function onClose(
+  state: ClientState,
+  { letsWritesFinish = false }: ClientStateMachineEvent & { type: 'close' },
+  out: ClientOutbox,
+): void {
+  if (state.closed && letsWritesFinish) return
   state.closed = true
-  state.mapRequest = null
-  state.mapWanted = false
+  state.isFinishingWrites = letsWritesFinish
   returnAllDelegations(state, out)
   for (const mirror of state.mirrors.values())
     mirror.end(state, new StoreError('CLOSED', 'the client was closed'), out)
   const requests = new Set([...state.calls.values(), ...state.waiting])
-  for (const session of state.sessions.values()) session.queue.length = 0
+  if (!letsWritesFinish) for (const session of state.sessions.values()) session.queue.length = 0
   for (const request of requests) {
-    if (request.sessionToOpen !== null) continue
+    const { type, finishesWrite } = request.operation
+    if (request.sessionToOpen !== null || (letsWritesFinish && (type === 'write' || finishesWrite))) continue
     failRequest(state, request, { code: 'CLOSED', message: 'the client was closed' }, out)
   }
+  if (letsWritesFinish) return
+  state.mapRequest = null
+  state.mapWanted = false
   state.calls.clear()
   state.waiting.clear()
 }

@@ -227,7 +227,7 @@ export class KeyApi implements KeyRoutes {
     this.#clients.clear()
     for (const connecting of clients) {
       const client = await connecting.catch(() => null)
-      await client?.close()
+      await client?.close({ timeoutMs: 0 })
     }
   }
 }

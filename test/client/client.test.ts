@@ -24,7 +24,7 @@ const FAR_FUTURE = new Date('2100-01-01T00:00:00Z')
 const clients: Client[] = []
 
 afterEach(async () => {
-  await Promise.all(clients.splice(0).map((client) => client.close()))
+  await Promise.all(clients.splice(0).map((client) => client.close({ timeoutMs: 0 })))
 })
 
 interface TestCluster {
@@ -349,14 +349,14 @@ describe('batching', () => {
 })
 
 describe('failures', () => {
-  test('close rejects what is outstanding, and everything afterwards', async () => {
+  test.each([0, 20])('close fails a write that has no answer after %i ms', async (timeoutMs) => {
     const { connect, cluster } = startCluster()
     const client = await connect()
     await client.put('k', 'v')
     cluster.intercept = () => 'drop'
     const [read, write] = [rejection(client.get('k')), rejection(client.put('k', 'w'))]
     await eventually('the second put has arrived', () => writesAtHead(cluster, 'put').length === 2)
-    await client.close()
+    await client.close({ timeoutMs })
     expect(await read).toMatchObject({ code: 'CLOSED', outcome: 'definite' })
     expect(await write).toMatchObject({ code: 'CLOSED', outcome: 'indefinite' })
     expect(await codeOf(client.get('k'))).toBe('CLOSED')

@@ -93,7 +93,7 @@ export async function startStore(options: StartStoreOptions = {}): Promise<TestS
   })
   const clients: Client[] = []
   const stop = async () => {
-    await Promise.allSettled(clients.splice(0).map((client) => client.close()))
+    await Promise.allSettled(clients.splice(0).map((client) => client.close({ timeoutMs: 0 })))
     await child.end()
   }
   return {

@@ -36,7 +36,7 @@ export async function openCatenaryLoadTarget(
         ({ message }: Error) => done(message),
       )
     },
-    close: () => client.close(),
+    close: () => client.close({ timeoutMs: 0 }),
   }
 }
 
