@@ -21,6 +21,14 @@ export interface ChangeFeedSource extends ChangeFeedReadFunctions {
   onUnknownChain?(from: ChainId, to: ChainId): void
 }
 
+/** The start of a feed whose client does not know the chains yet. */
+export interface LateStarts {
+  /** Waits until the chains are known. It fails as a read does, and is then called again. */
+  find(): Promise<readonly ChainFeedStartPosition[]>
+  /** The feed's `positions` until then. */
+  readonly positions: Readonly<Record<string, number>>
+}
+
 const isNeverRetried = (error: unknown): boolean =>
   !(error instanceof StoreError) || ERRORS[error.code].retry === 'never'
 
@@ -33,7 +41,9 @@ export class ChangeFeed {
   #chainFeeds: ChainFeed[] = []
   readonly #source: ChainFeedSource
   /** Whether the caller has asked for the existing keys first. */
-  readonly #wantsSnapshot: boolean
+  #wantsSnapshot = false
+  /** How the feed will learn its chains, or null if it knows them. */
+  #lateStarts: LateStarts | null = null
   /** Chooses the chain that `take` tries next, modulo the number of chains. */
   #roundRobinCounter = 0
   #error: unknown = null
@@ -43,7 +53,7 @@ export class ChangeFeed {
   /** The calls of `ready` and `next` that wait for the next page. */
   #wakers: (() => void)[] = []
 
-  constructor(starts: readonly ChainFeedStartPosition[], source: ChangeFeedSource) {
+  constructor(starts: readonly ChainFeedStartPosition[] | LateStarts, source: ChangeFeedSource) {
     const { onUnknownChain = (_, to) => this.addNew(to) } = source
     this.#source = {
       ...source,
@@ -54,8 +64,27 @@ export class ChangeFeed {
       // A chain that is not read has no changes to wait for.
       hasDelivered: (chain, upTo) => this.#find(chain)?.hasDelivered(upTo) ?? true,
     }
+    if ('positions' in starts) {
+      this.#lateStarts = starts
+      void this.#beginLate(starts)
+    } else this.#begin(starts)
+  }
+
+  #begin(starts: readonly ChainFeedStartPosition[]): void {
+    this.#lateStarts = null
     this.#wantsSnapshot = starts.some(({ snapshot }) => snapshot)
     for (const start of starts) this.add(start)
+  }
+
+  async #beginLate(starts: LateStarts): Promise<void> {
+    while (!this.#closed && this.#lateStarts !== null && this.#error === null) {
+      try {
+        this.#begin(await starts.find())
+      } catch (error) {
+        if (isNeverRetried(error) && !this.#closed) this.#error = error
+      }
+    }
+    this.#wake()
   }
 
   has(chain: ChainId): boolean {
@@ -95,7 +124,7 @@ export class ChangeFeed {
     while (
       !this.#closed &&
       this.#error === null &&
-      !this.#chainFeeds.every((chainFeed) => chainFeed.hasBegun)
+      (this.#lateStarts !== null || !this.#chainFeeds.every((chainFeed) => chainFeed.hasBegun))
     )
       await this.#untilWoken()
     if (this.#error !== null) throw this.#error
@@ -121,7 +150,8 @@ export class ChangeFeed {
     }
     while (!this.#closed && this.#error === null) {
       const reached = await Promise.all(this.#chainFeeds.map(hasReached))
-      const hasAllChains = this.#source.map.chains.every((chain) => this.has(chain))
+      const hasAllChains =
+        this.#lateStarts === null && this.#source.map.chains.every((chain) => this.has(chain))
       const haveFeedsChanged = reached.length !== this.#chainFeeds.length // a chain was added or removed while we asked
       if (reached.every(Boolean) && !haveFeedsChanged && hasAllChains && !this.#isHandling)
         return !this.#closed
@@ -133,6 +163,7 @@ export class ChangeFeed {
 
   /** The positions from which a later watch can resume, in the form that `fromSeq` takes. */
   get positions(): Readonly<Record<string, number>> {
+    if (this.#lateStarts !== null) return this.#lateStarts.positions
     const known = this.#chainFeeds.flatMap(({ chain, resumeSeq, seen }) =>
       resumeSeq === null ? [] : toSavedFields(chain, resumeSeq, seen.all),
     )
@@ -156,7 +187,7 @@ export class ChangeFeed {
       // Start to read a new chain as soon as the cluster map lists it. A chain keeps only its recent entries,
       // and a new chain writes many entries while it copies keys from other chains. If we started later, its
       // first entries would already be deleted.
-      if (this.#chainFeeds.every((chainFeed) => chainFeed.isFollowing))
+      if (this.#lateStarts === null && this.#chainFeeds.every((chainFeed) => chainFeed.isFollowing))
         for (const chain of this.#source.map.chains) this.addNew(chain)
       for (const chainFeed of this.#chainFeeds)
         if (!chainFeed.isFilling && !chainFeed.hasEnded) this.#startFilling(chainFeed)
@@ -193,6 +224,7 @@ export class ChangeFeed {
   #resumeAfterRefusedLogin(): void {
     if (!isRefusedLogin(this.#error)) return
     this.#error = null
+    if (this.#lateStarts !== null) void this.#beginLate(this.#lateStarts)
     for (const chainFeed of this.#chainFeeds)
       if (!chainFeed.isFilling && !chainFeed.hasBegun) this.#startFilling(chainFeed)
   }

@@ -139,7 +139,8 @@ export class Client extends EventEmitter<ClientEvents> {
   /**
    * The id of this client's cluster, which it learns from the first server that answers. If servers of
    * another cluster take over the addresses, they refuse this client (`OTHER_CLUSTER`). To resume a watch in
-   * a new client, save this id together with the watch's positions.
+   * a new client, save this id together with the watch's positions. With `waitForServers: false`, it is
+   * empty until a server has answered.
    */
   get clusterId(): string {
     return this.#engine.clusterId ?? ''
@@ -651,6 +652,7 @@ export class Client extends EventEmitter<ClientEvents> {
     const { prefix = '', pageSize = PAGE_SIZE } = options
     checkPageSize(pageSize)
     const parsedPrefix = parsePrefixArgument(prefix)
+    if (this.#engine.startFailure !== null) await this.#submitter.untilStarted('scan', options)
     const scan = scanAllChains(
       this.#engine,
       (chain, after, lastMove) =>
@@ -709,12 +711,13 @@ export class Client extends EventEmitter<ClientEvents> {
       signal: controller.signal,
       ...(readPolicy !== undefined && { readPolicy: parseReadPolicyOption(readPolicy) }),
     }
-    const starts = this.#engine.chains.map((chain) => ({
-      chain,
-      fromSeq: toWatchStartSeq(fromSeq, chain),
-      seen: typeof fromSeq === 'object' ? parseSeenPositions(fromSeq, chain) : [],
-      snapshot,
-    }))
+    const listStarts = () =>
+      this.#engine.chains.map((chain) => ({
+        chain,
+        fromSeq: toWatchStartSeq(fromSeq, chain),
+        seen: typeof fromSeq === 'object' ? parseSeenPositions(fromSeq, chain) : [],
+        snapshot,
+      }))
     const source: ChangeFeedReadFunctions = {
       prefix: parsedPrefix,
       waitMs: () => watchWaitMs(this.#watchCount),
@@ -736,6 +739,13 @@ export class Client extends EventEmitter<ClientEvents> {
       readMembers: (key, type) => this.members(Buffer.from(key, 'latin1'), type, callOptions),
       pause: () => sleep(this.#engine.loop.timers, WATCH_PAUSE_MS),
     }
+    const starts =
+      this.#engine.startFailure === null
+        ? listStarts()
+        : {
+            find: () => this.#submitter.untilStarted('watch', callOptions).then(listStarts),
+            positions: typeof fromSeq === 'object' ? fromSeq : {},
+          }
     this.#watchCount++
     controller.signal.addEventListener('abort', () => this.#watchCount--)
     return new Watch(starts, source, { toItem, signal, onClose: () => controller.abort() })
@@ -751,9 +761,11 @@ export class Client extends EventEmitter<ClientEvents> {
    */
   async status(options: CallOptions = NO_OPTIONS): Promise<ServerStatus[]> {
     checkOptionFields('status', options, COMMON_CALL_OPTION_FIELDS)
-    return runTracedOperation('status', null, () =>
-      Promise.all(this.#engine.servers.map((server) => this.#submitter.status(server, options))),
-    )
+    return runTracedOperation('status', null, async () => {
+      const left =
+        this.#engine.startFailure === null ? options : await this.#submitter.untilStarted('status', options)
+      return Promise.all(this.#engine.servers.map((server) => this.#submitter.status(server, left)))
+    })
   }
 
   /**

@@ -21,6 +21,7 @@ import { type CacheLimits, DEFAULT_CACHE_LIMITS } from './core/read-cache.ts'
 import type { ReadPolicy } from './core/read-policy.ts'
 import { createClientState } from './core/state.ts'
 import { ClientEngine, type ConnectionFailure } from './engine.ts'
+import { startInBackground } from './late-start.ts'
 import { checkOptionFields } from './option-fields.ts'
 import { buildNumericOptionsSchema, type OptionsSchema, TLS_OPTION_FIELDS } from './options-schema.ts'
 import { Refusals } from './refusals.ts'
@@ -83,6 +84,13 @@ export interface ConnectOptions {
    */
   readonly connectTimeoutMs?: number
   /**
+   * If false, `connect` returns at once, and the client keeps looking for its servers. So an application can
+   * start during an outage. Its calls wait as in any outage, and its mirrors open without a copy. While the
+   * servers refuse it, its calls fail with the error that `connect` would throw, such as `UNAUTHENTICATED`.
+   * Only for tcp. Default: true.
+   */
+  readonly waitForServers?: boolean
+  /**
    * Whether to retry a write that got no answer. The write then carries an identity, so that it is applied
    * only once. Default: true. If false, such a write fails as indefinite, and the chain stores no session for
    * this client.
@@ -125,6 +133,7 @@ const CONNECT_OPTION_FIELDS: OptionsSchema<ConnectOptions> = {
   site: ['string'],
   timeoutMs: ['number'],
   connectTimeoutMs: ['number'],
+  waitForServers: ['boolean'],
   exactlyOnce: ['boolean'],
   cache: ['boolean', 'object'],
   limits: ['object'],
@@ -145,7 +154,7 @@ const DEV_ADDRESSES = [`127.0.0.1:${DEFAULT_NATIVE_PORT}`, `localhost:${DEFAULT_
  * unless `options.servers` is given: the environment variable `CATENARY_URL`, or else
  * `catenary://127.0.0.1:7001`, where `catenary dev` listens.
  * @param options - further options. They win over the parts of the URL.
- * @returns when a server has sent the list of servers and chains.
+ * @returns when a server has sent the list of servers and chains, or at once with `waitForServers: false`.
  * @throws {StoreError} `BAD_ARGUMENT`. `OTHER_CLUSTER`: only servers of another cluster than `clusterId` have
  * answered, or several clusters have. `TIMEOUT`: no server has answered in `connectTimeoutMs`.
  * `UNAUTHENTICATED`: the login is wrong or missing, or the CA is another one. `INCOMPATIBLE_VERSION`: the
@@ -188,6 +197,7 @@ export async function connect(
   // Let the transport wait for slow logins at these addresses. If it gave up and dialled again, no login
   // might finish within `connectTimeoutMs` on a slow machine.
   const open = createTransportOpener(options, { isPatientWithAliases: true })
+  if (options.waitForServers === false) return connectInBackground(options, open, connectTimeoutMs)
   if (!needsSurvey) return connectOverTransport(options, open, { maps: [], beganMs })
   const { signal, clusterId } = options
   const addresses = addressesOf(options.servers)
@@ -202,6 +212,22 @@ export async function connect(
     await shared.close()
     throw error
   }
+}
+
+/** Returns a client whose engine starts when it has found its cluster. */
+async function connectInBackground(options: ConnectOptions, open: OpenTransport, connectTimeoutMs: number) {
+  if (!usesTcp(options)) throw badArgumentError('connect: waitForServers: false is only for tcp')
+  throwIfAborted('connect', options.signal)
+  const defaults = parseCallDefaults(options)
+  const { engine, state, addresses } = createEngine(options)
+  const { clusterId } = options
+  await startInBackground(engine, open, {
+    addresses,
+    clusterId,
+    timeoutMs: connectTimeoutMs,
+    hasCache: state.cache !== null,
+  })
+  return new Client({ engine, ...defaults })
 }
 
 /**
@@ -286,10 +312,14 @@ export async function connectOverTransport(
   open: OpenTransport,
   survey?: SurveyResult,
 ): Promise<Client> {
-  const timeoutMs = parseTimeoutOption(options.timeoutMs ?? DEFAULT_TIMEOUT_MS)
-  const readPolicy = parseReadPolicyOption(options.readPolicy ?? 'spread')
-  return new Client({ engine: await startClientEngine(options, open, survey), timeoutMs, readPolicy })
+  const defaults = parseCallDefaults(options)
+  return new Client({ engine: await startClientEngine(options, open, survey), ...defaults })
 }
+
+const parseCallDefaults = (options: ConnectOptions) => ({
+  timeoutMs: parseTimeoutOption(options.timeoutMs ?? DEFAULT_TIMEOUT_MS),
+  readPolicy: parseReadPolicyOption(options.readPolicy ?? 'spread'),
+})
 
 /**
  * Starts a `ClientEngine`, the callback-based layer below `Client`. A load generator uses the engine
@@ -305,23 +335,8 @@ export async function startClientEngine(
   const { maps, beganMs } = survey
   throwIfAborted('connect', signal)
   const connectTimeoutMs = parseTimeoutOption(options.connectTimeoutMs ?? DEFAULT_CONNECT_TIMEOUT_MS)
-  const addresses = usesTcp(options) ? addressesOf(options.servers) : new Map<string, Address>()
-  const bootstrap = usesTcp(options) ? [...addresses.keys()] : options.servers.map(toServerId)
-  if (bootstrap.length === 0) throw badArgumentError('servers: name at least one')
-  const refusals = survey.refusals ?? new Refusals(bootstrap)
-  const state = createClientState({
-    bootstrap,
-    rng: { next: Math.random },
-    zone: options.zone ?? null,
-    site: options.site,
-    exactlyOnce: options.exactlyOnce ?? true,
-    mayLoseMessages: !usesTcp(options),
-    isForwarder: options.name === FORWARDER_NAME,
-    limits: toClientLimits(options.limits),
-    clusterId: options.clusterId,
-    cache: toCacheLimits(options.cache ?? false),
-  })
-  const engine = new ClientEngine({ state, bootstrap: addresses, loop: nodeEventLoop })
+  const { engine, state } = createEngine(options)
+  const refusals = survey.refusals ?? new Refusals(state.bootstrap)
   const abortError = (aborted: AbortSignal) => abortedStoreCallError('connect', aborted)
   const opening = Promise.resolve(open(engine.events))
   const transport = await awaitUnlessAborted(opening, signal, abortError).catch((error: unknown) => {
@@ -341,6 +356,26 @@ export async function startClientEngine(
     await engine.close()
     throw error
   }
+}
+
+function createEngine(options: ConnectOptions) {
+  const addresses = usesTcp(options) ? addressesOf(options.servers) : new Map<string, Address>()
+  const bootstrap = usesTcp(options) ? [...addresses.keys()] : options.servers.map(toServerId)
+  if (bootstrap.length === 0) throw badArgumentError('servers: name at least one')
+  const state = createClientState({
+    bootstrap,
+    rng: { next: Math.random },
+    zone: options.zone ?? null,
+    site: options.site,
+    exactlyOnce: options.exactlyOnce ?? true,
+    mayLoseMessages: !usesTcp(options),
+    isForwarder: options.name === FORWARDER_NAME,
+    limits: toClientLimits(options.limits),
+    clusterId: options.clusterId,
+    cache: toCacheLimits(options.cache ?? false),
+  })
+  const engine = new ClientEngine({ state, bootstrap: addresses, loop: nodeEventLoop })
+  return { engine, state, addresses }
 }
 
 /** Returns the error that best explains why no server has sent a map. */

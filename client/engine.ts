@@ -118,6 +118,10 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
   /** The latest failure at any server. `connect` reports it if no map arrives. */
   lastFailure: ConnectionFailure | null = null
   observer: ClientEngineObserver | null = null
+  /** Whether `connect` has returned this client without waiting for a server. */
+  isStartedLate = false
+  /** Whether a search for the cluster has ended without a map. */
+  hasFailedToStart = false
   /** Called before queued requests leave this process. It may call `abandon`. */
   beforeSending: (() => void) | null = null
   /** The call of `start` that still waits for the first map. */
@@ -162,6 +166,25 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
   }
 
   /**
+   * Lets the engine take operations while its caller still looks for the cluster, and will call `start` later.
+   * The engine sends nothing until then, but `close` closes the transport. The caller calls this again after
+   * each search that has failed.
+   *
+   * @param failure - why there is no map yet. With the code `TIMEOUT`, operations wait; otherwise they fail.
+   */
+  delayStart(transport: Transport, failure: NonNullable<ClientState['startFailure']>): void {
+    this.#transport = transport
+    this.#state.startFailure = failure
+    this.hasFailedToStart = this.isStartedLate
+    this.isStartedLate = true
+  }
+
+  /** Why the start is delayed, or null if it is not. */
+  get startFailure(): ClientState['startFailure'] {
+    return this.#state.startFailure
+  }
+
+  /**
    * Waits for the first map. Resolves with false if no server has sent one within `timeoutMs`.
    *
    * @param options.endsIfNothingListens - whether to give up as soon as nothing listens at some address.
@@ -182,6 +205,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
     } = {},
   ): Promise<boolean> {
     this.#transport = transport
+    this.#state.startFailure = null
     for (const [peer, address] of this.#bootstrap) transport.setAddress(peer, address)
     this.#slowTicker = this.loop.timers.every(SLOW_TICK_MS, () => this.#onSlowTick())
     this.#slowTicker.unref?.()
@@ -228,9 +252,9 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
     return this.#state.closed
   }
 
-  /** Whether the servers refuse this client's password at present. */
-  get isLockedOut(): boolean {
-    return findLockout(this.#state) !== null
+  /** The error with which all operations fail at present, or null. */
+  get lockout(): ClientState['startFailure'] {
+    return findLockout(this.#state)
   }
 
   get servers(): ServerId[] {
@@ -313,8 +337,8 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
     return opened
   }
 
-  closeMirror(mirror: MirrorHandle): void {
-    this.#fastPath.step({ type: 'mirror', nowMs: this.nowMs(), mirror, isOpen: false })
+  closeMirror(mirror: MirrorHandle, error?: StoreError): void {
+    this.#fastPath.step({ type: 'mirror', nowMs: this.nowMs(), mirror, isOpen: false, error })
   }
 
   onMirrorChange(mirror: MirrorHandle, key: Key, item: MirrorItem | null): void {

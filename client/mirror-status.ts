@@ -41,6 +41,8 @@ export class MirrorStatusTracker {
   #currentAtWallMs: number | null = null
   #isNearLimit = false
   #reported: MirrorStatus
+  /** Why a mirror that has opened without a copy has not had one yet. Otherwise null. */
+  openingError: StoreError | null = null
 
   constructor(mirror: ClientMirror, loop: EventLoop) {
     this.#mirror = mirror
@@ -50,10 +52,11 @@ export class MirrorStatusTracker {
 
   get status(): MirrorStatus {
     const { condition, hasCopy, items, handle, refusal } = this.#mirror
+    const error = condition.type === 'opening' ? this.openingError : condition.error
     return {
       state: condition.type === 'opening' ? 'no-copy' : condition.type,
-      reason: condition.error?.message ?? describeCacheRefusal(refusal) ?? this.#limitWarning,
-      error: condition.error,
+      reason: error?.message ?? describeCacheRefusal(refusal) ?? this.#limitWarning,
+      error,
       currentAtWallMs: this.#currentAtWallMs,
       keys: hasCopy ? items.byName.size : 0,
       bytes: hasCopy ? items.bytes : 0,

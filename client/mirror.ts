@@ -116,6 +116,7 @@ const DEFAULT_BYTES_MAX = 128 * 1024 * 1024
 /** If more keys than this have changed, `entries` builds a new result instead of patching its last one. */
 const PATCHED_ENTRIES_MAX = 1_024
 const NO_OPTIONS = {}
+const NOT_LOADED = { code: 'TIMEOUT', message: 'the first copy is not complete yet' } as const
 const ASCII = /^[\0-\x7f]+$/
 
 /**
@@ -195,20 +196,63 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     checkOptionFields('mirror', options, MIRROR_OPTION_FIELDS)
     const { bytesMax = DEFAULT_BYTES_MAX, ...callOptions } = options
     if (!(bytesMax > 0)) throw badArgumentError(`mirror: bytesMax ${bytesMax}: use a positive number`)
-    if (!environment.engine.hasDelegations)
-      throw badArgumentError(`mirror: ${unsupportedFeatureMessage('delegations')}`)
+    const { engine } = environment
+    if (engine.startFailure === null && !engine.hasDelegations) throw noMirrorsError()
     const mirror = new Mirror(prefix, bytesMax, environment)
     try {
-      await mirror.#catchUp(callOptions)
+      await (engine.startFailure === null
+        ? mirror.#catchUp(callOptions)
+        : mirror.#catchUpAtStart(callOptions))
     } catch (error) {
-      // Data that is too large or damaged must not stop an application from starting. Any other error should.
-      const cause = mirror.#state.condition.error?.code
-      if (cause !== 'TOO_LARGE' && cause !== 'DAMAGED') {
+      if (!mirror.#mayOpenWithoutCopy(error)) {
         mirror.close()
         throw error
       }
+      mirror.#explainMissingCopy(error)
     }
     return mirror
+  }
+
+  /** Waits for the client's first search for its cluster, and for the copy if that search has succeeded. */
+  async #catchUpAtStart(options: CallOptions): Promise<void> {
+    const engine = this.#engine
+    const left = await this.#environment.submitter.untilStarted(
+      'mirror',
+      options,
+      () => engine.hasFailedToStart,
+    )
+    const failure = engine.startFailure
+    if (failure !== null)
+      throw new StoreError(failure.code, `mirror: ${failure.message}`, { outcome: 'definite' })
+    if (!engine.hasDelegations) throw noMirrorsError()
+    await this.#catchUp(left)
+  }
+
+  /**
+   * Data that is too large or damaged must not stop an application from starting. If the application has not
+   * waited for the servers, nothing that they do may stop it.
+   */
+  #mayOpenWithoutCopy(error: unknown): error is StoreError {
+    const { type, error: cause } = this.#state.condition
+    if (cause?.code === 'TOO_LARGE' || cause?.code === 'DAMAGED') return true
+    const isCallersFault =
+      !(error instanceof StoreError) || error.code === 'ABORTED' || error.code === 'BAD_ARGUMENT'
+    return this.#engine.isStartedLate && type !== 'closed' && !isCallersFault
+  }
+
+  #explainMissingCopy(error: StoreError): void {
+    this.#tracker.openingError = error
+    this.#onAdvance()
+  }
+
+  /** Keeps the reason up to date while the mirror waits for its first copy. */
+  #followStart(known: StoreError): void {
+    const { lockout, startFailure, hasDelegations, loop } = this.#engine
+    if (startFailure === null && !hasDelegations)
+      loop.nextIteration(() => this.#engine.closeMirror(this.#state.handle, noMirrorsError()))
+    const { code, message } = lockout ?? startFailure ?? NOT_LOADED
+    if (code !== known.code)
+      this.#tracker.openingError = new StoreError(code, `mirror: ${message}`, { outcome: 'definite' })
   }
 
   /**
@@ -305,7 +349,7 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   }
 
   #mayShowOldCopy(ageMsMax: number): boolean {
-    return this.#state.hasCopy && !this.#engine.isLockedOut && this.#tracker.ageMs <= ageMsMax
+    return this.#state.hasCopy && this.#engine.lockout === null && this.#tracker.ageMs <= ageMsMax
   }
 
   /** Delays a failure. Otherwise a caller's retry loop would block the event loop, and so the recovery. */
@@ -437,7 +481,7 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
 
   /** Tells how many calls of `sync`, `get` and `entries` sent no message, and why caching is refused. */
   get stats(): CacheStats {
-    const refusal = this.#engine.isLockedOut ? 'locked-out' : this.#state.refusal
+    const refusal = this.#engine.lockout !== null ? 'locked-out' : this.#state.refusal
     return { hits: this.#hits, misses: this.#misses, refusal: describeCacheRefusal(refusal) }
   }
 
@@ -459,7 +503,7 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   /** Emits the queued events, so that no caller sees a change before the listeners. Throws without a copy. */
   #prepareToRead(): void {
     if (this.#queuedEmits.length > 0) this.#emitEvents()
-    this.#throwIfNoCopy()
+    if (!this.#state.hasCopy) throw this.#state.condition.error ?? this.#tracker.openingError
   }
 
   /** Returns the name of a key that the application has given. */
@@ -497,6 +541,8 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   }
 
   #onAdvance(): void {
+    const { openingError } = this.#tracker
+    if (openingError !== null && this.#state.condition.type === 'opening') this.#followStart(openingError)
     const status = this.#tracker.update()
     if (status === null) return
     if (!this.#state.hasCopy) {
@@ -565,6 +611,8 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     this.emit('change', change)
   }
 }
+
+const noMirrorsError = () => badArgumentError(`mirror: ${unsupportedFeatureMessage('delegations')}`)
 
 function checkReadOptions(call: string, options: MirrorReadOptions): void {
   checkOptionFields(call, options, READ_OPTION_FIELDS)

@@ -14,7 +14,7 @@ import type { ChainId, Key, ServerId } from '../protocol/ids.ts'
 import { commandBytes } from '../protocol/message-bytes.ts'
 import { encodeProgram, type ProgramAnswer, programAnswerFromResult } from '../protocol/programs.ts'
 import { slotOfKey } from '../protocol/slots.ts'
-import { AbortableCalls } from './abortable-calls.ts'
+import { AbortableCalls, throwIfAborted } from './abortable-calls.ts'
 import {
   type Bytes,
   badArgumentError,
@@ -26,6 +26,7 @@ import {
 } from './arguments.ts'
 import type { MirrorHandle, OperationResult, ReadOperation, RequestDestination } from './core/events.ts'
 import type { FastReadOptions } from './core/fast-path.ts'
+import { CLIENT_TICK_MS } from './core/limits.ts'
 import type { ReadPolicy } from './core/read-policy.ts'
 import { runTracedOperation } from './diagnostics.ts'
 import type { ClientEngine, FastReadCallbacks, OperationResultCallbacks } from './engine.ts'
@@ -38,12 +39,14 @@ import {
   toServerStatus,
   toStoredValues,
 } from './results.ts'
+import { sleep } from './sleep.ts'
 import { StoredValue } from './stored-value.ts'
 import { checkTotalKeyBytes, slotOfCommand } from './transaction.ts'
 
 const NO_OPTIONS: GetOptions = {}
 /** The version of Redis's protocol that the replies to a program use. `redis-replies.ts` parses them. */
 const RESP_VERSION = 3
+const CLOSED = { code: 'CLOSED', message: 'the client was closed' } as const
 
 /**
  * An option that only the client's own calls can give. It marks a step of a write that `close` waits for,
@@ -313,6 +316,27 @@ export class OperationSubmitter {
         options.signal,
       )
     })
+  }
+
+  /**
+   * Waits until the client has its first map, and fails as an operation would. A call that goes to all chains
+   * or servers must wait so, or it would find none.
+   *
+   * @param isOver - ends the wait early, without an error.
+   * @returns the options, with the time that is left.
+   */
+  async untilStarted(name: string, options: CallOptions, isOver = () => false): Promise<CallOptions> {
+    const engine = this.#engine
+    const { timers } = engine.loop
+    const deadlineMs = timers.nowMs() + this.timeoutOf(options)
+    while (engine.startFailure !== null && !isOver()) {
+      await sleep(timers, CLIENT_TICK_MS)
+      throwIfAborted(name, options.signal)
+      const failure = engine.isClosed ? CLOSED : engine.startFailure
+      if (failure !== null && (failure.code !== 'TIMEOUT' || timers.nowMs() >= deadlineMs))
+        throw new StoreError(failure.code, `${name}: ${failure.message}`, { outcome: 'definite' })
+    }
+    return { ...options, timeoutMs: Math.max(1, Math.floor(deadlineMs - timers.nowMs())) }
   }
 
   #policyOf({ readPolicy }: GetOptions): ReadPolicy {

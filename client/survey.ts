@@ -49,6 +49,8 @@ export interface SurveyOptions {
   readonly clusterId?: string | undefined
   /** True: the caller goes on using the transport, and closes it. Default: the survey closes it. */
   readonly leavesTransportOpen?: boolean
+  /** True: the process may exit while the survey waits. Default: false. */
+  readonly unref?: boolean
 }
 
 /** The servers to ask, by the names that the transport uses. The address is null over nats. */
@@ -76,6 +78,7 @@ export async function surveyAddresses(
 ): Promise<ReadonlyMap<string, ClusterMap>> {
   const survey = new Survey([], options)
   const retryTimer = nodeTimers.every(RETRY_MS, () => survey.askAgain())
+  if (options.unref) retryTimer.unref?.()
   const running = survey.run(peers, open, ({ map, refusal }) => {
     // A refusal shortens the wait only if its server has proved that it belongs to the cluster.
     if (map !== null || refusal?.isProved) survey.endAfter(WAIT_FOR_OTHERS_MS)
@@ -180,7 +183,10 @@ export class Survey {
   }
 
   endAfter(ms: number): void {
-    if (this.#transport !== null) this.#timers.push(nodeTimers.after(ms, this.#end))
+    if (this.#transport === null) return
+    const timer = nodeTimers.after(ms, this.#end)
+    if (this.#options.unref) timer.unref?.()
+    this.#timers.push(timer)
   }
 
   /** Each server needs its own copy of the requests, because the transport keeps the buffer. */

@@ -237,7 +237,8 @@ export class View<Value> {
    * Copies all keys of this view into memory, and keeps the copy current. Its reads are linearizable, and
    * nearly all are answered without a message. It resolves when the copy is complete. An open mirror keeps
    * the process alive. If the keys do not fit into `bytesMax`, or one is damaged, the mirror opens without a
-   * copy, and its `status` says so.
+   * copy, and its `status` says so. In a client with `waitForServers: false`, it also does so if the servers
+   * do not answer or refuse it. It then emits `reset` when it has a copy.
    *
    * A mirror slows writers down. A write of the prefix waits one or two round trips for the farthest mirror
    * that is being read. If a mirror has died or is frozen, such writes wait once, for up to a second. A

@@ -6,7 +6,7 @@ import { asMillis, type Millis } from '../protocol/ids.ts'
 import { onAbort } from './abort.ts'
 import { abortedStoreCallError } from './abortable-calls.ts'
 import type { ChainFeedStartPosition, ChangeFeedItem, ChangeFeedReadFunctions } from './chain-feed.ts'
-import { ChangeFeed, isRefusedLogin } from './change-feed.ts'
+import { ChangeFeed, isRefusedLogin, type LateStarts } from './change-feed.ts'
 import { expiryDate, type ValueType } from './stored-value.ts'
 import {
   asBuffer,
@@ -162,7 +162,7 @@ export class Watch<Item = Change> implements AsyncIterableIterator<Item, void, v
 
   /** Applications do not call this constructor. They call `client.watch`. @internal */
   constructor(
-    starts: readonly ChainFeedStartPosition[],
+    starts: readonly ChainFeedStartPosition[] | LateStarts,
     source: ChangeFeedReadFunctions,
     options: {
       /** Converts each change to what the watch yields. Default: the change itself. */

@@ -129,6 +129,8 @@ export type ClientStateMachineEvent =
       readonly nowMs: Millis
       readonly mirror: MirrorHandle
       readonly isOpen: boolean
+      /** Why it is closed. Default: `CLOSED`. */
+      readonly error?: StoreError | undefined
     }
   /**
    * The client closes. All outstanding requests fail, and so do new ones. With `letsWritesFinish`, the

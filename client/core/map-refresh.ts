@@ -45,7 +45,7 @@ export function sendClusterMapRequest(state: ClientState, out: ClientOutbox): vo
     if (nowMs < mapRequest.sentAtMs + timeoutMs) return
   }
   giveUpMapRequest(state)
-  if (!state.mapWanted || nowMs < state.mapNotBeforeMs) return
+  if (!state.mapWanted || nowMs < state.mapNotBeforeMs || state.startFailure !== null) return
   const peer = choosePeer(state)
   if (peer === null) return
   const call = state.nextCall++

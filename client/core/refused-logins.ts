@@ -7,11 +7,14 @@ import type { Failure } from '../../protocol/commands.ts'
 import type { ClientState } from './state.ts'
 
 /**
- * Detects a *lockout*: most servers refuse the login, and none is connected.
+ * Detects a *lockout*: most servers refuse the login, and none is connected. A client that has no map yet
+ * is also locked out if the servers at its addresses refuse it for another reason.
  *
  * @returns the error with which all requests then fail, or null if there is no lockout.
  */
-export function findLockout({ loginRefusals, routing, health }: ClientState): Omit<Failure, 'type'> | null {
+export function findLockout(state: ClientState): Omit<Failure, 'type'> | null {
+  const { startFailure, loginRefusals, routing, health } = state
+  if (startFailure !== null) return startFailure.code === 'TIMEOUT' ? null : startFailure
   if (loginRefusals.size === 0) return null
   const { servers } = routing
   if (loginRefusals.size <= servers.length / 2) return null

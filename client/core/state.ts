@@ -243,6 +243,11 @@ export interface ClientState {
   mapCursor: number
   /** When the members of each chain were last asked for the map, because one of them was silent. */
   readonly membersAskedAtMs: Map<ChainId, number>
+  /**
+   * Why a client that was returned before it had a map still has none. Otherwise null. The runtime looks for
+   * the cluster meanwhile. With the code `TIMEOUT`, requests wait; with any other, they fail.
+   */
+  startFailure: PendingRequest['lastFailure']
   closed: boolean
   /** Whether the client is closed, but still lets its earlier writes finish. */
   isFinishingWrites: boolean
@@ -311,6 +316,7 @@ export function createClientState(options: ClientOptions): ClientState {
     // cluster map.
     mapCursor: Math.floor(rng.next() * bootstrap.length),
     membersAskedAtMs: new Map(),
+    startFailure: null,
     closed: false,
     isFinishingWrites: false,
   }

@@ -124,11 +124,13 @@ function advanceMirrors(state: ClientState, out: ClientOutbox): void {
 
 function onMirror(
   state: ClientState,
-  { mirror, isOpen }: ClientStateMachineEvent & { type: 'mirror' },
+  { mirror, isOpen, error }: ClientStateMachineEvent & { type: 'mirror' },
   out: ClientOutbox,
 ): void {
   if (!isOpen)
-    return state.mirrors.get(mirror)?.end(state, new StoreError('CLOSED', 'the mirror was closed'), out)
+    return state.mirrors
+      .get(mirror)
+      ?.end(state, error ?? new StoreError('CLOSED', 'the mirror was closed'), out)
   if (state.closed) return
   state.mirrors.set(mirror, new MirrorState(mirror, state.nowMs))
   state.dueMirrors.add(mirror)
@@ -729,7 +731,7 @@ const awaitedRequest = (request: PendingRequest): PendingRequest =>
 /** Says why a request has missed its deadline. It prefers an earlier attempt's error to a bare timeout. */
 function failureAtDeadline(state: ClientState, request: PendingRequest): Omit<Failure, 'type'> {
   const { lastFailure, phase, server } = awaitedRequest(request)
-  const refusal = findLockout(state) ?? state.loginRefusals.get(server ?? '')
+  const refusal = state.startFailure ?? findLockout(state) ?? state.loginRefusals.get(server ?? '')
   if (refusal !== undefined) return refusal
   const inTime = request.sessionToOpen === null ? ` in ${request.operation.timeoutMs} ms` : ''
   if (lastFailure !== null && phase !== 'in-flight')

@@ -108,6 +108,21 @@ test('a wrong password ends connect if all servers refuse it, or one with the pi
   await expect(connect({ ...pinned, servers: [closed.address, one.address] })).rejects.toMatchObject(error)
 })
 
+test('a client that has not waited fails its calls for a wrong password, or for two clusters', async () => {
+  const closed = await closedPort()
+  const late = { waitForServers: false, timeoutMs: NEVER_MS }
+  await using client = await connect({ ...late, ...login, password: 'wrong', servers: [closed.address] })
+  const put = client.put('k', 'v').catch((error: unknown) => error)
+  await openServer({ port: closed.port })
+  const message = expect.stringContaining('wrong user name or password')
+  expect(await put).toMatchObject({ code: 'UNAUTHENTICATED', outcome: 'definite', message })
+
+  const open = (secret: ClusterSecret) => openServer({ secret, hasTls: false, hasLogin: false })
+  const servers = (await Promise.all([OUR_SECRET, FOREIGN_SECRET].map(open))).map(({ address }) => address)
+  await using confused = await connect({ ...late, servers })
+  await expect(confused.put('k', 'v')).rejects.toMatchObject({ code: 'OTHER_CLUSTER' })
+})
+
 test('connect and the CLI report the refusal of a foreign server only at their timeout', async () => {
   const [foreign, closed] = await Promise.all([openServer({ secret: FOREIGN_SECRET }), closedPort()])
   const servers = [closed.address, foreign.address]
