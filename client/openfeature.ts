@@ -100,15 +100,19 @@ export class CatenaryProvider<Flag = unknown> implements Provider {
   }
 
   /**
-   * Opens the mirror. If that fails, as in an outage, it rejects. Unless the error is fatal, the provider
-   * then keeps trying, and emits `Ready` when it has succeeded.
+   * Opens the mirror. If that fails, as in an outage, it emits `Error` and rejects. Unless the error is
+   * fatal, the provider then keeps trying, and emits `Ready` when it has succeeded.
    */
   async initialize(): Promise<void> {
     this.#stop()
     this.#closing = new AbortController()
-    const state = await this.#open(this.#closing.signal, RETRY_PAUSE_MS_MIN)
-    // The SDK emits the first event itself, according to the outcome of this call. `stale` rejects too.
-    this.#reported = state.type === 'stale' ? 'error' : state.type
+    const { signal } = this.#closing
+    const state = await this.#open(signal, RETRY_PAUSE_MS_MIN)
+    // The SDK emits the first event itself, according to the outcome of this call. But its `MultiProvider`
+    // takes a member for ready until the member emits `Error`, and would not pass on our later `Ready`.
+    this.#reported = 'ready'
+    if (!signal.aborted)
+      this.#report(state.type === 'stale' ? { type: 'error', message: state.message } : state)
     if (state.type === 'fatal') throw new ProviderFatalError(state.message)
     if (state.type !== 'ready') throw new GeneralError(state.message)
   }

@@ -1,5 +1,5 @@
 /** Tests the provider through OpenFeature's own SDK, against a real server with two chains. */
-import { OpenFeature, ProviderEvents } from '@openfeature/server-sdk'
+import { MultiProvider, OpenFeature, ProviderEvents } from '@openfeature/server-sdk'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { type Client, connect } from '../../client/index.ts'
 import { CatenaryProvider, type CatenaryProviderOptions } from '../../client/openfeature.ts'
@@ -189,6 +189,17 @@ test('a provider that was started in an outage becomes ready after it', async ()
   await untilStatus('READY')
   expect(await flags.getNumberValue('f', FALLBACK)).toBe(1)
   expect(changed).toEqual([['f']]) // one event announces the flag that was loaded late
+})
+
+test('a MultiProvider that was started in an outage becomes ready after it', async () => {
+  const { provider, flags, untilStatus, view } = await prepare('multi/')
+  await view.put('f', constantFlag(1))
+  proxy.cut = true
+  await expect(OpenFeature.setProviderAndWait('multi/', new MultiProvider([{ provider }]))).rejects.toThrow()
+  expect(flags.providerStatus).toBe('ERROR')
+  proxy.cut = false
+  await untilStatus('READY')
+  expect(await flags.getNumberValue('f', FALLBACK)).toBe(1)
 })
 
 test('closing the client is fatal', async () => {
