@@ -1,5 +1,5 @@
 /** `catenary-client/openfeature`: a provider for OpenFeature's server SDK that reads flags from a mirror. */
-import { FlagdCore } from '@openfeature/flagd-core'
+import type { FlagdCore } from '@openfeature/flagd-core'
 import {
   ErrorCode,
   type EvaluationContext,
@@ -19,11 +19,14 @@ import {
 import { StoreError } from '../protocol/errors.ts'
 import { withJitter } from '../protocol/jitter.ts'
 import { badArgumentError, parseTimeoutOption } from './arguments.ts'
+import { createEvaluator, whyInvalidFlag, whyUnloadableFlag } from './flags.ts'
 import type { Mirror } from './mirror.ts'
 import { checkOptionFields } from './option-fields.ts'
 import type { OptionsSchema } from './options-schema.ts'
 import { messageOfThrownValue } from './value-formats.ts'
 import type { View } from './view.ts'
+
+export { type FlagDefinition, flagCodec } from './flags.ts'
 
 /** The options of a `CatenaryProvider`. */
 export interface CatenaryProviderOptions {
@@ -34,6 +37,8 @@ export interface CatenaryProviderOptions {
   readonly ageMsMax?: number
   /** The mirror's limit, as in `view.mirror`. Beyond it, each evaluation reads its flag at the chain. */
   readonly bytesMax?: number
+  /** Its `error` gets one line for each invalid flag, with the reason. Default: a warning of the process. */
+  readonly logger?: { error(message: string): void }
   /** How long an evaluation waits before it returns its default value. Default: the client's `timeoutMs`. */
   readonly timeoutMs?: number
 }
@@ -47,8 +52,11 @@ type ProviderState =
 const OPTION_FIELDS: OptionsSchema<CatenaryProviderOptions> = {
   ageMsMax: ['number'],
   bytesMax: ['number'],
+  logger: ['object'],
   timeoutMs: ['number'],
 }
+/** The SDK gives a provider its logger only in an evaluation, and a flag may arrive long before one. */
+const DEFAULT_LOGGER = { error: (message: string) => process.emitWarning(message, 'CatenaryWarning') }
 const RETRY_PAUSE_MS_MIN = 250
 const RETRY_PAUSE_MS_MAX = 10_000
 /** The longest delay that `setTimeout` accepts. */
@@ -65,6 +73,7 @@ const ERROR_CODES: Partial<Record<StoreError['code'], ErrorCode>> = {
 /**
  * A provider for OpenFeature's server SDK. Each key of the view holds one flag, as JSON in flagd's format.
  * An evaluation sees every change that was acknowledged before it began, unless `ageMsMax` is given.
+ * It checks each flag when it arrives, and logs an invalid one with the reason.
  * docs/using/FLAGS-AND-PERMISSIONS.md lists the events and error codes.
  *
  * It needs the packages `@openfeature/server-sdk` and `@openfeature/flagd-core`. The SDK calls its methods.
@@ -79,7 +88,10 @@ export class CatenaryProvider<Flag = unknown> implements Provider {
   readonly events: OpenFeatureEventEmitter = new OpenFeatureEventEmitter()
   readonly #view: View<Flag>
   readonly #mirrorOptions: { readonly bytesMax?: number }
-  readonly #readOptions: Omit<CatenaryProviderOptions, 'bytesMax'>
+  readonly #readOptions: Omit<CatenaryProviderOptions, 'bytesMax' | 'logger'>
+  readonly #logger: NonNullable<CatenaryProviderOptions['logger']>
+  /** The reason that was last logged for each invalid flag, so that evaluations do not repeat it. */
+  readonly #loggedReasons = new Map<string, string>()
   /** Each flag has its own evaluator, because flagd-core refuses a whole set of flags if one is invalid. */
   readonly #evaluators = new WeakMap<object, FlagdCore>()
   #mirror: Mirror<Flag> | null = null
@@ -93,7 +105,8 @@ export class CatenaryProvider<Flag = unknown> implements Provider {
     if (typeof view?.mirror !== 'function')
       throw badArgumentError("CatenaryProvider: give a view, such as client.view('flags/')")
     checkProviderOptions(options)
-    const { bytesMax, ...readOptions } = options
+    const { bytesMax, logger = DEFAULT_LOGGER, ...readOptions } = options
+    this.#logger = logger
     this.#view = view
     this.#mirrorOptions = bytesMax === undefined ? {} : { bytesMax }
     this.#readOptions = readOptions
@@ -172,12 +185,14 @@ export class CatenaryProvider<Flag = unknown> implements Provider {
   ): Promise<ResolutionDetails<Value>> {
     try {
       const flag = await this.#read(key)
-      if (flag === null) return failure(defaultValue, ErrorCode.FLAG_NOT_FOUND, `flag '${key}' not found`)
-      const details = this.#evaluatorOf(key, flag, logger).resolve(type, key, defaultValue, context, logger)
+      if (flag === null || flag === undefined)
+        return failure(defaultValue, ErrorCode.FLAG_NOT_FOUND, `flag '${key}' not found`)
+      const details = this.#evaluatorOf(key, flag).resolve(type, key, defaultValue, context, logger)
       if (this.#readOptions.ageMsMax === undefined || details.errorCode !== undefined) return details
       const isStale = this.#currentState()?.type === 'stale'
       return isStale ? { ...details, reason: StandardResolutionReasons.STALE } : details
     } catch (error) {
+      if (isUndecodable(error)) this.#logOnce(key, error.message)
       return failure(defaultValue, errorCodeOf(error), messageOfThrownValue(error))
     }
   }
@@ -188,20 +203,40 @@ export class CatenaryProvider<Flag = unknown> implements Provider {
     return this.#view.get(key, { consistency: 'strong', ...(timeoutMs !== undefined && { timeoutMs }) })
   }
 
-  #evaluatorOf(key: string, flag: unknown, logger: Logger): FlagdCore {
-    if (typeof flag !== 'object' || flag === null || !('variants' in flag))
-      throw new ParseError(`flag '${key}' is invalid: it must be an object with a state and variants`)
+  #evaluatorOf(key: string, flag: NonNullable<unknown>): FlagdCore {
     const known = this.#evaluators.get(flag)
     if (known !== undefined) return known
-    const evaluator = new FlagdCore(undefined, logger)
-    try {
-      evaluator.setConfigurations(JSON.stringify({ flags: { [key]: flag } }))
-    } catch (error) {
-      const cause = (error instanceof Error && error.cause) || error
-      throw new ParseError(`flag '${key}' is invalid: ${messageOfThrownValue(cause)}`)
-    }
+    // Without a copy, a flag arrives only when an evaluation reads it.
+    if (this.#mirror === null || !hasCopy(this.#mirror)) this.#logOnce(key, whyInvalidFlag(flag))
+    const reason = whyUnloadableFlag(flag)
+    if (reason !== null) throw new ParseError(`flag '${key}' is invalid: ${reason}`)
+    const evaluator = createEvaluator(key, flag)
     this.#evaluators.set(flag, evaluator)
     return evaluator
+  }
+
+  /** Checks flags of the mirror's copy, and logs those that are invalid. */
+  #check(mirror: Mirror<Flag>, keys: Iterable<string>): void {
+    if (!hasCopy(mirror)) return
+    for (const key of keys) {
+      let reason: string | null
+      try {
+        const flag = mirror.peek(key)
+        reason = flag === null ? null : whyInvalidFlag(flag)
+      } catch (error) {
+        reason = messageOfThrownValue(error)
+      }
+      this.#logOnce(key, reason)
+    }
+  }
+
+  /** Logs why a flag is invalid, unless that is known. A reason of null says that it is valid or absent. */
+  #logOnce(key: string, reason: string | null): void {
+    if (reason === null) this.#loggedReasons.delete(key)
+    else if (reason !== this.#loggedReasons.get(key)) {
+      this.#loggedReasons.set(key, reason)
+      this.#logger.error(`flag ${JSON.stringify(this.#view.prefix + key)} is invalid: ${reason}`)
+    }
   }
 
   /**
@@ -237,15 +272,19 @@ export class CatenaryProvider<Flag = unknown> implements Provider {
       if (deleted) keys.delete(key)
       else keys.add(key)
       this.#reportChanges([key])
+      this.#check(mirror, [key])
     })
     // Any flag may have been changed or deleted while the mirror had no copy.
     mirror.on('reset', () => {
       const before = keys
       keys = new Set(knownKeys(mirror))
-      this.#reportChanges(new Set([...before, ...keys]))
+      const changed = new Set([...before, ...keys])
+      this.#reportChanges(changed)
+      this.#check(mirror, changed)
     })
     mirror.on('status', () => this.#report(this.#currentState()))
     mirror.on('close', () => this.#report(this.#currentState()))
+    this.#check(mirror, keys)
   }
 
   #currentState(): ProviderState | null {
@@ -285,7 +324,9 @@ export class CatenaryProvider<Flag = unknown> implements Provider {
 
 function checkProviderOptions(options: CatenaryProviderOptions): void {
   checkOptionFields('CatenaryProvider', options, OPTION_FIELDS)
-  const { ageMsMax, bytesMax, timeoutMs } = options
+  const { ageMsMax, bytesMax, logger, timeoutMs } = options
+  if (logger !== undefined && typeof logger.error !== 'function')
+    throw badArgumentError('CatenaryProvider: the logger must have a method `error`, as `console` has')
   if (ageMsMax !== undefined && !(ageMsMax >= 0))
     throw badArgumentError(`CatenaryProvider: ageMsMax ${ageMsMax}: use 0 or more`)
   if (bytesMax !== undefined && !(bytesMax > 0))
@@ -319,10 +360,13 @@ function stateWithoutCopy(error: unknown): ProviderState {
   return { type: isFatal ? 'fatal' : 'error', message: messageOfThrownValue(error) }
 }
 
-function knownKeys<Flag>(mirror: Mirror<Flag>): readonly string[] {
-  const { state } = mirror.status
-  return state === 'current' || state === 'cut-off' ? mirror.keys() : []
-}
+const hasCopy = <Flag>({ status }: Mirror<Flag>): boolean =>
+  status.state === 'current' || status.state === 'cut-off'
+
+const knownKeys = <Flag>(mirror: Mirror<Flag>): readonly string[] => (hasCopy(mirror) ? mirror.keys() : [])
+
+const isUndecodable = (error: unknown): error is StoreError =>
+  error instanceof StoreError && ERROR_CODES[error.code] === ErrorCode.PARSE_ERROR
 
 function errorCodeOf(error: unknown): ErrorCode {
   if (error instanceof ParseError) return ErrorCode.PARSE_ERROR

@@ -2,7 +2,7 @@
 import { MultiProvider, OpenFeature, ProviderEvents } from '@openfeature/server-sdk'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { type Client, connect } from '../../client/index.ts'
-import { CatenaryProvider, type CatenaryProviderOptions } from '../../client/openfeature.ts'
+import { CatenaryProvider, type CatenaryProviderOptions, flagCodec } from '../../client/openfeature.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 import { startTcpProxy, type TcpProxy } from '../support/tcp-proxy.ts'
 
@@ -42,14 +42,16 @@ async function prepare(prefix: string, options?: CatenaryProviderOptions) {
     proxy.cut = false
     return client.close()
   })
-  const provider = new CatenaryProvider(client.view(prefix), options)
+  const logged: string[] = []
+  const logger = { error: (line: string) => logged.push(line) }
+  const provider = new CatenaryProvider(client.view(prefix), { logger, ...options })
   const flags = OpenFeature.getClient(prefix)
   /** The names of the changed flags, as one list for each event. */
   const changed: unknown[] = []
   flags.addHandler(ProviderEvents.ConfigurationChanged, (event) => changed.push(event?.flagsChanged))
   const start = () => OpenFeature.setProviderAndWait(prefix, provider)
   const untilStatus = (status: string) => expect.poll(() => flags.providerStatus).toBe(status)
-  return { client, provider, flags, changed, start, untilStatus, view: writer.view(prefix) }
+  return { client, provider, flags, changed, logged, start, untilStatus, view: writer.view(prefix) }
 }
 
 test('the very next evaluation sees a change, and an event names the flag', async () => {
@@ -109,7 +111,7 @@ test('a caller that modifies an object variant does not change the flag', async 
 })
 
 test('a malformed flag gives an error, and the other flags still work', async () => {
-  const { flags, start, view } = await prepare('bad/')
+  const { flags, logged, start, view } = await prepare('bad/')
   await writer.put('bad/text', 'not JSON')
   await writer.hash('bad/hash').set({ f: '1' })
   await view.put('number', 7)
@@ -117,13 +119,76 @@ test('a malformed flag gives an error, and the other flags still work', async ()
   await view.put('rule', { ...constantFlag(1), targeting: { unknown: [] } })
   await view.put('good', constantFlag(1))
   await start()
-  for (const key of ['text', 'hash', 'number', 'state', 'rule'])
+  const badKeys = ['hash', 'number', 'rule', 'state', 'text']
+  const lines = badKeys.map((key) => expect.stringContaining(`flag "bad/${key}" is invalid: `))
+  expect(logged).toEqual(lines) // before any evaluation
+  for (const key of badKeys)
     expect(await flags.getNumberDetails(key, FALLBACK)).toMatchObject({
       value: FALLBACK,
       errorCode: 'PARSE_ERROR',
       errorMessage: expect.stringContaining(key),
     })
   expect(await flags.getNumberValue('good', FALLBACK)).toBe(1)
+  expect(logged).toEqual(lines)
+})
+
+const MISSPELT = { state: 'ENABLED', variants: { on: 1, off: 0 }, defaultVariant: 'On' } as const
+const MISSPELT_REASON = 'its defaultVariant is "On", but its variants are ["on","off"]'
+
+test('an invalid flag is logged when it arrives, and again if it returns after a valid one', async () => {
+  const { changed, logged, start, view } = await prepare('typo/')
+  await start()
+  for (const [index, flag] of [MISSPELT, constantFlag(1), MISSPELT].entries()) {
+    await view.put('f', flag)
+    await expect.poll(() => changed.length).toBe(index + 1)
+  }
+  expect(logged).toEqual(Array(2).fill(`flag "typo/f" is invalid: ${MISSPELT_REASON}`))
+})
+
+test('without a logger, an invalid flag is a warning of the process', async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+  const provider = new CatenaryProvider(writer.view('warned/'))
+  onTestFinished(() => provider.onClose().then(() => warn.mockRestore()))
+  await writer.view('warned/').put('f', MISSPELT)
+  await provider.initialize()
+  expect(warn).toHaveBeenCalledWith(`flag "warned/f" is invalid: ${MISSPELT_REASON}`, 'CatenaryWarning')
+})
+
+test('a flag with a misspelt result is logged, and its other results still work as in flagd', async () => {
+  const { flags, logged, start, view } = await prepare('branch/')
+  await view.put('f', { ...constantFlag(1), targeting: { if: [{ var: 'isPro' }, 'A'] } })
+  await start()
+  expect(logged).toEqual([expect.stringContaining('its targeting can return "A"')])
+  expect(await flags.getNumberValue('f', FALLBACK)).toBe(1)
+  expect(await flags.getNumberDetails('f', FALLBACK, { isPro: true })).toMatchObject({ errorCode: 'GENERAL' })
+})
+
+test('without a copy, an invalid flag is logged at its first evaluation, or when the copy is back', async () => {
+  const { flags, logged, start, view } = await prepare('unseen/', { bytesMax: 10_000 })
+  await view.put('filler', constantFlag('x'.repeat(20_000)))
+  await Promise.all([
+    view.put('read', MISSPELT),
+    view.put('unread', MISSPELT),
+    writer.put('unseen/text', '{'),
+  ])
+  await start()
+  for (const key of ['read', 'text', 'read', 'text']) await flags.getNumberValue(key, FALLBACK)
+  const loggedKeys = () => logged.map((line) => /"unseen\/(\w+)"/.exec(line)?.[1])
+  expect(loggedKeys()).toEqual(['read', 'text'])
+  await view.delete('filler')
+  await expect.poll(loggedKeys).toEqual(['read', 'text', 'unread'])
+})
+
+test('a view with the codec refuses an invalid flag, and can mend one', async () => {
+  const view = writer.view('codec/', { codec: flagCodec })
+  await expect(view.put('f', MISSPELT)).rejects.toMatchObject({
+    code: 'BAD_ARGUMENT',
+    message: expect.stringContaining(MISSPELT_REASON),
+  })
+  expect(await view.get('f')).toBeNull()
+  await writer.view('codec/').put('f', MISSPELT)
+  await view.update('f', (flag) => flag && { ...flag, defaultVariant: 'on' })
+  expect(await view.get('f')).toEqual({ ...MISSPELT, defaultVariant: 'on' })
 })
 
 test('beyond bytesMax, flags are read from the servers, and their changes are announced later', async () => {
@@ -226,6 +291,7 @@ test('closing the provider leaves no mirror, also while one is being opened', as
 
 test('bad arguments are refused at once', () => {
   expect(() => new CatenaryProvider(writer as never)).toThrow('give a view')
-  for (const name of ['ageMsMax', 'bytesMax', 'timeoutMs', 'unknown'])
+  expect(() => new CatenaryProvider(writer.view(''), { logger: {} as never })).toThrow('method `error`')
+  for (const name of ['ageMsMax', 'bytesMax', 'logger', 'timeoutMs', 'unknown'])
     expect(() => new CatenaryProvider(writer.view(''), { [name]: -1 })).toThrow(name)
 })
