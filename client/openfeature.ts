@@ -26,6 +26,7 @@ import type { OptionsSchema } from './options-schema.ts'
 import { messageOfThrownValue } from './value-formats.ts'
 import type { View } from './view.ts'
 
+export { type LoadFlagsOptions, type LoadFlagsResult, loadFlags } from './flag-file.ts'
 export { type FlagDefinition, flagCodec } from './flags.ts'
 
 /** The options of a `CatenaryProvider`. */

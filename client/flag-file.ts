@@ -1,0 +1,152 @@
+/** Implements `loadFlags`, which stores a file of flagd as one key for each flag. */
+import { isDeepStrictEqual } from 'node:util'
+import { badArgumentError, parseKeyArgument, parseValueArgument } from './arguments.ts'
+import type { Client } from './client.ts'
+import { isJsonObject, whyInvalidFlag, whyUnloadableFlag } from './flags.ts'
+import { checkOptionFields } from './option-fields.ts'
+import type { OptionsSchema } from './options-schema.ts'
+import type { StoredValue } from './stored-value.ts'
+import { checkNotCollection, messageOfThrownValue } from './value-formats.ts'
+
+/** The options of `loadFlags`. */
+export interface LoadFlagsOptions {
+  /**
+   * Whether to refuse all that `flagCodec` refuses. If false, only what flagd itself cannot load is refused,
+   * and a flag with an unknown field or a broken rule is stored. Default: true.
+   */
+  readonly strict?: boolean
+}
+
+/** What `loadFlags` has changed. The names are without the prefix. */
+export interface LoadFlagsResult {
+  /** The flags that were new or different. */
+  readonly written: readonly string[]
+  /** The flags that the file no longer has. */
+  readonly deleted: readonly string[]
+}
+
+const OPTION_FIELDS: OptionsSchema<LoadFlagsOptions> = { strict: ['boolean'] }
+const FILE_FIELDS = ['flags', '$evaluators', 'metadata', '$schema']
+/** A write waits for the mirrors of its key, so writes overlap. They are bounded, so that none times out. */
+const CONCURRENT_WRITES_MAX = 64
+
+/**
+ * Makes the flags under a prefix equal to those of a flagd file. It puts the file's `$evaluators` and metadata
+ * into each flag, and checks all flags before it writes any. It then writes those that have changed, and
+ * deletes the flags that the file does not have. It deletes no other value: a flag is a JSON object with
+ * `variants` and the `state` `ENABLED` or `DISABLED`.
+ *
+ * It is **not atomic**. Readers may see old and new flags together, and an error may leave a part undone. It
+ * is safe to call it again. Do not load two files under one prefix.
+ *
+ * @param prefix - must not be empty. End it with a separator: `flags` also covers `flags-staging/`.
+ * @param file - the file's JSON text, or the object that you have parsed, for example from YAML.
+ * @throws {StoreError} `BAD_ARGUMENT`: the file is invalid; the message names each invalid flag. `TOO_LARGE`:
+ * a name or a flag is too long. `WRONG_TYPE`: a flag's key holds a collection. In these cases nothing was
+ * written. Other errors are those of `scan`, `put` and `update`.
+ *
+ * @example
+ * const { written, deleted } = await loadFlags(client, 'flags/', await readFile('flags.json', 'utf8'))
+ */
+export async function loadFlags(
+  client: Client,
+  prefix: string,
+  file: string | object,
+  options: LoadFlagsOptions = {},
+): Promise<LoadFlagsResult> {
+  if (typeof client?.view !== 'function')
+    throw badArgumentError('loadFlags: give a client, and then a prefix')
+  if (typeof prefix !== 'string' || prefix === '')
+    throw badArgumentError("loadFlags: give a prefix that is not empty, such as 'flags/'")
+  checkOptionFields('loadFlags', options, OPTION_FIELDS)
+  const toWrite = parseFlagFile(file, options.strict ?? true)
+  for (const [name, text] of toWrite) {
+    parseKeyArgument(prefix + name)
+    parseValueArgument(text)
+  }
+
+  const gone: string[] = []
+  for await (const stored of client.scan({ prefix, consistency: 'strong' })) {
+    const name = stored.key.slice(prefix.length)
+    const [text, flag] = [toWrite.get(name), toFlag(stored)]
+    if (text !== undefined) {
+      checkNotCollection(stored.key, stored.type)
+      if (stored.expiresAt === null && isDeepStrictEqual(flag, JSON.parse(text))) toWrite.delete(name)
+    } else if (flag !== null) gone.push(name)
+  }
+
+  // Writes come first, so that a renamed flag always exists under one of its names.
+  await mapInBatches([...toWrite], ([name, text]) => client.put(prefix + name, text))
+  // An update looks at the value again, because the key may hold something else by now.
+  const remaining = await mapInBatches(gone, (name) =>
+    client.update(prefix + name, (stored) => (stored !== null && toFlag(stored) !== null ? null : undefined)),
+  )
+  return { written: [...toWrite.keys()], deleted: gone.filter((_, index) => remaining[index] === null) }
+}
+
+/** Returns the JSON text to store for each flag of a file, by the flag's name. */
+function parseFlagFile(file: string | object, isStrict: boolean): Map<string, string> {
+  let parsed: unknown
+  try {
+    parsed = JSON.parse(typeof file === 'string' ? file : JSON.stringify(file))
+  } catch (error) {
+    throw badArgumentError(`loadFlags: the file is not JSON: ${messageOfThrownValue(error)}`)
+  }
+  if (!isJsonObject(parsed) || !isJsonObject(parsed.flags))
+    throw badArgumentError('loadFlags: give the text or the object of a file, with an object in "flags"')
+  const [evaluators, metadata] = [parsed.$evaluators ?? {}, parsed.metadata ?? {}]
+  if (!isJsonObject(evaluators) || !isJsonObject(metadata))
+    throw badArgumentError('loadFlags: the "$evaluators" and "metadata" of the file must be objects')
+
+  const unknownFields = isStrict ? Object.keys(parsed).filter((field) => !FILE_FIELDS.includes(field)) : []
+  const problems = unknownFields.map((field) => `the file has the unknown field ${JSON.stringify(field)}`)
+  const texts = new Map<string, string>()
+  for (const [name, flag] of Object.entries(parsed.flags)) {
+    if (isJsonObject(flag)) {
+      const own = flag.metadata ?? {}
+      if (isJsonObject(own) && Object.keys(metadata).length > 0) flag.metadata = { ...metadata, ...own }
+      if ('targeting' in flag) flag.targeting = inlineEvaluators(flag.targeting, evaluators, [])
+    }
+    const reason = name === '' ? 'its name is empty' : (isStrict ? whyInvalidFlag : whyUnloadableFlag)(flag)
+    if (reason !== null) problems.push(`flag ${JSON.stringify(name)} is invalid: ${reason}`)
+    texts.set(name, JSON.stringify(flag))
+  }
+  if (problems.length > 0) throw badArgumentError(`loadFlags: nothing was written:\n${problems.join('\n')}`)
+  return texts
+}
+
+/**
+ * Replaces each `{ "$ref": name }` in a rule by that evaluator. A reference stays if its evaluator is unknown,
+ * or is one of those that enclose it. The flag's check then reports it.
+ */
+function inlineEvaluators(rule: unknown, evaluators: Record<string, unknown>, enclosing: string[]): unknown {
+  const inline = (part: unknown) => inlineEvaluators(part, evaluators, enclosing)
+  if (Array.isArray(rule)) return rule.map(inline)
+  if (!isJsonObject(rule)) return rule
+  const name = Object.keys(rule).length === 1 ? rule.$ref : undefined
+  if (typeof name === 'string' && Object.hasOwn(evaluators, name) && !enclosing.includes(name))
+    return inlineEvaluators(evaluators[name], evaluators, [...enclosing, name])
+  return Object.fromEntries(Object.entries(rule).map(([operator, operands]) => [operator, inline(operands)]))
+}
+
+/** Returns the flag that a key holds, even an invalid one, or null if it holds something else. */
+function toFlag(stored: StoredValue): object | null {
+  try {
+    const value = stored.json()
+    if (!isJsonObject(value) || !isJsonObject(value.variants)) return null
+    return value.state === 'ENABLED' || value.state === 'DISABLED' ? value : null
+  } catch {
+    return null // it is a collection, or not JSON
+  }
+}
+
+/** Runs the writes in batches. If one fails, it waits for its batch, so that none is under way afterwards. */
+async function mapInBatches<Item, Result>(items: readonly Item[], write: (item: Item) => Promise<Result>) {
+  const results: Result[] = []
+  for (let start = 0; start < items.length; start += CONCURRENT_WRITES_MAX) {
+    const batch = items.slice(start, start + CONCURRENT_WRITES_MAX).map(write)
+    await Promise.allSettled(batch)
+    results.push(...(await Promise.all(batch)))
+  }
+  return results
+}
