@@ -58,6 +58,8 @@ const OPTION_FIELDS: OptionsSchema<CatenaryProviderOptions> = {
 }
 /** The SDK gives a provider its logger only in an evaluation, and a flag may arrive long before one. */
 const DEFAULT_LOGGER = { error: (message: string) => process.emitWarning(message, 'CatenaryWarning') }
+/** A check compiles the flag's rule. Thousands of them at once would stall the application for seconds. */
+const CHECKS_PER_ITERATION_MAX = 20
 const RETRY_PAUSE_MS_MIN = 250
 const RETRY_PAUSE_MS_MAX = 10_000
 /** The longest delay that `setTimeout` accepts. */
@@ -95,6 +97,8 @@ export class CatenaryProvider<Flag = unknown> implements Provider {
   readonly #loggedReasons = new Map<string, string>()
   /** Each flag has its own evaluator, because flagd-core refuses a whole set of flags if one is invalid. */
   readonly #evaluators = new WeakMap<object, FlagdCore>()
+  readonly #uncheckedKeys = new Set<string>()
+  #nextCheck: NodeJS.Immediate | undefined
   #mirror: Mirror<Flag> | null = null
   #closing = new AbortController()
   /** The state that the SDK knows. */
@@ -216,10 +220,21 @@ export class CatenaryProvider<Flag = unknown> implements Provider {
     return evaluator
   }
 
-  /** Checks flags of the mirror's copy, and logs those that are invalid. */
-  #check(mirror: Mirror<Flag>, keys: Iterable<string>): void {
-    if (!hasCopy(mirror)) return
-    for (const key of keys) {
+  /** Queues flags of the mirror's copy for a check. */
+  #checkSoon(keys: Iterable<string>): void {
+    for (const key of keys) this.#uncheckedKeys.add(key)
+    this.#nextCheck ??= setImmediate(() => this.#checkSome())
+  }
+
+  /** Checks some of the queued flags, and logs those that are invalid. */
+  #checkSome(): void {
+    this.#nextCheck = undefined
+    const mirror = this.#mirror
+    if (mirror === null || !hasCopy(mirror)) return // the next copy queues all its flags
+    let count = 0
+    for (const key of this.#uncheckedKeys) {
+      if (count++ === CHECKS_PER_ITERATION_MAX) return this.#checkSoon([])
+      this.#uncheckedKeys.delete(key)
       let reason: string | null
       try {
         const flag = mirror.peek(key)
@@ -273,7 +288,7 @@ export class CatenaryProvider<Flag = unknown> implements Provider {
       if (deleted) keys.delete(key)
       else keys.add(key)
       this.#reportChanges([key])
-      this.#check(mirror, [key])
+      this.#checkSoon([key])
     })
     // Any flag may have been changed or deleted while the mirror had no copy.
     mirror.on('reset', () => {
@@ -281,11 +296,11 @@ export class CatenaryProvider<Flag = unknown> implements Provider {
       keys = new Set(knownKeys(mirror))
       const changed = new Set([...before, ...keys])
       this.#reportChanges(changed)
-      this.#check(mirror, changed)
+      this.#checkSoon(changed)
     })
     mirror.on('status', () => this.#report(this.#currentState()))
     mirror.on('close', () => this.#report(this.#currentState()))
-    this.#check(mirror, keys)
+    this.#checkSoon(keys)
   }
 
   #currentState(): ProviderState | null {

@@ -121,7 +121,7 @@ test('a malformed flag gives an error, and the other flags still work', async ()
   await start()
   const badKeys = ['hash', 'number', 'rule', 'state', 'text']
   const lines = badKeys.map((key) => expect.stringContaining(`flag "bad/${key}" is invalid: `))
-  expect(logged).toEqual(lines) // before any evaluation
+  await expect.poll(() => logged).toEqual(lines) // before any evaluation
   for (const key of badKeys)
     expect(await flags.getNumberDetails(key, FALLBACK)).toMatchObject({
       value: FALLBACK,
@@ -136,13 +136,25 @@ const MISSPELT = { state: 'ENABLED', variants: { on: 1, off: 0 }, defaultVariant
 const MISSPELT_REASON = 'its defaultVariant is "On", but its variants are ["on","off"]'
 
 test('an invalid flag is logged when it arrives, and again if it returns after a valid one', async () => {
-  const { changed, logged, start, view } = await prepare('typo/')
+  const { logged, start, view } = await prepare('{typo}/')
   await start()
-  for (const [index, flag] of [MISSPELT, constantFlag(1), MISSPELT].entries()) {
-    await view.put('f', flag)
-    await expect.poll(() => changed.length).toBe(index + 1)
-  }
-  expect(logged).toEqual(Array(2).fill(`flag "typo/f" is invalid: ${MISSPELT_REASON}`))
+  await view.put('f', MISSPELT)
+  await expect.poll(() => logged.length).toBe(1)
+  await view.put('f', constantFlag(1))
+  await view.put('g', MISSPELT)
+  await expect.poll(() => logged.length).toBe(2)
+  await view.put('f', MISSPELT)
+  await expect.poll(() => logged.length).toBe(3)
+  expect(logged).toEqual(['f', 'g', 'f'].map((key) => `flag "{typo}/${key}" is invalid: ${MISSPELT_REASON}`))
+})
+
+test('many flags are all checked, but not in one iteration of the event loop', async () => {
+  const { logged, start, view } = await prepare('many/')
+  await Promise.all(Array.from({ length: 200 }, (_, n) => view.put(`f${n}`, MISSPELT)))
+  await start()
+  await new Promise(setImmediate)
+  expect(logged.length).toBeLessThan(200)
+  await expect.poll(() => logged.length).toBe(200)
 })
 
 test('without a logger, an invalid flag is a warning of the process', async () => {
@@ -151,14 +163,16 @@ test('without a logger, an invalid flag is a warning of the process', async () =
   onTestFinished(() => provider.onClose().then(() => warn.mockRestore()))
   await writer.view('warned/').put('f', MISSPELT)
   await provider.initialize()
-  expect(warn).toHaveBeenCalledWith(`flag "warned/f" is invalid: ${MISSPELT_REASON}`, 'CatenaryWarning')
+  await expect
+    .poll(() => warn)
+    .toHaveBeenCalledWith(`flag "warned/f" is invalid: ${MISSPELT_REASON}`, 'CatenaryWarning')
 })
 
 test('a flag with a misspelt result is logged, and its other results still work as in flagd', async () => {
   const { flags, logged, start, view } = await prepare('branch/')
   await view.put('f', { ...constantFlag(1), targeting: { if: [{ var: 'isPro' }, 'A'] } })
   await start()
-  expect(logged).toEqual([expect.stringContaining('its targeting can return "A"')])
+  await expect.poll(() => logged).toEqual([expect.stringContaining('its targeting can return "A"')])
   expect(await flags.getNumberValue('f', FALLBACK)).toBe(1)
   expect(await flags.getNumberDetails('f', FALLBACK, { isPro: true })).toMatchObject({ errorCode: 'GENERAL' })
 })
