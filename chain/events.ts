@@ -147,6 +147,8 @@ export interface ClientWrite {
    */
   readonly identity: ExactlyOnceWriteId | null
   readonly command: WriteCommand
+  /** The name of the user for the history of the keys. For a forwarded write, it is not that of `owner`. */
+  readonly author?: string | undefined
   /** The id that the server has drawn for an `open-session`, if its client accepts a random one. */
   readonly randomSessionId?: SessionId
 }

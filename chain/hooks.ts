@@ -25,7 +25,7 @@ import type {
 type Ack = Extract<ChainMessage, { type: 'ack' }>
 
 /** An entry that has no position in the log yet. */
-export type ProposedEntry = Omit<Entry, 'epoch' | 'seq'>
+export type ProposedEntry = Omit<Entry, 'epoch' | 'seq' | 'history'> & Pick<ClientWrite, 'author'>
 
 export type ValuesReadResult = Extract<ReadResult, { type: 'values' }>
 

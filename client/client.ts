@@ -586,6 +586,8 @@ export class Client extends EventEmitter<ClientEvents> {
   static bulkCallsOf(client: Client) {
     return {
       chainOf: (key: Key): string | null => client.#engine.chainOf(key),
+      configs: () => client.#engine.configs,
+      readChangesAt: client.#submitter.readChangesAt.bind(client.#submitter),
       writeAll: (writes: readonly Mutation[], options: CallOptions): Promise<TransactionOutcome> =>
         client.#submitter.write(
           { name: 'transaction', key: undefined, fields: COMMON_CALL_OPTION_FIELDS, lanes: [] },

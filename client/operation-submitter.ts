@@ -58,6 +58,9 @@ export const asStepOfWrite = <Options extends CallOptions>(options: Options): Op
   [FINISHES_WRITE]: true,
 })
 
+/** The option with which a server names the user for whom it forwards a write. @internal */
+export const WRITE_AUTHOR = Symbol('author')
+
 type FailureCallback = (error: Error) => void
 
 /** The keys of one chain, and the position of each in the caller's list. */
@@ -176,6 +179,18 @@ export class OperationSubmitter {
     )
   }
 
+  /** Asks one replica for a page of changes. Another one is asked only if that fails. */
+  readChangesAt(server: ServerId, chain: ChainId, command: ChangefeedCommand): Promise<ChangefeedPage> {
+    return new Promise((resolve, failed) => {
+      const operation = { server, ...this.#readOperation({ type: 'chain', chain }, command, NO_OPTIONS) }
+      this.#abortable.submit(
+        operation,
+        { done: (page) => resolve(page as ChangefeedPage), failed },
+        undefined,
+      )
+    })
+  }
+
   /** Submits a read for a mirror: a `get` of one key, or a `scan` that waits until the copy is current. */
   readMirror(mirror: MirrorHandle, command: ReadCommand, options: CallOptions): Promise<OperationResult> {
     const destination = { type: 'slot', slot: slotOfKey(keysOfCommand(command)[0] ?? mirror.prefix) } as const
@@ -243,7 +258,7 @@ export class OperationSubmitter {
 
   #submitWrite(
     command: WriteCommand,
-    options: CallOptions,
+    options: CallOptions & { readonly [WRITE_AUTHOR]?: string },
     pending: OperationResultCallbacks,
     lanes?: readonly number[],
   ): void {
@@ -254,6 +269,7 @@ export class OperationSubmitter {
         destination: { type: 'slot', slot: slotOfCommand(command) },
         command,
         lanes,
+        author: options[WRITE_AUTHOR],
         policy: this.#defaults.policy,
         timeoutMs: this.timeoutOf(options),
         bytes: commandBytes(command),

@@ -133,7 +133,12 @@ export function whyAccessDenied(principal: Principal, message: ClientToServerMes
   }
 }
 
-function whyChangesDenied(principal: Principal, { prefix, mirror }: ChangefeedCommand): string | null {
+function whyChangesDenied(
+  principal: Principal,
+  { prefix, mirror, withHistory }: ChangefeedCommand,
+): string | null {
+  if (withHistory && !isAdmin(principal))
+    return `user ${principal.name} may not read the history; only an admin may`
   if (mirror === undefined || mayCachePrefix(principal, prefix))
     return whyRoleMissing(principal, 'read', [prefix])
   const grant = `read+cache:${prefix.slice(0, QUOTED_KEY_BYTES_MAX)}`

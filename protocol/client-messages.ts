@@ -37,6 +37,8 @@ export type ClientToServerMessage =
       /** If this is null, the head cannot recognize a repetition of the write, and applies it again. */
       readonly identity: ExactlyOnceWriteId | null
       readonly command: WriteCommand
+      /** The user for whom a server forwards this write. It is ignored unless the sender is a process of the cluster. */
+      readonly author?: string
     }
   | {
       readonly type: 'read'

@@ -69,6 +69,8 @@ export interface ClusterOptions {
    * `DEFAULT_LATE_AFTER_MS`.
    */
   readonly lateAfterMs?: number
+  /** The prefixes whose changes are logged with their time, user and old value. Default: none. */
+  readonly history?: readonly string[]
   /** Whether the Redis port of a node with TLS also takes plain connections. Default: true. */
   readonly plainRedis?: boolean
   /** Whether Redis clients may ask the sentinels without a login. Default: false. */
@@ -148,6 +150,7 @@ export const clusterOptionsSchema: Schema<ClusterOptions> = lenientObjectSchema(
   demoteSlow: optionalIfValid(v.literal(false)),
   autoCompact: optionalIfValid(v.literal(false)),
   lateAfterMs: optionalIfValid(positiveCountSchema),
+  history: optionalIfValid(v.pipe(v.array(v.string()), v.nonEmpty())),
   plainRedis: optionalIfValid(v.literal(false)),
   openSentinel: optionalIfValid(v.literal(true)),
   splitMset: optionalIfValid(v.literal(true)),

@@ -215,6 +215,11 @@ export interface ChangefeedCommand {
    */
   readonly withEvents?: true
   /**
+   * If true, each entry's record comes before its changes, under `HISTORY_CHANGE_KEY`. A change of a collection
+   * appears as a write of its root. Only an admin may ask for this.
+   */
+  readonly withHistory?: true
+  /**
    * The number of the last move of keys to or from this chain, as far as the client knows. It is used only if
    * `after` is null, or for a mirror.
    */

@@ -77,6 +77,8 @@ export interface Entry {
   readonly copied?: readonly Seq[] | undefined
   /** The keyspace events that the writes alone do not show, encoded by `encodeKeyEvents`. */
   readonly events?: Uint8Array | undefined
+  /** The time, the user and the replaced values, encoded by `encodeHistoryRecord`. From protocol version 12 on. */
+  readonly history?: Uint8Array | undefined
 }
 
 export type EntryHeader = Omit<Entry, 'writes'>
@@ -109,8 +111,9 @@ const READ_OVERHEAD_BYTES = 40
 export const entryBytes = (entry: Entry): number => bytesBesideWrites(entry) + bytesOfWrites(entry.writes)
 
 /** Returns the approximate size of an entry without its writes. */
-export function bytesBesideWrites({ copied, events, origin }: EntryHeader): number {
-  const bytes = ENTRY_OVERHEAD_BYTES + VERSION_BYTES * (copied?.length ?? 0) + (events?.length ?? 0)
+export function bytesBesideWrites({ copied, events, history, origin }: EntryHeader): number {
+  const encodedBytes = (events?.length ?? 0) + (history?.length ?? 0)
+  const bytes = ENTRY_OVERHEAD_BYTES + VERSION_BYTES * (copied?.length ?? 0) + encodedBytes
   return origin === null ? bytes : bytes + bytesOfWriteResult(origin.result)
 }
 

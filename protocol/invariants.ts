@@ -19,6 +19,8 @@ export const INVARIANTS = {
   DelegationWithinLease:
     'no delegation outlasts the lease that its server has stated, even as their lengths change',
   RecallBeforeAppend: 'the head appends no write of a client while it has a delegation of one of its keys',
+  RecordsAreTrue:
+    'the old value in an entry’s record is the one that the previous committed write of its key has left',
   NewHistoryAfterOutage: 'a chain that comes back after it was down begins a history with a new id',
   ExpiryByHead:
     'a strong read shows a key that is past its time only if the head has found it alive, and hides none by a clock',

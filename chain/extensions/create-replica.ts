@@ -65,6 +65,7 @@ import {
   readsPerSecondFromHereToTail,
   startBatchIfDue,
 } from './group-commit/group-commit.ts'
+import { followHistorySetting, historyOfEntry, newKeyHistoryState } from './key-history/key-history.ts'
 import {
   beginLeavingOrYieldingIfOrdered,
   isOvertakenHead,
@@ -149,6 +150,7 @@ export function createReplica(options: ReplicaOptions): Replica {
     longReads: new Map(),
     deletions: new RecentDeletions(),
     changefeed: newChangefeedState(),
+    keyHistory: newKeyHistoryState(),
     earlyAnswers: newEarlyAnswersState(),
     readsAwaitingCatchUp: [],
     background: newBackgroundThrottles(),
@@ -179,6 +181,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
     const opened = openedSession({ seq, sessions })
     if (opened !== null) replica.clientSessions.lastRequestAt.set(opened, replica.nowMs)
     const writes = withCollectionTombstones(replica, proposedEntry)
+    const history = historyOfEntry(replica, proposedEntry, writes)
     return {
       epoch,
       seq,
@@ -188,6 +191,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
       ...(shift > 0 && { shift }),
       ...(copied !== undefined && { copied }),
       ...(events !== undefined && { events }),
+      ...(history !== undefined && { history }),
     }
   },
 
@@ -380,6 +384,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
   onFlush(replica, out) {
     repairRows(replica, out)
     runUnlessDamaged(replica, out, raiseVersionsToFloor)
+    followHistorySetting(replica, out)
     sendEarlyAnswers(replica, out)
     releaseWritesThatFit(replica, out)
     answerWeakReadsAfterCatchUp(replica, out)

@@ -192,6 +192,7 @@ function dispatchRead(
   const server =
     route &&
     (headForMirror(state, operation, route, failedServer) ??
+      namedServer(operation, route, failedServer) ??
       (isOutage ? state.routing.chooseAnyReader(route, operation.policy) : hotKeyTail) ??
       state.routing.chooseReader(
         route,
@@ -205,6 +206,13 @@ function dispatchRead(
   if (head === null) sendRequestAttempt(state, request, server, out)
   else sendRequestAttempt(state, request, head, out, ASK_FOR_DELEGATION)
 }
+
+const namedServer = (
+  { server }: ReadOperation,
+  route: ChainRoute,
+  failedServer: string | null,
+): ServerId | null =>
+  server !== undefined && failedServer === null && route.allReaders.includes(server) ? server : null
 
 /** Returns the head if this is a mirror's read, and the head has a crowd of mirrors to serve. */
 const crowdedHead = (
@@ -487,7 +495,11 @@ function buildAttemptMessage(
   if (chain === null || session === null) throw new Error('a request was sent before it had a chain')
   if (operation.type === 'write') {
     const command: WriteCommand = request.isSettling ? { type: 'settle' } : operation.command
-    return { type: 'write', call, chain, identity: buildWriteRequestIdentity(request), command }
+    const identity = buildWriteRequestIdentity(request)
+    const { author } = operation
+    return author === undefined
+      ? { type: 'write', call, chain, identity, command }
+      : { type: 'write', call, chain, identity, command, author }
   }
   const { command, consistency } = operation
   if (command.type === 'changes') return { type: 'changes', call, chain, command }

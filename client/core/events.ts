@@ -61,6 +61,8 @@ export interface ReadOperation extends OperationBase {
   readonly command: ReadCommand | ChangefeedCommand
   readonly consistency: Consistency
   readonly policy: ReadPolicy
+  /** The replica that gets the first attempt, if it serves. Default: the one that `policy` chooses. */
+  readonly server?: ServerId | undefined
   /**
    * The mirror that answers this strong `get` of one key if it can. A `scan` with a mirror asks for all
    * the mirror's keys, and gets the result `mirrored`.
@@ -78,6 +80,8 @@ export interface WriteOperation extends OperationBase {
    * caller may define other lanes, with numbers from `SLOT_COUNT` up.
    */
   readonly lanes?: readonly number[] | undefined
+  /** The user for whom a server forwards this write. */
+  readonly author?: string | undefined
   /** Which member gets the write, if every member accepts writes. Default: `spread`. */
   readonly policy?: ReadPolicy
 }

@@ -62,6 +62,9 @@ const SEEN_POSITIONS: AddedMessageField<readonly LogPosition[]> = {
   read: (reader) => reader.list(readLogPosition),
 }
 
+/** Encodes `ChangefeedCommand.withHistory`. It is required, and has no value. */
+const WITH_HISTORY: AddedMessageField<true> = { tag: 2, isRequired: true, write() {}, read: () => true }
+
 /** Encodes the `stamp` of a scan's page (`history.ts`). A mirror or a watch needs it to ask for changes. */
 export const PAGE_STAMP: AddedMessageField<Epoch> = {
   tag: 0,
@@ -81,6 +84,7 @@ export function writeChangefeedCommand(to: FieldWriter, command: ChangefeedComma
   to.flag(command.withEvents === true)
   if (command.mirror !== undefined) writeAddedField(to, MIRROR_REQUEST, command.mirror)
   if (command.seen !== undefined) writeAddedField(to, SEEN_POSITIONS, command.seen)
+  if (command.withHistory) writeAddedField(to, WITH_HISTORY, true)
 }
 
 export function readChangefeedCommand(reader: FieldReader): ChangefeedCommand {
@@ -96,6 +100,7 @@ export function readChangefeedCommand(reader: FieldReader): ChangefeedCommand {
   if (mirror !== undefined) command.mirror = mirror
   const seen = readAddedField(reader, SEEN_POSITIONS)
   if (seen !== undefined) command.seen = seen
+  if (readAddedField(reader, WITH_HISTORY)) command.withHistory = true
   return command
 }
 

@@ -147,6 +147,14 @@ const DELEGATE: AddedMessageField<true> = { tag: 0, isRequired: false, write() {
 /** Encodes `acceptsRandomId`. It follows the command `open-session`, and has no value. */
 const ACCEPTS_RANDOM_ID: AddedMessageField<true> = { tag: 0, isRequired: false, write() {}, read: () => true }
 
+/** Encodes the `author` of a forwarded write. */
+const AUTHOR: AddedMessageField<string> = {
+  tag: 1,
+  isRequired: false,
+  write: (to, author) => to.name(author),
+  read: (reader) => reader.name(),
+}
+
 /** The session id that is sent for a write without a session. A real id is never 0. */
 const NO_SESSION = 0
 
@@ -330,6 +338,7 @@ function writeWriteRequest(to: FieldWriter, message: ClientToServerMessage & { t
     to.bytes(command.value)
   } else writeWriteCommand(to, command)
   if (command.type === 'open-session' && command.acceptsRandomId) writeAddedField(to, ACCEPTS_RANDOM_ID, true)
+  if (message.author !== undefined) writeAddedField(to, AUTHOR, message.author)
 }
 
 function writeChangesRequest(
@@ -396,7 +405,7 @@ function readClientMessage(reader: FieldReader): ClientToServerMessage {
       const key = reader.key()
       const value = reader.bytes()
       const command = { type: 'put', key, value, expiry: NO_EXPIRY, condition: null } as const
-      return { type: 'write', call, chain, identity, command }
+      return withAuthor(reader, { type: 'write', call, chain, identity, command })
     }
     case CLIENT.get: {
       const options = { consistency: readConsistency(reader), atLeast: asSeq(reader.count()) }
@@ -425,13 +434,23 @@ function readClientMessage(reader: FieldReader): ClientToServerMessage {
       let command = readWriteCommand(reader)
       if (command.type === 'open-session' && readAddedField(reader, ACCEPTS_RANDOM_ID))
         command = { type: 'open-session', acceptsRandomId: true }
-      return { type: 'write', call, chain, identity, command }
+      return withAuthor(reader, { type: 'write', call, chain, identity, command })
     }
     case CLIENT.changes:
       return { type: 'changes', call, chain, command: readChangefeedCommand(reader) }
     default:
       return throwUnknownKind('client message', kind)
   }
+}
+
+function withAuthor(
+  reader: FieldReader,
+  write: ClientToServerMessage & { type: 'write' },
+): ClientToServerMessage {
+  const author = hasAddedField(reader) ? readAddedField(reader, AUTHOR) : undefined
+  if (author === undefined) return write
+  const { type, call, chain, identity, command } = write
+  return { type, call, chain, identity, command, author }
 }
 
 function writeServerMessage(to: FieldWriter, message: ServerToClientMessage): void {

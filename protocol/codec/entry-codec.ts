@@ -34,8 +34,9 @@ const FLAGS = {
   hasEvents: 32,
   /** The entry names the id of the session that it opens. */
   hasSessionId: 64,
+  /** The entry has a record for `catenary history` (`Entry.history`). */
+  hasHistory: 128,
 } as const
-const ALL_FLAGS = 0b111_1111
 
 // The position of the entry that is being read or was read last, for error messages. It is module state so
 // that tracking it costs neither a `try` block nor an allocation per entry. Decoding is synchronous, so two
@@ -110,11 +111,17 @@ export const readKeyWrite = (reader: FieldReader): KeyWrite => ({
   expiresAtWallMs: reader.millis(),
 })
 
-type OptionalFields = Pick<Entry, 'sessions' | 'shift' | 'copied' | 'events'>
+type OptionalFields = Pick<Entry, 'sessions' | 'shift' | 'copied' | 'events' | 'history'>
 
-function writeOptionalFields(to: FieldWriter, { sessions, shift = 0, copied, events }: OptionalFields): void {
+function writeOptionalFields(
+  to: FieldWriter,
+  { sessions, shift = 0, copied, events, history }: OptionalFields,
+): void {
   const hasMoveFields = shift !== 0 || copied !== undefined
-  const otherFlags = (hasMoveFields ? FLAGS.hasMoveFields : 0) | (events === undefined ? 0 : FLAGS.hasEvents)
+  const otherFlags =
+    (hasMoveFields ? FLAGS.hasMoveFields : 0) |
+    (events === undefined ? 0 : FLAGS.hasEvents) |
+    (history === undefined ? 0 : FLAGS.hasHistory)
   if (sessions === null) to.byte(otherFlags)
   else {
     const { opens = false, expired = null, owner = null, id = null } = sessions
@@ -129,6 +136,7 @@ function writeOptionalFields(to: FieldWriter, { sessions, shift = 0, copied, eve
     if (expired !== null) to.list(expired, writeSessionId)
   }
   if (events !== undefined) to.bytes(events)
+  if (history !== undefined) to.bytes(history)
   if (!hasMoveFields) return
   to.count(shift)
   to.flag(copied !== undefined)
@@ -138,7 +146,6 @@ function writeOptionalFields(to: FieldWriter, { sessions, shift = 0, copied, eve
 function readOptionalFields(reader: FieldReader): OptionalFields {
   const flags = reader.byte()
   if (flags === 0) return NO_OPTIONAL_FIELDS
-  if (flags > ALL_FLAGS) throw new CodecError(`an entry has the unknown flags ${flags}`)
   const sessions: SessionTableChange | null =
     (flags & FLAGS.changesSessions) === 0
       ? null
@@ -148,7 +155,9 @@ function readOptionalFields(reader: FieldReader): OptionalFields {
           ...((flags & FLAGS.opensSession) !== 0 && { opens: true }),
           ...((flags & FLAGS.expiresSessions) !== 0 && { expired: reader.list(readSessionId) }),
         }
-  const optional = (flags & FLAGS.hasEvents) === 0 ? { sessions } : { sessions, events: reader.bytes() }
+  const withEvents = (flags & FLAGS.hasEvents) === 0 ? { sessions } : { sessions, events: reader.bytes() }
+  const optional =
+    (flags & FLAGS.hasHistory) === 0 ? withEvents : { ...withEvents, history: reader.bytesInPlace() }
   if ((flags & FLAGS.hasMoveFields) === 0) return optional
   const shift = reader.count()
   const isCopied = reader.flag()

@@ -238,6 +238,11 @@ export class MembershipWiring {
     })
     savedState.onOptions = (changed) => {
       server.durability.follow(changed)
+      // A head marks the start of a history at once, because nothing before that mark can be reverted.
+      if (changed.history !== undefined) {
+        server.tellTime()
+        server.replicas.stepAll({ type: 'tick' })
+      }
       onOptions?.(changed)
     }
     this.#agent.start(incarnation)

@@ -19,6 +19,8 @@ export interface KeyCall {
   readonly response: ServerResponse
   /** The part of the URL after the question mark. */
   readonly query: string
+  /** The name of the caller's user. */
+  readonly user: string
   /** Reads at this server's own replica. It is undefined in a process without replicas. */
   readonly readLocally: LocalReader | undefined
   /**

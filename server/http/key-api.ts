@@ -141,6 +141,7 @@ export class KeyApi implements KeyRoutes {
       request,
       response,
       query: target.query,
+      user: principal.name,
       readLocally: this.#options.readLocally,
       // Turns need not be in order. So a write whose caller has hung up could overtake that caller's next one.
       awaitTurn: () =>

@@ -1,6 +1,8 @@
 /** `GET`, `PUT` and `DELETE` of `/kv/KEY`, with conditions on ETags (RFC 9110 §13). */
+
 import { badArgumentError, parseKeyArgument } from '../../client/arguments.ts'
 import type { Client, WriteOutcome } from '../../client/index.ts'
+import { WRITE_AUTHOR } from '../../client/operation-submitter.ts'
 import { StoredValue } from '../../client/stored-value.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import { MILLIS_MAX } from '../../protocol/limits.ts'
@@ -50,6 +52,7 @@ export async function putKey(call: KeyCall, key: Buffer): Promise<void> {
   const parameters = new QueryParameters(call.query, ['expiresInMs', 'keepExpiry'])
   const expiresInMs = parameters.wholeNumber('expiresInMs', MILLIS_MAX)
   const options = {
+    [WRITE_AUTHOR]: call.user,
     signal: call.signal(),
     keepExpiry: parameters.flag('keepExpiry'),
     ...(expiresInMs !== undefined && { expiresInMs }),
@@ -73,7 +76,8 @@ export async function deleteKey(call: KeyCall, key: Buffer): Promise<void> {
   const etags = call.etags(client)
   const { ifAbsent, ifPresent, ...condition } = conditionOfWrite(call.request, etags)
   if (ifAbsent) throw badArgumentError('a DELETE cannot have If-None-Match')
-  const outcome = await client.delete(key, { signal: call.signal(), ...condition })
+  const options = { [WRITE_AUTHOR]: call.user, signal: call.signal(), ...condition }
+  const outcome = await client.delete(key, options)
   // The store accepts the deletion of an absent key, and reports version 0. `If-Match: *` must refuse it.
   const wasAbsent = outcome.applied && outcome.version === 0
   if (ifPresent && wasAbsent) return sendOutcome(call, etags, { applied: false, current: null })

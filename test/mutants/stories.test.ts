@@ -9,6 +9,7 @@ import { CACHE_STORIES } from '../chain/cache-stories.ts'
 import { CROWD_STORIES } from '../chain/crowd-stories.ts'
 import { FAST_PATH_STORIES } from '../chain/fast-path-stories.ts'
 import { HEAD_STORIES } from '../chain/head-stories.ts'
+import { HISTORY_STORIES } from '../chain/history-stories.ts'
 import { MIRROR_STORIES } from '../chain/mirror-stories.ts'
 import { EARLY_ANSWER_STORIES } from '../client/core/early-answer-stories.ts'
 import { FAST_CLIENT_STORIES } from '../client/core/fast-path-stories.ts'
@@ -22,6 +23,7 @@ const STORIES = [
   CACHE_STORIES,
   MIRROR_STORIES,
   CROWD_STORIES,
+  HISTORY_STORIES,
   EARLY_ANSWER_STORIES,
   BROADCAST_STORIES,
   HEAD_STORIES,

@@ -8,6 +8,7 @@ import { DAMAGE_STORIES } from '../chain/damage-stories.ts'
 import { DIFFERING_KEY_STORIES } from '../chain/differing-key-stories.ts'
 import { FAST_PATH_STORIES } from '../chain/fast-path-stories.ts'
 import { HEAD_STORIES } from '../chain/head-stories.ts'
+import { HISTORY_STORIES } from '../chain/history-stories.ts'
 import { MIRROR_STORIES } from '../chain/mirror-stories.ts'
 import { EARLY_ANSWER_STORIES } from '../client/core/early-answer-stories.ts'
 import { FAST_CLIENT_STORIES } from '../client/core/fast-path-stories.ts'
@@ -80,6 +81,7 @@ const stories = [
   CACHE_STORIES,
   MIRROR_STORIES,
   CROWD_STORIES,
+  HISTORY_STORIES,
   EARLY_ANSWER_STORIES,
   BROADCAST_STORIES,
   HEAD_STORIES,

@@ -55,7 +55,7 @@ import {
   positionForClient,
 } from './client-positions.ts'
 import { RecentChanges } from './recent-changes.ts'
-import { isTrimStep, writesForChangefeed, writesForMirror } from './visible-writes.ts'
+import { changesWithHistory, isTrimStep, writesForChangefeed, writesForMirror } from './visible-writes.ts'
 import { type WaitingChangefeedRequest, WaitingChangefeedRequests } from './waiting-requests.ts'
 import { skipUnwatchedEntries, visitWatchedKeys, watchedKeyOf } from './watched-keys.ts'
 
@@ -329,7 +329,7 @@ function pageAfter(replica: Replica, { after, command }: WaitingChangefeedReques
   let scannedCount = 0
   // Mutant: changes-before-commit
   const upTo = log.commit.seq
-  const isPlainMirror = command.mirror !== undefined && !command.withEvents
+  const isPlainMirror = command.mirror !== undefined && !command.withEvents && !command.withHistory
   const skip = isPlainMirror ? changefeed.recentChanges.createSkipper(command.prefix, after.seq, upTo) : null
   while (next.seq < upTo && scannedCount < scannedMax) {
     if (changes.length >= command.limit || bytes >= limits.changesPageBytes) break
@@ -341,6 +341,13 @@ function pageAfter(replica: Replica, { after, command }: WaitingChangefeedReques
     scannedCount += 1 + Math.floor(entry.writes.length / WRITES_PER_SCANNED_ENTRY)
     if (move !== null) break
     if (entry.copied !== undefined) continue // keys that arrive from another chain have not changed
+    if (command.withHistory) {
+      for (const change of changesWithHistory(entry, command.prefix)) {
+        changes.push(change)
+        bytes += change.key.length + (change.value?.length ?? 0)
+      }
+      continue
+    }
     const seq = entryVersion(entry) // clients see versions in place of seqs
     if (command.withEvents && command.prefix === ALL_KEYS_PREFIX) {
       if (isTrimStep(entry.writes)) continue
@@ -435,6 +442,7 @@ const maySkip = (replica: Replica, waiting: WaitingChangefeedRequest): boolean =
   waiting.after.seq >= replica.log.base.seq &&
   waiting.after.seq < replica.log.commit.seq &&
   waiting.command.prefix !== ALL_KEYS_PREFIX &&
+  !waiting.command.withHistory && // any entry may have a mark
   !waiting.wasPaced && // `recentChanges` skips for it
   !waiting.isBeyondLog &&
   !isOfOtherLog(replica, waiting)

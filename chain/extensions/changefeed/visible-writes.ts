@@ -10,8 +10,14 @@ import {
   TRIM_RECORD_KEY_PREFIX,
   targetKeyOfChangefeedHint,
 } from '../../../protocol/collections.ts'
-import type { KeyWrite } from '../../../protocol/entry.ts'
+import type { ChangeRecord } from '../../../protocol/commands.ts'
+import { type Entry, entryVersion, type KeyWrite } from '../../../protocol/entry.ts'
 import { type Key, NEVER_EXPIRES } from '../../../protocol/ids.ts'
+import {
+  decodeHistoryRecord,
+  encodeHistoryRecord,
+  HISTORY_CHANGE_KEY,
+} from '../../../protocol/key-history.ts'
 
 /** What one entry does to collections. The keys of all parts of a collection share one *prefix*. */
 interface CollectionWrites {
@@ -59,6 +65,21 @@ export function writesForChangefeed(writes: readonly KeyWrite[]): readonly KeyWr
 /** Returns the writes of one entry as a mirror sees them: plain values and roots, but no parts. */
 export const writesForMirror = (writes: readonly KeyWrite[]): readonly KeyWrite[] =>
   writes.filter(({ key }) => !isReservedKey(key))
+
+/**
+ * Returns an entry's changes of a prefix as a mirror sees them, after a change that has their record. That
+ * change is left out if the entry has no record, or if it is no mark and concerns only other keys.
+ */
+export function changesWithHistory(entry: Entry, prefix: Key): ChangeRecord[] {
+  const position = { seq: entryVersion(entry), epoch: entry.epoch }
+  const isShown = ({ key }: KeyWrite) => key.startsWith(prefix) && !isReservedKey(key)
+  const changes = entry.writes.filter(isShown).map((write) => ({ ...write, ...position }))
+  const record = entry.history && decodeHistoryRecord(entry.history)
+  if (record === undefined || (changes.length === 0 && record.prefixes === null)) return changes
+  const replaced = entry.writes.flatMap((write, i) => (isShown(write) ? [record.replaced[i] ?? null] : []))
+  const value = encodeHistoryRecord({ ...record, replaced })
+  return [{ key: HISTORY_CHANGE_KEY, value, expiresAtWallMs: NEVER_EXPIRES, ...position }, ...changes]
+}
 
 function groupByCollection(writes: readonly KeyWrite[]): CollectionWrites {
   const memberWritesByPrefix = new Map<Key, KeyWrite[]>()

@@ -13,6 +13,7 @@ import type { ProposedEntry, WriteEvaluationContext } from '../../hooks.ts'
 import { isServingHead, type Replica } from '../../state.ts'
 import { forgetUncachedKeys, holdWriteOfCachedKeys } from '../client-caches/cached-key-writes.ts'
 import { eventsOfWrite, withExpiryDeletions } from '../expiry/expiry.ts'
+import { adoptHistoryPrefixes } from '../key-history/key-history.ts'
 import { askNextHeadFailure, holdWriteWhileLeaving, isDrainingWrites } from '../leaving/leaving.ts'
 import { refuseOrHoldWriteForUndeclaredKeys } from '../programs/program-writes.ts'
 import { answerRetryOrRefuseWrite, entryOriginForWrite } from '../sessions/exactly-once.ts'
@@ -77,11 +78,13 @@ export function admitOutcome(
   if (holdWriteOfCachedKeys(replica, write, writes, out)) return null
   // Gate 7 holds for 'large-write'. It must be the last, because it counts a write that passes as appended.
   if (holdLargeWrite(replica, write, writes, out)) return null
+  adoptHistoryPrefixes(replica, out)
   const events = eventsOfWrite(replica, command, outcome, context.hiddenKeys)
   return {
     origin: entryOriginForWrite(write, result),
     writes,
     sessions: opening?.sessions ?? null,
+    author: write.author,
     result,
     ...(events.length > 0 && { events: encodeKeyEvents(events) }),
   }

@@ -24,6 +24,7 @@ import { CodecError } from '../../../protocol/codec/field-reader.ts'
 import type { Entry } from '../../../protocol/entry.ts'
 import {
   asEpoch,
+  asKey,
   type ChainId,
   type Epoch,
   type Key,
@@ -70,6 +71,8 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
   #isDiscarding = false
   /** Whether `isStoreBehind` has paused the replica, which then needs a flush when a batch is written. */
   #awaitsStore = false
+  /** The setting `history`, and its prefixes as keys. */
+  #history: { setting?: readonly string[] | undefined; prefixes: readonly Key[] } = { prefixes: [] }
 
   constructor(options: ReplicaHostOptions) {
     super(options, CHAIN_MESSAGES)
@@ -267,6 +270,16 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
     this.server.delegations.recall(holder, this.chain, key)
   }
 
+  historyPrefixes(): readonly Key[] {
+    const setting = this.server.environment.savedState?.options?.history
+    if (setting !== this.#history.setting) {
+      const prefixes = setting?.map(keyFromText) ?? []
+      const isSame = JSON.stringify(setting) === JSON.stringify(this.#history.setting)
+      this.#history = { setting, prefixes: isSame ? this.#history.prefixes : prefixes }
+    }
+    return this.#history.prefixes
+  }
+
   cpuShareForMirrors(): number {
     return this.server.delegations.cpuShareOfEachHead
   }
@@ -287,6 +300,8 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
     this.server.options.onReport(this.chain, report)
   }
 }
+
+const keyFromText = (text: string): Key => asKey(String.fromCharCode(...new TextEncoder().encode(text)))
 
 const asksForDelegation = (event: ChainHostEvent): boolean =>
   event.type === 'read'

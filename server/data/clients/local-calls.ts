@@ -163,14 +163,20 @@ export class LocalCalls {
    * Submits a write that has no client session. A retry could therefore be executed twice, so the caller must
    * not retry a write that got no answer. `done` is called exactly once, as described for `read`.
    *
+   * @param author - the name of the user, for the history of the keys.
    * @returns whether the write already has its position in the log, so that no later write can overtake it.
    */
-  write(chain: ChainId, command: WriteCommand, done: (result: WriteResult | Failure) => void): boolean {
+  write(
+    chain: ChainId,
+    command: WriteCommand,
+    done: (result: WriteResult | Failure) => void,
+    author?: string,
+  ): boolean {
     const hosted = this.#hostOrRefuse(chain, command, done)
     if (hosted === null) return false
     const orderedBefore = hosted.writesOrdered
     const request = this.#begin(chain, done as Done, latencyCategoryOfWrite(command))
-    hosted.step({ type: 'write', request, owner: NON_USER_SESSION_OWNER, identity: null, command })
+    hosted.step({ type: 'write', request, owner: NON_USER_SESSION_OWNER, identity: null, command, author })
     return hosted.writesOrdered !== orderedBefore
   }
 

@@ -266,7 +266,16 @@ export class NativeProtocolListener {
     const category = latencyCategoryOfWrite(command)
     const begun = this.activity.begin(client, command)
     const request = this.#pending.add(client, call, category, this.times.timestamp, user, begun)
-    const event = { type: 'write', request, owner: sessionOwnerName(principal), identity, command } as const
+    // Only a process of the cluster may write in the name of another user.
+    const author = (principal.member && message.author) || principal.name
+    const event = {
+      type: 'write',
+      request,
+      owner: sessionOwnerName(principal),
+      identity,
+      command,
+      author,
+    } as const
     if (command.type !== 'open-session' || !command.acceptsRandomId) return hosted.step(event)
     hosted.step({ randomSessionId: this.#server.environment.drawSessionId(), ...event })
   }

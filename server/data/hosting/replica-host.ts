@@ -191,6 +191,8 @@ export type ReplicaHostEvent =
       /** A write that is retried with the same identity must be applied only once. */
       readonly identity: ExactlyOnceWriteId | null
       readonly command: WriteCommand
+      /** The name of the user for the history of the keys. */
+      readonly author?: string | undefined
       /** The id that the server has drawn for an `open-session`, if its client accepts a random one. */
       readonly randomSessionId?: SessionId
     }

@@ -277,7 +277,7 @@ const isSlotMovedError = (error: unknown): boolean =>
  * @throws {StoreError} a deletion failed, or this server was paused or cut off.
  */
 async function deleteKeys(
-  { listener: { store } }: RedisSession,
+  { listener: { store }, principal }: RedisSession,
   found: readonly FoundKey[],
   whyInterrupted: () => string | null,
 ): Promise<void> {
@@ -288,7 +288,7 @@ async function deleteKeys(
     const command = { type: 'transaction', compares: [], reads: [], writes } as const
     const refusal = whyInterrupted()
     if (refusal !== null) throw new StoreError('OVERLOADED', refusal)
-    await callStoreAsPromise<WriteResult>(store, (done) => store.write(chain, command, done))
+    await callStoreAsPromise<WriteResult>(store, (done) => store.write(chain, command, done, principal?.name))
   }
 }
 

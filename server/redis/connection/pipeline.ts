@@ -121,7 +121,7 @@ export class CommandPipeline {
     this.#session = session
     this.#listener = session.listener
     this.#onOutcome = onOutcome
-    this.#lane = session.listener.store.openLane()
+    this.#lane = session.listener.store.openLane(() => session.principal?.name)
     this.#refusedWrites = new RefusedWrites(input)
   }
 

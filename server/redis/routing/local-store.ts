@@ -59,16 +59,16 @@ export class LocalRedisStore implements RedisStore {
   }
 
   /** @returns whether the write was appended to the log at once. */
-  write(chain: ChainId, command: WriteCommand, done: WriteCallback): boolean {
-    return callMarkingErrorsFatal(() => this.#server.local.write(chain, command, done))
+  write(chain: ChainId, command: WriteCommand, done: WriteCallback, author?: string): boolean {
+    return callMarkingErrorsFatal(() => this.#server.local.write(chain, command, done, author))
   }
 
-  openLane(): WriteLane {
+  openLane(authorOf?: () => string | undefined): WriteLane {
     const whyInterrupted = this.interruptions.watch()
     return new LocalWriteLane({
       write: (chain, command, done) => {
         const refusal = whyInterrupted()
-        if (refusal === null) return this.write(chain, command, done)
+        if (refusal === null) return this.write(chain, command, done, authorOf?.())
         done(tryAgainFailure(refusal))
         return false
       },

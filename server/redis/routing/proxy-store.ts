@@ -172,23 +172,24 @@ export class ProxyRedisStore implements RedisStore {
     return this.#local.fastPath
   }
 
-  write(chain: ChainId, command: WriteCommand, done: WriteCallback): void {
-    this.openLane().write(chain, command, done)
+  write(chain: ChainId, command: WriteCommand, done: WriteCallback, author?: string): void {
+    this.openLane(() => author).write(chain, command, done)
   }
 
   /**
    * Opens a lane for one Redis connection. Each connection has its own, so that it never waits for the writes
    * of another connection.
    */
-  openLane(): WriteLane {
+  openLane(authorOf?: () => string | undefined): WriteLane {
     // Mutant: proxy-reorders
     const lanes = [this.#nextLane++]
     const whyInterrupted = this.interruptions.watch()
     return new ProxyWriteLane({
-      local: this.#local.openLane(),
+      local: this.#local.openLane(authorOf),
       configOf: (chain) => this.view.config(chain),
       isHead: (config) => config !== null && acceptsChainWrites(this, config),
-      forward: (chain, command, done) => this.#forwardWrite(chain, command, { lanes, whyInterrupted }, done),
+      forward: (chain, command, done) =>
+        this.#forwardWrite(chain, command, { lanes, whyInterrupted, author: authorOf?.() }, done),
       // If any member accepts writes, the native client does not keep them in order, so they are sent one at
       // a time. Pipelined writes may take half of the client's capacity, which leaves room for the rest.
       hasRoom: () =>
@@ -222,7 +223,11 @@ export class ProxyRedisStore implements RedisStore {
   #forwardWrite(
     chain: ChainId,
     command: WriteCommand,
-    { lanes, whyInterrupted }: { lanes: readonly number[]; whyInterrupted: () => string | null },
+    {
+      lanes,
+      whyInterrupted,
+      author,
+    }: { lanes: readonly number[]; whyInterrupted: () => string | null; author: string | undefined },
     done: WriteCallback,
   ): void {
     const destination = destinationOf(chain, command)
@@ -236,6 +241,7 @@ export class ProxyRedisStore implements RedisStore {
         destination,
         command,
         lanes,
+        author,
         bytes,
         timeoutMs: bytes > LARGE_WRITE_BYTES ? LARGE_WRITE_DEADLINE_MS : LOCAL_REQUEST_DEADLINE_MS,
       }),

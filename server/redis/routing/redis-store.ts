@@ -86,8 +86,9 @@ export interface RedisStore {
   /** The fast path of this server's replicas. The caller must treat an exception from it as fatal. */
   readonly fastPath: Pick<LocalCalls, 'readAtOnce' | 'runAtOnce'>
   /** Sends a write that is not ordered relative to any other write. */
-  write(chain: ChainId, command: WriteCommand, done: WriteCallback): void
-  openLane(): WriteLane
+  write(chain: ChainId, command: WriteCommand, done: WriteCallback, author?: string): void
+  /** @param authorOf - returns the name of the connection's user, for the history of the keys. */
+  openLane(authorOf?: () => string | undefined): WriteLane
   /**
    * Returns the size of a key's newest value at the head, committed or not, or -1 if the key is absent.
    * Returns null if this server could not append a write to the chain's log right now, for example because
