@@ -64,6 +64,8 @@ export interface SimClusterShape {
    * while keys are cached.
    */
   readonly delegationMs: number
+  /** Whether the setting `history` covers the keys of the workload. Default: false. */
+  readonly recordsHistory?: boolean
   /** Share of the recalls (messages that tell a client to stop caching a key) that never reach the client. */
   readonly lostRecalls: number
   /** Share of the writes that get an echo: the same client reads their key while they are in flight. */

@@ -295,6 +295,7 @@ export class SimCluster extends SimWorld {
       replication,
       sessionTimeoutMs,
       aloneAfterMs: this.#options.aloneAfterMs ?? ALONE_AFTER_MS,
+      ...(this.shape.recordsHistory && { history: ['{'] }),
       ...(this.#options.measured && { demoteSlow: this.#options.measured.demoteSlow }),
     }
   }

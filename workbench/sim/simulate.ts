@@ -205,6 +205,7 @@ function drawShape(rng: Rng, options: SimulationOptions): SimClusterShape {
     crowd: rng
       .fork('crowds')
       .pick([{}, {}, { mirrorPagesPerSecond: 2 }, { mirrorPagesPerSecond: 8, mirrorsMax: 2 }]),
+    recordsHistory: rng.fork('records').chance(0.3),
     trustedCaches: rng.fork('trust').chance(0.5),
     delegationMs: rng.fork('delegations').pick([1_000, 3_000]),
     lostRecalls: rng.fork('recalls').pick([0, 0.05, 0.3]),

@@ -1,6 +1,7 @@
 /** The rules of mirrors, and how to disable each (docs/internals/mirrors.md). */
 import type { Replica } from '../../../chain/state.ts'
 import type { ClientState } from '../../../client/core/state.ts'
+import type { Key } from '../../../protocol/ids.ts'
 import type { BreakableRule } from './rule.ts'
 
 export const BREAKABLE_MIRROR_RULES = {
@@ -117,6 +118,13 @@ export const BREAKABLE_MIRROR_RULES = {
   'mirror-lacks-slots': {
     rule: 'a mirror answers for all its keys only while its chain copies cover all slots',
     mutant: { change: () => true, noticed: { profile: 'mirrors' } },
+  },
+  'record-skips-dirty-value': {
+    rule: 'a record for `catenary history` has the newest value of its key, committed or not',
+    mutant: {
+      change: (_real: never, { store }: Replica, key: Key) => store.get(key),
+      noticed: { story: 'a record has the value that a write replaces' },
+    },
   },
   'history-survives-outage': {
     rule: 'a chain that was down begins a new history',

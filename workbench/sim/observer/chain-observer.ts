@@ -31,6 +31,7 @@ import {
   findMemberByIncarnation,
 } from '../rules/configurations.ts'
 import { checkCopiedRows } from '../rules/copied-rows.ts'
+import { checkHistoryRecord } from '../rules/history-records.ts'
 import { IssuedNumbers } from '../rules/issued-numbers.ts'
 import { checkNeighbourInvariants } from '../rules/neighbours.ts'
 import { assertInvariant } from '../rules/violation.ts'
@@ -375,6 +376,7 @@ export class ChainInvariantObserver {
         // Without `sync`, a power cut may set a chain back unnoticed.
         if (this.#hasSyncDurability)
           chain.issued.onCommitted(entry, replica.config?.wentOnAlone?.epoch ?? 0, self)
+        if (this.#hasSyncDurability) checkHistoryRecord(entry, (before) => chain.log.at(before), self)
         this.onCommitted(replica.chain, entry)
       } else this.#checkSame(chain, entry, self)
     }
