@@ -17,6 +17,7 @@ const TASKS = [
       [['get', 'put', 'delete'], 'Read, store, delete; set and del work, too'],
       [['incr', 'cas'], 'Add to a number; compare and set'],
       [['scan', 'watch'], 'List the keys of a prefix; follow their changes'],
+      [['history', 'revert'], 'See who has changed a key; undo changes'],
     ],
   },
   {

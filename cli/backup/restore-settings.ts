@@ -66,7 +66,7 @@ export function planSettings(saved: SavedSettings, target: RestoreTarget): Setti
   const plan = new DraftPlan(old)
 
   plan.restore('durability', 'sessionTimeoutMs', 'silenceMs', 'aloneAfterMs', 'lateAfterMs', 'autoCompact')
-  plan.restore('openSentinel', 'splitMset', 'scriptWork')
+  plan.restore('openSentinel', 'splitMset', 'scriptWork', 'history')
   if (old.replication !== current.replication)
     plan.skipWithWarning(
       `replication ${old.replication}`,

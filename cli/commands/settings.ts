@@ -1,4 +1,5 @@
 import type { InferredOptionTypes } from 'yargs'
+import { parsePrefixArgument } from '../../client/arguments.ts'
 import { underfilledSites } from '../../coordinator/manager/choose/sites.ts'
 import { changeClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
 import { toServerIds } from '../../protocol/chain-config.ts'
@@ -11,7 +12,13 @@ import {
   ZOOKEEPER_APPS,
 } from '../../protocol/cluster.ts'
 import { SCRIPT_WORK_UNITS, SCRIPT_WORK_UNITS_MAX } from '../../protocol/limits.ts'
-import { hasFixedMembers } from '../../protocol/replication.ts'
+import { describeWaitForUpgrade, mayGoBackToRelease05 } from '../../protocol/release-0-5.ts'
+import {
+  hasFixedMembers,
+  REPLICATION_PROTOCOLS,
+  supportsFeature,
+  unsupportedFeatureMessage,
+} from '../../protocol/replication.ts'
 import { placementToText } from '../../protocol/site-placement.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import { type ClusterMetadata, readClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
@@ -34,6 +41,8 @@ import {
 import { formatTable, printJson, printToStdout } from '../output/print.ts'
 
 const ON_OR_OFF = ['on', 'off'] as const
+/** The head compares each written key with each of them. */
+const HISTORY_PREFIXES_MAX = 64
 
 const options = {
   durability: {
@@ -47,6 +56,9 @@ const options = {
   ),
   'late-after': numberOption(
     'Milliseconds for which a mirror or cache may keep a write waiting. One that often takes longer is paused',
+  ),
+  history: stringOption(
+    'Prefixes whose changes `catenary history` shows and `catenary revert` undoes, such as flag:,perm:, or none',
   ),
   placement: stringOption(
     'Members of a chain in each site, such as a:2,b:1, or none. The head is in the first site',
@@ -103,7 +115,7 @@ export const settingsCommand = defineCommand({
     'durability: at each server as soon as it has synced all earlier writes. This command waits for that.',
     'session-timeout: at each server from its next session, so usually from its next start. A server that was started with --session-timeout keeps its own.',
     'silence-timeout and auto-compact: at each server as soon as it learns of the change. Four round trips are added to the timeout.',
-    'late-after, plain-redis, open-sentinel, split-mset, script-work and zookeeper-apps: at once, also for open connections.',
+    'late-after, history, plain-redis, open-sentinel, split-mset, script-work and zookeeper-apps: at once, also for open connections.',
     'catenary scale changes the number of replicas.',
     'A change that makes acknowledged writes less safe needs --yes.',
   ].join('\n'),
@@ -149,6 +161,7 @@ function parseSettingsChange(args: InferredOptionTypes<typeof options>): Partial
     ...(args['silence-timeout'] !== undefined && { silenceMs: args['silence-timeout'] }),
     ...(aloneAfterMs !== undefined && { aloneAfterMs }),
     ...(args['late-after'] !== undefined && { lateAfterMs: args['late-after'] }),
+    ...(args.history !== undefined && { history: parseHistoryPrefixes(args.history) }),
     ...(placement !== undefined && { placement }),
     ...(autoBalance !== undefined && { autoBalance: autoBalance === 'on' }),
     ...(args['demote-slow'] !== undefined && { demoteSlow: args['demote-slow'] === 'on' }),
@@ -159,6 +172,23 @@ function parseSettingsChange(args: InferredOptionTypes<typeof options>): Partial
     ...(scriptWork !== undefined && { scriptWork }),
     ...(args['zookeeper-apps'] !== undefined && { zookeeperApps: args['zookeeper-apps'] }),
   }
+}
+
+function parseHistoryPrefixes(text: string): string[] {
+  if (text === 'none') return []
+  const prefixes = [...new Set(text.split(','))]
+  if (prefixes.length > 1 && prefixes.includes(''))
+    throw new UsageError(
+      '--history has an empty prefix, which means all keys: give it alone, or remove a comma',
+    )
+  if (prefixes.length > HISTORY_PREFIXES_MAX)
+    throw new UsageError(`--history takes at most ${HISTORY_PREFIXES_MAX} prefixes`)
+  for (const prefix of prefixes) {
+    parsePrefixArgument(prefix)
+    if (prefix.endsWith('*') || prefix !== prefix.trim())
+      throw new UsageError(`--history ${JSON.stringify(prefix)}: give the prefix itself, without * or spaces`)
+  }
+  return prefixes
 }
 
 function parseAloneAfter(text: string): number | 'never' {
@@ -172,6 +202,8 @@ function checkChange({ options: current }: ClusterMetadata, change: Partial<Clus
   const membershipSetting = change.placement ?? change.autoBalance ?? change.demoteSlow
   if (hasFixedMembers(current.replication) && membershipSetting !== undefined)
     throw new Error('the members of a quorum are fixed when the cluster is created: nothing was changed')
+  if (change.history?.length && !supportsFeature(REPLICATION_PROTOCOLS[current.replication], 'changes'))
+    throw new Error(`--history: ${unsupportedFeatureMessage('changes')}`)
   checkPlacementFitsReplicaCount({ ...current, ...change })
 }
 
@@ -212,6 +244,7 @@ export function formatClusterSettings(metadata: ClusterMetadata, hasNodes = fals
     placement = [],
     autoBalance = false,
     durability,
+    history,
   } = metadata.options
   const aloneAfterMs = goOnAloneAfterMs(metadata.options)
   const replicaOverrides = Object.entries(chainReplicas).map(([chain, count]) => `${chain} has ${count}`)
@@ -236,6 +269,11 @@ export function formatClusterSettings(metadata: ClusterMetadata, hasNodes = fals
       ['silence-timeout', `${serverSilenceTimeoutMs(metadata.options)} ms`, ''],
       ['alone-after', Number.isFinite(aloneAfterMs) ? `${aloneAfterMs} ms` : 'never', ''],
       ['late-after', `${metadata.options.lateAfterMs ?? DEFAULT_LATE_AFTER_MS} ms`, ''],
+      [
+        'history',
+        history?.map((prefix) => prefix || '(all keys)').join(',') ?? 'none',
+        history && mayGoBackToRelease05(metadata.options) ? describeWaitForUpgrade('It') : '',
+      ],
       ['open-sentinel', metadata.options.openSentinel ? 'on' : 'off', ''],
       ['split-mset', metadata.options.splitMset ? 'on' : 'off', ''],
       ['script-work', metadata.options.scriptWork ?? SCRIPT_WORK_UNITS, ''],

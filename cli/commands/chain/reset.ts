@@ -1,5 +1,3 @@
-import { once } from 'node:events'
-import { createInterface } from 'node:readline/promises'
 import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
 import { lastEntryOf } from '../../../coordinator/manager/restore/last-member.ts'
 import { planForcedChainReset } from '../../../coordinator/manager/restore/reset.ts'
@@ -26,7 +24,7 @@ import {
   withDiscoveredCoordinatorSession,
 } from '../../connection/connect-coordinators.ts'
 import { flagOption, requiredStringOption } from '../../options/option-kinds.ts'
-import { UsageError } from '../../options/parse-values.ts'
+import { confirmByTyping } from '../../output/confirm.ts'
 import {
   EXIT_CODE_INTERRUPTED,
   formatTable,
@@ -69,7 +67,11 @@ export const resetChainCommand = defineCommand({
       const outcome = predictChainReset(metadata, znode, order, health)
       if ('refused' in outcome) throw new Error(outcome.refused)
       printToStderr(`\nACKNOWLEDGED WRITES MAY BE LOST.\n${outcome.reason}.\n`)
-      if (!yes) await confirm(chain)
+      if (!yes)
+        await confirmByTyping(
+          chain,
+          `Type the name of the chain (${chain}) to continue, or anything else to cancel: `,
+        )
 
       await submitChainManagerOrder(client, chainResetOrderPath(chain), JSON.stringify(order))
       await waitUntilResetIsHandled(client, chain)
@@ -165,16 +167,4 @@ export function predictChainReset(
   const index = metadata.chains.findIndex((other) => other.chain === chain)
   const chainView = { config, dataVersion, reports: [], reset: order }
   return planForcedChainReset({ ...buildManagerView(metadata), health }, asChainId(chain), chainView, index)
-}
-
-/** Asks the operator to type the chain's name. @throws if the answer differs, or there is no terminal. */
-async function confirm(chain: string): Promise<void> {
-  if (!process.stdin.isTTY) throw new UsageError('there is no terminal to ask for confirmation: give --yes')
-  const terminal = createInterface({ input: process.stdin, output: process.stderr })
-  terminal.once('SIGINT', () => process.exit(EXIT_CODE_INTERRUPTED))
-  const closed = once(terminal, 'close').then(() => '') // Ctrl-D counts as an empty answer
-  const question = `Type the name of the chain (${chain}) to continue, or anything else to cancel: `
-  const typed = await Promise.race([terminal.question(question), closed])
-  terminal.close()
-  if (typed.trim() !== chain) throw new Error('nothing was changed')
 }

@@ -1,0 +1,56 @@
+import { parseKeyArgument, parsePrefixArgument } from '../../client/arguments.ts'
+import { defineCommand } from '../command.ts'
+import { jsonOption, withStoreClient } from '../connection/connect-store.ts'
+import { clusterTargetOptions } from '../connection/options.ts'
+import { Coverage, formatTime } from '../history/coverage.ts'
+import { changeToJson, changeToLine } from '../history/describe-change.ts'
+import { ChainLogReader } from '../history/log-reader.ts'
+import { flagOption, requiredStringOption } from '../options/option-kinds.ts'
+import { hintForRedisPrefix } from '../options/prefix-argument.ts'
+import { BufferedLineWriter, printToStderr } from '../output/print.ts'
+
+export const historyCommand = defineCommand({
+  command: 'history <key>',
+  describe: 'Show who has changed a key, when, and what it held before',
+  positionals: { key: requiredStringOption('The key, or with --prefix the beginning of keys') },
+  options: {
+    prefix: flagOption('Show all keys that begin with the given text'),
+    ...jsonOption,
+    ...clusterTargetOptions,
+  },
+  examples: {
+    '$0 history flag:checkout': 'time, user, key, old value, new value',
+    '$0 history perm: --prefix --json': 'one JSON object for each change of these keys',
+  },
+  epilogue: [
+    'It needs an admin. Time, user and old value are known only for the prefixes of `catenary settings --history`.',
+    'The changes come from the log, which may hold only hours. They are in order within each chain.',
+  ].join('\n'),
+  handler: async (args) => {
+    const wanted = args.prefix ? parsePrefixArgument(args.key) : parseKeyArgument(args.key)
+    const hint = args.key.includes('*') ? hintForRedisPrefix(args.key) : null
+    if (hint !== null) printToStderr(hint)
+    await withStoreClient(args, async (client) => {
+      const lines = new BufferedLineWriter()
+      let longerKeyCount = 0
+      for (const reader of ChainLogReader.forEachChain(client, wanted)) {
+        const coverage = new Coverage(wanted)
+        for await (const event of reader.read()) {
+          coverage.add(event)
+          if (event.type !== 'change') continue
+          const { change } = event
+          if (!args.prefix && change.key !== wanted) longerKeyCount++
+          else
+            await lines.writeLine(
+              args.json ? JSON.stringify(changeToJson(reader.chain, change)) : changeToLine(change),
+            )
+        }
+        await lines.flush()
+        const { firstWallMs } = coverage
+        const reach = firstWallMs === null ? 'has no times' : `has times from ${formatTime(firstWallMs)} on`
+        printToStderr(`${reader.chain}: the log of ${reader.server} ${reach}, and ${coverage.describe()}`)
+      }
+      if (longerKeyCount > 0) printToStderr(`--prefix shows ${longerKeyCount} more changes, of longer keys`)
+    })
+  },
+})

@@ -1,0 +1,157 @@
+import { parsePrefixArgument } from '../../client/arguments.ts'
+import type { Client } from '../../client/index.ts'
+import { CLOCK_OFFSET_MS_MAX } from '../../protocol/health.ts'
+import type { Key } from '../../protocol/ids.ts'
+import { defineCommand } from '../command.ts'
+import { withStoreClient } from '../connection/connect-store.ts'
+import { clusterTargetOptions } from '../connection/options.ts'
+import { formatTime } from '../history/coverage.ts'
+import { bytesOfKey, describeAuthor, describeValue } from '../history/describe-change.ts'
+import { ChainLogReader } from '../history/log-reader.ts'
+import { type KeyToRevert, RevertPlan } from '../history/revert-plan.ts'
+import { flagOption, requiredStringOption } from '../options/option-kinds.ts'
+import { parseDurationMs, UsageError } from '../options/parse-values.ts'
+import { escapeToOneLine } from '../output/bytes-as-text.ts'
+import { confirmByTyping } from '../output/confirm.ts'
+import { BufferedLineWriter, printErrorAndSetExitCode, printToStdout } from '../output/print.ts'
+
+const CONCURRENT_WRITES_MAX = 256
+/** The writes that are under way together stay below the client's limit on their size. */
+const CONCURRENT_BYTES_MAX = 16 * 1024 * 1024
+const SHOWN_VALUE_CHARS_MAX = 80
+
+export const revertCommand = defineCommand({
+  command: 'revert <prefix>',
+  describe: 'Undo all changes of the keys with a prefix since some time',
+  positionals: { prefix: requiredStringOption('The beginning of the keys') },
+  options: {
+    to: requiredStringOption(
+      'A time with its zone, as `catenary history` prints it, or a time ago, such as 10m',
+    ),
+    yes: flagOption('Do not ask before the plan is carried out'),
+    ...clusterTargetOptions,
+  },
+  examples: {
+    '$0 revert perm: --to 2027-01-04T09:30:00Z': 'shows its plan, and asks',
+    '$0 revert flag: --to 10m': 'undoes the last ten minutes',
+  },
+  epilogue: [
+    'It needs an admin, and the records of `catenary settings --history` back to that time.',
+    'It also undoes good changes, so read the users in the plan. A change at exactly that time stays.',
+    'It is not atomic, overwrites nothing that was written after the plan, and can be repeated and undone.',
+    'It leaves alone collections, values that were not recorded, and keys that have or had an expiry.',
+  ].join('\n'),
+  handler: async (args) => {
+    const prefix = parsePrefixArgument(args.prefix)
+    const toWallMs = parseTime(args.to)
+    await withStoreClient(args, async (client) => {
+      const readers = ChainLogReader.forEachChain(client, prefix)
+      const plans: RevertPlan[] = []
+      for (const reader of readers) plans.push(await makePlan(reader, prefix, toWallMs))
+      const keys = plans.flatMap((plan) => plan.keys).sort((a, b) => (a.key < b.key ? -1 : 1))
+      const revertible = keys.filter(({ obstacle }) => obstacle === null)
+      await printPlan(keys)
+      const leftAlone = `${keys.length - revertible.length} left alone`
+      printToStdout(`${revertible.length} keys to revert to ${formatTime(toWallMs)}, and ${leftAlone}`)
+      if (revertible.length === 0) return
+      if (!args.yes) await confirmByTyping('yes', 'Type yes to revert them, or anything else to cancel: ')
+
+      const changed = await revertKeys(client, revertible, await findKeysChangedSince(readers))
+      const latestWallMs = Math.max(...plans.map(({ undone }) => undone?.latestWallMs ?? toWallMs))
+      printToStdout(
+        `${revertible.length - changed.length} keys reverted. To undo that, use --to ${formatTime(latestWallMs)}`,
+      )
+      for (const key of changed)
+        printErrorAndSetExitCode(
+          `${escapeToOneLine(bytesOfKey(key))} was written after the plan, and is left alone`,
+        )
+    })
+  },
+})
+
+function parseTime(text: string): number {
+  if (/^[\d.]+[a-z]+$/.test(text)) return Date.now() - parseDurationMs(text, '--to')
+  // A time without a zone is refused, because the zone of this machine may not be the one that is meant.
+  const match = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/.exec(text)
+  const wallMs = match === null ? Number.NaN : Date.parse(text)
+  // `Date.parse` takes February 30 for a day in March.
+  if (Number.isNaN(wallMs) || !formatTime(Date.parse(match?.[1] ?? '')).startsWith(match?.[1] ?? ''))
+    throw new UsageError(
+      `--to ${JSON.stringify(text)}: use a time such as 2027-01-04T09:30:00Z, or 10m for ten minutes ago`,
+    )
+  if (wallMs > Date.now() + CLOCK_OFFSET_MS_MAX) throw new UsageError(`--to ${text} is in the future`)
+  return wallMs
+}
+
+/** @throws if the chain's records do not reach back to that time. */
+async function makePlan(reader: ChainLogReader, prefix: Key, toWallMs: number): Promise<RevertPlan> {
+  const plan = new RevertPlan(prefix, toWallMs)
+  for await (const event of reader.read()) plan.add(event)
+  if (plan.isComplete) return plan
+  throw new Error(
+    `nothing was changed: the records of ${reader.chain} do not reach back to ${formatTime(toWallMs)} without a gap. At ${reader.server}, ${plan.coverage.describe()}. To go further back, use a backup: \`catenary restore --prefix\``,
+  )
+}
+
+async function printPlan(keys: readonly KeyToRevert[]): Promise<void> {
+  const lines = new BufferedLineWriter()
+  for (const { key, target, countByAuthor, obstacle } of keys) {
+    const value = describeValue(target)
+    const shown = value.length > SHOWN_VALUE_CHARS_MAX ? `${value.slice(0, SHOWN_VALUE_CHARS_MAX)}...` : value
+    const action = target.type === 'absent' ? 'delete' : 'put'
+    const authors = [...countByAuthor].map(([author, count]) => `${count} by ${describeAuthor(author)}`)
+    const columns = [
+      obstacle === null ? action : 'leave',
+      escapeToOneLine(bytesOfKey(key)),
+      obstacle ?? shown,
+    ]
+    await lines.writeLine([...columns, `changes: ${authors.join(', ')}`].join('\t'))
+  }
+  await lines.flush()
+}
+
+/**
+ * Returns the keys that were written since the plan was made. The condition of a write would miss a key that
+ * was absent, and has been created and deleted again.
+ */
+async function findKeysChangedSince(readers: readonly ChainLogReader[]): Promise<Set<Key>> {
+  const keys = new Set<Key>()
+  for (const reader of readers)
+    for await (const event of reader.read()) {
+      if (event.type === 'slot-move')
+        throw new Error('nothing was changed: slots have moved since the plan was made')
+      if (event.type === 'change') keys.add(event.change.key)
+    }
+  return keys
+}
+
+/** @returns the keys that were left alone, because they had been written again. */
+async function revertKeys(
+  client: Client,
+  keys: readonly KeyToRevert[],
+  changedKeys: ReadonlySet<Key>,
+): Promise<Key[]> {
+  const changed: Key[] = []
+  const revert = async ({ key, target, last }: KeyToRevert) => {
+    if (changedKeys.has(key)) return changed.push(key)
+    const ifVersion = last.seq
+    const outcome = await (target.type === 'value'
+      ? client.put(bytesOfKey(key), target.value, last.value === null ? { ifAbsent: true } : { ifVersion })
+      : client.delete(bytesOfKey(key), { ifVersion }))
+    return outcome.applied || changed.push(key)
+  }
+  let [batch, bytes]: [Promise<unknown>[], number] = [[], 0]
+  for (const [index, one] of keys.entries()) {
+    batch.push(revert(one))
+    bytes += one.target.type === 'value' ? one.target.value.length : 0
+    if (batch.length < CONCURRENT_WRITES_MAX && bytes < CONCURRENT_BYTES_MAX && index < keys.length - 1)
+      continue
+    await Promise.all(batch).catch((error: Error) => {
+      throw new Error(`${error.message}. Some keys may have been reverted: run the command again`, {
+        cause: error,
+      })
+    })
+    ;[batch, bytes] = [[], 0]
+  }
+  return changed
+}

@@ -1,0 +1,50 @@
+import type { Key } from '../../protocol/ids.ts'
+import type { LogEvent } from './log-reader.ts'
+
+const GAPS = {
+  start: 'the log begins there',
+  setting: 'the setting `history` did not cover these keys before',
+  unrecorded: 'an earlier change has no record',
+  'slot-move': 'slots have moved',
+} as const
+
+/** Finds since when a chain's records of a prefix are complete. */
+export class Coverage {
+  /** The first time in the log, or null if it has none. */
+  firstWallMs: number | null = null
+  /** The first time after the last gap. Null if there is none, so that nothing is covered. */
+  sinceWallMs: number | null = null
+  #lastGap: keyof typeof GAPS = 'start'
+  /** Whether the last mark has covered the prefix. Before the first one, each change shows that by itself. */
+  #isRecorded = true
+  readonly #prefix: Key
+
+  constructor(prefix: Key) {
+    this.#prefix = prefix
+  }
+
+  /** Takes the next event of the log. */
+  add(event: LogEvent): void {
+    if (event.type === 'slot-move') return this.#noteGap('slot-move')
+    const atWallMs = event.type === 'mark' ? event.atWallMs : event.change.record?.atWallMs
+    this.firstWallMs ??= atWallMs ?? null
+    if (event.type === 'mark') this.#isRecorded = event.prefixes.some((one) => this.#prefix.startsWith(one))
+    if (!this.#isRecorded) this.#noteGap('setting')
+    else if (atWallMs === undefined) this.#noteGap('unrecorded')
+    else this.sinceWallMs ??= atWallMs
+  }
+
+  #noteGap(gap: keyof typeof GAPS): void {
+    this.#lastGap = gap
+    this.sinceWallMs = null
+  }
+
+  /** Says how far the records reach, and why not further. */
+  describe(): string {
+    if (this.sinceWallMs === null)
+      return 'these keys are not being recorded; see `catenary settings --history`'
+    return `the records are complete since ${formatTime(this.sinceWallMs)} (${GAPS[this.#lastGap]})`
+  }
+}
+
+export const formatTime = (wallMs: number): string => new Date(wallMs).toISOString()

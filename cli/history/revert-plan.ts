@@ -1,0 +1,78 @@
+/** Decides, from the records of one chain alone, how to give a prefix the values that it had at some time. */
+import { type Key, NEVER_EXPIRES } from '../../protocol/ids.ts'
+import type { ReplacedValue } from '../../protocol/key-history.ts'
+import { Coverage } from './coverage.ts'
+import { valueAfter } from './describe-change.ts'
+import type { KeyChange, LogEvent } from './log-reader.ts'
+
+/** The changes of one key that are to be undone. */
+export interface KeyToRevert {
+  readonly key: Key
+  /** What the key held before the first of them. */
+  readonly target: ReplacedValue
+  last: KeyChange
+  /** How many of them each user has made. */
+  readonly countByAuthor: Map<string, number>
+  /** Why the key is left alone, or null. */
+  obstacle: string | null
+}
+
+export class RevertPlan {
+  readonly coverage: Coverage
+  /** The times of the first and of the latest change that is undone, or null if there is none. */
+  undone: { readonly firstWallMs: number; readonly latestWallMs: number } | null = null
+  readonly #toWallMs: number
+  readonly #keys = new Map<Key, KeyToRevert>()
+  /** Whether a gap follows a change that is undone. Its times may be earlier if a head's clock was behind. */
+  #hasLaterGap = false
+
+  constructor(prefix: Key, toWallMs: number) {
+    this.coverage = new Coverage(prefix)
+    this.#toWallMs = toWallMs
+  }
+
+  /** Takes the next event of the log. */
+  add(event: LogEvent): void {
+    this.coverage.add(event)
+    this.#hasLaterGap ||= this.undone !== null && this.coverage.sinceWallMs === null
+    if (event.type !== 'change' || event.change.record === null) return
+    const { change } = event
+    const { atWallMs, author, replaced } = event.change.record
+    // The order of the log decides, because the clocks of two heads may differ.
+    if (this.undone === null && atWallMs <= this.#toWallMs) return
+    const { firstWallMs = atWallMs, latestWallMs = atWallMs } = this.undone ?? {}
+    this.undone = { firstWallMs, latestWallMs: Math.max(latestWallMs, atWallMs) }
+    const { key } = change
+    const known = this.#keys.get(key) ?? {
+      key,
+      target: replaced,
+      last: change,
+      countByAuthor: new Map(),
+      obstacle: replaced.type === 'not-recorded' ? 'its old value was not recorded' : null,
+    }
+    known.last = change
+    known.countByAuthor.set(author, (known.countByAuthor.get(author) ?? 0) + 1)
+    known.obstacle ??= obstacleIn(replaced) ?? obstacleIn(valueAfter(change))
+    this.#keys.set(key, known)
+  }
+
+  /** Whether the records reach back to the wanted time without a gap. Otherwise `keys` must not be used. */
+  get isComplete(): boolean {
+    return (this.coverage.sinceWallMs ?? Infinity) <= this.#toWallMs && !this.#hasLaterGap
+  }
+
+  /** The keys that may hold something else now than they did then. */
+  get keys(): KeyToRevert[] {
+    return [...this.#keys.values()].filter(({ target, last }) => !isSameValue(target, valueAfter(last)))
+  }
+}
+
+function obstacleIn(held: ReplacedValue): string | null {
+  if (held.type === 'collection') return 'it is or was a collection'
+  return held.type === 'value' && held.expiresAtWallMs !== NEVER_EXPIRES ? 'it has or had an expiry' : null
+}
+
+function isSameValue(a: ReplacedValue, b: ReplacedValue): boolean {
+  if (a.type !== 'value' || b.type !== 'value') return a.type === 'absent' && b.type === 'absent'
+  return a.expiresAtWallMs === b.expiresAtWallMs && Buffer.compare(a.value, b.value) === 0
+}

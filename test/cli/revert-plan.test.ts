@@ -1,0 +1,95 @@
+import { expect, test } from 'vitest'
+import type { LogEvent } from '../../cli/history/log-reader.ts'
+import { RevertPlan } from '../../cli/history/revert-plan.ts'
+import { asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
+import type { ReplacedValue } from '../../protocol/key-history.ts'
+
+const ABSENT = { type: 'absent' } as const
+const held = (byte: number, expiresAt = 0) =>
+  ({ type: 'value', value: Uint8Array.of(byte), expiresAtWallMs: asMillis(expiresAt) }) as const
+const mark = (atWallMs: number, prefix = 'p'): LogEvent => ({
+  type: 'mark',
+  atWallMs,
+  prefixes: [asKey(prefix)],
+})
+
+/** @param atMs - null for a change without a record. */
+function change(
+  atMs: number | null,
+  key: string,
+  replaced: ReplacedValue,
+  now: ReturnType<typeof held> | null,
+): LogEvent {
+  const record = atMs === null ? null : { atWallMs: asMillis(atMs), author: 'bob', replaced }
+  const { value = null, expiresAtWallMs = asMillis(0) } = now ?? {}
+  return {
+    type: 'change',
+    change: { key: asKey(key), seq: asSeq(1), epoch: asEpoch(1), value, expiresAtWallMs, record },
+  }
+}
+
+/** Plans the revert of `p:` to the time 100. @returns each key with its obstacle or its target, or null if refused. */
+function plan(...events: LogEvent[]) {
+  const planned = new RevertPlan(asKey('p:'), 100)
+  for (const event of events) planned.add(event)
+  return planned.isComplete
+    ? Object.fromEntries(planned.keys.map(({ key, obstacle, target }) => [key, obstacle ?? target]))
+    : null
+}
+
+test('each key gets the value from before its first later change, unless it has that again', () => {
+  expect(
+    plan(
+      change(100, 'p:kept', ABSENT, held(1)),
+      change(101, 'p:a', held(1), held(2)),
+      change(102, 'p:a', held(2), null),
+      change(103, 'p:new', ABSENT, held(1)),
+      change(104, 'p:same', held(1), held(2)),
+      change(105, 'p:same', held(2), held(1)),
+    ),
+  ).toEqual({ 'p:a': held(1), 'p:new': ABSENT })
+})
+
+test('all that follows the first later record is undone, even if the clock went back', () => {
+  expect(plan(mark(0), change(101, 'p:a', held(1), null), change(90, 'p:b', held(1), null))).toEqual({
+    'p:a': held(1),
+    'p:b': held(1),
+  })
+})
+
+test('collections, values that were not recorded, and keys with an expiry are left alone', () => {
+  expect(
+    plan(
+      mark(0),
+      change(101, 'p:a', { type: 'collection' }, null),
+      change(101, 'p:b', { type: 'not-recorded' }, null),
+      change(101, 'p:c', held(1, 500), null),
+      change(101, 'p:d', held(1), held(2, 500)),
+      change(102, 'p:d', held(2, 500), held(3)),
+    ),
+  ).toEqual({
+    'p:a': expect.stringContaining('collection'),
+    'p:b': expect.stringContaining('not recorded'),
+    'p:c': expect.stringContaining('expiry'),
+    'p:d': expect.stringContaining('expiry'),
+  })
+})
+
+const bad = change(200, 'p:a', held(1), null)
+test.each<[string, LogEvent[]]>([
+  ['an empty log', []],
+  ['a log that begins later', [mark(101), bad]],
+  ['a change without a record', [mark(0), change(null, 'p:b', ABSENT, held(1)), bad]],
+  ['a setting that came later', [mark(0, 'other'), mark(150), bad]],
+  ['a setting for only a part of the keys', [mark(0, 'p:a'), bad]],
+  ['a slot move', [mark(0), { type: 'slot-move' }, mark(150), bad]],
+  ['a gap before a clock went back', [mark(0), bad, { type: 'slot-move' }, mark(50)]],
+])('the plan is refused after %s', (_, events) => {
+  expect(plan(...events)).toBeNull()
+})
+
+test('a gap before the wanted time does not matter', () => {
+  expect(plan(change(null, 'p:a', ABSENT, held(1)), { type: 'slot-move' }, mark(50), bad)).toEqual({
+    'p:a': held(1),
+  })
+})

@@ -1,0 +1,147 @@
+/** Tests `catenary history` and `catenary revert` on three real nodes, with writes through every port. */
+import { once } from 'node:events'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import type { IncomingMessage } from 'node:http'
+import { request } from 'node:https'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { Redis } from 'ioredis'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { Client } from '../../client/client.ts'
+import { connect } from '../../client/index.ts'
+import { WRITE_AUTHOR } from '../../client/operation-submitter.ts'
+import { asChainId, asKey, asMillis, asServerId } from '../../protocol/ids.ts'
+import type { LocalNode } from '../../server/node/local/local-node.ts'
+import { type LocalNodes, startLocalNodes } from '../../server/node/local/local-nodes.ts'
+import { builtEntry } from '../support/cluster.ts'
+
+const PASSWORD = 'a-long-password-for-bob'
+const SLOW = { timeout: 240_000 }
+const directory = mkdtempSync(join(tmpdir(), 'catenary-history-'))
+let cluster: LocalNodes
+let app: Client
+let bob: Client
+
+beforeAll(async () => {
+  cluster = await startLocalNodes({ directory, entry: builtEntry(), count: 3 })
+  await cluster.untilWhole()
+  writeFileSync(join(directory, 'password'), PASSWORD, { mode: 0o600 })
+  await cluster.command('user', 'add', 'bob', 'write:', '--password-file', join(directory, 'password'))
+  app = await connect(cluster.connectOptions)
+  bob = await connect({ ...cluster.connectOptions, user: 'bob', password: PASSWORD })
+  for (let n = 0; n < 20; n++) await app.put(`perm:${n}`, `role ${n}`)
+  await cluster.command('settings', '--history', 'perm:,port:')
+  await cluster.until('the head has marked the setting', async () =>
+    (await cluster.command('history', 'port:', '--prefix')).includes('complete since'),
+  )
+}, 300_000)
+
+afterAll(async () => {
+  await Promise.all([app?.close(), bob?.close()])
+  await cluster?.kill()
+  rmSync(directory, { recursive: true, force: true, maxRetries: 5 })
+})
+
+async function historyOf(prefix: string): Promise<{ user: string; key: string; time: string }[]> {
+  const lines = (await cluster.command('history', prefix, '--prefix', '--json')).split('\n')
+  return lines.filter((line) => line.startsWith('{')).map((line) => JSON.parse(line))
+}
+
+/** Returns a time between the writes so far and all later ones. */
+async function timeNow(): Promise<string> {
+  await sleep(50)
+  const time = new Date().toISOString()
+  await sleep(50)
+  return time
+}
+
+function redisAt({ options }: LocalNode): Redis {
+  const redis = new Redis({
+    host: options.host,
+    port: options.ports['redis-port'],
+    username: 'bob',
+    password: PASSWORD,
+  })
+  onTestFinished(() => redis.disconnect())
+  return redis
+}
+
+async function httpAt(node: LocalNode, method: 'PUT' | 'DELETE', key: string): Promise<void> {
+  const sent = request(`https://${node.addressOf('http-port')}/kv/${key}`, {
+    method,
+    auth: `bob:${PASSWORD}`,
+    ca: cluster.logins.ca,
+    agent: false,
+  })
+  const [response] = (await once(sent.end(method === 'PUT' ? 'x' : undefined), 'response')) as [
+    IncomingMessage,
+  ]
+  expect(response.resume().statusCode).toBe(200)
+}
+
+test(
+  'a write through any port of any node names its user, and a client cannot name another',
+  SLOW,
+  async () => {
+    for (const node of cluster.nodes) {
+      const redis = redisAt(node)
+      await redis.set(`port:by-bob:${node.name}`, 'x')
+      await redis
+        .multi()
+        .append(`port:by-bob:${node.name}`, 'y')
+        .hset(`port:by-bob:hash`, node.name, 'x')
+        .exec()
+      await httpAt(node, 'PUT', `port:by-bob:${node.name}`)
+      await httpAt(node, 'DELETE', `port:by-bob:${node.name}`)
+    }
+    const forged = { timeoutMs: 10_000, [WRITE_AUTHOR]: 'admin' }
+    await bob.put('port:by-bob:forged', 'x', forged)
+    expect((await historyOf('port:by-bob:')).map(({ user }) => user)).toEqual(Array(16).fill('bob'))
+
+    const command = {
+      type: 'changes',
+      prefix: asKey('port:'),
+      after: null,
+      limit: 1,
+      waitMs: asMillis(0),
+      withHistory: true,
+    } as const
+    await expect(
+      Client.bulkCallsOf(bob).readChangesAt(asServerId('n1'), asChainId('c0'), command),
+    ).rejects.toMatchObject({ code: 'FORBIDDEN' })
+  },
+)
+
+test(
+  'the damage of a script is found and undone after the head has died, and that can be undone',
+  SLOW,
+  async () => {
+    const keys = Array.from({ length: 20 }, (_, n) => `perm:${n}`)
+    const values = async () => (await app.getMany([...keys, 'perm:new'])).map((found) => found?.text())
+    const [before, good] = [await values(), await timeNow()]
+    const [head, , tail] = await cluster.members()
+    const script =
+      "for i, key in ipairs(KEYS) do if i % 2 == 0 then redis.call('del', key) else redis.call('set', key, '?') end end"
+    await redisAt(tail as LocalNode).eval(script, keys.length + 1, ...keys, 'perm:new')
+    await bob.put('perm:temporary', 'x', { expiresInMs: 3_600_000 })
+    const damaged = await values()
+    await head?.kill()
+
+    expect(await cluster.command('history', 'perm:1')).toMatch(/Z\tbob\tperm:1\trole 1\t\(absent\)\n/)
+    await expect(cluster.command('revert', 'perm:', '--to', '1h', '--yes')).rejects.toThrow(
+      'restore --prefix',
+    )
+    await expect(cluster.command('revert', 'perm:', '--to', good)).rejects.toThrow('--yes')
+    expect(await values()).toEqual(damaged)
+
+    const output = await cluster.command('revert', 'perm:', '--to', good, '--yes')
+    expect(output).toContain('put\tperm:1\trole 1\tchanges: 1 by bob\n')
+    expect(output).toMatch(/leave\tperm:temporary\t.*expiry/)
+    expect(await values()).toEqual(before)
+    expect(await cluster.command('revert', 'perm:', '--to', good, '--yes')).toContain('0 keys to revert')
+
+    await cluster.command('revert', 'perm:', '--to', /use --to (\S+)/.exec(output)?.[1] ?? '', '--yes')
+    expect(await values()).toEqual(damaged)
+  },
+)
