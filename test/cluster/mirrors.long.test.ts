@@ -17,6 +17,7 @@ import { NODE_NAMES, ThreeNodes } from '../support/three-nodes.ts'
 useNodes()
 
 const SERVICE = join(import.meta.dirname, '../../docs/examples/permissions.mjs')
+const SERVICE_GRANTS = ['read+cache:role:', 'read+cache:flags/', 'write:hits:', 'write:jobs/']
 const PASSWORD = 'a-password-for-the-checks'
 const USER_COUNT = 1000
 const INSTANCE_COUNT = 10
@@ -49,13 +50,11 @@ interface Instance {
   stats: MirrorStats
 }
 
-/** Starts the example. Like a supervisor, it tries again if the example cannot connect on a busy machine. */
-async function startInstance(triesLeft = 5): Promise<Instance> {
+async function startInstance(): Promise<Instance> {
   const env = { CATENARY_URL: urlOf('checker'), PORT: '0' }
   const child = spawn(process.execPath, [SERVICE], { env, stdio: ['ignore', 'pipe', 'inherit'] })
   onTestFinished(() => void child.kill('SIGKILL'))
   const [line] = await Promise.race([once(child.stdout, 'data'), once(child, 'exit')])
-  if (child.exitCode !== null && triesLeft > 1) return startInstance(triesLeft - 1)
   expect(String(line)).toContain('listening')
   return { child, port: Number(/\d+/.exec(String(line))?.[0]), stats: { hits: 0, misses: 0 } }
 }
@@ -162,7 +161,7 @@ async function killInRounds(nodes: ThreeNodes, instances: Instance[]): Promise<M
 
 test('no permission check is stale or fails when instances and the head die', LONG_TIMEOUT, async () => {
   const nodes = await ThreeNodes.start()
-  await nodes.addUser('checker', PASSWORD, ['read+cache:role:'])
+  await nodes.addUser('checker', PASSWORD, SERVICE_GRANTS)
   const admin = await clientOf(NODE_NAMES)
   await createRoles(admin)
   // Start them one by one. On a busy machine, ten logins at once outlast the example's timeout.
@@ -205,7 +204,7 @@ test(
   LONG_TIMEOUT,
   async () => {
     const nodes = await ThreeNodes.start()
-    await nodes.addUser('checker', PASSWORD, ['read+cache:role:'])
+    await nodes.addUser('checker', PASSWORD, SERVICE_GRANTS)
     const admin = await clientOf(NODE_NAMES)
     // Maps each user to the number of its last change, which is also the value of its key.
     const expected = new Map(Array.from({ length: 200 }, (_, user) => [`${user}`, 0]))
