@@ -62,6 +62,16 @@ test('calls of every kind wait for the cluster, and writes keep their order', as
   expect(await keysOf(watch, 1)).toBe('new')
 })
 
+test('an early transaction over two chains is refused, and writes nothing', async () => {
+  const { client, writer, endOutage } = await start()
+  const keys = ['a', 'b', 'c', 'd']
+  expect(new Set(keys.map((key) => writer.chainOf(key))).size).toBe(2)
+  const transaction = client.transaction({ write: keys.map((key) => ({ key, value: '1' })) })
+  endOutage()
+  await expect(transaction).rejects.toMatchObject({ code: 'CROSS_CHAIN', outcome: 'definite' })
+  expect(await writer.getMany(keys)).toEqual([null, null, null, null])
+})
+
 test('no call takes the missing cluster for an empty one', async () => {
   const { client } = await start()
   for (const call of [
