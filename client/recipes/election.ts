@@ -14,14 +14,22 @@ import { checkOptionsAndGetSignal, type RecipeOptions, retryOnConnectionLoss } f
 /**
  * Becomes a candidate, and resolves when elected. This is the lock without herd effect, plus data about the
  * leader; ZooKeeper's recipes call it *Leader Election*. Call `release` to step down. When the result's
- * `signal` aborts, another client may already be the leader.
+ * `signal` aborts, another client may already be the leader, and this one is no longer a candidate: call
+ * `becomeLeader` again. After `SESSION_EXPIRED`, that needs a new session, which `renewExpired` opens.
  *
  * @param options.data - data about this candidate for `leaderOf`, such as an address.
  * @throws as `acquireLock`.
  *
  * @example
- * const leadership = await becomeLeader(zk, '/app/leader', { data: 'host7:4000' })
- * await lead({ signal: leadership.signal, fencingToken: leadership.token })
+ * const zk = coordinator({ servers, renewExpired: true })
+ * for (;;) {
+ *   try {
+ *     await using leadership = await becomeLeader(zk, '/app/leader', { data: 'host7:4000' })
+ *     await lead({ signal: leadership.signal, fencingToken: leadership.token })
+ *   } catch (error) {
+ *     if (!isCoordinatorError(error, 'SESSION_EXPIRED', 'CONNECTION_LOSS', 'NO_NODE')) throw error
+ *   }
+ * }
  */
 export async function becomeLeader(
   client: CoordinatorClient,

@@ -63,6 +63,7 @@ export class HeldZnode implements AsyncDisposable {
   readonly #stopWatchingSession: Stop
   readonly #sessionId: bigint
   #released = false
+  #deletion: Promise<void> | null = null
 
   private constructor(client: CoordinatorClient, path: string, token: number, keepWhileCutOff: boolean) {
     this.#client = client
@@ -97,17 +98,31 @@ export class HeldZnode implements AsyncDisposable {
   /**
    * Aborts when the znode is lost, or may be lost: the session expired or was closed, the znode was deleted,
    * or the connection has been lost for so long that the session may have ended. Pass it to whatever runs
-   * under the lock.
+   * under the lock. If the session has survived, the znode is deleted as soon as a coordinator answers, so
+   * that a holder that has lost blocks nobody.
    */
   get signal(): AbortSignal {
     return this.#lost.signal
   }
 
-  /** Aborts `signal`. @internal */
+  /** Aborts `signal`, and deletes the znode unless it ends with its session. @internal */
   lose(reason: CoordinatorError): void {
     if (this.#released || this.#lost.signal.aborted) return
     this.#stopWatchingSession()
     this.#lost.abort(reason)
+    // Nobody waits for this deletion. If it fails, `release` tries again and throws.
+    if (reason.code !== 'SESSION_EXPIRED' && reason.code !== 'CLOSED') this.#delete().catch(() => {})
+  }
+
+  /** Deletes the znode once. A second request could delete the next holder's znode of the same path. */
+  #delete(): Promise<void> {
+    const isCertainlyOurs = !this.signal.aborted && this.#client.session.sessionId === this.#sessionId
+    const own = { path: this.path, czxid: this.token, isCertainlyOurs }
+    this.#deletion ??= deleteOwnZnode(this.#client, own).catch((error: unknown) => {
+      this.#deletion = null
+      throw error
+    })
+    return this.#deletion
   }
 
   #watchSession(keepWhileCutOff: boolean): Stop {
@@ -142,9 +157,7 @@ export class HeldZnode implements AsyncDisposable {
   async release(): Promise<void> {
     this.#released = true
     this.#stopWatchingSession()
-    const isCertainlyOurs = !this.signal.aborted && this.#client.session.sessionId === this.#sessionId
-    const deleted = deleteOwnZnode(this.#client, { path: this.path, czxid: this.token, isCertainlyOurs })
-    await waitAtMost(this.#client, this.#client.session.timeoutMs, deleted)
+    await waitAtMost(this.#client, this.#client.session.timeoutMs, this.#delete())
   }
 
   /** `await using lock = await acquireLock(...)` releases at the end of the block. */

@@ -252,6 +252,15 @@ test('read/write lock: a writer dies, and the readers behind it go on together',
   }
 })
 
+test("simple lock: a second release leaves the next holder's znode alone", async () => {
+  const client = world.client()
+  const first = await acquireSimpleLock(client, '/released-twice')
+  await first.release()
+  const second = await acquireSimpleLock(client, '/released-twice')
+  await first.release()
+  expect((await client.exists('/released-twice'))?.czxid).toBe(second.token)
+})
+
 test('election: the next in line leads when the elected client dies, with a greater token', async () => {
   const path = '/election'
   const faulty = world.faultyClient({ sessionTimeoutMs: 500 })

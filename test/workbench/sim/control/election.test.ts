@@ -36,6 +36,19 @@ test('a cut-off leader resigns, but with `keepWhileCutOff` only on SESSION_EXPIR
   expect(kept.signal.reason).toMatchObject({ code: 'SESSION_EXPIRED' })
 })
 
+test('a leader that has resigned in an outage blocks nobody, although its session survives', async () => {
+  const world = new ControlWorld()
+  const inSession = startSession(world, 'candidate')
+  await world.runForSeconds(1)
+  const leadership = await inSession((client) => becomeLeader(client, '/leader'))
+  world.processOf('coordinator-1').crash()
+  await world.runForSeconds(5)
+  world.at('coordinator-1').start()
+  await world.runForSeconds(5)
+  expect(leadership.signal.reason).toMatchObject({ code: 'CONNECTION_LOSS' })
+  expect(await inSession((client) => client.getChildren('/leader'))).toEqual([])
+})
+
 test('a manager keeps leading through an outage of the coordinator that its session survives', async () => {
   const world = new ControlWorld()
   const first = world.startManager('manager-1')
