@@ -1,7 +1,8 @@
 import { parseCoordinatorAddresses } from '../client/coordinator/addresses.ts'
 import type { CoordinatorOptions } from '../client/coordinator/api.ts'
-import { coordinator } from '../client/coordinator/client.ts'
+import { createNodePlatform } from '../client/coordinator/node-platform.ts'
 import type { SessionPlatform } from '../client/coordinator/platform.ts'
+import { openCoordinatorClient } from '../client/coordinator/session-client.ts'
 import { crashOnBug } from '../client/crash-on-bug.ts'
 import { formatAddress } from '../protocol/address.ts'
 import { nodeTimers } from '../transport/node-timers.ts'
@@ -72,7 +73,10 @@ export const nodeControlPlaneEnvironment = (
 ): ControlPlaneEnvironment => ({
   openSession: (options) =>
     source === undefined
-      ? coordinator({ ...security, ...options })
+      ? openCoordinatorClient(
+          { ...security, ...options },
+          createNodePlatform(options.tls ?? security.tls ?? null),
+        )
       : openClusterSession({ ...security, ...options, servers: source.addresses }, source.refusalOf, dial),
   timers: nodeTimers,
   logger,

@@ -34,7 +34,8 @@ export { CoordinatorError, type CoordinatorErrorCode, isCoordinatorError } from 
 
 /**
  * Opens a session with a coordinator ensemble, ours or Apache ZooKeeper's. Returns at once; requests wait
- * until a coordinator answers.
+ * until a coordinator answers. If the client has never had a session and is refused, by a node's setting
+ * `--zookeeper-apps` or for its TLS options, requests and recipes fail with `AUTH_FAILED` and the reason.
  *
  * @throws {CoordinatorError} `BAD_ARGUMENTS`: `servers` or `chroot` cannot be read, or an option is unknown.
  *
@@ -49,5 +50,5 @@ export function coordinator(options: CoordinatorOptions): CoordinatorClient {
     checkCoordinatorOptionFields('coordinator: tls', options.tls, TLS_OPTION_FIELDS)
   for (const login of options.auth ?? [])
     checkCoordinatorOptionFields('coordinator: auth', login, LOGIN_OPTION_FIELDS)
-  return openCoordinatorClient(options, createNodePlatform(options.tls ?? null))
+  return openCoordinatorClient(options, { ...createNodePlatform(options.tls ?? null), reportsRefusals: true })
 }

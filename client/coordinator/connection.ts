@@ -1,7 +1,11 @@
 import type { TimerHandle, Timers } from '../../protocol/timers.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { PacketSplitter } from '../../protocol/zookeeper/packet-splitter.ts'
-import { decodeConnectResponse, encodeConnectRequest } from '../../protocol/zookeeper/packets.ts'
+import {
+  decodeConnectResponse,
+  encodeConnectRequest,
+  isSessionRefusal,
+} from '../../protocol/zookeeper/packets.ts'
 import type { ConnectRequest, ConnectResponse } from '../../protocol/zookeeper/records.ts'
 import type { CoordinatorSocket, SessionPlatform } from './platform.ts'
 
@@ -14,9 +18,9 @@ export interface CoordinatorConnectionEvents {
   onPacket(packet: Uint8Array): void
   /**
    * Called exactly once, as the last event, whichever side has closed. `hasTimedOut` is true if the
-   * connection did not open in time.
+   * connection did not open in time, and `isRefusal` if it cannot open until somebody changes a setting.
    */
-  onClose(reason: string, hasTimedOut: boolean): void
+  onClose(reason: string, how: { readonly hasTimedOut: boolean; readonly isRefusal: boolean }): void
 }
 
 /** The size of the longest reply that we accept. A list of children can be much longer than any request. */
@@ -62,7 +66,7 @@ export class CoordinatorConnection {
         for (const packet of [encodeConnectRequest(request), ...authPackets()]) this.send(packet)
       },
       onData: (chunk) => this.#onData(chunk),
-      onClose: (reason) => this.close(reason),
+      onClose: (reason, isRefusal = false) => this.close(reason, { isRefusal }),
     })
     this.#openTimer = this.#timers.after(openTimeoutMs, () =>
       this.close(`no answer in ${openTimeoutMs} ms`, { hasTimedOut: true }),
@@ -80,12 +84,12 @@ export class CoordinatorConnection {
     if (!this.#isClosed) this.#socket.keepAlive?.(ping)
   }
 
-  close(reason: string, { hasTimedOut = false } = {}): void {
+  close(reason: string, { hasTimedOut = false, isRefusal = false } = {}): void {
     if (this.#isClosed) return
     this.#isClosed = true
     this.#openTimer.cancel()
     this.#socket.destroy()
-    this.#events.onClose(reason, hasTimedOut)
+    this.#events.onClose(reason, { hasTimedOut, isRefusal })
   }
 
   #onData(chunk: Uint8Array): void {
@@ -108,6 +112,7 @@ export class CoordinatorConnection {
   #onConnectResponse(packet: Uint8Array): void {
     let response: ConnectResponse
     try {
+      if (isSessionRefusal(packet)) return this.close('it serves only admins', { isRefusal: true })
       response = decodeConnectResponse(packet)
     } catch (error) {
       this.close(`malformed reply to the connect request: ${String(error)}`)

@@ -19,7 +19,10 @@ const COORDINATOR_ERRORS = {
   NO_CHILDREN_FOR_EPHEMERALS: { zk: 'NoChildrenForEphemerals', outcome: 'definite' },
   NO_AUTH: { zk: 'NoAuth', outcome: 'definite' },
   BAD_ARGUMENTS: { zk: 'BadArguments', outcome: 'definite' },
-  /** `addAuth`: the scheme is unknown, or the credentials are refused. */
+  /**
+   * `addAuth`: the scheme is unknown, or the credentials are refused. Any call: the client is refused its
+   * first session.
+   */
   AUTH_FAILED: { zk: 'AuthFailed', outcome: 'definite' },
   INVALID_ACL: { zk: 'InvalidAcl', outcome: 'definite' },
   MARSHALLING_ERROR: { zk: 'MarshallingError', outcome: 'definite' },

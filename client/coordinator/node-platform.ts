@@ -2,7 +2,11 @@ import type { Address } from '../../protocol/transport.ts'
 import { dialSocket, socketConnectEventName } from '../../transport/dial-socket.ts'
 import { runInMicrotask } from '../../transport/microtask.ts'
 import { nodeTimers } from '../../transport/node-timers.ts'
-import { adviceIfPeerUsesTls, outboundTlsFailureText } from '../../transport/tls-mistakes.ts'
+import {
+  adviceIfPeerUsesTls,
+  isPermanentTlsError,
+  outboundTlsFailureText,
+} from '../../transport/tls-mistakes.ts'
 import type { TlsSource } from '../../transport/tls-options.ts'
 import { crashOnBug } from '../crash-on-bug.ts'
 import type { CoordinatorSocket, CoordinatorSocketEvents, SessionPlatform } from './platform.ts'
@@ -24,18 +28,21 @@ function dial(address: Address, tls: TlsSource | null, events: CoordinatorSocket
   let isCorked = false
   socket.on(socketConnectEventName(tls), () => events.onConnect())
   let closeReason = 'the coordinator closed the connection'
+  let isRefusal = false
   let isFirstChunk = true
   socket.on('data', (chunk) => {
     const tlsAdvice = isFirstChunk ? adviceIfPeerUsesTls(chunk) : null
     isFirstChunk = false
     if (tlsAdvice === null) return events.onData(chunk)
     closeReason = tlsAdvice
+    isRefusal = true
     socket.destroy()
   })
   socket.on('error', (error) => {
     closeReason = outboundTlsFailureText(error)
+    isRefusal = isPermanentTlsError(error)
   })
-  socket.on('close', () => events.onClose(closeReason))
+  socket.on('close', () => events.onClose(closeReason, isRefusal))
   return {
     /** Sends everything that is written before the next microtask together. */
     write(bytes) {

@@ -7,8 +7,11 @@ export interface CoordinatorSocketEvents {
   onConnect(): void
   /** Delivers bytes in order. Chunks may be split at any position. */
   onData(chunk: Uint8Array): void
-  /** The connection has ended, or could not be opened. This is the last event. */
-  onClose(reason: string): void
+  /**
+   * The connection has ended, or could not be opened. This is the last event. `isRefusal` is true if the
+   * cause is the TLS configuration, so that a retry would fail too.
+   */
+  onClose(reason: string, isRefusal?: boolean): void
 }
 
 /** A byte stream to one coordinator: a socket, or its simulated counterpart. */
@@ -50,6 +53,11 @@ export interface SessionPlatform {
    * coordinator is skipped like a dead one.
    */
   readonly ensembleCheck?: EnsembleCheck
+  /**
+   * Whether calls fail with `AUTH_FAILED` if the client is refused before its first session. Otherwise a
+   * refusal is a connection loss, which the cluster's own processes wait out.
+   */
+  readonly reportsRefusals?: boolean
   /** Called with an error that is a bug of ours, or of a callback. It must end the process. */
   readonly onBug: (error: unknown) => void
 }

@@ -54,6 +54,8 @@ interface PendingCall {
   readonly onFail: (error: CoordinatorError) => void
 }
 
+const REFUSAL_ADVICE =
+  'A node serves applications only after `catenary settings --zookeeper-apps tls`, and `coordinator` then needs the option `tls` with the cluster’s CA'
 const NO_SESSION_ID = 0n
 const NO_PASSWORD = new Uint8Array(16)
 /** Largest `setWatches` request. Other ZooKeeper clients use the same limit. */
@@ -113,6 +115,10 @@ export class CoordinatorSession {
   #checking: 'new-session' | 'expiry' | null = null
   /** The session that this connection offers, while the replies to our logins are awaited. */
   #offered: ConnectResponse | null = null
+  /** Whether a refusal fails the waiting requests. That ends with the first session. */
+  #reportsRefusals: boolean
+  /** Why a coordinator has refused us in this round of attempts, or null. */
+  #refusal: string | null = null
   readonly #chroot: string
 
   constructor(options: {
@@ -125,6 +131,7 @@ export class CoordinatorSession {
     this.watches = new ClientWatchTable(options.chroot)
     this.#chroot = options.chroot
     this.#platform = options.platform
+    this.#reportsRefusals = options.platform.reportsRefusals ?? false
     this.#addresses = options.addresses
     this.#requestedTimeoutMs = options.sessionTimeoutMs
     this.#timeoutMs = options.sessionTimeoutMs
@@ -299,15 +306,20 @@ export class CoordinatorSession {
       },
       // Send the credentials together with the connect request. A coordinator that has reached its connection
       // limit accepts a new connection only from a client that logs in as one of the cluster's own processes.
-      authPackets: () =>
-        this.#logins.takeAllForNewConnection().map((request) => encodeRequest(RESERVED_XIDS.auth, request)),
+      // A ping after them asks it to say so if it refuses us.
+      authPackets: () => [
+        ...this.#logins.takeAllForNewConnection().map((login) => encodeRequest(RESERVED_XIDS.auth, login)),
+        ...(this.#reportsRefusals ? [encodeRequest(RESERVED_XIDS.ping, { type: 'ping' })] : []),
+      ],
       events: {
         onOpen: (response) => {
           this.#openedInMs = Math.ceil(this.#platform.timers.nowMs() - dialledAtMs)
           this.#onOpen(response, address)
         },
         onPacket: (packet) => this.#onPacket(packet, address),
-        onClose: (reason, hasTimedOut) => {
+        onClose: (reason, { hasTimedOut, isRefusal }) => {
+          // Leave out the advice after a colon, which is for the store's URLs and the command line.
+          if (isRefusal) this.#refusal = `refused at ${formatAddress(address)}: ${reason.split(': ')[0]}`
           // The coordinator may only be slow, so this does not count as a failure.
           if (isShortAttempt && hasTimedOut) this.#dial()
           else this.#onClose(connection, `${formatAddress(address)}: ${reason}`)
@@ -403,6 +415,7 @@ export class CoordinatorSession {
   #useSession(response: ConnectResponse): void {
     this.#checking = null
     this.#isSessionReady = true
+    this.#reportsRefusals = false
     this.#shortAttemptsLeft = 0
     this.#sessionId = response.sessionId
     this.#password = response.password?.slice() ?? NO_PASSWORD
@@ -493,9 +506,14 @@ export class CoordinatorSession {
   #failWaiting(reason: string): void {
     const waiting = this.#waiting
     this.#waiting = []
-    const message = `no coordinator can be reached (last: ${reason}); nothing was sent`
-    for (const { onFail } of waiting)
-      onFail(new CoordinatorError('CONNECTION_LOSS', message, { outcome: 'definite' }))
+    const refusal = this.#reportsRefusals ? this.#refusal : null
+    this.#refusal = null
+    const [code, message] =
+      refusal === null
+        ? (['CONNECTION_LOSS', `no coordinator can be reached (last: ${reason}); nothing was sent`] as const)
+        : (['AUTH_FAILED', `${refusal}. ${REFUSAL_ADVICE}`] as const)
+    for (const { onFail } of waiting) onFail(new CoordinatorError(code, message, { outcome: 'definite' }))
+    if (refusal !== null) this.#logins.failAll(new CoordinatorError(code, `addAuth: ${message}`))
   }
 
   #onHeartbeat(): void {

@@ -544,6 +544,7 @@ export class CoordinatorMember {
     takesClients: () =>
       this.isServing ||
       (this.#leaderlessSinceMs !== null && this.#machine.ensemble !== null && this.#failure === null),
+    isServing: () => this.isServing,
     isFull: () => this.#isTreeFull(),
     sessionCount: () => this.#machine.tree.sessions.size,
     znodeData: (path) => this.#machine.tree.nodes.get(path)?.data ?? null,

@@ -24,6 +24,7 @@ import {
   decodeRequest,
   encodeConnectResponse,
   encodeReply,
+  encodeSessionRefusal,
   encodeWatchNotification,
 } from '../../protocol/zookeeper/packets.ts'
 import type { AclIdentity, WatcherEvent } from '../../protocol/zookeeper/records.ts'
@@ -65,6 +66,8 @@ export interface ZookeeperListenerServices {
   step(event: RequestQueueEvent): void
   /** Whether clients can get sessions, now or after the present election. */
   takesClients(): boolean
+  /** Whether clients can get sessions now. Otherwise the settings in our tree may be outdated. */
+  isServing(): boolean
   /** Whether the tree has reached its memory limit. */
   isFull(): boolean
   sessionCount(): number
@@ -332,6 +335,7 @@ export class ZookeeperListener {
     if (packets === null) return connection.destroy()
     if (packets.length === 1) return // the first packet is the ConnectRequest
     const decoded = decodeRequest(packet)
+    if (decoded.type === 'request' && decoded.request.type === 'ping') return this.#onTrialPing(connection)
     if (decoded.type !== 'request' || decoded.request.type !== 'auth') return this.#closeUntrusted(connection)
     this.#recordAnnouncement(connection, decoded.request)
     const login = this.#logIn(connection, NO_IDENTITIES, decoded.request)
@@ -339,6 +343,16 @@ export class ZookeeperListener {
     if (login.type !== 'accepted' || !this.#hasTrustedIdentity(login.identities)) return
     this.#markTrusted(connection)
     for (const buffered of packets) if (!connection.isEnded) this.#onPacket(connection, buffered)
+  }
+
+  /** Ends the trial of a client that has no more logins. Tells it if the setting `apps` is the reason. */
+  #onTrialPing(connection: ClientConnection): void {
+    if (mayHaveSession(connection, this.#apps) || !this.#services.isServing())
+      return this.#closeUntrusted(connection)
+    this.#refusals.add(connection.remote)
+    connection.send(encodeSessionRefusal())
+    connection.end()
+    this.#closing.set(connection, this.#nowMs + CLOSING_MS)
   }
 
   #onPacket(connection: ClientConnection, packet: Uint8Array): void {

@@ -3,6 +3,7 @@
  * decode take one packet as `PacketSplitter` yields it, without the length.
  */
 
+import { ZK_ERRORS } from './errors.ts'
 import type { JuteWriter, RecordLayout, RecordOfLayout } from './jute.ts'
 import {
   encodeWithSharedWriter,
@@ -119,4 +120,19 @@ function encodeWithLength(write: (writer: JuteWriter) => void): Uint8Array {
     write(writer)
     writer.patchInt(0, writer.length - PACKET_LENGTH_BYTES)
   })
+}
+
+/**
+ * Returns what our coordinators send in place of a ConnectResponse to a client that may have no session.
+ *
+ * Departs: ZooKeeper only closes such a connection, as it also does during an election. Only a client that
+ * pings before it has a session gets this packet, because other clients could not read it.
+ */
+export const encodeSessionRefusal = (): Uint8Array =>
+  encodeReply({ xid: RESERVED_XIDS.ping, zxid: 0, err: ZK_ERRORS.NoAuth }, null)
+
+/** Whether the first packet of a connection is that refusal. A ConnectResponse begins with the number 0. */
+export function isSessionRefusal(packet: Uint8Array): boolean {
+  const { xid, err } = splitReplyHeaderAndBody(packet).header
+  return xid === RESERVED_XIDS.ping && err === ZK_ERRORS.NoAuth
 }

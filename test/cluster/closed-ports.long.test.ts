@@ -68,7 +68,7 @@ test('the ZooKeeper port admits only the applications that --zookeeper-apps allo
   // The default refuses applications with and without TLS, and serves only admins.
   const before = await lastChangeBelowRoot()
   for (const tls of [undefined, caOf('a')])
-    await expect(application(tls).create('/refused', 'x')).rejects.toMatchObject({ code: 'CONNECTION_LOSS' })
+    await expect(application(tls).create('/refused', 'x')).rejects.toMatchObject({ code: 'AUTH_FAILED' })
   await a.says('a ZooKeeper client was refused, because it is not an admin')
   expect(await lastChangeBelowRoot()).toBe(before)
   await refused(runAs('app', 'znode ls /'), 'serve only admins')
@@ -79,7 +79,7 @@ test('the ZooKeeper port admits only the applications that --zookeeper-apps allo
   const encrypted = application(caOf('a'))
   await encrypted.create('/encrypted', 'x')
   await expect(encrypted.getChildren('/catenary')).rejects.toMatchObject({ code: 'NO_AUTH' })
-  await expect(application().create('/plain', 'x')).rejects.toMatchObject({ code: 'CONNECTION_LOSS' })
+  await expect(application().create('/plain', 'x')).rejects.toMatchObject({ code: 'AUTH_FAILED' })
 
   // The setting `plain` admits all of them, and health mentions that.
   await changeSettings('--zookeeper-apps plain')

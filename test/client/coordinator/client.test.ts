@@ -14,6 +14,7 @@ import { coordinator } from '../../../client/coordinator/client.ts'
 import { CoordinatorError } from '../../../client/coordinator/errors.ts'
 import { createNodePlatform } from '../../../client/coordinator/node-platform.ts'
 import { openCoordinatorClient } from '../../../client/coordinator/session-client.ts'
+import { acquireLock } from '../../../client/recipes/lock.ts'
 import { ZK_ERRORS, type ZkErrorName } from '../../../protocol/zookeeper/errors.ts'
 import {
   ACL_PERMISSION_BITS,
@@ -23,7 +24,7 @@ import {
   WATCH_EVENT_TYPES,
   type ZkResponse,
 } from '../../../protocol/zookeeper/ops.ts'
-import { encodeReply } from '../../../protocol/zookeeper/packets.ts'
+import { encodeReply, encodeSessionRefusal } from '../../../protocol/zookeeper/packets.ts'
 import { useCountedTime } from '../../support/counted-time.ts'
 import { bytes, type FakeConnection, FakeMember, PASSWORD, stat, text } from './fake-member.ts'
 
@@ -655,3 +656,27 @@ test('a login fails if both members refuse it', async () => {
     ...members.map(async (member) => refuseLogin(await member.accept())),
   ])
 })
+
+test.each([
+  ['serves only admins', encodeSessionRefusal()],
+  ['speaks TLS', Uint8Array.of(0x15, 3, 3, 0, 2, 2, 70)],
+])(
+  'a member that %s fails a recipe with the reason, but only before the first session',
+  async (reason, refusal) => {
+    const refuseNext = async () => (await firstMember().connections.next()).write(refusal)
+    const client = open()
+    const message = expect.stringMatching(new RegExp(`${reason}.*--zookeeper-apps`))
+    await Promise.all([
+      expect(acquireLock(client, '/lock')).rejects.toEqual(errorWithCode('AUTH_FAILED', { message })),
+      refuseNext(),
+    ])
+    const connection = await firstMember().accept()
+    await untilState(client, 'connected')
+    connection.destroy()
+    await untilState(client, 'disconnected')
+    await Promise.all([
+      expect(client.exists('/')).rejects.toEqual(errorWithCode('CONNECTION_LOSS')),
+      refuseNext(),
+    ])
+  },
+)

@@ -93,7 +93,9 @@ export class FakeConnection {
   readonly connectRequest: Promise<ConnectRequest>
   readonly asked = new Inbox<Asked>()
   readonly closed: Promise<void>
+  /** Counts the pings since `open`. Earlier ones are ignored. */
   pings = 0
+  #isOpen = false
   readonly #socket: Socket
 
   constructor(socket: Socket, member: FakeMember) {
@@ -115,7 +117,7 @@ export class FakeConnection {
         const decoded = decodeRequest(packet)
         if (decoded.type !== 'request') throw new Error(JSON.stringify(decoded))
         if (decoded.request.type !== 'ping') this.asked.push(decoded)
-        else {
+        else if (this.#isOpen) {
           this.pings += 1
           if (member.answersPings) this.write(encodeReply({ xid: -2, zxid: 0, err: 0 }, { type: 'ping' }))
         }
@@ -135,6 +137,7 @@ export class FakeConnection {
   }
 
   open(answer: { timeoutMs: number; sessionId?: bigint; short?: boolean }): void {
+    this.#isOpen = true
     const sessionId = answer.sessionId ?? 0x1234n
     const password = answer.timeoutMs > 0 ? PASSWORD : new Uint8Array(16)
     const readOnly = answer.short ? null : false

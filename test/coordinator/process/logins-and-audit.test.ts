@@ -9,7 +9,11 @@ import {
 import { OPERATOR_ANNOUNCEMENT } from '../../../protocol/access.ts'
 import { aclDigestId } from '../../../protocol/zookeeper/digest.ts'
 import type { ZkRequest } from '../../../protocol/zookeeper/ops.ts'
-import { encodeConnectRequest, encodeRequest } from '../../../protocol/zookeeper/packets.ts'
+import {
+  encodeConnectRequest,
+  encodeRequest,
+  encodeSessionRefusal,
+} from '../../../protocol/zookeeper/packets.ts'
 
 /** How many different passwords (digests) one address may try in a second. */
 const LOGINS_PER_SECOND = 16
@@ -38,7 +42,7 @@ const set = (path: string, data: string) =>
  * only to clients that have logged in. Each `send` uses a new connection. `seen` counts the logins that the
  * listener has let through and the sessions that it has granted. Audit lines are among its `warnings`.
  */
-function newListener({ restrictsApplications }: { restrictsApplications: boolean }) {
+function newListener({ restrictsApplications = true, isServing = true }) {
   const noop = () => {}
   const timer = { cancel: noop }
   const seen = { logins: 0, sessions: 0, warnings: [] as string[] }
@@ -50,6 +54,7 @@ function newListener({ restrictsApplications }: { restrictsApplications: boolean
       if (type === 'auth') seen.logins++
     },
     takesClients: () => true,
+    isServing: () => isServing,
     isFull: () => false,
     sessionCount: () => 0,
     // The listener asks for a connection id only when it admits a client to a session.
@@ -81,7 +86,9 @@ function newListener({ restrictsApplications }: { restrictsApplications: boolean
   })
 
   const send = (requests: readonly ZkRequest[], remoteAddress = CLIENT.host) => {
-    const actions = { write: noop, pause: noop, resume: noop, end: noop, destroy: noop }
+    const lastBytes: number[] = []
+    const end = (rest: Uint8Array) => lastBytes.push(...rest)
+    const actions = { write: noop, pause: noop, resume: noop, end, destroy: noop }
     const session = { lastZxidSeen: 0, timeoutMs: 4000, sessionId: 0n, password: new Uint8Array(16) }
     listener
       .accept({ remoteAddress, remotePort: CLIENT.port, isPaused: () => false, ...actions })
@@ -91,6 +98,7 @@ function newListener({ restrictsApplications }: { restrictsApplications: boolean
           ...requests.map((request) => encodeRequest(1, request)),
         ]),
       )
+    return lastBytes
   }
   const advance = (ms: number) => {
     nowMs += ms
@@ -113,6 +121,15 @@ test('an open listener accepts 16 distinct digests a second from an address, and
   advance(1000)
   expect(seen.logins).toBe(LOGINS_PER_SECOND + 2 + 4)
   expect(seen.warnings).toEqual([expect.stringContaining('login was delayed')])
+})
+
+test('a closed listener that is serving tells its refusal to a client that pings, and to no other', () => {
+  const { send } = newListener({})
+  const ping = { type: 'ping' } as const
+  expect(send([auth('digest', 'ann:summer'), ping])).toEqual([...encodeSessionRefusal()])
+  expect(send([auth('digest', CLUSTER_LOGIN), ping])).toEqual([])
+  expect(send([create('/app')])).toEqual([])
+  expect(newListener({ isServing: false }).send([ping])).toEqual([])
 })
 
 test('a login that was typed in place of its scheme is not logged', () => {
