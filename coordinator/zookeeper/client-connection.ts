@@ -232,7 +232,10 @@ export class ClientConnection {
   /** Reports malformed input, with advice if `chunk` looks like TLS. Rethrows any other error. */
   #onError(error: unknown, chunk?: Uint8Array): void {
     if (!(error instanceof JuteError)) throw error
-    this.#events.failed(this, (chunk === undefined ? null : adviceIfPeerUsesTls(chunk)) ?? error.message)
+    const tlsAdvice = chunk === undefined ? null : adviceIfPeerUsesTls(chunk)
+    // Any plain text shows a TLS client its mistake. A bare close would look like an outage.
+    if (tlsAdvice !== null) this.#write(new TextEncoder().encode('this port has no TLS\n'))
+    this.#events.failed(this, tlsAdvice ?? error.message)
   }
 
   /**

@@ -1,6 +1,7 @@
 /** Tests the recipes for locks, read/write locks and elections against a real ensemble of coordinators. */
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
+import { coordinator } from '../../../client/coordinator/client.ts'
 import { becomeLeader, leaderOf } from '../../../client/recipes/election.ts'
 import type { HeldZnode } from '../../../client/recipes/held-znode.ts'
 import { acquireLock, acquireSimpleLock } from '../../../client/recipes/lock.ts'
@@ -259,6 +260,15 @@ test("simple lock: a second release leaves the next holder's znode alone", async
   const second = await acquireSimpleLock(client, '/released-twice')
   await first.release()
   expect((await client.exists('/released-twice'))?.czxid).toBe(second.token)
+})
+
+test('a lock fails with the reason if its client uses TLS and the coordinator does not', async () => {
+  const servers = world.ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`)
+  await using client = coordinator({ servers, tls: {} })
+  await expect(acquireLock(client, '/locks/tls')).rejects.toMatchObject({
+    code: 'AUTH_FAILED',
+    message: expect.stringContaining('does not speak TLS'),
+  })
 })
 
 test('election: the next in line leads when the elected client dies, with a greater token', async () => {
