@@ -384,7 +384,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
   onFlush(replica, out) {
     repairRows(replica, out)
     runUnlessDamaged(replica, out, raiseVersionsToFloor)
-    followHistorySetting(replica, out)
+    runUnlessDamaged(replica, out, followHistorySetting)
     sendEarlyAnswers(replica, out)
     releaseWritesThatFit(replica, out)
     answerWeakReadsAfterCatchUp(replica, out)

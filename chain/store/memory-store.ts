@@ -170,7 +170,10 @@ export class MemoryStore implements CleanStore {
   }
 
   get hasParts(): boolean {
-    return this.#partCount > SLOT_RECORD_KEYS.filter((key) => this.#items.has(key)).length
+    if (this.#partCount === 0) return false
+    let recordCount = 0
+    for (const key of SLOT_RECORD_KEYS) if (this.#items.has(key)) recordCount++
+    return this.#partCount > recordCount
   }
 
   get sessionCount(): number {

@@ -140,7 +140,7 @@ function writeOptionalFields(
   if (!hasMoveFields) return
   to.count(shift)
   to.flag(copied !== undefined)
-  if (copied !== undefined) to.list(copied, (_, version) => to.count(version))
+  if (copied !== undefined) to.list(copied, writeVersion)
 }
 
 function readOptionalFields(reader: FieldReader): OptionalFields {
@@ -167,6 +167,8 @@ function readOptionalFields(reader: FieldReader): OptionalFields {
 }
 
 const NO_OPTIONAL_FIELDS: OptionalFields = { sessions: null }
+
+const writeVersion = (to: FieldWriter, version: Seq): void => to.count(version)
 
 const writeSessionId = (to: FieldWriter, session: SessionId): void => to.count(session)
 

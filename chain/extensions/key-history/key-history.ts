@@ -10,7 +10,7 @@ import { encodeHistoryRecord, type ReplacedValue, STORE_AS_AUTHOR } from '../../
 import { mayGoBackToRelease05 } from '../../../protocol/release-0-5.ts'
 import type { ReplicaOutbox } from '../../events.ts'
 import type { ProposedEntry } from '../../hooks.ts'
-import { isStoreDistrusted, orIfDamaged, runUnlessDamaged } from '../../recovery/damage.ts'
+import { isStoreDistrusted, orIfDamaged } from '../../recovery/damage.ts'
 import { isServingHead, type Replica } from '../../state.ts'
 import type { ItemReadMode } from '../../store/clean-store.ts'
 import { appendAtHead, newestVersionOfKey } from '../../write-path.ts'
@@ -52,9 +52,7 @@ export function followHistorySetting(replica: Replica, out: ReplicaOutbox): void
   adoptHistoryPrefixes(replica, out)
   if (!hasUnmarkedChange(replica) || !isServingHead(replica)) return
   if (isDrainingWrites(replica) || isStoreDistrusted(replica)) return
-  runUnlessDamaged(replica, out, () =>
-    appendAtHead(replica, { origin: null, writes: [], sessions: null }, out),
-  )
+  appendAtHead(replica, { origin: null, writes: [], sessions: null }, out)
 }
 
 /** Takes over the setting, unless the cluster may still go back to 0.5.0, which cannot read a record. */
@@ -70,12 +68,22 @@ const hasUnmarkedChange = ({ keyHistory: { prefixes, marked }, config }: Replica
 /** Returns the record of an entry that the head is about to append, or undefined if it needs none. */
 export function historyOfEntry(
   replica: Replica,
+  entry: ProposedEntry,
+  writes: readonly KeyWrite[],
+): Uint8Array | undefined {
+  const { prefixes, marked } = replica.keyHistory
+  // This check has a function of its own, because one with closures allocates at each call.
+  const isOff = prefixes === NO_PREFIXES && marked.prefixes === NO_PREFIXES
+  return isOff ? undefined : buildRecord(replica, entry, writes)
+}
+
+function buildRecord(
+  replica: Replica,
   { author = STORE_AS_AUTHOR, copied }: ProposedEntry,
   writes: readonly KeyWrite[],
 ): Uint8Array | undefined {
   const { keyHistory, nowMs, config } = replica
   const { prefixes, marked } = keyHistory
-  if (prefixes === NO_PREFIXES && marked.prefixes === NO_PREFIXES) return undefined
   const isMark = hasUnmarkedChange(replica) || nowMs - marked.atMs >= MARK_EVERY_MS
   const isRecorded = ({ key }: KeyWrite) =>
     prefixes.some((prefix) => key.startsWith(prefix)) && !isReservedKey(key)
