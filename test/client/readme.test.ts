@@ -1,4 +1,4 @@
-/** Checks the examples and the table of expiries in client/README.md against a real server. */
+/** Checks the examples in client/README.md and TASKS.md, and the table of expiries, against a real server. */
 import { readFileSync } from 'node:fs'
 import { format } from 'node:util'
 import * as msgpackr from 'msgpackr'
@@ -30,20 +30,23 @@ async function runExamples(code: string): Promise<string[]> {
   return printed
 }
 
-test('the examples of client/README.md print what their comments say', async () => {
-  const solo = await startSoloServer({ native: { cluster: 'catenary', onProtocolError: () => {} } })
-  vi.stubEnv('CATENARY_URL', `catenary://127.0.0.1:${solo.server.address?.port}`)
-  onTestFinished(async () => {
-    vi.unstubAllEnvs()
-    await solo.close()
-  })
-  const code = findAll(README, JS_BLOCK).join('')
+test.each(['client/README.md', 'docs/using/TASKS.md'])(
+  'the examples of %s print what their comments say',
+  async (page) => {
+    const solo = await startSoloServer({ native: { cluster: 'catenary', onProtocolError: () => {} } })
+    vi.stubEnv('CATENARY_URL', `catenary://127.0.0.1:${solo.server.address?.port}`)
+    onTestFinished(async () => {
+      vi.unstubAllEnvs()
+      await solo.close()
+    })
+    const code = findAll(readFileSync(page, 'utf8'), JS_BLOCK).join('')
 
-  const printed = await runExamples(code)
+    const printed = await runExamples(code)
 
-  expect(printed).toEqual(findAll(code, OUTPUT_COMMENT))
-  expect(printed).not.toEqual([])
-})
+    expect(printed).toEqual(findAll(code, OUTPUT_COMMENT))
+    expect(printed).not.toEqual([])
+  },
+)
 
 type Write = (client: Client, key: string, options: ExpiryOptions) => Promise<unknown>
 
