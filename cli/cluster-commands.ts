@@ -36,7 +36,6 @@ export const CLUSTER_COMMAND_LOADERS = {
   export: async () => (await import('./commands/export.ts')).exportCommand,
   backup: async () => (await import('./commands/backup.ts')).backupCommand,
   restore: async () => (await import('./commands/restore.ts')).restoreCommand,
-  'nats-gateway': async () => (await import('./commands/nats-gateway.ts')).natsGatewayCommand,
   chain: async () => (await import('./commands/chain.ts')).chainCommand,
   scale: async () => (await import('./commands/scale.ts')).scaleCommand,
   rebalance: async () => (await import('./commands/rebalance.ts')).rebalanceCommand,

@@ -8,7 +8,6 @@ const TASKS = [
       [['dev'], 'Run a whole store here, in one process'],
       [['node'], 'Run one machine of a cluster of three or more'],
       [['server', 'coordinator', 'manager'], 'Run one process of a large cluster'],
-      [['nats-gateway'], 'Serve the store to plain NATS clients'],
     ],
   },
   {

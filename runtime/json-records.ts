@@ -1,6 +1,6 @@
-/** The JSON forms of keys, values, changes and errors, for the command line, HTTP and the NATS gateway. */
+/** The JSON forms of keys, values, changes and errors, for the command line and HTTP. */
 import { isUtf8 } from 'node:buffer'
-import type { Change, StoredValue, WriteOutcome } from '../client/index.ts'
+import type { Change, WriteOutcome } from '../client/index.ts'
 import { ERRORS, type ErrorCode, type StoreError } from '../protocol/errors.ts'
 import { isOverdueMessage } from '../protocol/limit-messages.ts'
 
@@ -44,27 +44,14 @@ export function keyChangeToJson(change: Change, { keysOnly = false } = {}): Reco
   }
 }
 
-/** Returns the JSON form of a read's result. `keysOnly` leaves out `value` and `committed`. */
-export function storedValueToJson(
-  stored: StoredValue | null,
-  { keysOnly = false } = {},
-): Record<string, unknown> {
-  if (stored === null) return { found: false }
-  const { value, version, committed, expiresAt } = stored
-  return {
-    found: true,
-    ...(keysOnly ? { version } : { ...bytesToJsonField('value', value), version, committed }),
-    ...(expiresAt === null ? {} : { expiresAt: expiresAt.toISOString() }),
-  }
+/** Returns the JSON form of a write's outcome. It leaves out the key's current value. */
+export function writeOutcomeToJson(outcome: WriteOutcome): Record<string, unknown> {
+  if (outcome.applied) return { applied: true, version: outcome.version }
+  if (outcome.current === null) return { applied: false, current: { found: false } }
+  const { version, expiresAt } = outcome.current
+  const expiry = expiresAt === null ? {} : { expiresAt: expiresAt.toISOString() }
+  return { applied: false, current: { found: true, version, ...expiry } }
 }
-
-export const writeOutcomeToJson = (
-  outcome: WriteOutcome,
-  { keysOnly = false } = {},
-): Record<string, unknown> =>
-  outcome.applied
-    ? { applied: true, version: outcome.version }
-    : { applied: false, current: storedValueToJson(outcome.current, { keysOnly }) }
 
 export const errorToJson = ({ code, message, outcome }: StoreError) => ({ error: { code, message, outcome } })
 

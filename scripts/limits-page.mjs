@@ -207,11 +207,10 @@ const SECTIONS = {
     ['server/node', 'JOINS_MAX', 'requests to join that one node works on'],
     ['server/node', 'NUMBER_MAX', 'the greatest number of a node that may run a coordinator'],
   ],
-  'Users and the NATS gateway': [
+  Users: [
     ['runtime', 'GRANTS_PER_USER_MAX', 'grants of one user'],
     ['runtime', 'PENDING_PER_NETWORK_MAX', 'logins of one network that wait for their answer'],
     ['coordinator', 'DIGESTS_PER_NETWORK_MAX', 'distinct ZooKeeper logins of one network in a second'],
-    ['cli/nats-gateway', 'REQUESTS_IN_PROGRESS_MAX', 'requests that a gateway works on'],
   ],
 }
 

@@ -1,4 +1,4 @@
-/** Connects to NATS brokers, for the nats transport and for other code that uses NATS. */
+/** Connects the nats transport to its brokers. */
 
 import { readFileSync } from 'node:fs'
 import { isIP } from 'node:net'

@@ -91,7 +91,7 @@ function refuseParameters({ query }: KeyCall): void {
 
 /** @param version - the version of the key after the request, if the key is present. */
 function sendOutcome({ response }: KeyCall, etags: ETags, outcome: WriteOutcome, version?: number): void {
-  const body = writeOutcomeToJson(outcome, { keysOnly: true })
+  const body = writeOutcomeToJson(outcome)
   sendJson(
     response,
     outcome.applied ? 200 : 412,

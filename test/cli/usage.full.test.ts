@@ -1,15 +1,8 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { afterAll, expect, test } from 'vitest'
+import { readdirSync, readFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
 import yargs, { type CommandModule } from 'yargs'
 import { usageErrorMessage } from '../../cli/options/parse-values.ts'
 import { catenary, eachOf } from './run-catenary.ts'
-
-const DIRECTORY = mkdtempSync(join(tmpdir(), 'catenary-usage-'))
-const SECRET_FILE = join(DIRECTORY, 'secret')
-writeFileSync(SECRET_FILE, 'a secret for this test', { mode: 0o600 })
-afterAll(() => rmSync(DIRECTORY, { recursive: true }))
 
 const UNREACHABLE_ADDRESS = '127.0.0.1:1'
 
@@ -129,10 +122,6 @@ test.each([
 test.each<[args: string[], expectedError: RegExp]>([
   [['get', 'k', '--consistency', 'fresh'], /strong, eventual, age:MILLISECONDS or versions:COUNT/],
   [['get', 'k', '--timeout', '10'], /and a unit/],
-  [
-    ['nats-gateway', '--broker', 'nats://127.0.0.1:1', '--secret-file', SECRET_FILE],
-    /every client of the broker could .* --user NAME/,
-  ],
   [['get', 'k', '--servers', 'localhost'], /use host:port/],
   [['get', 'k', '--transport', 'smoke', '--servers', 'n1'], /use "tcp" or "nats/],
   [['get', 'a', 'b', '--raw'], /name one key/],

@@ -41,10 +41,7 @@ async function describeKeys(client: Client): Promise<string[]> {
   return items
 }
 
-/**
- * Checks that every item can be converted to the text formats of `export`, `import`, `watch --json` and the
- * NATS gateway's feed.
- */
+/** Checks that every item can be converted to the text formats of `export`, `import` and `watch --json`. */
 async function checkTextFormats(client: Client, keyCount: number): Promise<void> {
   for await (const { keyBytes, value, expiresAt } of client.scan({ pageSize: 16 })) {
     const record = { key: Buffer.from(keyBytes), value: Buffer.from(value), expiresAt }

@@ -40,7 +40,6 @@ test.each([
   `server --id=n1 --data=DATA --host=${NAME}`,
   `coordinator --id=c1 --data=DATA --members=c1=${NAME}:0:0`,
   `manager --http-host=${NAME}`,
-  `nats-gateway --broker=nats://127.0.0.1:1 --http-host=${NAME}`,
 ])('SIGTERM ends the wait of `%s`', async (line) => {
   const args = line.split(' ').map((word) => word.replace('DATA', join(root, 'data')))
   const run = new Run(args, fakeNameServer().setup)

@@ -6,7 +6,6 @@ import yargs, { type Argv, type CommandModule } from 'yargs'
 import { runCoordinatorCommand } from '../../cli/commands/coordinator/run.ts'
 import { getCommand } from '../../cli/commands/get.ts'
 import { managerCommand } from '../../cli/commands/manager.ts'
-import { natsGatewayCommand } from '../../cli/commands/nats-gateway.ts'
 import { serverCommand } from '../../cli/commands/server.ts'
 
 const MARKDOWN_TABLE = /(?:^\|.*\n)+/gm
@@ -25,7 +24,6 @@ const COMMANDS: Readonly<Record<string, CommandModule>> = {
   coordinator: runCoordinatorCommand,
   server: serverCommand,
   manager: managerCommand,
-  'nats-gateway': natsGatewayCommand,
   'client commands': getCommand,
 }
 

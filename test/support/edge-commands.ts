@@ -3,7 +3,6 @@
  * a function that sends it with given numbers.
  */
 
-import { NATS_GATEWAY_ENDPOINTS } from '../../cli/nats-gateway/requests.ts'
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import type { Client } from '../../client/index.ts'
 import { BOUNDARY_VALUES_BY_FIELD, type BoundaryValues } from '../../workbench/sim/boundary-values.ts'
@@ -208,39 +207,6 @@ const REDIS: readonly Command[] = [
   redis(['keyBytes', 'keysPerCommand'], (n, keys) => ['MGET', ...keys.many(n)]),
 ]
 
-const gateway = (
-  endpoint: string,
-  fields: readonly Field[],
-  request: (numbers: Numbers, keys: Keys) => Readonly<Record<string, unknown>>,
-): Command => ({
-  name: `gateway ${endpoint}`,
-  fields,
-  send: async ({ client }, numbers, keys) => {
-    const asked = { keyBase64: keys.of(numbers.keyBytes).toString('base64'), ...request(numbers, keys) }
-    // Pass the request and its answer through JSON, as in a real NATS message.
-    return JSON.stringify(
-      await NATS_GATEWAY_ENDPOINTS[endpoint]?.answer(client, JSON.parse(JSON.stringify(asked))),
-    )
-  },
-})
-
-const base64 = (numbers: Numbers) => valueWith(numbers).toString('base64')
-
-const GATEWAY: readonly Command[] = [
-  gateway('put', ['keyBytes', 'valueBytes', 'durationMs'], (n) => ({
-    valueBase64: base64(n),
-    expiresInMs: n.durationMs,
-  })),
-  gateway('cas', ['keyBytes', 'valueBytes', 'durationMs'], (n) => ({
-    expected: null,
-    valueBase64: base64(n),
-    expiresInMs: n.durationMs,
-  })),
-  gateway('incr', ['keyBytes', 'amount'], (n) => ({ by: n.amount })),
-  gateway('delete', ['keyBytes', 'version'], (n) => ({ ifVersion: n.version })),
-  gateway('get', ['keyBytes', 'durationMs'], (n) => ({ consistency: { maxAgeMs: n.durationMs } })),
-]
-
 const znodes = (
   name: string,
   fields: readonly Field[],
@@ -272,7 +238,7 @@ const ZNODES: readonly Command[] = [
   ),
 ]
 
-export const COMMANDS: readonly Command[] = [...NATIVE, ...REDIS, ...GATEWAY, ...ZNODES]
+export const COMMANDS: readonly Command[] = [...NATIVE, ...REDIS, ...ZNODES]
 
 interface EdgeCase {
   readonly name: string

@@ -1,7 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { createGatewayMetricsPage } from '../../../cli/nats-gateway/gateway-http.ts'
 import { createManagerMetricsPage } from '../../../coordinator/manager-process/metrics.ts'
 import { createCoordinatorMetricsPage } from '../../../coordinator/process/metrics.ts'
 import { asEpoch, asKey } from '../../../protocol/ids.ts'
@@ -106,7 +105,7 @@ const pageOfServer = () =>
     certificateSeconds: 86_400,
   }))
 
-/** Returns the text of /metrics of a data server, a coordinator, a manager and a NATS gateway. */
+/** Returns the text of /metrics of a data server, a coordinator and a manager. */
 async function allPages(): Promise<string> {
   const peers = [{ member: 'coordinator-2', match: 1, lag: 6 }]
   const coordinator = createCoordinatorMetricsPage(() => ({
@@ -116,13 +115,7 @@ async function allPages(): Promise<string> {
     syncTimes: new LatencyHistogram(),
     certificateSeconds: null,
   }))
-  const gateway = createGatewayMetricsPage(() => ({ connected: true, atWork: 0, answered: 0, failed: 0 }))
-  const pages = [
-    pageOfServer(),
-    coordinator,
-    createManagerMetricsPage(() => ({ status: { manager: null } })),
-    gateway,
-  ]
+  const pages = [pageOfServer(), coordinator, createManagerMetricsPage(() => ({ status: { manager: null } }))]
   return (await Promise.all(pages.map((page) => page.text()))).join('\n')
 }
 

@@ -4,9 +4,7 @@
  */
 
 import { Redis } from 'ioredis'
-import { connect as connectNats } from 'nats'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { openNatsGateway } from '../../../cli/nats-gateway/gateway.ts'
 import { type Client, connect } from '../../../client/index.ts'
 import { grantFromText, type Principal } from '../../../protocol/access.ts'
 import type { ClientToServerMessage, ServerToClientMessage } from '../../../protocol/client-messages.ts'
@@ -14,7 +12,6 @@ import { decodeServerToClientBatch, encodeClientBatch } from '../../../protocol/
 import type { WriteCommand } from '../../../protocol/commands.ts'
 import { asChainId, asKey, asServerId, asSessionId, asSessionRequestNumber } from '../../../protocol/ids.ts'
 import type { Transport } from '../../../protocol/transport.ts'
-import { SILENT_LOGGER } from '../../../runtime/logger.ts'
 import {
   clusterMemberCredentials,
   createLinkAuthentication,
@@ -25,7 +22,6 @@ import { openRedisListener } from '../../../server/redis/listener/node-listener.
 import { LocalRedisStore } from '../../../server/redis/routing/local-store.ts'
 import { ProxyRedisStore } from '../../../server/redis/routing/proxy-store.ts'
 import { openClientTransport } from '../../../transport/open-client.ts'
-import { startNatsServer } from '../../support/nats-server.ts'
 import { programServices } from '../../support/program-host.ts'
 import { replicaIn } from '../../support/protocols.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
@@ -230,48 +226,6 @@ test('a user of the native port cannot use the sessions of the Redis proxy', asy
   expect(await mallory.tryAllSessions()).toEqual(['SESSION_EXPIRED'])
   await redis.set('greeting', 'moin')
   expect(await redis.get('greeting')).toBe('moin')
-})
-
-/** Starts a broker and a gateway that acts as `user`. Returns a function that calls the gateway. */
-async function startGateway(user: string | null) {
-  const broker = await startNatsServer()
-  cleanups.push(() => broker.dispose())
-  const client = await connectAs(user)
-  const { url } = broker
-  const gateway = await openNatsGateway({
-    client,
-    url,
-    cluster,
-    version: '1.2.3',
-    feed: false,
-    logger: SILENT_LOGGER,
-  })
-  const nats = await connectNats({ servers: url })
-  cleanups.push(
-    () => gateway.close(),
-    () => nats.close(),
-  )
-  return async (name: string, request: object) =>
-    (await nats.request(`catenary.${cluster}.kv.${name}`, JSON.stringify(request))).json()
-}
-
-test('a user of the native port cannot use the sessions of the NATS gateway', async () => {
-  const callGateway = await startGateway(CLUSTER_MEMBER)
-  await callGateway('put', { key: 'account', value: 'private' })
-  expect(await callGateway('cas', { key: 'account', expected: 'x', value: 'y' })).toMatchObject({
-    applied: false,
-  })
-  const mallory = await RawClient.open('mallory')
-  expect(await mallory.tryAllSessions()).toEqual(['SESSION_EXPIRED'])
-  expect(await callGateway('put', { key: 'account', value: 'changed' })).toMatchObject({ applied: true })
-  expect(await callGateway('get', { key: 'account' })).toMatchObject({ value: 'changed' })
-})
-
-test('a NATS gateway that acts as a user has that user’s grants', async () => {
-  const callGateway = await startGateway('ann')
-  const put = (key: string) => callGateway('put', { key, value: 'x' })
-  expect(await put('ann/1')).toMatchObject({ applied: true })
-  expect(await put('mallory/1')).toMatchObject({ error: { code: 'FORBIDDEN', outcome: 'definite' } })
 })
 
 test('a read-only user opens no session, but can read in transactions', async () => {
