@@ -1,6 +1,5 @@
 import { defineCommand } from '../command.ts'
 import { aclZnodeCommand, createZnodeCommand, deleteZnodeCommand, setZnodeCommand } from './znode/change.ts'
-import { copyZnodeCommand } from './znode/copy.ts'
 import { getZnodeCommand, lsZnodeCommand, statZnodeCommand } from './znode/read.ts'
 import { treeZnodeCommand } from './znode/tree.ts'
 import { watchZnodeCommand } from './znode/watch.ts'
@@ -18,7 +17,6 @@ export const znodeCommand = defineCommand({
     setZnodeCommand,
     deleteZnodeCommand,
     aclZnodeCommand,
-    copyZnodeCommand,
   ],
   examples: {
     '$0 znode tree /catenary': 'all that the cluster keeps there',

@@ -11,17 +11,13 @@ import { jsonOption } from '../connection/connect-store.ts'
 import { requiredStringOption } from '../options/option-kinds.ts'
 import { parseWholeNumber, UsageError } from '../options/parse-values.ts'
 
-export const znodeAuthOption = {
+export const znodeCommandOptions = {
   auth: {
     type: 'string',
     array: true,
     requiresArg: true,
     describe: 'Login for access lists: scheme:credentials, such as digest:ann:secret',
   },
-} as const
-
-export const znodeCommandOptions = {
-  ...znodeAuthOption,
   ...jsonOption,
   ...coordinatorConnectionOptions,
 } as const

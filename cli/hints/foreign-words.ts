@@ -184,6 +184,10 @@ export const FOREIGN_WORDS: readonly ForeignWords[] = [
     typed: ['nats-gateway'],
     hint: 'The NATS gateway was removed. Use the HTTP API, which nodes and `catenary dev` serve: see docs/using/HTTP.md.',
   },
+  {
+    typed: ['znode copy'],
+    hint: 'It was removed after release 0.5.0. `catenary znode create PATH DATA` creates a znode. To copy a whole tree, run the command of 0.5.0.',
+  },
 ]
 
 /** Returns the hint for a command of the Redis port that has no row above, such as `hset`. */
