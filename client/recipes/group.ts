@@ -27,7 +27,7 @@ export async function joinGroup(
     data: ZNODE_DATA_KINDS,
   })
   const { name = 'member', data = null, signal } = options
-  const creator = sequentialZnodeCreator(client, { parent: path, label: name, data, ephemeral: true })
+  const creator = sequentialZnodeCreator(client, { parent: path, label: name, data })
   return createZnodeOnceAndUse(client, creator, (own) => HeldZnode.of(client, own, options), signal)
 }
 

@@ -198,7 +198,7 @@ export async function enqueueAndAwaitTurn(
   }
   return createZnodeOnceAndUse(
     client,
-    sequentialZnodeCreator(client, { parent, label, data, ephemeral: true }),
+    sequentialZnodeCreator(client, { parent, label, data }),
     waitInQueue,
     signal,
   )

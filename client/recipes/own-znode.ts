@@ -100,24 +100,26 @@ export async function waitAtMost(client: CoordinatorClient, ms: number, work: Pr
   }
 }
 
-/** Returns the creator of a sequential znode with a unique id in its name. It creates a missing `parent`. */
+/**
+ * Returns the creator of an ephemeral, sequential znode with a unique id in its name. It creates a missing
+ * `parent`.
+ */
 export function sequentialZnodeCreator(
   client: CoordinatorClient,
   options: {
     readonly parent: string
     readonly label: string
     readonly data?: ZnodeData
-    readonly ephemeral: boolean
   },
 ): ZnodeCreator<string> {
-  const { parent, label, data = null, ephemeral } = options
+  const { parent, label, data = null } = options
   const prefix = buildUniqueZnodePrefix(client, parent, label)
   return {
     find: () => findOwnZnodeByPrefix(client, parent, prefix),
     async create() {
       for (;;) {
         try {
-          return await client.create(prefix, data, { ephemeral, sequential: true })
+          return await client.create(prefix, data, { ephemeral: true, sequential: true })
         } catch (error) {
           if (!isCoordinatorError(error, 'NO_NODE')) throw error
           await client.ensurePath(parent)

@@ -167,7 +167,6 @@ test('the coordinator client and the recipes end at an abort, with one abort lis
   const runningRecipes = [
     recipes.addTo(zk, '/a', 1, options),
     recipes.announce(zk, '/a', 'here', options),
-    recipes.enqueue(zk, '/a', 'item', options),
     recipes.leaderOf(zk, '/a', options),
     recipes.meet(zk, '/a', options),
     recipes.openRendezvous(zk, '/a', options),

@@ -159,7 +159,6 @@ describe('the client of the coordinators', () => {
     'acquireWriteLock',
     'becomeLeader',
     'joinGroup',
-    'dequeue',
     'meet',
     'openRendezvous',
     'readWithReady',

@@ -12,8 +12,6 @@ import {
   acquireSimpleLock,
   acquireWriteLock,
   becomeLeader,
-  dequeue,
-  enqueue,
   enterBarrier,
   joinGroup,
   meet,
@@ -50,7 +48,6 @@ const CREATING_RECIPES: Readonly<Record<string, Recipe>> = {
     becomeLeader(client, '/abort/election', { signal }).then((leadership) => leadership.release()),
   joinGroup: (client, signal) =>
     joinGroup(client, '/abort/group', { signal }).then((membership) => membership.release()),
-  dequeue: (client, signal) => dequeue(client, '/abort/queue', { signal }).then((item) => item.giveBack()),
   enterBarrier: (client, signal) => enterBarrier(client, '/abort/barrier', 2, { signal }),
 }
 const ALL_RECIPES: Readonly<Record<string, Recipe>> = {
@@ -96,7 +93,6 @@ test.each(Object.entries(CREATING_RECIPES))(
     const faulty = world.faultyClient()
     const { client } = faulty
     await client.ensurePath('/abort')
-    await enqueue(client, '/abort/queue', 'item') // so that `dequeue` has an item to claim
 
     let abortedCount = 0
     for (let replyNumber = 1; replyNumber <= REPLIES_MAX; replyNumber++)

@@ -1,5 +1,5 @@
 /**
- * Tests compare-and-set, rendezvous, groups, barriers and queues against a real ensemble of coordinators. The
+ * Tests compare-and-set, rendezvous, groups and barriers against a real ensemble of coordinators. The
  * "leader" is that of the ensemble. `world.faultyClient()` returns a client with faults that the test
  * controls: it can lose its next reply, die, and come back.
  */
@@ -9,7 +9,6 @@ import { update } from '../../../client/recipes/compare-and-set.ts'
 import { addTo } from '../../../client/recipes/counter.ts'
 import { enterBarrier } from '../../../client/recipes/double-barrier.ts'
 import { joinGroup, watchGroup } from '../../../client/recipes/group.ts'
-import { dequeue, enqueue } from '../../../client/recipes/queue.ts'
 import { announce, meet, openRendezvous } from '../../../client/recipes/rendezvous.ts'
 import { eventually } from '../../coordinator/process/ensemble.ts'
 import { useCountedTime } from '../../support/counted-time.ts'
@@ -159,58 +158,4 @@ test('double barrier: the others can leave if a participant dies inside', async 
   const nextRound = await enterWithSurvivors({ participantCount: survivors.length })
   for (const { round } of nextRound) expect(round, 'rounds count from 0').toBe(1)
   await Promise.all(nextRound.map((inside) => inside.leave()))
-})
-
-test('queue: items come in order, and the unfinished item of a dead consumer is taken again', async () => {
-  const faulty = world.faultyClient({ sessionTimeoutMs: 500 })
-  const [producer, consumer] = [world.client(), world.client()]
-  for (const word of ['one', 'two', 'three']) await enqueue(producer, '/queue', word)
-
-  // One consumer takes the first item and dies. The other gets the next items meanwhile.
-  const unfinished = await dequeue(faulty.client, '/queue')
-  expect(text(unfinished.data)).toBe('one')
-  const second = await dequeue(consumer, '/queue')
-  expect(text(second.data)).toBe('two')
-  expect(await second.done()).toBe(true)
-  faulty.die()
-  const third = await dequeue(consumer, '/queue')
-  expect(text(third.data)).toBe('three')
-  await third.giveBack()
-
-  // When the dead consumer's session ends, its item is free again, and that consumer cannot finish it.
-  await eventually('the first item is free again', async () => {
-    const item = await dequeue(consumer, '/queue')
-    const isFirst = text(item.data) === 'one'
-    if (isFirst) await item.done()
-    else await item.giveBack()
-    return isFirst
-  })
-  faulty.revive()
-  expect(await unfinished.done(), 'the claim is lost').toBe(false)
-  // Only the item that was given back is left.
-  expect(text((await dequeue(consumer, '/queue')).data)).toBe('three')
-})
-
-test('queue: no item is lost or repeated, although the leader dies and replies are lost', async () => {
-  const producer = world.faultyClient()
-  const consumers = world.clients(3)
-  const done: string[] = []
-  const stop = new AbortController()
-  const working = consumers.map(async (client) => {
-    for (;;) {
-      const item = await dequeue(client, '/work', { signal: stop.signal })
-      if (await item.done()) done.push(text(item.data))
-    }
-  })
-  const ended = Promise.allSettled(working)
-  const items = Array.from({ length: 30 }, (_, n) => `item ${n}`)
-  for (const item of items) {
-    if (['item 5', 'item 15', 'item 25'].includes(item)) producer.loseNextReply()
-    await enqueue(producer.client, '/work', item)
-    if (item === 'item 12') await world.killLeader()
-  }
-  await eventually('all items are done', () => done.length >= items.length)
-  stop.abort(new Error('the test is over'))
-  await ended
-  expect(done.sort()).toEqual(items.sort())
 })

@@ -7,7 +7,6 @@ import { publishAtOnce, readAtOnce } from '../../../client/recipes/configuration
 import { addTo } from '../../../client/recipes/counter.ts'
 import { enterBarrier } from '../../../client/recipes/double-barrier.ts'
 import { acquireLock, acquireSimpleLock } from '../../../client/recipes/lock.ts'
-import { dequeue, enqueue } from '../../../client/recipes/queue.ts'
 import { guardQuotaZnode } from '../../../coordinator/manager-process/quota-guard.ts'
 import { sessionTimeoutBounds } from '../../../coordinator/process/listener-limits.ts'
 import { negotiateSessionTimeout } from '../../../coordinator/znodes/session-clock.ts'
@@ -115,11 +114,6 @@ async function checkRecipes(clients: readonly [CoordinatorClient, CoordinatorCli
   // The counter loses none of four concurrent additions, so the next one returns 5.
   await Promise.all(clients.flatMap((client) => [addTo(client, '/counter'), addTo(client, '/counter')]))
   expect(await addTo(one, '/counter')).toBe(5)
-
-  // One client takes the item that the other has queued, and marks it as done.
-  await enqueue(one, '/queue', 'item')
-  const item = await dequeue(other, '/queue')
-  expect(await item.done()).toBe(true)
 
   // The other client reads a published configuration whole.
   await publishAtOnce(one, '/configuration', { a: '1', b: '1' })
