@@ -1,4 +1,4 @@
-# Publishes the teaching page and the guide with GitHub Pages.
+# Publishes the documentation site, and below it the teaching page, with GitHub Pages.
 # Pages must be switched on first: Settings > Pages > Source: GitHub Actions.
 name: pages
 
@@ -17,6 +17,9 @@ jobs:
   build:
     runs-on: ubuntu-latest
     timeout-minutes: 15
+    permissions:
+      contents: read
+      pages: read
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
@@ -25,10 +28,17 @@ jobs:
           cache: npm
       # This also builds the commands and the page, through the script `prepare`.
       - run: npm ci --no-audit --no-fund
-      - run: node dist/cli/main.js lab --export site
+      - id: pages
+        uses: actions/configure-pages@v5
+      - run: npm ci --no-audit --no-fund --ignore-scripts && npm run build
+        working-directory: website
+        env:
+          # This is /NAME for a project's site, and empty on a domain of its own.
+          SITE_BASE_PATH: ${{ steps.pages.outputs.base_path }}
+          SITE_REPOSITORY_URL: ${{ github.server_url }}/${{ github.repository }}
       - uses: actions/upload-pages-artifact@v3
         with:
-          path: site
+          path: website/dist
 
   deploy:
     needs: build

@@ -10,7 +10,7 @@ const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8')
 const PAGES = readdirSync(ROOT, { withFileTypes: true })
   .filter(({ name }) => !name.startsWith('.') && name !== 'node_modules' && name !== 'dist')
   .flatMap((entry) => (entry.isDirectory() ? filesIn(entry.name) : entry.name))
-  .filter((path) => path.endsWith('.md'))
+  .filter((path) => path.endsWith('.md') && !path.includes('/node_modules/'))
 
 // These patterns capture the target of `[text](target#anchor)`. They skip URLs, which contain a colon.
 const LINK_TO_FILE = /\]\(([^)#\s:]+)(?:#[^)\s]*)?\)/g
