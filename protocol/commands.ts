@@ -1,5 +1,5 @@
 /** The commands that clients send to a chain, and their results. */
-import type { ErrorCode } from './errors.ts'
+import type { ErrorCode, FailureKind } from './errors.ts'
 import {
   type ChainId,
   type Epoch,
@@ -404,9 +404,11 @@ export type ReadResult =
       readonly stamp?: Epoch
     }
 
-/** An error in a message. Callers match on `code`; `message` is for people. */
+/** An error in a message. Callers match on `code` and `kind`; `message` is for people. */
 export interface Failure {
   readonly type: 'failure'
   readonly code: ErrorCode
   readonly message: string
+  /** Set by the server that refuses. If it is absent, as from 0.5.0, the code alone decides. */
+  readonly kind?: FailureKind | undefined
 }

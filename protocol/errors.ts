@@ -74,6 +74,15 @@ export const isErrorCode = (code: unknown): code is ErrorCode =>
   typeof code === 'string' && Object.hasOwn(ERRORS, code)
 
 /**
+ * The kinds of failure that a program must tell from others with the same code. The wire has the index.
+ * - `overdue`: an `OVERLOADED` for a request that had waited too long in a server's queue. It had no effect.
+ */
+export const FAILURE_KINDS = ['overdue'] as const
+export type FailureKind = (typeof FAILURE_KINDS)[number]
+
+export const OVERDUE_MESSAGE = 'the request has waited too long in the queue of this server; try again later'
+
+/**
  * An error that can occur in normal operation, such as a timeout. `outcome` tells whether the operation may
  * have happened all the same.
  *
@@ -85,16 +94,19 @@ export class StoreError extends Error {
   readonly code: ErrorCode
   /** `definite`: the operation did not happen and never will. `indefinite`: only a read can tell. */
   readonly outcome: 'definite' | 'indefinite'
+  /** The `kind` of the server's failure, for servers that pass this error on. @internal */
+  declare readonly kind?: FailureKind
 
   constructor(
     code: ErrorCode,
     message: string,
-    options?: { cause?: unknown; outcome?: 'definite' | 'indefinite' },
+    options?: { cause?: unknown; outcome?: 'definite' | 'indefinite'; kind?: FailureKind | undefined },
   ) {
     super(message, options?.cause === undefined ? undefined : { cause: options.cause })
     this.name = code === 'ABORTED' ? 'AbortError' : 'StoreError'
     this.code = code
     this.outcome = options?.outcome ?? ERRORS[code].outcome
+    if (options?.kind !== undefined) this.kind = options.kind
   }
 }
 

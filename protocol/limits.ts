@@ -3,7 +3,6 @@
  * that a value that one part accepts can also be logged, replicated, backed up and returned by the others.
  */
 import { asKey } from './ids.ts'
-import { overLimitMessage } from './limit-messages.ts'
 
 /**
  * Counts, positions and versions are whole numbers from 0 to this. The amount and the result of an increment
@@ -55,6 +54,12 @@ export function totalKeyCostBytes(keys: readonly string[]): number {
   for (let i = 0; i < keys.length; i++) bytes += Math.max(keys[i]?.length ?? 0, KEY_COST_BYTES_MIN)
   return bytes
 }
+
+/**
+ * Returns the message of a `TOO_LARGE`. Servers of 0.5.0 recognise its ending, so keep that while they may run.
+ * @param excess - says what is too large, such as "the key has 600 bytes".
+ */
+export const overLimitMessage = (excess: string, limit: number): string => `${excess}; the limit is ${limit}`
 
 /** Returns why these keys exceed the limit of one command, or null if they do not. */
 export function whyKeysExceedCommandLimit(

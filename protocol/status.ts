@@ -217,6 +217,8 @@ export const chainStatusNoteSchema = v.object({
   chain: chainIdSchema,
   reason: text,
   isProgress: optional(flag),
+  isShortage: optional(flag),
+  needsServers: optional(flag),
 })
 
 /** A folder with a store or a log that a server no longer uses. Only an operator removes a `diverged` one. */

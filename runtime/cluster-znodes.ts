@@ -310,7 +310,13 @@ const LIST_ITEMS_MAX = 1000
 
 export const chainStatusNotesToJson = (notes: readonly ChainStatusNote[]): string =>
   JSON.stringify(
-    notes.slice(0, LIST_ITEMS_MAX).map(({ chain, reason, isProgress }) => ({ chain, reason, isProgress })),
+    notes.slice(0, LIST_ITEMS_MAX).map(({ chain, reason, isProgress, isShortage, needsServers }) => ({
+      chain,
+      reason,
+      isProgress,
+      isShortage,
+      needsServers,
+    })),
   )
 
 const notesSchema = lenientArraySchema(
@@ -318,6 +324,8 @@ const notesSchema = lenientArraySchema(
     chain: anyChainIdSchema,
     reason: v.string(),
     isProgress: optionalIfValid(v.boolean()),
+    isShortage: optionalIfValid(v.boolean()),
+    needsServers: optionalIfValid(v.boolean()),
   }),
 )
 

@@ -2,7 +2,6 @@
 import { isUtf8 } from 'node:buffer'
 import type { Change, WriteOutcome } from '../client/index.ts'
 import { ERRORS, type ErrorCode, type StoreError } from '../protocol/errors.ts'
-import { isOverdueMessage } from '../protocol/limit-messages.ts'
 
 /** Returns `{ [name]: text }`, or `{ [name]Base64: ... }` if the bytes are not UTF-8. */
 export function bytesToJsonField(name: string, bytes: Uint8Array): Record<string, string> {
@@ -70,8 +69,8 @@ const HTTP_STATUS: Partial<Record<ErrorCode, number>> = {
   DISK_FULL: 507,
 }
 
-export function httpStatusOfError({ code, message }: StoreError): number {
+export function httpStatusOfError({ code, kind }: StoreError): number {
   // 429 would blame the caller, but an overdue request has waited behind other clients.
-  if (code === 'OVERLOADED' && isOverdueMessage(message)) return 503
+  if (kind === 'overdue') return 503
   return HTTP_STATUS[code] ?? (ERRORS[code].retry === 'never' ? 500 : 503)
 }

@@ -12,8 +12,7 @@ import type { KeyWrite } from '../../protocol/entry.ts'
 import { asMillis, type Key, type Millis, NEVER_EXPIRES, NO_SEQ, type Seq } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import type { KeyEvent } from '../../protocol/key-events.ts'
-import { overLimitMessage, valueGrowthMessage } from '../../protocol/limit-messages.ts'
-import { MILLIS_MAX } from '../../protocol/limits.ts'
+import { MILLIS_MAX, overLimitMessage } from '../../protocol/limits.ts'
 import type { ChainLimits } from '../limits.ts'
 import type { ItemReadMode } from '../store/clean-store.ts'
 import { validateMutationLimits } from './validation.ts'
@@ -197,11 +196,8 @@ function evaluateConcatenation(
   const before = old?.value ?? new Uint8Array(0)
   const length = before.length + command.value.length
   if (length > context.limits.valueBytesMax) {
-    const message = valueGrowthMessage(command.type, {
-      bytes: length,
-      bytesMax: context.limits.valueBytesMax,
-    })
-    return refused('TOO_LARGE', message)
+    const excess = `${command.type}: the value would have ${length} bytes`
+    return refused('TOO_LARGE', overLimitMessage(excess, context.limits.valueBytesMax))
   }
   const value = new Uint8Array(length)
   const [first, second] = command.type === 'append' ? [before, command.value] : [command.value, before]

@@ -10,8 +10,12 @@ import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { Expiry, Failure, Mutation, ReadCommand, WriteCommand } from '../../protocol/commands.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
 import type { Key, Millis } from '../../protocol/ids.ts'
-import { overLimitMessage } from '../../protocol/limit-messages.ts'
-import { isValidMillis, MILLIS_MAX, whyKeysExceedCommandLimit } from '../../protocol/limits.ts'
+import {
+  isValidMillis,
+  MILLIS_MAX,
+  overLimitMessage,
+  whyKeysExceedCommandLimit,
+} from '../../protocol/limits.ts'
 import type { ChainLimits } from '../limits.ts'
 
 export const newFailure = (code: ErrorCode, message: string): Failure => ({ type: 'failure', code, message })

@@ -3,7 +3,6 @@
 import { parseHostPort } from '../../protocol/address.ts'
 import { escapeLine } from '../../protocol/escape-text.ts'
 import { CLOCK_OFFSET_MS_MAX } from '../../protocol/health.ts'
-import { isShortageNote } from '../../protocol/shortage-notes.ts'
 import type { RefusedClone } from '../../runtime/clone-znodes.ts'
 import type { ClusterNode } from '../../server/node/cluster/nodes.ts'
 import { describeUnfinishedRestores } from '../backup/unfinished-restores.ts'
@@ -102,7 +101,7 @@ function chainProblems({ chains, servers }: CollectedClusterState, absentCount: 
     absentCount > 0 && servingCount(chain) > 1 && servingCount(chain) + absentCount >= (chain.wanted ?? 0)
   const notes = newestChainStatusNotes(servers).filter(({ isProgress }) => !isProgress)
   const shortageNoteOf = (chain: ReportedChain) =>
-    notes.find((note) => note.chain === chain.chain && isShortageNote(note.reason))
+    notes.find((note) => note.chain === chain.chain && note.isShortage)
   // Do not report these notes by themselves: `shortageProblem` quotes them, or a node that is down or drained
   // explains them.
   const shortageNotes = chains

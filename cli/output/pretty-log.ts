@@ -7,7 +7,6 @@ import * as v from 'valibot'
 import { parseHostPort } from '../../protocol/address.ts'
 import { escapeLine } from '../../protocol/escape-text.ts'
 import { parseJsonWithSchema } from '../../protocol/json.ts'
-import { isTooFewServersNote } from '../../protocol/shortage-notes.ts'
 import { serverOutput } from '../../runtime/server-output.ts'
 
 const PINO_WARN_LEVEL = 40
@@ -81,7 +80,7 @@ export function createPrettyLogStream(
       if (entry === null) return printLine(json.trimEnd())
       const { level, time: _, msg, audit, suppressedLines = 0, ...fields } = entry
       if (audit === true) return printLine(`audit: ${msg}`)
-      if (isTooFewServersNote(msg)) return // the node's summary of the cluster already reports this
+      if (fields['needsServers'] === true) return // the node's summary of the cluster already reports this
 
       const details = Object.entries(fields).map(formatField).join(', ')
       const line = `${level > PINO_WARN_LEVEL ? 'error' : 'warning'}: ${msg}${details && ` (${details})`}`

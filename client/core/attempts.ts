@@ -7,8 +7,8 @@
  */
 import type { ClientToServerMessage } from '../../protocol/client-messages.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
-import { STRONG_READ_OPTIONS, type WriteCommand } from '../../protocol/commands.ts'
-import { type ErrorCode, StoreError } from '../../protocol/errors.ts'
+import { type Failure, STRONG_READ_OPTIONS, type WriteCommand } from '../../protocol/commands.ts'
+import { StoreError } from '../../protocol/errors.ts'
 import { asSeq, asSessionId, type ChainId, type RequestId, type ServerId } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import { withJitter } from '../../protocol/jitter.ts'
@@ -627,7 +627,7 @@ export function completeRequest(
 export function failRequest(
   state: ClientState,
   request: PendingRequest,
-  failure: { readonly code: ErrorCode; readonly message: string; readonly cause?: unknown },
+  failure: Omit<Failure, 'type'> & { readonly cause?: unknown },
   out: ClientOutbox,
 ): void {
   const isInDoubt = mayWriteHaveBeenApplied(request)
@@ -637,7 +637,14 @@ export function failRequest(
     const warning = isInDoubt ? '; the write may have happened' : ''
     const message = `${describeOperationForError(request.operation)}: ${failure.message}${warning}`
     const outcome = isInDoubt ? 'indefinite' : 'definite'
-    report(state, request, new StoreError(failure.code, message, { outcome, cause: failure.cause }), out)
+    // The kind describes only the last attempt. `overdue` would deny that an earlier one had an effect.
+    const kind = isInDoubt ? undefined : failure.kind
+    report(
+      state,
+      request,
+      new StoreError(failure.code, message, { outcome, cause: failure.cause, kind }),
+      out,
+    )
   }
 }
 
@@ -672,7 +679,7 @@ export const mirrorOfOperation = (
 function failQueue(
   state: ClientState,
   session: ChainSession<PendingRequest>,
-  failure: { readonly code: ErrorCode; readonly message: string },
+  failure: Omit<Failure, 'type'>,
   out: ClientOutbox,
 ): void {
   session.opening = null

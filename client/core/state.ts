@@ -1,5 +1,5 @@
-import type { CacheRefusal } from '../../protocol/commands.ts'
-import type { ErrorCode, StoreError } from '../../protocol/errors.ts'
+import type { CacheRefusal, Failure } from '../../protocol/commands.ts'
+import type { StoreError } from '../../protocol/errors.ts'
 import {
   asMillis,
   type ChainId,
@@ -79,7 +79,7 @@ export interface PendingRequest {
   windowBytes: number
   /** The write's position in each of its lanes (see `lanes.ts`). Empty if the request is not ordered. */
   positions: readonly LanePosition<PendingRequest>[]
-  lastFailure: { readonly code: ErrorCode; readonly message: string } | null
+  lastFailure: Omit<Failure, 'type'> | null
   /** The refusal of an earlier write in its lanes, if a forwarder must pass it on for this write too. */
   inheritedRefusal: PendingRequest['lastFailure']
   /** The session that an internal `open-session` request opens. It is null for all other requests. */

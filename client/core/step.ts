@@ -15,7 +15,6 @@ import type { Failure } from '../../protocol/commands.ts'
 import { ERRORS, StoreError } from '../../protocol/errors.ts'
 import { asMillis, type ChainId, type Millis } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
-import { isOverdueMessage } from '../../protocol/limit-messages.ts'
 import type { SuspendDetector } from '../../protocol/suspend-detector.ts'
 import {
   asksForPrefixDelegation,
@@ -466,9 +465,9 @@ function onFailed(state: ClientState, call: number, failure: Failure, out: Clien
  * learn of the overload only at the deadline, and no load would be shed. A scan keeps its retries, because
  * its earlier pages would be lost.
  */
-const mustPassOnRefusal = (state: ClientState, request: PendingRequest, { message }: Failure): boolean =>
+const mustPassOnRefusal = (state: ClientState, request: PendingRequest, { kind }: Failure): boolean =>
   state.isForwarder &&
-  isOverdueMessage(message) &&
+  kind === 'overdue' &&
   request.operation.type !== 'status' &&
   request.operation.command.type !== 'scan' &&
   !mayWriteHaveBeenApplied(request) &&
@@ -735,7 +734,7 @@ function failureAtDeadline(state: ClientState, request: PendingRequest): Omit<Fa
   if (refusal !== undefined) return refusal
   const inTime = request.sessionToOpen === null ? ` in ${request.operation.timeoutMs} ms` : ''
   if (lastFailure !== null && phase !== 'in-flight')
-    return { code: lastFailure.code, message: `no success${inTime}: ${lastFailure.message}` }
+    return { ...lastFailure, message: `no success${inTime}: ${lastFailure.message}` }
   if (phase === 'blocked' || phase === 'queued')
     return { code: 'TIMEOUT', message: `an earlier write has not ended${inTime}` }
   const reason =

@@ -614,8 +614,8 @@ export class ManagerLoop implements Manager {
     const logged = new Set(
       [...this.#waiting, ...this.#misplaced, ...this.#demoted].map(({ reason }) => reason),
     )
-    for (const { chain, reason } of [...waiting, ...misplaced, ...demoted])
-      if (!logged.has(reason)) this.#logger.warn({ chain }, reason)
+    for (const { chain, reason, needsServers } of [...waiting, ...misplaced, ...demoted])
+      if (!logged.has(reason)) this.#logger.warn({ chain, ...(needsServers && { needsServers }) }, reason)
     this.#waiting = waiting
     this.#misplaced = misplaced
     this.#demoted = demoted

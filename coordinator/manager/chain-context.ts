@@ -1,7 +1,9 @@
 /** The input of every stage of the manager for one chain, and the output of the last stage. */
+
 import type { ChainConfig, Member, ServerIncarnation } from '../../protocol/chain-config.ts'
 import { desiredChainLength, type ReplicaReport } from '../../protocol/cluster.ts'
 import type { LogPosition, ServerId } from '../../protocol/ids.ts'
+import type { ChainStatusNote } from '../../protocol/orders.ts'
 import type { ServerDemotionRecord } from '../../protocol/probation.ts'
 import type { PlannerState } from './planner-state.ts'
 import type { ServerLoads } from './server-loads.ts'
@@ -19,7 +21,7 @@ export interface ChainContext {
   /** The number of members that the chain should have. */
   readonly wanted: number
   /** Collects why the chain is waiting, for operators. */
-  readonly waiting: string[]
+  readonly waiting: (string | ChainStatusNote)[]
 }
 
 export const chainContext = (

@@ -14,7 +14,6 @@ import { type ChainConfig, headOf, toServerIds } from '../../protocol/chain-conf
 import { asChainId, asEpoch, type ChainId, type ServerId } from '../../protocol/ids.ts'
 import type { ChainStatusNote, SlotMoveOrder } from '../../protocol/orders.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
-import { awaitedServersNote } from '../../protocol/shortage-notes.ts'
 import { highestFloor } from '../../protocol/version-floor.ts'
 import { checkConfigProposalSafety } from './assertions.ts'
 import { assessChain } from './assess/assess.ts'
@@ -327,8 +326,9 @@ function planCreation(
     const reason =
       missing === null
         ? `${chain} waits a moment for more servers, to be spread over them`
-        : awaitedServersNote(chain, missing)
-    draft.waiting.push({ chain, reason })
+        : `${chain} waits for ${missing} to register`
+    const needsServers = serversEligibleForNewChain(view).length < view.options.replicationFactor
+    draft.waiting.push({ chain, reason, ...(needsServers && { needsServers }) })
     return
   }
   const config = buildInitialChainConfig(view, loads, index)
@@ -388,7 +388,8 @@ function planChange(context: ChainContext, draft: Draft): void {
     if (reason !== null) notes.push({ chain: config.chain, reason })
   }
   draft.assessed.push(chain)
-  for (const reason of chain.waiting) addNote(draft.waiting, reason)
+  for (const note of chain.waiting)
+    draft.waiting.push(typeof note === 'string' ? { chain: config.chain, reason: note } : note)
   draft.leaving.push(...serversToFence(chain, change))
   if (change) return propose(chain, change, draft)
   addNote(draft.joins, describeRunningJoin(chain))

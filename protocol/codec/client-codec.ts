@@ -15,7 +15,7 @@ import {
   STRONG_READ_OPTIONS,
   type WriteResult,
 } from '../commands.ts'
-import { isErrorCode } from '../errors.ts'
+import { FAILURE_KINDS, type FailureKind, isErrorCode } from '../errors.ts'
 import {
   asChainId,
   asSeq,
@@ -139,6 +139,14 @@ const CACHE_REFUSAL: AddedMessageField<CacheRefusal | undefined> = {
   isRequired: false,
   write: (to, refusal) => to.byte(CACHE_REFUSALS.indexOf(refusal as CacheRefusal)),
   read: (reader) => CACHE_REFUSALS[reader.byte()], // a later release may know other reasons
+}
+
+/** Encodes the `kind` of a failure. It follows the map of `failed`. */
+const FAILURE_KIND: AddedMessageField<FailureKind | undefined> = {
+  tag: 0,
+  isRequired: false,
+  write: (to, kind) => to.byte(FAILURE_KINDS.indexOf(kind as FailureKind)),
+  read: (reader) => FAILURE_KINDS[reader.byte()], // a later release may know other kinds
 }
 
 /** Asks for a delegation. It follows a read-only program, and has no value. */
@@ -477,6 +485,7 @@ function writeServerMessage(to: FieldWriter, message: ServerToClientMessage): vo
       to.text(message.failure.message)
       to.flag(message.map !== null)
       if (message.map !== null) to.text(clusterMapToJson(message.map))
+      if (message.failure.kind !== undefined) writeAddedField(to, FAILURE_KIND, message.failure.kind)
       break
     case 'map-reply':
       writeKindAndCall(to, SERVER.map, call)
@@ -621,12 +630,9 @@ function readServerMessage(reader: FieldReader): ServerToClientMessage {
       return { type: 'changes-reply', call, result: readChangesReply(reader, kind) }
     case SERVER.failed: {
       const failure = readFailure(reader)
-      return {
-        type: 'failed',
-        call,
-        failure,
-        map: reader.flag() ? clusterMapFromJson(reader.text()) : null,
-      }
+      const map = reader.flag() ? clusterMapFromJson(reader.text()) : null
+      const failureKind = readAddedField(reader, FAILURE_KIND)
+      return { type: 'failed', call, failure: failureKind ? { kind: failureKind, ...failure } : failure, map }
     }
     case SERVER.map:
       return { type: 'map-reply', call, map: clusterMapFromJson(reader.text()) }

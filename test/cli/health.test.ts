@@ -227,7 +227,7 @@ test('a move of slots that goes well is shown, and is not a problem', () => {
 
 test('a node that is down is reported as one problem, in lines of at most 100 columns', () => {
   const twoMembers = withMembers('n1', 'n2')
-  const note = { chain: 'c0', reason: 'c0 is 1 short of 3 members; there is no spare' }
+  const note = { chain: 'c0', reason: 'c0 is 1 short of 3 members; there is no spare', isShortage: true }
   const state = clusterState(
     [serverStatus('n1', { ...twoMembers, ...withManagerNote(note) }), serverStatus('n2', twoMembers), dead],
     {
@@ -246,7 +246,11 @@ test('a node that is down is reported as one problem, in lines of at most 100 co
 })
 
 test('a chain that lacks members is one problem, with the reason of the manager', () => {
-  const note = { chain: 'c0', reason: 'c0 is 2 short of 3 members; there is no spare server' }
+  const note = {
+    chain: 'c0',
+    reason: 'c0 is 2 short of 3 members; there is no spare server',
+    isShortage: true,
+  }
   const n1 = serverStatus('n1', { ...withMembers('n1'), ...withManagerNote(note) })
   expect(describeHealthProblems(clusterState([n1]))).toEqual([
     `${note.reason}. It is not redundant: if this lasts, start another server`,

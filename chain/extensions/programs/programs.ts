@@ -14,7 +14,7 @@ import {
 } from '../../../protocol/commands.ts'
 import { type Key, type Millis, NEVER_EXPIRES, type Seq } from '../../../protocol/ids.ts'
 import type { KeyEvent } from '../../../protocol/key-events.ts'
-import { overLimitMessage } from '../../../protocol/limit-messages.ts'
+import { overLimitMessage } from '../../../protocol/limits.ts'
 import type { AbsentSince } from '../../../protocol/programs.ts'
 import { newFailure } from '../../commands/validation.ts'
 import type { ChainLimits } from '../../limits.ts'

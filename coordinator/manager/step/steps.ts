@@ -5,7 +5,6 @@
  */
 
 import { protocolVersionOf } from '../../../protocol/chain-config.ts'
-import { NO_SPARE_SERVER, shortageNote } from '../../../protocol/shortage-notes.ts'
 import { highestFloor } from '../../../protocol/version-floor.ts'
 import { type AssessedChain, type AssessedServer, isFit } from '../assess/grades.ts'
 import type { ChainConfigChange } from '../chain-context.ts'
@@ -128,7 +127,12 @@ function explainFlaws(chain: AssessedChain): void {
   if (staying.length < members.length) return
   const missing = wanted - staying.filter(({ whyRetiring }) => !whyRetiring).length
   if (missing > 0 && !newcomer)
-    waiting.push(shortageNote(config.chain, { missing, wanted, why: whyNoSpareJoins(chain) }))
+    waiting.push({
+      chain: config.chain,
+      reason: `${config.chain} is ${missing} short of ${wanted} members; ${whyNoSpareJoins(chain)}`,
+      isShortage: true,
+      ...(chain.spares().length === 0 && { needsServers: true }),
+    })
   if (newcomer?.role === 'joiner') explainOutrunServers(chain, newcomer)
   for (const member of staying.filter(({ serving }) => serving)) {
     const why = whyFlawedMemberStays(chain, member)
@@ -176,7 +180,7 @@ function whyNoSpareJoins(chain: AssessedChain): string {
     const aim = isFit(spare) ? describeDecidingAim(chain, [...kept, spare]) : ''
     return `${spare.server} ${whyNotChosen(spare)}${aim}`
   })
-  return reasons.length > 0 ? reasons.join(', ') : NO_SPARE_SERVER
+  return reasons.length > 0 ? reasons.join(', ') : 'there is no spare server'
 }
 
 function whyNotChosen(spare: AssessedServer): string {

@@ -1,8 +1,7 @@
 import { nextTick } from 'node:process'
 import type { VersionedValue } from '../../../protocol/commands.ts'
-import { StoreError } from '../../../protocol/errors.ts'
+import { OVERDUE_MESSAGE, StoreError } from '../../../protocol/errors.ts'
 import type { Key } from '../../../protocol/ids.ts'
-import { OVERDUE_MESSAGE } from '../../../protocol/limit-messages.ts'
 import { rangesContainSlot, slotOfKey } from '../../../protocol/slots.ts'
 import type { LocalReader } from '../../http/call.ts'
 import type { DataServer } from '../data-server.ts'
@@ -64,7 +63,7 @@ export class HttpTurns {
     if (scheduler.isBehind) this.#chargeWorkAfterTurn()
     const longestWaitMs = scheduler.backlogMs() - (this.#waiting[0]?.sinceMs ?? 0)
     if (longestWaitMs >= BEHIND_OTHERS_MS_MAX)
-      this.#waiting.shift()?.refuse(new StoreError('OVERLOADED', OVERDUE_MESSAGE))
+      this.#waiting.shift()?.refuse(new StoreError('OVERLOADED', OVERDUE_MESSAGE, { kind: 'overdue' }))
     else if (longestWaitMs >= STANDING_QUEUE_MS) this.#waiting.pop()?.serve()
     else this.#waiting.shift()?.serve()
   }

@@ -16,9 +16,8 @@ import type {
   WriteCommand,
   WriteResult,
 } from '../../../protocol/commands.ts'
-import { ERRORS } from '../../../protocol/errors.ts'
+import { ERRORS, OVERDUE_MESSAGE } from '../../../protocol/errors.ts'
 import type { ChainId, RequestId } from '../../../protocol/ids.ts'
-import { OVERDUE_MESSAGE } from '../../../protocol/limit-messages.ts'
 import { commandBytes } from '../../../protocol/message-bytes.ts'
 import type { DataServerStatus } from '../../../protocol/status.ts'
 import type { ClientActivity } from '../activity/activity.ts'
@@ -75,6 +74,7 @@ const OVERDUE: Failure = {
   type: 'failure',
   code: 'OVERLOADED',
   message: OVERDUE_MESSAGE,
+  kind: 'overdue',
 }
 
 /** Returns the weight of a user's request, and the permission check that runs before its reply. */

@@ -7,7 +7,7 @@ import type { ServerToClientMessage } from '../../../protocol/client-messages.ts
 import { encodeServerToClientPayloads } from '../../../protocol/codec/client-codec.ts'
 import { encodePeerPayloads, type PeerMessageWithChainId } from '../../../protocol/codec/peer-codec.ts'
 import type { ChainId, ServerId } from '../../../protocol/ids.ts'
-import { overLimitMessage } from '../../../protocol/limit-messages.ts'
+import { overLimitMessage } from '../../../protocol/limits.ts'
 import {
   BATCH_PART_BYTES,
   peerMessageBytes,

@@ -5,7 +5,7 @@
 
 import type { Principal } from '../../../protocol/access.ts'
 import { formatRemoteAddress } from '../../../protocol/address.ts'
-import { OVERDUE_MESSAGE } from '../../../protocol/limit-messages.ts'
+import { OVERDUE_MESSAGE } from '../../../protocol/errors.ts'
 import type { BufferMemoryLimit } from '../../../transport/buffer-memory-limit.ts'
 import { adviceIfPeerUsesTls } from '../../../transport/tls-mistakes.ts'
 import type { WorkQueue } from '../../data/scheduler.ts'

@@ -15,7 +15,7 @@ import type {
   WriteCommand,
   WriteResult,
 } from '../../../protocol/commands.ts'
-import { ERRORS } from '../../../protocol/errors.ts'
+import { ERRORS, type ErrorCode } from '../../../protocol/errors.ts'
 import { type ChainId, type Key, NO_SEQ } from '../../../protocol/ids.ts'
 import { checkKeySizes, extractCommandKeys, isWriteCommand, type RedisCommand } from '../command.ts'
 import type { ReplyMemoryReservation } from '../listener/reply-memory.ts'
@@ -38,7 +38,7 @@ import type { WriteLane } from '../routing/redis-store.ts'
 import type { RedisChainRoute } from '../routing/topology.ts'
 import { keysNamedByWrites, trackAfterReply, trackBeforeReply } from './invalidation-order.ts'
 import { countedErrorCode, recordEndedRequest } from './redis-activity.ts'
-import { isTooLargeError, withAdvice } from './refusal-advice.ts'
+import { isProgramLimitError, withAdvice } from './refusal-advice.ts'
 import { type ConnectionInputOffsets, RefusedWrites } from './refused-writes.ts'
 import type { ExecutedBatchResult, RedisListenerServices, RedisSession, RedisTransaction } from './session.ts'
 import { answerShortRead } from './short-reads.ts'
@@ -593,7 +593,7 @@ export class CommandPipeline {
     const listener = this.#listener
     const { requests, transaction } = batch
     const replyStart = reply.length
-    if (outcome.type === 'refused') this.#refuse(reply, outcome.reason, requests)
+    if (outcome.type === 'refused') this.#refuse(reply, outcome.reason, requests, outcome.code)
     else if (outcome.type === 'failure') {
       // Independent reads get one error each. A transaction gets one for all its commands.
       const failed = transaction === null && requests.length > 1 ? requests : [batch]
@@ -620,12 +620,13 @@ export class CommandPipeline {
     const text = failureToRedisError(failure, key, this.#listener.topology)
     if (key !== null && requests.some(({ command }) => isWriteCommand(command)))
       this.#refusedWrites.note(text, key)
-    this.#refuse(reply, text, requests)
+    this.#refuse(reply, text, requests, failure.code)
   }
 
   /** Writes an error reply. A request that was too large gets advice, and is counted for its user. */
-  #refuse(reply: ReplyWriter, error: string, requests: Batch['requests']): void {
-    if (isTooLargeError(error)) this.#listener.refusedWork.note(this.#session.principal?.name ?? '')
+  #refuse(reply: ReplyWriter, error: string, requests: Batch['requests'], code: ErrorCode | undefined): void {
+    if (code !== 'TOO_LARGE' && !isProgramLimitError(error)) return this.#listener.refuse(reply, error)
+    this.#listener.refusedWork.note(this.#session.principal?.name ?? '')
     this.#listener.refuse(reply, withAdvice(error, requests))
   }
 

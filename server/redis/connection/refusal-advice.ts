@@ -3,26 +3,19 @@
  * numbers come from the table of limits in docs/using/REDIS-COMMANDS.md, and must change with it.
  */
 
-import { isOverLimitMessage } from '../../../protocol/limit-messages.ts'
 import { POINTER_KEY_ADVICE } from '../collections/copy-key.ts'
 import { isWriteCommand, type RedisCommand, type RedisRequest } from '../command.ts'
-import {
-  ERR_REPLIES_EXCEED,
-  ERR_SCRIPT_STOPPED,
-  hasRespErrorCode,
-  UNITS_OF_WORK,
-} from '../resp/reply-error.ts'
+import { ERR_REPLIES_EXCEED, ERR_SCRIPT_STOPPED, UNITS_OF_WORK } from '../resp/reply-error.ts'
 
 /** Matches the error of a request that has exceeded its limit of work. */
 const TOO_MUCH_WORK = new RegExp(`^ERR .* ${UNITS_OF_WORK}`)
 
 /**
- * Whether an error says that a request has exceeded a limit on its log entry, its work or its replies. All
- * three errors have the code ERR on the wire, so they are recognized by the constants in their messages.
+ * Whether a Redis error says that a request has exceeded the limit on its work or its replies. A program's
+ * answer has only the error's text, so these two are recognized by the constants in their messages.
  */
-export const isTooLargeError = (error: string): boolean =>
-  hasRespErrorCode(error, 'ERR') &&
-  (isOverLimitMessage(error) || TOO_MUCH_WORK.test(error) || error.startsWith(ERR_REPLIES_EXCEED))
+export const isProgramLimitError = (error: string): boolean =>
+  TOO_MUCH_WORK.test(error) || error.startsWith(ERR_REPLIES_EXCEED)
 
 /** The advice for a refused read, by command group: how much one request may read, and how to page. */
 const READ_ADVICE: Readonly<Record<string, string>> = {
@@ -40,10 +33,10 @@ const WRITE_ADVICE: Readonly<Record<string, string>> = {
   list: 'One request may add about 32,000 short items',
 }
 
-/** Appends advice to an error that says that these requests were too large. Other errors stay unchanged. */
+/** Appends advice to an error that says that these requests were too large. */
 export function withAdvice(error: string, requests: readonly RedisRequest[]): string {
   const [first] = requests
-  if (first === undefined || !isTooLargeError(error)) return error
+  if (first === undefined) return error
   if (error.startsWith(ERR_SCRIPT_STOPPED))
     return `${error}. Let each call calculate less, or raise \`catenary settings --script-work\``
   return `${error}. ${requests.length > 1 ? 'Split the transaction into smaller ones' : adviceFor(first.command)}`

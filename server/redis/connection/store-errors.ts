@@ -2,8 +2,7 @@
 import type { Failure } from '../../../protocol/commands.ts'
 import { ERRORS } from '../../../protocol/errors.ts'
 import type { Key } from '../../../protocol/ids.ts'
-import { isValueGrowthMessage } from '../../../protocol/limit-messages.ts'
-import { ERR_CROSS_SLOT, ERR_VALUE_TOO_LONG, hasRespErrorCode } from '../resp/reply-error.ts'
+import { ERR_CROSS_SLOT, hasRespErrorCode } from '../resp/reply-error.ts'
 import type { RedisClusterTopology } from '../routing/topology.ts'
 
 /**
@@ -19,11 +18,9 @@ export function failureToRedisError(
 ): string {
   if (ERRORS[code].retry === 'after-refresh')
     return key === null ? `CLUSTERDOWN ${message}` : topology.redirection(key)
-  // A `Failure` has only a code and a message, so its message must tell two cases apart from others with
-  // the same code: a lack of memory or space (OOM), and a value that would grow too long.
+  // The listener's own refusal for a lack of memory is a Redis error already.
   if (code === 'OVERLOADED') return hasRespErrorCode(message, 'OOM') ? message : `TRYAGAIN ${message}`
   if (code === 'CROSS_CHAIN') return ERR_CROSS_SLOT
-  if (code === 'TOO_LARGE') return isValueGrowthMessage(message) ? ERR_VALUE_TOO_LONG : `ERR ${message}`
   if (ERRORS[code].outcome === 'indefinite') return `UNCERTAIN ${message}`
   return `ERR ${message}`
 }

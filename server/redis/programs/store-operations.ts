@@ -12,6 +12,7 @@ import type {
   WriteCommand,
   WriteResult,
 } from '../../../protocol/commands.ts'
+import type { ErrorCode } from '../../../protocol/errors.ts'
 import { asKey, asMillis, type Key, NO_SEQ, type Seq } from '../../../protocol/ids.ts'
 import {
   decodeAnswerWithJoinedReplies,
@@ -49,8 +50,8 @@ export type BatchOutcome =
   | ExecutedBatchResult
   /** A watched key had changed, so nothing was done. */
   | { readonly type: 'changed' }
-  /** The whole batch of requests was refused with this error. */
-  | { readonly type: 'refused'; readonly reason: string }
+  /** The whole batch of requests was refused with this error. `code` is set if the store has refused it. */
+  | { readonly type: 'refused'; readonly reason: string; readonly code?: ErrorCode }
   | Failure
 
 const NONE = [] as const
@@ -158,7 +159,7 @@ export function storeResultToBatchOutcome(
   if (result.type === 'refused') {
     // Redis clients know a full store as OOM. The store's message completes the sentence.
     const prefix = result.code === 'DISK_FULL' ? 'OOM command not allowed when' : 'ERR'
-    return { type: 'refused', reason: `${prefix} ${result.message}` }
+    return { type: 'refused', reason: `${prefix} ${result.message}`, code: result.code }
   }
   const at = commitPointOf(result)
   // The condition of a SET with NX or XX did not hold.

@@ -20,7 +20,9 @@ export function callStoreAsPromise<Result extends { readonly type: string }>(
   store.updateTime()
   return new Promise((resolve, reject) =>
     call((result) =>
-      isFailure(result) ? reject(new StoreError(result.code, result.message)) : resolve(result),
+      isFailure(result)
+        ? reject(new StoreError(result.code, result.message, { kind: result.kind }))
+        : resolve(result),
     ),
   )
 }

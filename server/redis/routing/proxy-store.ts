@@ -352,9 +352,14 @@ function failureOf(error: StoreError, operation: SubmittedOperation, interruptio
   // Pass WRONG_CHAIN on unchanged for a scan. The scan chooses which chains to read, so it must learn that
   // slots have moved.
   if (code === 'WRONG_CHAIN' && operation.type === 'read' && operation.command.type === 'scan')
-    return { type: 'failure', code, message: error.message }
+    return { type: 'failure', code, message: error.message, kind: error.kind }
   if (isDefinite && ERRORS[code].retry !== 'never') return tryAgainFailure(error.message)
   // A `Failure` has no outcome of its own. If an earlier attempt may have been applied, its code must say so.
   const needsIndefiniteCode = !isDefinite && ERRORS[code].outcome === 'definite'
-  return { type: 'failure', code: needsIndefiniteCode ? 'TIMEOUT' : code, message: error.message }
+  return {
+    type: 'failure',
+    code: needsIndefiniteCode ? 'TIMEOUT' : code,
+    message: error.message,
+    kind: error.kind,
+  }
 }

@@ -6,11 +6,11 @@
  * A lane is a sequence of writes that keep their order. By default, each slot is a lane. A `settle` asks a
  * chain for the outcome of an earlier attempt.
  */
+
 import { describe, expect, test } from 'vitest'
 import { DEFAULT_CLIENT_LIMITS } from '../../../client/core/limits.ts'
 import type { WriteResult } from '../../../protocol/commands.ts'
 import { asKey } from '../../../protocol/ids.ts'
-import { OVERDUE_MESSAGE } from '../../../protocol/limit-messages.ts'
 import { SLOT_COUNT } from '../../../protocol/slots.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
 import { Driver, type Sent } from './driver.ts'
@@ -243,7 +243,7 @@ describe('WriteOrder: slots that move', () => {
 
 describe('a request that the head refuses as overdue', () => {
   function refuse(driver: Driver, { to, message }: Sent): void {
-    const failure = { type: 'failure', code: 'OVERLOADED', message: OVERDUE_MESSAGE } as const
+    const failure = { type: 'failure', code: 'OVERLOADED', message: 'any words', kind: 'overdue' } as const
     driver.reply(to, { type: 'failed', call: message.call, failure, map: null })
   }
   const forwarder = () => Driver.inSession(map, SESSION_ID, { isForwarder: true })

@@ -35,6 +35,10 @@ describe('more or fewer members', () => {
     expect(planOnce({ servers: THREE_SERVERS, factor: 5, chain: config(9, 'n1 n2 n3') })).toBe(
       'nothing: c0 is 2 short of 5 members; there is no spare server',
     )
+    const short = view({ servers: THREE_SERVERS, factor: 5, chain: config(9, 'n1 n2 n3') })
+    expect(planClusterChanges(short, newPlannerState()).waiting).toMatchObject([
+      { isShortage: true, needsServers: true },
+    ])
   })
 
   test('surplus members leave one at a time, and only while enough others serve', () => {

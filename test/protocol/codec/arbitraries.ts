@@ -16,7 +16,7 @@ import type {
   WriteResult,
 } from '../../../protocol/commands.ts'
 import type { Entry, EntryOriginRequest, SessionTableChange } from '../../../protocol/entry.ts'
-import { ERRORS, type ErrorCode } from '../../../protocol/errors.ts'
+import { ERRORS, type ErrorCode, FAILURE_KINDS } from '../../../protocol/errors.ts'
 import {
   asChainId,
   asEpoch,
@@ -237,7 +237,15 @@ export const clientMessage: Arbitrary<ClientToServerMessage> = one<ClientToServe
 )
 
 const codes = Object.keys(ERRORS) as ErrorCode[]
-const failure = fc.record({ type: kind('failure'), code: fc.constantFrom(...codes), message: text })
+const failure = fc.record(
+  {
+    type: kind('failure'),
+    code: fc.constantFrom(...codes),
+    message: text,
+    kind: fc.constantFrom(...FAILURE_KINDS),
+  },
+  { requiredKeys: ['type', 'code', 'message'] },
+)
 
 const delegatedValue = fc.record({
   type: kind('values'),

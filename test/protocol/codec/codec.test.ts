@@ -324,7 +324,15 @@ describe('malformed payloads', () => {
       fewerRuns,
     )
     fc.assert(
-      fc.property(serverMessage, (message) => expectPrefixesRefused(encodeServerToClientBatch([message]))),
+      fc.property(serverMessage, (message) => {
+        const older =
+          message.type === 'failed'
+            ? { ...message, failure: { ...message.failure, kind: undefined } }
+            : message
+        expectPrefixesRefused(encodeServerToClientBatch([message]), [
+          encodeServerToClientBatch([older]).length,
+        ])
+      }),
       fewerRuns,
     )
     fc.assert(

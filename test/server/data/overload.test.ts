@@ -2,6 +2,7 @@
  * Every port refuses a request that has waited too long behind other clients, and no other request. The tests
  * move the server's clock and end its iterations by hand.
  */
+
 import { once } from 'node:events'
 import { Agent, type IncomingMessage, request } from 'node:http'
 import { setImmediate as nextIteration } from 'node:timers/promises'
@@ -11,8 +12,8 @@ import { UNRESTRICTED_PRINCIPAL } from '../../../protocol/access.ts'
 import { FORWARDER_NAME, formatClientId } from '../../../protocol/client-id.ts'
 import type { ClientToServerMessage } from '../../../protocol/client-messages.ts'
 import { STRONG_READ_OPTIONS } from '../../../protocol/commands.ts'
+import { OVERDUE_MESSAGE } from '../../../protocol/errors.ts'
 import { asChainId, asKey } from '../../../protocol/ids.ts'
-import { OVERDUE_MESSAGE } from '../../../protocol/limit-messages.ts'
 import { openHttpListener } from '../../../runtime/http/listener.ts'
 import { HttpTurns } from '../../../server/data/clients/http-turns.ts'
 import { BEHIND_OTHERS_MS_MAX } from '../../../server/data/scheduler.ts'
