@@ -432,7 +432,7 @@ export class Client extends EventEmitter<ClientEvents> {
       },
       options,
       buildCommand,
-      (result) => toTransactionReads(result)[0] ?? null,
+      (result) => toTransactionReads(result, 1)[0] ?? null,
     )
   }
 
@@ -450,7 +450,7 @@ export class Client extends EventEmitter<ClientEvents> {
       { name: 'expire', key, fields: COMMON_CALL_OPTION_FIELDS },
       options,
       buildCommand,
-      (result) => result.type === 'written',
+      (result) => toWriteOutcome(result).applied,
     )
   }
 
@@ -470,6 +470,11 @@ export class Client extends EventEmitter<ClientEvents> {
    * })
    */
   transaction(transaction: Transaction, options: CallOptions = NO_OPTIONS): Promise<TransactionOutcome> {
+    // These are noted at the call, because the caller may change its lists before the result comes.
+    const sent = {
+      readCount: transaction?.read?.length ?? 0,
+      hasWrites: (transaction?.write?.length ?? 0) > 0,
+    }
     const buildCommand = () => {
       const { command, keys } = buildTransactionCommand(transaction)
       this.#submitter.checkOneChain(keys)
@@ -480,7 +485,7 @@ export class Client extends EventEmitter<ClientEvents> {
       { name: 'transaction', key, fields: COMMON_CALL_OPTION_FIELDS },
       options,
       buildCommand,
-      (result) => toTransactionOutcome(result, (transaction.write?.length ?? 0) > 0),
+      (result) => toTransactionOutcome(result, sent),
     )
   }
 
@@ -596,7 +601,7 @@ export class Client extends EventEmitter<ClientEvents> {
             client.#submitter.checkOneChain(writes.map(({ key }) => key))
             return { type: 'transaction', compares: [], reads: [], writes }
           },
-          (result) => toTransactionOutcome(result, true),
+          (result) => toTransactionOutcome(result, { readCount: 0, hasWrites: true }),
         ),
     }
   }

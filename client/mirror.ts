@@ -21,6 +21,7 @@ import type { OperationSubmitter } from './operation-submitter.ts'
 import { COMMON_CALL_OPTION_FIELDS, checkOptionFields } from './option-fields.ts'
 import type { CallOptions } from './options.ts'
 import type { OptionsSchema } from './options-schema.ts'
+import { requireValues } from './results.ts'
 
 /** The options of `view.mirror`. `timeoutMs` and `signal` apply only until the copy is complete. */
 export interface MirrorOptions extends CallOptions {
@@ -393,7 +394,7 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     const result = await runTracedOperation('get', this.#prefix + key, () =>
       this.#environment.submitter.readMirror(this.#state.handle, { type: 'get', keys: [wholeKey] }, options),
     )
-    const found = result.type === 'values' ? (result.values[0] ?? null) : null
+    const [found = null] = requireValues(result, 1).values
     return found === null ? null : this.#decode(wholeKey, found)
   }
 

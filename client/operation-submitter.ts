@@ -12,7 +12,7 @@ import type {
 import { type ErrorCode, StoreError } from '../protocol/errors.ts'
 import type { ChainId, Key, ServerId } from '../protocol/ids.ts'
 import { commandBytes } from '../protocol/message-bytes.ts'
-import { encodeProgram, type ProgramAnswer, programAnswerFromResult } from '../protocol/programs.ts'
+import { encodeProgram, type ProgramAnswer } from '../protocol/programs.ts'
 import { slotOfKey } from '../protocol/slots.ts'
 import { AbortableCalls, throwIfAborted } from './abortable-calls.ts'
 import {
@@ -36,6 +36,8 @@ import type { OptionsSchema } from './options-schema.ts'
 import {
   errorIfCommandRefused,
   errorIfKeyHoldsCollection,
+  requireResult,
+  toProgramAnswer,
   toServerStatus,
   toStoredValues,
 } from './results.ts'
@@ -61,6 +63,7 @@ export const asStepOfWrite = <Options extends CallOptions>(options: Options): Op
 /** The option with which a server names the user for whom it forwards a write. @internal */
 export const WRITE_AUTHOR = Symbol('author')
 
+type ScanCommand = ReadCommand & { readonly type: 'scan' }
 type FailureCallback = (error: Error) => void
 
 /** The keys of one chain, and the position of each in the caller's list. */
@@ -156,7 +159,8 @@ export class OperationSubmitter {
   /** Reads keys of one chain. If some have moved to another chain meanwhile, it groups them again. */
   async #readGroup(keys: readonly Key[], options: GetOptions): Promise<(StoredValue | null)[]> {
     try {
-      return toStoredValues(await new Promise((done, failed) => this.#readKeys(keys, options, done, failed)))
+      const read = new Promise<OperationResult>((done, failed) => this.#readKeys(keys, options, done, failed))
+      return toStoredValues(await read, keys.length)
     } catch (error) {
       if (error instanceof StoreError && error.code === 'CROSS_CHAIN') return this.#readGroups(keys, options)
       throw error
@@ -168,27 +172,25 @@ export class OperationSubmitter {
    * routed by their key.
    */
   readChain(chain: ChainId, command: ChangefeedCommand, options: GetOptions): Promise<ChangefeedPage>
-  readChain(chain: ChainId, command: ReadCommand, options: GetOptions): Promise<ReadResult>
-  readChain(
+  readChain(chain: ChainId, command: ScanCommand, options: GetOptions): Promise<ReadResult>
+  async readChain(
     chain: ChainId,
-    command: ReadCommand | ChangefeedCommand,
+    command: ScanCommand | ChangefeedCommand,
     options: GetOptions,
   ): Promise<OperationResult> {
-    return new Promise((resolve, reject) =>
+    const result = await new Promise<OperationResult>((resolve, reject) =>
       this.#submitRead({ type: 'chain', chain }, command, options, resolve, reject),
     )
+    return requireResult('read', result, command.type === 'scan' ? 'page' : 'changes')
   }
 
   /** Asks one replica for a page of changes. Another one is asked only if that fails. */
-  readChangesAt(server: ServerId, chain: ChainId, command: ChangefeedCommand): Promise<ChangefeedPage> {
-    return new Promise((resolve, failed) => {
-      const operation = { server, ...this.#readOperation({ type: 'chain', chain }, command, NO_OPTIONS) }
-      this.#abortable.submit(
-        operation,
-        { done: (page) => resolve(page as ChangefeedPage), failed },
-        undefined,
-      )
-    })
+  async readChangesAt(server: ServerId, chain: ChainId, command: ChangefeedCommand): Promise<ChangefeedPage> {
+    const operation = { server, ...this.#readOperation({ type: 'chain', chain }, command, NO_OPTIONS) }
+    const result = await new Promise<OperationResult>((done, failed) =>
+      this.#abortable.submit(operation, { done, failed }, undefined),
+    )
+    return requireResult('read', result, 'changes')
   }
 
   /** Submits a read for a mirror: a `get` of one key, or a `scan` that waits until the copy is current. */
@@ -302,7 +304,11 @@ export class OperationSubmitter {
     })
     const answer = await (options.writes
       ? new Promise<ProgramAnswer>((resolve, reject) =>
-          this.#submitWrite(program, options, new PendingWrite(programAnswerFromResult, resolve, reject)),
+          this.#submitWrite(
+            program,
+            options,
+            new PendingWrite((result) => toProgramAnswer('write', result), resolve, reject),
+          ),
         )
       : this.#readProgram(program, options))
     if (answer.type === 'replies') return answer.replies
@@ -310,12 +316,12 @@ export class OperationSubmitter {
     throw new StoreError(options.refusal, reason.replace(/^ERR /, ''), { outcome: 'definite' })
   }
 
-  #readProgram(command: ProgramCall, options: GetOptions): Promise<ProgramAnswer> {
+  async #readProgram(command: ProgramCall, options: GetOptions): Promise<ProgramAnswer> {
     const destination = { type: 'slot', slot: slotOfCommand(command) } as const
-    return new Promise((resolve, reject) => {
-      const done = (result: OperationResult) => resolve(programAnswerFromResult(result as ReadResult))
-      this.#submitRead(destination, command, options, done, reject)
-    })
+    const result = await new Promise<OperationResult>((resolve, reject) =>
+      this.#submitRead(destination, command, options, resolve, reject),
+    )
+    return toProgramAnswer('read', result)
   }
 
   /** Asks a server for its status. A failure is part of the result; only an abort or a bad option rejects. */
@@ -410,8 +416,12 @@ class PendingGet implements FastReadCallbacks {
 
   done(result: OperationResult): void {
     const error = errorIfKeyHoldsCollection(result, [this.#key])
-    if (error === null) this.#resolve(toStoredValues(result)[0] ?? null)
-    else this.failed(error)
+    if (error !== null) return this.failed(error)
+    try {
+      this.#resolve(toStoredValues(result, 1)[0] ?? null)
+    } catch (badReply) {
+      this.failed(badReply as Error)
+    }
   }
 }
 
@@ -433,7 +443,11 @@ class PendingWrite<Outcome> implements OperationResultCallbacks {
 
   done(result: OperationResult): void {
     const refusal = errorIfCommandRefused(result)
-    if (refusal === null) this.#resolve(this.#toOutcome(result as WriteResult))
-    else this.failed(refusal)
+    if (refusal !== null) return this.failed(refusal)
+    try {
+      this.#resolve(this.#toOutcome(result as WriteResult))
+    } catch (badReply) {
+      this.failed(badReply as Error)
+    }
   }
 }

@@ -5,6 +5,7 @@ import type { VersionedValue, WriteResult } from '../protocol/commands.ts'
 import { StoreError } from '../protocol/errors.ts'
 import type { Key } from '../protocol/ids.ts'
 import { parseJsonOrThrow } from '../protocol/json.ts'
+import { type ProgramAnswer, programAnswerFromResult } from '../protocol/programs.ts'
 import { dataServerStatusSchema } from '../protocol/status.ts'
 import type { OperationResult } from './core/events.ts'
 import type { ServerStatus, TransactionOutcome, WriteOutcome } from './options.ts'
@@ -13,13 +14,43 @@ import { StoredValue } from './stored-value.ts'
 const toStoredValue = (versioned: VersionedValue | null, committed = true): StoredValue | null =>
   versioned === null ? null : new StoredValue(versioned, committed)
 
-/** Returns the values of a `get`, in the order of its keys. An absent key gives null. */
-export function toStoredValues(result: OperationResult): (StoredValue | null)[] {
-  return result.type === 'values' ? result.values.map((value) => toStoredValue(value, result.committed)) : []
+type ResultOf<Type> = OperationResult & { readonly type: Type }
+
+/** Returns the error for a result that does not fit its request. A write may have happened all the same. */
+function badReplyError(request: 'read' | 'write', answer: string): StoreError {
+  const isWrite = request === 'write'
+  const message = `a ${request} was answered with ${answer}${isWrite ? '; the write may have happened' : ''}`
+  return new StoreError('BAD_REPLY', message, { outcome: isWrite ? 'indefinite' : 'definite' })
 }
 
-export const toTransactionReads = (result: WriteResult): (StoredValue | null)[] =>
-  result.type === 'read-back' ? result.reads.map((read) => toStoredValue(read)) : []
+/** @throws {StoreError} `BAD_REPLY` if the result has another type. */
+export function requireResult<Type extends OperationResult['type']>(
+  request: 'read' | 'write',
+  result: OperationResult,
+  type: Type,
+): ResultOf<Type> {
+  if (result.type !== type) throw badReplyError(request, `"${result.type}" instead of "${type}"`)
+  return result as ResultOf<Type>
+}
+
+/** @throws {StoreError} `BAD_REPLY` unless the result has one value, or null, for each key that was read. */
+export function requireValues(result: OperationResult, keyCount: number): ResultOf<'values'> {
+  const read = requireResult('read', result, 'values')
+  if (read.values.length === keyCount) return read
+  throw badReplyError('read', `${read.values.length} values for ${keyCount} keys`)
+}
+
+/** Returns the values of a `get`, in the order of its keys. An absent key gives null. */
+export function toStoredValues(result: OperationResult, keyCount: number): (StoredValue | null)[] {
+  const { values, committed } = requireValues(result, keyCount)
+  return values.map((value) => toStoredValue(value, committed))
+}
+
+export function toTransactionReads(result: WriteResult, keyCount: number): (StoredValue | null)[] {
+  const { reads } = requireResult('write', result, 'read-back')
+  if (reads.length !== keyCount) throw badReplyError('write', `${reads.length} values for ${keyCount} keys`)
+  return reads.map((read) => toStoredValue(read))
+}
 
 export function toWriteOutcome(result: WriteResult): WriteOutcome {
   if (result.type === 'unmatched') return { applied: false, current: toStoredValue(result.current) }
@@ -30,21 +61,36 @@ export function toWriteOutcome(result: WriteResult): WriteOutcome {
  * Converts a transaction's result. The result always has a version, but callers get it only if the
  * transaction wrote something.
  */
-export function toTransactionOutcome(result: WriteResult, hasWrites: boolean): TransactionOutcome {
-  const applied = result.type === 'read-back' && result.applied
+export function toTransactionOutcome(
+  result: WriteResult,
+  { readCount, hasWrites }: { readonly readCount: number; readonly hasWrites: boolean },
+): TransactionOutcome {
+  const { applied, version } = requireResult('write', result, 'read-back')
   return {
     applied,
-    version: applied && hasWrites ? writtenVersion(result) : 0,
-    reads: toTransactionReads(result),
+    version: applied && hasWrites ? version : 0,
+    reads: toTransactionReads(result, readCount),
   }
 }
 
 /** Returns the version that a write has given its key, or 0 if it has written nothing. */
-export const writtenVersion = (result: WriteResult): number => ('version' in result ? result.version : 0)
+export const writtenVersion = (result: WriteResult): number =>
+  requireResult('write', result, 'written').version
 
-/** Returns the sum that an increment has stored. It is NaN for the result of any other command. */
-export const incrementedValue = (result: WriteResult): number =>
-  result.type === 'written' && result.number !== null ? result.number : Number.NaN
+/** Returns the sum that an increment has stored. */
+export function incrementedValue(result: WriteResult): number {
+  const { number } = requireResult('write', result, 'written')
+  if (number === null) throw badReplyError('write', 'no sum')
+  return number
+}
+
+/** Returns the answer of a program, which is the only value of its result. */
+export function toProgramAnswer(request: 'read' | 'write', result: OperationResult): ProgramAnswer {
+  const ran = request === 'read' ? requireValues(result, 1) : requireResult(request, result, 'read-back')
+  const [answer = null] = ran.type === 'values' ? ran.values : ran.reads
+  if (answer === null) throw badReplyError(request, 'no reply of its program')
+  return programAnswerFromResult(ran)
+}
 
 /**
  * Returns the error if the command was not valid for the key's current value, otherwise null. A refused

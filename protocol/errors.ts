@@ -63,6 +63,8 @@ export const ERRORS = {
    * `name` is `AbortError`, and its `cause` is the signal's reason.
    */
   ABORTED: { outcome: 'definite', retry: 'never' },
+  /** A server has answered with a result that does not fit the request. No server sends this code. */
+  BAD_REPLY: { outcome: 'indefinite', retry: 'never' },
   /** A lock of `client.lock` is lost, or may be. This is the reason of its `signal`; no server sends it. */
   LOCK_LOST: { outcome: 'definite', retry: 'never' },
 } as const satisfies Record<string, { outcome: 'definite' | 'indefinite'; retry: string }>
