@@ -46,7 +46,7 @@ export async function askToJoinCluster(
   token: JoinToken,
   application: JoinApplication,
   tls: ProcessTlsCertificates | null,
-): Promise<Extract<JoinDecision, { secret: string }>> {
+): Promise<Extract<JoinDecision, { type: 'admitted' }>> {
   const where = formatAddress(token.address)
   checkTlsMatchesToken(token, tls)
   for (let attempt = 1; attempt <= BUSY_ATTEMPTS; attempt++) {
@@ -55,8 +55,8 @@ export async function askToJoinCluster(
     switch (reply.type) {
       case 'decided': {
         const { decision } = reply
-        if ('secret' in decision) return decision
-        throw new Error('problem' in decision ? decision.problem : `${where} has no cluster`)
+        if (decision.type === 'admitted') return decision
+        throw new Error(decision.type === 'problem' ? decision.problem : `${where} has no cluster`)
       }
       case 'refused':
         if (reply.reason === 'busy') continue

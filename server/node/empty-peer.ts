@@ -107,12 +107,12 @@ export class EmptyPeer {
     const answers = await askPeers(peers)
     if (this.#state === 'founded') return null
     const clusterNodes = answers.flatMap(({ decision, token }) =>
-      'secret' in decision && token ? { ...decision, token } : [],
+      decision.type === 'admitted' && token ? { ...decision, token } : [],
     )
     // Choose at random, so that the retries do not all go to a peer through which the join fails.
     const chosen = clusterNodes[Math.floor(Math.random() * clusterNodes.length)]
     if (chosen === undefined) {
-      const reasons = answers.filter(({ decision }) => !('isEmpty' in decision)).map(describeAnswer)
+      const reasons = answers.filter(({ decision }) => decision.type !== 'empty').map(describeAnswer)
       throw new Error(
         reasons.join('; ') || 'all peers are empty. For a new cluster, run `catenary node init` once',
       )
@@ -168,7 +168,9 @@ export class EmptyPeer {
     })
     if (checked.type === 'refused')
       return void response.writeHead(403, { connection: 'close' }).end(checked.reason)
-    const decision = await this.#decide(checked).catch((error) => ({ problem: asError(error).message }))
+    const decision = await this.#decide(checked).catch(
+      (error): JoinDecision => ({ type: 'problem', problem: asError(error).message }),
+    )
     response.end(checked.reply(decision))
   }
 
@@ -180,12 +182,12 @@ export class EmptyPeer {
         throw new Error(`it has ${this.#state === 'joining' ? 'met' : 'founded'} a cluster`)
     }
     checkEmpty()
-    if (!application.founds) return { isEmpty: true }
+    if (!application.founds) return { type: 'empty' }
     const own = formatAddress({ host: listeners.host, port: listeners.ports['http-port'] })
     const [firstPeer] = peers.addresses.map(formatAddress)
     if (own !== firstPeer)
       throw new Error(`only the first of its --peers may found a cluster, and it is ${own}`)
-    const others = (await askPeers(peers)).filter(({ decision }) => !('isEmpty' in decision))
+    const others = (await askPeers(peers)).filter(({ decision }) => decision.type !== 'empty')
     if (others.length > 0)
       throw new Error(
         `not every peer has answered that it is empty. ${others.map(describeAnswer).join('; ')}`,
@@ -193,6 +195,6 @@ export class EmptyPeer {
     checkEmpty() // another request may have been faster
     foundCluster()
     this.#state = 'founded'
-    return { hasFounded: true }
+    return { type: 'founded' }
   }
 }

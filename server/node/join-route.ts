@@ -22,6 +22,7 @@ import {
   authenticateJoinRequest,
   JOIN_REQUEST_BYTES_MAX,
   type JoinApplication,
+  type JoinDecision,
   type JoinRefusal,
   type JoinRefusalReason,
   readHttpBody,
@@ -86,8 +87,10 @@ export function joinRequestRoute(options: {
     if (token !== null || application.ports.length > 0)
       logger.warn({ audit: true }, describeJoin(join, { remote, problem }))
     const { clusterId, coordinators } = directory.state
-    const decision =
-      problem === null ? { secret: secretFileText, cluster, clusterId, coordinators } : { problem }
+    const decision: JoinDecision =
+      problem === null
+        ? { type: 'admitted', secret: secretFileText, cluster, clusterId, coordinators }
+        : { type: 'problem', problem }
     response.end(join.reply(decision))
   }
 }

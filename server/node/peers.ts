@@ -45,7 +45,8 @@ export async function askPeers(peers: Peers): Promise<PeerAnswer[]> {
   const askAddressesOfName = async ({ host, port }: Address): Promise<PeerAnswer[]> => {
     const found = await lookUpName(host).catch(() => [])
     const peer = formatAddress({ host, port })
-    if (found.length === 0) return [{ peer, decision: { problem: 'this name has no address' } }]
+    if (found.length === 0)
+      return [{ peer, decision: { type: 'problem', problem: 'this name has no address' } }]
     return Promise.all(
       found.map(async ({ address }) => {
         const token = peerToken(peers, { host: address, port }, host)
@@ -70,13 +71,13 @@ export async function askFirstPeerToFound(peers: Peers): Promise<void> {
     founds: true,
     timeoutMs: FOUNDING_TIMEOUT_MS,
   })
-  if ('hasFounded' in decision) return
+  if (decision.type === 'founded') return
   throw new Error(`no cluster was founded: ${describeAnswer({ peer: formatAddress(first), decision })}`)
 }
 
 export function describeAnswer({ peer, decision }: PeerAnswer): string {
-  if ('problem' in decision) return `${peer}: ${decision.problem}`
-  return 'isEmpty' in decision ? `${peer} is empty` : `${peer} belongs to a cluster`
+  if (decision.type === 'problem') return `${peer}: ${decision.problem}`
+  return decision.type === 'empty' ? `${peer} is empty` : `${peer} belongs to a cluster`
 }
 
 /** Derives the token for one address of a peer. `name` is the peer's host as `--peers` gives it. */
@@ -107,12 +108,13 @@ async function askPeer(
     const reply = await exchangeJoinMessages(token, application, { tls, timeoutMs })
     if (reply.type === 'decided') return reply.decision
     return {
+      type: 'problem',
       problem:
         reply.type === 'refused' && reply.reason === 'busy'
           ? 'it belongs to a cluster, and does not reach the coordinators'
           : 'it is not a node with this secret',
     }
   } catch (error) {
-    return { problem: outboundTlsFailureText(asError(error)) }
+    return { type: 'problem', problem: outboundTlsFailureText(asError(error)) }
   }
 }

@@ -10,7 +10,11 @@ import {
   type EnsembleView,
   type LocalNodeInfo,
 } from '../../../server/node/ensemble-step.ts'
-import { authenticateJoinRequest, buildJoinRequest } from '../../../server/node/join-messages.ts'
+import {
+  authenticateJoinRequest,
+  buildJoinRequest,
+  type JoinDecision,
+} from '../../../server/node/join-messages.ts'
 import { DEFAULT_NODE_PORTS } from '../../../server/node/node-directory.ts'
 import { formatJoinToken, newTokenRecord, parseJoinToken } from '../../../server/node/token.ts'
 
@@ -23,7 +27,12 @@ const token = parseJoinToken(tokenText, '--join')
 /** A joining node sends its application, and gets the decision in the reply. */
 const application = { host: 'fd00::2', ports: [7001], challenge: 'c', answer: 'a' }
 const coordinators = [{ id: 'coordinator-1', host: 'fd00::1', peerPort: 2881, clientPort: 2181 }]
-const decision = { clusterId: 'id', secret: 'the secret of this cluster', coordinators }
+const decision: JoinDecision = {
+  type: 'admitted',
+  clusterId: 'id',
+  secret: 'the secret of this cluster',
+  coordinators,
+}
 
 function authenticateOrThrow(request: string) {
   const join = authenticateJoinRequest(request, { secret, cluster })
@@ -70,6 +79,18 @@ describe('the exchange of a token', () => {
     const reply = join.reply(decision)
     expect(request.readReply(reply)).toEqual(decision)
     expect(buildJoinRequest(token, application).readReply(reply)).toBeNull()
+  })
+
+  test.for<[JoinDecision, object]>([
+    [decision, { ...decision, type: undefined }],
+    [{ type: 'problem', problem: 'no' }, { problem: 'no' }],
+    [{ type: 'empty' }, { isEmpty: true }],
+    [{ type: 'founded' }, { hasFounded: true }],
+  ])('a decision has its type, also if it comes from 0.5.0 (%#)', ([tagged, untagged]) => {
+    const request = buildJoinRequest(token, application)
+    const join = authenticateOrThrow(request.text)
+    for (const sent of [tagged, untagged as JoinDecision])
+      expect(request.readReply(join.reply(sent))).toEqual(tagged)
   })
 
   /** Returns what a node of the cluster makes of a request whose token has some fields changed. */
