@@ -3,6 +3,7 @@
  * under its *name*: the key without the prefix, as one character per byte. The application sees UTF-8 text.
  * A `wholeKey` includes the prefix. A *delegation* is the time for which the mirror may answer by itself.
  */
+import { isUtf8 } from 'node:buffer'
 import { EventEmitter } from 'node:events'
 import { decodeCollectionRoot } from '../protocol/collections.ts'
 import type { VersionedValue } from '../protocol/commands.ts'
@@ -451,6 +452,9 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
    * Returns the copy's keys at once, in byte order. They are as current as `peek` is, and include the keys
    * whose values cannot be decoded.
    *
+   * A key that is not UTF-8 is listed with an escape for each byte above 127: U+FFFD, and U+DC00 plus the
+   * byte. The mirror's `peek` and `get` accept that form, but the view and the client do not.
+   *
    * @throws {StoreError} the reason why the mirror has no copy.
    */
   keys(): readonly string[] {
@@ -512,7 +516,10 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     if (typeof key !== 'string') throw badArgumentError(`a key must be a string, not ${typeof key}`)
     const { length } = this.#state.handle.prefix
     if (length + key.length <= KEY_BYTES_MAX && ASCII.test(key)) return key
-    return parseKeyArgument(this.#prefix + key).slice(length)
+    const name = unescapeName(key)
+    const wholeKey =
+      name === null ? this.#prefix + key : Buffer.from(this.#state.handle.prefix + name, 'latin1')
+    return parseKeyArgument(wholeKey).slice(length)
   }
 
   #textOf(wholeKey: Key): string {
@@ -625,8 +632,24 @@ function checkReadOptions(call: string, options: MirrorReadOptions): void {
 const isOutage = (error: unknown): boolean =>
   error instanceof StoreError && ERRORS[error.code].retry !== 'never'
 
-const nameToText = (name: string): string =>
-  ASCII.test(name) ? name : Buffer.from(name, 'latin1').toString()
+/**
+ * Returns the key that the application sees. In a name that is not UTF-8, each byte above 127 becomes U+FFFD
+ * and the lone surrogate U+DC00 + byte. No UTF-8 decodes to that, so each name has a text of its own.
+ */
+function nameToText(name: string): string {
+  if (ASCII.test(name)) return name
+  const bytes = Buffer.from(name, 'latin1')
+  if (isUtf8(bytes)) return bytes.toString()
+  return name.replace(/[\x80-\xff]/g, (byte) => String.fromCharCode(0xfffd, 0xdc00 + byte.charCodeAt(0)))
+}
+
+/** Returns the name that `nameToText` has escaped in this text, or null if it is an ordinary text. */
+function unescapeName(text: string): string | null {
+  const name = text.replace(/\ufffd[\udc80-\udcff]/g, (pair) =>
+    String.fromCharCode(pair.charCodeAt(1) - 0xdc00),
+  )
+  return name !== text && nameToText(name) === text ? name : null
+}
 
 /** Freezes a value and all objects in it. It uses no recursion, because JSON may be nested very deeply. */
 function freezeDeeply<Value>(value: Value): MirrorValue<Value> {

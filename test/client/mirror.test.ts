@@ -69,6 +69,22 @@ test('a mirror is complete when it resolves, and answers from memory, also for a
   await expect.poll(hitsOfTwoReads).toBe(2) // a slow machine may need some tries
 })
 
+test('each key that is not UTF-8 is listed under a text of its own, which peek and get accept', async () => {
+  // The second name is the UTF-8 of U+FFFD, to which a lossy decoder turns the last two.
+  const names = ['\xc3\xa9\xff', '\xef\xbf\xbd', '\xfe', '\xff']
+  const put = (name: string, n: number) => writer.put(Buffer.from(`bytes:${name}`, 'latin1'), `${n}`)
+  await Promise.all(names.map(put))
+  const mirror = await mirrorOf<number>('bytes:')
+  const keys = mirror.keys()
+  expect(keys[1]).toBe('\ufffd')
+  expect(keys.map((key) => mirror.peek(key))).toEqual([0, 1, 2, 3])
+  expect(await Promise.all(keys.map((key) => mirror.get(key)))).toEqual([0, 1, 2, 3])
+  expect([...new Map(await mirror.entries()).values()]).toEqual([0, 1, 2, 3])
+  const changed = once(mirror, 'change')
+  await put('\xff', 4)
+  expect(await changed).toMatchObject([{ key: keys[3], value: 4 }])
+})
+
 test('a mirror sees every write that was acknowledged before, whichever client has made it', async () => {
   const mirror = await mirrorOf<number>('fresh:')
   for (let n = 0; n < 100; n++) {
