@@ -13,15 +13,14 @@ import { step } from '../../chain/step.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import { EntryBatch } from '../../protocol/codec/entry-batch.ts'
-import { emptyEntry } from '../../protocol/entry.ts'
+import { type Entry, emptyEntry } from '../../protocol/entry.ts'
 import { asEpoch, asIncarnation, asKey, asSeq, asServerId } from '../../protocol/ids.ts'
 import { describeStoredData } from '../../server/data/chain-host/outbox-host.ts'
-import { Rng } from '../../workbench/sim/kernel/rng.ts'
 import { checkCopiedRows } from '../../workbench/sim/rules/copied-rows.ts'
 import { dumpStoreContent } from '../../workbench/sim/server/crashable-store.ts'
-import type { Clients } from '../support/chain-clients.ts'
-import { walk } from '../support/chain-walk.ts'
-import { CHAIN, type ChainServer } from '../support/chain-world.ts'
+import { CHAIN, type ChainServer, type ChainWorld } from '../support/chain-world.ts'
+import { replayScenario, type ScenarioFile, scenarioFiles } from '../support/scenario-file.ts'
+import { ScenarioWorld } from '../support/scenario-world.ts'
 
 /** The record that says that the replica has become a serving member. */
 const MEMBER_RECORD: ReplicaRecord = { type: 'member', epoch: asEpoch(1) }
@@ -58,54 +57,78 @@ function restored(records: readonly ReplicaRecord[], store: MemoryStore) {
   return { replica, added, out, sent, setAside, damage }
 }
 
-describe('a restart', () => {
-  test('replaying a replica’s records gives its current log, at any moment of a random walk', () => {
-    let iterations = 0
-    const onIteration = (server: ChainServer) => {
-      const { replica } = server
-      // Skip a replica that is down or receives a snapshot.
-      if (replica === null || replica.incoming !== null) return
-      // To save time, check only every seventh iteration.
-      iterations++
-      if (iterations % 7 !== 0) return
+/** The scenarios have crashes, failovers, joins, truncated logs and interrupted snapshots. */
+const SCENARIOS = ['core', 'extensions'].flatMap((folder) => scenarioFiles(`test/chain/scenarios/${folder}`))
 
-      const newestStore = server.store.copyOf(server.store.stateCount - 1)
-      const { log } = restored(server.log.records, newestStore).replica
-      expect(log.last, server.id).toEqual(replica.log.last)
-      expect(log.commit, server.id).toEqual(replica.log.commit)
-      for (let seq = Math.max(log.base.seq, replica.log.base.seq) + 1; seq <= log.last; seq++)
-        expect(log.entryAt(asSeq(seq))).toEqual(replica.log.entryAt(asSeq(seq)))
+/** Whether a scenario destroys committed data on purpose: it damages a row, or an operator gives up writes. */
+const losesCommittedData = ({ title, text }: ScenarioFile) =>
+  /^(damage-row|row-missing|row-stale) /m.test(text) || title.startsWith('joiner-ahead:')
+
+/** Replays a scenario, and passes its chain to `onCluster` before the first event. */
+function replay(file: ScenarioFile, onCluster: (world: ChainWorld) => void): void {
+  const scenario = new ScenarioWorld()
+  scenario.onCluster = onCluster
+  replayScenario(file, scenario)
+}
+
+/** Replays a scenario. Returns each server as it is at the end, with the entries that its chain has committed. */
+function serversAfter(file: ScenarioFile) {
+  const servers: { server: ChainServer; committed: readonly Entry[] }[] = []
+  replay(file, (world) => {
+    const committed: Entry[] = []
+    world.onCommitted = (entry) => {
+      committed[entry.seq - 1] ??= entry
     }
-    for (let seed = 3001; seed <= 3060; seed++) walk({ seed, steps: 250, onIteration })
-    expect(iterations).toBeGreaterThan(10_000)
+    servers.push(...world.servers.map((server) => ({ server, committed })))
+  })
+  return servers
+}
+
+describe('a restart', () => {
+  test('replaying a replica’s records gives its current log, at any moment of any scenario', () => {
+    let checkCount = 0
+    for (const file of SCENARIOS) {
+      replay(file, (world) => {
+        world.onIteration = ({ id, replica, store, log: { records } }) => {
+          // Skip a replica that is down or receives a snapshot.
+          if (replica === null || replica.incoming !== null) return
+          checkCount++
+          const where = `${id} in ${file.title}`
+          const { log } = restored(records, store.copyOf(store.stateCount - 1)).replica
+          expect(log.last, where).toEqual(replica.log.last)
+          expect(log.commit, where).toEqual(replica.log.commit)
+          for (let seq = Math.max(log.base.seq, replica.log.base.seq) + 1; seq <= log.last; seq++)
+            expect(log.entryAt(asSeq(seq)), where).toEqual(replica.log.entryAt(asSeq(seq)))
+        }
+      })
+    }
+    expect(checkCount).toBeGreaterThan(1000)
   })
 
   test('any prefix of the log with any state of the store restores a committed state, or an empty replica', () => {
-    let emptyCount = 0
-    let nonEmptyCount = 0
-    for (let seed = 4001; seed <= 4200; seed++) {
-      const rng = new Rng(seed)
-      const { world, clients } = walk({ seed, steps: 250 })
-      for (const { log, store } of world.servers) {
-        // Skip a log whose oldest records were deleted. Such a log can be replayed only onto a recent state
-        // of the store, but this test picks a random state.
-        if (log.droppedUpTo > 0) continue
-        for (let i = 0; i < 12; i++) {
-          const records = log.records.slice(0, rng.below(log.records.length + 1))
-          const { replica, added } = restored(records, store.copyOf(rng.below(store.stateCount)))
-          if (replica.log.last === 0) emptyCount++
-          else nonEmptyCount++
-          expectCommittedState(replica, clients)
-          // Append the records that the restart has written. A second restart must give the same result.
-          const second = restored([...records, ...added], replica.store.unguarded as MemoryStore).replica
-          expect(second.log.lastPosition).toEqual(replica.log.lastPosition)
-          expect(second.log.commit).toEqual(replica.log.commit)
+    const counts = { empty: 0, nonEmpty: 0, inSnapshot: 0 }
+    for (const file of SCENARIOS.filter((file) => !losesCommittedData(file))) {
+      for (const { server, committed } of serversAfter(file)) {
+        for (let length = 0; length <= server.log.records.length; length++) {
+          const records = server.log.records.slice(0, length)
+          for (let state = 0; state < server.store.stateCount; state++) {
+            const where = `${length} records and state ${state} of ${server.id} in ${file.title}`
+            const { replica, added } = restored(records, server.store.copyOf(state))
+            counts[replica.log.last === 0 ? 'empty' : 'nonEmpty']++
+            if (replica.incoming !== null) counts.inSnapshot++
+            expectCommittedState(replica, committed, where)
+            // Append the records that the restart has written. A second restart must give the same result.
+            const second = restored([...records, ...added], replica.store.unguarded as MemoryStore).replica
+            expect(second.log.lastPosition, where).toEqual(replica.log.lastPosition)
+            expect(second.log.commit, where).toEqual(replica.log.commit)
+          }
         }
       }
     }
-    // Both outcomes must have occurred often.
-    expect(emptyCount).toBeGreaterThan(100)
-    expect(nonEmptyCount).toBeGreaterThan(1000)
+    // Each outcome must have occurred often.
+    expect(counts.empty).toBeGreaterThan(100)
+    expect(counts.nonEmpty).toBeGreaterThan(1000)
+    expect(counts.inSnapshot).toBeGreaterThan(100)
   })
 
   test('a trimmed log is restored if it begins right after the last entry that the store has applied', () => {
@@ -125,6 +148,15 @@ describe('a restart', () => {
     expect(replica.log.last).toBe(0)
     // It forgets that it was a member, so it cannot restore the chain from its empty store.
     expect(store.meta.memberEpoch).toBe(0)
+    expect(added).toEqual([{ type: 'reset', to: { epoch: 0, seq: 0 } }])
+  })
+
+  test('a replica restarts empty if its store has applied an entry that its log has from another epoch', () => {
+    // The log has lost the truncation that replaced entries 2 and 3.
+    const store = new MemoryStore()
+    store.setMeta({ applied: { epoch: asEpoch(2), seq: asSeq(2) } })
+    const { replica, added } = restored([1, 2, 3].map(entryRecord), store)
+    expect(replica.log.last).toBe(0)
     expect(added).toEqual([{ type: 'reset', to: { epoch: 0, seq: 0 } }])
   })
 
@@ -250,16 +282,21 @@ function entryRecord(seq: number): ReplicaRecord {
  * Checks that the replica holds the keys and versions that the chain had at the replica's commit point. If
  * the replica is receiving a snapshot, it checks the rows that were copied so far instead.
  */
-function expectCommittedState(replica: Replica, { committed }: Clients): void {
+function expectCommittedState(replica: Replica, committed: readonly Entry[], where: string): void {
   const { log, store, incoming } = replica
   const { seq, epoch } = log.commit
-  if (seq > 0) expect(committed.order[seq - 1]?.epoch).toBe(epoch)
+  if (seq > 0) expect(committed[seq - 1]?.epoch, where).toBe(epoch)
   if (incoming !== null) {
-    expect(describeStoredData(replica)).toBeNull()
-    return checkCopiedRows(dumpStoreContent(store), (at) => committed.order[at - 1], replica.self)
+    expect(describeStoredData(replica), where).toBeNull()
+    return checkCopiedRows(dumpStoreContent(store), (at) => committed[at - 1], where)
+  }
+  const versions = new Map<string, number>()
+  for (const entry of committed.slice(0, seq)) {
+    for (const { key, value } of entry.writes) {
+      if (value === null) versions.delete(key)
+      else versions.set(key, entry.seq)
+    }
   }
   const items = store.scan({ prefix: asKey(''), after: null, limit: 1000 })
-  expect(items.map(({ key, version }) => [key, version])).toEqual(
-    committed.keysAt(seq).map((key) => [key, committed.stateAt(key, seq)?.version]),
-  )
+  expect(new Map(items.map(({ key, version }) => [key, version])), where).toEqual(versions)
 }

@@ -6,7 +6,7 @@ import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { EarlyAnswer } from '../../protocol/client-messages.ts'
 import type { ReplicaReport } from '../../protocol/cluster.ts'
 import type { EntryBatch } from '../../protocol/codec/entry-batch.ts'
-import type { Failure, ReadResult, WriteCommand, WriteResult } from '../../protocol/commands.ts'
+import type { Failure, ReadResult, WriteResult } from '../../protocol/commands.ts'
 import type { Entry } from '../../protocol/entry.ts'
 import {
   asChainId,
@@ -29,16 +29,12 @@ import { IterationStore } from './iteration-store.ts'
 
 export const CHAIN = asChainId('c0')
 
-/** A violated guarantee. The message comes from the check that found it. */
-export class Violation extends Error {}
-
 export interface WorldOptions {
   readonly seed: number
   readonly servers: number
   /** Number of servers in the first configuration, all of them serving. */
   readonly members: number
   readonly limits?: Partial<ChainLimits>
-  readonly trace?: boolean
   /** An rng to use instead of the one from the seed. */
   readonly rng?: Rng
   /** Creates the replica's core. Default: the CRAQ core. */
@@ -74,17 +70,6 @@ export interface Link {
   readonly messages: ChainMessage[]
 }
 
-/** Observes the output of the replicas. */
-export interface Watcher {
-  /** The head accepted a write and created this entry for it. */
-  onAppended(entry: Entry, command: WriteCommand, wallMs: number): void
-  /** A replica considers this entry committed. */
-  onCommitted(server: ChainServer, entry: Entry): void
-  onReply(server: ChainServer, request: RequestId, result: WriteResult | ReadResult | Failure): void
-  /** A server crashed, and these pending requests were lost. */
-  onLost(requests: readonly RequestId[]): void
-}
-
 /** One server: a replica whose effects the world observes, and the coordinator's view of that server. */
 export class ChainServer extends StandaloneReplica<IterationStore> {
   leased = false
@@ -95,7 +80,6 @@ export class ChainServer extends StandaloneReplica<IterationStore> {
   wallOffset = 0
   /** Finished syncs that the core has not been notified of yet. */
   readonly synced: Extract<ReplicaEvent, { type: 'durable' }>[] = []
-  readonly reports: ReplicaReport[] = []
   readonly requests = new Set<RequestId>()
   hasSlowDisk = false
   /** The damage mark on the disk. */
@@ -113,7 +97,7 @@ export class ChainServer extends StandaloneReplica<IterationStore> {
     super({ chain: CHAIN, self, store: new IterationStore(), limits, core, logOnDisk })
     this.logIndex = logOnDisk
     this.#world = world
-    this.store.onApply = (entry) => world.watcher?.onCommitted(this, entry)
+    this.store.onApply = (entry) => world.onCommitted?.(entry)
   }
 
   protected get clock() {
@@ -124,14 +108,8 @@ export class ChainServer extends StandaloneReplica<IterationStore> {
   }
 
   override handle(event: ReplicaEvent): void {
-    this.#world.note(() => `${this.id} <= ${describeEvent(event)}`)
     if ('request' in event) this.requests.add(event.request)
-    const { replica } = this
-    const before = replica?.log.last
     super.handle(deepFreeze(event))
-    if (event.type !== 'write' || replica === null || replica.log.last === before) return
-    const entry = replica.log.entryAt(replica.log.last)
-    if (entry !== null) this.#world.watcher?.onAppended(entry, event.command, this.clock.wallMs)
   }
 
   protected override tellDamage(): void {
@@ -147,7 +125,6 @@ export class ChainServer extends StandaloneReplica<IterationStore> {
   }
 
   protected override append(record: ReplicaRecord): void {
-    if (record.type === 'reset' && record.to.seq > 0) this.#world.snapshots++
     super.append(deepFreeze(record))
     this.#show({ type: 'persist', record })
     if (!this.#world.retainsLogs) return
@@ -182,18 +159,16 @@ export class ChainServer extends StandaloneReplica<IterationStore> {
 
   send(to: ServerId, message: ChainMessage): void {
     this.#world.link(this, { id: to }).push(deepFreeze(message))
-    this.#show({ type: 'send', to, message }, () => `-> ${to} ${describeMessage(message)}`)
+    this.#show({ type: 'send', to, message })
   }
 
   reply(request: RequestId, result: WriteResult | ReadResult | Failure): void {
-    this.#show({ type: 'reply', request, result }, () => `answers ${request}: ${JSON.stringify(result)}`)
-    if (!this.requests.delete(request)) throw new Violation(`${this.id} answers request ${request} twice`)
-    this.#world.watcher?.onReply(this, request, deepFreeze(result))
+    this.#show({ type: 'reply', request, result: deepFreeze(result) })
+    if (!this.requests.delete(request)) throw new Error(`${this.id} answers request ${request} twice`)
   }
 
   report(report: ReplicaReport): void {
-    this.reports.push(deepFreeze(report))
-    this.#show({ type: 'report', report }, () => `reports ${report.state} in epoch ${report.epoch}`)
+    this.#show({ type: 'report', report: deepFreeze(report) })
   }
 
   isStoreBehind(): boolean {
@@ -205,11 +180,11 @@ export class ChainServer extends StandaloneReplica<IterationStore> {
   }
 
   recall(holder: CacheDelegationHolder, key: Key): void {
-    this.#show({ type: 'recall', holder, key }, () => `asks ${holder.client} to return ${key}`)
+    this.#show({ type: 'recall', holder, key })
   }
 
   answerEarly(client: string, answer: EarlyAnswer): void {
-    this.#show({ type: 'early-answer', client, answer }, () => `answers ${client} early`)
+    this.#show({ type: 'early-answer', client, answer })
   }
 
   get scrubConditions() {
@@ -217,21 +192,18 @@ export class ChainServer extends StandaloneReplica<IterationStore> {
   }
 
   reportRow(row: RowId, state: 'damaged' | 'repaired' | 'replaced'): void {
-    if (this.mark === null) this.#show({ type: 'row', row, state }, () => `has a ${state} row ${row}`)
+    if (this.mark === null) this.#show({ type: 'row', row, state })
   }
 
   override reportDamage(reason: string): void {
     if (this.mark !== null) return
     this.mark = reason
-    this.#show({ type: 'damage', reason }, () => `is damaged: ${reason}`)
+    this.#show({ type: 'damage', reason })
   }
 
-  note(text: string): void {
-    this.#world.note(() => `    ${this.id}: ${text}`)
-  }
+  note(): void {}
 
-  #show(effect: Effect, words?: () => string): void {
-    if (words !== undefined) this.#world.note(() => `    ${this.id} ${words()}`)
+  #show(effect: Effect): void {
     this.#world.onEffect?.(this, effect)
   }
 }
@@ -245,10 +217,8 @@ export class ChainWorld {
   readonly rng: Rng
   readonly servers: readonly ChainServer[]
   readonly configs: ChainConfig[] = []
-  /** Newest report of each server that has reached the coordinator. */
-  readonly reported = new Map<ServerId, ReplicaReport>()
-  readonly trace: string[] | null
-  watcher: Watcher | null = null
+  /** Called whenever a replica applies an entry to its store. */
+  onCommitted: ((entry: Entry) => void) | null = null
   onEffect: ((server: ChainServer, effect: Effect) => void) | null = null
   /** Called at the end of each iteration of a server's event loop. */
   onIteration: ((server: ChainServer) => void) | null = null
@@ -257,15 +227,12 @@ export class ChainWorld {
   scrubOrder: string | null = null
   /** Whether the entries that have left memory can be read from the disk. */
   retainsLogs = false
-  /** Number of snapshots that replicas have begun to receive. */
-  snapshots = 0
   readonly #queues = new Map<string, Link>()
   readonly #siblings: boolean
   #requests = 0
 
   constructor(options: WorldOptions) {
     this.rng = options.rng ?? new Rng(options.seed)
-    this.trace = options.trace ? [] : null
     this.#siblings = options.siblings ?? false
     this.servers = Array.from(
       { length: options.servers },
@@ -290,18 +257,14 @@ export class ChainWorld {
 
   get config(): ChainConfig {
     const config = this.configs.at(-1)
-    if (config === undefined) throw new Violation('there is no configuration')
+    if (config === undefined) throw new Error('there is no configuration')
     return config
   }
 
   server(id: ServerId): ChainServer {
     const server = this.servers.find((candidate) => candidate.id === id)
-    if (server === undefined) throw new Violation(`there is no server ${id}`)
+    if (server === undefined) throw new Error(`there is no server ${id}`)
     return server
-  }
-
-  note(text: () => string): void {
-    this.trace?.push(text())
   }
 
   nextRequest(): RequestId {
@@ -339,7 +302,6 @@ export class ChainWorld {
 
   /** Breaks the link between two servers. The last messages in flight in each direction are lost. */
   breakLink(a: ChainServer, b: ChainServer): void {
-    this.note(() => `link ${a.id} ${b.id} breaks`)
     for (const queue of [this.link(a, b), this.link(b, a)]) queue.length = this.rng.below(queue.length + 1)
     a.iterate([{ type: 'peer-down', server: b.id }])
     b.iterate([{ type: 'peer-down', server: a.id }])
@@ -367,24 +329,6 @@ export class ChainWorld {
     if (events.length > 0) server.iterate(events)
   }
 
-  /**
-   * Deletes some of the oldest log records, if the store has flushed their effects. A real server does the
-   * same.
-   */
-  trimLog(server: ChainServer): void {
-    if (!server.up || server.store.meta.receivingSnapshot) return
-    const { log, store } = server
-    store.flush()
-    const applied = store.meta.applied.seq
-    const countMax = Math.min(this.rng.below(20), log.incarnationStart - log.firstPosition + 1)
-    const old = log.records.slice(0, countMax)
-    const needed = old.findIndex((record) => record.type === 'entries' && record.entries.lastSeq > applied)
-    const count = needed < 0 ? old.length : needed
-    if (count === 0) return
-    log.dropBefore(log.firstPosition + count)
-    log.droppedUpTo = applied
-  }
-
   // ---- starts and crashes ----
 
   start(server: ChainServer): void {
@@ -393,7 +337,6 @@ export class ChainWorld {
     server.wallOffset = server.clockOffset % 300
     server.expired = false
     server.leased = true
-    this.note(() => `${server.id} starts, incarnation ${server.incarnation + 1}`)
     server.start()
     if (this.retainsLogs && server.replica !== null)
       server.logIndex.continueAt(server.replica.log.lastPosition)
@@ -406,12 +349,7 @@ export class ChainWorld {
     server.store.crash(this.rng)
     server.synced.length = 0
     server.logRead = null
-    server.reports.length = 0
-    this.reported.delete(server.id)
-    this.note(() => `${server.id} crashes; its log keeps ${server.log.records.length} records`)
-    const lost = [...server.requests]
     server.requests.clear()
-    this.watcher?.onLost(lost)
     for (const other of this.servers) {
       if (other !== server) this.breakLink(server, other)
     }
@@ -434,12 +372,9 @@ export class ChainWorld {
    * and notices only when it opens its next session.
    */
   expireSession(server: ChainServer): void {
-    if (server.leased && server.up) throw new Violation(`session of ${server.id} expires under a live lease`)
+    if (server.leased && server.up) throw new Error(`session of ${server.id} expires under a live lease`)
     server.expired = true
     server.leased = false
-    this.reported.delete(server.id)
-    server.reports.length = 0
-    this.note(() => `the session of ${server.id} has expired`)
   }
 
   tellSessionLost(server: ChainServer): void {
@@ -459,15 +394,8 @@ export class ChainWorld {
 
   // ---- the coordinator ----
 
-  deliverReport(server: ChainServer): void {
-    const report = server.reports.shift()
-    if (report !== undefined && report.incarnation === server.incarnation)
-      this.reported.set(server.id, report)
-  }
-
   publish(config: ChainConfig): void {
     this.configs.push(deepFreeze(config))
-    this.note(() => `configuration ${JSON.stringify(config)}`)
   }
 
   /**
@@ -477,15 +405,4 @@ export class ChainWorld {
   tellConfig(server: ChainServer, config = this.config): void {
     server.iterate([{ type: 'config', config }])
   }
-}
-
-function describeMessage(message: ChainMessage): string {
-  const { type, ...rest } = message
-  return `${type} ${JSON.stringify(rest)}`
-}
-
-function describeEvent(event: ReplicaEvent): string {
-  return event.type === 'message'
-    ? `${event.from} ${describeMessage(event.message)}`
-    : `${event.type} ${JSON.stringify({ ...event, type: undefined })}`
 }

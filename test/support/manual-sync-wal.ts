@@ -9,10 +9,6 @@ export class ManualSyncWal extends CrashableLog<ReplicaRecord> {
   #incarnationStart = 0
   /** Positions of the `truncate` and `reset` records of this incarnation. */
   #rewrites: number[] = []
-  /**
-   * The last seq among the old records that were dropped from the log. The store holds the state at that seq.
-   */
-  droppedUpTo = 0
 
   get incarnationStart(): number {
     return this.#incarnationStart
@@ -26,14 +22,13 @@ export class ManualSyncWal extends CrashableLog<ReplicaRecord> {
   /** The entries that would survive a power cut now. */
   get surviving(): WalRecoveryReplayer {
     const held = new WalRecoveryReplayer()
-    held.base = this.droppedUpTo
     for (const record of this.durableFrom(1)) held.add(record)
     return held
   }
 
   /** Whether the log has an unsynced record other than a hint: an entry, a truncation or a reset. */
   get canSync(): boolean {
-    return this.records.slice(this.durablePosition - this.firstPosition + 1).some(positionOf)
+    return this.records.slice(this.durablePosition).some(positionOf)
   }
 
   /**
@@ -41,7 +36,7 @@ export class ManualSyncWal extends CrashableLog<ReplicaRecord> {
    * commit point, never cause a sync of their own.
    */
   syncNext(): void {
-    const next = (): ReplicaRecord | undefined => this.records[this.durablePosition - this.firstPosition + 1]
+    const next = (): ReplicaRecord | undefined => this.records[this.durablePosition]
     const syncHints = () => {
       for (let record = next(); record !== undefined && positionOf(record) === null; record = next())
         this.onSynced(this.durablePosition + 1)
@@ -56,8 +51,8 @@ export class ManualSyncWal extends CrashableLog<ReplicaRecord> {
    * the records since the last restart, up to `upTo`, include no entry, truncation or reset.
    */
   durableEvent(upTo = this.durablePosition): Extract<ReplicaEvent, { type: 'durable' }> | null {
-    for (let at = upTo; at > this.#incarnationStart && at >= this.firstPosition; at--) {
-      const record = this.records[at - this.firstPosition]
+    for (let at = upTo; at > this.#incarnationStart; at--) {
+      const record = this.records[at - 1]
       const position = record === undefined ? null : positionOf(record)
       if (position === null) continue
       const rewrites = this.#rewrites.filter((rewrite) => rewrite <= upTo).length

@@ -59,6 +59,8 @@ const text = (value: Uint8Array) => String.fromCharCode(...value)
  * only with `tick` or `wait`.
  */
 export class ScenarioWorld {
+  /** Called with each chain that the command `cluster` creates. */
+  onCluster: ((world: ChainWorld) => void) | null = null
   #world: ChainWorld | null = null
   #lines: string[] = []
   #quiet = false
@@ -267,6 +269,7 @@ export class ScenarioWorld {
     const world = new ChainWorld({ seed: 0, servers, members, limits, rng: new Fate(0), ...this.#protocol })
     world.onEffect = (server, effect) => this.#onEffect(server, effect)
     this.#world = world
+    this.onCluster?.(world)
     this.#quiet = true
     for (const server of world.servers) world.tellConfig(server)
     this.#settle()
