@@ -3,8 +3,8 @@
  */
 import type { Socket } from 'node:net'
 import { findLinkConditions, type LinkConditions, type NetworkConditions } from '../description/network.ts'
+import { PreciseTimer, preciseNowMs } from '../precise-timer.ts'
 import { type BandwidthLimitedFlow, BandwidthLimiter } from './bandwidth.ts'
-import { PreciseTimer, preciseNowMs } from './precise-timer.ts'
 
 /** The sockets and the undelivered bytes of one flow, which is one direction of one connection. */
 interface Stream {

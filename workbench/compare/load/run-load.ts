@@ -1,10 +1,10 @@
 /** Runs the load of one slice in this process, in real time. */
 
+import { PreciseTimer, preciseNowMs } from '../precise-timer.ts'
 import type { LoadSpec } from './load-spec.ts'
 import { type LoadRunnerOptions, SliceLoadRunner } from './slice-load.ts'
 import type { SliceFigures } from './tally.ts'
 import type { LoadTarget } from './target.ts'
-import { OpenLoopTicker } from './ticker.ts'
 
 export interface LoadResult {
   readonly figures: SliceFigures
@@ -17,8 +17,16 @@ export interface LoadResult {
   readonly cpuShare: number
 }
 
-/** The first open loop starts the ticker's thread, and all later ones reuse it. */
-let ticker: OpenLoopTicker | null = null
+/** Shorter sleeps would cost more CPU time than the requests that are sent after them. */
+const SLEEP_MS_MIN = 0.1
+
+/**
+ * The timer of open loops. The event loop's timers would add up to 1 ms to the latencies. The first open loop
+ * starts its thread, and all later ones reuse it.
+ */
+let openLoopTimer: PreciseTimer | null = null
+/** The runner of the open loop that is under way. */
+let openLoop: SliceLoadRunner | null = null
 
 /** @param targets - one for each client. They are not closed afterwards. */
 export async function runLoad(
@@ -26,7 +34,10 @@ export async function runLoad(
   targets: readonly LoadTarget[],
   options: Omit<LoadRunnerOptions, 'onDrained'> = {},
 ): Promise<LoadResult> {
-  if (load.loop.type === 'open') ticker ??= await OpenLoopTicker.open()
+  if (load.loop.type === 'open') {
+    openLoopTimer ??= new PreciseTimer(issueDueRequests)
+    await openLoopTimer.started
+  }
   const timers = new Set<NodeJS.Timeout>()
   const after = (ms: number, callback: () => void) => {
     const timer = setTimeout(() => {
@@ -57,14 +68,21 @@ export async function runLoad(
       },
     )
     runner.start()
-    if (load.loop.type === 'open')
-      ticker?.start(() => {
-        runner.issueDue()
-        return runner.nextDueMs
-      })
+    if (load.loop.type === 'open') {
+      openLoop = runner
+      issueDueRequests()
+    }
   })
-  ticker?.stop()
+  openLoop = null
   for (const timer of timers) clearTimeout(timer)
   const { succeeded, inFlight: unanswered, firstError } = drainedRunner
   return { figures: drainedRunner.finish(), succeeded, unanswered, firstError, cpuShare }
+}
+
+/** Sends the open loop's requests that are due, and sets the timer for the next one. */
+function issueDueRequests(): void {
+  if (openLoop === null) return
+  openLoop.issueDue()
+  const sleepMs = Math.max(SLEEP_MS_MIN, openLoop.nextDueMs - performance.now())
+  openLoopTimer?.fireBy(preciseNowMs() + sleepMs)
 }
