@@ -9,7 +9,9 @@
  * Items are encoded as RESP bulk strings, so that a reply copies many of them at once. An item that is too
  * large for a chunk is a part of its own, and the chunk has only its negated length, as in `$-9000\r\n`.
  */
+
 import { type CollectionRoot, encodeSortableNumber, MEMBER_KEY_TYPE_TAGS } from './collections.ts'
+import { CR, CRLF_BYTES, DOLLAR, LF, MINUS, ZERO } from './resp-bytes.ts'
 
 /** The counters of a list's root. */
 export interface ListRootCounters {
@@ -30,12 +32,6 @@ export interface EncodedListItems {
   readonly first: number
 }
 
-const DOLLAR = 36
-const MINUS = 45
-const ZERO = 48
-const CR = 13
-const LF = 10
-const CRLF_BYTES = 2
 /** The bytes of an inline item other than its length and its content: `$` and two line ends. */
 const INLINE_FRAME_BYTES = 5
 /** The bytes of a large item's placeholder other than its length: `$-` and one line end. */

@@ -7,15 +7,12 @@
  * Each name, and in a hash each value, is stored as a bulk string of the Redis protocol (`$3\r\nabc\r\n`). So
  * a reply that lists all members is one copy of these bytes.
  */
+
 import { MEMBER_NAME_HASH_BYTES } from './collections.ts'
+import { CR, CRLF_BYTES, DOLLAR, LF, ZERO } from './resp-bytes.ts'
 
 const OFFSET_BYTES = 2
 const TABLE_ROW_BYTES = MEMBER_NAME_HASH_BYTES + OFFSET_BYTES
-const CRLF_BYTES = 2
-const CR = 13
-const LF = 10
-const DOLLAR = 36
-const ZERO = 48
 const NO_VALUE = new Uint8Array(0)
 
 export interface PackedCollectionMember {

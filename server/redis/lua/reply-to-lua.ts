@@ -1,10 +1,7 @@
 /** Converts the reply of a Redis command to a Lua value, by the rules of Redis 7. */
+import { CR, CRLF_BYTES, MINUS, ZERO } from '../../../protocol/resp-bytes.ts'
 import type { LuaVm } from './lua-vm.ts'
 
-const CR = 13
-const MINUS = 45
-const ZERO = 48
-const CRLF_BYTES = 2
 /** A verbatim string begins with its format, such as `txt`. */
 export const VERBATIM_FORMAT_BYTES = 3
 /** A double represents an integer with this many digits exactly. */

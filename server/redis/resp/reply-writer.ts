@@ -1,5 +1,19 @@
 /** Writes replies in RESP2 or RESP3 into one buffer. */
 
+import {
+  COLON,
+  COMMA,
+  CR,
+  CRLF_BYTES,
+  DOLLAR,
+  LF,
+  MINUS,
+  PERCENT,
+  STAR,
+  TILDE,
+  UNDERSCORE,
+  ZERO,
+} from '../../../protocol/resp-bytes.ts'
 import { decodeLatin1 } from './latin1.ts'
 import { formatDouble } from './numbers.ts'
 import { ReplyError, ReplyTooLongError } from './reply-error.ts'
@@ -18,18 +32,6 @@ const SHORT_PART_BYTES = 64
 const SHORT_TEXT_BYTES = 32
 /** Room for a header line with any number, and for the CRLF that ends a bulk string. */
 const HEADER_BYTES_MAX = 32
-const CR = 13
-const LF = 10
-const CRLF_BYTES = 2
-const DOLLAR = 36
-const COLON = 58
-const STAR = 42
-const ZERO = 48
-const MINUS = 45
-const UNDERSCORE = 95
-const COMMA = 44
-const PERCENT = 37
-const TILDE = 126
 
 type Field = string | number | readonly string[]
 

@@ -6,6 +6,7 @@
 
 import { latin1 } from '../../../protocol/codec/field-reader.ts'
 import type { Key } from '../../../protocol/ids.ts'
+import { CR, CRLF_BYTES, DOLLAR, LF, STAR, ZERO } from '../../../protocol/resp-bytes.ts'
 import { SlabAllocator } from '../../../protocol/slab.ts'
 import { splitInlineCommand } from './inline-command.ts'
 import { RespProtocolError } from './reply-error.ts'
@@ -26,11 +27,6 @@ const UNAUTHENTICATED_BULK_BYTES_MAX = 16_384
 
 const LINE_BYTES_MAX = 64 * 1024
 const ARGUMENTS_MAX = 1024 * 1024
-const CR = 13
-const LF = 10
-const STAR = 42
-const DOLLAR = 36
-const ZERO = 48
 /** The bytes of a `GET` up to the length of its key. */
 const GET_START = Buffer.from('*2\r\n$3\r\nGET\r\n$')
 const LOWER_GET_START = Buffer.from('*2\r\n$3\r\nget\r\n$')
@@ -48,7 +44,6 @@ const SHARED_BYTES_MAX = 128 * 1024
 const SHORT_COPY_BYTES = 48
 const SHORT_TEXT_BYTES = 24
 const SHORT_LINE_BYTES = 12
-const CRLF_BYTES = 2
 const NO_KEYS: readonly Key[] = []
 
 /** The arguments of a request, the command's name first, as positions in a buffer. */

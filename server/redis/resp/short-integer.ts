@@ -1,7 +1,7 @@
+import { MINUS, ZERO } from '../../../protocol/resp-bytes.ts'
+
 /** A double holds every integer of this many digits exactly. */
 export const SAFE_INTEGER_DIGITS = 15
-const MINUS = 45
-const ZERO = 48
 
 /**
  * Parses an integer of at most 15 digits as Redis does, without a plus sign or leading zeros. Returns null

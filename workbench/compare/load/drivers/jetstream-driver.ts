@@ -2,6 +2,7 @@
  * The text protocol of NATS, as far as a JetStream key-value bucket needs it: direct gets, and publishes with
  * their acknowledgement.
  */
+import { CR, CRLF_BYTES, LF } from '../../../../protocol/resp-bytes.ts'
 import type { SingleRequestLoadOperation } from '../target.ts'
 import {
   type DriverConnection,
@@ -10,9 +11,6 @@ import {
   StoreProtocolError,
 } from './connection.ts'
 
-const CR = 13
-const LF = 10
-const CRLF_BYTES = 2
 const SPACE = 32
 const STATUS = { notFound: '404', noResponders: '503' }
 /**

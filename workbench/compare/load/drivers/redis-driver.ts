@@ -1,6 +1,7 @@
 /**
  * A minimal Redis (RESP2) client. Commands are buffered for one event-loop iteration; replies come in order.
  */
+import { CR, CRLF_BYTES, LF } from '../../../../protocol/resp-bytes.ts'
 import type { SingleRequestLoadOperation } from '../target.ts'
 import {
   type DriverConnection,
@@ -9,9 +10,6 @@ import {
   StoreProtocolError,
 } from './connection.ts'
 
-const CR = 13
-const LF = 10
-const CRLF_BYTES = 2
 const NULL_BULK_LENGTH = '-1'
 /** An error message quotes at most this much of an unexpected reply. */
 const QUOTED_BYTES_MAX = 100
