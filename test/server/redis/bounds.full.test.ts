@@ -216,6 +216,18 @@ test('a transaction whose replies would exceed 32 MiB is refused as a whole', as
   expect(solo.bugs).toEqual([])
 })
 
+test('a write that the store refuses as too large gets advice', async () => {
+  const solo = await start({})
+  const { socket } = dial(solo)
+  const value = 'v'.repeat(5 * MIB)
+  socket.write(request('MSET', '{t}a', value, '{t}b', value))
+  await expectReply(
+    socket,
+    `-ERR transaction: its values have ${10 * MIB} bytes; the limit is ${8 * MIB}. ` +
+      'One request may write about 23,000 short keys; split it into several commands\r\n',
+  )
+})
+
 test('the replies of all connections share a memory limit, and a transaction beyond it gets an error', async () => {
   const solo = await start({ bounds: { pendingReplyBytesMax: 3 * MIB } })
   const { socket } = dial(solo)
