@@ -75,9 +75,9 @@ const replicaStatusSchema = v.object({
   commit: optional(number),
   /** Number of entries that wait for their commit. */
   dirty: optional(number),
-  /** Size of the entries in memory: the dirty ones, and recent clean ones. */
   /** The position before the oldest entry in memory or on the disk, as a version. A watch can begin after it. */
   logStart: optional(number),
+  /** Size of the entries in memory: the dirty ones, and recent clean ones. */
   retainedBytes: optional(number),
   receivingSnapshot: optional(flag),
 
