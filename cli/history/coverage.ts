@@ -2,7 +2,7 @@ import type { Key } from '../../protocol/ids.ts'
 import type { LogEvent } from './log-reader.ts'
 
 const GAPS = {
-  start: 'the log begins there',
+  start: 'the log has no earlier record',
   setting: 'the setting `history` did not cover these keys before',
   unrecorded: 'an earlier change has no record',
   'slot-move': 'slots have moved',
@@ -41,8 +41,9 @@ export class Coverage {
 
   /** Says how far the records reach, and why not further. */
   describe(): string {
+    if (!this.#isRecorded) return 'these keys are not being recorded; see `catenary settings --history`'
     if (this.sinceWallMs === null)
-      return 'these keys are not being recorded; see `catenary settings --history`'
+      return 'these keys have no complete records: the log may be too short, or `catenary settings --history` lacks them'
     return `the records are complete since ${formatTime(this.sinceWallMs)} (${GAPS[this.#lastGap]})`
   }
 }

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { Coverage } from '../../cli/history/coverage.ts'
 import type { LogEvent } from '../../cli/history/log-reader.ts'
 import { RevertPlan } from '../../cli/history/revert-plan.ts'
 import { asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
@@ -92,4 +93,11 @@ test('a gap before the wanted time does not matter', () => {
   expect(plan(change(null, 'p:a', ABSENT, held(1)), { type: 'slot-move' }, mark(50), bad)).toEqual({
     'p:a': held(1),
   })
+})
+
+test('only a mark shows that the setting does not cover the keys', () => {
+  const coverage = new Coverage(asKey('p:'))
+  expect(coverage.describe()).toContain('the log may be too short')
+  coverage.add(mark(0, 'other'))
+  expect(coverage.describe()).toContain('are not being recorded')
 })
