@@ -6,7 +6,7 @@ import { Coverage, formatTime } from '../history/coverage.ts'
 import { changeToJson, changeToLine } from '../history/describe-change.ts'
 import { ChainLogReader } from '../history/log-reader.ts'
 import { flagOption, requiredStringOption } from '../options/option-kinds.ts'
-import { hintForRedisPrefix } from '../options/prefix-argument.ts'
+import { warnIfPattern } from '../options/prefix-argument.ts'
 import { BufferedLineWriter, printToStderr } from '../output/print.ts'
 
 export const historyCommand = defineCommand({
@@ -28,8 +28,7 @@ export const historyCommand = defineCommand({
   ].join('\n'),
   handler: async (args) => {
     const wanted = args.prefix ? parsePrefixArgument(args.key) : parseKeyArgument(args.key)
-    const hint = args.key.includes('*') ? hintForRedisPrefix(args.key) : null
-    if (hint !== null) printToStderr(hint)
+    warnIfPattern(args.key)
     await withStoreClient(args, async (client) => {
       const lines = new BufferedLineWriter()
       let longerKeyCount = 0

@@ -11,6 +11,7 @@ import { ChainLogReader } from '../history/log-reader.ts'
 import { type KeyToRevert, RevertPlan } from '../history/revert-plan.ts'
 import { flagOption, requiredStringOption } from '../options/option-kinds.ts'
 import { parseDurationMs, UsageError } from '../options/parse-values.ts'
+import { warnIfPattern } from '../options/prefix-argument.ts'
 import { escapeToOneLine } from '../output/bytes-as-text.ts'
 import { confirmByTyping } from '../output/confirm.ts'
 import { BufferedLineWriter, printErrorAndSetExitCode, printToStdout } from '../output/print.ts'
@@ -44,6 +45,7 @@ export const revertCommand = defineCommand({
   handler: async (args) => {
     const prefix = parsePrefixArgument(args.prefix)
     const toWallMs = parseTime(args.to)
+    warnIfPattern(args.prefix)
     await withStoreClient(args, async (client) => {
       const readers = ChainLogReader.forEachChain(client, prefix)
       const plans: RevertPlan[] = []

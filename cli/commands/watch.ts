@@ -5,7 +5,7 @@ import { jsonOption, withStoreClient } from '../connection/connect-store.ts'
 import { clusterTargetOptions } from '../connection/options.ts'
 import { flagOption, stringOption, stringOptionWithDefault } from '../options/option-kinds.ts'
 import { parseWholeNumber, UsageError } from '../options/parse-values.ts'
-import { hintForRedisPrefix, refuseSecondPrefix } from '../options/prefix-argument.ts'
+import { refuseSecondPrefix, warnIfPattern } from '../options/prefix-argument.ts'
 import { escapeToOneLine } from '../output/bytes-as-text.ts'
 import { BufferedLineWriter, printToStderr, waitForInterrupt } from '../output/print.ts'
 
@@ -37,8 +37,7 @@ export const watchCommand = defineCommand({
     const watchOptions = { snapshot, ...(fromSeq !== undefined && { fromSeq: parseFromSeq(fromSeq) }) }
     const limit =
       args.limit === undefined ? Number.POSITIVE_INFINITY : parseWholeNumber(args.limit, '--limit', 1)
-    const hint = prefix.includes('*') ? hintForRedisPrefix(prefix) : null
-    if (hint !== null) printToStderr(hint)
+    warnIfPattern(prefix)
     await withStoreClient(args, async (client) => {
       const lines = new BufferedLineWriter()
       const watch = client.watch(prefix, watchOptions)

@@ -1,5 +1,6 @@
-/** The prefix of `scan` and `watch`, which is an argument or the option `--prefix`. */
+/** Checks the prefix that a command is given, as an argument or as the option `--prefix`. */
 import { Parser } from 'yargs/helpers'
+import { printToStderr } from '../output/print.ts'
 import { UsageError } from './parse-values.ts'
 
 /**
@@ -19,4 +20,10 @@ export function hintForRedisPrefix(prefix: string): string | null {
   if (prefix === '0') return '0 is a prefix here, and not a cursor. Leave it out to get all keys.'
   if (!prefix.includes('*')) return null
   return 'This is a prefix, and not a pattern, so * matches only itself. Leave out * and all that follows it.'
+}
+
+/** Prints a hint if a prefix looks like a pattern. */
+export function warnIfPattern(prefix: string): void {
+  const hint = prefix.includes('*') ? hintForRedisPrefix(prefix) : null
+  if (hint !== null) printToStderr(hint)
 }

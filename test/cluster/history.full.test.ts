@@ -135,6 +135,7 @@ test(
     await expect(cluster.command('revert', 'perm:', '--to', good)).rejects.toThrow('--yes')
     expect(await values()).toEqual(damaged)
 
+    expect(await cluster.command('revert', 'perm:*', '--to', good)).toContain('not a pattern')
     const output = await cluster.command('revert', 'perm:', '--to', good, '--yes')
     expect(output).toContain('put\tperm:1\trole 1\tchanges: 1 by bob\n')
     expect(output).toMatch(/leave\tperm:temporary\t.*expiry/)
