@@ -2,6 +2,7 @@ import { parsePrefixArgument } from '../../client/arguments.ts'
 import type { Client } from '../../client/index.ts'
 import { CLOCK_OFFSET_MS_MAX } from '../../protocol/health.ts'
 import type { Key } from '../../protocol/ids.ts'
+import { formatCount } from '../../runtime/number-text.ts'
 import { defineCommand } from '../command.ts'
 import { withStoreClient } from '../connection/connect-store.ts'
 import { clusterTargetOptions } from '../connection/options.ts'
@@ -54,14 +55,16 @@ export const revertCommand = defineCommand({
       const revertible = keys.filter(({ obstacle }) => obstacle === null)
       await printPlan(keys)
       const leftAlone = `${keys.length - revertible.length} left alone`
-      printToStdout(`${revertible.length} keys to revert to ${formatTime(toWallMs)}, and ${leftAlone}`)
+      printToStdout(
+        `${formatCount(revertible.length, 'key')} to revert to ${formatTime(toWallMs)}, and ${leftAlone}`,
+      )
       if (revertible.length === 0) return
       if (!args.yes) await confirmByTyping('yes', 'Type yes to revert them, or anything else to cancel: ')
 
       const changed = await revertKeys(client, revertible, await findKeysChangedSince(readers))
       const latestWallMs = Math.max(...plans.map(({ undone }) => undone?.latestWallMs ?? toWallMs))
       printToStdout(
-        `${revertible.length - changed.length} keys reverted. To undo that, use --to ${formatTime(latestWallMs)}`,
+        `${formatCount(revertible.length - changed.length, 'key')} reverted. To undo that, use --to ${formatTime(latestWallMs)}`,
       )
       for (const key of changed)
         printErrorAndSetExitCode(

@@ -144,5 +144,6 @@ test(
 
     await cluster.command('revert', 'perm:', '--to', /use --to (\S+)/.exec(output)?.[1] ?? '', '--yes')
     expect(await values()).toEqual(damaged)
+    expect(await cluster.command('revert', 'perm:9', '--to', good, '--yes')).toContain('1 key reverted')
   },
 )
