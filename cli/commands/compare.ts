@@ -114,6 +114,7 @@ const options = {
       'Folder for the charts, the tables and the raw results',
     ),
     data: stringOption('Folder for the data of all systems, on the disk to measure. Default: that of --out'),
+    estimate: flagOption('Print only the estimate of the formulas, with its advice; measure nothing'),
     list: flagOption('List the protocols, experiments, workloads and regions that come with Catenary'),
     redraw: flagOption('Make charts and tables again from .results.json files; measure nothing'),
   }),
@@ -156,6 +157,11 @@ export const compareCommand = defineCommand({
       refuseOptionsExcept(['redraw', 'out'], 'has no effect with --redraw')
       return regenerateReports(experiments, out)
     }
+    if (args.estimate)
+      refuseOptionsExcept(
+        ['estimate', 'protocols', 'vary', 'show', ...Object.keys(CONDITION_OPTIONS)],
+        'has no effect with --estimate',
+      )
     // CATENARY_URL and the profile are meant for other commands, and must not put a cluster under load.
     const clusterOption = optionsOnCommandLine().find((name) => name === 'url' || name === 'servers')
     const usesExistingCluster = clusterOption !== undefined
@@ -170,6 +176,7 @@ export const compareCommand = defineCommand({
     const status = await runComparisonExperiments({
       files: isCustomExperiment ? experiments : [DEFAULT_EXPERIMENT],
       flags: descriptionFieldsFromFlags(args),
+      isEstimateOnly: args.estimate,
       cluster: usesExistingCluster
         ? toConnectOptions(resolveClusterTarget({ ...args, timeout: clusterTargetOptions.timeout.default }))
         : null,

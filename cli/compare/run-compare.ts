@@ -35,6 +35,7 @@ import {
 } from '../../workbench/compare/measure/existing-cluster.ts'
 import { measureExperiment } from '../../workbench/compare/measure/measure.ts'
 import { warningsOfBusyMachine, warningsOfSharedCores } from '../../workbench/compare/measure/warnings.ts'
+import { adviseOnEstimate, KNOWN_ERROR_OF_ESTIMATE } from '../../workbench/compare/report/estimate-advice.ts'
 import { buildComparisonReport } from '../../workbench/compare/report/report.ts'
 import { buildEstimateTables } from '../../workbench/compare/report/tables.ts'
 import {
@@ -70,6 +71,8 @@ interface CompareOptions {
   readonly files: readonly string[]
   /** The fields of a description that the command line sets. */
   readonly flags: Readonly<Record<string, unknown>>
+  /** Whether to print only the estimates and their advice, and run nothing. */
+  readonly isEstimateOnly: boolean
   /** A running cluster to measure, or null if the experiments start their own processes. */
   readonly cluster: ExistingClusterOptions | null
   /** The machines of the replicas, as texts such as `10.0.0.1=ssh m1`. If there is none, they run here. */
@@ -91,13 +94,15 @@ const ALL_CONTENDERS = 'all'
 /**
  * Checks all experiments, and then runs one after the other.
  *
- * @returns the exit status: 0, 1 if something could not be measured, or that of an interrupt.
+ * @returns the exit status: 0, 1 if something could not be measured or estimated, or that of an interrupt.
  * @throws {UsageError} an experiment is invalid, or cannot run here.
  */
 export async function runComparisonExperiments(options: CompareOptions): Promise<number> {
   const flags = await withUsageError(null, () => parseExperimentDescription(options.flags))
   const hosts = await withUsageError(null, () => parseRemoteHosts(options.hosts))
   const planned = await planExperiments(options, flags, hosts)
+  if (options.isEstimateOnly)
+    return [...planned.values()].map(printEstimatesWithAdvice).includes(false) ? 1 : 0
   if (options.cluster === null) for (const experiment of planned.values()) printEstimates(experiment)
 
   const remote = hosts.length === 0 ? null : { list: hosts, folder: resolve(options.data) }
@@ -246,15 +251,29 @@ async function runExperiment(
   }
 }
 
-/** Prints what the formulas expect. That takes no time, and may spare the user the wait for a measurement. */
-function printEstimates(experiment: Experiment): void {
+/**
+ * Prints what the formulas expect. That takes no time, and may spare the user the wait for a measurement.
+ *
+ * @returns whether they have an estimate.
+ */
+function printEstimates(experiment: Experiment): boolean {
   const tables = buildEstimateTables(experiment)
   for (const table of tables) printToStdout(`${formatReportTable(table)}\n`)
   const caveat =
     tables.length === 0
       ? 'The formulas have no estimate here. They need one of our protocols, delayed or narrow links, and no faults. With delays, they need a single chain.'
-      : 'The formulas count only the network, and not the time of CPUs, disks or queues.'
+      : `The formulas count only the network, and not the time of CPUs, disks or queues. ${KNOWN_ERROR_OF_ESTIMATE}`
   printToStdout(formatParagraphs([caveat]))
+  return tables.length > 0
+}
+
+function printEstimatesWithAdvice(experiment: Experiment): boolean {
+  const hasEstimate = printEstimates(experiment)
+  for (const experimentCase of experiment.cases) {
+    const sentences = adviseOnEstimate(experiment.contenders, experimentCase)
+    if (sentences.length > 0) printToStdout(`\n${formatAdvice({ caseName: experimentCase.name, sentences })}`)
+  }
+  return hasEstimate
 }
 
 /** Writes the charts, the CSV and the Markdown. Then it prints the tables, and ends with the advice. */

@@ -171,6 +171,7 @@ test('a usage error exits with status 2, and says what is expected', async () =>
     [['incr', 'k', 'help'], /"help": use a whole number/],
     [['znode'], /Name a subcommand: ls, tree, get/],
     [['compare', '--list', '--rounds=2'], /--rounds has no effect with --list/],
+    [['compare', '--estimate', '--simulate'], /--simulate has no effect with --estimate/],
     [['rebalance', '--plan', '--wait', '--timeout', '200ms'], /--wait has no effect with --plan/],
     [['scale', '--chains', '2', '--placement', 'a:2'], /--placement needs --replicas/],
     [['compare', '--list', '--warmUp', '1'], /--warm-up has no effect with --list/],

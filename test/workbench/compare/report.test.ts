@@ -7,6 +7,7 @@ import { describe, expect, test } from 'vitest'
 import { formatReportTable } from '../../../cli/compare/terminal-report.ts'
 import { parseExperimentDescription } from '../../../workbench/compare/description/description.ts'
 import { buildExperiment } from '../../../workbench/compare/description/experiment.ts'
+import { adviseOnEstimate } from '../../../workbench/compare/report/estimate-advice.ts'
 import { buildComparisonReport } from '../../../workbench/compare/report/report.ts'
 import { buildEstimateTables } from '../../../workbench/compare/report/tables.ts'
 import {
@@ -200,6 +201,8 @@ describe('the winner', () => {
       'CRAQ reaches 100/s, which counts as a tie.',
       'The price of Raft (quorum leases) is that its writes pause if any one replica fails.',
       'The price of CRAQ is that its writes pause if any one replica fails.',
+      'Between CRAQ and plain Raft, choose CRAQ.',
+      'CRAQ reaches 100/s, which is 1.96 times the 51/s of Raft (ReadIndex).',
       'In Catenary, only CRAQ is meant for production. The other protocols exist for comparison.',
     ])
   })
@@ -210,6 +213,51 @@ describe('the winner', () => {
     expect(textOf(reportOf(resultsOf({}, rates)).files['x.svg'])).toContain(
       'CRAQ reaches 180/s, which is 1.80 times the 100/s of Raft (ReadIndex).',
     )
+  })
+})
+
+describe('the choice between CRAQ and plain Raft, if quorum leases win', () => {
+  const leasesWin = { 'raft-quorum-leases': [400, 400], control: [400, 400], craq: [100, 100] }
+
+  test('compares CRAQ with the best kind of plain Raft', () => {
+    expect(adviceForRates({ ...leasesWin, raft: [50, 50], 'raft-lease': [200, 200] }).join(' ')).toContain(
+      'Between CRAQ and plain Raft, choose Raft (leader reads). Raft (leader reads) reaches 200/s, which is 2.00 times the 100/s of CRAQ.',
+    )
+  })
+
+  test('is not made if the leader of the two loses in one start', () => {
+    expect(adviceForRates({ ...leasesWin, raft: [50, 101] })).toContain(
+      'Between CRAQ and plain Raft, there is no winner, because the differences are within the noise.',
+    )
+  })
+})
+
+describe('the advice of the estimate', () => {
+  function estimatedAdvice(settings: object): string {
+    const { contenders, cases } = buildExperiment(parseExperimentDescription(settings))
+    return cases.flatMap((one) => adviseOnEstimate(contenders, one)).join(' ')
+  }
+
+  test('chooses between CRAQ and plain Raft at each value of a parameter', () => {
+    const advice = estimatedAdvice({ regions: ['us-east-1', 'eu-west-1', 'ap-northeast-1'], reads: '20,95' })
+    expect(advice).toContain('choose Raft (leader reads) at 20 %; CRAQ or Raft (quorum leases) at 95 %.')
+    expect(advice).toContain(
+      'Between CRAQ and plain Raft, choose Raft (leader reads) at 20 %; CRAQ at 95 %. At 95 %, CRAQ takes 11.0 ms, and Raft (leader reads) takes 77.9 ms, or 7.06 times as long.',
+    )
+  })
+
+  test('does not choose a protocol whose links cannot carry the rate', () => {
+    const settings = { protocols: ['craq', 'raft'], reads: 0, values: '10kB', bandwidth: '8Mbit' }
+    // A link carries 100 values a second, and Raft's leader sends each value twice.
+    expect(estimatedAdvice({ ...settings, rate: '40,80,160' })).toContain(
+      'choose Raft (ReadIndex) at 40; CRAQ at 80; none (all are overloaded) at 160.',
+    )
+  })
+
+  test('gives no factor if the winner crosses no delayed link', () => {
+    const settings = { protocols: ['craq', 'raft'], reads: 0, link: ['last=10ms'], show: ['write-median'] }
+    expect(estimatedAdvice(settings)).toContain('choose Raft (ReadIndex).')
+    expect(estimatedAdvice(settings)).not.toContain('times')
   })
 })
 

@@ -2,10 +2,10 @@
 
 import { listOf } from '../../../runtime/list-text.ts'
 import type { Contender } from '../description/contenders.ts'
-import type { ExperimentCase, MeasurementPoint } from '../description/experiment.ts'
+import type { Experiment, ExperimentCase, MeasurementPoint } from '../description/experiment.ts'
 import type { MetricName } from '../description/metrics.ts'
 import { writesWaitForFaultyReplica } from '../formulas/protocols.ts'
-import type { Lead, ResultsAnalysis } from './analysis.ts'
+import { type Lead, ResultsAnalysis } from './analysis.ts'
 import { axisOf, contenderInSentence } from './captions.ts'
 import { METRIC_DEFINITIONS } from './metrics.ts'
 
@@ -28,7 +28,7 @@ export type ContestOutcome =
   | { readonly type: 'undecided'; readonly reason: string; readonly remedy: string }
 
 const MORE_SAMPLES = 'A higher --starts or --seconds may decide it (see --help-all).'
-const ONLY_CRAQ_FOR_PRODUCTION =
+export const ONLY_CRAQ_FOR_PRODUCTION =
   'In Catenary, only CRAQ is meant for production. The other protocols exist for comparison.'
 
 export const canHaveWinner = (metric: MetricName): boolean => METRIC_DEFINITIONS[metric].better !== 'neither'
@@ -59,22 +59,27 @@ function describeMargin(
   { analysis, point, metric }: Contest,
   { leaders: [best], runnerUp }: ContestOutcome & { type: 'won' },
 ): string {
-  const [bestName, runnerUpName] = [best, runnerUp].map(contenderInSentence)
   const { text, better: direction } = METRIC_DEFINITIONS[metric]
-  const { figures, factor } = analysis.lead(point, { metric, better: best, worse: runnerUp })
+  const lead = analysis.lead(point, { metric, better: best, worse: runnerUp })
   // The latency of an overloaded system says only how long the slice was.
-  if (direction === 'lower' && analysis.isOverloaded(point, runnerUp))
-    return `${bestName} takes ${text(figures.better)}, and ${runnerUpName} is overloaded.`
+  return direction === 'lower' && analysis.isOverloaded(point, runnerUp)
+    ? `${contenderInSentence(best)} takes ${text(lead.figures.better)}, and ${contenderInSentence(runnerUp)} is overloaded.`
+    : describeLead(lead)
+}
+
+export function describeLead({ metric, better, worse, figures, factor }: Lead): string {
+  const [betterName, worseName] = [better, worse].map(contenderInSentence)
+  const { text, better: direction } = METRIC_DEFINITIONS[metric]
   const times = `${factor < 100 ? factor.toPrecision(3) : Math.round(factor)} times`
   return direction === 'higher'
-    ? `${bestName} reaches ${text(figures.better)}, which is ${times} the ${text(figures.worse)} of ${runnerUpName}.`
-    : `${bestName} takes ${text(figures.better)}, and ${runnerUpName} takes ${text(figures.worse)}, or ${times} as long.`
+    ? `${betterName} reaches ${text(figures.better)}, which is ${times} the ${text(figures.worse)} of ${worseName}.`
+    : `${betterName} takes ${text(figures.better)}, and ${worseName} takes ${text(figures.worse)}, or ${times} as long.`
 }
 
 /**
- * Says which contender to choose, by how much it wins, and what that costs. The case's first metric that
- * can have a winner decides. If a parameter varies, the margin and the price are taken at the highest value
- * that has a winner.
+ * Says which contender to choose, by how much it wins, and what that costs. It also chooses between CRAQ and
+ * plain Raft. The case's first metric that can have a winner decides. If a parameter varies, the margin and
+ * the price are taken at the highest value that has a winner.
  *
  * @returns no sentences if there is nothing to choose.
  */
@@ -82,42 +87,112 @@ export function adviseOnCase(analysis: ResultsAnalysis, experimentCase: Experime
   const metric = analysis.measuredMetrics(experimentCase).find(canHaveWinner)
   if (metric === undefined || analysis.contenders.length < 2) return []
   const { title } = METRIC_DEFINITIONS[metric]
-  const contests = experimentCase.points.map((point) => {
-    const contest = { analysis, experimentCase, point, metric }
-    return { contest, outcome: decideContest(contest) }
-  })
-  const featured = contests.findLast(({ outcome }) => outcome.type === 'won') ?? contests.at(-1)
-  if (featured === undefined) return []
-  const { contest, outcome } = featured
+  const { contest, outcome, outcomes, choices, where } = decideCase(analysis, experimentCase, metric)
   if (outcome.type === 'undecided')
     return [`This run names no winner, because ${outcome.reason}.`, listFigures(contest), outcome.remedy]
 
-  const axis = axisOf(experimentCase)
-  const valuesByChoice = new Map<string, string[]>()
-  for (const each of contests) {
-    const choice =
-      each.outcome.type === 'won' ? listOf(each.outcome.leaders.map(contenderInSentence), 'or') : 'no winner'
-    valuesByChoice.set(choice, [...(valuesByChoice.get(choice) ?? []), axis.text(each.contest.point.x ?? 0)])
-  }
-  const isSweep = experimentCase.varies !== null
-  const choices = [...valuesByChoice].map(([choice, values]) =>
-    isSweep ? `${choice} at ${listOf(values)}` : choice,
-  )
-  const choosesNonProductionProtocol = contests.some(
-    (each) => each.outcome.type === 'won' && each.outcome.leaders.some(isNonProductionProtocol),
+  const choosesNonProductionProtocol = outcomes.some(
+    (each) => each.type === 'won' && each.leaders.some(isNonProductionProtocol),
   )
   return [
-    isSweep
-      ? `By the ${title}, the choice for each value of "${axis.title}" is: ${choices.join('; ')}.`
-      : `Choose ${choices.join('')}, by the ${title}.`,
-    `${isSweep ? `At ${axis.text(contest.point.x ?? 0)}, ` : ''}${describeMargin(contest, outcome)}`,
+    experimentCase.varies === null
+      ? `Choose ${choices}, by the ${title}.`
+      : `By the ${title}, the choice for each value of "${axisOf(experimentCase).title}" is: ${choices}.`,
+    `${where}${describeMargin(contest, outcome)}`,
     ...outcome.leaders.slice(1).map((tied) => describeTie(contest, tied)),
     ...outcome.leaders.map((leader) => describePrice(contest, leader)),
+    ...adviseOnCraqOrPlainRaft(contest, outcome.leaders),
     ...(choosesNonProductionProtocol ? [ONLY_CRAQ_FOR_PRODUCTION] : []),
   ]
 }
 
-const isNonProductionProtocol = (contender: Contender): boolean =>
+/** Decides the contests at all points. `contest` is the last one that has a winner, or else the last of all. */
+function decideCase(analysis: ResultsAnalysis, experimentCase: ExperimentCase, metric: MetricName) {
+  const { points, varies } = experimentCase
+  const outcomeAt = (point: MeasurementPoint) => decideContest({ analysis, experimentCase, point, metric })
+  const point = points.findLast((at) => outcomeAt(at).type === 'won') ?? points.at(-1)
+  if (point === undefined) throw new RangeError('the case has no point')
+  return {
+    contest: { analysis, experimentCase, point, metric },
+    outcome: outcomeAt(point),
+    outcomes: points.map(outcomeAt),
+    choices: describeChoices(experimentCase, (at) => {
+      const outcome = outcomeAt(at)
+      return outcome.type === 'won' ? listOf(outcome.leaders.map(contenderInSentence), 'or') : 'no winner'
+    }),
+    where: varies === null ? '' : `At ${axisOf(experimentCase).text(point.x ?? 0)}, `,
+  }
+}
+
+/** Returns the choice of a case with one point, or a text such as `CRAQ at 3 and 5; ABD at 7`. */
+export function describeChoices(
+  experimentCase: ExperimentCase,
+  choiceAt: (point: MeasurementPoint) => string,
+): string {
+  const valuesByChoice = new Map<string, string[]>()
+  for (const point of experimentCase.points) {
+    const choice = choiceAt(point)
+    valuesByChoice.set(choice, [
+      ...(valuesByChoice.get(choice) ?? []),
+      axisOf(experimentCase).text(point.x ?? 0),
+    ])
+  }
+  return [...valuesByChoice]
+    .map(([choice, values]) => (experimentCase.varies === null ? choice : `${choice} at ${listOf(values)}`))
+    .join('; ')
+}
+
+/** The best protocol may be one that no product offers, so the advice also compares the two that many do. */
+function adviseOnCraqOrPlainRaft(
+  { analysis, experimentCase, point, metric }: Contest,
+  leaders: readonly Contender[],
+): string[] {
+  const bestFirst = analysis.contenders
+    .filter((contender) => analysis.figure(point, contender, metric) !== null)
+    .sort((better, worse) => 1 - analysis.lead(point, { metric, better, worse }).factor)
+  const pair = findCraqAndPlainRaft(bestFirst)
+  if (pair === null || analysis.contenders.length === pair.length) return []
+  // The advice has already called these two a tie.
+  if (experimentCase.varies === null && pair.every((one) => leaders.includes(one))) return []
+  const { contest, outcome, choices, where } = decideCase(
+    new PairAnalysis(analysis, pair),
+    experimentCase,
+    metric,
+  )
+  if (outcome.type === 'undecided')
+    return [
+      `Between CRAQ and plain Raft, there is no winner, because ${outcome.reason}.`,
+      listFigures(contest),
+    ]
+  return [
+    `Between CRAQ and plain Raft, ${experimentCase.varies === null ? 'choose' : 'the choice is:'} ${choices}.`,
+    `${where}${describeMargin(contest, outcome)}`,
+  ]
+}
+
+/** An analysis in which only two contenders compete. The noise still comes from the control of the whole run. */
+class PairAnalysis extends ResultsAnalysis {
+  override readonly experiment: Experiment
+  override readonly contenders: readonly Contender[]
+
+  constructor({ results, experiment }: ResultsAnalysis, pair: readonly Contender[]) {
+    super(results)
+    this.experiment = experiment
+    this.contenders = pair
+  }
+}
+
+/** Returns the first linearizable CRAQ and the first Raft without quorum leases, or null if one is missing. */
+export function findCraqAndPlainRaft(contenders: readonly Contender[]): [Contender, Contender] | null {
+  const find = (...protocols: string[]) =>
+    contenders.find(
+      (one) => one.kind === 'catenary' && one.isLinearizable && protocols.includes(one.replication),
+    )
+  const [craq, raft] = [find('craq'), find('raft', 'raft-lease')]
+  return craq === undefined || raft === undefined ? null : [craq, raft]
+}
+
+export const isNonProductionProtocol = (contender: Contender): boolean =>
   contender.kind === 'catenary' && contender.replication !== 'craq'
 
 function describeTie({ analysis, point, metric }: Contest, tied: Contender): string {
