@@ -1,15 +1,20 @@
 /**
- * Estimates the content of a heat map with the formulas: how CRAQ's reads compare with a rival's at each rate
- * of writes and each skew, and who wins for each published workload. map.ts draws the map for the documents,
- * and the teaching page draws it for the regions that a reader chooses.
+ * Estimates the content of the map with the formulas. Its one measure is the mean time of all requests, with
+ * CRAQ and with a rival. Its axes are the share of reads, and the share of those reads that *meet a write*:
+ * their key was written within the longest round trip between the regions. map.ts draws the map for the
+ * documents, and the teaching page draws it for the regions that a reader chooses.
  */
 import { CONTENDERS } from '../description/contenders.ts'
 import type { ExperimentCaseSettings } from '../description/description.ts'
-import { buildExperiment } from '../description/experiment.ts'
+import { buildExperiment, type MeasurementPoint } from '../description/experiment.ts'
 import type { MetricName } from '../description/metrics.ts'
-import { findPublishedWorkload, type PublishedWorkload } from '../description/published-workloads.ts'
+import type { PublishedWorkload } from '../description/published-workloads.ts'
+import { regionDelayMs } from '../description/regions.ts'
 import { predictMetricByFormula } from '../formulas/formulas.ts'
+import { createRecentWriteShare } from '../formulas/recent-writes.ts'
+import { workloadReadFraction } from '../workload/workloads.ts'
 import { contenderInSentence } from './captions.ts'
+import { TIE_FACTOR } from './estimate-advice.ts'
 
 /** The kinds of Raft that CRAQ can be compared with. */
 export const MAP_RIVALS = ['raft-lease', 'raft-quorum-leases'] as const
@@ -35,8 +40,6 @@ export interface MapCell {
   readonly row: number
   /** The index in `MAP_BANDS`. */
   readonly band: number
-  /** The mean latency of a write. */
-  readonly writeUs: { readonly craq: number; readonly rival: number }
 }
 
 export type MapWinner = 'craq' | 'tie' | 'rival'
@@ -49,28 +52,23 @@ export interface MapDot extends MapPosition {
 /** The name of a published workload, or the figures of any other. */
 export type MapWorkload = { readonly workload: string } | Pick<PublishedWorkload, 'rate' | 'reads' | 'skew'>
 
-/** The horizontal axis is logarithmic, from 1 to 10,000 writes a second. */
-const WRITE_DECADES = 4
-const SKEW_MAX = 2.8
-export const MAP_WRITE_TICKS = Array.from({ length: WRITE_DECADES + 1 }, (_, decade) => 10 ** decade)
-export const MAP_SKEW_TICKS = [0, 0.5, 1, 1.5, 2, 2.5]
-/** The share of reads that every cell assumes. It affects only where the replicas are placed. */
-const CELL_READ_PERCENT = 95
-/** Times that differ by less than this factor tie. */
-const TIE_FACTOR = 1.1
+/** The ticks of both axes, as shares. */
+export const MAP_TICKS = [0, 0.25, 0.5, 0.75, 1]
+export const MAP_AXIS_TITLES = { x: 'share of reads', y: 'reads that meet a write' }
+/** The skew that the colours assume. It is the median of the published workloads. */
+export const MAP_SKEW = 1.2
 
 /**
- * The colours of the cells. A cell's ratio is CRAQ's mean read latency divided by the rival's. The cell is in
- * the first band whose `below` exceeds that ratio.
+ * The colours of the cells. A ratio is CRAQ's mean time of all requests divided by the rival's. It is in the
+ * first band whose `below` exceeds it.
  */
 export const MAP_BANDS = [
-  { below: 0.1, colour: '#5b9fd1', text: 'under 10 % as long' },
-  { below: 0.25, colour: '#86bbe0', text: '10 to 25 % as long' },
-  { below: 0.5, colour: '#b0d3ec', text: '25 to 50 % as long' },
-  { below: 1 / TIE_FACTOR, colour: '#d8e9f6', text: '50 to 90 % as long' },
-  { below: TIE_FACTOR, colour: '#f1f1ee', text: 'about as long' },
-  { below: 1.5, colour: '#fbe0c6', text: '1.1 to 1.5 times as long' },
-  { below: Number.POSITIVE_INFINITY, colour: '#f2b680', text: 'over 1.5 times as long' },
+  { below: 1 / 4, winner: 'craq', colour: '#6aa9d8', text: 'CRAQ, over 4 times' },
+  { below: 1 / 2, winner: 'craq', colour: '#9cc7e6', text: 'CRAQ, 2 to 4 times' },
+  { below: 1 / TIE_FACTOR, winner: 'craq', colour: '#cfe4f4', text: 'CRAQ, 1.1 to 2 times' },
+  { below: TIE_FACTOR, winner: 'tie', colour: '#f6f6f3', text: 'within 10 %' },
+  { below: 2, winner: 'rival', colour: '#fad9b8', text: 'Raft, 1.1 to 2 times' },
+  { below: Number.POSITIVE_INFINITY, winner: 'rival', colour: '#f2b680', text: 'Raft, over 2 times' },
 ] as const
 
 export const MAP_WINNERS: readonly { readonly winner: MapWinner; readonly text: string }[] = [
@@ -85,16 +83,13 @@ export const MAP_WINNERS: readonly { readonly winner: MapWinner; readonly text: 
  * @throws {ExperimentError} a region is unknown.
  */
 export function* estimateMapCells(subject: MapSubject, { columns, rows }: MapGrid): Generator<MapCell> {
-  for (let row = 0; row < rows; row++)
+  for (let row = 0; row < rows; row++) {
+    const writesPerSecond = writeRateAt(subject, 1 - (row + 0.5) / rows)
     for (let column = 0; column < columns; column++) {
-      const writesPerSecond = 10 ** ((WRITE_DECADES * (column + 0.5)) / columns)
-      const skew = (SKEW_MAX * (rows - row - 0.5)) / rows
-      const rate = Math.round(writesPerSecond / (1 - CELL_READ_PERCENT / 100))
-      const { figuresOf, ratioOf } = estimate(subject, { rate, reads: CELL_READ_PERCENT, skew })
-      const readRatio = ratioOf('read-mean')
-      const band = MAP_BANDS.findIndex(({ below }) => readRatio < below)
-      yield { column, row, band, writeUs: figuresOf('write-mean') }
+      const point = pointWith(subject, { readShare: (column + 0.5) / columns, writesPerSecond })
+      yield { column, row, band: bandAt(subject, point) }
     }
+  }
 }
 
 /** Joins the neighbours in a row that have the same band, so that a drawing needs few rectangles. */
@@ -108,48 +103,88 @@ export function mergeMapCells(cells: readonly MapCell[]): { first: MapCell; coun
   return runs
 }
 
-/** @throws {ExperimentError} a region or the workload is unknown. */
+/**
+ * Returns the position and the winner of a workload, from its own rate, skew and number of keys.
+ *
+ * @throws {ExperimentError} a region or the workload is unknown.
+ */
 export function estimateMapDot(subject: MapSubject, workload: MapWorkload): MapDot {
-  const { rate, reads, skew } = 'workload' in workload ? findPublishedWorkload(workload.workload) : workload
-  const position = mapPositionOf({ writesPerSecond: rate * (1 - reads / 100), skew })
-  return { ...position, winner: winnerOf(estimate(subject, workload).ratioOf('mean')) }
+  const point = pointOf(subject, workload)
+  if (point.loop.type !== 'open') throw new RangeError('a workload on the map needs a rate')
+  const meetingShare = createRecentWriteShare(
+    point.workload,
+    point.loop.perSecond,
+  )(longestRoundTripMs(subject))
+  return {
+    x: workloadReadFraction(point.workload),
+    y: 1 - meetingShare,
+    winner: bandOf(bandAt(subject, point)).winner,
+  }
 }
 
-/** Returns the position of a workload. A workload outside the map is moved to the nearest edge. */
-export function mapPositionOf(at: { readonly writesPerSecond: number; readonly skew: number }): MapPosition {
-  const clamp = (share: number) => Math.min(1, Math.max(0, share))
-  return { x: clamp(Math.log10(at.writesPerSecond) / WRITE_DECADES), y: 1 - clamp(at.skew / SKEW_MAX) }
+/** Returns the mean time of a read at 95 % reads and `MAP_SKEW`, if this share of the reads meets a write. */
+export function estimateMeanReadUs(subject: MapSubject, protocol: string, meetingShare: number): number {
+  const point = pointWith(subject, { readShare: 0.95, writesPerSecond: writeRateAt(subject, meetingShare) })
+  return predict(protocol, point, 'read-mean')
 }
+
+/** Returns the sentences that say what the vertical axis means, and what the colours assume. */
+export const describeMapAssumptions = (subject: MapSubject): string =>
+  `A read meets a write if its key was written in the last ${Math.round(longestRoundTripMs(subject))} ms, the longest round trip. The colours assume a skew of ${MAP_SKEW}. Each dot shows the result with its own skew.`
 
 /** Returns the rival's name for a sentence, such as `Raft (leader reads)`. */
-export function nameMapRival(rival: MapSubject['rival']): string {
-  const contender = CONTENDERS.find(({ name }) => name === rival)
-  return contender === undefined ? rival : contenderInSentence(contender)
-}
+export const nameMapRival = (rival: MapSubject['rival']): string => contenderInSentence(contenderNamed(rival))
 
-/** Gives the formulas' figures of CRAQ and of the rival for one workload. */
-function estimate({ regions, rival: rivalProtocol }: MapSubject, settings: ExperimentCaseSettings) {
-  const { contenders, points } = buildExperiment({
-    ...settings,
-    regions: [...regions],
-    protocols: ['craq', rivalProtocol],
-  })
-  const [craq, rival] = contenders
-  const [point] = points
-  if (craq === undefined || rival === undefined || point === undefined)
-    throw new RangeError('a map needs two protocols and a point')
-  const figuresOf = (metric: MetricName) => ({
-    craq: predictMetricByFormula(craq, point, metric) ?? Number.NaN,
-    rival: predictMetricByFormula(rival, point, metric) ?? Number.NaN,
-  })
-  const ratioOf = (metric: MetricName) => {
-    const figures = figuresOf(metric)
-    return figures.craq / figures.rival
+const longestRoundTripMs = ({ regions }: MapSubject) =>
+  2 * Math.max(...regions.flatMap((from) => regions.map((to) => regionDelayMs({ from, to }))))
+
+/** Finds the writes a second at which this share of the reads meets a write, with `MAP_SKEW`. */
+function writeRateAt(subject: MapSubject, meetingShare: number): number {
+  const onlyWrites = pointOf(subject, { reads: 0, skew: MAP_SKEW }).workload
+  const windowMs = longestRoundTripMs(subject)
+  // The share grows with the rate, so bisect between two rates that are far beyond both ends of the axis.
+  let [low, high] = [1e-6, 1e12]
+  while (high / low > 1.001) {
+    const middle = Math.sqrt(low * high)
+    if (createRecentWriteShare(onlyWrites, middle)(windowMs) < meetingShare) low = middle
+    else high = middle
   }
-  return { figuresOf, ratioOf }
+  return low
 }
 
-function winnerOf(craqToRival: number): MapWinner {
-  if (craqToRival > TIE_FACTOR) return 'rival'
-  return craqToRival < 1 / TIE_FACTOR ? 'craq' : 'tie'
+/** Returns a point with `MAP_SKEW`. Its rate need not be a whole number, as that of an experiment must. */
+function pointWith(
+  subject: MapSubject,
+  load: { readShare: number; writesPerSecond: number },
+): MeasurementPoint {
+  const perSecond = load.writesPerSecond / (1 - load.readShare)
+  const point = pointOf(subject, { reads: 100 * load.readShare, skew: MAP_SKEW })
+  return { ...point, loop: { type: 'open', perSecond, outstandingMax: Number.POSITIVE_INFINITY } }
+}
+
+function pointOf({ regions }: MapSubject, settings: ExperimentCaseSettings): MeasurementPoint {
+  const [point] = buildExperiment({ ...settings, regions: [...regions] }).points
+  if (point === undefined) throw new RangeError('the experiment has no point')
+  return point
+}
+
+function bandAt({ rival }: MapSubject, point: MeasurementPoint): number {
+  const ratio = predict('craq', point, 'mean') / predict(rival, point, 'mean')
+  return MAP_BANDS.findIndex(({ below }) => ratio < below)
+}
+
+/** Returns the band with this index in `MAP_BANDS`. */
+export function bandOf(index: number): (typeof MAP_BANDS)[number] {
+  const band = MAP_BANDS[index]
+  if (band === undefined) throw new RangeError('the formulas have no estimate for these regions')
+  return band
+}
+
+const predict = (protocol: string, point: MeasurementPoint, metric: MetricName) =>
+  predictMetricByFormula(contenderNamed(protocol), point, metric) ?? Number.NaN
+
+function contenderNamed(protocol: string) {
+  const contender = CONTENDERS.find(({ name }) => name === protocol)
+  if (contender === undefined) throw new RangeError(`the protocol ${protocol} is unknown`)
+  return contender
 }

@@ -1,23 +1,23 @@
-/**
- * Draws the heat map of docs/comparing/COMPARISON.md: writes a second against skew, coloured by how CRAQ's
- * reads compare with a rival's. The published workloads are dots on it.
- */
+/** Draws the two charts of docs/comparing/COMPARISON.md: the map (map-estimates.ts), and the gain of reads. */
 
 import { listOf } from '../../../runtime/list-text.ts'
 import { PUBLISHED_WORKLOAD_NAMES } from '../description/published-workloads.ts'
-import { formatCount } from './captions.ts'
 import {
+  bandOf,
+  describeMapAssumptions,
   estimateMapCells,
   estimateMapDot,
+  estimateMeanReadUs,
+  MAP_AXIS_TITLES,
   MAP_BANDS,
-  MAP_SKEW_TICKS,
+  MAP_SKEW,
+  MAP_TICKS,
   MAP_WINNERS,
-  MAP_WRITE_TICKS,
   type MapCell,
+  type MapGrid,
   type MapPosition,
   type MapSubject,
   type MapWinner,
-  mapPositionOf,
   mergeMapCells,
   nameMapRival,
 } from './map-estimates.ts'
@@ -25,6 +25,7 @@ import {
   DIM_TEXT_COLOUR,
   type SvgPoint,
   svgDocument,
+  svgLine,
   svgMarker,
   svgRect,
   svgText,
@@ -32,29 +33,30 @@ import {
   wrapTextToPixelWidth,
 } from './svg.ts'
 
-export interface MapOptions extends MapSubject {
-  /** The side of a square cell. It must divide the plot's width and height. Smaller cells take longer. */
-  readonly cellPx: number
+/** A finer grid takes longer. */
+export type MapOptions = MapSubject & MapGrid
+
+export const PUBLISHED_MAP: MapOptions = {
+  regions: ['us-east-1', 'eu-west-1', 'ap-northeast-1'],
+  rival: 'raft-lease',
+  columns: 80,
+  rows: 80,
 }
 
-/** The maps of COMPARISON.md, by the names of their files. */
-export const PUBLISHED_MAPS: Readonly<Record<string, MapOptions>> = {
-  'map-raft.svg': { regions: ['us-east-1', 'eu-west-1', 'ap-northeast-1'], rival: 'raft-lease', cellPx: 8 },
-  'map-quorum-leases.svg': {
-    regions: ['us-east-1', 'eu-west-1', 'ap-northeast-1'],
-    rival: 'raft-quorum-leases',
-    cellPx: 8,
-  },
+/** The functions that draw the charts of COMPARISON.md, by the names of their files. */
+export const PUBLISHED_CHARTS: Readonly<Record<string, () => string>> = {
+  'map-raft.svg': () => renderMap(PUBLISHED_MAP),
+  'map-reads.svg': () => renderReadGain(PUBLISHED_MAP),
 }
 
-// All lengths in this file are in pixels.
-const WIDTH = 720
-const PLOT = { left: 50, right: 490, top: 56, bottom: 336 }
-const LEGEND = { left: 506, rowHeight: 18, markSize: 12, textLeft: 18 }
+// All lengths in this file are in pixels. The charts are narrow, because the README shrinks the map to 380.
+const WIDTH = { map: 550, reads: 430 }
+const PLOT = { left: 64, right: 384, top: 58, bottom: 378 }
+const LEGEND = { left: 402, rowHeight: 18, markSize: 12, textLeft: 18 }
 const LINE_HEIGHT = 16
 const HEADING = { titleBaseline: 22, subtitleBaseline: 40 }
 /** The distances of texts from the plot. `titleLeft` is measured from the edge of the document. */
-const AXIS = { labelsBelow: 19, titleBelow: 36, captionBelow: 58, labelGap: 6, titleLeft: 16 }
+const AXIS = { labelsBelow: 19, titleBelow: 36, captionBelow: 58, labelGap: 8, titleLeft: 16 }
 /** A text looks vertically centred on a point if its baseline is this many pixels lower. */
 const CENTRED_BASELINE = 4
 
@@ -70,30 +72,57 @@ const DOT_STYLES = {
  * @throws {ExperimentError} a region is unknown.
  */
 export function renderMap(options: MapOptions): string {
-  const { cellPx } = options
-  const grid = { columns: (PLOT.right - PLOT.left) / cellPx, rows: (PLOT.bottom - PLOT.top) / cellPx }
-  const cells = [...estimateMapCells(options, grid)]
   const dots = PUBLISHED_WORKLOAD_NAMES.map((workload) => estimateMapDot(options, { workload }))
-  const rivalName = nameMapRival(options.rival)
-  const title = `CRAQ against ${rivalName}`
-  const writeTimes = (who: 'craq' | 'rival') => describeRangeMs(cells.map(({ writeUs }) => writeUs[who]))
-  const caption = `The mean write takes ${writeTimes('craq')} with CRAQ, and ${writeTimes('rival')} with ${rivalName}.`
-  const captionLines = wrapTextToPixelWidth(caption, WIDTH - PLOT.left)
+  const title = `CRAQ against ${nameMapRival(options.rival)}: the mean of all requests`
+  return renderChart(options, { title, caption: describeMapAssumptions(options), width: WIDTH.map }, [
+    ...renderCells([...estimateMapCells(options, options)], options),
+    ...renderAxes(MAP_AXIS_TITLES, percentText),
+    ...dots.map((dot) => renderDot(toSvgPoint(dot), dot.winner)),
+    ...renderLegend(dots.map(({ winner }) => winner)),
+  ])
+}
+
+/** Returns a chart of the mean read, against the share of the reads that meet a write. */
+function renderReadGain(subject: MapSubject): string {
+  const axisMaxMs = 100
+  const steps = 10
+  const renderLine = (protocol: string, { colour }: { colour: string }, label: string, labelStep: number) => {
+    const line = Array.from({ length: steps + 1 }, (_, step) => {
+      const ms = estimateMeanReadUs(subject, protocol, step / steps) / 1000
+      return toSvgPoint({ x: step / steps, y: 1 - ms / axisMaxMs })
+    })
+    const [x = 0, y = 0] = line[labelStep] ?? []
+    return [
+      svgLine(line, colour, { 'stroke-width': 2 }),
+      svgText([x + AXIS.labelGap, y + LINE_HEIGHT], label, { fill: colour, 'font-weight': 'bold' }),
+    ]
+  }
+  const caption = `The lines assume 95 % reads, and a skew of ${MAP_SKEW}.`
+  return renderChart(subject, { title: 'What CRAQ gains in reads alone', caption, width: WIDTH.reads }, [
+    ...renderAxes({ x: MAP_AXIS_TITLES.y, y: 'mean of reads (ms)' }, (share) => `${share * axisMaxMs}`),
+    ...renderLine('craq', DOT_STYLES.craq, 'CRAQ', steps / 2),
+    ...renderLine(subject.rival, DOT_STYLES.rival, nameMapRival(subject.rival), 0),
+  ])
+}
+
+function renderChart(
+  { regions }: MapSubject,
+  { title, caption, width }: { title: string; caption: string; width: number },
+  parts: readonly string[],
+): string {
+  const captionLines = wrapTextToPixelWidth(caption, width - PLOT.left)
   const captionTop = PLOT.bottom + AXIS.captionBelow
   return svgDocument(
     `${title}. ${caption}`,
-    [WIDTH, captionTop + captionLines.length * LINE_HEIGHT],
+    [width, captionTop + captionLines.length * LINE_HEIGHT],
     [
       svgText([PLOT.left, HEADING.titleBaseline], title, {
         fill: TEXT_COLOUR,
         'font-weight': 'bold',
         'font-size': 14,
       }),
-      svgText([PLOT.left, HEADING.subtitleBaseline], `ESTIMATED for ${listOf(options.regions)}`),
-      ...renderCells(cells, options),
-      ...renderAxes(),
-      ...dots.map((dot) => renderDot(toSvgPoint(dot), dot.winner)),
-      ...renderLegend(dots.map(({ winner }) => winner)),
+      svgText([PLOT.left, HEADING.subtitleBaseline], `ESTIMATED for ${listOf(regions)}`),
+      ...parts,
       ...captionLines.map((line, i) =>
         svgText([PLOT.left, captionTop + i * LINE_HEIGHT], line, { fill: TEXT_COLOUR }),
       ),
@@ -101,38 +130,40 @@ export function renderMap(options: MapOptions): string {
   )
 }
 
+const percentText = (share: number) => `${100 * share} %`
+
 const toSvgPoint = ({ x, y }: MapPosition): SvgPoint => [
   PLOT.left + x * (PLOT.right - PLOT.left),
   PLOT.top + y * (PLOT.bottom - PLOT.top),
 ]
 
-function renderCells(cells: readonly MapCell[], { cellPx }: MapOptions): string[] {
-  return mergeMapCells(cells).map(({ first: { column, row, band }, count }) => {
-    const left = PLOT.left + column * cellPx
-    const top = PLOT.top + row * cellPx
-    const fill = MAP_BANDS[band]?.colour ?? 'none'
-    return svgRect([left, top], [left + count * cellPx, top + cellPx], {
-      fill,
-      'shape-rendering': 'crispEdges',
-    })
-  })
+function renderCells(cells: readonly MapCell[], { columns, rows }: MapGrid): string[] {
+  return mergeMapCells(cells).map(({ first: { column, row, band }, count }) =>
+    svgRect(
+      toSvgPoint({ x: column / columns, y: row / rows }),
+      toSvgPoint({ x: (column + count) / columns, y: (row + 1) / rows }),
+      { fill: bandOf(band).colour, 'shape-rendering': 'crispEdges' },
+    ),
+  )
 }
 
-function renderAxes(): string[] {
+/** @param labelAtHeight - returns the label of the vertical axis at a share of its height. */
+function renderAxes(titles: { x: string; y: string }, labelAtHeight: (share: number) => string): string[] {
   const centred = { 'text-anchor': 'middle' }
   const middle = (PLOT.top + PLOT.bottom) / 2
   return [
     svgRect([PLOT.left, PLOT.top], [PLOT.right, PLOT.bottom], { fill: 'none', stroke: DIM_TEXT_COLOUR }),
-    ...MAP_WRITE_TICKS.map((writesPerSecond) => {
-      const [x] = toSvgPoint(mapPositionOf({ writesPerSecond, skew: 0 }))
-      return svgText([x, PLOT.bottom + AXIS.labelsBelow], formatCount(writesPerSecond), centred)
+    ...MAP_TICKS.flatMap((share) => {
+      const [x, y] = toSvgPoint({ x: share, y: 1 - share })
+      return [
+        svgText([x, PLOT.bottom + AXIS.labelsBelow], percentText(share), centred),
+        svgText([PLOT.left - AXIS.labelGap, y + CENTRED_BASELINE], labelAtHeight(share), {
+          'text-anchor': 'end',
+        }),
+      ]
     }),
-    ...MAP_SKEW_TICKS.map((skew) => {
-      const [, y] = toSvgPoint(mapPositionOf({ writesPerSecond: 1, skew }))
-      return svgText([PLOT.left - AXIS.labelGap, y + CENTRED_BASELINE], `${skew}`, { 'text-anchor': 'end' })
-    }),
-    svgText([(PLOT.left + PLOT.right) / 2, PLOT.bottom + AXIS.titleBelow], 'writes a second', centred),
-    svgText([AXIS.titleLeft, middle], 'skew of the keys', {
+    svgText([(PLOT.left + PLOT.right) / 2, PLOT.bottom + AXIS.titleBelow], titles.x, centred),
+    svgText([AXIS.titleLeft, middle], titles.y, {
       ...centred,
       transform: `rotate(-90 ${AXIS.titleLeft} ${middle})`,
     }),
@@ -163,19 +194,11 @@ function renderLegend(winners: readonly MapWinner[]): string[] {
       }),
     ]
   const rows = [
-    heading('Colour: with CRAQ,'),
-    heading('the mean read takes'),
+    heading('Which is faster'),
     ...MAP_BANDS.map(band),
     () => [],
-    heading(`Dots: ${winners.length} caches at Twitter,`),
-    heading('by the mean of their'),
-    heading('reads and writes together'),
+    heading(`${winners.length} caches at Twitter`),
     ...MAP_WINNERS.map(dot),
   ]
   return rows.flatMap((draw, i) => draw(PLOT.top + markSize + i * rowHeight))
-}
-
-function describeRangeMs(timesUs: readonly number[]): string {
-  const ends = [Math.min(...timesUs), Math.max(...timesUs)].map((us) => Math.round(us / 1000))
-  return `${[...new Set(ends)].join(' to ')} ms`
 }

@@ -149,7 +149,7 @@ export const CHAIN_OR_QUORUM_CHAPTER: Chapter = {
       id: 'map',
       title: 'The map',
       watch: ['Choose regions and a workload, and see who wins.'],
-      outcome: 'CRAQ’s reads gain most with few writes, or with evenly popular keys.',
+      outcome: 'CRAQ wins if most requests are reads, and few of those reads meet a write.',
     },
   ],
 }

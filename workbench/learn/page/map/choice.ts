@@ -26,7 +26,7 @@ export const DEFAULT_MAP_CHOICE: MapChoice = {
 /** The initial values of the sliders: requests a second, the percentage of reads, and the skew. */
 export const DEFAULT_OWN_WORKLOAD = { rate: 5000, reads: 95, skew: 1.2 } as const
 
-/** The sliders for the reader's own workload. Each combination of their values lies within the map's axes. */
+/** The sliders for the reader's own workload. */
 export const OWN_WORKLOAD_SLIDERS = [
   {
     name: 'rate',

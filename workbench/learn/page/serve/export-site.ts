@@ -132,7 +132,7 @@ async function renderStops(
 }
 
 function renderMapStop(): RenderedStop {
-  const map = renderMap({ ...DEFAULT_MAP_CHOICE, cellPx: 20 })
+  const map = renderMap({ ...DEFAULT_MAP_CHOICE, columns: 32, rows: 32 })
   return {
     sentence: 'Three regions have a replica and a client each.',
     picture: `<div class="map">${map}</div>`,

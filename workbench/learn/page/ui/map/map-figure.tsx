@@ -1,24 +1,23 @@
 /**
- * Draws the chart that the page calls the *map* (map/choice.ts). Its axes are the write rate and the skew.
- * The colour of a cell compares the mean read times of CRAQ and Raft there. Each dot is a published workload.
+ * Draws the chart that the page calls the *map* (map/choice.ts). The colour of a cell compares CRAQ and Raft by
+ * the mean of all requests, and each dot is a published workload.
  */
 import { useEffect, useState } from 'preact/hooks'
 import { PUBLISHED_WORKLOAD_NAMES } from '../../../../compare/description/published-workloads.ts'
-import { formatCount } from '../../../../compare/report/captions.ts'
 import {
+  describeMapAssumptions,
   estimateMapCells,
   estimateMapDot,
+  MAP_AXIS_TITLES,
   MAP_BANDS,
-  MAP_SKEW_TICKS,
+  MAP_TICKS,
   MAP_WINNERS,
-  MAP_WRITE_TICKS,
   type MapCell,
   type MapDot,
   type MapGrid,
   type MapPosition,
   type MapSubject,
   type MapWinner,
-  mapPositionOf,
   mergeMapCells,
 } from '../../../../compare/report/map-estimates.ts'
 import { yieldToBrowser } from '../parts/animation.ts'
@@ -34,8 +33,8 @@ interface MapContent {
 const SIZE = { width: 360, height: 270 }
 const PLOT = { left: 42, top: 8, width: 297, height: 224 }
 /** The distances from an axis to the labels of its ticks, and to its title. */
-const TICK_LABEL_OFFSET = 14
-const TITLE_OFFSET = { below: 30, left: 35 }
+const TICK_LABEL_OFFSET = 16
+const TITLE_OFFSET = { below: 31, left: 35 }
 /** The radii of the invisible circle in which a click chooses a dot, and of the chosen dot's ring. */
 const RADIUS = { clickArea: 6, ring: 9 }
 /** The coarse grid is computed and shown first, because the fine one takes seconds on a slow machine. */
@@ -69,7 +68,7 @@ export function MapFigure({ subject, chosen, onChoose }: MapFigureProps) {
           class="drawing"
           viewBox={`0 0 ${SIZE.width} ${SIZE.height}`}
           role="img"
-          aria-label="CRAQ’s gain in reads, by the writes a second and the skew of the keys"
+          aria-label="Which protocol is faster, by the share of reads and the share of reads that meet a write"
         >
           {content !== null && <Cells {...content} />}
           <Axes />
@@ -97,7 +96,7 @@ export function MapFigure({ subject, chosen, onChoose }: MapFigureProps) {
           </g>
         </svg>
       </div>
-      <Legend dots={dots} />
+      <Legend dots={dots} caption={describeMapAssumptions(subject)} />
     </>
   )
 }
@@ -169,40 +168,35 @@ function Axes() {
   return (
     <g class="is-soft">
       <rect class="frame" x={PLOT.left} y={PLOT.top} width={PLOT.width} height={PLOT.height} />
-      {MAP_WRITE_TICKS.map((writesPerSecond) => (
-        <text
-          key={writesPerSecond}
-          x={toSvg(mapPositionOf({ writesPerSecond, skew: 0 })).x}
-          y={bottom + TICK_LABEL_OFFSET}
-        >
-          {formatCount(writesPerSecond)}
-        </text>
-      ))}
-      {MAP_SKEW_TICKS.map((skew) => (
-        <text
-          key={`skew ${skew}`}
-          x={PLOT.left - TICK_LABEL_OFFSET}
-          y={toSvg(mapPositionOf({ writesPerSecond: 1, skew })).y}
-        >
-          {skew}
-        </text>
-      ))}
+      {MAP_TICKS.map((share) => {
+        const { x, y } = toSvg({ x: share, y: 1 - share })
+        return (
+          <g key={share}>
+            <text x={x} y={bottom + TICK_LABEL_OFFSET}>
+              {100 * share}
+            </text>
+            <text x={PLOT.left - TICK_LABEL_OFFSET} y={y}>
+              {100 * share}
+            </text>
+          </g>
+        )
+      })}
       <text x={centre.x} y={bottom + TITLE_OFFSET.below}>
-        writes a second
+        {MAP_AXIS_TITLES.x} (%)
       </text>
       <text transform={`translate(${PLOT.left - TITLE_OFFSET.left} ${centre.y}) rotate(-90)`}>
-        skew (high: a few hot keys)
+        {MAP_AXIS_TITLES.y} (%)
       </text>
     </g>
   )
 }
 
-function Legend({ dots }: { readonly dots: readonly MapDot[] }) {
+function Legend({ dots, caption }: { readonly dots: readonly MapDot[]; readonly caption: string }) {
   return (
     <div class="map-legend">
       <ul>
         <li>
-          <b>Compared with Raft’s, CRAQ’s mean read takes</b>
+          <b>Which is faster, by the mean of all requests</b>
         </li>
         {MAP_BANDS.map(({ text }, band) => (
           <li key={text}>
@@ -215,7 +209,7 @@ function Legend({ dots }: { readonly dots: readonly MapDot[] }) {
       </ul>
       <ul>
         <li>
-          <b>{PUBLISHED_WORKLOAD_NAMES.length} caches at Twitter, mean of all requests</b>
+          <b>{PUBLISHED_WORKLOAD_NAMES.length} caches at Twitter</b>
         </li>
         {MAP_WINNERS.map(({ winner, text }) => (
           <li key={winner}>
@@ -227,6 +221,7 @@ function Legend({ dots }: { readonly dots: readonly MapDot[] }) {
           </li>
         ))}
       </ul>
+      <p>{caption}</p>
     </div>
   )
 }
