@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import { buildExperiment } from '../../../workbench/compare/description/experiment.ts'
 import { PUBLISHED_WORKLOAD_NAMES } from '../../../workbench/compare/description/published-workloads.ts'
 import { predictMetricByFormula } from '../../../workbench/compare/formulas/formulas.ts'
+import { KNOWN_ERROR_OF_ESTIMATE } from '../../../workbench/compare/report/estimate-advice.ts'
 import { PUBLISHED_CHARTS, PUBLISHED_MAP } from '../../../workbench/compare/report/map.ts'
 import {
   bandOf,
@@ -11,6 +12,8 @@ import {
   estimateMapDot,
   MAP_RIVALS,
 } from '../../../workbench/compare/report/map-estimates.ts'
+import { catenary } from '../../cli/run-catenary.ts'
+import { exampleBelow } from '../../support/examples.ts'
 import { simulatedSlices } from '../../support/simulated-slices.ts'
 
 /** A site has 375 reads, whose mean varies by some percent. */
@@ -38,6 +41,35 @@ test.each(MAP_RIVALS)('no win of %s lies on a colour of CRAQ, or the reverse', (
     return winner !== 'tie' && colour !== 'tie' && winner !== colour
   })
   expect(contradicted).toEqual([])
+})
+
+test.each([
+  ['simulated/map-points.csv', 'in the simulator'],
+  ['map-real.csv', 'on real processes'],
+])('the known error of the estimate is that of %s', (file, where) => {
+  // Only a case's name can be quoted, and contain a comma.
+  const [header = [], ...rows] = readResult(file)
+    .split('\n')
+    .map((line) => line.replace(/"[^"]*"/, (name) => name.replaceAll(',', '')).split(','))
+  const cellOf = (row: string[], column: string) => row[header.indexOf(column)]
+  const means = rows.filter((row) => cellOf(row, 'figure') === 'mean')
+  const percents = means.map(
+    (row) => 100 * (Number(cellOf(row, 'median')) / Number(cellOf(row, 'formula')) - 1),
+  )
+  const [min, max] = [Math.min(...percents), Math.max(...percents)].map((percent) =>
+    Math.round(percent).toLocaleString('en', { signDisplay: 'always' }),
+  )
+  const workloads = new Set(means.map((row) => cellOf(row, 'case'))).size
+  expect(KNOWN_ERROR_OF_ESTIMATE).toContain(`${min} to ${max} % ${where} (${workloads} workloads)`)
+})
+
+test('the command of COMPARISON.md prints the estimate, its error and its advice, and runs nothing', async () => {
+  const { code } = exampleBelow('## Your own workload', 'docs/comparing/COMPARISON.md')
+  const { status, stdout } = await catenary(code.trim().replace('npx catenary ', '').split(' '))
+  expect(status).toBe(0)
+  expect(stdout.replace(/\s+/g, ' ')).toContain(KNOWN_ERROR_OF_ESTIMATE)
+  expect(stdout).toContain('Between CRAQ and plain Raft, choose CRAQ.')
+  expect(stdout).not.toContain('Raw results')
 })
 
 test('with skewed keys, the simulated reads and writes of each site are near their formulas', async () => {
