@@ -67,6 +67,19 @@ test('playback waits at a question until the reader asks for the answer', async 
   await figure.getByText('The reader gets A').waitFor()
 })
 
+test('"A is clean everywhere" is hidden before B is drawn, and the figure keeps its height', async () => {
+  const page = await open({ hash: '#five-minutes', reducedMotion: false, ...PHONE })
+  const figure = figureWith(page, 'The clean value')
+  await scrollToCentre(figure)
+  await figure.getByRole('button', { name: 'The clean value' }).click()
+  await figure.getByText('link back to the head').waitFor()
+  const heightAtStop = (await figure.boundingBox())?.height
+  await figure.locator('.value.is-dirty').first().waitFor()
+  expect(await figure.getByText('A is clean everywhere').isVisible()).toBe(false)
+  expect((await figure.boundingBox())?.height).toBe(heightAtStop)
+  await figure.getByText('The write of B is done').waitFor()
+})
+
 test('the race against a quorum shows no result before the reader has guessed', async () => {
   const page = await open({ hash: '#five-minutes', reducedMotion: false, ...PHONE })
   const figure = figureWith(page, 'One slow server')

@@ -62,6 +62,20 @@ test('a visitor follows chapter 7: the question, the stops, the violation, and o
   expect(await page.locator('.prose').isVisible()).toBe(true)
 })
 
+test.each([
+  { kind: 'a guided run', hash: '#7/old-clean/2' },
+  { kind: 'a slideshow', hash: '#12/first-election/3' },
+  { kind: 'a race', hash: '#15/reads' },
+])('$kind shows no sentence while it moves to its next stop', async ({ hash }) => {
+  const page = await open({ hash, reducedMotion: false })
+  await page.keyboard.press('ArrowRight')
+  const whileMoving = await page.waitForFunction(
+    "document.querySelector('[data-moves=true]') && { text: document.querySelector('.sentence').innerText }",
+  )
+  expect(await whileMoving.jsonValue()).toEqual({ text: '' })
+  await page.locator('.sentence > span').waitFor({ state: 'visible' })
+})
+
 test('Step skips no scripted action, in a guided run or after the visitor has left it', async () => {
   for (const leavesGuidedRun of [false, true]) {
     const page = await goTo('7/old-clean', { details: true })

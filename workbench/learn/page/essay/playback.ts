@@ -36,7 +36,7 @@ export interface PlaybackPosition {
   readonly restedShare: number
 }
 
-const READING_MS_PER_CHARACTER = 40
+export const READING_MS_PER_CHARACTER = 40
 /** Playback rests for this much longer at the last stop, which shows the outcome. */
 const OUTCOME_MS = 1500
 

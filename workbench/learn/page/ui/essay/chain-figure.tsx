@@ -21,6 +21,7 @@ import {
   yieldToBrowser,
 } from '../parts/animation.ts'
 import { StepButtons } from '../parts/step-buttons.tsx'
+import { StopSentence } from '../parts/stop-sentence.tsx'
 import { ChoiceButtons, PlayButton } from './buttons.tsx'
 import { createRecordingHook, type Recorded } from './use-recording.ts'
 
@@ -93,8 +94,8 @@ export function ChainFigure({ scenarios, layers = {} }: ChainFigureProps) {
         onChoose={(i) => setPlayback(playbackForScenario(i))}
       />
       <Scene recorded={recorded} nowMs={nowMs} layers={layers} showsHighlights />
-      <figcaption class={`is-${tone} ${isAtStop ? '' : 'is-past'}`} aria-live={playsAll ? 'off' : 'polite'}>
-        {sentence}
+      <figcaption class={`is-${tone}`} aria-live={playsAll ? 'off' : 'polite'}>
+        <StopSentence isAtStop={isAtStop}>{sentence}</StopSentence>
       </figcaption>
       <div class="pills steps" style={{ '--rested': isPlaying ? restedShare : 0 }}>
         <StepButtons
@@ -135,17 +136,18 @@ function Scene({ recorded, nowMs, layers, showsHighlights = false }: SceneProps)
   // `seek` changes the board's state, so it must come before `board.view` and `board.verdict` are read.
   board?.seek(nowMs)
   const stop = stops[stopIndexAt(stops, nowMs)]
+  const isBetweenStops = stop !== undefined && stop.atMs !== nowMs
   const picture = essayPicture(board === undefined ? FIRST_CLUSTER : withoutPreparation(board.view, fromMs), {
     nowMs,
     layers,
-    highlights: showsHighlights && stop?.atMs === nowMs ? stop.highlights : [],
+    highlights: showsHighlights && !isBetweenStops ? (stop?.highlights ?? []) : [],
     culprits: board?.verdict.culprits ?? [],
   })
   return (
     <Figure
       picture={picture}
       relatedPictures={relatedPictures}
-      label={stop?.sentence ?? 'Every server holds A.'}
+      label={isBetweenStops ? 'The servers exchange messages.' : (stop?.sentence ?? 'Every server holds A.')}
       isNarrow
     />
   )

@@ -4,6 +4,7 @@ import { type ChapterSlide, type GuidePosition, slideTitle } from '../../chapter
 import type { Tone } from '../../drawing/picture.ts'
 import { prefersReducedMotion } from '../parts/animation.ts'
 import { StepButtons } from '../parts/step-buttons.tsx'
+import { StopSentence } from '../parts/stop-sentence.tsx'
 import { type PageState, usePageStore } from '../run/page-store.ts'
 import { currentGuidePosition, openGuidePosition, slidePositionAdjacentToCurrent } from './navigation.ts'
 
@@ -273,7 +274,7 @@ export function SimulationNarrationBar() {
       playing={playing}
       detailsTitle="Details"
     >
-      <span class={isAtStop ? '' : 'passed'}>{guidedRun.stops[stopIndex]?.sentence}</span>
+      <StopSentence isAtStop={isAtStop && !playing}>{guidedRun.stops[stopIndex]?.sentence}</StopSentence>
     </NarrationBar>
   )
 }

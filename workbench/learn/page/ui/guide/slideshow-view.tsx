@@ -3,9 +3,11 @@ import { useEffect, useMemo, useState } from 'preact/hooks'
 import { renderHistoryChart } from '../../../../sim/verdict-page/history-chart.ts'
 import type { EditableRaftLogs, SlideshowScenario } from '../../chapters/chapter.ts'
 import { framePicture, transcriptOf, wavesOf } from '../../drawing/frame-picture.ts'
+import { READING_MS_PER_CHARACTER } from '../../essay/playback.ts'
 import type { SlideshowFrame } from '../../slideshow/frame.ts'
 import { Figure } from '../figure/figure.tsx'
 import { prefersReducedMotion, useAnimationFrames } from '../parts/animation.ts'
+import { StopSentence } from '../parts/stop-sentence.tsx'
 import { TextField } from '../parts/text-field.tsx'
 import { usePageStore } from '../run/page-store.ts'
 import { ScenarioNotes } from './chapter-text.tsx'
@@ -16,8 +18,8 @@ import { SlideshowSpaceTimeDiagram } from './slideshow-space-time.tsx'
 const MESSAGE_WAVE_MS = 900
 /** A wave without messages, in which timers run down, takes this long. */
 const TIMER_WAVE_MS = 1800
-/** Playback rests at each frame for this long. */
-const REST_MS = 2600
+/** Playback rests at each frame for long enough to read its caption, and at least for this long. */
+const REST_MS_MIN = 2600
 
 const LOG_TEXT_CHARACTERS_MAX = 60
 
@@ -58,7 +60,8 @@ export function SlideshowView({ scenario }: { readonly scenario: SlideshowScenar
   useEffect(() => {
     if (!playing || isAnimating) return
     if (frameIndex >= lastIndex) return setPlaying(false)
-    const timer = setTimeout(() => go(frameIndex + 1), REST_MS)
+    const restMs = Math.max(REST_MS_MIN, (frame?.caption.length ?? 0) * READING_MS_PER_CHARACTER)
+    const timer = setTimeout(() => go(frameIndex + 1), restMs)
     return () => clearTimeout(timer)
   }, [playing, isAnimating, frameIndex, lastIndex])
   if (frame === undefined) return null
@@ -92,7 +95,9 @@ export function SlideshowView({ scenario }: { readonly scenario: SlideshowScenar
         tone={frame.tone}
         detailsTitle="Details"
       >
-        {frame.caption} {frame.cites !== null && <cite>{frame.cites}</cite>}
+        <StopSentence isAtStop={!isAnimating}>
+          {frame.caption} {frame.cites !== null && <cite>{frame.cites}</cite>}
+        </StopSentence>
       </NarrationBar>
       {scenario.logs !== undefined && (
         <LogEditor

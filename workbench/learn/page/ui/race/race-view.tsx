@@ -4,6 +4,7 @@ import { LOAD_START_MS, RACE_MACHINE_AND_NETWORK_TIMINGS, raceDurationMs } from 
 import { ScenarioNotes } from '../guide/chapter-text.tsx'
 import { BETWEEN_STOPS, NarrationBar } from '../guide/narration-bar.tsx'
 import { Select } from '../parts/select.tsx'
+import { StopSentence } from '../parts/stop-sentence.tsx'
 import { AnimationClockContext, usePageStore } from '../run/page-store.ts'
 import { LaneCard } from './lane-card.tsx'
 import { RaceControls } from './race-controls.tsx'
@@ -55,7 +56,8 @@ export function RaceView({ scenario }: { readonly scenario: ProtocolRaceScenario
         detailsTitle="Change the race"
         onTogglePlaying={() => player.toggle()}
       >
-        <span class={isAtStop ? '' : 'passed'}>{stops[stopIndex]?.sentence} </span>
+        {/* The lanes begin to move before the next redraw of this view, so `isAtStop` alone would be late. */}
+        <StopSentence isAtStop={isAtStop && !player.playing}>{stops[stopIndex]?.sentence} </StopSentence>
         {player.isChanged && (
           <button type="button" class="link" onClick={() => page.set({ changes: '', stopIndex: 0 })}>
             Undo all changes
