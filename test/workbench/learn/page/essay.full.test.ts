@@ -5,6 +5,7 @@
 import type { Locator, Page } from 'playwright-core'
 import { expect, test } from 'vitest'
 import { PAGE_DOCUMENTS } from '../../../../workbench/learn/page/documents.ts'
+import { GAIN_WRITE_RATES } from '../../../../workbench/learn/page/essay/gain.ts'
 import { pagesFromDisk } from './open-page.ts'
 
 const { open, goTo } = pagesFromDisk()
@@ -120,6 +121,14 @@ test('the keyboard moves the slider, and more writes make more reads dirty and t
   expect(fewWrites.gain).toBeLessThan(noWrites.gain)
   expect(manyWrites.gain).toBeLessThan(fewWrites.gain)
   expect(await figure.locator('.letter.is-query').count()).toBeGreaterThan(0)
+  expect(await figure.locator('[data-node="0"] .value').textContent(), 'the head').toBe('dirty')
+
+  // The curve also gets the rates that End has skipped. It falls, so each dot is lower than the one before.
+  const dots = figure.locator('.gain-curve circle')
+  await expect.poll(() => dots.count()).toBe(GAIN_WRITE_RATES.length)
+  const boxes = await Promise.all((await dots.all()).map((dot) => dot.boundingBox()))
+  const centres = boxes.flatMap((box) => (box ? { x: box.x + box.width / 2, y: box.y + box.height / 2 } : []))
+  expect(centres.toSorted((a, b) => a.x - b.x)).toEqual(centres.toSorted((a, b) => a.y - b.y))
   expect(await isMoving(figure), 'with reduced motion').toBe(false)
 })
 

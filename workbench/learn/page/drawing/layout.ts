@@ -65,9 +65,13 @@ interface Shape {
 
 /** The shape of a kind of machine that a layout never has. */
 const UNUSED_SHAPE: Shape = { width: 0, gap: 0, perRow: 1 }
+/** Boxes that are placed to scale are narrow, which leaves room for the distances between them. */
+const TO_SCALE_SHAPE: Shape = { width: 68, gap: 0, perRow: 3 }
 
 function shapesOf({ layout, isDetailed, machines }: Picture, isNarrow: boolean): Record<MachineKind, Shape> {
   const serverCount = machines.filter(({ kind }) => kind === 'server').length
+  if (machines.some(({ place }) => place !== undefined))
+    return { server: TO_SCALE_SHAPE, coordinator: UNUSED_SHAPE, client: TO_SCALE_SHAPE }
   if (layout === 'race')
     return {
       server: { width: 84, gap: isNarrow ? 14 : 50, perRow: 4 },
@@ -216,7 +220,10 @@ function placeGrid(
     const buttonShift = endsWithButton ? boxHeight - used - 2 * PADDING : 0
     return {
       machine,
-      x: width / 2 + (column - (countInRow - 1) / 2) * pitch,
+      x:
+        machine.place === undefined
+          ? width / 2 + (column - (countInRow - 1) / 2) * pitch
+          : MARGIN + (column + 0.5) * boxWidth + machine.place * (room - countInRow * boxWidth),
       y: top + row * (boxHeight + rowGap) + boxHeight / 2,
       width: boxWidth,
       height: boxHeight,

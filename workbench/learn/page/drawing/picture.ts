@@ -49,6 +49,11 @@ export interface Machine {
   readonly isHighlighted?: boolean
   /** The colour of its box. */
   readonly tone?: Tone
+  /**
+   * The share of its row's free space that lies to the left of its box, from 0 to 1. A race uses this to draw
+   * distances to scale. By default, the boxes of a row are evenly spaced.
+   */
+  readonly place?: number
   /** The share of its election timeout that is left, from 0 to 1. Only a ring shows it. */
   readonly timer?: number
   /** Its rows in the log table. Only a ring shows them. */

@@ -4,7 +4,14 @@
  * test/workbench/learn/page/chapters/essay.full.test.ts checks what the essay says about these runs.
  */
 import type { YieldToBrowser } from '../board/run.ts'
-import { type Link, type Machine, type Message, type Picture, plainText } from '../drawing/picture.ts'
+import {
+  type Link,
+  type Machine,
+  type Message,
+  type Picture,
+  plainText,
+  rowIfAny,
+} from '../drawing/picture.ts'
 import { flightMessage } from '../drawing/race-picture.ts'
 import { RACE_MACHINE_AND_NETWORK_TIMINGS, type RaceWorkloadRequest } from '../race/conditions.ts'
 import { SimulatedLane } from '../race/simulated-lane.ts'
@@ -22,10 +29,12 @@ export interface GainRun {
 export interface GainLane {
   readonly lane: SimulatedLane
   readonly meanReadMs: number
+  /** The servers that hold a dirty value, for each millisecond of the run. */
+  readonly dirtyServersByMs: readonly (readonly number[])[]
 }
 
-/** The positions of the slider, in writes a second. */
-export const GAIN_WRITE_RATES: readonly number[] = [0, 1, 2, 3, 4, 5, 6, 7, 8, 10, 12, 16]
+/** The positions of the slider, in writes a second. They are evenly spaced, as the curve's axis is. */
+export const GAIN_WRITE_RATES: readonly number[] = Array.from({ length: 17 }, (_, rate) => rate)
 
 /** Requests are sent for this long. */
 export const GAIN_RUN_MS = 1000
@@ -63,9 +72,14 @@ export async function recordGainRun(
       ...evenRequests({ kind: 'write', atMs: 0 }, 1000 / writesPerSecond),
       ...evenRequests({ kind: 'read', atMs: FIRST_READ_MS, policy: READ_POLICIES[protocol] }, READ_GAP_MS),
     ])
-    await lane.runUntil(GAIN_RUN_MS + ANSWER_MS_MAX, yieldToBrowser)
+    const dirtyServersByMs: number[][] = []
+    for await (const _ of lane.run(1)) {
+      if (lane.recordedMs >= GAIN_RUN_MS + ANSWER_MS_MAX) break
+      if (lane.recordedMs >= 0) dirtyServersByMs.push([HEAD, MIDDLE, TAIL].filter((i) => lane.isDirty(i)))
+      await yieldToBrowser?.()
+    }
     const readsMs = readTimesMs(lane)
-    return { lane, meanReadMs: readsMs.reduce((sum, ms) => sum + ms, 0) / readsMs.length }
+    return { lane, dirtyServersByMs, meanReadMs: readsMs.reduce((sum, ms) => sum + ms, 0) / readsMs.length }
   }
   const chain = await recordLane('chain')
   const craq = await recordLane('craq')
@@ -96,20 +110,24 @@ export function describeGain({ dirtyShare, gain }: GainRun): string {
   return `${Math.round(100 * dirtyShare)} % of CRAQ’s reads find a dirty value, and ask the tail. ${outcome}`
 }
 
-const server = (process: number, role: string, distance: 'near' | 'far away'): Machine => ({
-  name: String(process),
-  kind: 'server',
-  label: `${role}, ${distance}`,
-  rows: [[plainText(role, 'plain')], [plainText(distance)]],
-  ...(distance === 'far away' && { tone: 'soft' }),
-})
+/** The gaps between the boxes are in proportion to the delays of the two links. */
+const SERVERS = [
+  { role: 'head', distance: 'near', place: 0 },
+  {
+    role: 'middle',
+    distance: 'near',
+    place: GAIN_DELAYS_MS.head / (GAIN_DELAYS_MS.head + GAIN_DELAYS_MS.tail),
+  },
+  { role: 'tail', distance: 'far away', place: 1 },
+] as const
 
-const MACHINES: readonly Machine[] = [
-  server(HEAD, 'head', 'near'),
-  server(MIDDLE, 'middle', 'near'),
-  server(TAIL, 'tail', 'far away'),
-  { name: String(CLIENT), kind: 'client', label: 'clients', rows: [[plainText('clients')]] },
-]
+const CLIENTS: Machine = {
+  name: String(CLIENT),
+  kind: 'client',
+  label: 'clients',
+  rows: [[plainText('clients')]],
+  place: 0,
+}
 
 const WIRES: readonly Link[] = [
   { from: String(HEAD), to: String(MIDDLE), shape: 'wire' },
@@ -117,8 +135,27 @@ const WIRES: readonly Link[] = [
 ]
 const QUERY_TRAIL: Link = { from: String(HEAD), to: String(TAIL), shape: 'trail', tone: 'query' }
 
-/** Shows the reads, the writes and the version queries of a lane. Without a lane, it shows only the machines. */
-export function gainPicture(lane: SimulatedLane | null, nowMs: number): Picture {
+/** Shows the servers and the messages of one protocol. Without a run, it shows no messages. */
+export function gainPicture(protocol: 'chain' | 'craq', run: GainRun | undefined, nowMs: number): Picture {
+  const { lane, dirtyServersByMs } = run?.[protocol] ?? {}
+  const isCraq = protocol === 'craq'
+  const servers = SERVERS.map(({ role, distance, place }, process): Machine => {
+    // A plain chain reads only at its tail, so it does not mark its values.
+    const isDirty = isCraq && dirtyServersByMs?.[Math.floor(nowMs)]?.includes(process)
+    const state = isDirty ? 'dirty' : 'clean'
+    return {
+      name: String(process),
+      kind: 'server',
+      label: `${role}, ${distance}`,
+      rows: [
+        [plainText(role, 'plain')],
+        [plainText(distance)],
+        ...rowIfAny([isCraq && { type: 'value', text: state, tone: state }]),
+      ],
+      place,
+      ...(isDirty && { tone: 'dirty' }),
+    }
+  })
   const messages = (lane?.trafficAt(nowMs).flying ?? []).flatMap((flight, id): Message[] => {
     const message = flightMessage(flight, { id, nowMs })
     // Only version queries and their replies pass directly between the head and the tail.
@@ -126,6 +163,6 @@ export function gainPicture(lane: SimulatedLane | null, nowMs: number): Picture 
     if (flight.from === TAIL && flight.to === HEAD) return [{ ...message, tone: 'query' }]
     return flight.purpose === 'other' ? [] : [message]
   })
-  const links = lane?.protocol === 'craq' ? [...WIRES, QUERY_TRAIL] : WIRES
-  return { layout: 'race', machines: MACHINES, links, messages }
+  const links = isCraq ? [...WIRES, QUERY_TRAIL] : WIRES
+  return { layout: 'race', machines: [...servers, CLIENTS], links, messages }
 }

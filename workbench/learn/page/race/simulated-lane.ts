@@ -80,11 +80,11 @@ export class SimulatedLane implements RaceLane {
   }
 
   /**
-   * Runs the race, and yields after each step.
+   * Runs the race, and yields after each step of `stepMs`.
    *
    * @throws {Error} a process has found a bug.
    */
-  async *run(): AsyncGenerator<void> {
+  async *run(stepMs = STEP_MS): AsyncGenerator<void> {
     const { conditions, record } = this
     const testbed = this.#testbed
     yield await testbed.begin()
@@ -94,10 +94,10 @@ export class SimulatedLane implements RaceLane {
     testbed.startFaults()
     for (const request of record.requests)
       testbed.cluster.scheduler.after(request.atMs * 1000, () => this.#submitOrQueue(request))
-    for (let atMs = 0; this.recordedMs < raceDurationMs(conditions); atMs += STEP_MS) {
+    for (let atMs = 0; this.recordedMs < raceDurationMs(conditions); atMs += stepMs) {
       record.memberSamples.push({ atMs, members: testbed.members().map((name) => this.#names.indexOf(name)) })
       this.recordedMs = atMs
-      yield await testbed.pass(STEP_MS)
+      yield await testbed.pass(stepMs)
     }
   }
 
@@ -111,6 +111,12 @@ export class SimulatedLane implements RaceLane {
       if (this.recordedMs >= untilMs) return
       await yieldToBrowser?.()
     }
+  }
+
+  /** Returns whether a replica of a chain holds a dirty value, at the time that the simulation has reached. */
+  isDirty(replica: number): boolean {
+    const chains = this.#testbed.replicas[replica]?.server.replicas?.values() ?? []
+    return [...chains].some(({ log }) => !log.dirtyKeys().next().done)
   }
 
   trafficAt(nowMs: number): LaneTraffic {

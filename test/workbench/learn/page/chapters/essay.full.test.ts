@@ -1,11 +1,14 @@
 /** Checks the sentences of the essay "CRAQ in five minutes" against runs of the real code. */
 import { beforeAll, describe, expect, test } from 'vitest'
 import { recordGuidedRun } from '../../../../../workbench/learn/page/board/guided-run.ts'
+import { layOut } from '../../../../../workbench/learn/page/drawing/layout.ts'
 import {
   describeGain,
   GAIN_DELAYS_MS,
+  GAIN_RUN_MS,
   GAIN_WRITE_RATES,
   type GainRun,
+  gainPicture,
   recordGainRun,
 } from '../../../../../workbench/learn/page/essay/gain.ts'
 import {
@@ -101,6 +104,30 @@ describe('the figure with a slider for the write rate', () => {
         expect(lane.record.answers).toHaveLength(lane.record.requests.length)
       expect(chain.meanReadMs / (2 * GAIN_DELAYS_MS.tail)).toBeCloseTo(1, 1)
     }
+  })
+
+  test('the head is drawn dirty whenever it asks the tail, and never without writes', () => {
+    const isHeadDirty = (run: GainRun, nowMs: number) =>
+      gainPicture('craq', run, nowMs).machines[HEAD]?.tone === 'dirty'
+    for (const run of runs) {
+      const queries = run.craq.lane.record.flights.filter(({ from, to }) => from === HEAD && to === TAIL)
+      // The state is sampled once in a millisecond, so the acknowledgement may fall into the same sample.
+      for (const { sentMs } of queries)
+        expect(isHeadDirty(run, sentMs) || isHeadDirty(run, sentMs - 1), `at ${sentMs} ms`).toBe(true)
+      const dirtyMs = Array.from({ length: GAIN_RUN_MS }).filter((_, ms) => isHeadDirty(run, ms)).length
+      expect(dirtyMs / GAIN_RUN_MS).toBeCloseTo(run.dirtyShare, 1)
+    }
+  })
+
+  test('the link to the tail is drawn five times as long as that to the middle, as its delay is', () => {
+    const [head, middle, tail] = layOut(gainPicture('craq', undefined, 0), { isNarrow: false }).boxes.values()
+    if (!head || !middle || !tail) throw new Error('a server is missing')
+    const drawnRatio = (tail.x - middle.x - tail.width) / (middle.x - head.x - head.width)
+    const flightMs = (from: number, to: number) => {
+      const flight = runs[1]?.craq.lane.record.flights.find((each) => each.from === from && each.to === to)
+      return flight === undefined ? Number.NaN : flight.arrivesMs - flight.sentMs
+    }
+    expect(drawnRatio).toBeCloseTo(flightMs(MIDDLE, TAIL) / flightMs(HEAD, MIDDLE), 0)
   })
 
   test('about as many version queries leave the head as the caption counts dirty reads', () => {

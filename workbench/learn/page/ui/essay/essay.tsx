@@ -163,7 +163,7 @@ const GainSection = () => (
       {GAIN_DELAYS_MS.head}&nbsp;ms to the head, and {GAIN_DELAYS_MS.tail}&nbsp;ms to the tail, which is in
       another city. In a plain chain, every <Read>read</Read> travels to the tail. In CRAQ, the head{' '}
       <Query>asks the tail</Query> only while its value is <Dirty>dirty</Dirty>. Move the slider to{' '}
-      <Write>write</Write> the value more often.
+      <Write>write</Write> the value more often, and to trace the curve of CRAQ’s gain.
     </p>
     <GainFigure />
     <p>
