@@ -9,11 +9,13 @@ export interface PageDocument {
 
 /** The documents that are built into the page. Links to them work without a network or other files. */
 export const PAGE_DOCUMENTS: readonly PageDocument[] = [
+  { fragment: 'contents', title: 'The course', file: 'docs/learning/guide/README.md' },
   {
     fragment: 'zookeeper-in-depth',
     title: 'ZooKeeper in depth',
     file: 'docs/learning/guide/zookeeper-in-depth.md',
   },
+  { fragment: 'lecturers', title: 'For lecturers', file: 'docs/learning/guide/lecturer.md' },
   { fragment: 'labs', title: 'The labs', file: 'docs/learning/labs/README.md' },
   { fragment: 'lab-1', title: 'Lab 1: chain replication', file: 'docs/learning/labs/1-chain-replication.md' },
   { fragment: 'lab-2', title: 'Lab 2: CRAQ reads', file: 'docs/learning/labs/2-craq-reads.md' },

@@ -22,8 +22,7 @@ function imageUrl(path: string): string {
 /** Returns the URL fragment at which the page shows a file of the repository, if it does. */
 function fragmentOfFile(path: string): string | undefined {
   const file = relative(REPOSITORY, path).replaceAll(sep, '/')
-  // A chapter's fragment is its number. The guide's table of contents leads to chapter 1.
-  if (file === 'docs/learning/guide/README.md') return '1'
+  // A chapter's fragment is its number.
   const chapterNumber = /^docs\/learning\/guide\/0?(\d+)-/.exec(file)?.[1]
   return chapterNumber ?? PAGE_DOCUMENTS.find((document) => document.file === file)?.fragment
 }
@@ -44,7 +43,7 @@ function renderMarkdownForPage(text: string, path: string): string {
       link({ href, tokens }) {
         const text = this.parser.parseInline(tokens)
         if (/^https?:/.test(href)) return `<a href="${href}" rel="noopener" target="_blank">${text}</a>`
-        const fragment = fragmentOfFile(resolve(href))
+        const fragment = href.endsWith('PAGE.md#the-board') ? 'board' : fragmentOfFile(resolve(href))
         if (fragment === undefined) return `<span class="file-link" title="${href}">${text}</span>`
         return `<a href="#${fragment}">${text}</a>`
       },

@@ -165,6 +165,17 @@ test('the essay links to the labs and the store, which open within the same page
   await page.getByRole('heading', { name: 'Lab 2: CRAQ reads' }).waitFor()
 })
 
+test('the course opens with its contents, which lead to the top of a chapter, and to the board', async () => {
+  const page = await open({ hash: '', ...PHONE })
+  await page.getByRole('link', { name: 'The course' }).first().click()
+  await page.getByRole('link', { name: 'Growing: a slot moves' }).click()
+  await page.locator('.quiz').getByText('Chapter 16').waitFor()
+  expect(await page.evaluate('scrollY')).toBe(0)
+  await page.goBack()
+  await page.getByRole('link', { name: 'the board' }).click()
+  await page.locator('.touch .drawing').waitFor()
+})
+
 test.each(PAGE_DOCUMENTS)('the address $fragment shows its document', async ({ fragment, title }) => {
   const page = await goTo(fragment)
   // The title must be followed by a body, for which 300 characters are enough evidence.

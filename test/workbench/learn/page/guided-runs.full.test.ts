@@ -105,7 +105,8 @@ test('after a click has opened a scenario, Space does not repeat that click and 
 test('the banner of a deliberate bug does not stay in the next chapter', async () => {
   const page = await goTo('7/old-clean')
   expect(await page.locator('.mutant').textContent()).toContain('Deliberate bug')
-  await page.getByLabel('chapter').selectOption('8')
+  await page.getByRole('link', { name: 'Contents' }).click()
+  await page.getByRole('link', { name: 'Who decides?' }).click()
   await waitForAddress(page, '#8')
   expect(await page.locator('.mutant').count()).toBe(0)
 })
@@ -121,7 +122,7 @@ test('a share link has no file path, opens in its chapter, and plays the remaini
   expect.soft(link).toMatch(/^#run=/)
 
   const sharedPage = await open({ hash: link.slice(link.indexOf('#')) })
-  expect.soft(await sharedPage.getByLabel('chapter').inputValue()).toBe('7')
+  expect.soft(await sharedPage.locator('.chapter-title').textContent()).toMatch(/^7\. /)
   expect(await sharedPage.evaluate('window.catenary.player.scheduledActionCount')).toBe(ACTIONS_AFTER_STOP_2)
   await sharedPage.getByRole('group', { name: 'Answer the old clean value' }).waitFor()
   await sharedPage.evaluate('window.catenary.player.setSpeed(100); window.catenary.player.play()')

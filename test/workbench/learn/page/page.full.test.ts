@@ -294,7 +294,10 @@ const OPEN_ALL = `(async (chapters) => {
       choice.value = value
       choice.dispatchEvent(new Event('change', { bubbles: true }))
     }
-    choose('chapter', String(number))
+    const link = () => find('.prose a[href="#' + number + '"]')
+    find('.top-bar a[href="#contents"]').click()
+    await until('the link to ' + id, () => find('[data-document=contents]') && link())
+    link().click()
     await until(id, () => find('.quiz small')?.textContent === 'Chapter ' + number)
     for (const [i, kind] of kinds.entries()) {
       if (kinds.indexOf(kind) !== i) continue

@@ -62,7 +62,7 @@ export const CraqIntroEssay = memo(() => {
           CRAQ in five minutes
         </a>
         <nav>
-          <a href="#1">The course</a>
+          <a href="#contents">The course</a>
           <a href="#board">The board</a>
           <a href="#15/healthy">The race</a>
         </nav>
@@ -302,8 +302,8 @@ const NextStepsSection = () => (
     <h2>Where to go next</h2>
     <ul class="next-steps">
       <li>
-        <a href="#1">The course</a> goes on to power cuts, new servers, and how the coordinator survives its
-        own failures.
+        <a href="#contents">The course</a> goes on to power cuts, new servers, and how the coordinator
+        survives its own failures.
       </li>
       <li>
         <a href="#board">The board</a> can show every message and every log of the chain above, and lets you

@@ -1,6 +1,4 @@
-import { CHAPTERS } from '../../chapters/chapters.ts'
 import { type ChapterSlide, chapterSlides, type GuidePosition, slideTitle } from '../../chapters/position.ts'
-import { PAGE_DOCUMENTS } from '../../documents.ts'
 import { currentGuidePosition, openGuidePosition } from '../guide/navigation.ts'
 import { Logo } from '../parts/logo.tsx'
 import { memo } from '../parts/memo.tsx'
@@ -14,13 +12,6 @@ const THEMES: Readonly<Record<Theme, { readonly next: Theme; readonly icon: stri
   dark: { next: 'system', icon: '☾' },
 }
 
-/** The URL fragment and the title of each part of the page. */
-const CONTENTS = [
-  ...CHAPTERS.map(({ number, title }) => [String(number), `${number}. ${title}`] as const),
-  ['board', 'The board'],
-  ...PAGE_DOCUMENTS.map(({ fragment, title }) => [fragment, title] as const),
-] as const
-
 export const TopBar = memo(({ state }: { readonly state: PageState }) => {
   const page = usePageStore()
   const { theme, lecture, route } = state
@@ -29,14 +20,12 @@ export const TopBar = memo(({ state }: { readonly state: PageState }) => {
   return (
     <header class="top-bar">
       <Logo href="#five-minutes" title="CRAQ in five minutes" />
-      <Select
-        name="chapter"
-        value={
-          route.type === 'document' ? route.document.fragment : String(position?.chapter.number ?? 'board')
-        }
-        options={CONTENTS}
-        onChange={(fragment) => location.assign(`#${fragment}`)}
-      />
+      <a href="#contents">Contents</a>
+      {position !== null && (
+        <span class="chapter-title">
+          {position.chapter.number}. {position.chapter.title}
+        </span>
+      )}
       {position !== null && <SlideChoice position={position} />}
       <span class="spring" />
       <button
