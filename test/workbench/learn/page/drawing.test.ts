@@ -10,7 +10,11 @@ import {
   plainText,
 } from '../../../../workbench/learn/page/drawing/picture.ts'
 import { textWidth, wrapText } from '../../../../workbench/learn/page/drawing/rows.ts'
-import { leaderCrashSlideshow } from '../../../../workbench/learn/page/raft-board/slideshows.ts'
+import { simulateElectionPerCandidate } from '../../../../workbench/learn/page/raft-board/elections.ts'
+import {
+  firstElectionSlideshow,
+  leaderCrashSlideshow,
+} from '../../../../workbench/learn/page/raft-board/slideshows.ts'
 
 const machinesWithLongTexts = (kind: MachineKind, count: number): Machine[] =>
   Array.from({ length: count }, (_, i) => ({
@@ -124,6 +128,27 @@ describe('messages', () => {
     expect(left).toBeLessThan(-MESSAGE_RADIUS)
     expect(none).toBeUndefined()
   })
+})
+
+test.each([true, false])('each Raft entry stands below its index (narrow: %s)', (isNarrow) => {
+  // Terms with two digits make their entries wider.
+  const [frame] = simulateElectionPerCandidate({ S1: '5 6 7', S2: '5 10 12 12', S3: '5 10' })
+  if (frame === undefined) throw new Error('the slideshow has changed')
+  const { logTable } = layOut(framePicture(frame), { isNarrow })
+  const header = logTable.filter(({ y }) => y === logTable[0]?.y)
+  const indexesAboveEntries = logTable
+    .filter(({ item }) => item.type === 'entry')
+    .map(({ x }) => header.find((cell) => cell.x === x)?.item)
+  expect(indexesAboveEntries).toMatchObject([...'123123412'].map((text) => ({ text })))
+})
+
+test.each([true, false])('the messages of an election are named in the picture (narrow: %s)', (isNarrow) => {
+  const names = firstElectionSlideshow().flatMap((frame) => {
+    const picture = framePicture(frame)
+    const placed = placeMessages(picture, layOut(picture, { isNarrow }))
+    return [...new Set(placed.flatMap(({ label }) => label?.lines ?? []))]
+  })
+  expect(names).toEqual(['RequestVote', 'AppendEntries', 'AppendEntries'])
 })
 
 test('the timer of a Raft follower runs down while its leader is dead', () => {

@@ -88,12 +88,12 @@ test('one message is dropped by the keyboard and one by a finger, and nextIndex 
   const page = await open({ hash: '#12/live', width: 390, height: 844, hasTouch: true })
   await page.getByRole('checkbox', { name: 'Show nextIndex' }).tap()
   await press(page, 'Submit a command')
-  // A message with the label `append 1` carries one entry.
+  // A message with the label `AppendEntries [1]` carries one entry.
   // The first Enter selects the message, and the second drops it.
-  await page.getByRole('button', { name: 'S1 to S2: append 1' }).press('Enter')
+  await page.getByRole('button', { name: 'S1 to S2: AppendEntries [1]' }).press('Enter')
   await page.keyboard.press('Enter')
   expect(await sentenceOf(page)).toBe('You drop entry 2 of S1 on its way to S2.')
-  await page.getByRole('button', { name: 'S1 to S3: append 1' }).tap()
+  await page.getByRole('button', { name: 'S1 to S3: AppendEntries [1]' }).tap()
   await page.getByRole('button', { name: 'Drop' }).tap()
   await press(page, 'step')
   expect(await sentenceOf(page)).toBe('S4 and S5 store entry 2 of S1.')

@@ -23,6 +23,7 @@ import {
   type Tone,
   toneOfTerm,
 } from './picture.ts'
+import { entryWidth, textWidth } from './rows.ts'
 
 /** The share of its curve at which a message is drawn once its frame has been played. */
 const RESTING_SHARE = 0.78
@@ -62,12 +63,13 @@ export function framePicture(frame: SlideshowFrame, wavesPlayed = Infinity): Pic
 
   const deliveredShare = wave === undefined ? RESTING_SHARE : 1
   const messages = arrows.map((arrow, i): Message => {
-    const { from, to, sign, outcome, label, fields } = arrow
+    const { from, to, sign, outcome, name, label, fields } = arrow
     const end = outcome === 'lost' ? LOST_SHARE : deliveredShare
     const travelled = wave === undefined ? end : Math.min(end, waveShare)
     const isLost = outcome === 'lost' && travelled === end
     const look = isLost ? ({ tone: 'bad', sign: '✕' } as const) : { tone: toneOf(arrow), sign }
-    return { id: i, from, to, ...look, share: travelled, hint: [label, ...fields].join('\n') }
+    const hint = [label, ...fields].join('\n')
+    return { id: i, from, to, ...look, share: travelled, hint, ...(name && { label: name }) }
   })
 
   const arrowLinks = messages.map(({ from, to, tone }): Link => ({ from, to, tone, shape: 'arrow' }))
@@ -76,15 +78,38 @@ export function framePicture(frame: SlideshowFrame, wavesPlayed = Infinity): Pic
   // Only Raft servers have a term, and they are drawn in a ring.
   const isRing = nodes.some(({ term }) => term !== null)
   const rowLayout = isTree ? 'tree' : 'chain'
+  const logs = nodes.map(({ log }) => log)
+  const indexes = Array.from(
+    { length: Math.max(1, ...logs.map(({ length }) => length)) },
+    (_, i) => `${i + 1}`,
+  )
+  const texts = [...indexes, ...logs.flat().map(({ text }) => text)]
+  const columnWidth = Math.max(...texts.map(entryWidth))
+  const ticksOf = ({ id }: SlideshowNode) => waveShare * (wave?.ticks[id] ?? 0)
   return {
     layout: isRing ? 'ring' : rowLayout,
     machines: nodes.map((node) =>
-      isRing ? raftMachine(node, waveShare * (wave?.ticks[node.id] ?? 0), frame) : plainMachine(node),
+      isRing ? raftMachine(node, frame, { extraTicks: ticksOf(node), columnWidth }) : plainMachine(node),
     ),
+    ...(isRing && {
+      logHeader: logTableRow(
+        plainText(INDEX_TITLE),
+        indexes.map((index) => plainText(index)),
+        columnWidth,
+      ),
+    }),
     links: [...wires, ...arrowLinks.filter((link) => isRing || !hasWire(link))],
     messages,
   }
 }
+
+const INDEX_TITLE = 'index'
+
+/** Gives the cells of a row fixed widths, so that each entry stands below its index. */
+const logTableRow = (title: Item, cells: readonly Item[], columnWidth: number): Row => [
+  { ...title, width: textWidth(INDEX_TITLE) },
+  ...cells.map((cell) => ({ ...cell, width: columnWidth })),
+]
 
 const toneOf = ({ tone, outcome }: SlideshowMessageArrow): Tone => (outcome === 'refused' ? 'bad' : tone)
 
@@ -165,13 +190,17 @@ function znodeRow({ path, value, dataVersion, owner, watchers }: SlideshowZnode)
 }
 
 /** Returns the box of a Raft server. `extraTicks` have passed since its timer had the value in `node`. */
-function raftMachine(node: SlideshowNode, extraTicks: number, { showsNextIndex }: SlideshowFrame): Machine {
+function raftMachine(
+  node: SlideshowNode,
+  { showsNextIndex }: SlideshowFrame,
+  { extraTicks, columnWidth }: { readonly extraTicks: number; readonly columnWidth: number },
+): Machine {
   const { id, role, state, term, log, deletedEntries, notes, timer, nextIndexes = [] } = node
   const tone = toneOfTerm(term ?? 0)
   const roleText = role === 'leader' ? boldText(role) : plainText(role)
   const title = state === 'down' ? boldText('dead', 'bad') : roleText
-  const logItems =
-    log.length === 0 ? [plainText('empty log')] : log.map((entry) => logEntryItem(entry, entry.mark))
+  const entries = log.map((entry) => logEntryItem(entry, entry.mark))
+  const emptyNote = log.length === 0 ? [plainText('empty log')] : []
   const deleted =
     deletedEntries.length === 0
       ? []
@@ -189,7 +218,7 @@ function raftMachine(node: SlideshowNode, extraTicks: number, { showsNextIndex }
     ...(timer && { timer: Math.max(0, 1 - (timer.elapsed + extraTicks) / timer.timeout) }),
     rows: [[boldText(id)], [title], [plainText(`term ${term}`, term === 0 ? 'soft' : tone)]],
     logRows: [
-      [boldText(id), ...logItems, ...deleted, ...nextIndexItems],
+      [...logTableRow(boldText(id), entries, columnWidth), ...emptyNote, ...deleted, ...nextIndexItems],
       notes.map((note, i) =>
         plainText(
           i < notes.length - 1 ? `${note},` : note,

@@ -258,7 +258,10 @@ const RING = {
 }
 const LOG_TABLE = { width: 250, gap: 30, gapAbove: 12, rowGap: 8 }
 
-function layOutRing({ machines }: Picture, { isNarrow, heights = HEIGHTS_MIN }: LayoutOptions): Layout {
+function layOutRing(
+  { machines, logHeader = [] }: Picture,
+  { isNarrow, heights = HEIGHTS_MIN }: LayoutOptions,
+): Layout {
   const radius = Math.max(RING.radius, RING.radiusPerServer * machines.length)
   const angles = machines.map((_, i) => (2 * Math.PI * i) / machines.length)
   const edge = RING.serverDiameter / 2 + RING.margin
@@ -279,13 +282,15 @@ function layOutRing({ machines }: Picture, { isNarrow, heights = HEIGHTS_MIN }: 
   })
   const logs = machines.map(({ logRows = [] }) => placeRows(logRows, tableWidth, true))
   const pitch = Math.max(heights.logRows, ...logs.map(({ height }) => height + LOG_TABLE.rowGap))
-  const tableHeight = pitch * machines.length
+  const header = placeRows([logHeader], tableWidth, true)
+  const tableHeight = header.height + pitch * machines.length
   const height = isNarrow ? ringHeight + LOG_TABLE.gapAbove + tableHeight : Math.max(ringHeight, tableHeight)
   const tableCentreX = isNarrow ? width / 2 : width - tableWidth / 2
   const top = isNarrow ? ringHeight + LOG_TABLE.gapAbove : (height - tableHeight) / 2
-  const logTable = logs.flatMap(({ items }, i) =>
-    items.map((item) => ({ ...item, x: item.x + tableCentreX, y: item.y + top + i * pitch })),
-  )
+  const logTable = [header, ...logs].flatMap(({ items }, i) => {
+    const rowTop = i === 0 ? top : top + header.height + (i - 1) * pitch
+    return items.map((item) => ({ ...item, x: item.x + tableCentreX, y: item.y + rowTop }))
+  })
   return {
     width,
     height,

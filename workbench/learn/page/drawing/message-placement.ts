@@ -53,6 +53,7 @@ export function placeMessages(
   }
   const taken: Rect[] = [
     ...layout.boxes.values(),
+    ...layout.logTable,
     ...links.flatMap((link) => placeLinkTexts(link, layout)),
     ...placed.map(({ x, y }) => ({ x, y, width: MESSAGE_SQUARE_SIZE, height: MESSAGE_SQUARE_SIZE })),
   ]
@@ -92,7 +93,7 @@ function claimRoomForLabel(placed: PlacedMessage, layout: Layout, taken: Rect[])
   const from = layout.boxes.get(message.from)
   const to = layout.boxes.get(message.to)
   if (message.label === undefined || from === undefined || to === undefined) return null
-  const isBetweenNeighbours = areNeighbours(from, to)
+  const isBetweenNeighbours = !layout.isRing && areNeighbours(from, to)
   const widthMax = isBetweenNeighbours
     ? Math.abs(from.x - to.x) - from.width - LABEL_GAP.toBoxes
     : LABEL_WIDTH_MAX

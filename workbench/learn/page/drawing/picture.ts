@@ -34,6 +34,8 @@ export interface Picture {
   readonly machines: readonly Machine[]
   readonly links: readonly Link[]
   readonly messages: readonly Message[]
+  /** The first row of the log table, which holds the indexes. Only a ring shows it. */
+  readonly logHeader?: Row
 }
 
 export type MachineKind = 'server' | 'coordinator' | 'client'
@@ -64,7 +66,8 @@ export interface Machine {
 /** A row wraps if its items do not fit into one line. */
 export type Row = readonly Item[]
 
-export type Item = { readonly hint?: string } & (
+/** `width` fixes the width of a text or an entry, which otherwise follows its content. */
+export type Item = { readonly hint?: string; readonly width?: number } & (
   | { readonly type: 'text'; readonly text: string; readonly tone: Tone; readonly isBold?: boolean }
   /** A value of a key. Its note, such as a version, is written beneath it. */
   | { readonly type: 'value'; readonly text: string; readonly tone: Tone; readonly note?: string }

@@ -32,6 +32,9 @@ export function textWidth(text: string, isBold = false): number {
   return width * (isBold ? BOLD_WIDTH_FACTOR : 1)
 }
 
+export const entryWidth = (text: string): number =>
+  Math.max(ENTRY.widthMin, ENTRY.padding + textWidth(text, true))
+
 function characterWidth(character: string): number {
   if (/[iljtfr.,:;'/ ]/.test(character)) return CHARACTER_WIDTH.narrow
   return /[mwMW%→…]/.test(character) ? CHARACTER_WIDTH.wide : CHARACTER_WIDTH.usual
@@ -61,14 +64,14 @@ function piecesOf(item: Item, width: number): readonly Item[] {
 function sizeOf(item: Item, width: number): readonly [width: number, height: number] {
   switch (item.type) {
     case 'text':
-      return [textWidth(item.text, item.isBold), LINE_HEIGHT]
+      return [item.width ?? textWidth(item.text, item.isBold), LINE_HEIGHT]
     case 'value':
       return [
         Math.max(VALUE_SIZE, VALUE.padding + VALUE.fontScale * textWidth(item.text, true)),
         VALUE_SIZE + (item.note === undefined ? VALUE.gapBelow : LINE_HEIGHT),
       ]
     case 'entry':
-      return [Math.max(ENTRY.widthMin, ENTRY.padding + textWidth(item.text, true)), ENTRY.height]
+      return [item.width ?? entryWidth(item.text), ENTRY.height]
     case 'bar':
       return [Math.min(width - BAR.margin, BAR.widthMax), BAR.height]
     case 'button':

@@ -11,13 +11,13 @@ export function raftMessageLabel(message: RaftMessage): string {
     case 'pre-vote-reply':
       return message.granted ? 'I would' : 'I would not'
     case 'vote-request':
-      return `vote for me in ${message.term}`
+      return `RequestVote, term ${message.term}`
     case 'vote-reply':
       return message.granted ? 'yes' : 'no'
     case 'append-entries':
       return message.entries.length === 0
-        ? 'heartbeat'
-        : `append ${message.entries.map(({ term }) => term).join(' ')}`
+        ? 'AppendEntries (heartbeat)'
+        : `AppendEntries [${message.entries.map(({ term }) => term).join(' ')}]`
     case 'append-reply':
       return message.outcome.type === 'matched' ? `have ${message.outcome.index}` : 'does not fit'
     case 'snapshot-chunk':
@@ -31,6 +31,12 @@ export function raftMessageLabel(message: RaftMessage): string {
     default:
       return unreachable(message)
   }
+}
+
+/** The names of the two requests in the paper (Raft, Figure 2). */
+export const RAFT_RPC_NAMES: Partial<Record<RaftMessage['type'], string>> = {
+  'vote-request': 'RequestVote',
+  'append-entries': 'AppendEntries',
 }
 
 export function raftMessageLook(message: RaftMessage): MessageLook {

@@ -25,7 +25,7 @@ import type {
   SlideshowNode,
   SlideshowWave,
 } from '../slideshow/frame.ts'
-import { raftMessageLabel, raftMessageLook, raftMessageTooltipLines } from './labels.ts'
+import { RAFT_RPC_NAMES, raftMessageLabel, raftMessageLook, raftMessageTooltipLines } from './labels.ts'
 import { copyRaftState, type LossCause, type RaftMessageInFlight, type RaftObserver } from './observations.ts'
 
 interface ScriptedRaftOptions {
@@ -328,7 +328,8 @@ export class ScriptedRaftCluster {
     )
     const outcomeOnArrival = isRefusal(message) ? 'refused' : 'delivered'
     const outcome = this.#whyUndeliverable(sent) === null ? outcomeOnArrival : 'lost'
-    return { from, to, label: raftMessageLabel(message), fields, ...raftMessageLook(message), outcome }
+    const name = RAFT_RPC_NAMES[message.type]
+    return { from, to, name, label: raftMessageLabel(message), fields, ...raftMessageLook(message), outcome }
   }
 
   #whyUndeliverable({ from, to }: RaftMessageInFlight): LossCause | null {

@@ -22,7 +22,7 @@ export function firstElectionSlideshow(): readonly SlideshowFrame[] {
   cluster.draw('The timer of S2 runs out first. It becomes a candidate in term 1, and votes for itself.')
 
   cluster.deliver(1)
-  cluster.draw('S2 asks the others for their votes. Each has one vote in a term, and gives it to S2.')
+  cluster.draw('S2 sends RequestVote to the others. Each has one vote in a term, and gives it to S2.')
 
   cluster.deliver(1)
   cluster.draw(
@@ -30,7 +30,7 @@ export function firstElectionSlideshow(): readonly SlideshowFrame[] {
   )
 
   cluster.deliver(1)
-  cluster.draw('The leader sends this entry to its followers, which store it.')
+  cluster.draw('The leader sends this entry in an AppendEntries message, and its followers store it.')
 
   cluster.deliver(1)
   cluster.draw('They reply. An entry of the leader’s own term is committed once a majority has it on disk.', {
@@ -41,7 +41,7 @@ export function firstElectionSlideshow(): readonly SlideshowFrame[] {
   cluster.tick(2)
   cluster.deliver(1)
   cluster.draw(
-    'Every 2 ticks, the leader sends a heartbeat, which starts the timers again. While heartbeats arrive, nobody starts an election.',
+    'Every 2 ticks, the leader sends a heartbeat: an AppendEntries without entries. It starts the timers again, so nobody starts an election.',
   )
   return cluster.frames
 }
@@ -57,7 +57,7 @@ export function leaderCrashSlideshow(): readonly SlideshowFrame[] {
   cluster.draw('S2 leads term 1. The command of a client becomes the second entry of its log.')
 
   cluster.deliver(1)
-  cluster.draw('The leader sends the entry to its followers, which store it.')
+  cluster.draw('The leader sends the entry with AppendEntries, and its followers store it.')
 
   cluster.deliver(1)
   cluster.draw(
@@ -71,7 +71,7 @@ export function leaderCrashSlideshow(): readonly SlideshowFrame[] {
 
   cluster.tick(1)
   cluster.deliver(1)
-  cluster.draw('The timer of S1 runs out first. It asks for votes in term 2.')
+  cluster.draw('The timer of S1 runs out first. It asks for votes in term 2, with RequestVote.')
 
   cluster.deliver(1)
   cluster.draw(
@@ -106,7 +106,7 @@ export function preVoteSlideshow(): readonly SlideshowFrame[] {
   withoutPreVotes.healAll()
   letS3TimeOut(withoutPreVotes)
   withoutPreVotes.draw(
-    'The links heal. The next request of S3 has term 4, so the healthy leader must step down.',
+    'The links heal. The next RequestVote of S3 has term 4, so the healthy leader must step down.',
     { tone: 'bad' },
   )
 
@@ -201,7 +201,7 @@ export function consistencyCheckSlideshow(): readonly SlideshowFrame[] {
 
   cluster.deliver(1)
   cluster.draw(
-    'Entry 4 comes with the index and the term of the entry before it: term 5 at index 3. A follower takes it only if it has that entry. This is the consistency check.',
+    'AppendEntries carries entry 4, and names the entry before it: term 5 at index 3. A follower takes entry 4 only if it has that entry. This is the consistency check.',
     { cites: 'Raft §5.3' },
   )
 

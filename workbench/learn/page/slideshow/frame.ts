@@ -106,6 +106,8 @@ export interface SlideshowMessageArrow extends MessageLook {
   readonly from: string
   readonly to: string
   readonly label: string
+  /** The name that is written beside the message, if there is room, such as `RequestVote`. */
+  readonly name?: string | undefined
   /** The fields of the message, for the tooltip and for screen readers. */
   readonly fields: readonly string[]
   readonly outcome: 'delivered' | 'lost' | 'refused'

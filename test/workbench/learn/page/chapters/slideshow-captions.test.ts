@@ -17,7 +17,7 @@ const termsOf = (log: readonly SlideshowLogEntry[]) => `[${log.map(({ text }) =>
  * - `S2 commit 3`, `S2 voted for S1 in term 1`: a note that is drawn beside S2.
  * - `S2 timer 3 of 12`: how much of its election timeout has passed.
  * - `n1 x = A, tag 1`: the value at an ABD replica, and the tag that orders it among the writes.
- * - `S2 to S1: heartbeat`: the label or a field of a message from S2 to S1. `append 5 6` lists the terms of
+ * - `S2 to S1: yes`: the label or a field of a message from S2 to S1. `AppendEntries [5 6]` lists the terms of
  *   the entries that are sent, and `have 4` confirms the log up to index 4.
  * - `Ann put x = B waits`: a client's operation, with `waits` if it has no answer yet.
  * - `S2 has nextIndex 3 at S1`: the leader S1 will send entry 3 to S2 next.
@@ -79,7 +79,7 @@ const BEFORE_THE_VOTE: readonly ExpectedFrame[] = [
   },
   {
     captionPart: 'has voted for S2 in that term',
-    facts: ['S1 to S3: vote for me in 8', 'S3 to S1: no', 'S3 voted for S2 in term 8'],
+    facts: ['S1 to S3: RequestVote, term 8', 'S3 to S1: no', 'S3 voted for S2 in term 8'],
   },
 ]
 
@@ -109,7 +109,7 @@ const logBacktrackingFrames = ({
     captionPart: 'term 6 at index 3',
     facts: [
       'S1 is follower in term 7',
-      'S2 to S1: heartbeat',
+      'S2 to S1: AppendEntries (heartbeat)',
       'S2 to S1: prevIndex: 3',
       'S2 to S1: prevTerm: 6',
     ],
@@ -120,7 +120,7 @@ const logBacktrackingFrames = ({
     facts: [
       'S2 has log [4 6 6 7]',
       'S2 to S1: prevIndex: 1',
-      'S2 to S1: append 6 6 7',
+      'S2 to S1: AppendEntries [6 6 7]',
       `S1 drops [${dropped}]`,
     ],
   },
@@ -134,7 +134,7 @@ const logBacktrackingFrames = ({
 const BEFORE_THE_RESTART: readonly ExpectedFrame[] = [
   {
     captionPart: 'candidate in term 1',
-    facts: ['S1 to S3: lost', 'S1 to S2: vote for me in 1', '2 messages', 'S1 is candidate in term 1'],
+    facts: ['S1 to S3: lost', 'S1 to S2: RequestVote, term 1', '2 messages', 'S1 is candidate in term 1'],
   },
   {
     captionPart: 'S2 votes for S1',
@@ -190,9 +190,9 @@ const EXPECTED_FRAMES_BY_SLIDESHOW: Readonly<Record<string, readonly ExpectedFra
       facts: ['S1 timer 12 of 15', 'S2 is candidate in term 1', 'S2 voted for S2 in term 1', '0 messages'],
     },
     {
-      captionPart: 'asks the others',
+      captionPart: 'sends RequestVote',
       facts: [
-        'S2 to S1: vote for me in 1',
+        'S2 to S1: RequestVote, term 1',
         '2 messages',
         'S1 voted for S2 in term 1',
         'S2 is candidate in term 1',
@@ -211,7 +211,7 @@ const EXPECTED_FRAMES_BY_SLIDESHOW: Readonly<Record<string, readonly ExpectedFra
     },
     {
       captionPart: 'sends this entry',
-      facts: ['S2 to S1: append 1', '2 messages', 'S1 has log [1]', 'S2 commit 0'],
+      facts: ['S2 to S1: AppendEntries [1]', '2 messages', 'S1 has log [1]', 'S2 commit 0'],
     },
     {
       captionPart: 'They reply',
@@ -219,7 +219,12 @@ const EXPECTED_FRAMES_BY_SLIDESHOW: Readonly<Record<string, readonly ExpectedFra
     },
     {
       captionPart: 'starts the timers again',
-      facts: ['S2 to S1: heartbeat', 'S2 to S3: heartbeat', 'S1 timer 0 of 15', 'S3 timer 0 of 18'],
+      facts: [
+        'S2 to S1: AppendEntries (heartbeat)',
+        'S2 to S3: AppendEntries (heartbeat)',
+        'S1 timer 0 of 15',
+        'S3 timer 0 of 18',
+      ],
     },
   ],
   'leader-crash': [
@@ -229,7 +234,7 @@ const EXPECTED_FRAMES_BY_SLIDESHOW: Readonly<Record<string, readonly ExpectedFra
     },
     {
       captionPart: 'sends the entry',
-      facts: ['S2 to S1: append 1', '2 messages', 'S1 has log [1 1]', 'S2 commit 1'],
+      facts: ['S2 to S1: AppendEntries [1]', '2 messages', 'S1 has log [1 1]', 'S2 commit 1'],
     },
     {
       captionPart: 'the leader commits',
@@ -241,7 +246,7 @@ const EXPECTED_FRAMES_BY_SLIDESHOW: Readonly<Record<string, readonly ExpectedFra
     },
     {
       captionPart: 'asks for votes in term 2',
-      facts: ['S1 to S3: vote for me in 2', 'S1 to S2: lost', 'S1 is candidate in term 2'],
+      facts: ['S1 to S3: RequestVote, term 2', 'S1 to S2: lost', 'S1 is candidate in term 2'],
     },
     {
       captionPart: 'leader of term 2',
@@ -254,7 +259,7 @@ const EXPECTED_FRAMES_BY_SLIDESHOW: Readonly<Record<string, readonly ExpectedFra
       captionPart: 'a new term each time',
       facts: ['S3 to S1: lost', 'S3 is candidate in term 3', 'S1 is leader in term 1'],
     },
-    { captionPart: 'must step down', facts: ['S3 to S1: vote for me in 4', 'S1 is follower in term 4'] },
+    { captionPart: 'must step down', facts: ['S3 to S1: RequestVote, term 4', 'S1 is follower in term 4'] },
     {
       captionPart: 'stays in term 1',
       facts: ['S3 to S1: lost', 'S3 is pre-candidate in term 1', 'S1 is leader in term 1'],
@@ -326,7 +331,7 @@ const EXPECTED_FRAMES_BY_SLIDESHOW: Readonly<Record<string, readonly ExpectedFra
     {
       captionPart: 'term 5 at index 3',
       facts: [
-        'S3 to S1: append 6',
+        'S3 to S1: AppendEntries [6]',
         'S3 to S1: prevIndex: 3',
         'S3 to S2: prevTerm: 5',
         'S1 has log [3]',
@@ -345,7 +350,7 @@ const EXPECTED_FRAMES_BY_SLIDESHOW: Readonly<Record<string, readonly ExpectedFra
     {
       captionPart: 'term 3 at index 2',
       facts: [
-        'S3 to S2: append 5 6',
+        'S3 to S2: AppendEntries [5 6]',
         'S3 to S2: prevIndex: 2',
         'S3 to S2: prevTerm: 3',
         'S2 drops [4]',
@@ -366,7 +371,7 @@ const EXPECTED_FRAMES_BY_SLIDESHOW: Readonly<Record<string, readonly ExpectedFra
       facts: [
         'S3 to S1: prevIndex: 1',
         'S3 to S1: prevTerm: 3',
-        'S3 to S1: append 3 5 6',
+        'S3 to S1: AppendEntries [3 5 6]',
         'S1 has log [3 3 5 6]',
       ],
     },
@@ -416,7 +421,7 @@ const EXPECTED_FRAMES_BY_SLIDESHOW: Readonly<Record<string, readonly ExpectedFra
     },
     {
       captionPart: 'has voted in that term',
-      facts: ['S3 to S2: vote for me in 1', 'S2 to S3: no', 'S3 is candidate in term 1'],
+      facts: ['S3 to S2: RequestVote, term 1', 'S2 to S3: no', 'S3 is candidate in term 1'],
     },
     {
       captionPart: 'wins term 2',
@@ -460,7 +465,7 @@ const EXPECTED_FRAMES_BY_SLIDESHOW: Readonly<Record<string, readonly ExpectedFra
     },
     {
       captionPart: 'gets the fourth entry',
-      facts: ['S3 to S1: have 3', 'S1 to S3: append 2', 'S3 has log [- - - 2]'],
+      facts: ['S3 to S1: have 3', 'S1 to S3: AppendEntries [2]', 'S3 has log [- - - 2]'],
     },
     {
       captionPart: 'keeps the fourth entry',

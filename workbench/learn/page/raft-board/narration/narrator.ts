@@ -62,7 +62,7 @@ function factOfLoss({ from, to, message }: RaftMessageInFlight, cause: LossCause
 
 function messageName(message: RaftMessage): string {
   if (message.type === 'append-entries') return appendEntriesName(message)
-  if (message.type === 'vote-request') return 'the vote request'
+  if (message.type === 'vote-request') return 'the RequestVote'
   if (message.type === 'pre-vote-request') return 'the pre-vote request'
   if (!('granted' in message)) return 'the reply'
   if (!message.granted) return 'the refusal'

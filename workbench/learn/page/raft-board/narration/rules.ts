@@ -11,7 +11,7 @@ const { electionTicksMin, heartbeatTicks } = DEFAULT_RAFT_LIMITS
 
 export const RAFT_RULES = {
   timeout: {
-    text: 'A server that hears from no leader until its timer runs out begins a new term, and votes for itself.',
+    text: 'A server that hears from no leader until its timer runs out begins a new term, votes for itself, and sends RequestVote.',
     cites: 'Raft §5.2',
   },
   randomTimeout: {
@@ -54,7 +54,10 @@ export const RAFT_RULES = {
     text: 'A follower leaves a leader that commits nothing, if enough others have lost that leader.',
     cites: 'our addition to Raft',
   },
-  heartbeat: { text: `A leader sends a heartbeat every ${heartbeatTicks} ticks.`, cites: 'Raft §5.2' },
+  heartbeat: {
+    text: `A leader sends AppendEntries as a heartbeat every ${heartbeatTicks} ticks.`,
+    cites: 'Raft §5.2',
+  },
   timerRestart: {
     text: 'While a follower hears from its leader, it starts no election.',
     cites: 'Raft §5.2',
