@@ -28,7 +28,7 @@ async function recordFirstScreen(browser: Browser): Promise<void> {
   await page.goto(PAGE.href)
   await page.waitForSelector('.opening .letter')
   await page.clock.pauseAt(Date.now() + 60_000)
-  await page.locator('.pause').dispatchEvent('click')
+  await page.locator('.opening .play').dispatchEvent('click')
   const isDone = () =>
     page.evaluate("document.querySelector('.opening svg').ariaLabel === 'The reader has B.'")
   let wasDone = false
