@@ -59,7 +59,7 @@ interface ChainListening {
   readonly timed: { call: number; sentAtMs: number; earlyAtMs: number }
   /** The number of slow writes in a row while the client does not listen. */
   slowWrites: number
-  /** Rates the time that early answers save. It starts at `slowWrites`, and listening ends at 0. */
+  /** Rates the time that early answers save. It starts at `SLOW_WRITES_TO_LISTEN`, and listening ends at 0. */
   score: number
   /** The length of the next pause. No write is timed during a pause. */
   pauseMs: number
@@ -180,11 +180,13 @@ export class EarlyAnswers {
     const isStillMember = others.some((member) => member.server === previousServer)
     if (isStillMember) this.#stopListening(listening, out)
     else this.#forgetRegistration(listening)
-    if (server === undefined || !state.routing.answersEarly || state.health.isSuspect(server)) {
+    if (server === undefined || !state.routing.answersEarly) {
       listening.slowWrites = 0
       return
     }
-    if (previousServer === undefined) listening.score = listening.slowWrites
+    // A hedged read makes a distant server suspect for a round trip, so try again with the next write.
+    if (state.health.isSuspect(server)) return
+    if (previousServer === undefined) listening.score = SLOW_WRITES_TO_LISTEN
     const call = state.nextCall++
     const countsFromMs = state.nowMs + state.limits.tryTimeoutMs
     listening.registration = { server, call, session, route, numbers: [], calls: [], countsFromMs }

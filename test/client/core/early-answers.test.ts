@@ -89,6 +89,17 @@ describe('a client that wants early answers', () => {
     expect(writer.listen?.to).toBe(expected)
   })
 
+  test('waits only until a suspect tail has answered again, and not for more slow writes', () => {
+    const writer = new Writer()
+    const { health } = writer.driver.state
+    writer.write(SLOW_WRITES_TO_LISTEN, DISTANT_LATENCIES)
+    health.suspect('n3')
+    writer.write(1, DISTANT_LATENCIES)
+    expect(writer.listen).toBeNull()
+    health.onReply('n3')
+    expect(writer.write(1, DISTANT_LATENCIES)).toBe(1)
+  })
+
   test('does not listen while writes are fast', () => {
     const writer = new Writer()
     writer.write(100, { earlyMs: 1, headMs: 5 })
