@@ -262,6 +262,16 @@ describe('the advice of the estimate', () => {
 })
 
 describe('a report', () => {
+  test('of a rising rate begins with the median and the p99 over the rate that was served', () => {
+    // CRAQ serves 100 requests a second, whether it is offered 100 or 400.
+    const chart = reportOf(resultsOf({ rate: '100,400' }, { craq: [100] })).files['x.svg']
+    expect(textOf(chart)).toMatch(/median of reads.*p99 of reads.*median of writes.*p99 of writes/)
+    expect(textOf(chart)).toContain('100/s rate that was served')
+    // The first line is that of the legend. In each panel, both points lie at the same place.
+    const [, ...curves] = linePathsOf(chart)
+    expect(curves).toEqual(Array(4).fill(expect.stringMatching(/^M(.*)L\1$/)))
+  })
+
   test('says in its chart and its text whether the control holds', () => {
     const { files } = reportOf(resultsOf({}, { craq: [100, 100], control: [115, 115], raft: [1, 1] }))
     expect(textOf(files['x.svg'])).toContain('no winner, because the control fails')

@@ -1,5 +1,9 @@
-/** Draws one chart for each metric of each case. The conditions are in the report's text. */
+/**
+ * Draws one chart for each metric of each case. A case that raises the rate also gets the chart of latency
+ * against throughput. The conditions are in the report's text.
+ */
 import type { Contender } from '../description/contenders.ts'
+import type { ExperimentCase } from '../description/experiment.ts'
 import type { ResultsAnalysis } from './analysis.ts'
 import { contenderLabel } from './captions.ts'
 import { METRIC_DEFINITIONS } from './metrics.ts'
@@ -18,12 +22,13 @@ import {
 import { describeContest } from './verdicts.ts'
 
 // All lengths in this file are in pixels.
-const WIDTH = { bars: 380, lines: 560 }
+const WIDTH = { bars: 380, lines: 560, rateChart: 800 }
 const MARGIN = 14
 const LINE_HEIGHT = 16
 /** The title has a larger font, so fewer of its characters fit into a line. */
 const TITLE_WIDTH_SHARE = 0.88
 const TEXT = { baseline: 12, gapBelow: 3 }
+const BOLD = { fill: TEXT_COLOUR, 'font-weight': 'bold' }
 const LEGEND = {
   top: 14,
   rowHeight: 18,
@@ -42,46 +47,69 @@ const FIXED_STYLE_CONTENDERS = ['craq', 'raft-lease', 'raft-followers', 'abd', '
 export function renderSvgCharts(analysis: ResultsAnalysis): string[] {
   const [first, ...others] = analysis.contenders
   if (first === undefined) return []
-  return analysis.experiment.cases.flatMap((experimentCase) =>
-    analysis.measuredMetrics(experimentCase).flatMap((metric) => {
-      // The first contender is in every chart, as the common reference.
-      const othersPerChart = isBarChart({ experimentCase, metric })
-        ? Math.max(1, others.length)
-        : SERIES_MAX - 1
-      return Array.from({ length: Math.max(1, Math.ceil(others.length / othersPerChart)) }, (_, i) => {
-        const series = assignStyles([first, ...others.slice(i * othersPerChart, (i + 1) * othersPerChart)])
-        return renderChart({ analysis, experimentCase, metric, series })
-      })
-    }),
-  )
+  // The first contender is in every chart, as the common reference.
+  const divideSeries = (othersPerChart: number) =>
+    Array.from({ length: Math.max(1, Math.ceil(others.length / othersPerChart)) }, (_, i) =>
+      assignStyles([first, ...others.slice(i * othersPerChart, (i + 1) * othersPerChart)]),
+    )
+  const lines = divideSeries(SERIES_MAX - 1)
+  const bars = divideSeries(Math.max(1, others.length))
+  return analysis.experiment.cases.flatMap((experimentCase) => [
+    ...(experimentCase.varies === 'rate' ? lines : []).map((series) =>
+      renderRateChart(analysis, experimentCase, series),
+    ),
+    ...analysis
+      .measuredMetrics(experimentCase)
+      .flatMap((metric) =>
+        (isBarChart({ experimentCase, metric }) ? bars : lines).map((series) =>
+          renderChart({ analysis, experimentCase, metric, series }),
+        ),
+      ),
+  ])
+}
+
+/** Draws the median and the p99 side by side, in one row for reads and one for writes. */
+function renderRateChart(
+  analysis: ResultsAnalysis,
+  experimentCase: ExperimentCase,
+  series: ChartPanel['series'],
+): string {
+  const sheet = new Sheet(WIDTH.rateChart, { analysis, experimentCase }, 'latency against throughput')
+  const panelWidth = sheet.width / 2
+  const footnotes: string[] = []
+  sheet.add(renderLegend(series, sheet.width))
+  for (const kind of ['read', 'write'] as const) {
+    const metrics = analysis.measuredMetrics({ ...experimentCase, show: [`${kind}-median`, `${kind}-p99`] })
+    const row = metrics.map((metric) => ({
+      title: METRIC_DEFINITIONS[metric].title,
+      ...renderChartPanel({ analysis, experimentCase, metric, series }, panelWidth),
+    }))
+    const parts = row.map(({ title, parts }, i) =>
+      svgTranslate(
+        [i * panelWidth, 0],
+        [svgText([0, TEXT.baseline], title, BOLD), svgTranslate([0, LINE_HEIGHT], parts)],
+      ),
+    )
+    sheet.add({ parts, height: Math.max(0, ...row.map(({ height }) => LINE_HEIGHT + height)) })
+    footnotes.push(...row.flatMap((panel) => panel.footnotes))
+  }
+  return sheet.finish(footnotes)
 }
 
 function renderChart(panel: ChartPanel): string {
   const { analysis, experimentCase, metric, series } = panel
-  const { description, costs } = analysis.experiment
   const { title: metricTitle, better } = METRIC_DEFINITIONS[metric]
-  const title = experimentCase.name || (description.title ?? '')
-  const subtitle = [
-    costs === null ? metricTitle : `SIMULATED ${metricTitle}`,
-    ...(better === 'neither' ? [] : [`${better} is better`]),
-  ].join(', ')
+  const subject = better === 'neither' ? metricTitle : `${metricTitle}, ${better} is better`
   const [point] = experimentCase.points
-  const sheet = new Sheet(isBarChart(panel) ? WIDTH.bars : WIDTH.lines)
+  const sheet = new Sheet(isBarChart(panel) ? WIDTH.bars : WIDTH.lines, panel, subject)
   const drawing = renderChartPanel(panel, sheet.width)
 
-  sheet.write(title, { fill: TEXT_COLOUR, 'font-weight': 'bold', 'font-size': 14 }, TITLE_WIDTH_SHARE)
-  sheet.write(subtitle, { fill: TEXT_COLOUR })
   if (!isBarChart(panel)) sheet.add(renderLegend(series, sheet.width))
   sheet.add(drawing)
   // Only bars show the figures of the whole slice, which this sentence quotes. A timeline does not.
   if (isBarChart(panel) && point !== undefined && better !== 'neither' && series.length > 1)
     sheet.write(describeContest({ analysis, experimentCase, point, metric }))
-  sheet.write(drawing.footnotes.join(' '))
-  return svgDocument(
-    `${title}: ${subtitle}`,
-    [sheet.width + 2 * MARGIN, sheet.height + 2 * MARGIN],
-    [svgTranslate([MARGIN, MARGIN], sheet.parts)],
-  )
+  return sheet.finish(drawing.footnotes)
 }
 
 /** Gives the usual protocols the same style in every chart, and gives the others the unused styles. */
@@ -102,14 +130,35 @@ interface Block {
   readonly height: number
 }
 
-/** Places blocks one below the other. */
+/** A chart with its title, which places blocks one below the other. */
 class Sheet implements Block {
   readonly parts: string[] = []
   readonly width: number
   height = 0
+  readonly #description: string
 
-  constructor(width: number) {
+  constructor(
+    width: number,
+    { analysis, experimentCase }: Pick<ChartPanel, 'analysis' | 'experimentCase'>,
+    subject: string,
+  ) {
+    const { description, costs } = analysis.experiment
+    const title = experimentCase.name || (description.title ?? '')
+    const subtitle = costs === null ? subject : `SIMULATED ${subject}`
     this.width = width
+    this.#description = `${title}: ${subtitle}`
+    this.write(title, { ...BOLD, 'font-size': 14 }, TITLE_WIDTH_SHARE)
+    this.write(subtitle, { fill: TEXT_COLOUR })
+  }
+
+  /** Adds each distinct footnote, and returns the SVG. */
+  finish(footnotes: readonly string[]): string {
+    this.write([...new Set(footnotes)].join(' '))
+    return svgDocument(
+      this.#description,
+      [this.width + 2 * MARGIN, this.height + 2 * MARGIN],
+      [svgTranslate([MARGIN, MARGIN], this.parts)],
+    )
   }
 
   add({ parts, height }: Block): void {

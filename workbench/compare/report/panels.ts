@@ -64,7 +64,7 @@ const BAR = {
 const FOOTNOTES = {
   formula: '×: the formula.',
   controlFails: '!: the control fails.',
-  logarithmic: 'The vertical axis is logarithmic.',
+  logarithmic: 'Uneven steps: the axis is logarithmic.',
   failed: 'Hollow mark: some requests failed.',
   published: '×: the number in the paper.',
   overloaded: 'Hollow mark: overloaded.',
@@ -88,11 +88,34 @@ export function renderChartPanel(panel: ChartPanel, width: number): RenderedChar
 
 // Lines over a parameter
 
-const samplesOf = ({ analysis, experimentCase, metric }: ChartPanel, contender: Contender) =>
-  experimentCase.points.flatMap((point) => {
+/** Latencies are drawn over the rate that was served, because an overloaded system serves less than it gets. */
+const isOverServedRate = ({ experimentCase, metric }: ChartPanel): boolean =>
+  experimentCase.varies === 'rate' && METRIC_DEFINITIONS[metric].unit === 'microseconds'
+
+function samplesOf(panel: ChartPanel, contender: Contender) {
+  const { analysis, experimentCase, metric } = panel
+  return experimentCase.points.flatMap((point) => {
     const figure = analysis.figure(point, contender, metric)
-    return figure === null ? [] : [{ point, x: point.x ?? 0, figure }]
+    const x = isOverServedRate(panel) ? analysis.figure(point, contender, 'throughput')?.median : point.x
+    return figure === null ? [] : [{ point, x: x ?? 0, figure }]
   })
+}
+
+function horizontalAxisOf(panel: ChartPanel, width: number) {
+  const { experimentCase, series } = panel
+  const right = width - PLOT.marginRight
+  if (isOverServedRate(panel)) {
+    const rates = series.flatMap(({ contender }) => [
+      ...samplesOf(panel, contender).map(({ x }) => x),
+      ...expectationsOf(panel, contender).map(([x]) => x),
+    ])
+    const xText = (rate: number) => tickText('throughput', rate)
+    return { x: valueAxisScale(rates, [PLOT.left, right]), title: 'rate that was served', xText }
+  }
+  const { title, text: xText } = axisOf(experimentCase)
+  const values = experimentCase.points.map((point) => point.x ?? 0)
+  return { x: parameterAxisScale(values, [PLOT.left + SWEEP.inset, right - SWEEP.inset]), title, xText }
+}
 
 /** A value of the parameter that varies, and the metric's figure there. Neither is in pixels. */
 type DataPoint = readonly [x: number, figure: number]
@@ -115,8 +138,7 @@ function expectationsOf({ analysis, experimentCase, metric }: ChartPanel, conten
 }
 
 function renderSweep(panel: ChartPanel, width: number): RenderedChartPanel {
-  const { analysis, experimentCase, metric, series } = panel
-  const parameter = axisOf(experimentCase)
+  const { analysis, metric, series } = panel
   const figures = series.flatMap(({ contender }) => [
     ...samplesOf(panel, contender).flatMap(({ figure }) => [figure.min, figure.max]),
     ...expectationsOf(panel, contender).map(([, figure]) => figure),
@@ -127,11 +149,8 @@ function renderSweep(panel: ChartPanel, width: number): RenderedChartPanel {
     [PLOT.bottom, PLOT.top],
     METRIC_DEFINITIONS[metric].unit === 'ratio' ? Infinity : undefined,
   )
-  const x = parameterAxisScale(
-    experimentCase.points.map((point) => point.x ?? 0),
-    [PLOT.left + SWEEP.inset, width - PLOT.marginRight - SWEEP.inset],
-  )
-  const footnotes = new Set<string>(y.isLogarithmic ? [FOOTNOTES.logarithmic] : [])
+  const { x, title, xText } = horizontalAxisOf(panel, width)
+  const footnotes = new Set<string>(x.isLogarithmic || y.isLogarithmic ? [FOOTNOTES.logarithmic] : [])
   const at = (value: number, figure: number): SvgPoint => [x.at(value), y.at(figure)]
 
   const curves = series.flatMap(({ contender, style }, i) => {
@@ -155,13 +174,13 @@ function renderSweep(panel: ChartPanel, width: number): RenderedChartPanel {
     return [path.length > 1 ? svgLine(path, style.colour, { 'stroke-width': 2 }) : '', ...marks, ...expected]
   })
 
-  const warnings = experimentCase.points
-    .filter((point) => analysis.controlHolds(point, metric) === false)
-    .map((point) =>
-      controlWarning([x.at(point.x ?? 0) + SWEEP.warningRight, PLOT.bottom - SWEEP.warningAbove]),
-    )
+  const warnings = series
+    .slice(0, 1)
+    .flatMap(({ contender }) => samplesOf(panel, contender))
+    .filter(({ point }) => analysis.controlHolds(point, metric) === false)
+    .map((sample) => controlWarning([x.at(sample.x) + SWEEP.warningRight, PLOT.bottom - SWEEP.warningAbove]))
   if (warnings.length > 0) footnotes.add(FOOTNOTES.controlFails)
-  const axes = renderAxes({ x, y, width, metric, title: parameter.title, xText: parameter.text })
+  const axes = renderAxes({ x, y, width, metric, title, xText })
   return { parts: [...axes, ...curves, ...warnings], height: HEIGHT, footnotes: [...footnotes] }
 }
 
