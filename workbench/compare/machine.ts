@@ -10,6 +10,7 @@ import { medianOrZero } from './statistics.ts'
 const SYNC_SAMPLE_COUNT = 101
 const BLOCK_BYTES = 4096
 const BUSY_SAMPLE_MS = 500
+const FIXED_LOOP = { steps: 1_000_000, tableLength: 2 ** 18 }
 
 /**
  * Describes this machine for the report. It takes about a second if the disk is slow.
@@ -64,6 +65,24 @@ export async function measureBusyCores(): Promise<number> {
   const { user, system } = process.cpuUsage(usage)
   const lostShare = 1 - (user + system) / 1000 / (performance.now() - beganMs)
   return cpus().length * Math.max(busyShare, lostShare)
+}
+
+/**
+ * Times a fixed amount of work, which takes some milliseconds. If a system gets slower together with this
+ * loop, the machine has changed, and not the system. The loop also depends on the CPU's caches, because other
+ * virtual machines share them.
+ *
+ * @returns microseconds.
+ */
+export function timeFixedLoop(): number {
+  const table = new Int32Array(FIXED_LOOP.tableLength).fill(1)
+  const beganMs = performance.now()
+  for (let step = 0, hash = 1; step < FIXED_LOOP.steps; step++) {
+    const index = (hash >>> 8) % table.length
+    hash = Math.imul(hash + step + (table[index] ?? 0), 0x9e3779b1) // Knuth's multiplicative hash
+    table[index] = hash
+  }
+  return Math.round((performance.now() - beganMs) * 1000)
 }
 
 function medianSyncUs(directory: string): number {

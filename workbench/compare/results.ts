@@ -48,7 +48,9 @@ export interface TimeSliceResult {
   readonly point: number
   /** The index of the start. Each start of a contender has a new cluster. */
   readonly start: number
-  /** The index of the slice among those of the same contender, start and point. */
+  /** The position of the slice's cluster in the order of the run. Absent in a simulation, and in old files. */
+  readonly stage?: number
+  /** The index of the slice among those of the same contender, cluster and point. */
   readonly round: number
   /** The number of successful requests per second. */
   readonly perSecond: number
@@ -83,6 +85,8 @@ export interface TimeSliceResult {
   readonly relayCpuShare?: number
   /** The share of all cores that was busy. Near 1, the machine was the bottleneck. Null if it is unknown. */
   readonly machineCpuShare: number | null
+  /** The time of `timeFixedLoop` just before the slice. Absent in a simulation, and in old files. */
+  readonly loopUs?: number
   /** The course of a slice with faults, in intervals of equal length. Null for other slices. */
   readonly timeline: readonly TimelineIntervalStatistics[] | null
   /** Changes of the members, or of the leader, as sentences. Faults of the experiment are not listed. */

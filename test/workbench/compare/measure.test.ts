@@ -195,9 +195,19 @@ test('each system runs alone, in an order that changes, and the control is a sys
   const { slices, systems } = await run({ starts: 2 })
   // Each of the two starts has three systems, and each system is measured in two rounds.
   expect(systems).toMatchObject(Array(2 * 3).fill({ othersRunning: 0 }))
-  const firstStart = ['craq', 'craq', 'raft', 'raft', 'craq*', 'craq*']
-  const secondStart = ['raft', 'raft', 'craq', 'craq', 'craq*', 'craq*']
-  expect(slices.map(sideOf)).toEqual([...firstStart, ...secondStart])
+  const firstStart = ['raft', 'raft', 'craq', 'craq', 'craq*', 'craq*']
+  expect(slices.map(sideOf)).toEqual([...firstStart, ...firstStart.toReversed()])
+  expect(slices.map(({ stage }) => stage)).toEqual([0, 0, 1, 1, 2, 2, 3, 3, 4, 4, 5, 5])
+  for (const { loopUs } of slices) expect(loopUs).toBeGreaterThan(0)
+})
+
+test('each rival runs next to the first contender, before it as often as after it', () => {
+  const protocols = ['craq', 'raft', 'abd', 'hermes', 'chain']
+  const firstStart = ['raft', 'craq', 'craq*', 'abd', 'hermes', 'craq*', 'chain']
+  const thirdStart = ['abd', 'craq', 'craq*', 'hermes', 'chain', 'craq*', 'raft']
+  expect(plan({ protocols, starts: 4 }).map(({ sides }) => sides)).toEqual(
+    [firstStart, firstStart.toReversed(), thirdStart, thirdStart.toReversed()].flat(),
+  )
 })
 
 test('the reports of progress lie between 0 and 1, and end at 1', async () => {
@@ -237,7 +247,7 @@ test('read modes of one protocol share a system', () => {
 test('a point with a fault comes last in its stage, and each side of it gets a system of its own', () => {
   const protocols = ['raft-lease', 'raft-followers']
   const cases = [{ name: 'kill', kill: ['n1@1s'] }, { name: 'slow', slow: ['n2=2x'] }, { name: 'calm' }]
-  const allSides = [...protocols, 'raft-lease*']
+  const allSides = ['raft-followers', 'raft-lease', 'raft-lease*']
   expect(plan({ protocols, cases })).toEqual([
     ...allSides.map((sides) => ({ points: ['calm', 'kill'], sides })),
     ...allSides.map((sides) => ({ points: ['slow'], sides })),
@@ -245,7 +255,7 @@ test('a point with a fault comes last in its stage, and each side of it gets a s
 })
 
 test('a point with faults gets one slice for each side, although two rounds are asked for', async () => {
-  expect((await run({ kill: ['n1@1s'] })).slices.map(sideOf)).toEqual(['craq', 'raft', 'craq*'])
+  expect((await run({ kill: ['n1@1s'] })).slices.map(sideOf)).toEqual(['raft', 'craq', 'craq*'])
 })
 
 test('the warm-up has both reads and writes, and only the warm-up runs without delays', async () => {

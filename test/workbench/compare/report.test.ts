@@ -207,11 +207,11 @@ describe('the winner', () => {
     ])
   })
 
-  test('leads in the chart by the ratio of the medians, and not by the median of the ratios', () => {
+  test('leads by the median of the ratios of neighbouring starts, and not by the ratio of the medians', () => {
     // The ratios in the three starts are 2, 3 and 1.5, so their median is 2.
     const rates = { craq: [100, 300, 180], control: [100, 300, 180], raft: [50, 100, 120] }
     expect(textOf(reportOf(resultsOf({}, rates)).files['x.svg'])).toContain(
-      'CRAQ reaches 180/s, which is 1.80 times the 100/s of Raft (ReadIndex).',
+      'CRAQ reaches 180/s, and Raft (ReadIndex) reaches 100/s. Start by start, the ratio is 2.00.',
     )
   })
 })
@@ -258,6 +258,34 @@ describe('the advice of the estimate', () => {
     const settings = { protocols: ['craq', 'raft'], reads: 0, link: ['last=10ms'], show: ['write-median'] }
     expect(estimatedAdvice(settings)).toContain('choose Raft (ReadIndex).')
     expect(estimatedAdvice(settings)).not.toContain('times')
+  })
+})
+
+describe('a figure', () => {
+  const rowOf = (results: ExperimentResults, protocol: string) =>
+    parseCsv(reportOf(results).files['x.csv']).find((row) => row.protocol === protocol)
+
+  test('is the median of all starts of a system, including those of its control', () => {
+    const results = resultsOf({}, { craq: [33, 34, 35], control: [20, 21, 22] })
+    expect(rowOf(results, 'craq')).toMatchObject({ median: '27.5', min: '20', max: '35', starts: '6' })
+  })
+
+  test('counts the slices of one start as one sample, which is too few for a winner', () => {
+    const first = resultsOf({}, { craq: [100], control: [100], raft: [10] })
+    const second = withChangedSlices(first, ({ perSecond }) => ({ round: 1, perSecond: 1.02 * perSecond }))
+    const results = { ...first, slices: [...first.slices, ...second.slices] }
+    expect(rowOf(results, 'raft')).toMatchObject({ min: '10.1', max: '10.1' })
+    expect(adviceOf(results)[0]).toContain('too few samples')
+  })
+
+  test('is compared with the start that ran next to it', () => {
+    // Both rivals are half as fast as CRAQ. The machine gets four times as fast between CRAQ and its control.
+    const order = ['raft', 'craq', 'control', 'abd']
+    const results = withChangedSlices(
+      resultsOf({}, { craq: [100], control: [400], raft: [50], abd: [200] }),
+      ({ contender, isControl }) => ({ stage: order.indexOf(isControl ? 'control' : contender) }),
+    )
+    expect([rowOf(results, 'raft')?.ratio, rowOf(results, 'abd')?.ratio]).toEqual(['0.5', '0.5'])
   })
 })
 
@@ -354,6 +382,7 @@ describe('a report', () => {
       noise: '',
       is_best: '',
       is_overloaded: 'true',
+      ratio: '1',
     })
   })
 

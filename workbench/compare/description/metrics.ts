@@ -6,6 +6,7 @@
  * - `dirty-reads` is the share of the reads that a replica could not answer at once, because it had to hear
  *   from the tail, the primary or the leader.
  * - `cpu` is the CPU time of all replicas and coordinators together for one request.
+ * - `fixed-loop` is the time of a fixed loop before a slice. It shows the speed of the machine.
  */
 export const METRIC_NAMES = [
   'throughput',
@@ -19,5 +20,6 @@ export const METRIC_NAMES = [
   'write-p99',
   'dirty-reads',
   'cpu',
+  'fixed-loop',
 ] as const
 export type MetricName = (typeof METRIC_NAMES)[number]

@@ -72,6 +72,7 @@ export function predictMetricByFormula(
         ? reads().reduce((sum, { share, isDirty }) => sum + (isDirty ? share : 0), 0)
         : null
     case 'cpu':
+    case 'fixed-loop':
       return null
     default:
       return unreachable(metric)

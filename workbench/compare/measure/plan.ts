@@ -20,6 +20,8 @@ export interface PlannedSide {
 export interface MeasurementStage {
   /** The index of the start. An experiment repeats all its stages once per start, with new processes. */
   readonly start: number
+  /** The position of the stage in the whole run. */
+  readonly index: number
   /** The points in the order of their measurement. Only the last one can have faults. */
   readonly points: readonly MeasurementPoint[]
   /** The sides that use the system. They differ only in how they read. */
@@ -48,11 +50,11 @@ export function planMeasurementStages(
       const laterStages = otherFaulty.map((point) => [point])
       return [firstStage, ...laterStages].flatMap((points) => {
         const systems = assignSidesToSystems(experiment.contenders, points, canMeasure)
-        return orderForRound(systems, start).map((sides) => ({ start, points, sides }))
+        return orderForStart(systems, start).map((sides) => ({ start, points, sides }))
       })
     }),
   )
-  return stages.flat()
+  return stages.flat().map((stage, index) => ({ ...stage, index }))
 }
 
 /**
@@ -96,6 +98,28 @@ function assignSidesToSystems(
   )
 }
 
+/**
+ * Returns the order of the systems in a start. The machine's speed drifts, so each rival runs directly before
+ * or after a system of the first contender. With the first contender F, its control C, and six rivals:
+ *
+ *     1 F C 2   3 C 4   5 C 6
+ *
+ * Every second start goes backwards, so that a steady drift favours nobody. Then the rivals rotate.
+ */
+function orderForStart(systems: readonly PlannedSide[][], start: number): PlannedSide[][] {
+  const control = systems.find(([side]) => side?.isControl)
+  const [first, ...others] = systems.filter((system) => system !== control)
+  if (first === undefined || control === undefined) return orderForRound(systems, start)
+  const [firstRival, ...rivals] = rotated(others, Math.floor(start / 2))
+  const order = [
+    ...(firstRival === undefined ? [] : [firstRival]),
+    first,
+    control,
+    ...rivals.flatMap((rival, i) => (i % 2 === 0 ? [rival] : [rival, control])),
+  ]
+  return start % 2 === 0 ? order : order.reverse()
+}
+
 function groupedBy<Item>(items: readonly Item[], keyOf: (item: Item) => string): Item[][] {
   const groups = new Map<string, Item[]>()
   for (const item of items) groups.set(keyOf(item), [...(groups.get(keyOf(item)) ?? []), item])
@@ -103,11 +127,15 @@ function groupedBy<Item>(items: readonly Item[], keyOf: (item: Item) => string):
 }
 
 /**
- * Returns the order of the sides in a round, or of the systems in a start. It rotates, and every second round
- * goes backwards, so that no side is always the first, and none always follows the same one.
+ * Returns the order of the sides in a round. It rotates, and every second round goes backwards, so that no
+ * side is always the first, and none always follows the same one.
  */
 export function orderForRound<Item>(items: readonly Item[], round: number): Item[] {
-  const first = round % Math.max(1, items.length)
-  const rotated = [...items.slice(first), ...items.slice(0, first)]
-  return round % 2 === 0 ? rotated : [...rotated.slice(0, 1), ...rotated.slice(1).reverse()]
+  const order = rotated(items, round)
+  return round % 2 === 0 ? order : [...order.slice(0, 1), ...order.slice(1).reverse()]
+}
+
+function rotated<Item>(items: readonly Item[], steps: number): Item[] {
+  const first = steps % Math.max(1, items.length)
+  return [...items.slice(first), ...items.slice(0, first)]
 }

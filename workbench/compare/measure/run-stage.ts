@@ -13,6 +13,7 @@ import { SWEEP_PARAMETERS } from '../description/parameters.ts'
 import type { LoadGenerator } from '../load/load-generator.ts'
 import type { WorkloadSpec } from '../load/load-spec.ts'
 import { loadSpecForPoint } from '../load/load-spec-for-point.ts'
+import { timeFixedLoop } from '../machine.ts'
 import type { ResultsRecorder } from '../results.ts'
 import type { SystemUnderTest } from '../systems/system.ts'
 import { BenchmarkDeployment } from './deployment.ts'
@@ -208,7 +209,7 @@ class StageRun {
 
   async #measureAt(point: MeasurementPoint): Promise<void> {
     const { experiment, recorder } = this.#context
-    const { start } = this.#stage
+    const { start, index: stage } = this.#stage
     const pointIndex = experiment.points.indexOf(point)
     const sides = this.#sides.filter(({ points }) => points.includes(point))
     for (const side of sides) await this.#attempt(side, () => this.#fill(side, point, point.workload))
@@ -224,13 +225,23 @@ class StageRun {
           `point ${pointIndex + 1} of ${experiment.points.length}, ${contender.name}`,
         )
         await this.#attempt(side, async () => {
+          const loopUs = timeFixedLoop()
           const { firstError, ...measured } = await this.#progress.during(
             estimateTimeSliceDuration(point),
             activity,
             () => measureTimeSlice(side, point, load),
           )
           this.#context.signal.throwIfAborted()
-          const slice = { contender: contender.name, isControl, point: pointIndex, start, round, ...measured }
+          const slice = {
+            contender: contender.name,
+            isControl,
+            point: pointIndex,
+            start,
+            stage,
+            round,
+            loopUs,
+            ...measured,
+          }
           recorder.slice(coldSides.includes(side) ? { ...slice, isCold: true } : slice)
           if (measured.errors > 0 && point.faults.length === 0)
             this.#reportFailedRequestsOnce(side, firstError)

@@ -2,8 +2,9 @@
  * Turns slices into figures, and decides who wins. A figure is the value of one metric for one contender at
  * one point.
  *
- * Two contenders are compared by the ratios of their slices with the same start and round. The control is the
- * first contender once more: its ratios show how large a difference chance and the machine's drift make.
+ * The slices of one cluster follow each other, so together they are one sample. Two contenders are compared by
+ * the ratios of samples that were taken next to each other. The control is the first contender once more: its
+ * samples count in that contender's figure, and its ratios show how large a difference chance makes.
  */
 import type { Contender } from '../description/contenders.ts'
 import {
@@ -44,9 +45,15 @@ const PRICE_SHARE_MIN = 0.1
 export interface SampleSize {
   readonly reads: number
   readonly writes: number
+  /** The number of clusters, including the controls. */
   readonly starts: number
   /** Whether some slice reached its time limit with too few requests. */
   readonly isCapped: boolean
+}
+
+/** The median of the slices of one cluster. */
+interface Sample extends Required<Pick<TimeSliceResult, 'start' | 'stage' | 'isControl'>> {
+  readonly value: number
 }
 
 interface ContenderPair {
@@ -58,7 +65,7 @@ interface ContenderPair {
 /** How far one contender is ahead of another in one metric. */
 export interface Lead extends ContenderPair {
   readonly figures: { readonly better: number; readonly worse: number }
-  /** How many times better the better figure is. */
+  /** How many times better the better contender was, in the median of neighbouring starts. */
   readonly factor: number
 }
 
@@ -84,17 +91,14 @@ export class ResultsAnalysis {
     this.contenders = this.experiment.contenders.filter(({ name }) => measured.has(name))
   }
 
-  slicesOf(point: MeasurementPoint, contender: Contender | 'control'): TimeSliceResult[] {
+  /** Returns the slices of a contender. Those of the first contender include the control's. */
+  slicesOf(point: MeasurementPoint, contender: Contender): TimeSliceResult[] {
     const index = this.experiment.points.indexOf(point)
-    return this.results.slices.filter(
-      (slice) =>
-        slice.point === index &&
-        (contender === 'control' ? slice.isControl : !slice.isControl && slice.contender === contender.name),
-    )
+    return this.results.slices.filter((slice) => slice.point === index && slice.contender === contender.name)
   }
 
   /**
-   * Returns the median over the starts, and their range. It is null if nothing was measured.
+   * Returns the median of all clusters of a contender, and their range. It is null if nothing was measured.
    *
    * @param site - counts only the requests of the clients there. Default: all requests.
    */
@@ -104,13 +108,32 @@ export class ResultsAnalysis {
     metric: MetricName,
     site?: string,
   ): MedianAndRange | null {
+    return medianAndRange(this.#samples(point, contender, metric, site).map(({ value }) => value))
+  }
+
+  /** Returns one contender's figure divided by another's, from the starts in which they were nearest. */
+  ratio(
+    point: MeasurementPoint,
+    metric: MetricName,
+    [dividend, divisor]: readonly [Contender, Contender],
+  ): MedianAndRange | null {
+    return medianAndRange(
+      neighbourRatios(this.#samples(point, dividend, metric), this.#samples(point, divisor, metric)),
+    )
+  }
+
+  #samples(point: MeasurementPoint, contender: Contender, metric: MetricName, site?: string): Sample[] {
     const { of, ofPart } = METRIC_DEFINITIONS[metric]
     const figureOf = (slice: TimeSliceResult) => {
       if (site === undefined) return of(slice, point)
       const part = slice.sites?.[site]
       return (part && ofPart?.(part)) ?? null
     }
-    return medianAndRange(samplesOf(this.slicesOf(point, contender), figureOf))
+    return groupByCluster(this.slicesOf(point, contender)).flatMap((slices) => {
+      const [first] = slices
+      const value = medianAndRange(slices.flatMap((slice) => figureOf(slice) ?? []))?.median
+      return first === undefined || value === undefined ? [] : { stage: 0, ...first, value }
+    })
   }
 
   /** Returns the metrics that a case shows, without those of which no contender has a figure. */
@@ -122,14 +145,14 @@ export class ResultsAnalysis {
     )
   }
 
-  sampleSize(point: MeasurementPoint, contender: Contender | 'control'): SampleSize {
+  sampleSize(point: MeasurementPoint, contender: Contender): SampleSize {
     const slices = this.slicesOf(point, contender)
     const total = (kind: 'reads' | 'writes') =>
       slices.reduce((sum, slice) => sum + (slice[kind]?.count ?? 0), 0)
     return {
       reads: total('reads'),
       writes: total('writes'),
-      starts: new Set(slices.map(({ start }) => start)).size,
+      starts: groupByCluster(slices).length,
       isCapped: slices.some(({ isCapped }) => isCapped === true),
     }
   }
@@ -154,11 +177,9 @@ export class ResultsAnalysis {
     if (isSimulated || !isCpuBound(point)) return false
     return this.contenders.some((contender) => {
       const slices = this.slicesOf(point, contender)
-      const starts = [...new Set(slices.map(({ start }) => start))]
-      const ratesIn = (start: number) =>
-        slices.flatMap((slice) => (slice.start === start ? slice.perSecond : []))
       if (slices.some(({ isCold }) => isCold)) return true
-      return starts.length >= CLIMBING_STARTS_MIN && starts.map(ratesIn).every(isClimbing)
+      const rates = groupByCluster(slices).map((cluster) => cluster.map(({ perSecond }) => perSecond))
+      return rates.length >= CLIMBING_STARTS_MIN && rates.every(isClimbing)
     })
   }
 
@@ -227,21 +248,24 @@ export class ResultsAnalysis {
     return largestFirst.find(({ metric }) => experimentCase.show.includes(metric)) ?? largestFirst[0] ?? null
   }
 
-  /** Compares two contenders by their medians, which are the figures that the tables and bars show. */
+  /** Compares two contenders. The factor comes from neighbouring starts, and not from the two figures. */
   lead(point: MeasurementPoint, pair: ContenderPair): Lead {
     const medianOf = (contender: Contender) =>
       this.figure(point, contender, pair.metric)?.median ?? Number.NaN
     const figures = { better: medianOf(pair.better), worse: medianOf(pair.worse) }
-    return { ...pair, figures, factor: (figures.worse / figures.better) ** signOf(pair.metric) }
+    return { ...pair, figures, factor: this.#factors(point, pair)?.median ?? Number.NaN }
   }
 
   /** A contender beats another if it is better in every start, and in the median by more than the noise. */
   #beats(experimentCase: ExperimentCase, point: MeasurementPoint, pair: ContenderPair): boolean {
-    const { metric, better, worse } = pair
-    const ratios = this.#ratios(point, metric, [worse, better])
-    const factors = medianAndRange(ratios.map((ratio) => ratio ** signOf(metric)))
-    const noise = this.noise(experimentCase, point, metric) ?? Number.POSITIVE_INFINITY
+    const factors = this.#factors(point, pair)
+    const noise = this.noise(experimentCase, point, pair.metric) ?? Number.POSITIVE_INFINITY
     return factors !== null && factors.min > 1 && factors.median > noise
+  }
+
+  /** Returns how many times better one contender is than the other. */
+  #factors(point: MeasurementPoint, { metric, better, worse }: ContenderPair): MedianAndRange | null {
+    return this.ratio(point, metric, signOf(metric) < 0 ? [better, worse] : [worse, better])
   }
 
   /** Whether a contender falls behind a fixed rate. Its latencies then grow with the length of a slice. */
@@ -254,24 +278,11 @@ export class ResultsAnalysis {
   #controlRatios(point: MeasurementPoint, metric: MetricName): number[] {
     const [first] = this.experiment.contenders
     if (first === undefined || METRIC_DEFINITIONS[metric].better === 'neither') return []
-    return this.#ratios(point, metric, ['control', first])
-  }
-
-  /** Returns the ratios of two contenders' figures in slices of the same round, reduced by `samplesOf`. */
-  #ratios(
-    point: MeasurementPoint,
-    metric: MetricName,
-    [dividend, divisor]: readonly [Contender | 'control', Contender],
-  ): number[] {
-    const figureOf = (slice?: TimeSliceResult) =>
-      (slice && METRIC_DEFINITIONS[metric].of(slice, point)) ?? Number.NaN
-    const others = this.slicesOf(point, divisor)
-    return samplesOf(this.slicesOf(point, dividend), (slice) => {
-      const ratio =
-        figureOf(slice) /
-        figureOf(others.find(({ start, round }) => start === slice.start && round === slice.round))
-      return Number.isNaN(ratio) ? null : ratio
-    })
+    const samples = this.#samples(point, first, metric)
+    return neighbourRatios(
+      samples.filter(({ isControl }) => isControl),
+      samples.filter(({ isControl }) => !isControl),
+    )
   }
 }
 
@@ -279,18 +290,26 @@ const isLatency = (metric: MetricName) => /(mean|median|p99)$/.test(metric)
 /** Multiplied by this sign, the better of two figures is the lower one. */
 const signOf = (metric: MetricName) => (METRIC_DEFINITIONS[metric].better === 'higher' ? -1 : 1)
 
-/**
- * Returns the median of each start, because the slices of one start are not independent. If there is only one
- * start, its slices are the samples.
- */
-function samplesOf(
-  slices: readonly TimeSliceResult[],
-  read: (slice: TimeSliceResult) => number | null,
-): number[] {
-  const byStart = new Map<number, number[]>()
-  for (const slice of slices) {
-    const value = read(slice)
-    if (value !== null) byStart.set(slice.start, [...(byStart.get(slice.start) ?? []), value])
+/** Groups slices by the cluster that they measured. The controls come last. */
+function groupByCluster(slices: readonly TimeSliceResult[]): TimeSliceResult[][] {
+  const groups = new Map<string, TimeSliceResult[]>()
+  for (const slice of slices.toSorted((a, b) => Number(a.isControl) - Number(b.isControl))) {
+    const key = `${slice.start} ${slice.stage} ${slice.isControl}`
+    groups.set(key, [...(groups.get(key) ?? []), slice])
   }
-  return byStart.size === 1 ? [...byStart.values()].flat() : [...byStart.values()].map(medianOrZero)
+  return [...groups.values()]
+}
+
+/** Divides the samples of one system by their neighbours among the other's. The rarer system sets the pairs. */
+function neighbourRatios(dividends: readonly Sample[], divisors: readonly Sample[]): number[] {
+  if (dividends.length > divisors.length)
+    return neighbourRatios(divisors, dividends).map((ratio) => 1 / ratio)
+  return dividends.flatMap(({ start, stage, value }) => {
+    const distance = (other: Sample) => Math.abs(other.stage - stage)
+    const [nearest] = divisors
+      .filter((other) => other.start === start)
+      .sort((a, b) => distance(a) - distance(b))
+    const ratio = value / (nearest?.value ?? Number.NaN)
+    return Number.isNaN(ratio) ? [] : ratio
+  })
 }

@@ -12,7 +12,7 @@ import {
   type SweepParameterName,
 } from '../description/parameters.ts'
 import type { MachineDescription } from '../results.ts'
-import { medianAndRange } from '../statistics.ts'
+import { formatMedianAndRange, medianAndRange } from '../statistics.ts'
 import { workloadReadFraction } from '../workload/workloads.ts'
 import { CONTROL_TOLERANCE, type ResultsAnalysis } from './analysis.ts'
 import { METRIC_DEFINITIONS } from './metrics.ts'
@@ -120,8 +120,12 @@ export function describeResultsProvenance({ results, experiment }: ResultsAnalys
   const relayText = experiment.points.every(({ network }) => hasNoDelaysOrLimits(network))
     ? ''
     : ' A relay shapes the links.'
-  const samplesText = starts === 1 ? 'the slices of one start' : `${starts} starts`
-  return `MEASURED ${where}, ${began.slice(0, 10)}, commit ${commit}.${relayText} Median and range of ${samplesText}.`
+  const loopUs = medianAndRange(results.slices.flatMap(({ loopUs }) => loopUs ?? []))
+  const loopText =
+    loopUs === null
+      ? ''
+      : ` Before the slices, a fixed loop took ${formatMedianAndRange(loopUs, formatLatencyUs)}.`
+  return `MEASURED ${where}, ${began.slice(0, 10)}, commit ${commit}.${relayText} Median and range of ${starts} ${starts === 1 ? 'start' : 'starts'}.${loopText}`
 }
 
 const machineText = (machine: MachineDescription | null) =>

@@ -24,6 +24,7 @@ const COLUMNS = [
   'noise',
   'is_best',
   'is_overloaded',
+  'ratio',
 ] as const
 type Row = Record<(typeof COLUMNS)[number], string | number | boolean | null>
 
@@ -31,10 +32,11 @@ type Row = Record<(typeof COLUMNS)[number], string | number | boolean | null>
  * Returns one line for each point, contender and metric, also for the metrics that the experiment does not
  * show. `control` is the control's figure divided by the first contender's. `noise` is the factor below which
  * a difference names no winner. `is_best` is true for all contenders that the best one does not beat, and is
- * empty where no winner is named.
+ * empty where no winner is named. `ratio` is the figure divided by the first contender's, in neighbouring starts.
  */
 export function formatResultsCsv(analysis: ResultsAnalysis): string {
   const origin = analysis.experiment.costs === null ? 'measured' : 'simulated'
+  const [first] = analysis.experiment.contenders
   const rows = analysis.experiment.cases.flatMap((experimentCase) =>
     experimentCase.points.flatMap((point) =>
       METRIC_NAMES.flatMap((metric) => {
@@ -43,7 +45,7 @@ export function formatResultsCsv(analysis: ResultsAnalysis): string {
         const verdict = analysis.verdict(experimentCase, point, metric)
         return analysis.contenders.flatMap((contender) => {
           const figure = analysis.figure(point, contender, metric)
-          if (figure === null) return []
+          if (figure === null || first === undefined) return []
           const { reads, writes, starts, isCapped } = analysis.sampleSize(point, contender)
           const row: Row = {
             origin,
@@ -65,6 +67,7 @@ export function formatResultsCsv(analysis: ResultsAnalysis): string {
             noise,
             is_best: verdict?.leaders.includes(contender) ?? null,
             is_overloaded: analysis.isOverloaded(point, contender),
+            ratio: analysis.ratio(point, metric, [contender, first])?.median ?? null,
           }
           return [COLUMNS.map((column) => formatCell(row[column])).join(',')]
         })

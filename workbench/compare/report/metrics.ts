@@ -81,4 +81,11 @@ export const METRIC_DEFINITIONS: Readonly<Record<MetricName, MetricDefinition>> 
     of: ({ cpuUs, coordinatorCpuUs = 0 }) => cpuUs?.reduce((sum, us) => sum + us, coordinatorCpuUs) ?? null,
     text: formatMicroseconds,
   },
+  'fixed-loop': {
+    title: 'time of a fixed loop',
+    unit: 'microseconds',
+    better: 'neither',
+    of: ({ loopUs }) => loopUs ?? null,
+    text: formatLatencyUs,
+  },
 }

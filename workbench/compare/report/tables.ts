@@ -153,7 +153,7 @@ function tablesOf(
 
 /** Explains the marks in the cells of `buildResultTables`. */
 export const TABLE_LEGEND =
-  'A * marks the best figure, and all that tie with it. ± is the largest deviation of a start from the median. The control is a second run of the first protocol, divided by the first.'
+  'A * marks the best figure, and all that tie with it. ± is the largest deviation of a start from the median. The control is a second run of the first protocol, divided by the first. Both runs count in its figure.'
 
 function figureCell(
   analysis: ResultsAnalysis,
@@ -231,7 +231,8 @@ function remarksOn(analysis: ResultsAnalysis, point: MeasurementPoint, contender
     medianOrZero(slices.map((slice) => of(slice) ?? 0))
   const errors = slices.reduce((sum, slice) => sum + slice.errors, 0)
   const changedSliceCount = slices.filter(({ events }) => events.length > 0).length
-  const { starts, isCapped } = analysis.sampleSize(point, contender)
+  const { isCapped } = analysis.sampleSize(point, contender)
+  const starts = new Set(slices.map(({ start }) => start)).size
   const [fault] = point.faults
   const writesWait = fault === undefined ? null : writesWaitForFaultyReplica(contender, point, fault.replica)
 

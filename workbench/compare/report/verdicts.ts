@@ -70,7 +70,13 @@ function describeMargin(
 export function describeLead({ metric, better, worse, figures, factor }: Lead): string {
   const [betterName, worseName] = [better, worse].map(contenderInSentence)
   const { text, better: direction } = METRIC_DEFINITIONS[metric]
-  const times = `${factor < 100 ? factor.toPrecision(3) : Math.round(factor)} times`
+  const format = (ratio: number) => (ratio < 100 ? ratio.toPrecision(3) : `${Math.round(ratio)}`)
+  const times = `${format(factor)} times`
+  // The factor comes from neighbouring starts, so it need not be the ratio of the two medians.
+  if (format(factor) !== format((figures.better / figures.worse) ** (direction === 'higher' ? 1 : -1))) {
+    const verb = direction === 'higher' ? 'reaches' : 'takes'
+    return `${betterName} ${verb} ${text(figures.better)}, and ${worseName} ${verb} ${text(figures.worse)}. Start by start, the ratio is ${format(factor)}.`
+  }
   return direction === 'higher'
     ? `${betterName} reaches ${text(figures.better)}, which is ${times} the ${text(figures.worse)} of ${worseName}.`
     : `${betterName} takes ${text(figures.better)}, and ${worseName} takes ${text(figures.worse)}, or ${times} as long.`
