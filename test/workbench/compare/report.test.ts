@@ -291,8 +291,8 @@ describe('a figure', () => {
 
 describe('a report', () => {
   test('of a rising rate begins with the median and the p99 over the rate that was served', () => {
-    // CRAQ serves 100 requests a second, whether it is offered 100 or 400.
-    const chart = reportOf(resultsOf({ rate: '100,400' }, { craq: [100] })).files['x.svg']
+    // CRAQ serves 100 requests a second, whatever it is offered. Its line ends at the first overload.
+    const chart = reportOf(resultsOf({ rate: '100,400,800' }, { craq: [100] })).files['x.svg']
     expect(textOf(chart)).toMatch(/median of reads.*p99 of reads.*median of writes.*p99 of writes/)
     expect(textOf(chart)).toContain('100/s rate that was served')
     // The first line is that of the legend. In each panel, both points lie at the same place.

@@ -64,7 +64,8 @@ const BAR = {
 const FOOTNOTES = {
   formula: '×: the formula.',
   controlFails: '!: the control fails.',
-  logarithmic: 'Uneven steps: the axis is logarithmic.',
+  logarithmic: 'The vertical axis is logarithmic.',
+  logarithmicRate: 'The horizontal axis is logarithmic.',
   failed: 'Hollow mark: some requests failed.',
   published: '×: the number in the paper.',
   overloaded: 'Hollow mark: overloaded.',
@@ -94,11 +95,17 @@ const isOverServedRate = ({ experimentCase, metric }: ChartPanel): boolean =>
 
 function samplesOf(panel: ChartPanel, contender: Contender) {
   const { analysis, experimentCase, metric } = panel
-  return experimentCase.points.flatMap((point) => {
+  const samples = experimentCase.points.flatMap((point) => {
     const figure = analysis.figure(point, contender, metric)
-    const x = isOverServedRate(panel) ? analysis.figure(point, contender, 'throughput')?.median : point.x
-    return figure === null ? [] : [{ point, x: x ?? 0, figure }]
+    return figure === null ? [] : [{ point, x: point.x ?? 0, figure }]
   })
+  if (!isOverServedRate(panel)) return samples
+  // The line ends at the first overload. Beyond it, the rate can grow again, because the writes fall behind and
+  // leave more room for reads.
+  const overloadAt = samples.findIndex(({ point }) => analysis.isOverloaded(point, contender))
+  return samples
+    .slice(0, overloadAt < 0 ? samples.length : overloadAt + 1)
+    .map((sample) => ({ ...sample, x: analysis.figure(sample.point, contender, 'throughput')?.median ?? 0 }))
 }
 
 function horizontalAxisOf(panel: ChartPanel, width: number) {
@@ -150,7 +157,8 @@ function renderSweep(panel: ChartPanel, width: number): RenderedChartPanel {
     METRIC_DEFINITIONS[metric].unit === 'ratio' ? Infinity : undefined,
   )
   const { x, title, xText } = horizontalAxisOf(panel, width)
-  const footnotes = new Set<string>(x.isLogarithmic || y.isLogarithmic ? [FOOTNOTES.logarithmic] : [])
+  const footnotes = new Set<string>(y.isLogarithmic ? [FOOTNOTES.logarithmic] : [])
+  if (x.isLogarithmic) footnotes.add(FOOTNOTES.logarithmicRate)
   const at = (value: number, figure: number): SvgPoint => [x.at(value), y.at(figure)]
 
   const curves = series.flatMap(({ contender, style }, i) => {
