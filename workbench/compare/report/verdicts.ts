@@ -100,7 +100,7 @@ export function adviseOnCase(analysis: ResultsAnalysis, experimentCase: Experime
   const choosesNonProductionProtocol = outcomes.some(
     (each) => each.type === 'won' && each.leaders.some(isNonProductionProtocol),
   )
-  return [
+  const sentences = [
     experimentCase.varies === null
       ? `Choose ${choices}, by the ${title}.`
       : `By the ${title}, the choice for each value of "${axisOf(experimentCase).title}" is: ${choices}.`,
@@ -110,6 +110,7 @@ export function adviseOnCase(analysis: ResultsAnalysis, experimentCase: Experime
     ...adviseOnCraqOrPlainRaft(contest, outcome.leaders),
     ...(choosesNonProductionProtocol ? [ONLY_CRAQ_FOR_PRODUCTION] : []),
   ]
+  return [...new Set(sentences)] // the winner's margin may be that between CRAQ and plain Raft
 }
 
 /** Decides the contests at all points. `contest` is the last one that has a winner, or else the last of all. */
