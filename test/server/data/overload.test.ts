@@ -59,6 +59,7 @@ async function start() {
   const fallBehind = async () => {
     for (let i = 0; i < 3; i++) await nextIteration()
     heldEnds = []
+    await nextIteration() // a tick may have asked for an end that is not held
     runOther()
     runOther()
     iterate()
