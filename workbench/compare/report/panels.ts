@@ -65,7 +65,8 @@ const FOOTNOTES = {
   formula: '×: the formula.',
   controlFails: '!: the control fails.',
   logarithmic: 'The vertical axis is logarithmic.',
-  logarithmicRate: 'The horizontal axis is logarithmic.',
+  // The four panels of a rate chart share their footnotes, but each chooses its own scales.
+  partlyLogarithmic: 'An axis that does not begin at 0 is logarithmic.',
   failed: 'Hollow mark: some requests failed.',
   published: '×: the number in the paper.',
   overloaded: 'Hollow mark: overloaded.',
@@ -157,8 +158,9 @@ function renderSweep(panel: ChartPanel, width: number): RenderedChartPanel {
     METRIC_DEFINITIONS[metric].unit === 'ratio' ? Infinity : undefined,
   )
   const { x, title, xText } = horizontalAxisOf(panel, width)
-  const footnotes = new Set<string>(y.isLogarithmic ? [FOOTNOTES.logarithmic] : [])
-  if (x.isLogarithmic) footnotes.add(FOOTNOTES.logarithmicRate)
+  const footnotes = new Set<string>()
+  if (x.isLogarithmic || y.isLogarithmic)
+    footnotes.add(isOverServedRate(panel) ? FOOTNOTES.partlyLogarithmic : FOOTNOTES.logarithmic)
   const at = (value: number, figure: number): SvgPoint => [x.at(value), y.at(figure)]
 
   const curves = series.flatMap(({ contender, style }, i) => {
