@@ -25,8 +25,8 @@ import { describeContest } from './verdicts.ts'
 const WIDTH = { bars: 380, lines: 560, rateChart: 800 }
 const MARGIN = 14
 const LINE_HEIGHT = 16
-/** The title has a larger font, so fewer of its characters fit into a line. */
-const TITLE_WIDTH_SHARE = 0.88
+/** The title has a larger and bold font, so fewer of its characters fit into a line. */
+const TITLE_WIDTH_SHARE = 0.78
 const TEXT = { baseline: 12, gapBelow: 3 }
 const BOLD = { fill: TEXT_COLOUR, 'font-weight': 'bold' }
 const LEGEND = {
