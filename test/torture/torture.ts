@@ -27,6 +27,7 @@ import { computeFaultImpact } from './fault-impact.ts'
 import { afterWarmUp, formatUsage, growingQuantities, sampleUsage, type UsageSample } from './growth.ts'
 import { writeDoubtfulParts } from './history-file.ts'
 import { checkLastingKeys, writeLastingKeys } from './lasting-keys.ts'
+import { LockHolders } from './lock-holders.ts'
 import { type Machines, untilFullStrength } from './machine.ts'
 import { FAULT_KINDS, type FaultTargets, MACHINE_FAULTS, type MachineFaultKind } from './machine-faults.ts'
 import { PublishedMessages } from './messages.ts'
@@ -168,6 +169,7 @@ async function suffer(
     durationMs,
     clients,
     faults,
+    durability,
     redis: mode,
   }: TortureOptions & { readonly faults: readonly MachineFaultKind[] },
   targets: FaultTargets,
@@ -195,6 +197,7 @@ async function suffer(
     pauseMsMax: pauseMsMaxFor(durationMs),
   })
   const expiring = new ExpiringKeys(connectIoredis(login), rng.fork('expiring'))
+  const locks = await LockHolders.start(cluster.connectOptions, rng.fork('locks'))
   const clientCount = () => load.clientCount
   const rounds = new Rounds({ targets, history, clientCount, quiet, rng: rng.fork('faults'), talk })
   const messages = new PublishedMessages(connectIoredis(login), login)
@@ -221,7 +224,7 @@ async function suffer(
     })
     const record = { events: history.events, faults: rounds.inflicted, usage, fromUs, toUs: timeUs() }
     retiring.abort()
-    await Promise.all([retired, load.stop(), expiring.stop(), messages.stop(), counter?.stop()])
+    await Promise.all([retired, load.stop(), expiring.stop(), locks.stop(), messages.stop(), counter?.stop()])
     if (!(await load.readBack(talk.signal))) problems.push('not every key can be read at the end')
     await load.readBackAtServers(talk.signal)
     await checkLastingKeys(cluster.connectOptions).catch((error: Error) => problems.push(error.message))
@@ -236,6 +239,10 @@ async function suffer(
       `expiring keys: ${expiring.checked.present} read before their end, ${expiring.checked.absent} after it`,
     )
     talk.say(`repeated Redis writes: ${repeating.repeatCount}`)
+    talk.say(`locks: ${locks.counts.taken} taken, of which ${locks.counts.lost} were lost`)
+    if (locks.counts.taken === 0) problems.push('no lock was taken')
+    // With a weaker durability, a power cut may lose the key of a lock that is still held.
+    if (durability === 'sync') problems.push(...locks.problems)
     const { acknowledged, checked, connections } = messages.counts
     talk.say(`messages: ${acknowledged} acknowledged, ${checked} checked at ${connections} connections`)
     problems.push(...messages.problems, ...(checked === 0 ? ['no message has arrived'] : []))
@@ -258,7 +265,7 @@ async function suffer(
   } finally {
     retiring.abort()
     quiet.close()
-    await Promise.all([load.close(), expiring.stop(), messages.stop(), counter?.stop()])
+    await Promise.all([load.close(), expiring.stop(), locks.stop(), messages.stop(), counter?.stop()])
   }
 }
 
