@@ -272,18 +272,22 @@ async function scaleMembers(context: FaultContext): Promise<void> {
 
 /** Adds a second chain, moves some slots between the two, or goes back to one. */
 async function moveSlots(context: FaultContext): Promise<void> {
-  const { cluster, rng } = context
-  const chains = await cluster.repeat(async () => {
-    const owners = (await cluster.chains()).filter(({ slots }) => slots.length > 0)
-    if (owners.length === 0) throw new Error('no node names the chains')
-    return owners
-  })
+  const { cluster, rng, operate } = context
+  const findOwners = () =>
+    cluster.repeat(async () => {
+      const owners = (await cluster.chains()).filter(({ slots }) => slots.length > 0)
+      if (owners.length === 0) throw new Error('no node names the chains')
+      return owners
+    })
+  const hasOneChain = (await findOwners()).length === 1
   const first = rng.below(12_000)
-  const words =
-    chains.length === 1 || rng.chance(0.5)
-      ? ['scale', '--chains', chains.length === 1 ? '2' : '1']
-      : ['slots', 'move', `${first}-${first + 2000}`, '--to', rng.pick(chains).chain]
-  await order(context, ...words, '--wait')
+  if (hasOneChain || rng.chance(0.5))
+    return order(context, 'scale', '--chains', hasOneChain ? '2' : '1', '--wait')
+  // Each try picks its chain anew, because the round's other fault may remove one.
+  await operate(async () => {
+    const { chain } = rng.pick(await findOwners())
+    await cluster.command('slots', 'move', `${first}-${first + 2000}`, '--to', chain, '--wait')
+  })
 }
 
 /** Kills the coordinator with the manager as soon as slots move. The operator's command may be using it. */
