@@ -59,6 +59,7 @@ export const revertCommand = defineCommand({
         `${formatCount(revertible.length, 'key')} to revert to ${formatTime(toWallMs)}, and ${leftAlone}`,
       )
       if (revertible.length === 0) return
+      printToStdout(`Changes to undo: ${describeAuthors(revertible)}`)
       if (!args.yes) await confirmByTyping('yes', 'Type yes to revert them, or anything else to cancel: ')
 
       const changed = await revertKeys(client, revertible, await findKeysChangedSince(readers))
@@ -100,19 +101,27 @@ async function makePlan(reader: ChainLogReader, prefix: Key, toWallMs: number): 
 
 async function printPlan(keys: readonly KeyToRevert[]): Promise<void> {
   const lines = new BufferedLineWriter()
-  for (const { key, target, countByAuthor, obstacle } of keys) {
+  for (const one of keys) {
+    const { key, target, obstacle } = one
     const value = describeValue(target)
     const shown = value.length > SHOWN_VALUE_CHARS_MAX ? `${value.slice(0, SHOWN_VALUE_CHARS_MAX)}...` : value
     const action = target.type === 'absent' ? 'delete' : 'put'
-    const authors = [...countByAuthor].map(([author, count]) => `${count} by ${describeAuthor(author)}`)
     const columns = [
       obstacle === null ? action : 'leave',
       escapeToOneLine(bytesOfKey(key)),
       obstacle ?? shown,
     ]
-    await lines.writeLine([...columns, `changes: ${authors.join(', ')}`].join('\t'))
+    await lines.writeLine([...columns, `changes: ${describeAuthors([one])}`].join('\t'))
   }
   await lines.flush()
+}
+
+/** Counts the changes of these keys for each user, as in "503 by bob, 1 by ann". */
+function describeAuthors(keys: readonly KeyToRevert[]): string {
+  const totals = new Map<string, number>()
+  for (const { countByAuthor } of keys)
+    for (const [author, count] of countByAuthor) totals.set(author, (totals.get(author) ?? 0) + count)
+  return [...totals].map(([author, count]) => `${count} by ${describeAuthor(author)}`).join(', ')
 }
 
 /**

@@ -138,6 +138,7 @@ test(
     expect(await cluster.command('revert', 'perm:*', '--to', good)).toContain('not a pattern')
     const output = await cluster.command('revert', 'perm:', '--to', good, '--yes')
     expect(output).toContain('put\tperm:1\trole 1\tchanges: 1 by bob\n')
+    expect(output).toContain('Changes to undo: 21 by bob\n')
     expect(output).toMatch(/leave\tperm:temporary\t.*expiry/)
     expect(await values()).toEqual(before)
     expect(await cluster.command('revert', 'perm:', '--to', good, '--yes')).toContain('0 keys to revert')
