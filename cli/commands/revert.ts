@@ -58,6 +58,8 @@ export const revertCommand = defineCommand({
       printToStdout(
         `${formatCount(revertible.length, 'key')} to revert to ${formatTime(toWallMs)}, and ${leftAlone}`,
       )
+      if (plans.some((plan) => plan.keepsChangeAtThatTime))
+        printToStdout(`A change at exactly that time stays. To undo it, use --to ${formatTime(toWallMs - 1)}`)
       if (revertible.length === 0) return
       printToStdout(`Changes to undo: ${describeAuthors(revertible)}`)
       if (!args.yes) await confirmByTyping('yes', 'Type yes to revert them, or anything else to cancel: ')

@@ -21,6 +21,8 @@ export class RevertPlan {
   readonly coverage: Coverage
   /** The times of the first and of the latest change that is undone, or null if there is none. */
   undone: { readonly firstWallMs: number; readonly latestWallMs: number } | null = null
+  /** Whether a change stays that has exactly the wanted time. Its time may have been copied in order to undo it. */
+  keepsChangeAtThatTime = false
   readonly #toWallMs: number
   readonly #keys = new Map<Key, KeyToRevert>()
   /** Whether a gap follows a change that is undone. Its times may be earlier if a head's clock was behind. */
@@ -38,6 +40,7 @@ export class RevertPlan {
     if (event.type !== 'change' || event.change.record === null) return
     const { change } = event
     const { atWallMs, author, replaced } = event.change.record
+    this.keepsChangeAtThatTime ||= this.undone === null && atWallMs === this.#toWallMs
     // The order of the log decides, because the clocks of two heads may differ.
     if (this.undone === null && atWallMs <= this.#toWallMs) return
     const { firstWallMs = atWallMs, latestWallMs = atWallMs } = this.undone ?? {}

@@ -128,7 +128,10 @@ test(
     const damaged = await values()
     await head?.kill()
 
-    expect(await cluster.command('history', 'perm:1')).toMatch(/Z\tbob\tperm:1\trole 1\t\(absent\)\n/)
+    const history = await cluster.command('history', 'perm:1')
+    const [, deletedAt = ''] =
+      /(\S+Z)\tbob\tperm:1\trole 1\t\(absent\)\n/.exec(history) ?? expect.fail(history)
+    expect(await cluster.command('revert', 'perm:1', '--to', deletedAt)).toContain('exactly that time stays')
     await expect(cluster.command('revert', 'perm:', '--to', '1h', '--yes')).rejects.toThrow(
       'restore --prefix',
     )
