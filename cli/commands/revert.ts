@@ -85,7 +85,7 @@ function parseTime(text: string): number {
   // `Date.parse` takes February 30 for a day in March.
   if (Number.isNaN(wallMs) || !formatTime(Date.parse(match?.[1] ?? '')).startsWith(match?.[1] ?? ''))
     throw new UsageError(
-      `--to ${JSON.stringify(text)}: use a time such as 2027-01-04T09:30:00Z, or 10m for ten minutes ago`,
+      `--to ${JSON.stringify(text)}: use a time with its zone, such as 2027-01-04T09:30:00Z, or 10m for ten minutes ago`,
     )
   if (wallMs > Date.now() + CLOCK_OFFSET_MS_MAX) throw new UsageError(`--to ${text} is in the future`)
   return wallMs
@@ -97,7 +97,7 @@ async function makePlan(reader: ChainLogReader, prefix: Key, toWallMs: number): 
   for await (const event of reader.read()) plan.add(event)
   if (plan.isComplete) return plan
   throw new Error(
-    `nothing was changed: the records of ${reader.chain} do not reach back to ${formatTime(toWallMs)} without a gap. At ${reader.server}, ${plan.coverage.describe()}. To go further back, use a backup: \`catenary restore --prefix\``,
+    `nothing was changed: the records of ${reader.chain} do not reach back to ${formatTime(toWallMs)} without a gap. At ${reader.server}, ${plan.coverage.describe()}. To go further back, use a backup: \`catenary restore FILE --prefix PREFIX --overwrite\``,
   )
 }
 

@@ -43,7 +43,7 @@ export class Coverage {
   describe(): string {
     if (!this.#isRecorded) return 'these keys are not being recorded; see `catenary settings --history`'
     if (this.sinceWallMs === null)
-      return 'these keys have no complete records: the log may be too short, or `catenary settings --history` lacks them'
+      return 'these keys have no complete records: the log may be too short, `catenary settings --history` may lack them, or `catenary upgrade finish` has not run'
     return `the records are complete since ${formatTime(this.sinceWallMs)} (${GAPS[this.#lastGap]})`
   }
 }

@@ -133,7 +133,7 @@ test(
       /(\S+Z)\tbob\tperm:1\trole 1\t\(absent\)\n/.exec(history) ?? expect.fail(history)
     expect(await cluster.command('revert', 'perm:1', '--to', deletedAt)).toContain('exactly that time stays')
     await expect(cluster.command('revert', 'perm:', '--to', '1h', '--yes')).rejects.toThrow(
-      'restore --prefix',
+      'restore FILE --prefix',
     )
     await expect(cluster.command('revert', 'perm:', '--to', good)).rejects.toThrow('--yes')
     expect(await values()).toEqual(damaged)
