@@ -38,7 +38,7 @@ import {
   confirmWeakerDurabilityOption,
   refuseUnconfirmedWeakerDurability,
 } from '../options/weaker-durability.ts'
-import { formatTable, printJson, printToStdout } from '../output/print.ts'
+import { formatTable, printJson, printToStderr, printToStdout } from '../output/print.ts'
 
 const ON_OR_OFF = ['on', 'off'] as const
 /** The head compares each written key with each of them. */
@@ -58,7 +58,7 @@ const options = {
     'Milliseconds for which a mirror or cache may keep a write waiting. One that often takes longer is paused',
   ),
   history: stringOption(
-    'Prefixes whose changes `catenary history` shows and `catenary revert` undoes, such as flag:,perm:, or none',
+    'All prefixes whose changes `catenary history` shows and `catenary revert` undoes, such as flag:,perm:, or none',
   ),
   placement: stringOption(
     'Members of a chain in each site, such as a:2,b:1, or none. The head is in the first site',
@@ -129,6 +129,7 @@ export const settingsCommand = defineCommand({
         checkPortChange(change, { hasNodes, usesTls: tls !== null })
         refuseUnconfirmedWeakerDurability(before.options, { ...before.options, ...change }, args.yes)
         await changeClusterOptions(client, () => change)
+        if (change.history !== undefined) warnOfDroppedPrefixes(before.options.history ?? [], change.history)
         if (change.durability !== undefined)
           await waitForClusterState(
             client,
@@ -189,6 +190,14 @@ function parseHistoryPrefixes(text: string): string[] {
       throw new UsageError(`--history ${JSON.stringify(prefix)}: give the prefix itself, without * or spaces`)
   }
   return prefixes
+}
+
+/** The new list replaces the old one, which is easy to miss when one only wants to add a prefix. */
+function warnOfDroppedPrefixes(before: readonly string[], now: readonly string[]): void {
+  for (const prefix of before.filter((old) => !now.some((kept) => old.startsWith(kept))))
+    printToStderr(
+      `warning: --history no longer covers ${JSON.stringify(prefix)}, so \`catenary revert\` cannot undo its changes`,
+    )
 }
 
 function parseAloneAfter(text: string): number | 'never' {

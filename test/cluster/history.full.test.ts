@@ -149,5 +149,8 @@ test(
     await cluster.command('revert', 'perm:', '--to', /use --to (\S+)/.exec(output)?.[1] ?? '', '--yes')
     expect(await values()).toEqual(damaged)
     expect(await cluster.command('revert', 'perm:9', '--to', good, '--yes')).toContain('1 key reverted')
+
+    const narrowed = await cluster.command('settings', '--history', 'per')
+    expect(narrowed.match(/no longer covers \S+/g)).toEqual(['no longer covers "port:",'])
   },
 )
