@@ -156,7 +156,7 @@ function whyWriteDenied(principal: Principal, command: WriteCommand): string | n
   // These commands name no key, so the right to write any prefix is enough.
   if (command.type === 'open-session' || (command.type === 'call' && command.keys.length === 0)) {
     if (principal.grants.some(({ role }) => role !== 'read')) return null
-    return `user ${principal.name} may not write anything${command.type === 'call' ? '' : ', and needs no session'}`
+    return `user ${principal.name} may not write anything; that needs a write grant`
   }
   if (command.type !== 'transaction') return whyRoleMissing(principal, 'write', keysOfCommand(command))
   const readKeys = [...command.compares.map(({ key }) => key), ...command.reads]
