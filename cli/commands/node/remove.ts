@@ -40,7 +40,10 @@ export const removeNodeCommand = defineCommand({
       throw removal.hasBegun ? new Error(`${cause.message}\n${halfDoneText(args.node)}`, { cause }) : cause
     })
     printToStdout(`${args.node} is removed. The cluster has the nodes ${remaining.join(', ')}.`)
-    if (remaining.length < ENSEMBLE_SIZE) printToStdout('It is not redundant until it has three nodes.')
+    if (remaining.length < ENSEMBLE_SIZE)
+      printToStdout(
+        'It is not redundant until it has three nodes. To add one, run `catenary node token --data DIR` on a running node, and start the new one with --join.',
+      )
     printToStdout(
       hasDeletedSecret ? `${node.name} has deleted the secret in its directory.` : keptSecretText(node),
     )
