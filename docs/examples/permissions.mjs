@@ -3,6 +3,7 @@
 // It starts before the cluster does, and ends cleanly on SIGTERM. Permissions and flags are checked in its own
 // memory, and no check is stale: once a change has been acknowledged, every instance obeys it.
 // Its login needs the grants read+cache:role:, read+cache:flags/, write:hits: and write:jobs/.
+// With the package catenary-client, import from that instead of catenary.
 //
 //   npm install @openfeature/server-sdk @openfeature/flagd-core
 //   CATENARY_URL=catenarys://checker:PASSWORD@10.0.0.1,10.0.0.2,10.0.0.3 PORT=8080 node permissions.mjs
