@@ -148,6 +148,8 @@ export class DamageTracker {
         `${what} of ${chain} was stale on this server, and was replaced`,
       )
     }
+    // A report that still waits is about the old row, and would make the replica repair it a second time.
+    this.#pendingRows.get(chain)?.delete(row)
     this.#loggedKeys.delete(chain)
     this.#repairCount++
     this.#lastRepair = { chain, reason: `${what} did not match its checksum`, atWallMs: clock.wallMs }

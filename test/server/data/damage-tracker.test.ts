@@ -3,7 +3,7 @@
  * survives a restart.
  */
 import { expect, test, vi } from 'vitest'
-import { asChainId } from '../../../protocol/ids.ts'
+import { asChainId, asKey } from '../../../protocol/ids.ts'
 import { ALL_SLOTS } from '../../../protocol/slots.ts'
 import { DamageTracker, type DataServerForDamage } from '../../../server/data/hosting/damage-tracker.ts'
 
@@ -89,4 +89,16 @@ test('the mark stays if the last batch of a rebuild finds new damage', () => {
   tracker.report(C0, 'new')
   tracker.onRepaired(C0)
   expect(tracker.reasonFor(C0)).toBe('old') // a mark keeps its first reason
+})
+
+test('a report of a row that is repaired before its replica hears of it does not begin a second repair', () => {
+  const hosted = { onDamagedRow: vi.fn() }
+  const replicas = { get: () => hosted, atPresentTime: () => hosted }
+  const environment = { clock: { wallMs: 1 }, logger: { info: () => {} } }
+  const server = { environment, replicas, iteration: { schedule: () => {} } }
+  const tracker = new DamageTracker(server as unknown as DataServerForDamage)
+  for (const row of ['repaired', 'other']) tracker.onStoreDamage(C0, 'why', { key: null, row: asKey(row) })
+  tracker.onRowRepair(C0, asKey('repaired'), 'repaired')
+  tracker.tellReplicas()
+  expect(hosted.onDamagedRow.mock.calls).toEqual([['other', 'why']])
 })
