@@ -92,10 +92,9 @@ export async function runTortureTest(options: TortureOptions, talk: TortureTalk)
     if (talk.signal.aborted && options.out === null) rmSync(out, { recursive: true, force: true })
   })
   const { events } = history
-  const mayLoseWrites =
-    options.durability !== 'sync' && record.faults.some(({ kind }) => kind === 'power-cut')
-  if (!mayLoseWrites) talk.say(`checking ${history.operations} operations`)
-  const checked = mayLoseWrites ? null : await checkHistory(events, talk)
+  const isChecked = !mayLoseWrites(options.durability, record)
+  if (isChecked) talk.say(`checking ${history.operations} operations`)
+  const checked = isChecked ? await checkHistory(events, talk) : null
   const result = { figures: computeFaultImpact(events, record.faults, record), checked, problems }
   if (
     options.out === null &&
@@ -110,6 +109,10 @@ export async function runTortureTest(options: TortureOptions, talk: TortureTalk)
   if (checked !== null) writeDoubtfulParts(out, events, checked, options)
   return { ...result, out }
 }
+
+/** With a weaker durability, a power cut may lose acknowledged writes, also the key of a lock that is held. */
+const mayLoseWrites = (durability: Durability, { faults }: LongRunRecord) =>
+  durability !== 'sync' && faults.some(({ kind }) => kind === 'power-cut')
 
 function allowedFaults(
   { faults }: TortureOptions,
@@ -241,8 +244,7 @@ async function suffer(
     talk.say(`repeated Redis writes: ${repeating.repeatCount}`)
     talk.say(`locks: ${locks.counts.taken} taken, of which ${locks.counts.lost} were lost`)
     if (locks.counts.taken === 0) problems.push('no lock was taken')
-    // With a weaker durability, a power cut may lose the key of a lock that is still held.
-    if (durability === 'sync') problems.push(...locks.problems)
+    if (!mayLoseWrites(durability, record)) problems.push(...locks.problems)
     const { acknowledged, checked, connections } = messages.counts
     talk.say(`messages: ${acknowledged} acknowledged, ${checked} checked at ${connections} connections`)
     problems.push(...messages.problems, ...(checked === 0 ? ['no message has arrived'] : []))
