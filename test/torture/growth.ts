@@ -119,12 +119,20 @@ function thirdsOf(samples: readonly UsageSample[], quantity: Quantity): number[]
   return [0, 1, 2].map((third) => samples.slice(end(third), end(third + 1)).map((sample) => sample[quantity]))
 }
 
-/** A quantity grows if its median in the last third is above its peak in the first third, and the slack. */
-export const growingQuantities = (samples: readonly UsageSample[]): Quantity[] =>
-  CHECKED.filter((quantity) => {
-    const [first = [], , last = []] = thirdsOf(samples, quantity)
-    return first.length > 0 && medianOrZero(last) > Math.max(...first) + SLACK[quantity]
+/**
+ * After the warm-up, a quantity grows if its median in the last third is above its peak in the first third,
+ * and the slack. The peak of a coordinator's memory may also be from the warm-up: V8 shrinks the heap of a
+ * quiet process by more than the slack, and a follower can be quiet for the whole first third.
+ */
+export function growingQuantities(samples: readonly UsageSample[]): Quantity[] {
+  const warm = afterWarmUp(samples)
+  const warmUp = samples.slice(0, samples.length - warm.length)
+  return CHECKED.filter((quantity) => {
+    const [first = [], , last = []] = thirdsOf(warm, quantity)
+    const earlier = quantity === 'coordinator memory, MiB' ? warmUp.map((sample) => sample[quantity]) : []
+    return first.length > 0 && medianOrZero(last) > Math.max(...earlier, ...first) + SLACK[quantity]
   })
+}
 
 export function formatUsage(samples: readonly UsageSample[]): string {
   const cell = (values: number[]) =>

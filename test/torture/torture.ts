@@ -256,12 +256,11 @@ async function suffer(
       problems.push(...counter.problems, ...(counter.hitCount === 0 ? ['the Redis cache had no hit'] : []))
     }
     if (usage[0] !== undefined) {
-      const warm = afterWarmUp(usage)
       talk.say(
         `one node was not restarted in the last ${((record.toUs - usage[0].atUs) / 60e6).toFixed(1)} minutes`,
       )
-      talk.say(`its use in the second half of that time:\n${formatUsage(warm)}`)
-      problems.push(...growingQuantities(warm).map((quantity) => `this grows with time: ${quantity}`))
+      talk.say(`its use in the second half of that time:\n${formatUsage(afterWarmUp(usage))}`)
+      problems.push(...growingQuantities(usage).map((quantity) => `this grows with time: ${quantity}`))
     }
     return { record, problems: [...problems, ...rounds.problems, ...expiring.problems] }
   } finally {
