@@ -155,17 +155,21 @@ export class NamespaceNetwork {
    * From now on packets from one process to the other vanish in the router. The other direction stays open.
    */
   cut(from: string, to: string): Promise<UndoFault> {
-    return this.#drop(`from ${this.#addressOf(from)} to ${this.#addressOf(to)}`)
+    return this.#drop([`from ${this.#addressOf(from)} to ${this.#addressOf(to)}`])
   }
 
   /**
    * Lets the router drop the packets that match. Each rule has its own priority, because `ip rule del` would
    * otherwise delete any rule with these addresses, also a narrower one of another fault.
    */
-  async #drop(selector: string): Promise<UndoFault> {
-    const rule = `priority ${1 + (this.#ruleCount++ % PRIORITIES)} ${selector} blackhole`.split(' ')
-    await ip('-n', this.#hub, 'rule', 'add', ...rule)
-    return once(() => ip('-n', this.#hub, 'rule', 'del', ...rule))
+  async #drop(selectors: readonly string[]): Promise<UndoFault> {
+    const rules = selectors.map((one) => `priority ${1 + (this.#ruleCount++ % PRIORITIES)} ${one} blackhole`)
+    const change = (verb: 'add' | 'del') => {
+      const commands = rules.map((rule) => `rule ${verb} ${rule}\n`).join('')
+      return runSystemCommand('ip', ['-n', this.#hub, '-batch', '-'], commands)
+    }
+    await change('add')
+    return once(() => change('del'))
   }
 
   /** Cuts the links between a victim and the others, in one direction or both. */
@@ -180,15 +184,13 @@ export class NamespaceNetwork {
 
   /** Lets the router drop the packets of all open connections from now on. New connections pass. */
   async forgetConnections(): Promise<UndoFault> {
-    const undos: UndoFault[] = []
+    const selectors: string[] = []
     for (const name of this.#names) {
       const sockets = await ip('netns', 'exec', this.#namespace(name), 'ss', '-tnH', 'state', 'established')
       for (const [, own, ownPort, other, otherPort] of sockets.matchAll(/([\d.]+):(\d+) +([\d.]+):(\d+)/g))
-        undos.push(
-          await this.#drop(`from ${own} to ${other} ipproto tcp sport ${ownPort} dport ${otherPort}`),
-        )
+        selectors.push(`from ${own} to ${other} ipproto tcp sport ${ownPort} dport ${otherPort}`)
     }
-    return undoAll(undos)
+    return this.#drop(selectors)
   }
 
   /** Sends a signal to all processes in the namespace of `name`. @returns their number. */
