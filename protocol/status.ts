@@ -107,6 +107,8 @@ const replicaStatusSchema = v.object({
   lostRows: optional(number),
   /** Number of keys that this replica refuses because the members differ in them. Absent if there are none. */
   refusedKeys: optional(number),
+  /** Number of differing rows that the head has compared again at the end of a scrub. Absent if none. */
+  recheckedRows: optional(number),
   /** An entry that the replica cannot decode, with a text that names the sender and the reason. */
   unreadable: optional(v.nullable(v.object({ seq: number, text }))),
   /**

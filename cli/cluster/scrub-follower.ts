@@ -38,6 +38,7 @@ interface Participant {
   readonly server: string
   /** Its progress with our order, or null if it has not begun. */
   readonly state: NonNullable<HostedReplicaStatus['scrub']> | null
+  readonly recheckedRows: number
 }
 
 interface Participants {
@@ -183,8 +184,10 @@ function listParticipants(
     .filter(({ status }) => status?.damage?.marks.some((mark) => mark.chain === chain))
     .map(({ server }) => server)
   const toParticipant = (server: string): Participant => {
-    const state = replicas.find((one) => one.server === server)?.replica.scrub
-    return { server, state: state?.order === order ? state : null }
+    const { scrub, recheckedRows = 0 } = replicas.find((one) => one.server === server)?.replica ?? {}
+    return scrub?.order === order
+      ? { server, state: scrub, recheckedRows }
+      : { server, state: null, recheckedRows: 0 }
   }
   const serving: string[] = members.filter((member) => member.serving).map(({ server }) => server)
   const others = replicas
@@ -206,7 +209,8 @@ function recordProgress(scrub: ChainScrub, { members, nonMembers }: Participants
   }
   let work = scrub.rows
   for (const { state } of nonMembers) work += state?.rows ?? 0
-  for (const { state } of [...members, ...nonMembers]) work += state?.deviceBytes ?? 0
+  for (const { state, recheckedRows } of [...members, ...nonMembers])
+    work += (state?.deviceBytes ?? 0) + recheckedRows
   if (work !== scrub.work || scrub.progressAtMs === null) scrub.progressAtMs = nowMs
   scrub.work = work
 }

@@ -13,6 +13,7 @@ import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
 import { ROW_OVERHEAD_BYTES } from '../../chain/extensions/scrub/pace.ts'
 import { newScrubState } from '../../chain/extensions/scrub/scrub-state.ts'
 import { planScrubSteps, scrubOwnRows } from '../../chain/extensions/scrub/steps.ts'
+import { replicaStatus } from '../../chain/extensions/status/replica-status.ts'
 import type { ScanOptions } from '../../chain/store/clean-store.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { digestOfRows, digestOfRun, RowDigest } from '../../chain/store/row-digest.ts'
@@ -36,6 +37,20 @@ const VERSION_OF_KEY_5 = 7
 const REQUESTS_PER_STEP = 2
 
 const differenceTexts = ({ progress }: ScrubbedChain) => progress?.differences.map(({ text }) => text)
+
+test('the status of the head counts the differing rows that it has compared again', () => {
+  const chain = new ScrubbedChain(3)
+  for (const key of [1, 2, 3].map(keyAt)) {
+    const item = chain.store('n3').get(key)
+    if (item !== null) chain.store('n3').putSnapshotItem({ ...item, key, value: Uint8Array.of(1) })
+  }
+  const counts = new Set<number | undefined>()
+  chain.scrub(() => {
+    const { replica } = chain.head
+    if (replica !== null) counts.add(replicaStatus(replica).recheckedRows)
+  })
+  expect([...counts]).toEqual([undefined, 1, 2])
+})
 
 describe.each([
   ['a chain', {}],

@@ -25,6 +25,7 @@ const ENDED = {
 
 interface Overrides {
   readonly scrub?: object
+  readonly replica?: object
   readonly damage?: Record<string, object>
 }
 
@@ -32,14 +33,14 @@ interface Overrides {
  * Builds the statuses of n1 to n3, the members of c0. `scrub` overrides fields of `ENDED` at all of them, and
  * `damage` overrides fields of `NO_DAMAGE` at the servers that it names.
  */
-const serversWith = ({ scrub = {}, damage = {} }: Overrides = {}): ServerStatus[] =>
+const serversWith = ({ scrub = {}, replica = {}, damage = {} }: Overrides = {}): ServerStatus[] =>
   ['n1', 'n2', 'n3'].map((server) => ({
     server,
     error: null,
     status: statusOfServer(server, {
       cluster: CLUSTER,
       damage: { ...NO_DAMAGE, ...damage[server] },
-      replicas: [replicaFields({ epoch: 4, scrub: { ...ENDED, ...scrub } })],
+      replicas: [replicaFields({ epoch: 4, scrub: { ...ENDED, ...scrub }, ...replica })],
     } as object),
   }))
 
@@ -165,6 +166,15 @@ describe('catenary scrub', () => {
     poll(follower, { atMs: STALL_TIMEOUT_MS }, withN4AndN5({ hasN4Finished: false }))
     expect(follower.findings).toEqual([])
     expect(follower.skipped[0]).toMatch(/^n4 .* was skipped/)
+  })
+
+  test('waits while the head compares the differing rows again', () => {
+    const follower = follow()
+    for (const recheckedRows of [1, 2, 3]) {
+      const servers = serversWith({ scrub: { ...OURS, isRunning: true }, replica: { recheckedRows } })
+      poll(follower, { atMs: recheckedRows * STALL_TIMEOUT_MS }, servers)
+    }
+    expect(follower.isOver).toBe(false)
   })
 
   test('gives up only if the scrub makes no progress', () => {

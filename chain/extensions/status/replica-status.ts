@@ -59,6 +59,7 @@ export function replicaStatus(replica: Replica): ReplicaStatus {
         replica.serving || replica.standsBy ? damagedRows.filter((row) => isRowLost(replica, row)).length : 0,
     }),
     ...(replica.store.refusalCount > 0 && { refusedKeys: replica.store.refusalCount }),
+    ...(replica.scrub.rechecked.length > 0 && { recheckedRows: replica.scrub.rechecked.length }),
     unreadable:
       replica.decodeFailure === null
         ? null
