@@ -1,21 +1,30 @@
-import { writeFileSync } from 'node:fs'
+import { closeSync, openSync, writeFileSync } from 'node:fs'
 import type { HistoryEvent, HistoryHeader } from './checker/operations.ts'
 
-/** Writes events as a history that `catenary check` reads. */
-export function writeHistoryFile(file: string, ...history: Parameters<typeof formatHistoryFile>): void {
-  writeFileSync(file, formatHistoryFile(...history))
+/** Writes events as a history that `catenary check` reads. The file may be longer than the longest string. */
+export function writeHistoryFile(file: string, ...history: Parameters<typeof historyLines>): void {
+  const descriptor = openSync(file, 'w')
+  try {
+    for (const line of historyLines(...history)) writeFileSync(descriptor, line)
+  } finally {
+    closeSync(descriptor)
+  }
 }
 
+/** Returns the text that `writeHistoryFile` writes. */
+export const formatHistoryFile = (...history: Parameters<typeof historyLines>): string =>
+  [...historyLines(...history)].join('')
+
 /**
- * Returns the text of a history file: a header and the events, each as one line of JSON.
+ * Yields a header and the events, each as one line of JSON.
  *
  * @param about - the origin of the history, such as its seed. It is only displayed.
  */
-export function formatHistoryFile(
+function* historyLines(
   events: readonly HistoryEvent[],
   about: Readonly<Record<string, string | number>>,
   model: HistoryHeader['model'] = 'transactions',
-): string {
+): Generator<string> {
   const header: HistoryHeader = { format: 'catenary-history', version: 1, model, about }
-  return `${[header, ...events].map((line) => JSON.stringify(line)).join('\n')}\n`
+  for (const line of [header, ...events]) yield `${JSON.stringify(line)}\n`
 }
