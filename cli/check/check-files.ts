@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import { basename } from 'node:path'
-import { text as textOf } from 'node:stream/consumers'
+import { buffer as bytesOf } from 'node:stream/consumers'
 import { checkLinearizability } from '../../workbench/sim/checker/check.ts'
 import { HistoryError, type ParsedHistory } from '../../workbench/sim/checker/formats/history.ts'
 import type { JepsenNilReadMeaning } from '../../workbench/sim/checker/formats/jepsen.ts'
@@ -77,8 +77,10 @@ async function checkFile(
   return verdict.conclusion
 }
 
-const readFileOrStdin = (file: string): Promise<string> =>
-  file === '-' ? textOf(process.stdin) : readFile(file, 'utf8')
+/** Decodes all bytes at once, because only then does a text that is too long fail with an error code. */
+async function readFileOrStdin(file: string): Promise<string> {
+  return (await (file === '-' ? bytesOf(process.stdin) : readFile(file))).toString()
+}
 
 function checkHistory(history: ParsedHistory, options: CheckFilesOptions): LinearizabilityVerdict {
   const progress = new SearchProgress()
@@ -137,6 +139,7 @@ function whyUnreadable(error: unknown): string {
     case 'EACCES':
       return 'permission denied'
     case 'ERR_STRING_TOO_LONG':
+    case 'ERR_FS_FILE_TOO_LARGE':
       return 'is too large: the limit is half a gigabyte'
     default:
       return error.message

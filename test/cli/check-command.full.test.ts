@@ -1,4 +1,5 @@
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { constants } from 'node:buffer'
+import { mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -50,6 +51,15 @@ test('a malformed history exits with status 2 and the position of the error', as
   const input = `${readFileSync(LINEARIZABLE, 'utf8')}{"type":"ok","op":9,"time":20,"output":{}}\n`
   const { status, stderr } = await catenary(['check', '-'], { input })
   expect(stderr).toContain('line 10, op: an answer to 9, which has no invoke')
+  expect(status).toBe(2)
+})
+
+test('a history that is longer than the longest string is refused with the limit', async () => {
+  const file = join(folder, 'huge.ndjson')
+  writeFileSync(file, '')
+  truncateSync(file, constants.MAX_STRING_LENGTH + 1)
+  const { status, stderr } = await catenary(['check', file])
+  expect(stderr).toContain('is too large: the limit is half a gigabyte')
   expect(status).toBe(2)
 })
 
