@@ -147,7 +147,8 @@ test('after a reused connection has broken, the client connects again under the 
   const [id = ''] = seen.ups
   servers[0]?.refuse?.(id, 'the test breaks it')
   expect((await client.get('k'))?.text()).toBe('v')
-  expect(seen.ups).toEqual([id, id])
+  // If a request for the map was lost, too, the client asks the given address again, under another id.
+  expect(seen.ups.filter((one) => one === id)).toHaveLength(2)
 })
 
 test('a late answer to the survey ends no request of the client', async () => {
