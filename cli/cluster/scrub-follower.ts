@@ -38,6 +38,7 @@ interface Participant {
   readonly server: string
   /** Its progress with our order, or null if it has not begun. */
   readonly state: NonNullable<HostedReplicaStatus['scrub']> | null
+  /** The number of differing rows that it has compared again, as the head, for our order. */
   readonly recheckedRows: number
 }
 

@@ -110,7 +110,7 @@ export async function runTortureTest(options: TortureOptions, talk: TortureTalk)
   return { ...result, out }
 }
 
-/** With a weaker durability, a power cut may lose acknowledged writes, also the key of a lock that is held. */
+/** Whether the run may lose acknowledged writes and held locks: it has a power cut without `sync`. */
 const mayLoseWrites = (durability: Durability, { faults }: LongRunRecord) =>
   durability !== 'sync' && faults.some(({ kind }) => kind === 'power-cut')
 

@@ -1,7 +1,7 @@
 import { closeSync, openSync, writeFileSync } from 'node:fs'
 import type { HistoryEvent, HistoryHeader } from './checker/operations.ts'
 
-/** Writes events as a history that `catenary check` reads. The file may be longer than the longest string. */
+/** Writes events as a history file of any size. `catenary check` reads up to half a gigabyte. */
 export function writeHistoryFile(file: string, ...history: Parameters<typeof historyLines>): void {
   const descriptor = openSync(file, 'w')
   try {
