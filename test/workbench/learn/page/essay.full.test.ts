@@ -41,8 +41,14 @@ test('each kind of figure plays when it comes into view, and stops when it leave
   const chain = figureWith(page, 'Write B, then read')
   const load = figureWith(page, '100 reads a second')
   const gain = page.locator('figure.gain')
+  const opening = page.locator('figure.opening')
+  // A simulation that ends in the background changes its figure, also when that is out of view.
+  await scrollToCentre(gain)
+  await gain.locator('.gain-curve circle').nth(2).waitFor()
+  await scrollToCentre(opening)
+  await opening.locator('.letter').first().waitFor()
   const visits = [
-    { figure: chain, previous: page.locator('figure.opening') },
+    { figure: chain, previous: opening },
     { figure: gain, previous: chain },
     { figure: load, previous: gain },
     { figure: gain, previous: load },
