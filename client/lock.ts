@@ -6,7 +6,7 @@
  * the holder does not know the key's version, but it still knows the id.
  */
 import { randomUUID } from 'node:crypto'
-import { ERRORS, StoreError } from '../protocol/errors.ts'
+import { ERRORS, type ErrorCode, StoreError } from '../protocol/errors.ts'
 import type { Key } from '../protocol/ids.ts'
 import type { EventLoop, TimerHandle } from '../protocol/timers.ts'
 import { awaitUnlessAborted, onAbort } from './abort.ts'
@@ -73,6 +73,8 @@ const BACKOFF_FIRST_MS = 4
 const BACKOFF_MAX_MS = 400
 /** A waiter tries again after this long without news. Its watch cannot get ready while any chain is down. */
 const WATCH_MS_MAX = 5_000
+/** The client repeats no request after these errors, but a waiter's next attempt may succeed. */
+const OUTLASTED_CODES: ReadonlySet<ErrorCode> = new Set(['POSITION_LOST', 'SESSION_EXPIRED', 'DISK_FULL'])
 
 /** Takes the locks of one client. @internal */
 export class LockTaker {
@@ -376,5 +378,4 @@ function startStopwatch(loop: EventLoop): () => number {
 }
 
 const isTemporary = (error: unknown): error is StoreError =>
-  error instanceof StoreError &&
-  (ERRORS[error.code].retry !== 'never' || error.code === 'POSITION_LOST' || error.code === 'SESSION_EXPIRED')
+  error instanceof StoreError && (ERRORS[error.code].retry !== 'never' || OUTLASTED_CODES.has(error.code))

@@ -190,6 +190,23 @@ test('a waiter outlasts a lost position, and sees a deletion from before its wat
   expect(store.watch).toHaveBeenCalledTimes(2)
 })
 
+test('a waiter outlasts a full disk, and a timeout names it', async () => {
+  const { locks, store, timers, advance } = await start()
+  const refuseNextWrite = () =>
+    store.compareAndSet.mockRejectedValueOnce(new StoreError('DISK_FULL', 'the disk of n2 is full'))
+  refuseNextWrite()
+  const impatient = locks.take('k', { ...LONG, timeoutMs: 50 })
+  await Promise.race([impatient, until(() => timers.size === 2)])
+  advance(50)
+  await expect(impatient).rejects.toThrow(/not taken in 50 ms.*the disk of n2 is full/)
+
+  refuseNextWrite()
+  const patient = locks.take('k', LONG)
+  await until(() => timers.size === 1)
+  advance(100)
+  expect((await patient).signal.aborted).toBe(false)
+})
+
 test('closing the client ends its locks and its waiters', async () => {
   const { client } = await start()
   const { signal } = await client.lock('k', LONG)
