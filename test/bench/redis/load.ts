@@ -66,8 +66,9 @@ export class Load {
     let seconds = 0
     for (const request of requests) {
       const { stdout } = await run('redis-benchmark', `${options} ${request}`.split(' '))
-      // redis-benchmark counts whole milliseconds, and prints `inf` for less than one.
-      seconds += each / Number(stdout.trim().split('\n').at(-1)?.split('","')[1]) || 0.001
+      const rate = Number(stdout.trim().split('\n').at(-1)?.split('","')[1])
+      // redis-benchmark counts whole milliseconds. For less than one, 7.0 prints `inf`, and 8.8 prints 0.
+      seconds += rate > 0 ? each / rate : 0.001
     }
     const count = each * requests.length
     this.#count = ((count / seconds) * SLICE_MS) / 1000
