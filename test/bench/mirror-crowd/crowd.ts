@@ -1,6 +1,7 @@
 /** Measures what a crowd of mirrors costs three nodes, and its writers. `holders.ts` holds the mirrors. */
 import { fork } from 'node:child_process'
 import { EventEmitter, once } from 'node:events'
+import { constants, setPriority } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect, type View } from '../../../client/index.ts'
@@ -29,6 +30,8 @@ class Holders {
 
   constructor() {
     this.child = fork(join(import.meta.dirname, 'holders.js'), [`${KEY_COUNT}`])
+    // Real mirrors run on other machines, so these must not take CPU time that the head needs.
+    if (this.child.pid !== undefined) setPriority(this.child.pid, constants.priority.PRIORITY_BELOW_NORMAL)
     this.child.on('message', ({ id, result }: { id: number; result: unknown }) =>
       this.#replies.emit(`${id}`, result),
     )
