@@ -238,7 +238,7 @@ export class InMemoryChainLog {
    */
   newestPossiblyShared(last: LogPosition): LogPosition | null {
     let found: LogPosition | null = null
-    for (let low: number = this.start.seq, high = Math.min(last.seq, this.last); low <= high; ) {
+    for (let low: number = this.start.seq, high = Math.min(last.seq, this.last); low <= high;) {
       const middle = Math.floor((low + high) / 2)
       const own = this.positionAt(asSeq(middle))
       if (own !== null && own.epoch <= last.epoch) [found, low] = [own, middle + 1]

@@ -20,10 +20,7 @@ export type Bytes = string | Uint8Array
  * - `{ maxAgeMs }`, `{ maxVersions }`: bound how far that version may be from the committed one.
  */
 export type ConsistencyOption =
-  | 'strong'
-  | 'eventual'
-  | { readonly maxAgeMs: number }
-  | { readonly maxVersions: number }
+  'strong' | 'eventual' | { readonly maxAgeMs: number } | { readonly maxVersions: number }
 
 /** When a key expires. Give at most one of these options. Without any, the key never expires. */
 export interface ExpiryOptions {

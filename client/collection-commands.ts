@@ -129,7 +129,7 @@ export async function* scanCollectionMembers(
   checkOptionFields('members', given, MEMBERS_OPTION_FIELDS)
   const { pageSize = PAGE_SIZE, ...options } = given
   checkPageSize(pageSize)
-  for (let cursor: string | null = START_CURSOR; cursor !== null; ) {
+  for (let cursor: string | null = START_CURSOR; cursor !== null;) {
     const page: MembersPage = await PAGE_READERS[type](reader, { cursor, pageSize }, options)
     for (const member of page.members) {
       throwIfAborted('members', options.signal)

@@ -27,7 +27,7 @@ export interface OperationMessage {
   error?: unknown
 }
 
-const channel = tracingChannel<unknown, OperationMessage>('catenary:operation')
+const channel = tracingChannel<OperationMessage>('catenary:operation')
 
 /**
  * Runs an operation, and publishes it if anybody has subscribed.

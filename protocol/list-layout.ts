@@ -132,7 +132,7 @@ export function* iterateListItems(
   const { size, first, chunkItems } = listCountersOfRoot(root)
   const isInBody = chunkItems === 0
   const end = first + size
-  for (let number = first; number < end; ) {
+  for (let number = first; number < end;) {
     const start = isInBody ? first : number - (number % chunkItems)
     const encoded = isInBody
       ? { bytes: root.body ?? NO_BYTES, at: 0, first }

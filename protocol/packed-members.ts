@@ -39,7 +39,7 @@ export class PackedCollectionMembers {
   /** Returns the index of the first member whose position is not less than the given one. */
   firstFrom(position: number): number {
     let low = 0
-    for (let high = this.size; low < high; ) {
+    for (let high = this.size; low < high;) {
       const middle = (low + high) >>> 1
       if (this.#positionAt(middle) < position) low = middle + 1
       else high = middle

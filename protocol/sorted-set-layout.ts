@@ -51,7 +51,7 @@ export function iterateSortedSetMembers(
     // Names and ids are sliced from this string, which has one character for each byte.
     const text: string = Reflect.apply(String.fromCharCode, null, node)
     const isLeaf = node[0] === 0
-    for (let at = 1; at < node.length; ) {
+    for (let at = 1; at < node.length;) {
       const nameEnd = at + MEMBER_NAME_OFFSET + view.getUint16(at + SCORE_BYTES)
       if (isLeaf) yield { name: text.slice(at + MEMBER_NAME_OFFSET, nameEnd), score: view.getFloat64(at) }
       else {

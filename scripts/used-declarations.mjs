@@ -16,7 +16,7 @@ export function keepUsedDeclarations(files, entries) {
   const used = new Set()
   const kept = new Set()
   // A kept statement uses further names, so repeat until a pass keeps nothing new.
-  for (let count = -1; count !== kept.size; ) {
+  for (let count = -1; count !== kept.size;) {
     count = kept.size
     for (const [module, all] of statements)
       for (const statement of all) {

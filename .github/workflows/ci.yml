@@ -16,7 +16,7 @@ jobs:
     runs-on: ubuntu-latest
     # The tests use Debian's packages. Some make network namespaces and mount file systems.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init --shm-size=2g
     timeout-minutes: 60
     steps:
@@ -37,7 +37,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with:
-          node-version: 24
+          node-version: 26
       # .ci/run needs Debian's packages, so this job runs only the commands of README.
       - run: npm ci --no-audit --no-fund
       - run: npm start -- --exit

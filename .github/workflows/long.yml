@@ -16,7 +16,7 @@ jobs:
     runs-on: ubuntu-latest
     # The tests use Debian's packages, make network namespaces, and mount file systems.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init --shm-size=2g
     timeout-minutes: 360
     steps:

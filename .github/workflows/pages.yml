@@ -24,7 +24,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with:
-          node-version: 22
+          node-version: 26
           cache: npm
       # This also builds the commands and the page, through the script `prepare`.
       - run: npm ci --no-audit --no-fund

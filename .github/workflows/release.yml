@@ -44,7 +44,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with:
-          node-version: 24
+          node-version: 26
       # This also builds, through the script `prepare`.
       - run: npm ci --no-audit --no-fund
       # The registry accepts provenance only if a package names the repository that has built it.
@@ -77,7 +77,7 @@ jobs:
           name: tarballs
       - uses: actions/setup-node@v4
         with:
-          node-version: 24
+          node-version: 26
           registry-url: https://registry.npmjs.org
       - run: npm publish "./$PACKAGE-${GITHUB_REF_NAME#v}.tgz" --provenance --access public
         env:

@@ -69,7 +69,7 @@ export class ResultRanges {
   /** Deletes the results of the requests from `from` up to but excluding `to`. */
   delete(from: number, to: number): void {
     const ranges = this.#ranges
-    for (let index = this.#indexOf(from); index < ranges.length; ) {
+    for (let index = this.#indexOf(from); index < ranges.length;) {
       const range = ranges[index] as Range
       if (range.from >= to) return
       if (range.from >= from) this.#shorten(index, Math.min(to, range.to) - range.from)

@@ -74,7 +74,7 @@ export class SortedList<Item> {
  */
 function countWhile(end: number, holds: (index: number) => boolean): number {
   let low = 0
-  for (let high = end; low < high; ) {
+  for (let high = end; low < high;) {
     const middle = (low + high) >>> 1
     if (holds(middle)) low = middle + 1
     else high = middle

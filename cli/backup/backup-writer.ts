@@ -108,7 +108,7 @@ export class BackupWriter {
     const { fd } = this.#destination
     this.#hash.update(bytes)
     // If the disk fills up, a write stores only some of the bytes and succeeds. Only the next write fails.
-    for (let done = 0; done < bytes.length; )
+    for (let done = 0; done < bytes.length;)
       done += tryWrite(this.#destination, () =>
         writeSync(fd, bytes, done, bytes.length - done, this.#offset + done),
       )

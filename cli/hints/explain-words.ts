@@ -52,7 +52,7 @@ function parseWords(words: readonly string[], commands: readonly Command[]): Par
   const rest = words.filter((word, i) => !isOption(word) && (i === commandIndex || !followsOption(i)))
 
   const path: Command[] = []
-  for (let next = findCommand(rest[0], commands); next !== undefined; ) {
+  for (let next = findCommand(rest[0], commands); next !== undefined;) {
     path.push(next)
     rest.shift()
     next = findCommand(rest[0], next.subcommands)

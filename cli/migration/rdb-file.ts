@@ -54,7 +54,7 @@ export class RdbFileReader implements RdbSource {
   #fill(count: number): void {
     this.#dropTaken()
     const next = Buffer.allocUnsafeSlow(Math.min(this.left, Math.max(count, CHUNK_BYTES)))
-    for (let filled = this.#chunk.copy(next); filled < next.length; ) {
+    for (let filled = this.#chunk.copy(next); filled < next.length;) {
       const read = readSync(this.#fd, next, filled, next.length - filled, this.#chunkAt + filled)
       if (read === 0) throw new RdbError('the file became shorter while it was read')
       filled += read

@@ -29,8 +29,7 @@ export type Unanswered = ProcessIdentity & {
 export type ReportSource = Unanswered | (ProcessIdentity & { readonly type: 'found'; readonly http: Address })
 /** The report of a process, or the reason why there is none. */
 export type ProcessAnswer =
-  | Unanswered
-  | (ProcessIdentity & { readonly type: 'answered'; readonly report: ActivityReport })
+  Unanswered | (ProcessIdentity & { readonly type: 'answered'; readonly report: ActivityReport })
 
 /**
  * Finds the HTTP listener of each process. Over TCP, this works even if the coordinators have no majority.

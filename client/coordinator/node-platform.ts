@@ -30,7 +30,7 @@ function dial(address: Address, tls: TlsSource | null, events: CoordinatorSocket
   let closeReason = 'the coordinator closed the connection'
   let isRefusal = false
   let isFirstChunk = true
-  socket.on('data', (chunk) => {
+  socket.on('data', (chunk: Buffer) => {
     const tlsAdvice = isFirstChunk ? adviceIfPeerUsesTls(chunk) : null
     isFirstChunk = false
     if (tlsAdvice === null) return events.onData(chunk)

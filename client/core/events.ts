@@ -30,8 +30,7 @@ export const NO_CALL = 0
  * chain, as for scans.
  */
 export type RequestDestination =
-  | { readonly type: 'slot'; readonly slot: number }
-  | { readonly type: 'chain'; readonly chain: ChainId }
+  { readonly type: 'slot'; readonly slot: number } | { readonly type: 'chain'; readonly chain: ChainId }
 
 /** Identifies one mirror in events and effects. The caller creates it. Handles are compared by identity. */
 export interface MirrorHandle {

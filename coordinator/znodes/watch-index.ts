@@ -120,7 +120,7 @@ export class WatchIndex {
       if ((modes & WATCH_MODES.standard) !== 0) this.remove(path, connection, WATCH_MODES.standard)
     }
     if (this.#recursiveCount === 0) return toNotify
-    for (let at = path; at !== ROOT_ZNODE_PATH; ) {
+    for (let at = path; at !== ROOT_ZNODE_PATH;) {
       at = parentPath(at)
       for (const [connection, modes] of this.#byPath.get(at) ?? [])
         if ((modes & WATCH_MODES.recursive) !== 0) toNotify.add(connection)

@@ -53,7 +53,7 @@ export class ZookeeperSocketServer {
     }
     socket.setNoDelay(true)
     let receivedBytes = 0
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       receivedBytes += chunk.length
       connection.onData(chunk)
     })

@@ -14,7 +14,7 @@ export function firstToExpire(pem: string): X509Certificate {
   const candidates = all.sort((a, b) => expiryMs(b) - expiryMs(a))
   let earliest = own
   // Follow the issuers up to a self-signed certificate. Each candidate is used once, so the loop ends.
-  for (let current = own; !current.checkIssued(current); ) {
+  for (let current = own; !current.checkIssued(current);) {
     const at = candidates.findIndex((other) => current.checkIssued(other) && current.verify(other.publicKey))
     const [issuer] = at < 0 ? [] : candidates.splice(at, 1)
     if (issuer === undefined) break

@@ -32,8 +32,7 @@ import type { TokenRecord } from './token.ts'
 import { isTokenRecorded } from './token-list.ts'
 
 type TokenCheck =
-  | { readonly type: 'valid'; readonly clusterOptions: Pick<ClusterOptions, 'protocolVersion'> }
-  | JoinRefusal
+  { readonly type: 'valid'; readonly clusterOptions: Pick<ClusterOptions, 'protocolVersion'> } | JoinRefusal
 
 /** The most authenticated requests that are handled at the same time. */
 const JOINS_MAX = 16

@@ -605,7 +605,7 @@ export class LmdbStore implements DurableStore {
       read(() => reader(overlays, fileSnapshot, options))
     function* runs(prefix = asKey('')): Generator<RowRun, void> {
       let count = 0
-      for (let after: Key | null = null; ; ) {
+      for (let after: Key | null = null; ;) {
         const found: RowRun = readRange({ prefix, after, ...SNAPSHOT_RUN_BOUNDS }, runOfOverlaysAndLmdb)
         file.readAhead.onScanned(found.count)
         if (found.count === 0) break

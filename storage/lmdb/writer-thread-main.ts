@@ -153,7 +153,7 @@ function writeChunks(
   const tails = databases[SUB_DATABASE_NAMES.indexOf('tails')] as RawLmdbDatabase
   for (const { buffer, length } of chunks) {
     const chunk = Buffer.from(buffer, 0, length)
-    for (let at = 0; at < length; ) {
+    for (let at = 0; at < length;) {
       const databaseAndFlag = chunk.readUInt8(at)
       const index = databaseAndFlag & ~MARKER_FLAG
       const database = databases[index] as RawLmdbDatabase

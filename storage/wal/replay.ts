@@ -118,7 +118,7 @@ function readSegment(files: FileSystem, file: string): Uint8Array {
 /** Returns the highest position that a valid sync mark names, among those that begin before `to`; or 0. */
 function highestSyncMark(bytes: Uint8Array, to: number, checksum: RecordChecksum): number {
   let highest = 0
-  for (let offset = 0; offset < to; ) {
+  for (let offset = 0; offset < to;) {
     const next = findValidRecordEnd(bytes, offset, checksum)
     if (next !== NO_VALID_RECORD && isSyncMark(bytes, offset))
       highest = Math.max(highest, syncedPositionOfMark(bytes, offset))

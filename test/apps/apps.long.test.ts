@@ -71,7 +71,7 @@ async function runFirstHalf(command: string, file: string, port: number): Promis
     app.stdin.write('go on\n')
     const { value } = await lines.next()
     expect(value, `${file}: ${errorOutput}`).toMatch(/^[[{]/)
-    return JSON.parse(value)
+    return JSON.parse(value ?? '')
   }
 }
 

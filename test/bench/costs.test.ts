@@ -11,6 +11,7 @@ import type { Costs } from './costs.ts'
 const STEADY_FLAGS = [
   '--expose-gc',
   '--no-opt',
+  '--no-maglev',
   '--no-sparkplug',
   '--min-semi-space-size=256',
   '--max-semi-space-size=256',
@@ -21,11 +22,11 @@ const STEADY_FLAGS = [
  * number only for a feature that is worth it.
  */
 const MEASURED: Record<string, Costs> = {
-  '64 writes': { bytes: 970_600, socketWrites: 8, logWrites: 6, clockReads: 125, wakeUps: 13 },
-  '64 reads': { bytes: 221_000, socketWrites: 3, logWrites: 0, clockReads: 25, wakeUps: 3 },
-  'one read': { bytes: 19_265, socketWrites: 2, logWrites: 0, clockReads: 13, wakeUps: 3 },
-  '16 GETs': { bytes: 11_775, socketWrites: 1, logWrites: 0, clockReads: 13, wakeUps: 1 },
-  'one GET': { bytes: 7_640, socketWrites: 1, logWrites: 0, clockReads: 13, wakeUps: 1 },
+  '64 writes': { bytes: 1_009_700, socketWrites: 8, logWrites: 6, clockReads: 125, wakeUps: 13 },
+  '64 reads': { bytes: 226_100, socketWrites: 3, logWrites: 0, clockReads: 25, wakeUps: 3 },
+  'one read': { bytes: 18_535, socketWrites: 2, logWrites: 0, clockReads: 13, wakeUps: 3 },
+  '16 GETs': { bytes: 11_395, socketWrites: 1, logWrites: 0, clockReads: 13, wakeUps: 1 },
+  'one GET': { bytes: 7_305, socketWrites: 1, logWrites: 0, clockReads: 13, wakeUps: 1 },
 }
 
 test('each load makes the measured system calls and wake-ups, and allocates hardly more bytes', () => {
@@ -35,9 +36,9 @@ test('each load makes the measured system calls and wake-ups, and allocates hard
     env: { PATH: process.env['PATH'] },
   })
   const loads = JSON.parse(out) as Record<string, Costs>
-  // The bytes were measured with Node 20.20. Other versions get more slack, because they may lay out objects
+  // The bytes were measured with Node 26.15. Other versions get more slack, because they may lay out objects
   // differently.
-  const slack = process.version.startsWith('v20.') ? 1.05 : 1.5
+  const slack = process.version.startsWith('v26.') ? 1.05 : 1.5
   for (const [name, { bytes: measuredBytes, ...measuredCounts }] of Object.entries(MEASURED)) {
     const { bytes, ...counts } = loads[name] as Costs
     expect(counts, name).toEqual(measuredCounts)

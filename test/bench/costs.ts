@@ -108,7 +108,7 @@ function countingEnvironment(id: string, onBug: (error: unknown) => void): DataS
 
 /** Lets the processes take turns until none has anything to do. */
 async function settle(): Promise<void> {
-  for (let isBusy = true; isBusy; ) {
+  for (let isBusy = true; isBusy;) {
     isBusy = false
     for (const loop of loops.values()) {
       links.pump()

@@ -142,7 +142,7 @@ async function compareReads(client: Client, directory: string): Promise<void> {
 /** Returns the median time of writes that begin every 10 ms, unless the one before takes longer. */
 async function writeMs(client: Client, prefix: string): Promise<number> {
   const times: number[] = []
-  for (const endMs = performance.now() + SLICE_MS; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + SLICE_MS; performance.now() < endMs;) {
     const [beganMs, pause] = [performance.now(), sleep(9)]
     await client.put(prefix + nameOf(Math.floor(Math.random() * KEYS)), VALUE)
     times.push(performance.now() - beganMs)

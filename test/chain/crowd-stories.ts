@@ -71,7 +71,7 @@ class Crowd {
   run(ms: number, atEachTick: () => void = () => {}): number {
     const countPages = () => this.holders.reduce((sum, { pages }) => sum + pages.length, 0)
     const before = countPages()
-    for (const endMs = this.nowMs + ms; this.nowMs < endMs; ) {
+    for (const endMs = this.nowMs + ms; this.nowMs < endMs;) {
       for (const holder of this.#answered.splice(0)) if (!holder.isFrozen) this.#ask(holder)
       this.head.setClock(this.nowMs + TICK_MS)
       this.head.run({ type: 'tick' })

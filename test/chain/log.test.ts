@@ -4,7 +4,7 @@
  */
 
 import { setImmediate } from 'node:timers/promises'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { InMemoryChainLog } from '../../chain/log.ts'
 import { EntryBatch } from '../../protocol/codec/entry-batch.ts'
@@ -193,25 +193,29 @@ const anyStep = fc.oneof(
   fc.record({ trim: fc.nat(100_000) }),
 )
 
-test('the log agrees with a plain list of entries after random operations', () => {
+test('the log agrees with a plain list of entries after random operations', async () => {
   const anySteps = fc.array(anyStep, { size: 'medium', maxLength: 25 })
-  fc.assert(
-    fc.property(anySteps, fc.infiniteStream(fc.boolean()), (steps, lookupChoices) => {
-      const pair = new LogWithModel()
-      // The index of a step serves as its time.
-      steps.forEach((step, atMs) => {
-        if ('valueSizes' in step) pair.push(step, atMs)
-        else if ('commit' in step) pair.commit(step.commit)
-        else if ('truncate' in step) pair.truncate(step.truncate)
-        else pair.trim(step.trim)
+  await fc.assert(
+    fc.property(
+      anySteps,
+      fc.iterator(fc.boolean(), { minLength: Number.POSITIVE_INFINITY }),
+      (steps, lookupChoices) => {
+        const pair = new LogWithModel()
+        // The index of a step serves as its time.
+        steps.forEach((step, atMs) => {
+          if ('valueSizes' in step) pair.push(step, atMs)
+          else if ('commit' in step) pair.commit(step.commit)
+          else if ('truncate' in step) pair.truncate(step.truncate)
+          else pair.trim(step.trim)
 
-        pair.expectSameSizes()
-        // The log does some of its work only at a lookup, so the test also needs steps without one.
-        const looksUp = lookupChoices.next().value
-        if (looksUp) pair.expectSameLookups()
-      })
-      pair.expectSameLookups()
-    }),
+          pair.expectSameSizes()
+          // The log does some of its work only at a lookup, so the test also needs steps without one.
+          const looksUp = lookupChoices.next().value
+          if (looksUp) pair.expectSameLookups()
+        })
+        pair.expectSameLookups()
+      },
+    ),
     { numRuns: 60 },
   )
 })

@@ -1,5 +1,5 @@
 /** `ResultRanges` stores the results of a client session. Similar consecutive results share one range. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { ResultRanges } from '../../chain/store/result-ranges.ts'
 import type { WriteResult } from '../../protocol/commands.ts'
@@ -82,8 +82,8 @@ function expectSameResults(ranges: ResultRanges, map: ReadonlyMap<number, KeptRe
   )
 }
 
-test('ranges hold exactly what a map of single results holds', () => {
-  fc.assert(
+test('ranges hold exactly what a map of single results holds', async () => {
+  await fc.assert(
     fc.property(anySteps, (steps) => {
       const ranges = new ResultRanges()
       const map = new Map<number, KeptResult>()

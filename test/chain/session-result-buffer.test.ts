@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { SessionResultBuffer } from '../../chain/store/session-result-buffer.ts'
 import type { WriteResult } from '../../protocol/commands.ts'
@@ -50,8 +50,8 @@ const origins = fc
       .map(({ origin }) => origin),
   )
 
-test('a session keeps, counts and forgets results as a plain list would (trap 13 of PROTOCOL.md)', () => {
-  fc.assert(
+test('a session keeps, counts and forgets results as a plain list would (trap 13 of PROTOCOL.md)', async () => {
+  await fc.assert(
     fc.property(origins, fc.nat(60), (sequence, rebuiltAt) => {
       let buffer = new SessionResultBuffer(session, 'ann')
       let list: { seq: Seq; origin: EntryOriginRequest }[] = []

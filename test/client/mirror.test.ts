@@ -175,7 +175,7 @@ test('after sync, the mirror and a handler’s index have the whole last transac
 })
 
 test('a handler’s error is an uncaught exception, and disturbs neither sync nor other handlers', async () => {
-  const uncaught: Error[] = []
+  const uncaught: unknown[] = []
   process.setUncaughtExceptionCaptureCallback((error) => uncaught.push(error))
   onTestFinished(() => process.setUncaughtExceptionCaptureCallback(null))
   const mirror = await mirrorOf('throwing:')

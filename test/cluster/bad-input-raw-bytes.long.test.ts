@@ -277,7 +277,7 @@ describe('abuse of the protocol', () => {
     const socket = connect(sharedCluster().cluster.port('n1'), '127.0.0.1').on('error', () => {})
     const splitter = new FrameSplitter(MIB)
     let frameCount = 0
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       splitter.push(chunk)
       while (splitter.next() !== null) frameCount++
     })

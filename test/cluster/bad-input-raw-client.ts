@@ -53,7 +53,7 @@ export class RawNativeClient {
     this.socket.on('close', () => {
       this.isClosed = true
     })
-    this.socket.on('data', (chunk) => {
+    this.socket.on('data', (chunk: Buffer) => {
       splitter.push(chunk)
       for (let payload = splitter.next(); payload !== null; payload = splitter.next()) {
         const batch = this.#greeted ? decodeMessageBatch(payload) : null

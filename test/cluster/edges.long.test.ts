@@ -48,7 +48,7 @@ async function checkTextFormats(client: Client, keyCount: number): Promise<void>
     expect(() => parseImportRecord(Buffer.from(recordToJsonLine(record)))).not.toThrow()
   }
   const watch = client.watch('', { snapshot: true })
-  for (let shown = 0; shown < keyCount; ) {
+  for (let shown = 0; shown < keyCount;) {
     const page = await watch.nextPage()
     for (const change of page) expect(() => JSON.stringify(keyChangeToJson(change))).not.toThrow()
     shown += page.length

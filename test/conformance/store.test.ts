@@ -5,7 +5,7 @@ import os from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { SLOT_MOVE_STATE_KEY } from '../../chain/extensions/slots/slot-records.ts'
 import type { CleanStore, ClientSessionRecord, StoredItem } from '../../chain/store/clean-store.ts'
@@ -495,7 +495,7 @@ describe.each([
 
   test('agrees with a simple model after random operations', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(arbitraryStep(), { minLength: 1, maxLength: 60 }), async (steps) => {
+      fc.property(fc.array(arbitraryStep(), { minLength: 1, maxLength: 60 }), async (steps) => {
         const subject = start()
         const model = new StoreModel()
         try {
@@ -521,7 +521,7 @@ describe.each([
   test('recovers the state of its last flush, or of a later step', async () => {
     let lostCount = 0
     await fc.assert(
-      fc.asyncProperty(steps(), async (drawn) => {
+      fc.property(steps(), async (drawn) => {
         let subject = lmdb(wrap)
         // The steps that the store reflects, and how many of them are surely on its disk.
         let done: Step[] = []

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# base-image.sh NAME: makes an image with Debian, Node.js 26, this machine's npm, and the user `node`, as node:26-slim has
+# base-image.sh NAME: makes an image with Debian, this machine's Node.js and npm, and the user `node`, as node:26-slim has
 # them. For machines that reach Debian's packages, but no registry of images. It needs root, podman and debootstrap.
 set -euo pipefail
 
@@ -9,7 +9,7 @@ trap 'rm -rf "$work"' EXIT
 
 debootstrap --variant=minbase --include=ca-certificates,libstdc++6,libatomic1 bookworm "$work/root"
 local="$work/root/usr/local"
-install -D "$(npm exec --yes --package=node@26 -- node --print process.execPath)" "$local/bin/node"
+install -D "$(node --print process.execPath)" "$local/bin/node"
 mkdir -p "$local/lib/node_modules"
 cp -r "$(npm root --global)/npm" "$local/lib/node_modules/"
 ln -s ../lib/node_modules/npm/bin/npm-cli.js "$local/bin/npm"

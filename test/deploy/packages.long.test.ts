@@ -16,14 +16,14 @@ const TOOLS = [
   'ts-jest@29',
   'typescript@5',
   '@types/jest@30',
-  '@types/node@20',
+  '@types/node@26',
   '@opentelemetry/api@1',
   '@opentelemetry/sdk-trace-node@2',
   'publint@0.3',
   '@arethetypeswrong/cli@0.18',
 ]
 /** The oldest and the newest Node.js that `engines` in package.json names. */
-const NODE_VERSIONS = ['20.19.0', '26']
+const NODE_VERSIONS = ['26.0.0', '26']
 const PACKAGES = ['catenary', 'catenary-client']
 const STORE_URL = /catenarys?:\/\/[\w:@.]+/
 const project = mkdtempSync(join(tmpdir(), 'catenary-packages-'))

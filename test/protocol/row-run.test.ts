@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { CodecError } from '../../protocol/codec/field-reader.ts'
 import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
@@ -14,8 +14,8 @@ const item = (key: string, valueBytes: number, { version = 7, expiresAtWallMs = 
 })
 const ITEMS = [item('', 3), item('a', 0), item('ab', 300), item('b', 5000), item('\xff', 1)]
 
-test('the checksum is that of zlib, and its seed can be changed without reading the bytes', () => {
-  fc.assert(
+test('the checksum is that of zlib, and its seed can be changed without reading the bytes', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 700, size: 'max' }), fc.integer(), fc.integer(), (bytes, a, b) => {
       // A first byte is left out, so that the range does not begin with the buffer.
       const range = bytes.subarray(1)

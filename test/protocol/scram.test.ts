@@ -1,5 +1,5 @@
 import { pbkdf2Sync } from 'node:crypto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { CLUSTER_MEMBER_PRINCIPAL } from '../../protocol/access.ts'
 import { fromBase64, toBase64 } from '../../protocol/base64.ts'
@@ -177,8 +177,8 @@ describe('SCRAM-SHA-256', () => {
     expect(prove({ user, users: directory(user, 'pencil') }).verdict().type).toBe('proved')
   })
 
-  test('malformed messages of an unauthenticated client are refused', () => {
-    fc.assert(
+  test('malformed messages of an unauthenticated client are refused', async () => {
+    await fc.assert(
       fc.property(fc.string(), fc.string(), (first, final) => {
         const { server } = prove()
         expect(() => server.onFinal(final)).toThrow(ScramError)
@@ -190,8 +190,8 @@ describe('SCRAM-SHA-256', () => {
   })
 })
 
-test('toBase64 agrees with Node.js, and fromBase64 accepts only that canonical form', () => {
-  fc.assert(
+test('toBase64 agrees with Node.js, and fromBase64 accepts only that canonical form', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 70 }), (bytes) => {
       const text = toBase64(bytes)
       expect(text).toBe(Buffer.from(bytes).toString('base64'))

@@ -1,13 +1,13 @@
 import keyHashSlot from 'cluster-key-slot'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { asKey } from '../../protocol/ids.ts'
 import { slotOfKey } from '../../protocol/slots.ts'
 
-test('a key has the slot that clients of Redis Cluster compute', () => {
+test('a key has the slot that clients of Redis Cluster compute', async () => {
   // The braces of a hash tag, 0x7b and 0x7d, are drawn more often than other bytes.
   const byte = fc.oneof(fc.nat(255), fc.constantFrom(0x7b, 0x7d))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(byte, { maxLength: 12 }), (bytes) => {
       const key = String.fromCharCode(...bytes)
       // Skip keys with an empty hash tag `{}`. The reference library then looks for a later tag, but Redis

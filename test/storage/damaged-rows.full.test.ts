@@ -4,7 +4,7 @@
 import fs from 'node:fs'
 import os from 'node:os'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { open } from 'lmdb'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
@@ -123,7 +123,7 @@ test('each of 100 damaged rows is refused or read correctly, and its store is re
   timeout: 120_000,
 }, async () => {
   const outcomes = new Set<string>()
-  for (const how of fc.sample(fc.noBias(damages), { seed: 47, numRuns: 100 })) {
+  for (const how of await fc.sample(fc.noBias(damages), { seed: 47, numRuns: 100 })) {
     const path = copyOfOriginal()
     const label = JSON.stringify(how)
     await damage(path, how)

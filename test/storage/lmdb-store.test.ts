@@ -5,7 +5,7 @@ import os from 'node:os'
 import { join } from 'node:path'
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { EntryPacker } from '../../protocol/codec/entry-batch.ts'
 import { FieldReader } from '../../protocol/codec/field-reader.ts'
@@ -90,7 +90,7 @@ test('long runs have the items of a scan, also beside changes in memory and in a
     expect(Buffer.compare(run.bytes, expected.bytes)).toBe(0)
   }
   await fc.assert(
-    fc.asyncProperty(changes, changes, changes, fc.array(range), async (stored, inMemory, later, ranges) => {
+    fc.property(changes, changes, changes, fc.array(range), async (stored, inMemory, later, ranges) => {
       store.clear()
       change(Array.from({ length: 300 }, (_, i) => [[100 + i, ''], 50]))
       change(stored)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   decodeHello,
@@ -31,8 +31,8 @@ function cut(bytes: Uint8Array, at: readonly number[]): Uint8Array[] {
 }
 
 describe('FrameSplitter', () => {
-  test('finds the same payloads wherever the stream is cut', () => {
-    fc.assert(
+  test('finds the same payloads wherever the stream is cut', async () => {
+    await fc.assert(
       fc.property(anyPayloads, anyCutPositions, (sent, cuts) => {
         const stream = new Uint8Array(Buffer.concat(sent.map(encodeFrame)))
         expect(split(new FrameSplitter(PAYLOAD_BYTES_MAX), cut(stream, cuts))).toEqual(sent)
@@ -40,11 +40,11 @@ describe('FrameSplitter', () => {
     )
   })
 
-  test('reads no chunk or pooled buffer after it has finished with it, and returns each buffer to the pool', () => {
+  test('reads no chunk or pooled buffer after it has finished with it, and returns each buffer to the pool', async () => {
     // Each chunk and each returned buffer is overwritten with this byte, so a late read corrupts a payload.
     const GARBAGE = 0xaa
     let lentInAllRuns = 0
-    fc.assert(
+    await fc.assert(
       fc.property(anyPayloads, anyCutPositions, (sent, cuts) => {
         let lentCount = 0
         const splitter = new FrameSplitter(PAYLOAD_BYTES_MAX, {

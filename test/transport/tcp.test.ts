@@ -105,7 +105,7 @@ async function startCountingServer() {
   const received = { bytes: 0 }
   const address = await startRawServer((socket) => {
     socket.write(helloFrame('n1', { to: '', listens: true }))
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       received.bytes += chunk.length
     })
   })
@@ -128,7 +128,7 @@ function readPayloads(socket: Socket, count: number): Promise<Uint8Array[]> {
   const splitter = new FrameSplitter(1024)
   const payloads: Uint8Array[] = []
   return new Promise((resolve) => {
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       splitter.push(chunk)
       for (let payload = splitter.next(); payload !== null; payload = splitter.next()) payloads.push(payload)
       if (payloads.length === count) resolve(payloads)

@@ -80,7 +80,7 @@ export class LongRead {
 
   /** Returns a page of the parts as they were at the start. Only an empty page means that none are left. */
   scan(store: CleanStore, { prefix, after, limit }: ProgramPageOptions, bytesMax: number): StoredItem[] {
-    for (let from = after; ; ) {
+    for (let from = after; ;) {
       const stored = store.scan({ prefix, after: from, limit, bytesMax })
       if (this.#oldValues.size === 0) return stored
       // Replace the changed parts with their old values, but only up to the last key of the stored page.

@@ -34,7 +34,7 @@ export function scanPageWithDirtyVersions(
   let more = true
   // Usually this loop runs once. It reads further clean keys only if uncommitted deletions hide all keys read
   // so far. The page must not be empty, because the client continues after the page's last key.
-  for (let from = after; more && present.length === 0; ) {
+  for (let from = after; more && present.length === 0;) {
     const range = { prefix, after: from, limit: cleanLimit, bytesMax, keysOnly }
     const clean = scanVisibleKeys(replica.store, { isOwn, skippedMax, ...range })
     more = clean.more

@@ -39,7 +39,7 @@ export function scanVisibleKeys(
   const { isOwn = null, skippedMax = Number.POSITIVE_INFINITY, ...range } = options
   let page = pageWithoutParts(store, range)
   if (isOwn === null) return page
-  for (let skipped = 0; ; ) {
+  for (let skipped = 0; ;) {
     const own = page.items.filter(({ key }) => isOwn(key))
     const last = page.items.at(-1)
     if (own.length > 0 || !page.more || last === undefined)

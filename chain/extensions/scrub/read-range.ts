@@ -128,7 +128,7 @@ function readSessions(
   bounds: { limit: number; bytesMax: number },
 ): DigestedRow[] {
   const rows: DigestedRow[] = []
-  for (let bytes = 0; rows.length < bounds.limit && bytes < bounds.bytesMax; ) {
+  for (let bytes = 0; rows.length < bounds.limit && bytes < bounds.bytesMax;) {
     const [record] = store.sessionsAfter(asSessionId(rows.at(-1)?.number ?? after), 1)
     if (record === undefined) break
     const { session, owner, lastSeq, origins } = record

@@ -89,7 +89,7 @@ function findForeignItems(
   isForeign: (item: StoredItem) => boolean,
 ) {
   const budget = new BackgroundStepBudget(replica.limits)
-  for (let upTo = after; ; ) {
+  for (let upTo = after; ;) {
     const { limit, bytesMax } = budget.scanBounds
     const bounds = { limit: Math.min(limit, SWEEP_STEP_KEYS_MAX), bytesMax, keysOnly: true }
     // `unguarded` also returns the keys that a scrub has found to differ between the members. A foreign key

@@ -259,7 +259,7 @@ const keyOfItem = (payload: Buffer, at: number): Key =>
 
 /** @throws {BackupDamagedError} if an item reaches beyond the end of the payload. */
 export function* decodeItemBlock(payload: Buffer): Generator<StoredItem, void> {
-  for (let at = 0; at < payload.length; ) {
+  for (let at = 0; at < payload.length;) {
     const end = endOfItem(payload, at)
     const key = keyOfItem(payload, at)
     yield {

@@ -132,7 +132,7 @@ export class ListenerTimes {
     const endTimestamp = toTimestamp(nowMs)
     const count = this.#bufferedCount
     this.answerCount += count
-    for (let i = 0; i < count; ) {
+    for (let i = 0; i < count;) {
       const from = i
       const category = this.#categories[i] ?? 0
       const timestamp = this.#timestamps[i] ?? 0

@@ -40,8 +40,7 @@ const DECODED_BYTES_PER_UNIT = 128
 const ONE_BYTE_VARINT_MAX = 0x7f
 
 type ClusterCheck =
-  | { readonly type: 'this-cluster' }
-  | { readonly type: 'other-cluster'; readonly clusterId: string }
+  { readonly type: 'this-cluster' } | { readonly type: 'other-cluster'; readonly clusterId: string }
 const THIS_CLUSTER: ClusterCheck = { type: 'this-cluster' }
 
 export interface DataServerForIncoming extends ServerContext {

@@ -29,8 +29,7 @@ import { beginNotingKeys, type LastKey, takeLastKeys } from '../../../storage/lm
  * - `unknown`: the store was not read, for a reason that has nothing to do with its file.
  */
 type Verdict =
-  | { readonly type: 'sound' }
-  | { readonly type: 'damaged' | 'fatal' | 'unknown'; readonly reason: string }
+  { readonly type: 'sound' } | { readonly type: 'damaged' | 'fatal' | 'unknown'; readonly reason: string }
 
 export type StoreCheckMessage = Verdict | { readonly type: 'progress' }
 

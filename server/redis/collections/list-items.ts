@@ -112,7 +112,7 @@ export class ListItemStorage {
   read(from: number, to: number): Uint8Array[] {
     this.#keyspace.spend((to - from) * COST_PER_COPIED_ITEM)
     const items: Uint8Array[] = []
-    for (let number = from; number < to; ) {
+    for (let number = from; number < to;) {
       const encoded = this.encodedItemsAt(number)
       const stop = Math.min(to, this.endOfChunk(number))
       for (let at = itemOffset(encoded, number); number < stop; number++) {

@@ -84,7 +84,7 @@ export class RedisList {
     const count = Math.min(itemsMax, this.size)
     // The numbers from `low` up to `high` remain to be searched. Each pass takes one chunk from `fromEnd`.
     let low = fromEnd === 'left' ? items.first : items.end - count
-    for (let high = low + count; low < high; ) {
+    for (let high = low + count; low < high;) {
       const from = fromEnd === 'left' ? low : Math.max(low, items.startOfChunk(high - 1))
       const to = Math.min(high, items.endOfChunk(from))
       const found = this.#findInChunk(wanted, from, to)

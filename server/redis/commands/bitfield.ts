@@ -58,7 +58,7 @@ function parseField(args: RespRequestArguments, index: number): Field {
 function parseSteps(args: RespRequestArguments): readonly Step[] {
   const steps: Step[] = []
   let overflow: Overflow = 'WRAP'
-  for (let i = 2; i < args.count; ) {
+  for (let i = 2; i < args.count;) {
     const type = args.upper(i)
     const left = args.count - i - 1
     if (type === 'OVERFLOW' && left >= 1) {

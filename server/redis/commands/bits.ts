@@ -86,7 +86,7 @@ const bitCount: KeyspaceCommandHandler = (keyspace, args, reply) => {
   if (args.count === 3 || args.count > 5) throwSyntaxError()
   const { first, last } = parseRange(args, 'bitcount', value.length)
   let count = 0
-  for (let at = first; at <= last; ) {
+  for (let at = first; at <= last;) {
     if (at === first || at % (8 * METERED_BYTES) === 0)
       keyspace.spendOnEachByte(Math.min(METERED_BYTES, (last - at) / 8))
     if (at % 8 === 0 && at + 7 <= last) {
@@ -106,7 +106,7 @@ const bitPosition: KeyspaceCommandHandler = (keyspace, args, reply) => {
   if (args.count > 6) throwSyntaxError()
   const { first, last } = parseRange(args, 'bitpos', value.length)
   const byteWithoutMatch = wanted === 1 ? 0 : 0xff
-  for (let at = first; at <= last; ) {
+  for (let at = first; at <= last;) {
     if (at > first && at % (8 * METERED_BYTES) === 0) keyspace.spendOnEachByte(METERED_BYTES)
     if (at % 8 === 0 && value[at >> 3] === byteWithoutMatch) at += 8
     else if (bitAt(value, at) === wanted) return reply.integer(at)

@@ -99,7 +99,7 @@ const range: PausableCommandHandler = function* (keyspace, args, reply) {
   if (list === null) return reply.array(0)
   const { from, to } = rangeOf(start, stop, list)
   reply.array(to - from)
-  for (let at = from; at < to; ) {
+  for (let at = from; at < to;) {
     at = list.replyWithChunk(at, to, reply)
     if (at < to) yield
   }

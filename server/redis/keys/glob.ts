@@ -18,7 +18,7 @@ export function matchesGlob(pattern: string, text: string): boolean {
   // After a mismatch, backtrack to the last `*`, and let it match one more character.
   let starAt = -1
   let starMatchEnd = 0
-  for (let steps = 0; steps < BACKTRACKING_STEPS_MAX; ) {
+  for (let steps = 0; steps < BACKTRACKING_STEPS_MAX;) {
     if (pattern[patternAt] === '*') {
       starAt = patternAt++
       starMatchEnd = textAt
@@ -87,7 +87,7 @@ function matchesWithShiftAnd(pattern: string, text: string): boolean {
 function parseElements(pattern: string): { readonly starts: number[]; readonly starred: number[] } {
   const starts: number[] = []
   const starred: number[] = []
-  for (let at = 0; at < pattern.length; ) {
+  for (let at = 0; at < pattern.length;) {
     if (pattern[at] === '*') {
       starred.push(starts.length)
       at++

@@ -164,7 +164,7 @@ class Reader {
   }
 
   skipIntegers(count: number): void {
-    for (let left = count; left > 0; ) if (this.byte() < 128) left--
+    for (let left = count; left > 0;) if (this.byte() < 128) left--
   }
 }
 

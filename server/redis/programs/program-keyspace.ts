@@ -403,7 +403,7 @@ export class ProgramKeyspace {
    * large.
    */
   itemsFrom(prefix: Key, after: Key | null, limit: number): readonly Item[] {
-    for (let from = after; ; ) {
+    for (let from = after; ;) {
       const page = { prefix, after: from, limit }
       const stored = callMarkingErrorsFatal(() => this.#view.newestFrom(page))
       this.spend(COST_OF_PAGE + COST_PER_SCANNED_ITEM * stored.length)

@@ -33,7 +33,7 @@ export function decompressLzf(compressed: Uint8Array, length: number): Buffer {
     let source = to - (control & 0x1f) * 0x100 - (compressed[from++] ?? 0) - 1
     if (from > compressed.length || source < 0 || to + count > length) throw damageError()
     // Copy byte by byte, because the source and the destination may overlap.
-    for (const end = to + count; to < end; ) output[to++] = output[source++] ?? 0
+    for (const end = to + count; to < end;) output[to++] = output[source++] ?? 0
   }
   if (to !== length) throw damageError()
   return output

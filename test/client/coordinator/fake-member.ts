@@ -107,7 +107,7 @@ export class FakeConnection {
     this.connectRequest = new Promise((resolve) => {
       resolveFirst = resolve
     })
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       for (const packet of splitter.push(chunk)) {
         if (first) {
           first = false

@@ -107,7 +107,7 @@ export class TinyCoordinator {
       this.#watches.drop(number)
     })
     const splitter = new PacketSplitter()
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       for (const packet of splitter.push(chunk)) {
         if (connection.session === 0n) this.#open(connection, packet)
         else this.#serve(connection, packet)

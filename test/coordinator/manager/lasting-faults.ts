@@ -146,7 +146,7 @@ export class LastingFaultCluster {
   settle(): void {
     const beganMs = this.#nowMs
     const health = this.#health()
-    for (let changedMs = beganMs; this.#nowMs - changedMs < QUIET_MS; ) {
+    for (let changedMs = beganMs; this.#nowMs - changedMs < QUIET_MS;) {
       if (this.#nowMs - beganMs > SETTLE_MS_MAX)
         throw new Error(`the manager never rests:\n${this.log.join('\n')}`)
       this.#nowMs += Math.max(ROUND_MS, this.#nowMs - changedMs)

@@ -39,7 +39,7 @@ async function sendWord(word: string | Uint8Array): Promise<string> {
   const answer = await new Promise<string>((resolve) => {
     const chunks: Buffer[] = []
     const socket = connect(port, host, () => socket.write(word))
-    socket.on('data', (chunk) => chunks.push(chunk))
+    socket.on('data', (chunk: Buffer) => chunks.push(chunk))
     socket.on('error', () => {})
     socket.on('close', () => resolve(Buffer.concat(chunks).toString('latin1')))
   })

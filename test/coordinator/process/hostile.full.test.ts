@@ -42,7 +42,7 @@ function sendUntilClosed({ host, port }: Address, bytes: Uint8Array | string): P
   return new Promise((resolve) => {
     const chunks: Buffer[] = []
     const socket = connect(port, host, () => socket.write(bytes))
-    socket.on('data', (chunk) => chunks.push(chunk))
+    socket.on('data', (chunk: Buffer) => chunks.push(chunk))
     socket.on('error', () => {})
     socket.on('close', () => resolve(Buffer.concat(chunks).toString('latin1')))
   })

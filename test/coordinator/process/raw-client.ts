@@ -100,7 +100,7 @@ export class RawClient {
     return new Promise((resolve, reject) => {
       socket.on('error', () => {})
       socket.once('close', () => reject(new Disconnected('connect')))
-      socket.on('data', (chunk) => {
+      socket.on('data', (chunk: Buffer) => {
         for (const packet of splitter.push(chunk)) {
           if (client !== null) client.#onPacket(packet)
           else {

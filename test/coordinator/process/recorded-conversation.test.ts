@@ -21,7 +21,7 @@ class Wire {
 
   constructor(port: number) {
     this.#socket = connect(port, '127.0.0.1')
-    this.#socket.on('data', (chunk) => {
+    this.#socket.on('data', (chunk: Buffer) => {
       this.#bytes = Buffer.concat([this.#bytes, chunk])
       this.#wake()
     })

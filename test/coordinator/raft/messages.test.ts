@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Packr } from 'msgpackr'
 import { describe, expect, test } from 'vitest'
 import { asLogIndex, asRaftMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
@@ -132,16 +132,16 @@ const TYPE_CODES = { appendEntries: 5, timeoutNow: 11 }
 const packr = new Packr({ useRecords: false, int64AsType: 'number', copyBuffers: true })
 
 describe('the wire form of messages', () => {
-  test('every message survives encoding and decoding', () => {
-    fc.assert(
+  test('every message survives encoding and decoding', async () => {
+    await fc.assert(
       fc.property(anyMessage, (message) => {
         expect(raftMessageFromArray(raftMessageToArray(message))).toEqual(message)
       }),
     )
   })
 
-  test('every message survives a round trip through msgpack', () => {
-    fc.assert(
+  test('every message survives a round trip through msgpack', async () => {
+    await fc.assert(
       fc.property(anyMessage, (message) => {
         const decoded = raftMessageFromArray(packr.unpack(packr.pack(raftMessageToArray(message))))
         // Compare flat lists of values, so that `asBuffer` reaches the bytes in nested arrays.
@@ -152,30 +152,30 @@ describe('the wire form of messages', () => {
     )
   })
 
-  test('a field that a newer release has added at the end is skipped', () => {
-    fc.assert(
+  test('a field that a newer release has added at the end is skipped', async () => {
+    await fc.assert(
       fc.property(anyMessage, fc.anything(), (message, added) => {
         expect(raftMessageFromArray([...raftMessageToArray(message), added])).toEqual(message)
       }),
     )
   })
 
-  test('garbage decodes to null, and never throws', () => {
+  test('garbage decodes to null, and never throws', async () => {
     // An array that begins with a number could be a message by chance. The next test covers those.
     const withoutTypeCode = fc
       .anything()
       .filter((value) => !Array.isArray(value) || typeof value[0] !== 'number')
-    fc.assert(
+    await fc.assert(
       fc.property(withoutTypeCode, (garbage) => {
         expect(raftMessageFromArray(garbage)).toBe(null)
       }),
     )
   })
 
-  test('a type code with random fields decodes to null or to a well-formed message', () => {
+  test('a type code with random fields decodes to null or to a well-formed message', async () => {
     const knownOrUnknownCode = fc.nat(TYPE_CODES.timeoutNow + 1)
     const almostMessage = fc.tuple(knownOrUnknownCode, fc.array(fc.anything(), { maxLength: 8 }))
-    fc.assert(
+    await fc.assert(
       fc.property(almostMessage, ([code, fields]) => {
         const message = raftMessageFromArray([code, ...fields])
         if (message !== null) expect(raftMessageFromArray(raftMessageToArray(message))).toEqual(message)
@@ -183,9 +183,9 @@ describe('the wire form of messages', () => {
     )
   })
 
-  test('a missing last field gives null, and a corrupt field gives null or a well-formed message', () => {
+  test('a missing last field gives null, and a corrupt field gives null or a well-formed message', async () => {
     const corruption = fc.tuple(anyMessage, fc.nat(8), fc.anything())
-    fc.assert(
+    await fc.assert(
       fc.property(corruption, ([message, at, garbage]) => {
         const array = raftMessageToArray(message)
         expect(raftMessageFromArray(array.slice(0, -1))).toBe(null)

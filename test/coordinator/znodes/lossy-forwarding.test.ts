@@ -2,7 +2,7 @@
  * A member of the ensemble forwards its clients' writes to the leader, which appends them to the log. This
  * test loses, repeats and reorders the forwarded commands at random. The clients must not notice.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
 import { CREATE_FLAGS } from '../../../protocol/zookeeper/ops.ts'
@@ -147,8 +147,8 @@ function expectRepliesInOrder(world: World, client: Client): void {
   }
 }
 
-test('writes apply once, replies keep their order, and reads see the client’s earlier writes', () => {
-  fc.assert(
+test('writes apply once, replies keep their order, and reads see the client’s earlier writes', async () => {
+  await fc.assert(
     fc.property(fc.array(stepArbitrary, { maxLength: 80 }), (steps) => {
       const world = new World()
       for (const step of steps) world.run(step)

@@ -1,5 +1,5 @@
 /** Applies random operations to the znode tree and to a simple model of ZooKeeper, and compares the two. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { ZnodeCommandOp } from '../../../coordinator/znodes/command.ts'
 import {
@@ -199,9 +199,9 @@ function expectDescendantCounts({ nodes }: ZnodeTree): void {
   }
 }
 
-test('the tree and the model agree on every error code, and on the final state', () => {
+test('the tree and the model agree on every error code, and on the final state', async () => {
   const seenCodes = new Set<number>()
-  fc.assert(
+  await fc.assert(
     fc.property(quotaSetup, fc.array(step, { maxLength: 40, size: 'max' }), (setupOps, randomSteps) => {
       const opened = openTree()
       const { driver } = opened

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { ZnodeChange } from '../../../coordinator/znodes/tree.ts'
 import { ConnectionWatchRegistry } from '../../../coordinator/znodes/watches.ts'
@@ -215,8 +215,8 @@ function sortedByConnection(events: readonly string[]): string[] {
   return groups.flatMap((group) => events.filter((event) => typeAndPath(event) === group).sort())
 }
 
-test('the registry agrees with a model, a plain list of watches, in random steps', () => {
-  fc.assert(
+test('the registry agrees with a model, a plain list of watches, in random steps', async () => {
+  await fc.assert(
     fc.property(fc.array(anyStep, { maxLength: 60 }), (steps) => {
       const watches = new ConnectionWatchRegistry()
       const model = new WatchList()

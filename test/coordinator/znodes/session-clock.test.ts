@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { negotiateSessionTimeout, SessionClock } from '../../../coordinator/znodes/session-clock.ts'
 
@@ -88,11 +88,11 @@ test('a resumed session gets its newly negotiated timeout', () => {
   expectDeadline(clock, SESSION, 1_000 + 10_000)
 })
 
-test('a session never expires before its timeout, whenever it is active and whenever it is checked', () => {
+test('a session never expires before its timeout, whenever it is active and whenever it is checked', async () => {
   // After each gap, the session is active, or else the leader looks for expired sessions.
   const gaps = fc.array(fc.record({ gapMs: fc.nat(3_000), isActive: fc.boolean() }), { maxLength: 30 })
   let expiryCount = 0
-  fc.assert(
+  await fc.assert(
     fc.property(gaps, (events) => {
       const clock = new SessionClock()
       const timeoutMs = 2_000

@@ -1,5 +1,5 @@
 /** Tests the encodings of the tree's snapshots, and of the commands in the log. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { applyCommandToTree } from '../../../coordinator/znodes/apply.ts'
 import {
@@ -89,8 +89,8 @@ function commandOf(tree: ZnodeTree, { op, sessionIndex, otherMember, orderOffset
 }
 
 describe('the same log gives the same tree', () => {
-  test('a member that restores a snapshot at any point has the same results and the same final tree', () => {
-    fc.assert(
+  test('a member that restores a snapshot at any point has the same results and the same final tree', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 60 }), fc.nat(59), (steps, snapshotAt) => {
         const direct = newTreeWithBuiltInZnodes()
         let restored = newTreeWithBuiltInZnodes()

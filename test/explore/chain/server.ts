@@ -355,7 +355,7 @@ export class ExploredServer extends StandaloneReplica<CrashableStore> {
 
   #countAsDurable(): void {
     const { log, replica } = this
-    for (let told = -1; replica !== null && told < log.lastPosition; ) {
+    for (let told = -1; replica !== null && told < log.lastPosition;) {
       told = log.lastPosition
       if (this.#options.durability === 'sync') log.onSynced(told)
       const durable = log.durableEvent(told)

@@ -324,7 +324,7 @@ export class RaftModel implements ExplorableModel {
   #heals(state: Int32Array): StateViolation | null {
     let current = state.slice()
     const after: number[] = []
-    for (let round = 0; round < HEAL_ROUNDS_MAX; ) {
+    for (let round = 0; round < HEAL_ROUNDS_MAX;) {
       const resting = this.#progress(current).length === 0
       if (resting && this.#isWell(current)) return null
       const action = this.#restart(current) ?? this.#progress(current)[0] ?? this.#promotion(current, round)

@@ -1,6 +1,7 @@
 /** Arbitrary messages of each kind, for the codec's property tests. */
 
-import fc, { type Arbitrary } from 'fast-check'
+import type { Arbitrary } from 'fast-check'
+import * as fc from 'fast-check'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import type { ClientToServerMessage, ServerToClientMessage } from '../../../protocol/client-messages.ts'
 import type { ClusterMap } from '../../../protocol/cluster.ts'

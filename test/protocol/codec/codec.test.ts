@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { ClientToServerMessage, ServerToClientMessage } from '../../../protocol/client-messages.ts'
 import { decodeMessageBatch } from '../../../protocol/codec/batch.ts'
@@ -26,8 +26,8 @@ const batchOf = <T>(item: fc.Arbitrary<T>) => fc.array(item, { maxLength: 6 })
 const runs = { numRuns: 500 }
 
 describe('round trip', () => {
-  test('client messages are decoded as they were encoded', () => {
-    fc.assert(
+  test('client messages are decoded as they were encoded', async () => {
+    await fc.assert(
       fc.property(batchOf(clientMessage), (messages) => {
         expect(decodeClientBatch(encodeClientBatch(messages))).toEqual(messages)
       }),
@@ -35,8 +35,8 @@ describe('round trip', () => {
     )
   })
 
-  test('server messages are decoded as they were encoded', () => {
-    fc.assert(
+  test('server messages are decoded as they were encoded', async () => {
+    await fc.assert(
       fc.property(batchOf(serverMessage), (messages) => {
         expect(decodeServerToClientBatch(encodeServerToClientBatch(messages))).toEqual(messages)
       }),
@@ -44,8 +44,8 @@ describe('round trip', () => {
     )
   })
 
-  test('chain messages are decoded as they were encoded', () => {
-    fc.assert(
+  test('chain messages are decoded as they were encoded', async () => {
+    await fc.assert(
       fc.property(batchOf(chainItem), (items) => {
         expect(decodePeerBatch(encodePeerBatch(items))).toEqual(items)
       }),
@@ -53,8 +53,8 @@ describe('round trip', () => {
     )
   })
 
-  test('entries are decoded as they were encoded', () => {
-    fc.assert(
+  test('entries are decoded as they were encoded', async () => {
+    await fc.assert(
       fc.property(batchOf(entry), (written) => {
         expect([...EntryBatch.of(written)]).toEqual(written)
       }),
@@ -93,8 +93,8 @@ describe('a decoded reply shares no memory with its payload', () => {
   }
 
   // The reader treats values up to 512 bytes, larger ones, and those from 64 KiB in three different ways.
-  test.each([1, 513, 70_000])('for every kind of reply, with values of %i bytes', (bytes) => {
-    fc.assert(
+  test.each([1, 513, 70_000])('for every kind of reply, with values of %i bytes', async (bytes) => {
+    await fc.assert(
       fc.property(serverMessage, (message) =>
         expectIndependent([resized(message, bytes) as ServerToClientMessage]),
       ),
@@ -104,13 +104,13 @@ describe('a decoded reply shares no memory with its payload', () => {
 })
 
 describe('fields', () => {
-  test('counts survive a round trip up to the largest safe integer', () => {
+  test('counts survive a round trip up to the largest safe integer', async () => {
     const count = fc.oneof(
       fc.maxSafeNat(),
       fc.integer({ min: 0, max: 53 }).map((bits) => 2 ** bits - 1),
       fc.integer({ min: 0, max: 52 }).map((bits) => 2 ** bits),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(count), (counts) => {
         const to = beginPayload()
         for (const n of counts) to.count(n)
@@ -136,9 +136,9 @@ describe('fields', () => {
       expect(() => beginPayload().millis(asMillis(ms))).toThrow(RangeError)
   })
 
-  test('a name is decoded correctly, whichever names came before it', () => {
+  test('a name is decoded correctly, whichever names came before it', async () => {
     const name = fc.oneof(fc.constantFrom('c0', 'c1', 'c10', ''), fc.string({ unit: 'grapheme' }))
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(name), (names) => {
         const to = beginPayload()
         for (const text of names) to.name(text)
@@ -297,7 +297,7 @@ describe('malformed payloads', () => {
     expect(decodeEntries(rawPayload(...emptyEntry, 0)).unreadable).not.toBeNull()
   })
 
-  test('a message that is cut short is refused, unless it lacks only added fields', () => {
+  test('a message that is cut short is refused, unless it lacks only added fields', async () => {
     /**
      * Returns the lengths of the message as earlier releases encode it: without the field that 0.5.0 lacks, also
      * without the ones before it (`scrub`, `withdraws`), and also without the oldest (`keptRows`, `compared`).
@@ -319,11 +319,11 @@ describe('malformed payloads', () => {
           expect.fail(`the first ${length} of ${payload.length} bytes were accepted`)
     }
     const fewerRuns = { numRuns: 150 }
-    fc.assert(
+    await fc.assert(
       fc.property(clientMessage, (message) => expectPrefixesRefused(encodeClientBatch([message]))),
       fewerRuns,
     )
-    fc.assert(
+    await fc.assert(
       fc.property(serverMessage, (message) => {
         const older =
           message.type === 'failed'
@@ -335,7 +335,7 @@ describe('malformed payloads', () => {
       }),
       fewerRuns,
     )
-    fc.assert(
+    await fc.assert(
       fc.property(chainItem, (item) =>
         expectPrefixesRefused(encodePeerBatch([item]), lengthsWithoutAddedFields(item)),
       ),
@@ -343,10 +343,10 @@ describe('malformed payloads', () => {
     )
   })
 
-  test('random bytes throw nothing but CodecError', () => {
+  test('random bytes throw nothing but CodecError', async () => {
     // `isRefused` throws every error that is not a CodecError.
     const anyKind = fc.constantFrom<number>(PAYLOAD_KIND.client, PAYLOAD_KIND.server, PAYLOAD_KIND.chain)
-    fc.assert(
+    await fc.assert(
       fc.property(anyKind, fc.uint8Array({ maxLength: 120 }), (first, rest) => {
         isRefused(() => decodeMessageBatch(rawPayload(first, rest)), CodecError)
       }),
@@ -354,11 +354,11 @@ describe('malformed payloads', () => {
     )
   })
 
-  test('100,000 mutated payloads throw nothing but CodecError', () => {
+  test('100,000 mutated payloads throw nothing but CodecError', async () => {
     const pool = [
-      ...fc.sample(batchOf(clientMessage), { numRuns: 60, seed: 1 }).map(encodeClientBatch),
-      ...fc.sample(batchOf(serverMessage), { numRuns: 60, seed: 2 }).map(encodeServerToClientBatch),
-      ...fc.sample(batchOf(chainItem), { numRuns: 60, seed: 3 }).map(encodePeerBatch),
+      ...(await fc.sample(batchOf(clientMessage), { numRuns: 60, seed: 1 })).map(encodeClientBatch),
+      ...(await fc.sample(batchOf(serverMessage), { numRuns: 60, seed: 2 })).map(encodeServerToClientBatch),
+      ...(await fc.sample(batchOf(chainItem), { numRuns: 60, seed: 3 })).map(encodePeerBatch),
     ]
     const rng = new Rng(1)
     let refusals = 0

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { SLOT_HANDOVER_KEY } from '../../../chain/extensions/slots/slot-records.ts'
 import { SessionTable } from '../../../chain/store/session-table.ts'
@@ -139,10 +139,10 @@ function contentOf(table: SessionTable) {
   return { sessions: table.after(asSessionId(0), sessionsMax), use: table.use() }
 }
 
-test('runs give the same versions and sessions as single entries, also on top of a newer snapshot', () => {
+test('runs give the same versions and sessions as single entries, also on top of a newer snapshot', async () => {
   const anySeries = fc.array(deviations, { size: 'medium' })
   let longestRun = 0
-  fc.assert(
+  await fc.assert(
     fc.property(anySeries, fc.nat(30), fc.nat(30), (series, replayAfterSeq, snapshotSeq) => {
       const entries = series.map(deviatingEntry)
       // The snapshot may already include some of the entries that are replayed on top of it.

@@ -2,7 +2,7 @@
  * Tests the codec of ZooKeeper's wire format, Jute. An encoded packet begins with its length in four bytes,
  * which `withoutLength` removes. An xid is the number of a request.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
 import { JuteError, JuteReader, JuteWriter } from '../../../protocol/zookeeper/jute.ts'
@@ -175,9 +175,9 @@ describe('scalars', () => {
     return new JuteReader(writer.take())
   }
 
-  test('longs keep their sign and 53 bits', () => {
+  test('longs keep their sign and 53 bits', async () => {
     const safe = fc.integer({ min: Number.MIN_SAFE_INTEGER, max: Number.MAX_SAFE_INTEGER })
-    fc.assert(fc.property(safe, (n) => readerOf((w) => w.long(n)).long() === n))
+    await fc.assert(fc.property(safe, (n) => readerOf((w) => w.long(n)).long() === n))
   })
 
   // Both are 64 bits on the wire. `long` reads them as a number, and `id` as a bigint.
@@ -188,9 +188,9 @@ describe('scalars', () => {
     expect(readerOf((w) => w.id(-1n)).long()).toBe(-1)
   })
 
-  test('strings survive a round trip, even with a byte order mark', () => {
+  test('strings survive a round trip, even with a byte order mark', async () => {
     const text = fc.string({ unit: 'grapheme' })
-    fc.assert(fc.property(text, (s) => readerOf((w) => w.ustring(s)).ustring() === s))
+    await fc.assert(fc.property(text, (s) => readerOf((w) => w.ustring(s)).ustring() === s))
     expect(readerOf((w) => w.ustring('\ufeffa')).ustring()).toBe('\ufeffa')
   })
 
@@ -283,9 +283,9 @@ describe('the splitting of a stream into packets', () => {
   const encoded = names.map((name) => encodeRequest(3, REQUESTS[name]))
   const stream = new Uint8Array(encoded.flatMap((packet) => [...packet]))
 
-  test('packets come out whole however the stream is cut', () => {
+  test('packets come out whole however the stream is cut', async () => {
     const cuts = fc.array(fc.integer({ min: 0, max: stream.length }), { maxLength: 40 })
-    fc.assert(
+    await fc.assert(
       fc.property(cuts, (unsorted) => {
         const splitter = new PacketSplitter()
         const at = [0, ...unsorted.sort((a, b) => a - b), stream.length]

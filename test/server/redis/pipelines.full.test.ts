@@ -80,7 +80,7 @@ async function sendInRandomChunks(port: number, requests: readonly string[][], r
   const wire = await RedisWire.open(port)
   await wire.ask('FLUSHALL')
   const bytes = Buffer.concat(requests.map(encodeRequest))
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     // A chunk is either about as small as one request, or has hundreds of them.
     const end = Math.min(bytes.length, at + 1 + rng.below(rng.chance(0.5) ? 40 : 20_000))
     wire.send(bytes.subarray(at, end))

@@ -56,7 +56,7 @@ async function startEchoServer() {
 /** Waits until at least `length` bytes have arrived, and returns them. */
 async function read(socket: Socket, length: number): Promise<Buffer> {
   const chunks: Buffer[] = []
-  for (let left = length; left > 0; ) {
+  for (let left = length; left > 0;) {
     const chunk: Buffer | null = socket.read()
     if (chunk === null) await once(socket, 'readable')
     else {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { fromText, toText } from '../../../workbench/console/ui/keys/bytes.ts'
 import { toEditableValue, toShownText } from '../../../workbench/console/ui/keys/value-text.ts'
@@ -14,7 +14,7 @@ function afterEdit(stored: string, { from, to }: { from: string; to: string }): 
   return toText(encode(text.replace(from, to)))
 }
 
-test('saving without an edit changes no byte', () => {
+test('saving without an edit changes no byte', async () => {
   // \ufeff is the byte order mark.
   const pieces = ['\r', '\n', '\r\n', '\ufeff', ' ', 'é', '\0', '{', '}', '[', ']', '"a"', ':', ',', '1.0']
   const texts = fc.oneof(
@@ -24,7 +24,7 @@ test('saving without an edit changes no byte', () => {
       .map((parts) => parts.join('')),
   )
   const anyBytes = fc.uint8Array().map((bytes) => String.fromCharCode(...bytes))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(texts.map(fromText), anyBytes), (bytes) => {
       const { text, encode } = toEditableValue(bytes)
       expect(text, 'a browser would change a carriage return').not.toContain('\r')

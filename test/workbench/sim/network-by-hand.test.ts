@@ -2,7 +2,7 @@
  * Tests manual actions on messages in flight: a reader of the teaching page may drop, hold, delay or deliver
  * each message by hand.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { SimConnectionEndpoint } from '../../../workbench/sim/kernel/connection.ts'
 import type { InFlightMessageAction } from '../../../workbench/sim/kernel/in-flight-message.ts'
@@ -82,7 +82,7 @@ const arbitraryStep = fc.oneof(
 
 test('under manual actions and cuts, each message arrives once and in order, unless dropped', async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.nat(1_000),
       fc.array(fc.record({ step: arbitraryStep, pauseUs: fc.nat(1_500) }), { maxLength: 80 }),
       async (seed, steps) => {

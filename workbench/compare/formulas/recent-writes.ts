@@ -49,7 +49,7 @@ export function createRecentWriteShare(workload: WorkloadSpec, perSecond: number
 
 function groupKeys(recordCount: number): KeyGroup[] {
   const groups: KeyGroup[] = []
-  for (let first = 1; first <= recordCount; ) {
+  for (let first = 1; first <= recordCount;) {
     const last = Math.min(recordCount, Math.floor(first * GROUP_RANK_RATIO))
     groups.push({ count: last - first + 1, middleRank: (first + last) / 2 })
     first = last + 1

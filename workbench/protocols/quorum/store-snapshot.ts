@@ -36,7 +36,7 @@ export const storeSnapshotMeta = ({ meta }: CleanStore): SnapshotMeta =>
 export function encodeStoreSnapshot(store: CleanStore, forRelease05 = false): Uint8Array {
   const pages: Uint8Array[] = []
   let rows = 0
-  for (let after = null as Key | null; ; ) {
+  for (let after = null as Key | null; ;) {
     const run = store.readRun({ prefix: asKey(''), after, limit: ITEMS_PER_PAGE, bytesMax: PAGE_BYTES })
     if (run.count === 0) break
     pages.push(encodePage({ rows: run }, forRelease05))
@@ -45,7 +45,7 @@ export function encodeStoreSnapshot(store: CleanStore, forRelease05 = false): Ui
   }
   if (rows !== store.rowCount)
     throw new DamagedRowError(`the store should have ${store.rowCount} rows, but ${rows} can be read`)
-  for (let after = asSessionId(0); ; ) {
+  for (let after = asSessionId(0); ;) {
     const sessions = store.sessionsAfter(after, SESSIONS_PER_PAGE)
     const last = sessions.at(-1)
     if (last === undefined) break
@@ -100,7 +100,7 @@ export function replaceStoreFromSnapshot(store: CleanStore, bytes: Uint8Array, m
   store.clear()
   store.setMeta({ receivingSnapshot: true })
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = at + LENGTH_BYTES + view.getUint32(at)
     for (const { message } of decodePeerBatch(bytes.subarray(at + LENGTH_BYTES, end))) {
       if (message.type !== 'snapshot-page') throw new CodecError('not a snapshot page')

@@ -113,7 +113,7 @@ function drawRandomFaults(context: DrawContext, gapRangeMs: readonly [number, nu
   const kinds = RANDOM_FAULT_KINDS.filter(() => rng.chance(0.6))
   const faults: ScheduledFault[] = []
   if (kinds.length === 0) return faults
-  for (let atMs = 0; ; ) {
+  for (let atMs = 0; ;) {
     // Exponentially distributed gaps make the faults a Poisson process.
     atMs += -Math.log(1 - rng.fraction()) * meanGapMs
     if (atMs > durationMs * FAULT_PERIOD_SHARE) return faults

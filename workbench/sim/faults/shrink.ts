@@ -85,7 +85,7 @@ async function removeActions(shrinker: PlanShrinker): Promise<void> {
   while (shrinker.best.actions.length > 0 && !shrinker.isExhausted) {
     const size = Math.ceil(shrinker.best.actions.length / partCount)
     let hasRemoved = false
-    for (let start = 0; start < shrinker.best.actions.length; ) {
+    for (let start = 0; start < shrinker.best.actions.length;) {
       const remaining = [...shrinker.best.actions]
       remaining.splice(start, size)
       if (await shrinker.tryChanges({ actions: remaining })) hasRemoved = true

@@ -56,8 +56,7 @@ export interface InFlightMessageView {
  * - `delay`: it arrives `byUs` later.
  */
 export type InFlightMessageAction =
-  | { readonly type: 'drop' | 'deliver' | 'hold' | 'break' }
-  | { readonly type: 'delay'; readonly byUs: number }
+  { readonly type: 'drop' | 'deliver' | 'hold' | 'break' } | { readonly type: 'delay'; readonly byUs: number }
 
 /** Observes every message of a network. */
 export interface NetworkWatcher {

@@ -172,7 +172,7 @@ export class ScanClient extends SimRedisClient {
     const gapMs = this.rng.pick([0, 10, 100])
     const listed: string[] = []
     let cursor = '0'
-    for (let refusals = 0; refusals < REFUSALS_MAX && connection.isOpen; ) {
+    for (let refusals = 0; refusals < REFUSALS_MAX && connection.isOpen;) {
       const page = await this.#ask(connection, ['scan', cursor, 'COUNT', count])
       if (page === null) refusals++
       else {

@@ -64,7 +64,7 @@ export class CountedTree {
   /** Counts the members that are less than the given one. A name of null is greater than every name. */
   countBelow(score: number, name: string | null): number {
     let count = 0
-    for (let node = this.top; ; ) {
+    for (let node = this.top; ;) {
       const index = node.search(score, name)
       count += node.sizeOfFirst(index)
       if (node.height === 0) return count

@@ -143,7 +143,7 @@ function byName(zset: SortedSet, { min, max }: SortedSetRange & { type: 'name' }
  */
 function firstRank(zset: SortedSet, from: number, passes: (member: ScoredMember) => boolean): number {
   let low = from
-  for (let high = zset.size; low < high; ) {
+  for (let high = zset.size; low < high;) {
     const probe = zset.size <= LINEAR_SEARCH_MEMBERS_MAX ? low : Math.floor((low + high) / 2)
     if (passes(zset.at(probe))) high = probe
     else low = probe + 1

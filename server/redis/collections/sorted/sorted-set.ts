@@ -172,7 +172,7 @@ export class SortedSet {
     visit: (leaf: TreeNode, first: number, end: number) => void,
   ): void {
     this.#keyspace.spend((to - from) * COST_OF_VISIT)
-    for (let left = to - from; left > 0; ) {
+    for (let left = to - from; left > 0;) {
       const { leaf, index } = this.#tree.seek(isReverse ? from + left - 1 : to - left)
       const count = Math.min(left, isReverse ? index + 1 : leaf.count - index)
       const first = isReverse ? index + 1 - count : index
@@ -190,7 +190,7 @@ export class SortedSet {
 
   /** Yields all members, the least first. It reads a leaf only when the caller has come to it. */
   *inOrder(): Generator<ScoredMember, void> {
-    for (let rank = 0; rank < this.size; ) {
+    for (let rank = 0; rank < this.size;) {
       const { leaf } = this.#tree.seek(rank)
       this.#keyspace.spend(leaf.count * COST_OF_VISIT)
       yield* leaf.slice()
@@ -239,7 +239,7 @@ export class SortedSet {
     const drawn: PackedCollectionMember[] = []
     // This is a Fisher-Yates shuffle of the ranks. It stores only those that have moved.
     const moved = new Map<number, number>()
-    for (let left = this.size; drawn.length < count && left > 0; ) {
+    for (let left = this.size; drawn.length < count && left > 0;) {
       const at = Math.floor(random() * left)
       drawn.push(toMemberWithPosition(this.at(moved.get(at) ?? at)))
       if (mode === 'with-repeats') continue

@@ -132,7 +132,7 @@ export class TreeNode {
   search(score: number, name: string | null): number {
     const isLeaf = this.height === 0
     let low = isLeaf ? 0 : 1
-    for (let high = this.count; low < high; ) {
+    for (let high = this.count; low < high;) {
       const middle = (low + high) >>> 1
       const order = this.compare(middle, score, name)
       if (order < 0 || (order === 0 && !isLeaf)) low = middle + 1

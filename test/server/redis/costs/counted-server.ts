@@ -155,7 +155,7 @@ export async function startCountedServer(): Promise<CountedServer> {
 
   /** Ticks until the head writes nothing more. */
   async function finishBackground(): Promise<void> {
-    for (let seq = -1; seq !== applied(); ) {
+    for (let seq = -1; seq !== applied();) {
       seq = applied()
       for (const { run } of [...periodic]) run()
       for (let i = 0; i < COMMIT_ITERATIONS; i++) await nextIteration()

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   fnvHash64,
@@ -35,8 +35,8 @@ describe('FNV-1a of a number', () => {
     expect(ycsbKeyName(2)).toBe('user1820151046732198393')
   })
 
-  test('agrees with the definition for any number', () => {
-    fc.assert(
+  test('agrees with the definition for any number', async () => {
+    await fc.assert(
       fc.property(fc.maxSafeNat(), (value) => {
         expect(asBigInt(hashOf(value))).toBe(slowHash(BigInt(value)))
         expect(hashToDecimal(hashOf(value))).toBe(slowHash(BigInt(value)).toString())
@@ -44,8 +44,8 @@ describe('FNV-1a of a number', () => {
     )
   })
 
-  test('has an exact remainder for any count up to 2^37, the limit of hashModulo', () => {
-    fc.assert(
+  test('has an exact remainder for any count up to 2^37, the limit of hashModulo', async () => {
+    await fc.assert(
       fc.property(fc.maxSafeNat(), fc.integer({ min: 1, max: 2 ** 37 }), (value, count) => {
         expect(hashModulo(hashOf(value), count)).toBe(Number(slowHash(BigInt(value)) % BigInt(count)))
       }),

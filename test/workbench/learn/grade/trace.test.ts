@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   decodeRunTraceFromUrl,
@@ -20,9 +20,9 @@ const trace = {
 }
 
 describe('the trace of a graded run', () => {
-  test('survives a round trip through a URL', () => {
+  test('survives a round trip through a URL', async () => {
     expect(decodeRunTraceFromUrl(encodeRunTraceForUrl(trace))).toEqual(trace)
-    fc.assert(
+    await fc.assert(
       fc.property(fc.string({ unit: 'grapheme' }), fc.array(fc.string()), (failure, steps) => {
         expect(decodeRunTraceFromUrl(encodeRunTraceForUrl({ title: 't', failure, steps }))).toEqual({
           title: 't',

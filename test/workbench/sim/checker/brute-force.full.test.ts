@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { checkLinearizability } from '../../../../workbench/sim/checker/check.ts'
 import { WriteDependentsFinder } from '../../../../workbench/sim/checker/explain/dependence.ts'
@@ -33,10 +33,16 @@ const leavesVersionsOpen = ({ input, output }: HistoryOperation) =>
   !(output !== null && 'version' in (output as KvOutput))
 
 /** Compares the checker with the brute-force `isLinearizable` on random histories, some of them wrong. */
-function expectAgreement({ severalKeys, isVersioned }: { severalKeys: boolean; isVersioned: boolean }): void {
+async function expectAgreement({
+  severalKeys,
+  isVersioned,
+}: {
+  severalKeys: boolean
+  isVersioned: boolean
+}): Promise<void> {
   const runs = isVersioned ? 300 : 800 // fewer runs, because guessing the versions is slow
   const count = { linearizable: 0, 'not-linearizable': 0 }
-  fc.assert(
+  await fc.assert(
     fc.property(
       callsOf({ severalKeys, maxLength: isVersioned ? 5 : 7 }),
       falsifiedIndexes,
@@ -88,8 +94,8 @@ describe('the checker agrees with a search of every order', () => {
 })
 
 describe('explanations', () => {
-  test('a history stays linearizable without some operations and all that may have seen their writes', () => {
-    fc.assert(
+  test('a history stays linearizable without some operations and all that may have seen their writes', async () => {
+    await fc.assert(
       fc.property(
         callsOf({ severalKeys: true, maxLength: 9 }),
         fc.boolean(),
@@ -106,10 +112,10 @@ describe('explanations', () => {
     )
   })
 
-  test('a violation is shrunk to a part of the history that is not linearizable, and has a reason', () => {
+  test('a violation is shrunk to a part of the history that is not linearizable, and has a reason', async () => {
     const runs = 600
     let violationCount = 0
-    fc.assert(
+    await fc.assert(
       fc.property(callsOf({ severalKeys: false, maxLength: 12 }), fc.nat(20), (calls, falsifiedIndex) => {
         const operations = record(withoutVersions(calls), { isVersioned: false, falsifiedIndex })
         for (const part of checkLinearizability(operations, { model: 'key-value' }).parts) {

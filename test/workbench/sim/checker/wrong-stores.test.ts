@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { checkLinearizability } from '../../../../workbench/sim/checker/check.ts'
 import type {
@@ -194,13 +194,13 @@ describe.each([
   { history: 'with versions', answers: VERSIONED, isVersioned: true },
   { history: 'without versions', answers: PLAIN, isVersioned: false },
 ])('the checker catches wrong stores, $history', ({ answers, isVersioned }) => {
-  test.each(WRONG_STORES)('$bug', ({ story, says, saysWithVersions = says }) => {
+  test.each(WRONG_STORES)('$bug', async ({ story, says, saysWithVersions = says }) => {
     const alone = checkLinearizability(historyOf(story(answers)), { model: 'transactions' })
     expect(alone.conclusion).toBe('not-linearizable')
     const reason = alone.parts.find(({ conclusion }) => conclusion === 'not-linearizable')?.reason
     expect(reason).toMatch(isVersioned ? saysWithVersions : says)
     // Among other operations, the violation is still found, and is shrunk to at most the story's length.
-    fc.assert(
+    await fc.assert(
       fc.property(noiseCalls, timing, fc.boolean(), (calls, { at, stretch }, partition) => {
         const noise = recordCorrectHistory(calls, { isVersioned })
         const operations = embedInNoise(story(answers), noise, at, stretch)
@@ -215,8 +215,8 @@ describe.each([
 })
 
 describe('operations that stay open for long', () => {
-  test('are accepted from a correct store, whether or not they took effect', () => {
-    fc.assert(
+  test('are accepted from a correct store, whether or not they took effect', async () => {
+    await fc.assert(
       fc.property(callsOf({ severalKeys: true, maxLength: 60 }), fc.boolean(), (calls, isVersioned) => {
         const operations = recordCorrectHistory(calls, { isVersioned })
         expect(checkLinearizability(operations, { model: 'transactions' }).conclusion).toBe('linearizable')

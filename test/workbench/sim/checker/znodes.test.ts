@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { ANY_VERSION } from '../../../../protocol/zookeeper/ops.ts'
 import { checkLinearizability } from '../../../../workbench/sim/checker/check.ts'
@@ -285,8 +285,8 @@ function recordCorrectHistory(drawnCalls: readonly Call[]): OperationWithoutId[]
   })
 }
 
-test('the histories of a correct ensemble are accepted, with lagging coordinators and lost answers', () => {
-  fc.assert(
+test('the histories of a correct ensemble are accepted, with lagging coordinators and lost answers', async () => {
+  await fc.assert(
     fc.property(calls, fc.boolean(), (drawnCalls, partition) => {
       const verdict = checkStory(recordCorrectHistory(drawnCalls), { partition })
       expect(verdict.parts.flatMap(({ reason }) => reason ?? [])).toEqual([])

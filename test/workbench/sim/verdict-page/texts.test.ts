@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { operationLabel } from '../../../../workbench/sim/checker/explain/labels.ts'
 import {
@@ -56,8 +56,8 @@ describe('texts', () => {
     expect(formatLabelValue('x'.repeat(99), 9)).toBe('xxxxxxxx…')
   })
 
-  test('no markup character and no control character is left after escaping', () => {
-    fc.assert(
+  test('no markup character and no control character is left after escaping', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 0, max: 0x20ff }), { maxLength: 40 }), (codes) => {
         const text = String.fromCharCode(...codes)
         expect(escapeHtml(text)).not.toMatch(/[<>"']/)

@@ -26,12 +26,7 @@ import { SimulatedClusterViewBuilder } from './view-builder.ts'
  * means that a client receives the result of an operation.
  */
 export type JumpTargetEventKind =
-  | 'reconfiguration'
-  | 'dirty-read'
-  | 'election'
-  | 'crash'
-  | 'violation'
-  | 'answer'
+  'reconfiguration' | 'dirty-read' | 'election' | 'crash' | 'violation' | 'answer'
 
 const STEP_AT_MOST_MS = 60_000
 const VIOLATION_MARKS: readonly TimelineMarkKind[] = ['violation', 'not-linearizable']

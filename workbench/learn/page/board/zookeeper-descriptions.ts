@@ -30,7 +30,7 @@ function packetsOf(payload: unknown): Uint8Array[] {
   if (!(payload instanceof Uint8Array)) return []
   const view = new DataView(payload.buffer, payload.byteOffset, payload.byteLength)
   const packets: Uint8Array[] = []
-  for (let offset = 0; offset + PACKET_LENGTH_BYTES <= payload.length; ) {
+  for (let offset = 0; offset + PACKET_LENGTH_BYTES <= payload.length;) {
     const length = view.getInt32(offset)
     if (length < 0 || offset + PACKET_LENGTH_BYTES + length > payload.length) break
     packets.push(payload.subarray(offset + PACKET_LENGTH_BYTES, offset + PACKET_LENGTH_BYTES + length))

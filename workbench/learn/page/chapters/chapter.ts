@@ -39,11 +39,7 @@ export interface QuizQuestion {
 }
 
 export type ChapterScenario =
-  | BoardScenario
-  | SlideshowScenario
-  | DraggableHistoryScenario
-  | ProtocolRaceScenario
-  | MapScenario
+  BoardScenario | SlideshowScenario | DraggableHistoryScenario | ProtocolRaceScenario | MapScenario
 
 interface ScenarioBase {
   /** Unique within the chapter. It is part of URLs, so it must never change. */

@@ -128,7 +128,7 @@ export class EdnReader {
 
   /** Returns the line number of an offset. Offsets only grow, so each newline is counted once. */
   #lineAt(offset: number): number {
-    for (let end = this.#text.indexOf('\n', this.#linesCountedTo); end >= 0 && end < offset; ) {
+    for (let end = this.#text.indexOf('\n', this.#linesCountedTo); end >= 0 && end < offset;) {
       this.#line++
       this.#linesCountedTo = end + 1
       end = this.#text.indexOf('\n', this.#linesCountedTo)

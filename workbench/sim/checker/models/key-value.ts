@@ -34,7 +34,7 @@ function connectKeys(operations: readonly KvOperation[]): (key: string) => strin
     let root = key
     for (let parent = parents.get(root); parent !== undefined && parent !== root; parent = parents.get(root))
       root = parent
-    for (let at = key; at !== root; ) {
+    for (let at = key; at !== root;) {
       const parent = parents.get(at) ?? root
       parents.set(at, root)
       at = parent

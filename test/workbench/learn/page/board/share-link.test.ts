@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { TimedVisitorAction, VisitorAction } from '../../../../../workbench/learn/page/board/action.ts'
 import { DEFAULT_BOARD_OPTIONS } from '../../../../../workbench/learn/page/board/options.ts'
@@ -67,8 +67,8 @@ const verdict = {
 } as const
 
 describe('links and scenarios', () => {
-  test('preserve the options, the actions and the end time of a run', () => {
-    fc.assert(
+  test('preserve the options, the actions and the end time of a run', async () => {
+    await fc.assert(
       fc.property(fc.nat(2 ** 32 - 1), steps, (seed, relativeSteps) => {
         const actions = toTimedActions(relativeSteps)
         const recording = {
@@ -88,8 +88,8 @@ describe('links and scenarios', () => {
   const randomText = fc.string({ maxLength: 40 })
   const WHOLE_SENTENCE = /\.$/
 
-  test('give an error in a whole sentence for a random or truncated link', () => {
-    fc.assert(
+  test('give an error in a whole sentence for a random or truncated link', async () => {
+    await fc.assert(
       fc.property(randomText, fc.nat(link.length - 1), (text, keptLength) => {
         for (const broken of [text, `1.${text}`, link.slice(0, keptLength)])
           expect(decodeRunRecordingFromUrl(broken)).toEqual({ error: expect.stringMatching(WHOLE_SENTENCE) })
@@ -98,8 +98,8 @@ describe('links and scenarios', () => {
     )
   })
 
-  test('are parsed without throwing, whatever text follows a valid beginning', () => {
-    fc.assert(
+  test('are parsed without throwing, whatever text follows a valid beginning', async () => {
+    await fc.assert(
       fc.property(randomText, fc.nat(link.length), (text, keptLength) => {
         // These inputs can be valid by chance, so an error is not required.
         const decoded = decodeRunRecordingFromUrl(link.slice(0, keptLength) + text)

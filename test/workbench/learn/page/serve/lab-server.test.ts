@@ -53,7 +53,7 @@ async function waitForEvent(
 ): Promise<LiveStreamEvent> {
   const controller = new AbortController()
   const response = await fetch(`http://127.0.0.1:${lab.port}/live/events`, { signal: controller.signal })
-  const reader = (response.body as ReadableStream<Uint8Array>)
+  const reader = (response.body as ReadableStream<Uint8Array<ArrayBuffer>>)
     .pipeThrough(new TextDecoderStream())
     .getReader()
   let incompleteMessage = ''

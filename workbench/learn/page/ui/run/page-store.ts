@@ -6,8 +6,7 @@ import { type AnimationPainter, SimulationPlayer } from './simulation-player.ts'
 
 /** The route `board` covers every slide of the guide, too. `showsBoard` says whether a cluster is shown. */
 export type Route =
-  | { readonly type: 'essay' | 'board' }
-  | { readonly type: 'document'; readonly document: PageDocument }
+  { readonly type: 'essay' | 'board' } | { readonly type: 'document'; readonly document: PageDocument }
 
 export type Theme = 'system' | 'light' | 'dark'
 export type EffectiveTheme = 'light' | 'dark'
