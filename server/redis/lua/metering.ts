@@ -1,10 +1,10 @@
 /**
  * Adds a counter to a WebAssembly module, so that its host can stop any computation in it.
  *
- * Code can run for a long time only by looping or by calling functions. So each loop iteration and each
- * function call first decrements the counter. At zero it calls the host, which either throws or returns the
- * next count. This covers Lua's interpreter, compiler, garbage collector and library, without any knowledge
- * of them.
+ * Code can run for a long time only by looping, by calling functions, or by copying or filling memory. So
+ * each loop iteration and each function call first subtracts one step from the counter, and a copy subtracts
+ * steps for its bytes. At zero the code calls the host, which may throw, and refills the counter. This covers
+ * Lua's interpreter, compiler, garbage collector and library, without any knowledge of them.
  */
 
 const GLOBAL_SECTION = 6
@@ -14,15 +14,24 @@ const HEADER_BYTES = 8
 const LOOP = 0x03
 const IF = 0x04
 const END = 0x0b
+const BR_IF = 0x0d
 const BR_TABLE = 0x0e
 const CALL = 0x10
+const DROP = 0x1a
 const GLOBAL_GET = 0x23
 const GLOBAL_SET = 0x24
 const I32_CONST = 0x41
 const F32_CONST = 0x43
 const F64_CONST = 0x44
-const I32_EQZ = 0x45
+const I32_LE_S = 0x4c
+const I32_ADD = 0x6a
 const I32_SUB = 0x6b
+const I32_DIV_U = 0x6e
+/** This opcode is followed by a second one. Those up to `LAST_CONVERSION` turn a float into an integer. */
+const PREFIX = 0xfc
+const LAST_CONVERSION = 7
+const MEMORY_COPY = 10
+const MEMORY_FILL = 11
 /** Other codes of the binary format. */
 const I32 = 0x7f
 const MUTABLE = 1
@@ -49,86 +58,136 @@ const OPERAND_COUNTS = Array.from(
   (_, opcode) => OPERANDS.find(([first, last]) => opcode >= first && opcode <= last)?.[2],
 )
 
+export interface Metering {
+  /** An imported function that has no parameters and one result, which is ignored. */
+  readonly hostFunctionIndex: number
+  /** The host's function is called once for this many steps. */
+  readonly stepsPerCall: number
+  /** This many copied or filled bytes count as one step. */
+  readonly bytesPerStep: number
+}
+
+/** The instructions that are inserted for a loop iteration or a call, and before a copy or a fill. */
+interface MeterCode {
+  readonly step: Uint8Array
+  readonly copy: Uint8Array
+}
+
 /**
- * Returns a copy of a WebAssembly module that counts its loop iterations and function calls.
+ * Returns a copy of a WebAssembly module that counts its loop iterations, function calls and copied bytes.
  *
- * @param hostFunctionIndex - an imported function that has no parameters and returns a positive integer.
- * @throws the module has an instruction that is not known here, such as one that copies a large block of
- * memory.
+ * @throws the module has an instruction that is not known here.
  */
-export function addWasmMetering(module: Uint8Array, hostFunctionIndex: number): Uint8Array {
+export function addWasmMetering(module: Uint8Array, metering: Metering): Uint8Array {
   const reader = new Reader(module)
   const parts = [reader.bytes(HEADER_BYTES)]
-  let counterIndex = 0
+  let globalCount = 0
   while (!reader.isAtEnd) {
     const id = reader.byte()
     const section = new Reader(reader.bytes(reader.integer()))
     let body = section.rest()
     if (id === GLOBAL_SECTION) {
-      // The counter is a new last global, so its index is the old number of globals. It starts at 1.
-      counterIndex = section.integer()
+      // Two globals are added at the end: the counter, and the length of a copy. Both start at 1.
+      globalCount = section.integer()
       const global = Uint8Array.of(I32, MUTABLE, I32_CONST, 1, END)
-      body = Buffer.concat([Uint8Array.from(encodeLeb128(counterIndex + 1)), section.rest(), global])
-    } else if (id === CODE_SECTION)
-      body = meteredFunctions(section, countDown(counterIndex, hostFunctionIndex))
+      body = Buffer.concat([Uint8Array.from(encodeLeb128(globalCount + 2)), section.rest(), global, global])
+    } else if (id === CODE_SECTION) body = meteredFunctions(section, meterCode(globalCount, metering))
     parts.push(Uint8Array.of(id, ...encodeLeb128(body.length)), body)
   }
   return Buffer.concat(parts)
 }
 
-/** Returns the code of `if (--counter === 0) counter = hostFunction()`. */
-function countDown(counterIndex: number, hostFunctionIndex: number): Uint8Array {
-  const get = [GLOBAL_GET, ...encodeLeb128(counterIndex)]
-  const set = [GLOBAL_SET, ...encodeLeb128(counterIndex)]
-  const decrement = [...get, I32_CONST, 1, I32_SUB, ...set]
-  return Uint8Array.from([
-    ...decrement,
-    ...get,
-    I32_EQZ,
-    IF,
-    NO_RESULT,
-    CALL,
-    ...encodeLeb128(hostFunctionIndex),
-    ...set,
-    END,
-  ])
+function meterCode(counterIndex: number, metering: Metering): MeterCode {
+  const [counter, length] = [encodeLeb128(counterIndex), encodeLeb128(counterIndex + 1)]
+  const change = (operator: number, by: number[]) =>
+    [GLOBAL_GET, counter, by, operator, GLOBAL_SET, counter].flat()
+  const isSpent = [GLOBAL_GET, counter, constant(0), I32_LE_S].flat()
+  const refill = [
+    [CALL, ...encodeLeb128(metering.hostFunctionIndex), DROP],
+    change(I32_ADD, constant(metering.stepsPerCall)),
+  ].flat()
+  // `counter -= steps; while (counter <= 0) { hostFunction(); counter += stepsPerCall }`
+  const spend = (steps: number[]) =>
+    [
+      change(I32_SUB, steps),
+      isSpent,
+      IF,
+      NO_RESULT,
+      LOOP,
+      NO_RESULT,
+      refill,
+      isSpent,
+      BR_IF,
+      0,
+      END,
+      END,
+    ].flat()
+  // The length is the last operand of a copy or a fill. It is taken from the stack, and put back.
+  const stepsOfCopy = [GLOBAL_GET, length, constant(metering.bytesPerStep), I32_DIV_U].flat()
+  return {
+    step: Uint8Array.from(spend(constant(1))),
+    copy: Uint8Array.from([GLOBAL_SET, length, GLOBAL_GET, length, spend(stepsOfCopy)].flat()),
+  }
 }
 
-function meteredFunctions(section: Reader, countDownCode: Uint8Array): Uint8Array {
+/** Returns the instruction that pushes a number, which must not be negative. */
+function constant(number: number): number[] {
+  // The operand is signed. So the second highest bit of its last byte is the sign, and must be clear.
+  const encode = (rest: number): number[] =>
+    rest < 64 ? [rest] : [(rest & 127) | 128, ...encode(rest >>> 7)]
+  return [I32_CONST, ...encode(number)]
+}
+
+function meteredFunctions(section: Reader, code: MeterCode): Uint8Array {
   const count = section.integer()
   const parts: Uint8Array[] = [Uint8Array.from(encodeLeb128(count))]
   for (let i = 0; i < count; i++) {
-    const body = meteredFunction(section.bytes(section.integer()), countDownCode)
+    const body = meteredFunction(section.bytes(section.integer()), code)
     parts.push(Uint8Array.from(encodeLeb128(body.length)), body)
   }
   return Buffer.concat(parts)
 }
 
-/** Inserts `countDownCode` at the start of a function's body, and at the start of each of its loops. */
-function meteredFunction(body: Uint8Array, countDownCode: Uint8Array): Uint8Array {
+/** Inserts `code` at the start of a function's body and of each of its loops, and before each copy or fill. */
+function meteredFunction(body: Uint8Array, code: MeterCode): Uint8Array {
   const reader = new Reader(body)
   // Each group of local variables has a count and a type.
   reader.skipIntegers(2 * reader.integer())
-  const parts = [body.subarray(0, reader.at), countDownCode]
-  let copied = reader.at
+  const parts: Uint8Array[] = []
+  let copied = 0
+  const insert = (at: number, instructions: Uint8Array) => {
+    parts.push(body.subarray(copied, at), instructions)
+    copied = at
+  }
+  insert(reader.at, code.step)
   while (!reader.isAtEnd) {
-    if (skipInstruction(reader) !== LOOP) continue
-    parts.push(body.subarray(copied, reader.at), countDownCode)
-    copied = reader.at
+    const start = reader.at
+    const kind = skipInstruction(reader)
+    if (kind === 'loop') insert(reader.at, code.step)
+    else if (kind === 'copy') insert(start, code.copy)
   }
   return Buffer.concat([...parts, body.subarray(copied)])
 }
 
-/** @returns the opcode of the instruction. */
-function skipInstruction(reader: Reader): number {
+function skipInstruction(reader: Reader): 'loop' | 'copy' | 'other' {
   const opcode = reader.byte()
+  if (opcode === PREFIX) return skipPrefixedInstruction(reader)
   const operands = OPERAND_COUNTS[opcode]
   if (operands !== undefined) reader.skipIntegers(operands)
   else if (opcode === BR_TABLE) reader.skipIntegers(reader.integer() + 1)
   else if (opcode === F32_CONST) reader.bytes(4)
   else if (opcode === F64_CONST) reader.bytes(8)
   else throw new Error(`the instruction 0x${opcode.toString(16)} of WebAssembly cannot be metered`)
-  return opcode
+  return opcode === LOOP ? 'loop' : 'other'
+}
+
+function skipPrefixedInstruction(reader: Reader): 'copy' | 'other' {
+  const opcode = reader.integer()
+  if (opcode <= LAST_CONVERSION) return 'other'
+  if (opcode === MEMORY_COPY) reader.skipIntegers(2)
+  else if (opcode === MEMORY_FILL) reader.skipIntegers(1)
+  else throw new Error(`the instruction 0xfc ${opcode} of WebAssembly cannot be metered`)
+  return 'copy'
 }
 
 class Reader {

@@ -46,8 +46,8 @@ const { WebAssembly } = globalThis as unknown as { readonly WebAssembly: WebAsse
 const FUNCTIONS = [
   'malloc',
   'free',
-  'stackSave',
-  'stackRestore',
+  'emscripten_stack_get_current',
+  '_emscripten_stack_restore',
   'setThrew',
   '__wasm_call_ctors',
   'luaopen_base',
@@ -133,8 +133,8 @@ let compiledModule: Module | undefined
  * The imported function through which a running script lets us count its work. metering.ts inserts the
  * calls. We reuse this existing import, because Lua itself never calls it.
  */
-const COUNTER_IMPORT = '_emscripten_get_now_is_monotonic'
-/** The work of a running script is counted after this many steps, which are loop iterations and calls. */
+const COUNTER_IMPORT = 'emscripten_date_now'
+/** The work of a running script is counted after this many steps, which metering.ts defines. */
 const STEPS_PER_COUNT = 5000
 /** This many steps, or this many copied bytes, count as one unit of work. */
 const STEPS_PER_UNIT = 100
@@ -147,7 +147,13 @@ function compile(): Module {
   const bytes = readFileSync(createRequire(import.meta.url).resolve('wasmoon-lua5.1/dist/liblua5.1.wasm'))
   const imports = WebAssembly.Module.imports(new WebAssembly.Module(bytes))
   const counterImport = imports.findIndex(({ name }) => name === COUNTER_IMPORT)
-  return new WebAssembly.Module(addWasmMetering(bytes, counterImport))
+  return new WebAssembly.Module(
+    addWasmMetering(bytes, {
+      hostFunctionIndex: counterImport,
+      stepsPerCall: STEPS_PER_COUNT,
+      bytesPerStep: Math.round(COPIED_BYTES_PER_UNIT / STEPS_PER_UNIT),
+    }),
+  )
 }
 
 interface Host {
@@ -173,7 +179,7 @@ export function instantiateLua(host: Host): LuaWasmInstance {
     ...imports['env'],
     [COUNTER_IMPORT](): number {
       host.spend(STEPS_PER_COUNT / STEPS_PER_UNIT)
-      return STEPS_PER_COUNT
+      return 0
     },
     exit(): never {
       throw new LuaPanic('the Lua interpreter aborted')
@@ -181,22 +187,18 @@ export function instantiateLua(host: Host): LuaWasmInstance {
     // Emscripten's `setjmp`: calls the function at `index` with two arguments, and reports a `longjmp` to the
     // C code with `setThrew`. Any other exception destroys this Lua instance.
     invoke_vii(index: number, a: number, b: number): void {
-      const stack = api.stackSave()
+      const stack = api.emscripten_stack_get_current()
       try {
         ;(table.get(index) as Func)(a, b)
       } catch (error) {
         if (error !== JUMP) throw error
-        api.stackRestore(stack)
+        api._emscripten_stack_restore(stack)
         api.setThrew(1, 0)
       }
     },
     _emscripten_throw_longjmp(): never {
       host.spend(COST_OF_ERROR)
       throw JUMP
-    },
-    emscripten_memcpy_js(to: number, from: number, bytes: number): void {
-      host.spend(bytes / COPIED_BYTES_PER_UNIT)
-      new Uint8Array(memory.buffer).copyWithin(to, from, from + bytes)
     },
     // Grows the memory to `bytes`. Returns 1 for success, and 0 if that would exceed the limit.
     emscripten_resize_heap(bytes: number): number {

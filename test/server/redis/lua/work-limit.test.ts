@@ -42,6 +42,13 @@ test.each([
   expect(() => run(source, luaMeter(), [argument])).not.toThrow()
 })
 
+test('a copy of a string counts at least a unit for each 4 KiB, although it is one instruction', () => {
+  const meter = luaMeter()
+  // The copies differ, because Lua compares an equal string byte by byte, and that would count too.
+  run('for i = 1, 20 do local copy = ARGV[1] .. i end', meter, ['a'.repeat(2 ** 20)])
+  expect(meter.units).toBeGreaterThan((20 * 2 ** 20) / 4096)
+})
+
 test('SCRIPT LOAD is stopped if compiling takes too much work', () => {
   expect(() => new LuaScriptInterpreter().load(LONG_SOURCE, nearlySpent())).toThrow(
     tooMuchLua(WORK_UNITS_MAX),
