@@ -73,7 +73,7 @@ export async function waitForWatch(
   arm: (watch: () => void) => Promise<boolean>,
   { signal, onWakeUp }: WaitOptions = {},
 ): Promise<void> {
-  const { promise, resolve, reject } = withResolvers()
+  const { promise, resolve, reject } = Promise.withResolvers<void>()
   promise.catch(() => {}) // avoids an unhandled rejection if the promise rejects before the `await`
   const removeStateListener = client.onState((state) => {
     if (state === 'expired')
@@ -89,17 +89,6 @@ export async function waitForWatch(
     removeStateListener()
     removeAbortListener()
   }
-}
-
-/** Replaces `Promise.withResolvers`, which Node.js 20 lacks. */
-function withResolvers() {
-  let resolve = () => {}
-  let reject: (reason: unknown) => void = () => {}
-  const promise = new Promise<void>((onResolve, onReject) => {
-    resolve = onResolve
-    reject = onReject
-  })
-  return { promise, resolve, reject }
 }
 
 /** Waits until a znode is deleted, if it exists. A change of its data ends the wait too, so check again. */

@@ -86,7 +86,7 @@ async function reportWhileLocked() {
       await sleep(REPORT_INTERVAL_MS, null, { signal })
     }
   } finally {
-    await lock.release() // in TypeScript, or from Node.js 24 on, `await using lock` does this
+    await lock.release() // `await using lock` would do this too
   }
 }
 

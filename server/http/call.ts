@@ -59,9 +59,9 @@ const INERT_HEADERS = {
   'cross-origin-resource-policy': 'same-origin',
 }
 
-/** Begins an answer. It avoids the spread syntax, which is slow here in Node.js 20 (findings/README.md). */
+/** Begins an answer. */
 export const writeHead = (response: ServerResponse, status: number, headers: OutgoingHttpHeaders) =>
-  response.writeHead(status, Object.assign({}, INERT_HEADERS, headers))
+  response.writeHead(status, { ...INERT_HEADERS, ...headers })
 
 export function sendJson(
   response: ServerResponse,

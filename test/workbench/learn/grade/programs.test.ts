@@ -1,6 +1,5 @@
 /** Tests students' replicas that run as real processes, and the grader's messages when they misbehave. */
 import { existsSync, readFileSync } from 'node:fs'
-import nodeModule from 'node:module'
 import { expect, test } from 'vitest'
 import { formatGrade } from '../../../../workbench/learn/grade/grade.ts'
 import { gradeFile, handIn } from './students.ts'
@@ -54,8 +53,5 @@ test('a file that is missing, cannot start, has an unknown lab or a syntax error
     '1, 2, 3 or 4',
   )
   const unfinished = handIn('open.ts', 'export const lab: number = 1\nexport function createReplica() {')
-  // A newer Node removes the types itself. With an older one, the grader calls the TypeScript compiler.
-  await expect(grade(unfinished)).rejects.toThrow(
-    'stripTypeScriptTypes' in nodeModule ? 'open.ts cannot be loaded' : 'TypeScript cannot read it',
-  )
+  await expect(grade(unfinished)).rejects.toThrow('open.ts cannot be loaded')
 })

@@ -235,9 +235,6 @@ test('lab 4 can be stepped through, and each line of console.log is beside the s
 test('a file with a syntax error is reported, and not graded', async () => {
   // Cut off the closing brace.
   const { page } = await openStudentPage(handIn('backup.ts', WRONG_LAB_4_SOLUTION.slice(0, -1)))
-  // The message depends on the version of Node. An older one leaves the types to the TypeScript compiler,
-  // which "cannot read it" but emits a script anyway. A newer one strips them itself, and the file
-  // "cannot be loaded".
   // A grade would be in an `h2`, and Playwright fails if a locator finds two elements.
-  expect(await page.locator('.notice, h2').textContent()).toMatch(/cannot read it|cannot be loaded/)
+  expect(await page.locator('.notice, h2').textContent()).toContain('cannot be loaded')
 })
