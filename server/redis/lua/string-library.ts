@@ -1,5 +1,6 @@
 /** Replaces the string functions that take integers, so that they behave as on 64 bits (see integers.ts). */
 import {
+  castToInt,
   castToLong,
   castToUnsignedLong,
   readLuaIntArgument,
@@ -78,7 +79,12 @@ function format(lua: LuaVm, thread: number, nativeFormat: LuaFunction): number {
     if (conversion === undefined) continue // `%%` takes no argument
     index++
     if (index > count) break
-    if (!'diouxX'.includes(conversion) || !needs64Bits(index)) continue
+    if (!needs64Bits(index)) continue
+    if (conversion === 'c') {
+      api.lua_pushnumber(thread, castToInt(api.lua_tonumber(thread, index)))
+      api.lua_replace(thread, index)
+    }
+    if (!'diouxX'.includes(conversion)) continue
     const digits = precision === undefined ? null : Number(precision)
     const directive = { flags, width: Number(width), precision: digits, conversion }
     lua.pushText(thread, formatInteger(api.lua_tonumber(thread, index), directive))
