@@ -1,5 +1,5 @@
 /** Packs the npm package `catenary-client`, installs it in an empty directory, and uses it there. */
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, unlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -110,5 +110,12 @@ test('the type declarations of all entry points compile', () => {
   )
   expect(types).toHaveLength(4) // the store, the coordinator, the recipes and the provider
   const flags = '--ignoreConfig --noEmit --strict --module nodenext --lib esnext --types node'.split(' ')
-  expect(runInClient('npx', 'tsc', ...flags, ...types)).toBe('')
+  const { stdout, stderr } = spawnSync('npx', ['tsc', ...flags, ...types], {
+    cwd: join(ROOT, 'client'),
+    encoding: 'utf8',
+  })
+  // The declarations of OpenFeature's SDK 1.23 have this one error with those of Node.js 26, also without us.
+  const errorOfSdk = /^\S*@openfeature\/server-sdk\/dist\/types\.d\.ts\S* error TS2344: .*\n( .*\n)*/m
+  expect(stdout).toMatch(errorOfSdk)
+  expect(stdout.replace(errorOfSdk, '') + stderr).toBe('')
 })
