@@ -9,7 +9,7 @@ import {
 } from '../command.ts'
 import { changeEvent, eventOrDel } from '../programs/command-events.ts'
 import { EXPIRY_NEVER, EXPIRY_UNCHANGED } from '../programs/program-keyspace.ts'
-import { parseInt64OrNull, parseIntegerArgument } from '../resp/numbers.ts'
+import { parseInt64Argument, parseInt64OrNull, parseIntegerArgument } from '../resp/numbers.ts'
 import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
 
@@ -63,7 +63,8 @@ function parseRange(args: RespRequestArguments, command: keyof typeof RANGE_INDE
   const position = (at: number) => Math.max(0, at < 0 ? size + at : at)
   // BITCOUNT treats the range as empty if both ends are negative and start is after end. It checks this
   // before they are clamped to the length of the value; BITPOS does not.
-  if (command === 'bitcount' && start < 0 && end < 0 && start > end) return { first: 1, last: 0 }
+  const isReversed = () => parseInt64Argument(args, index) > parseInt64Argument(args, index + 1)
+  if (command === 'bitcount' && start < 0 && end < 0 && isReversed()) return { first: 1, last: 0 }
   return {
     first: position(start) * bitsPerUnit,
     last: (Math.min(position(end), size - 1) + 1) * bitsPerUnit - 1,
