@@ -85,9 +85,17 @@ test.skipIf(missingPrograms.length > 0)(
     expect(await catenaryIn(N1, 'get', 'greeting')).toBe('good day\n')
 
     // n1, which has founded the cluster, loses its disk. It must not found a second cluster, but ask for a
-    // token with which to join. The deletion may report an error, because the node still runs.
-    await podman('exec', N1, 'find', '/data', '-mindepth', '1', '-delete').catch(() => {})
-    await podman('restart', '--time=0', N1)
+    // token with which to join. It is stopped first, because a running node can write a file during the
+    // deletion, and then rightly refuses to start on what is left.
+    const volume = await podman(
+      'inspect',
+      '--format={{range .Mounts}}{{if eq .Destination "/data"}}{{.Source}}{{end}}{{end}}',
+      N1,
+    )
+    await podman('stop', '--time=0', N1)
+    expect(volume.trim()).toMatch(/^\/.*\/_data$/)
+    await run('find', [volume.trim(), '-mindepth', '1', '-delete'], options)
+    await podman('start', N1)
     const logs = async () => (await run('podman', ['logs', N1], options)).stderr
     await vi.waitFor(async () => expect(await logs()).toContain('no token was given'), POLL_OPTIONS)
     expect(await catenaryIn(N2, 'get', 'greeting')).toBe('good day\n')
