@@ -17,6 +17,7 @@ import {
   asMillis,
   asSeq,
   asServerId,
+  type Key,
   type LogPosition,
   NO_SEQ,
   type RequestId,
@@ -178,6 +179,18 @@ function overflowingChain(members: number): StoryChain {
   const chain = new StoryChain(members)
   for (const key of LONG_KEYS) chain.store('n2').putSnapshotItem({ ...DIFFERING_ROW, key })
   chain.scrub()
+  return chain
+}
+
+/**
+ * Returns a chain in which only n1 has the long keys, and which has rotated just when n1, as its head, had
+ * found `key`. The request that tells the others is still on its way, and they drop it for its old epoch.
+ */
+function chainRotatedAt(key: Key): StoryChain {
+  const chain = new StoryChain(3)
+  for (const long of LONG_KEYS) chain.store('n1').putSnapshotItem({ ...DIFFERING_ROW, key: long })
+  chain.scrubUntil(() => !chain.membersServing(key).includes('n1'))
+  chain.configure(['n2', 'n3', 'n1'])
   return chain
 }
 
@@ -361,6 +374,37 @@ export const DIFFERING_KEY_STORIES: Readonly<Record<string, () => Promise<void>>
     const last = chain.head.replica?.log.last ?? 0
     chain.put(5)
     assert.equal(chain.head.replica?.log.last, last + 1)
+  },
+
+  async 'a former head goes on refusing a key or a range of which its successor has not heard'() {
+    const firstKeyOfRange = LONG_KEYS[LISTED_LONG_KEYS] ?? assert.fail()
+    for (const key of [LONG_KEYS[1] ?? assert.fail(), firstKeyOfRange]) {
+      const chain = chainRotatedAt(key)
+      chain.scrubUntil(() => {
+        assert.ok(!chain.membersServing(key).includes('n1'), 'n1 serves its wrong row again')
+        return chain.damaged.size > 0
+      })
+      assert.deepEqual([...chain.damaged.keys()], ['n1'])
+    }
+  },
+
+  async 'a former head serves such a key again as soon as it is overwritten'() {
+    const key = LONG_KEYS[1] ?? assert.fail()
+    const chain = chainRotatedAt(key)
+    chain.settle()
+    assert.deepEqual(chain.membersServing(key), ['n2', 'n3'])
+    const expiry = { type: 'set', atWallMs: asMillis(0) } as const
+    chain.write({ type: 'put', key, value: Uint8Array.of(2), expiry, condition: null })
+    chain.settle()
+    assert.deepEqual(chain.membersServing(key), ['n2', 'n3', 'n1'])
+  },
+
+  async 'a former head keeps no such refusal through a snapshot, which may bring a newer row'() {
+    const key = LONG_KEYS[1] ?? assert.fail()
+    const chain = chainRotatedAt(key)
+    chain.settle()
+    chain.server('n1').replica?.store.setMeta({ receivingSnapshot: true })
+    assert.deepEqual(chain.membersServing(key), ['n2', 'n3', 'n1'])
   },
 
   async 'an outvoted member answers no scan, because it may have more wrong rows'() {

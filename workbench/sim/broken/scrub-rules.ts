@@ -35,6 +35,10 @@ export const BREAKABLE_SCRUB_RULES = {
     rule: 'a member refuses a differing key also after a restart',
     mutant: { change: () => undefined, noticed: { story: 'a tied key stays refused' } },
   },
+  'older-list-ends-refusal': {
+    rule: 'a member goes on refusing a key of which a new head has not heard',
+    mutant: { change: () => false, noticed: { story: 'a former head goes on refusing' } },
+  },
   'survivors-end-difference': {
     rule: 'a difference does not end because a member has left',
     mutant: { change: () => false, noticed: { story: 'a tied key stays refused' } },
