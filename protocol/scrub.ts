@@ -169,6 +169,22 @@ export function isCursorBefore(a: ScrubCursor | null, b: ScrubCursor | null): bo
 
 export const isSameRow = (a: ScrubRowId, b: ScrubRowId): boolean => a.number === b.number && a.key === b.key
 
+/**
+ * Returns the least key from `start` on that a scrub has not compared with a server's row, because the server
+ * has missed it or the cursor has not reached it. Returns null if there is none.
+ */
+export function firstUncomparedKey(progress: ScrubProgress, server: ServerId, start: Key): Key | null {
+  const { readers, gaps = [], cursor } = progress
+  if (readers?.includes(server) === false) return start
+  const afterStart = { table: 'items', after: { number: 0, key: start } } as const
+  // Mutant: missed-key-ends-refusal
+  const gap = gaps.find((one) => one.server === server && !isCursorBefore(one.to, afterStart))
+  const from = gap !== undefined && isCursorBefore(gap.from, cursor) ? gap.from : cursor
+  if (from?.table !== 'items') return null
+  // Appending a zero byte gives the next key in byte order.
+  return from.after === null || from.after.key < start ? start : asKey(`${from.after.key}\0`)
+}
+
 /** Returns the keys that a member refuses unless it has the right row. */
 export function listedKeys(progress: ScrubProgress | undefined): ReadonlyMap<Key, ScrubDifference> {
   const { settled = [], differences = [] } = progress ?? {}
@@ -197,6 +213,13 @@ export const findRefusedRange = (ranges: readonly RefusedRange[], key: Key): Ref
 export function winnersOf(finding: ScrubFinding): readonly ServerId[] {
   if (!('row' in finding)) return finding.winners ?? []
   return finding.rightDigest === undefined ? [] : (finding.majority ?? finding.witnesses ?? [])
+}
+
+/** Returns the ranges that a member refuses, because it has not won in all their differing keys. */
+export function rangesRefusedBy(progress: ScrubProgress | undefined, member: ServerId): RefusedRange[] {
+  // Mutant: majority-refuses-range
+  const isRefusedHere = (range: RefusedRange) => !winnersOf(range).includes(member)
+  return progress?.refusedRanges?.filter(isRefusedHere) ?? []
 }
 
 /** Whether a server belongs to a majority that has not counted its rows yet. */

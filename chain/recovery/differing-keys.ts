@@ -7,12 +7,14 @@
  * are the members whose row may be the right one.
  */
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
-import { asSeq, type Seq } from '../../protocol/ids.ts'
+import { asSeq, type Key, type Seq } from '../../protocol/ids.ts'
 import { isSameJson } from '../../protocol/json.ts'
 import {
+  firstUncomparedKey,
   isInUncountedMajority,
   isOnlyHolder,
   listedKeys,
+  rangesRefusedBy,
   type ScrubDifference,
   type ScrubProgress,
   winnersOf,
@@ -24,24 +26,62 @@ import { digestOfItem } from '../store/row-digest.ts'
 import { orIfDamaged, otherServingMembers } from './damage.ts'
 
 /**
- * Stores the progress of a scrub, without the keys that this replica has overwritten since their comparison.
+ * Stores the progress of a scrub, without the keys that this replica has overwritten since their comparison,
+ * and with the refusals that it must keep.
  *
  * @param known - the keys that the store already watches for writes. For other keys, the log is searched.
  */
 export function adoptScrubProgress(
-  { store, log }: Replica,
+  replica: Replica,
   progress: ScrubProgress,
-  known = listedKeys(store.meta.scrub),
+  known = listedKeys(replica.store.meta.scrub),
 ): void {
+  const { store, log } = replica
   // Find the earliest seq at which a newly listed key was compared.
   let after: number = log.commit.seq
   for (const [key, { at = after }] of listedKeys(progress)) if (!known.has(key)) after = Math.min(after, at)
-  let adopted = progress
+  let adopted = withOwnRefusals(replica, progress)
   if (after < log.commit.seq)
     for (const entries of log.batchesAfter(asSeq(Math.max(after, log.base.seq)), log.commit.seq))
       adopted = withoutOverwrittenKeys(adopted, entries)
   // Store only a change, because an idle member must not write to its disk.
   if (!isSameJson(store.meta.scrub, adopted)) store.setMeta({ scrub: adopted })
+}
+
+/**
+ * Adds to a list what this replica refuses, unless that list's scrub has compared those keys with its rows.
+ * The list may be older than the replica's own:
+ * 1. The head n1 finds that its own row is wrong, and refuses the key.
+ * 2. The chain is rotated before n2 and n3 have heard of that key.
+ * 3. The new head n2 sends n1 a list without it.
+ *
+ * A damaged replica serves nothing, and a snapshot replaces the rows. So neither keeps a refusal.
+ */
+// Mutant: older-list-ends-refusal
+function withOwnRefusals({ store, self, damage }: Replica, progress: ScrubProgress): ScrubProgress {
+  if (store.refusalCount === 0 || damage !== null || store.meta.receivingSnapshot) return progress
+  const own = store.meta.scrub
+  const listed = listedKeys(progress)
+  const isRefusedAnyway = (first: Key, last: Key) =>
+    rangesRefusedBy(progress, self).some((range) => range.first <= first && last <= range.last)
+  const keys = [...store.refused.values()].filter(
+    ({ row: { key } }) =>
+      !listed.has(key) && !isRefusedAnyway(key, key) && firstUncomparedKey(progress, self, key) === key,
+  )
+  const ranges = rangesRefusedBy(own, self).flatMap((range) => {
+    const first = firstUncomparedKey(progress, self, range.first)
+    return first === null || first > range.last || isRefusedAnyway(first, range.last)
+      ? []
+      : { ...range, first }
+  })
+  if (keys.length + ranges.length === 0) return progress
+  return {
+    ...progress,
+    differences: [...progress.differences, ...keys],
+    refusedRanges: [...(progress.refusedRanges ?? []), ...ranges],
+    // If this replica becomes the head again, it must still make the copies of those rows begin again.
+    copiesFrom: Math.max(progress.copiesFrom ?? 0, own?.copiesFrom ?? 0),
+  }
 }
 
 /** Returns the part of a `link-accept` that tells a new member which keys it must refuse. */

@@ -5,9 +5,6 @@
  * A key is *listed* if the scrub's progress names it as a difference. A listed key is *refused*, unless the
  * right row is known and this store has it. All keys in a *refused range* are refused, too, unless this
  * member has won in all that differ.
- *
- * A new head may not have heard of its predecessor's last findings, and then sends an older list. So a refusal
- * that a list omits is *kept* until the scrub has compared that key again.
  */
 import type { EntryBatch } from '../../protocol/codec/entry-batch.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
@@ -17,13 +14,12 @@ import { isSameJson } from '../../protocol/json.ts'
 import type { RowRun } from '../../protocol/rows/row-run.ts'
 import {
   findRefusedRange,
-  isCursorBefore,
   listedKeys,
   type RefusedRange,
+  rangesRefusedBy,
   type ScrubDifference,
   type ScrubFinding,
   type ScrubProgress,
-  winnersOf,
   withoutOverwrittenKeys,
 } from '../../protocol/scrub.ts'
 import {
@@ -54,20 +50,12 @@ const NO_FINDINGS: readonly ScrubFinding[] = []
 const trustedByRunningScrub = (progress: ScrubProgress | undefined) =>
   progress?.isRunning ? progress.trusted : undefined
 
-/** Whether a running scrub has yet to compare `key`. */
-// Mutant: older-list-ends-refusal
-function isAhead({ isRunning, cursor }: ScrubProgress, key: Key): boolean {
-  return isRunning && isCursorBefore(cursor, { table: 'items', after: { number: 0, key } })
-}
-
 export class GuardedStore implements CleanStore {
   /** The wrapped store, which refuses nothing. Use it to compare and count rows, never for a request. */
   readonly unguarded: CleanStore
   readonly #self: ServerId
   #trusted: readonly ServerId[] | undefined
-  #scrubBeganAtWallMs: number | undefined
-  /** The listed keys, and the kept ones. */
-  #listed: Map<Key, ScrubDifference>
+  #listed: ReadonlyMap<Key, ScrubDifference>
   #refusedRanges: readonly RefusedRange[]
   /** The last result of `refused`. It is set to null whenever the list or the row of a listed key changes. */
   #refusedCache: ReadonlyMap<Key, ScrubDifference> | null = null
@@ -77,21 +65,14 @@ export class GuardedStore implements CleanStore {
     this.#self = self
     // Mutant: restart-forgets-differences
     const progress = store.meta.scrub
-    this.#listed = new Map(listedKeys(progress))
-    this.#refusedRanges = this.#rangesToRefuse(progress)
+    this.#listed = listedKeys(progress)
+    this.#refusedRanges = rangesRefusedBy(progress, self)
     this.#trusted = trustedByRunningScrub(progress)
-    this.#scrubBeganAtWallMs = progress?.beganAtWallMs
   }
 
   /** `ScrubProgress.trusted` of a running scrub. Unlike `meta`, it makes no store apply deferred entries. */
   get trustedMembers(): readonly ServerId[] | undefined {
     return this.#trusted
-  }
-
-  #rangesToRefuse(progress: ScrubProgress | undefined): readonly RefusedRange[] {
-    // Mutant: majority-refuses-range
-    const isRefusedHere = (range: RefusedRange) => !winnersOf(range).includes(this.#self)
-    return progress?.refusedRanges?.filter(isRefusedHere) ?? []
   }
 
   /** Whether a read must be checked at all. */
@@ -188,42 +169,18 @@ export class GuardedStore implements CleanStore {
     if (!entry.writes.some(({ key }) => this.#listed.has(key))) return
     this.#refusedCache = null
     const { scrub } = this.meta
-    for (const { key } of entry.writes)
-      if (entry.seq > (this.#listed.get(key)?.at ?? 0)) this.#listed.delete(key)
     if (scrub !== undefined) this.setMeta({ scrub: withoutOverwrittenKeys(scrub, [entry]) })
   }
 
   setMeta(meta: Partial<StoreMeta>): void {
     this.unguarded.setMeta(meta)
-    const progress = meta.scrub ?? (meta.receivingSnapshot ? this.meta.scrub : undefined)
-    if (progress === undefined) return
-    const [before, listed] = [this.#listed, new Map(listedKeys(progress))]
-    const kept = this.#refusalsToKeep(progress, listed)
-    for (const difference of kept.keys) listed.set(difference.row.key, difference)
+    if (meta.scrub === undefined) return
+    const [before, listed] = [this.#listed, listedKeys(meta.scrub)]
     this.#listed = listed
-    this.#refusedRanges = [...this.#rangesToRefuse(progress), ...kept.ranges]
-    this.#trusted = trustedByRunningScrub(progress)
-    this.#scrubBeganAtWallMs = progress.beganAtWallMs
+    this.#refusedRanges = rangesRefusedBy(meta.scrub, this.#self)
+    this.#trusted = trustedByRunningScrub(meta.scrub)
     // Each step of a scrub stores its progress, and must not make this store read all listed rows again.
     if (!isSameJson([...before.values()], [...listed.values()])) this.#refusedCache = null
-  }
-
-  /**
-   * Returns the refusals that `progress` omits, although its scrub has yet to compare their keys. None is kept
-   * into another scrub or through a snapshot, because this member may then have missed the refusal's end.
-   */
-  #refusalsToKeep(progress: ScrubProgress, listed: ReadonlyMap<Key, ScrubDifference>) {
-    const { refusedRanges = [], beganAtWallMs } = progress
-    const isOmitted = (key: Key) => !listed.has(key) && findRefusedRange(refusedRanges, key) === undefined
-    const mustKeep = (key: Key) =>
-      isOmitted(key) &&
-      isAhead(progress, key) &&
-      beganAtWallMs === this.#scrubBeganAtWallMs &&
-      !this.meta.receivingSnapshot
-    return {
-      keys: [...this.#listed.values()].filter(({ row: { key } }) => mustKeep(key) && this.refused.has(key)),
-      ranges: this.#refusedRanges.filter(({ last }) => mustKeep(last)),
-    }
   }
 
   clear(): void {

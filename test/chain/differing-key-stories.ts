@@ -8,6 +8,8 @@
 import assert from 'node:assert/strict'
 import type { ReplicaEvent } from '../../chain/events.ts'
 import { readAtOnce } from '../../chain/extensions/fast-path/fast-path.ts'
+import type { ChainLimits } from '../../chain/limits.ts'
+import { adoptScrubProgress } from '../../chain/recovery/differing-keys.ts'
 import { discardDamagedData } from '../../chain/recovery/restore.ts'
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import type { ReadCommand, WriteCommand } from '../../protocol/commands.ts'
@@ -23,7 +25,7 @@ import {
   type RequestId,
 } from '../../protocol/ids.ts'
 import { RELEASE_0_5_PROTOCOL_VERSION } from '../../protocol/release-0-5.ts'
-import { orderWithout } from '../../protocol/scrub.ts'
+import { orderWithout, SCRUB_START } from '../../protocol/scrub.ts'
 import type { CrashableStore } from '../../workbench/sim/server/crashable-store.ts'
 import { KEYS, keyAt, ScrubbedChain } from './scrubbed-chain.ts'
 
@@ -186,12 +188,24 @@ function overflowingChain(members: number): StoryChain {
  * Returns a chain in which only n1 has the long keys, and which has rotated just when n1, as its head, had
  * found `key`. The request that tells the others is still on its way, and they drop it for its old epoch.
  */
-function chainRotatedAt(key: Key): StoryChain {
-  const chain = new StoryChain(3)
+function chainRotatedAt(key: Key, limits: Partial<ChainLimits> = {}): StoryChain {
+  const chain = new StoryChain(3, {}, limits)
   for (const long of LONG_KEYS) chain.store('n1').putSnapshotItem({ ...DIFFERING_ROW, key: long })
   chain.scrubUntil(() => !chain.membersServing(key).includes('n1'))
   chain.configure(['n2', 'n3', 'n1'])
   return chain
+}
+
+/** The second key that the scrub lists, and the first one for which the list has no room. */
+const LISTED_KEY_AND_RANGE = LONG_KEYS.filter((_, i) => i === 1 || i === LISTED_LONG_KEYS)
+
+/** Lets the scrub go on until it has accused n1, which must refuse its wrong row of `key` all the time. */
+function refuseUntilRebuilt(chain: StoryChain, key: Key): void {
+  chain.scrubUntil(() => {
+    assert.ok(!chain.membersServing(key).includes('n1'), 'n1 serves its wrong row again')
+    return chain.damaged.size > 0
+  })
+  assert.deepEqual([...chain.damaged.keys()], ['n1'])
 }
 
 const countRefusedLongKeys = (chain: StoryChain, name: string): number =>
@@ -377,14 +391,31 @@ export const DIFFERING_KEY_STORIES: Readonly<Record<string, () => Promise<void>>
   },
 
   async 'a former head goes on refusing a key or a range of which its successor has not heard'() {
-    const firstKeyOfRange = LONG_KEYS[LISTED_LONG_KEYS] ?? assert.fail()
-    for (const key of [LONG_KEYS[1] ?? assert.fail(), firstKeyOfRange]) {
+    for (const key of LISTED_KEY_AND_RANGE) refuseUntilRebuilt(chainRotatedAt(key), key)
+  },
+
+  async 'a former head keeps such a refusal when a new scrub is ordered'() {
+    for (const key of LISTED_KEY_AND_RANGE) {
       const chain = chainRotatedAt(key)
-      chain.scrubUntil(() => {
-        assert.ok(!chain.membersServing(key).includes('n1'), 'n1 serves its wrong row again')
-        return chain.damaged.size > 0
-      })
-      assert.deepEqual([...chain.damaged.keys()], ['n1'])
+      chain.world.scrubOrder = 'another order'
+      refuseUntilRebuilt(chain, key)
+    }
+  },
+
+  async 'a former head keeps such a refusal through a restart, while the scrub passes the key without it'() {
+    for (const key of LISTED_KEY_AND_RANGE) {
+      const chain = chainRotatedAt(key)
+      const { world } = chain
+      chain.settle()
+      world.flushStore(chain.server('n1'))
+      world.crash(chain.server('n1'))
+      chain.configure(['n2', 'n3'])
+      chain.scrubUntil(() => chain.progress?.cursor?.table !== 'items')
+      world.start(chain.server('n1'))
+      chain.configure(['n2', 'n3'], 'n1')
+      chain.settle()
+      chain.configure(['n2', 'n3', 'n1'])
+      refuseUntilRebuilt(chain, key)
     }
   },
 
@@ -401,10 +432,28 @@ export const DIFFERING_KEY_STORIES: Readonly<Record<string, () => Promise<void>>
 
   async 'a former head keeps no such refusal through a snapshot, which may bring a newer row'() {
     const key = LONG_KEYS[1] ?? assert.fail()
-    const chain = chainRotatedAt(key)
+    const chain = chainRotatedAt(key, { retainedBytesMax: 1 })
     chain.settle()
-    chain.server('n1').replica?.store.setMeta({ receivingSnapshot: true })
+    chain.configure(['n2', 'n3'])
+    // The first key is listed, and would hold up the snapshot until the majority has counted its rows.
+    deleteListedKeys(chain)
+    const expiry = { type: 'set', atWallMs: asMillis(0) } as const
+    chain.tryWrite({ type: 'put', key, value: Uint8Array.of(2), expiry, condition: null })
+    for (let i = 10; i < 20; i++) chain.put(i)
+    chain.runForSeconds(5)
+    for (const server of chain.world.servers) chain.world.flushStore(server)
+    chain.configure(['n2', 'n3'], 'n1')
+    chain.settle()
+    assert.equal(chain.store('n1').get(LONG_KEYS[2] ?? assert.fail()), null, 'n1 has had no snapshot')
     assert.deepEqual(chain.membersServing(key), ['n2', 'n3', 'n1'])
+  },
+
+  async 'an older list does not make a member forget that copies must begin again'() {
+    const chain = tiedChain()
+    const replica = chain.server('n2').replica ?? assert.fail()
+    const { copiesFrom, ...progress } = chain.progress ?? assert.fail()
+    adoptScrubProgress(replica, { ...progress, isRunning: true, cursor: SCRUB_START, differences: [] })
+    assert.equal(replica.store.meta.scrub?.copiesFrom, copiesFrom ?? assert.fail())
   },
 
   async 'an outvoted member answers no scan, because it may have more wrong rows'() {

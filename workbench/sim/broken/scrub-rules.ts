@@ -37,7 +37,17 @@ export const BREAKABLE_SCRUB_RULES = {
   },
   'older-list-ends-refusal': {
     rule: 'a member goes on refusing a key of which a new head has not heard',
-    mutant: { change: () => false, noticed: { story: 'a former head goes on refusing' } },
+    mutant: {
+      change: (_real: never, _replica: never, progress: never) => progress,
+      noticed: { story: 'a former head goes on refusing' },
+    },
+  },
+  'missed-key-ends-refusal': {
+    rule: 'a member goes on refusing a key that the scrub has compared without it',
+    mutant: {
+      change: () => undefined,
+      noticed: { story: 'a former head keeps such a refusal through a restart' },
+    },
   },
   'survivors-end-difference': {
     rule: 'a difference does not end because a member has left',
