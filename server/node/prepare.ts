@@ -6,6 +6,7 @@
 
 import { randomBytes, randomUUID } from 'node:crypto'
 import { existsSync } from 'node:fs'
+import { isIP } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { readClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
 import { formatAddress } from '../../protocol/address.ts'
@@ -355,15 +356,16 @@ const bindingText = ({ host, ports }: Binding): string =>
 
 /** @throws if no node could dial the host. The message names `option` as the source of the host. */
 export async function checkHost(host: string, option = '--host'): Promise<void> {
+  const refuse = (problem: string) => {
+    throw new Error(
+      `${option} ${JSON.stringify(host)} ${problem}. Give the address under which the other nodes reach the machine`,
+    )
+  }
+  // The resolver reads 10.0.1 as 10.0.0.1, but Node.js accepts no certificate for such a host.
+  if (isIP(host) === 0 && /(^|\.)\d+$/.test(host)) refuse('ends in a number, but is not a whole IP address')
   const kind = /^([\w.-]+|[\dA-Fa-f:.]+)$/.test(host) ? await classifyHost(host) : 'unknown'
-  if (kind === 'loopback' || kind === 'network') return
-  const problem =
-    kind === 'wildcard'
-      ? 'is a wildcard, to which nobody can connect'
-      : 'is neither an IP address nor a name that this machine can resolve'
-  throw new Error(
-    `${option} ${JSON.stringify(host)} ${problem}. Give the address under which the other nodes reach the machine`,
-  )
+  if (kind === 'wildcard') refuse('is a wildcard, to which nobody can connect')
+  if (kind === 'unknown') refuse('is neither an IP address nor a name that this machine can resolve')
 }
 
 async function newPorts({ ports: given }: NodeAddressOptions): Promise<NodePorts> {

@@ -384,5 +384,5 @@ test('health names a CA that expires before its certificates', async () => {
 
 test.runIf(process.platform === 'linux')('a node warns if its host name resolves to loopback', async () => {
   // The resolver reads this name as 127.0.0.1, and needs no entry in /etc/hosts for it.
-  await (await found(N1, { host: '127.1' })).says('The name 127.1 is a loopback address here')
+  await (await found(N1, { host: 'LOCALHOST' })).says('The name LOCALHOST is a loopback address here')
 })

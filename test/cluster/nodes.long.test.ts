@@ -108,6 +108,7 @@ test('a node that is refused changes neither the cluster nor its own directory',
   await refused(node('new', { join: expired }), 'has expired')
   await refused(node('new', { join: tokenOfStoppedCluster }), 'cannot reach the node')
   await refused(node('new', { join: token, host: '0.0.0.0' }), 'is a wildcard, to which nobody can connect')
+  await refused(node('new', { join: token, host: '127.0.1' }), 'is not a whole IP address')
   await refused(node('new', { join: token, host: '192.0.2.1' }), 'is not an address of this machine')
   await refused(node('new', { join: token, port: directory(N1).state.ports.port }), 'is in use')
   await refused(node('new', { join: token, ...directory(N2).state.ports }), 'is the address of n2')
