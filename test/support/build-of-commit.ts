@@ -3,8 +3,8 @@ import { existsSync, mkdtempSync, renameSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-/** The newest published release, 0.5.0. Upgrades begin on it, and speed is measured against it. */
-export const LAST_RELEASE_COMMIT = '91bd0c5b'
+/** The newest published release, 0.6.0. Upgrades begin on it, and speed is measured against it. */
+export const LAST_RELEASE_COMMIT = '69bae554d'
 
 /** Returns the folder of a build of an earlier commit. The first call builds it, in a minute or two. */
 export function buildOfCommit(commit: string): string {
