@@ -343,6 +343,54 @@ describe('EDN, the data notation of Clojure, in which Jepsen writes histories', 
   ])('refuses %s', (_, text, message) => expect(() => parseHistoryInAnyFormat(text)).toThrow(message))
 })
 
+describe('a stale read', () => {
+  const events = [
+    [0, 'invoke', 'write', 1],
+    [0, 'ok', 'write', 1],
+    [0, 'invoke', 'write', 2],
+    [0, 'ok', 'write', 2],
+    [1, 'invoke', 'read', 'nil'],
+    [1, 'ok', 'read', 1],
+  ] as const
+  const edn = events.map(
+    ([p, type, f, value]) => `{:process ${p}, :type :${type}, :f :${f}, :value ${value}}`,
+  )
+  const rows = events.map(([p, type, f, value]) => `${p}\t:${type}\t:${f}\t${value}`)
+  const header = HEADER.replace('key-value', 'register')
+  const objects = events.map(([p, type, f, value], time) => {
+    const fields = { value: String(value) }
+    const details =
+      type === 'invoke'
+        ? { process: `${p}`, input: { f, ...(f === 'write' && fields) } }
+        : { output: f === 'read' ? fields : {} }
+    return JSON.stringify({ type, op: Math.floor(time / 2), time, ...details })
+  })
+  const quotingError = '"after 7 :invoke :write 1 }{"'
+
+  describe.each([
+    ['EDN', edn],
+    ['EDN that quotes a log', edn.map((map) => map.replace('}', `, :error ${quotingError}}`))],
+    ['history.txt', rows],
+    ['a log', rows.map((row) => `INFO jepsen.util - ${row}\t${quotingError}`)],
+    ['our format', [header, ...objects.map((text) => text.replace('{', `{"reason":${quotingError},`))]],
+  ])('in %s', (_, parts) =>
+    test.each(['\n', '\r', ' '])('is found if %j separates the events', (separator) => {
+      const { operations, model, initial, isTruncated } = parseHistoryInAnyFormat(parts.join(separator))
+      expect({ count: operations.length, isTruncated }).toEqual({ count: 3, isTruncated: false })
+      expect(checkLinearizability(operations, { model, initial }).conclusion).toBe('not-linearizable')
+    }),
+  )
+
+  test('is not hidden by an earlier event that is not closed', () => {
+    expect(() => parseHistoryInAnyFormat(edn.with(2, '{:process 0').join('\n'))).toThrow(
+      'line 3: a bracket or a quote of this event is not closed',
+    )
+    expect(() => parseHistoryInAnyFormat(`${header}\n${objects.with(2, '{"op":1').join(' ')}`)).toThrow(
+      'line 2: not valid JSON',
+    )
+  })
+})
+
 test.each([
   ['an empty text', '', 'line 1: the history is empty'],
   ['a poem', 'Roses are red\n', 'line 1: no known format begins like this: "Roses are red"'],

@@ -51,6 +51,9 @@ export class EdnReader {
   #offset = 0
   #line = 1
   #linesCountedTo = 0
+  #lastFormOffset = 0
+  /** The line in which the last value begins that was read, or could not be read. */
+  lastFormLine = 1
 
   constructor(text: string) {
     this.#text = text
@@ -75,8 +78,16 @@ export class EdnReader {
     return this.#readForm(token)
   }
 
+  /** Returns the text from the start of the last value to the end. */
+  lastFormText(): string {
+    return this.#text.slice(this.#lastFormOffset)
+  }
+
   #readForm(token: RegExpExecArray | null): Form | null {
-    return token === null ? null : { line: this.#lineAt(token.index), value: this.#readValue(token) }
+    if (token === null) return null
+    this.#lastFormOffset = token.index
+    this.lastFormLine = this.#lineAt(token.index)
+    return { line: this.lastFormLine, value: this.#readValue(token) }
   }
 
   #readToken(): RegExpExecArray | null {

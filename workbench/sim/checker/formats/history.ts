@@ -50,11 +50,7 @@ export interface HistoryLine {
 export function splitHistoryLines(text: string): readonly HistoryLine[] {
   const raw = text.split('\n')
   return raw
-    .map((line, i) => ({
-      number: i + 1,
-      text: line.endsWith('\r') ? line.slice(0, -1) : line,
-      isUnfinished: i === raw.length - 1,
-    }))
+    .map((line, i) => ({ number: i + 1, text: line, isUnfinished: i === raw.length - 1 }))
     .filter((line) => line.text.trim() !== '')
 }
 

@@ -28,29 +28,46 @@ interface JepsenEvent {
 }
 
 /**
- * Matches one operation in Jepsen's log, such as `3 :ok :read 5`: process, type, function, value and an
- * optional error. The logger's prefix varies and is skipped.
+ * Matches the start of an operation in Jepsen's log, such as `3 :ok :read 5`: process, type and function. The
+ * value and an optional error follow. The logger's prefix varies and is skipped.
  */
-const OPERATION = /(?:^|\s)(\d+|:nemesis)\s+:(invoke|ok|fail|info)\s+:(\S+)(?:\s+(.*))?$/
+const OPERATION = /(?:^|\s)(\d+|:nemesis)\s+:(invoke|ok|fail|info)\s+:(\S+)/
+/** Also matches a string, so that an operation which a value or an error only quotes can be skipped. */
+const OPERATION_OR_STRING = new RegExp(`${OPERATION.source}|"(?:[^"\\\\]|\\\\.)*"`, 'g')
+/** Matches the start of a map of keywords, which may be a record, and the first one in a vector. */
+const EDN_MAP = /^[\s[(]*(?:#[\w./]+\s*)?\{\s*:/
 /** Matches a line that ends in the middle of an operation, before its function. */
 const CUT_OFF = /\s(?:\d+|:nemesis)(?:\s+:\w*)?$/
 
 export const isJepsenLog = (lines: readonly HistoryLine[]): boolean =>
-  lines.some(({ text }) => OPERATION.test(text))
+  !EDN_MAP.test(lines[0]?.text ?? '') && lines.some(({ text }) => OPERATION.test(text))
 export const isEdn = (line: string): boolean => /^\s*[{[(#;]/.test(line)
 
-/** Reads `history.txt` or a log. Line numbers are used as times. */
+/** Reads `history.txt` or a log. */
 export function parseJepsenLog(lines: readonly HistoryLine[], nil: JepsenNilReadMeaning): ParsedHistory {
   const events: JepsenEvent[] = []
   for (const { number, text } of lines) {
-    const [, process, type = '', f = '', rest = ''] = OPERATION.exec(text) ?? []
-    if (process === undefined || process === ':nemesis') continue
-    const value = new EdnReader(rest).next()?.value ?? null
-    events.push(splitOffKey({ line: number, process, type, f, key: null, value }))
+    for (const { process, type, f, rest } of operationsInLine(text)) {
+      if (process === ':nemesis') continue
+      const value = new EdnReader(rest).next()?.value ?? null
+      events.push(splitOffKey({ line: number, process, type, f, key: null, value }))
+    }
   }
   const last = lines.at(-1)
   const isTruncated = last?.isUnfinished === true && !OPERATION.test(last.text) && CUT_OFF.test(last.text)
   return { ...buildHistory(events, null, nil), format: 'jepsen', isTruncated }
+}
+
+/** Returns the operations in a line of a log. `rest` is the text between an operation and the next one. */
+function operationsInLine(line: string): { process: string; type: string; f: string; rest: string }[] {
+  const first = line.search(OPERATION)
+  if (first < 0) return []
+  const text = line.slice(first)
+  const matches = [...text.matchAll(OPERATION_OR_STRING)].filter(([, process]) => process !== undefined)
+  return matches.map((match, i) => {
+    const [start, process = '', type = '', f = ''] = match
+    return { process, type, f, rest: text.slice(match.index + start.length, matches[i + 1]?.index) }
+  })
 }
 
 /**
@@ -72,6 +89,12 @@ export function parseEdnHistory(text: string, nil: JepsenNilReadMeaning): Parsed
     }
   } catch (error) {
     if (!(error instanceof TruncatedEdnError)) throw error
+    // A missing bracket or quote in the middle of the file must not hide the events after it.
+    if ((reader.lastFormText().match(/:process\b/g)?.length ?? 0) > 1)
+      throw new HistoryError(
+        { line: reader.lastFormLine },
+        'a bracket or a quote of this event is not closed',
+      )
     isTruncated = true
   }
   return { ...buildHistory(events, initial, nil), format: 'edn', isTruncated }
@@ -123,19 +146,22 @@ function buildHistory(events: readonly JepsenEvent[], initial: string | null, ni
   const isKeyed = calls.some(({ key }) => key !== null)
   let nilReads = 0
   let nextId = 0
+  let time = 0
   for (const event of events) {
     const { line, process, type, key } = event
+    // The time of an event is its line number, unless it shares its line: equal times would mean "concurrent".
+    time = Math.max(time + 1, line)
     if (type === 'invoke') {
       if (isKeyed && key === null)
         throw new HistoryError({ line }, 'has no key, but other operations have one')
-      matcher.invoke(line, process, { id: nextId++, process, input: parseInput(event), call: line })
+      matcher.invoke(line, process, { id: nextId++, process, input: parseInput(event), call: time })
       continue
     }
     const answer = parseAnswer(event, matcher.invocationOf(line, process).input as KvInput | RegisterInput)
     const isNil = event.value === null && answer.type === 'ok' && FUNCTIONS.get(event.f) === 'read'
     if (isNil) nilReads++
     // A read with an unknown result constrains nothing, so drop it like a failed operation.
-    matcher.answer(line, process, line, isNil && nil === 'unknown' ? { type: 'fail' } : answer)
+    matcher.answer(line, process, time, isNil && nil === 'unknown' ? { type: 'fail' } : answer)
   }
   return {
     model: isKeyed ? ('key-value' as const) : ('register' as const),

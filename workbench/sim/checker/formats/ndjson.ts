@@ -55,7 +55,7 @@ const eventSchema = v.variant('type', [
 
 /** Reads our own format: a header, then one JSON object for each call and each answer. */
 export function parseNdjsonHistory(lines: readonly HistoryLine[]): ParsedHistory {
-  const [first, ...rest] = lines
+  const [first, ...rest] = lines.flatMap(splitBetweenObjects)
   if (first === undefined) throw new HistoryError({ line: 1 }, 'the history is empty')
   const header = withLineNumber(first, () => validateFields(headerSchema, parseJsonLine(first)))
   const matcher = new CallAnswerMatcher('op')
@@ -65,7 +65,8 @@ export function parseNdjsonHistory(lines: readonly HistoryLine[]): ParsedHistory
     try {
       json = parseJsonLine(line)
     } catch (error) {
-      if (!line.isUnfinished) throw error
+      // A broken event must not hide the events after it in the same line.
+      if (!line.isUnfinished || (line.text.match(/"op"\s*:/g)?.length ?? 0) > 1) throw error
       isTruncated = true
       continue
     }
@@ -80,6 +81,22 @@ export function parseNdjsonHistory(lines: readonly HistoryLine[]): ParsedHistory
     isTruncated,
     nilReads: null,
   }
+}
+
+/** Splits a line that has several JSON objects. The parts keep its number. */
+function splitBetweenObjects(line: HistoryLine): HistoryLine[] {
+  const { number, text } = line
+  if (!/\}[\s,]*\{/.test(text)) return [line]
+  const parts: HistoryLine[] = []
+  let start = 0
+  let depth = 0
+  for (const { 0: token, index } of text.matchAll(/"(?:[^"\\]|\\.)*"|\{|\}[\s,]*/g)) {
+    if (token === '{') depth++
+    if (!token.startsWith('}') || --depth !== 0) continue
+    parts.push({ number, text: text.slice(start, index + 1), isUnfinished: false })
+    start = index + token.length
+  }
+  return start === text.length ? parts : [...parts, { ...line, text: text.slice(start) }]
 }
 
 function parseJsonLine(line: HistoryLine): unknown {

@@ -14,13 +14,13 @@ import { isNdjson, parseNdjsonHistory } from './ndjson.ts'
  * const verdict = checkLinearizability(operations, { model, initial })
  */
 export function parseHistoryInAnyFormat(text: string, nil: JepsenNilReadMeaning = 'absent'): ParsedHistory {
-  const withoutBom = text.startsWith('\uFEFF') ? text.slice(1) : text
-  const lines = splitHistoryLines(withoutBom)
+  const plainText = text.replace(/^\uFEFF/, '').replace(/\r\n?/g, '\n')
+  const lines = splitHistoryLines(plainText)
   const first = lines[0]
   if (first === undefined) throw new HistoryError({ line: 1 }, 'the history is empty')
   if (isNdjson(first.text)) return parseNdjsonHistory(lines)
   if (isJepsenLog(lines)) return parseJepsenLog(lines, nil)
-  if (isEdn(first.text)) return parseEdnHistory(withoutBom, nil)
+  if (isEdn(first.text)) return parseEdnHistory(plainText, nil)
   throw new HistoryError(
     { line: first.number },
     `no known format begins like this: ${truncateForErrorMessage(first.text)}`,
