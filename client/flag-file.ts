@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { badArgumentError, parseKeyArgument, parseValueArgument } from './arguments.ts'
 import type { Client } from './client.ts'
 import { isJsonObject, whyInvalidFlag, whyUnloadableFlag } from './flags.ts'
+import { stringifyWithoutLoss } from './lossless-json.ts'
 import { checkOptionFields } from './option-fields.ts'
 import type { OptionsSchema } from './options-schema.ts'
 import type { StoredValue } from './stored-value.ts'
@@ -88,7 +89,7 @@ export async function loadFlags(
 function parseFlagFile(file: string | object, isStrict: boolean): Map<string, string> {
   let parsed: unknown
   try {
-    parsed = JSON.parse(typeof file === 'string' ? file : JSON.stringify(file))
+    parsed = JSON.parse(typeof file === 'string' ? file : stringifyWithoutLoss(file))
   } catch (error) {
     throw badArgumentError(`loadFlags: the file is not JSON: ${messageOfThrownValue(error)}`)
   }

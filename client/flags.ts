@@ -1,6 +1,7 @@
 /** Defines a feature flag in flagd's format, and finds the mistakes that flagd-core would pass over. */
 import { FlagdCore, type FlagdCoreOptions } from '@openfeature/flagd-core'
 import { ErrorCode, type JsonValue, type Logger } from '@openfeature/server-sdk'
+import { stringifyWithoutLoss } from './lossless-json.ts'
 import { parseJsonBytes } from './value-formats.ts'
 import type { Codec } from './view.ts'
 
@@ -41,8 +42,8 @@ const SILENT_LOGGER: Logger = { error() {}, warn() {}, info() {}, debug() {} }
  */
 export const flagCodec: Codec<FlagDefinition> = {
   encode(flag) {
-    const text = JSON.stringify(flag)
-    // Check what will be stored: JSON drops `undefined`, and turns NaN into null.
+    const text = stringifyWithoutLoss(flag)
+    // Check what will be stored: JSON drops `undefined`.
     const reason = whyInvalidFlag(JSON.parse(text))
     if (reason !== null) throw new TypeError(reason)
     return text

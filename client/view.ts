@@ -5,6 +5,7 @@ import { StoreError } from '../protocol/errors.ts'
 import { isBytes } from '../protocol/is-bytes.ts'
 import { badArgumentError } from './arguments.ts'
 import type { ClientEngine } from './engine.ts'
+import { stringifyWithoutLoss, whyNumberWouldChange } from './lossless-json.ts'
 import { Mirror, type MirrorOptions } from './mirror.ts'
 import type { OperationSubmitter } from './operation-submitter.ts'
 import { checkOptionFields, SCAN_OPTION_FIELDS } from './option-fields.ts'
@@ -91,6 +92,7 @@ interface ViewEnvironment {
   readonly submitter: OperationSubmitter
 }
 
+const JSON_CODEC: Codec<unknown> = { encode: stringifyWithoutLoss, decode: parseJsonBytes }
 const VIEW_OPTION_FIELDS: OptionsSchema<ViewOptions<unknown>> = { codec: ['string', 'object'] }
 
 /**
@@ -104,6 +106,7 @@ const VIEW_OPTION_FIELDS: OptionsSchema<ViewOptions<unknown>> = { codec: ['strin
  * - `UNDECODABLE`: the codec cannot decode a stored value.
  * - `WRONG_TYPE`: a key with the prefix holds a collection, such as a hash.
  * - `BAD_ARGUMENT`: the codec cannot encode a value, or the value is null or `undefined`. Nothing was sent.
+ *   JSON refuses what it would lose, such as a `Set`, a `Map` or `Infinity`, and names the field.
  */
 export class View<Value> {
   /** The text with which all keys of this view begin. */
@@ -169,7 +172,8 @@ export class View<Value> {
    * return it.
    *
    * @returns the key's value after the update, or null if the key is then absent.
-   * @throws {StoreError} `BAD_ARGUMENT`: the function has modified its argument, but returned nothing.
+   * @throws {StoreError} `BAD_ARGUMENT`: the function has modified its argument, but returned nothing. Or the
+   * stored JSON has a number that JavaScript cannot hold, such as a 64-bit id, and the write would round it.
    *
    * @example
    * await users.update('42', (user) => user && { ...user, visits: user.visits + 1 })
@@ -190,7 +194,12 @@ export class View<Value> {
         throw badArgumentError(`${name}: the function has modified the value, but not returned it`)
       result = next === undefined ? current : next
       if (next === undefined) return undefined
-      return next === null ? null : this.#encode(wholeKey, next)
+      if (next === null) return null
+      const bytes = this.#encode(wholeKey, next)
+      const isJson = this.#codec === JSON_CODEC
+      const change = isJson && stored !== null ? whyNumberWouldChange(stored.text(), bytes.toString()) : null
+      if (change !== null) throw badArgumentError(`${name}: ${change}`)
+      return bytes
     }
     await this.#store.update(wholeKey, updateBytes, options)
     return result
@@ -280,7 +289,7 @@ export class View<Value> {
   }
 
   /** Returns a copy of the codec's bytes, because a codec may use its buffer again before they are sent. */
-  #encode(wholeKey: string, value: Value): Uint8Array {
+  #encode(wholeKey: string, value: Value): Buffer {
     try {
       // Null is refused, because `get` and `update` use it for an absent key.
       if (value === undefined || value === null) throw new TypeError(`it is ${value}; delete the key instead`)
@@ -295,8 +304,7 @@ export class View<Value> {
 }
 
 function toCodec<Value>(codec: 'json' | Codec<Value>): Codec<Value> {
-  if (codec === 'json')
-    return { encode: (value) => JSON.stringify(value), decode: (bytes) => parseJsonBytes(bytes) as Value }
+  if (codec === 'json') return JSON_CODEC as Codec<Value>
   if (typeof codec.encode === 'function' && typeof codec.decode === 'function') return codec
   throw badArgumentError(
     "view: the codec must be 'json', or an object with encode and decode; for MessagePack, `import * as msgpackr from 'msgpackr'` and give that",

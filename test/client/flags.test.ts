@@ -29,7 +29,7 @@ test.each([
   [{ variants: undefined }, 'a state and variants'],
   [{ variants: {}, defaultVariant: null }, 'at least one name'],
   [{ variants: { on: true, off: 'false' } }, 'variants are boolean and string'],
-  [{ variants: { off: Number.NaN } }, 'variants are null'],
+  [{ variants: { off: Number.NaN } }, '"variants.off" is NaN'],
   [{ metadata: { owners: ['ann'] } }, 'metadata must be'],
   [{ targeting: 'on' }, 'targeting must be an object'],
   [{ targeting: { if: [{ and: [IS_PRO, { '=': [1, 2] }] }, 'on'] } }, 'in {"=":[1,2]}'],

@@ -123,6 +123,61 @@ describe('a view', () => {
       await expect(view.put('k', value)).rejects.toMatchObject(errorNamingKey('BAD_ARGUMENT', 'bad:k'))
   })
 
+  test.each([
+    [{ denied: new Set(['bob']) }, '"denied" is an instance of Set'],
+    [{ limits: [{ of: new Map([['a', 1]]) }] }, '"limits.0.of" is an instance of Map'],
+    [{ most: Number.POSITIVE_INFINITY }, '"most" is Infinity'],
+    [Number.NaN, 'it is NaN'],
+    [{ list: [1, undefined] }, '"list.1" is undefined'],
+    [{ at: new Date(Number.NaN) }, '"at" is an invalid Date'],
+    [{ id: 1n }, '"id" is a bigint'],
+    [{ pattern: /a/ }, '"pattern" is an instance of RegExp'],
+    [{ bytes: Uint8Array.of(1) }, '"bytes" is an instance of Uint8Array'],
+    [{ cause: Object.assign(new Error('x'), { code: 1 }) }, '"cause" is an instance of Error'],
+  ])('refuses %o, which JSON would change', async (value, message) => {
+    const view = client.view('lossy:')
+    const refusal = { code: 'BAD_ARGUMENT', message: expect.stringContaining(message) }
+    await expect(view.put('a', value)).rejects.toMatchObject(refusal)
+    await expect(view.update('a', () => value)).rejects.toMatchObject(refusal)
+    expect(await view.get('a')).toBeNull()
+  })
+
+  test('stores dates, instances with fields, and objects with an undefined field', async () => {
+    class Point {
+      x = 1
+    }
+    await client.view().put('usual', { at: new Date(0), point: new Point(), none: undefined, empty: {} })
+    expect(String(await client.get('usual'))).toBe(
+      '{"at":"1970-01-01T00:00:00.000Z","point":{"x":1},"empty":{}}',
+    )
+  })
+
+  type Row = { id: number }
+  test.each<[string, (row: Row) => unknown]>([
+    ['9007199254740993', (row) => ({ ...row, visits: 1 })],
+    ['-1152921504606846976', (row) => ({ moved: [row.id] })],
+    ['9007199254740993', (row) => ({ id: row.id + 2 })],
+    ['9007199254740993', (row) => ({ id: String(row.id) })],
+    ['1234567890.123456789012', (row) => row],
+    ['1e-400', (row) => row],
+  ])('refuses an update that would round %s', async (id, updater) => {
+    await client.put('wide', `{"id":${id}}`)
+    await expect(client.view().update('wide', (row) => updater(row as Row))).rejects.toMatchObject({
+      code: 'BAD_ARGUMENT',
+      message: expect.stringContaining(`the field "id" is ${id}`),
+    })
+    expect(String(await client.get('wide'))).toBe(`{"id":${id}}`)
+  })
+
+  test('updates numbers that are only written differently, and may drop one that it cannot hold', async () => {
+    await client.put('wide', '{"id":9007199254740993,"rest":[1.50,1E3,0.0,9007199254740992e0]}')
+    await client.view().update('wide', (row) => ({ rest: (row as { rest: number[] }).rest.slice(0, 3) }))
+    expect(String(await client.get('wide'))).toBe('{"rest":[1.5,1000,0]}')
+    await client.put('wide', '[1.50,9007199254740992e0,"9007199254740993"]')
+    await client.view().update('wide', (list) => list)
+    expect(String(await client.get('wide'))).toBe('[1.5,9007199254740992,"9007199254740993"]')
+  })
+
   test('names the key of a hash that its scan meets', async () => {
     await client.hash('mixed:hash').set('f', '1')
     await expect(collect(client.view('mixed:').scan())).rejects.toMatchObject(
