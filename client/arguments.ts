@@ -8,7 +8,7 @@ import { KEY_BYTES_MAX, MILLIS_MAX, VALUE_BYTES_MAX } from '../protocol/limits.t
 import type { RedisCommandArguments } from '../protocol/programs.ts'
 import { withoutUrlLogin } from '../protocol/url-login.ts'
 import { READ_POLICIES, type ReadPolicy } from './core/read-policy.ts'
-import { type OptionKind, whyInvalidOptions } from './options-schema.ts'
+import { type OptionKind, whyGuardIsUndefined, whyInvalidOptions } from './options-schema.ts'
 
 /** Keys and values: a string stands for its UTF-8 bytes. */
 export type Bytes = string | Uint8Array
@@ -35,7 +35,10 @@ export interface ExpiryOptions {
 /** When a key expires: after some milliseconds, or at a moment. */
 export type ExpiryTime = { readonly inMs: number } | { readonly at: Date | number }
 
-/** The condition of a write. Give at most one of these options. Without any, the write is unconditional. */
+/**
+ * The condition of a write. Give at most one of these options. Without any, the write is unconditional. An
+ * option whose value is `undefined` is refused, unless another one gives the condition.
+ */
 export interface ConditionOptions {
   /** Write only if the key has no value. */
   readonly ifAbsent?: boolean
@@ -184,6 +187,16 @@ function hasOnlyField<Given, Name extends string>(
     whyInvalidOptions(given, { [name]: kinds }) === null &&
     (given as Record<Name, unknown>)[name] !== undefined
   )
+}
+
+const CONDITION_NAMES = ['ifVersion', 'ifAbsent', 'ifPresent']
+
+/** Returns the condition of a put or a delete, or null if its caller wants none. */
+export function parseOptionalCondition(options: ConditionOptions): WriteCondition | null {
+  const condition = parseConditionOptions(options)
+  const lost = condition === null ? whyGuardIsUndefined(options, CONDITION_NAMES) : null
+  if (lost !== null) throw badArgumentError(`the condition ${lost}`)
+  return condition
 }
 
 export function parseConditionOptions(options: ConditionOptions): WriteCondition | null {

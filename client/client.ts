@@ -12,10 +12,10 @@ import {
   checkPageSize,
   type ExpiryOptions,
   type ExpiryTime,
-  parseConditionOptions,
   parseExpiryOptions,
   parseIncrementAmount,
   parseKeyArgument,
+  parseOptionalCondition,
   parsePrefixArgument,
   parseReadPolicyOption,
   parseValueArgument,
@@ -232,7 +232,7 @@ export class Client extends EventEmitter<ClientEvents> {
       key: parseKeyArgument(key),
       value: parseValueArgument(value),
       expiry: parseExpiryOptions(options),
-      condition: parseConditionOptions(options),
+      condition: parseOptionalCondition(options),
     })
     return this.#submitter.write(
       { name: 'put', key, fields: PUT_OPTION_FIELDS },
@@ -252,7 +252,7 @@ export class Client extends EventEmitter<ClientEvents> {
     const buildCommand = (): WriteCommand => ({
       type: 'delete',
       key: parseKeyArgument(key),
-      condition: parseConditionOptions(options),
+      condition: parseOptionalCondition(options),
     })
     return this.#submitter.write(
       { name: 'delete', key, fields: DELETE_OPTION_FIELDS },

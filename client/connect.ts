@@ -23,7 +23,12 @@ import { createClientState } from './core/state.ts'
 import { ClientEngine, type ConnectionFailure } from './engine.ts'
 import { startInBackground } from './late-start.ts'
 import { checkOptionFields } from './option-fields.ts'
-import { buildNumericOptionsSchema, type OptionsSchema, TLS_OPTION_FIELDS } from './options-schema.ts'
+import {
+  buildNumericOptionsSchema,
+  type OptionsSchema,
+  TLS_OPTION_FIELDS,
+  whyGuardIsUndefined,
+} from './options-schema.ts'
 import { Refusals } from './refusals.ts'
 import { SharedTransport } from './shared-transport.ts'
 import { mapsOfOneCluster, type OpenTransport, surveyAddresses } from './survey.ts'
@@ -191,6 +196,7 @@ export async function connect(
       'connect: a URL is for tcp; over another transport, give the ids of servers as servers',
     )
   const options = servers === undefined ? mergeUrlOptions(url, given) : { ...given, servers }
+  checkCaIsNotLost(given.tls, options.tls)
   const connectTimeoutMs = parseTimeoutOption(options.connectTimeoutMs ?? DEFAULT_CONNECT_TIMEOUT_MS)
   const beganMs = nodeEventLoop.timers.nowMs()
   const needsSurvey = transport === 'tcp' && options.servers.length > 1
@@ -254,6 +260,14 @@ interface SurveyResult {
   readonly refusals?: Refusals
   /** When `connect` began. The survey's time counts against its timeout. */
   readonly beganMs: number
+}
+
+/** Refuses a CA that is `undefined`, as an unset variable is, unless the URL or the other option names one. */
+function checkCaIsNotLost(given: TlsSource | undefined, merged: TlsSource | undefined): void {
+  if (typeof given !== 'object' || typeof merged !== 'object') return
+  if (merged.ca !== undefined || merged.fingerprint !== undefined) return
+  const lost = whyGuardIsUndefined(given, ['fingerprint', 'ca'])
+  if (lost !== null) throw badArgumentError(`connect: tls: ${lost}`)
 }
 
 function checkOptions(options: Partial<ConnectOptions>): void {

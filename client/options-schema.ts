@@ -62,6 +62,19 @@ export function whyInvalidOptions(
 }
 
 /**
+ * Checks the options that restrict a call, such as a condition. `{ ifVersion: seen?.version }` must not count
+ * as absent if nothing was seen, because the call would then go ahead without its guard.
+ *
+ * @returns an error message if one of these fields is present and `undefined`, and otherwise null.
+ */
+export function whyGuardIsUndefined(given: object, guards: readonly string[]): string | null {
+  for (const name of guards)
+    if (name in given && Reflect.get(given, name) === undefined)
+      return `${name} is undefined; give it a value, or leave it out to go without it`
+  return null
+}
+
+/**
  * Builds the `OptionsSchema` for an options object whose values are all numbers.
  * The names are those of `defaults`.
  */

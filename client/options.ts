@@ -43,7 +43,7 @@ export interface IncrementOptions extends CallOptions {
 }
 
 export interface DeleteOptions extends CallOptions {
-  /** Deletes the key only if it has this version. */
+  /** Deletes the key only if it has this version. The value `undefined` is refused. */
   readonly ifVersion?: number
 }
 

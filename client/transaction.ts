@@ -19,6 +19,7 @@ import {
   TRANSACTION_PUT_FIELDS,
 } from './option-fields.ts'
 import type { Transaction, TransactionCompare, TransactionWrite } from './options.ts'
+import { whyGuardIsUndefined } from './options-schema.ts'
 
 /** Builds the command of a transaction, and lists all its keys. */
 export function buildTransactionCommand(transaction: Transaction): {
@@ -26,6 +27,8 @@ export function buildTransactionCommand(transaction: Transaction): {
   readonly keys: readonly Key[]
 } {
   checkOptionFields('transaction', transaction, TRANSACTION_FIELDS)
+  const lost = whyGuardIsUndefined(transaction, ['compare'])
+  if (lost !== null) throw badArgumentError(`transaction: ${lost}`)
   const compares = (transaction.compare ?? []).map(toCompare)
   const reads = (transaction.read ?? []).map(parseKeyArgument)
   const writes = (transaction.write ?? []).map(toMutation)

@@ -176,7 +176,7 @@ export interface CoordinatorClient {
   /**
    * Deletes a znode without children.
    *
-   * @param version - the dataVersion that it must have; -1, the default, is any.
+   * @param version - the dataVersion that it must have; -1, the default, is any. `undefined` is refused.
    * @throws {CoordinatorError} `NO_NODE`, `BAD_VERSION`, `NOT_EMPTY`.
    */
   delete(path: string, version?: number, options?: CallOptions): Promise<void>
@@ -197,7 +197,7 @@ export interface CoordinatorClient {
   /**
    * Writes a znode by compare-and-set.
    *
-   * @param version - the dataVersion that it must have; -1, the default, is any.
+   * @param version - the dataVersion that it must have; -1, the default, is any. `undefined` is refused.
    * @throws {CoordinatorError} `NO_NODE`, `BAD_VERSION`.
    */
   setData(path: string, data: ZnodeData, version?: number, options?: CallOptions): Promise<Stat>
@@ -242,7 +242,7 @@ export interface CoordinatorClient {
   /**
    * Replaces a znode's ACL. Watches are not called.
    *
-   * @param version - the `aversion` that the znode must have; -1, the default, is any.
+   * @param version - the `aversion` that the znode must have; -1, the default, is any. `undefined` is refused.
    * @throws {CoordinatorError} `NO_NODE`, `NO_AUTH` (no ADMIN), `INVALID_ACL`, `BAD_VERSION`.
    * @example
    * await zk.addAuth('digest', 'ann:secret')

@@ -1,5 +1,5 @@
 /** The options that each call of the coordinator client accepts. All other options are rejected. */
-import { BYTES_KINDS, type OptionsSchema, whyInvalidOptions } from '../options-schema.ts'
+import { BYTES_KINDS, type OptionsSchema, whyGuardIsUndefined, whyInvalidOptions } from '../options-schema.ts'
 import type {
   AddWatchOptions,
   CallOptions,
@@ -12,15 +12,19 @@ import type {
 } from './api.ts'
 import { CoordinatorError } from './errors.ts'
 
+/** Without these options, a call would match any version, open a znode to all, or leave its subtree. */
+const GUARD_NAMES = ['version', 'acl', 'chroot']
+
 /**
- * @throws {CoordinatorError} `BAD_ARGUMENTS` if `given` has an unknown field, or a value of the wrong type.
+ * @throws {CoordinatorError} `BAD_ARGUMENTS` if `given` has an unknown field, a value of the wrong type, or a
+ * guard that is `undefined`.
  */
 export function checkCoordinatorOptionFields(
   call: string,
-  given: unknown,
+  given: object,
   fields: OptionsSchema<Record<string, unknown>>,
 ): void {
-  const mismatch = whyInvalidOptions(given, fields)
+  const mismatch = whyInvalidOptions(given, fields) ?? whyGuardIsUndefined(given, GUARD_NAMES)
   if (mismatch !== null) throw new CoordinatorError('BAD_ARGUMENTS', `${call}: ${mismatch}`)
 }
 

@@ -174,9 +174,10 @@ class SessionClient implements CoordinatorClient {
     }
   }
 
-  delete(path: string, version = ANY_VERSION, options: CallOptions = {}): Promise<void> {
+  delete(path: string, ...rest: VersionAndOptions): Promise<void> {
     return rejectIfThrows(() => {
-      const request = { path: this.#serverPath(path), version: checkVersion(version) }
+      const { version, options } = parseVersionAndOptions(rest)
+      const request = { path: this.#serverPath(path), version }
       return this.#session.request('delete', request, checkCall(`delete ${path}`, options), () => undefined)
     })
   }
@@ -243,9 +244,10 @@ class SessionClient implements CoordinatorClient {
     }
   }
 
-  setData(path: string, data: ZnodeData, version = ANY_VERSION, options: CallOptions = {}): Promise<Stat> {
+  setData(path: string, data: ZnodeData, ...rest: VersionAndOptions): Promise<Stat> {
     return rejectIfThrows(() => {
-      const request = { path: this.#serverPath(path), data: encodeData(data), version: checkVersion(version) }
+      const { version, options } = parseVersionAndOptions(rest)
+      const request = { path: this.#serverPath(path), data: encodeData(data), version }
       return this.#session.request(
         'setData',
         request,
@@ -386,9 +388,10 @@ class SessionClient implements CoordinatorClient {
     })
   }
 
-  setAcl(path: string, acl: readonly Acl[], version = ANY_VERSION, options: CallOptions = {}): Promise<Stat> {
+  setAcl(path: string, acl: readonly Acl[], ...rest: VersionAndOptions): Promise<Stat> {
     return rejectIfThrows(() => {
-      const request = { path: this.#serverPath(path), acl, version: checkVersion(version) }
+      const { version, options } = parseVersionAndOptions(rest)
+      const request = { path: this.#serverPath(path), acl, version }
       const call = checkCall(`setAcl ${path}`, options)
       return this.#session.request('setACL', request, call, ({ stat }) => stat)
     })
@@ -546,6 +549,20 @@ function throwIfMultiFailed(results: readonly MultiResult[], what: string): void
   if (codes.every((code) => code === null)) return
   const index = codes.findIndex((code) => code !== null && code !== ZK_ERRORS.Ok)
   throw coordinatorErrorFromWireCode(codes[index] ?? ZK_ERRORS.Ok, `${what}, at step index ${index}`, index)
+}
+
+/** The last arguments of a conditional call. */
+type VersionAndOptions = [version?: number | undefined, options?: CallOptions | undefined]
+
+/** A missing version matches any. One that is `undefined`, as `stat?.version` may be, is refused. */
+function parseVersionAndOptions(given: VersionAndOptions): { version: number; options: CallOptions } {
+  const [version, options = {}] = given
+  if (version === undefined && given.length > 0)
+    throw new CoordinatorError(
+      'BAD_ARGUMENTS',
+      'the version is undefined; give a number, or -1 for any version',
+    )
+  return { version: version === undefined ? ANY_VERSION : checkVersion(version), options }
 }
 
 /**

@@ -84,6 +84,15 @@ describe('the client of the store', () => {
       ['getMany', 'lock'],
       ['scan', 'prefix'],
       ['members', 'h', 'stream'],
+      // A condition is undefined, as in `{ ifVersion: seen?.version }`.
+      ['put', 'lock', 'thief', { ifVersion: undefined }],
+      ['put', 'lock', 'thief', { ifAbsent: undefined }],
+      ['put', 'lock', 'thief', { ifPresent: undefined }],
+      ['put', 'lock', 'thief', { ifAbsent: false, ifVersion: undefined }],
+      ['delete', 'lock', { ifVersion: undefined }],
+      ['compareAndSet', 'lock', undefined, 'thief'],
+      ['transaction', { compare: [{ key: 'lock', ifVersion: undefined }], write }],
+      ['transaction', { compare: undefined, write }],
       // A required option is missing, or the arguments contradict each other.
       ['compareAndSet', 'lock', '1', null, { expiresInMs: 5 }],
       ['expire', 'lock', { inMs: undefined }],
@@ -119,12 +128,26 @@ describe('the client of the store', () => {
     { limits: { outstanding: 5 } },
     { limits: { outstandingMax: 0 } },
     { tls: { rejectUnauthorized: false } },
+    { tls: { fingerprint: undefined } },
+    { tls: { ca: undefined } },
     { servers: 'localhost:7001' }, // it must be an array
   ])('refuses to connect with %j', (options) =>
     expect(run({ connect }, ['connect', { servers, ...options }])).rejects.toMatchObject({
       code: 'BAD_ARGUMENT',
     }),
   )
+
+  test.each(
+    cases(['put', 'lock', 2, { ifVersion: undefined }], ['delete', 'lock', { ifVersion: undefined }]),
+  )('refuses %j of a view', async (call) => {
+    await expect(run(client.view(), call)).rejects.toThrow('the condition ifVersion is undefined')
+    expect(String(await client.get('lock'))).toBe('1')
+  })
+
+  test('accepts an undefined condition beside one that is given', async () => {
+    const put = () => run(client, ['put', 'new', 'v', { ifVersion: undefined, ifAbsent: true }])
+    expect([await put(), await put()]).toMatchObject([{ applied: true }, { applied: false }])
+  })
 
   test('names the options that it knows, and treats an undefined option as absent', async () => {
     await expect(run(client, ['put', 'k', 'v', { NX: true }])).rejects.toThrow(/no option "NX".*ifAbsent/)
@@ -149,6 +172,15 @@ describe('the client of the coordinators', () => {
       ['reconfig', { add: 'server.4' }],
       ['multi', [{ type: 'delete', path: '/a', ifVersion: 1 }]],
       ['multi', [{ type: 'remove', path: '/a' }]],
+      // A guard is undefined, as `stat?.version` may be.
+      ['delete', '/a', undefined],
+      ['delete', '/a', null],
+      ['setData', '/a', 'x', undefined, {}],
+      ['setAcl', '/a', [], undefined],
+      ['multi', [{ type: 'delete', path: '/a', version: undefined }]],
+      ['multi', [{ type: 'setData', path: '/a', data: 'x', version: undefined }]],
+      ['reconfig', { leaving: '3', version: undefined }],
+      ['create', '/a', 'secret', { acl: undefined }],
     ),
   )('refuses %j', (call) => expect(run(client, call)).rejects.toMatchObject(refusal))
 
@@ -166,8 +198,11 @@ describe('the client of the coordinators', () => {
     expect(run(recipes, [recipe, client, '/a', { timeoutMs: 5 }])).rejects.toMatchObject(refusal),
   )
 
-  test('refuses to open a session with an unknown option', () =>
-    expect(run({ coordinator }, ['coordinator', { servers: 'a:1', timeout: 5 }])).rejects.toMatchObject(
-      refusal,
-    ))
+  test.each([{ timeout: 5 }, { chroot: undefined }, { acl: undefined }])(
+    'refuses to open a session with %o',
+    (option) =>
+      expect(
+        run({ coordinator }, ['coordinator', { servers: '127.0.0.1:1', ...option }]),
+      ).rejects.toMatchObject(refusal),
+  )
 })

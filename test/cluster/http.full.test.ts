@@ -65,6 +65,17 @@ test('the page’s curl lines for keys print what their comments say, apart from
   expect(withoutVersions(await run(cluster.node('n2'), script))).toBe(withoutVersions(promised.join('')))
 })
 
+test('the page’s conditional writes change nothing if the key had no ETag', async () => {
+  const [readETag, ...rest] = exampleBelow('names its cluster and its version', PAGE)
+    .code.replaceAll('/kv/greeting', '/kv/raced')
+    .split('\n')
+  const writes = rest.filter((line) => line.includes('If-Match'))
+  const node = cluster.node('n2')
+  const output = await run(node, [readETag, 'curl -s -X PUT -d other $STORE/kv/raced', ...writes].join('\n'))
+  expect(output.match(/BAD_ARGUMENT/g)).toHaveLength(2)
+  expect(await run(node, 'curl -s $STORE/kv/raced')).toBe('other')
+})
+
 test('each request needs a login, a grant and TLS, and a stream ends when its user is removed', async () => {
   writeFileSync(join(cwd, 'ann.password'), 'a long password for ann', { mode: 0o600 })
   const passwordFlags = ['--password-file', join(cwd, 'ann.password')]

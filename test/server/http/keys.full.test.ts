@@ -126,6 +126,9 @@ test.each<{ method: string; path: string; headers?: Headers; status: number }>([
   { method: 'PUT', path: '/kv/kept?keepExpiry=yes', status: 400 },
   // A write may have one condition: `If-Match` with one valid ETag or `*`, or `If-None-Match: *`.
   { method: 'PUT', path: '/kv/kept', headers: { 'if-match': '' }, status: 400 },
+  { method: 'PUT', path: '/kv/kept', headers: { 'if-match': 'none' }, status: 400 },
+  { method: 'PUT', path: '/kv/kept', headers: { 'if-none-match': '' }, status: 400 },
+  { method: 'DELETE', path: '/kv/kept', headers: { 'if-match': '' }, status: 400 },
   { method: 'PUT', path: '/kv/kept', headers: { 'if-match': '"0"' }, status: 400 },
   { method: 'PUT', path: '/kv/kept', headers: { 'if-match': '"1", "2"' }, status: 400 },
   { method: 'PUT', path: '/kv/kept', headers: { 'if-none-match': '"1"' }, status: 400 },
