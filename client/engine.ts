@@ -36,6 +36,8 @@ import { resolveWildcardsInMap } from './wildcard-addresses.ts'
 export interface OperationResultCallbacks {
   done(result: OperationResult): void
   failed(error: StoreError): void
+  /** See `ClientOutbox.isUnheard`. It may be called at any time before the end. Default: false. */
+  readonly isUnheard?: (() => boolean) | undefined
 }
 
 /** The callbacks of a read that begins on the fast path. `found` is called if it also ends there. */
@@ -483,6 +485,10 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
 
   fail(id: RequestId, error: StoreError): void {
     this.#takeCallbacks(id)?.failed(error)
+  }
+
+  isUnheard(id: RequestId): boolean {
+    return this.#callbacks.get(id)?.isUnheard?.() ?? false
   }
 
   #takeCallbacks(id: RequestId): OperationResultCallbacks | undefined {

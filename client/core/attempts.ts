@@ -38,6 +38,7 @@ import {
   type SentAttempt,
   usesWriteSessions,
 } from './state.ts'
+import { isUnheard } from './unheard-writes.ts'
 import {
   blockBehindEarlierWrite,
   buildWriteRequestIdentity,
@@ -422,7 +423,8 @@ function drainQueue(state: ClientState, session: ChainSession<PendingRequest>, o
   while ((session.id !== null || !usesWriteSessions(state)) && session.queue.length > 0 && session.hasRoom) {
     const request = session.queue.shift()
     if (request === undefined || !state.waiting.has(request)) continue // the write has failed meanwhile
-    if (session.window.isHalfFull && isLate(request) && !isLate(session.queue.at(-1) ?? request)) {
+    const isShed = session.window.isHalfFull && isLate(request) && !isLate(session.queue.at(-1) ?? request)
+    if (isShed && !isUnheard(request, out)) {
       failRequest(state, request, TOO_MANY_WRITES, out)
       continue
     }

@@ -172,6 +172,8 @@ export interface ClientOutbox {
   /** Ends an operation. Each operation gets exactly one `complete` or `fail`. */
   complete(id: RequestId, result: OperationResult): void
   fail(id: RequestId, error: StoreError): void
+  /** Whether nobody would learn of the failure of this write (`unheard-writes.ts`). */
+  isUnheard?(id: RequestId): boolean
   /** Reports that a mirror has applied a committed change. The item is null if the key was deleted. */
   onMirrorChange?(mirror: MirrorHandle, key: Key, item: MirrorItem | null): void
   /** Reports that a mirror has handled an event, which may have changed its condition. */

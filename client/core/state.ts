@@ -36,6 +36,8 @@ export interface PendingRequest {
   readonly operation: SubmittedOperation
   phase: RequestPhase
   deadlineMs: number
+  /** How often the deadline was extended (`unheard-writes.ts`). */
+  extensions: number
   /** When the request's current wait ends, for example the wait for a reply or for the end of a backoff. */
   wakeAtMs: number
   /** When the attempt in flight times out. */
@@ -168,6 +170,8 @@ export interface ClientState {
   readonly mayLoseMessages: boolean
   /** Whether this client passes on the requests of a server's Redis or HTTP clients. */
   readonly isForwarder: boolean
+  /** When a server last refused a request as overdue. */
+  overdueAtMs: number
   /**
    * The servers that were given to `connect`. They are asked for the cluster map while no other server is
    * known, or no known server answers.
@@ -280,6 +284,7 @@ export function createClientState(options: ClientOptions): ClientState {
     exactlyOnce,
     mayLoseMessages: options.mayLoseMessages ?? true,
     isForwarder: options.isForwarder ?? false,
+    overdueAtMs: Number.NEGATIVE_INFINITY,
     bootstrap,
     routing: new RequestRouter({ zone, site, rng, clusterId: options.clusterId ?? null }),
     health,
@@ -334,6 +339,7 @@ export const createPendingRequest = (
   operation,
   phase: 'backing-off',
   deadlineMs: state.nowMs + operation.timeoutMs,
+  extensions: 0,
   wakeAtMs: 0,
   attemptUntilMs: 0,
   hedged: NO_ATTEMPTS,

@@ -67,6 +67,7 @@ import {
   usesWriteSessions,
 } from './state.ts'
 import { checkUnansweredAttempt, recordHedgedReadWinner } from './unanswered-attempts.ts'
+import { isUnheard, tryExtendDeadline } from './unheard-writes.ts'
 import { blockBehindEarlierWrite, everyPrecedingWrite, hasLowerRequestNumber } from './write-order.ts'
 
 /**
@@ -448,7 +449,9 @@ function onFailed(state: ClientState, call: number, failure: Failure, out: Clien
     case 'never':
       return failRequest(state, request, failure, out)
     case 'after-backoff':
-      if (mustPassOnRefusal(state, request, failure)) return passOnRefusal(state, request, failure, out)
+      if (failure.kind === 'overdue') state.overdueAtMs = state.nowMs
+      if (mustPassOnRefusal(state, request, failure) && !isUnheard(request, out))
+        return passOnRefusal(state, request, failure, out)
       return backOffBeforeRetry(state, request, { requestsMap: false }, out)
     case 'after-earlier':
       return onWriteOutOfOrder(state, request, call, out)
@@ -675,7 +678,8 @@ function onTick(state: ClientState, out: ClientOutbox): void {
 function onDue(state: ClientState, request: PendingRequest, out: ClientOutbox): void {
   const { nowMs } = state
   if (request.wakeAtMs > nowMs) return // the request was already resent during this tick
-  if (request.deadlineMs <= nowMs) return onDeadline(state, request, out)
+  if (request.deadlineMs <= nowMs && !tryExtendDeadline(state, request, out))
+    return onDeadline(state, request, out)
   const next = REQUEST_PHASE_TRANSITIONS[request.phase].woken
   if (next === 'send') return dispatchRequest(state, request, out)
   if (next === 'stay') return

@@ -42,6 +42,7 @@ import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
 import { ReplyWriter } from '../resp/reply-writer.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
 import { callStoreAsPromise } from '../routing/client-adapter.ts'
+import type { WriteLane } from '../routing/redis-store.ts'
 import { countKeysInScript, listKeysInScript, scanInScript } from './script-listings.ts'
 
 /** FLUSHDB and FLUSHALL read and delete this many keys at a time. */
@@ -231,7 +232,7 @@ async function flush(session: RedisSession, args: RespRequestArguments): Promise
   const scanKeys = args.lower(0) === 'flushall' ? scanKeysOfAllDatabases : scanKeysOfSelectedDatabase
   const slots = slotsVisibleToSession(session)
   const { timers } = session.listener.environment
-  const whyInterrupted = session.listener.store.interruptions.watch()
+  const lane = session.listener.store.openLane(session)
   let after: Key | null = null
   let advancedAtMs = timers.nowMs()
   let mayHaveDeleted = false
@@ -244,7 +245,7 @@ async function flush(session: RedisSession, args: RespRequestArguments): Promise
       if (page.length === 0) return withCacheInvalidation(session, (reply) => reply.ok())
       mayHaveDeleted = true
       try {
-        await deleteKeys(session, page, whyInterrupted)
+        await deleteKeys(session, page, lane)
         after = page.at(-1)?.key ?? null
         advancedAtMs = timers.nowMs()
       } catch (error) {
@@ -277,18 +278,16 @@ const isSlotMovedError = (error: unknown): boolean =>
  * @throws {StoreError} a deletion failed, or this server was paused or cut off.
  */
 async function deleteKeys(
-  { listener: { store }, principal }: RedisSession,
+  { listener: { store } }: RedisSession,
   found: readonly FoundKey[],
-  whyInterrupted: () => string | null,
+  lane: WriteLane,
 ): Promise<void> {
   for (const chain of new Set(found.map((each) => each.chain))) {
     const writes = found
       .filter((each) => each.chain === chain)
       .map(({ key }) => ({ type: 'delete' as const, key }))
     const command = { type: 'transaction', compares: [], reads: [], writes } as const
-    const refusal = whyInterrupted()
-    if (refusal !== null) throw new StoreError('OVERLOADED', refusal)
-    await callStoreAsPromise<WriteResult>(store, (done) => store.write(chain, command, done, principal?.name))
+    await callStoreAsPromise<WriteResult>(store, (done) => lane.write(chain, command, done))
   }
 }
 

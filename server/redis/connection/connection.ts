@@ -213,6 +213,10 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     return this.#closed || (this.#isHalfClosed && !this.#hasRequests)
   }
 
+  get isUnheard(): boolean {
+    return this.#isSilent || this.#isHalfClosed || this.queue.isAbandoned
+  }
+
   /** Whether some request, or a part of a split request, has arrived and has not begun yet. */
   get #hasRequests(): boolean {
     return this.#waitingRequest !== null || this.#reader.pendingBytes > 0 || this.pipeline.isSplitting
@@ -542,7 +546,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   #mayRefuseAsOverdue(command: SessionCommand): boolean {
     const isOnData =
       command.serve === undefined || isWriteCommand(command) || command.flags.includes('readonly')
-    return isOnData && !this.#isSilent && !this.#isHalfClosed && !this.queue.isAbandoned
+    return isOnData && !this.isUnheard
   }
 
   /** @returns false if the refusal has to wait for earlier requests. */

@@ -121,7 +121,7 @@ export class CommandPipeline {
     this.#session = session
     this.#listener = session.listener
     this.#onOutcome = onOutcome
-    this.#lane = session.listener.store.openLane(() => session.principal?.name)
+    this.#lane = session.listener.store.openLane(session)
     this.#refusedWrites = new RefusedWrites(input)
   }
 
@@ -412,7 +412,7 @@ export class CommandPipeline {
    */
   #route(command: Pick<RedisCommand, 'flags'>, keys: readonly Key[]): RedisChainRoute {
     this.#listener.programServices.onWork(keys.length)
-    this.#refusedWrites.check(keys)
+    if (!this.#session.isUnheard) this.#refusedWrites.check(keys)
     try {
       return this.#listener.routeFor(this.#session, command, keys)
     } catch (error) {

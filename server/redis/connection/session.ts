@@ -103,6 +103,8 @@ export interface RedisSession extends RedisClientState {
   readonly isEncrypted: boolean
   /** Whether the connection is closed, or the client has closed its side and no request is waiting. */
   readonly hasLeft: boolean
+  /** Whether the client may never learn of a refusal: it has switched replies off, or has closed its side. */
+  readonly isUnheard: boolean
   /** The address and port of this server that the client has connected to. */
   readonly localAddress: string
   readonly openedMs: number

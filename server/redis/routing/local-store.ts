@@ -16,7 +16,14 @@ import type { DataServer } from '../../data/data-server.ts'
 import { attachBroadcast } from '../../data/network/broadcast.ts'
 import type { ClientWorkScheduler } from '../../data/scheduler.ts'
 import { callMarkingErrorsFatal } from '../listener/fatal-errors.ts'
-import type { ReadCallback, RedisPeerLinks, RedisStore, WriteCallback, WriteLane } from './redis-store.ts'
+import type {
+  LaneClient,
+  ReadCallback,
+  RedisPeerLinks,
+  RedisStore,
+  WriteCallback,
+  WriteLane,
+} from './redis-store.ts'
 import { LocalWriteLane } from './write-lane.ts'
 
 export class LocalRedisStore implements RedisStore {
@@ -63,12 +70,12 @@ export class LocalRedisStore implements RedisStore {
     return callMarkingErrorsFatal(() => this.#server.local.write(chain, command, done, author))
   }
 
-  openLane(authorOf?: () => string | undefined): WriteLane {
+  openLane(client: LaneClient = {}): WriteLane {
     const whyInterrupted = this.interruptions.watch()
     return new LocalWriteLane({
       write: (chain, command, done) => {
         const refusal = whyInterrupted()
-        if (refusal === null) return this.write(chain, command, done, authorOf?.())
+        if (refusal === null) return this.write(chain, command, done, client.principal?.name)
         done(tryAgainFailure(refusal))
         return false
       },

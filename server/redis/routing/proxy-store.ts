@@ -32,7 +32,14 @@ import { uncertainWriteFailure } from '../../data/clients/pending-calls.ts'
 import type { ClusterView } from '../../data/cluster-view.ts'
 import type { ClientWorkScheduler } from '../../data/scheduler.ts'
 import type { RedisListenerEnvironment } from '../listener/environment.ts'
-import type { ReadCallback, RedisPeerLinks, RedisStore, WriteCallback, WriteLane } from './redis-store.ts'
+import type {
+  LaneClient,
+  ReadCallback,
+  RedisPeerLinks,
+  RedisStore,
+  WriteCallback,
+  WriteLane,
+} from './redis-store.ts'
 import { acceptsChainWrites } from './topology.ts'
 import { needsRedirect, ProxyWriteLane } from './write-lane.ts'
 
@@ -172,24 +179,27 @@ export class ProxyRedisStore implements RedisStore {
     return this.#local.fastPath
   }
 
-  write(chain: ChainId, command: WriteCommand, done: WriteCallback, author?: string): void {
-    this.openLane(() => author).write(chain, command, done)
-  }
-
   /**
    * Opens a lane for one Redis connection. Each connection has its own, so that it never waits for the writes
    * of another connection.
    */
-  openLane(authorOf?: () => string | undefined): WriteLane {
+  openLane(client: LaneClient = {}): WriteLane {
     // Mutant: proxy-reorders
     const lanes = [this.#nextLane++]
     const whyInterrupted = this.interruptions.watch()
+    const isUnheard = () => client.isUnheard === true
     return new ProxyWriteLane({
-      local: this.#local.openLane(authorOf),
+      local: this.#local.openLane(client),
+      isUnheard,
       configOf: (chain) => this.view.config(chain),
       isHead: (config) => config !== null && acceptsChainWrites(this, config),
       forward: (chain, command, done) =>
-        this.#forwardWrite(chain, command, { lanes, whyInterrupted, author: authorOf?.() }, done),
+        this.#forwardWrite(
+          chain,
+          command,
+          { lanes, whyInterrupted, isUnheard, author: client.principal?.name },
+          done,
+        ),
       // If any member accepts writes, the native client does not keep them in order, so they are sent one at
       // a time. Pipelined writes may take half of the client's capacity, which leaves room for the rest.
       hasRoom: () =>
@@ -226,8 +236,14 @@ export class ProxyRedisStore implements RedisStore {
     {
       lanes,
       whyInterrupted,
+      isUnheard,
       author,
-    }: { lanes: readonly number[]; whyInterrupted: () => string | null; author: string | undefined },
+    }: {
+      lanes: readonly number[]
+      whyInterrupted: () => string | null
+      isUnheard: () => boolean
+      author: string | undefined
+    },
     done: WriteCallback,
   ): void {
     const destination = destinationOf(chain, command)
@@ -251,6 +267,7 @@ export class ProxyRedisStore implements RedisStore {
         this.#forwarded.bytes -= bytes
         done(result)
       },
+      isUnheard,
     )
   }
 
@@ -264,6 +281,7 @@ export class ProxyRedisStore implements RedisStore {
     request: (id: SubmittedOperation['id']) => SubmittedOperation,
     whyInterrupted: () => string | null,
     done: (result: Result | Failure) => void,
+    isUnheard?: () => boolean,
   ): void {
     if (this.#closed) return done({ type: 'failure', code: 'CLOSED', message: 'this server is stopping' })
     if (this.cutOff !== null) return done(tryAgainFailure(this.cutOff))
@@ -274,6 +292,7 @@ export class ProxyRedisStore implements RedisStore {
       client.submit(operation, {
         done: (result) => done(result as Result),
         failed: (error) => done(failureOf(error, operation, whyInterrupted())),
+        isUnheard,
       })
     }
     this.#client ??= this.#openClient()

@@ -35,6 +35,14 @@ export interface WriteLane {
   write(chain: ChainId, command: WriteCommand, done: WriteCallback): void
 }
 
+/** The client whose writes a lane carries. */
+export interface LaneClient {
+  /** Its user, whom the history of the keys names as the author. */
+  readonly principal?: { readonly name: string } | null
+  /** Whether it may never learn of a refusal. A proxy then retries its writes, instead of shedding them. */
+  readonly isUnheard?: boolean
+}
+
 /** The Redis listener of another server that may have clients. */
 export interface RedisPeer {
   readonly server: ServerId
@@ -85,10 +93,7 @@ export interface RedisStore {
   read(chain: ChainId, command: ReadCommand, done: ReadCallback): void
   /** The fast path of this server's replicas. The caller must treat an exception from it as fatal. */
   readonly fastPath: Pick<LocalCalls, 'readAtOnce' | 'runAtOnce'>
-  /** Sends a write that is not ordered relative to any other write. */
-  write(chain: ChainId, command: WriteCommand, done: WriteCallback, author?: string): void
-  /** @param authorOf - returns the name of the connection's user, for the history of the keys. */
-  openLane(authorOf?: () => string | undefined): WriteLane
+  openLane(client?: LaneClient): WriteLane
   /**
    * Returns the size of a key's newest value at the head, committed or not, or -1 if the key is absent.
    * Returns null if this server could not append a write to the chain's log right now, for example because

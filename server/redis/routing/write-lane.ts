@@ -59,6 +59,8 @@ export interface ProxyWritePaths {
    * sends one write at a time.
    */
   hasRoom(): boolean
+  /** See `LaneClient.isUnheard`. */
+  isUnheard(): boolean
 }
 
 interface RefusedWrite {
@@ -106,7 +108,9 @@ export class ProxyWriteLane implements WriteLane {
     this.#localInFlight++
     paths.local.write(chain, command, (result) => {
       this.#localInFlight--
-      if (needsRedirect(result)) this.#refused.push({ index, chain, command, done })
+      // The client library also reaches a head on this server, and retries until that head has room.
+      const needsRetry = result.type === 'failure' && result.code === 'OVERLOADED' && paths.isUnheard()
+      if (needsRetry || needsRedirect(result)) this.#refused.push({ index, chain, command, done })
       else done(result)
       if (this.#localInFlight === 0 && this.#refused.length > 0) this.#forwardRefused()
     })

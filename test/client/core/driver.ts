@@ -31,6 +31,7 @@ export class Driver implements ClientOutbox {
   readonly errors = new Map<number, StoreError>()
   /** The size that each write declares. */
   writeBytes = 10
+  isUnheard = () => false
   #nextId = 1
 
   constructor(

@@ -277,6 +277,31 @@ describe('a request that the head refuses as overdue', () => {
     expectSent(driver, 'n1 put 100/5')
   })
 
+  test.each([
+    { overloadSeconds: 25, ending: 'open' },
+    { overloadSeconds: 65, ending: 'OVERLOADED definite' },
+  ])('is $ending after $overloadSeconds s of refusals if it is unheard', ({ overloadSeconds, ending }) => {
+    const driver = forwarder()
+    const ids = [driver.put(), driver.put()]
+    driver.isUnheard = () => true
+    for (let i = 0; i < overloadSeconds; i++) {
+      const [first, second] = driver.takeRequests()
+      if (first !== undefined) refuse(driver, first)
+      if (second !== undefined) driver.fails(second, 'OUT_OF_ORDER')
+      driver.after(1000)
+    }
+    expect(driver.ending(ids[0] as number)).toBe(ending)
+    expect(driver.ending(ids[1] as number) === 'open').toBe(ending === 'open')
+  })
+
+  test('an unheard write keeps its deadline in an outage', () => {
+    const driver = forwarder()
+    driver.isUnheard = () => true
+    const id = driver.put()
+    driver.after(10_000)
+    expect(driver.ending(id)).toBe('TIMEOUT indefinite')
+  })
+
   test('is retried by a forwarder if an earlier attempt may have been applied', () => {
     const driver = forwarder()
     const id = driver.put()

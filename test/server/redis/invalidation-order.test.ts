@@ -156,8 +156,7 @@ test.each([
 ])('the UNCERTAIN reply to $request and its invalidation are sent in one socket write', async (row) => {
   interceptResults(TAIL, (done) => () => done(CONNECTION_LOST))
   const wire = await openTrackingClient(TAIL)
-  const { store } = listenerOf(TAIL)
-  vi.spyOn(store, 'write').mockImplementation((_chain, _command, done) => done(CONNECTION_LOST))
+  interceptResults(TAIL, (done) => () => done(CONNECTION_LOST)) // FLUSHALL has a lane of its own
   stopFeed(TAIL)
   const written = recordSocketWrites()
   await wire.ask(...row.request.split(' '))

@@ -123,13 +123,15 @@ test.each(['FLUSHALL', 'FLUSHDB'])('%s deletes the keys that move while it runs'
   await setKeys(sortedKeys(1200))
   const move = vi.spyOn(cluster, 'move')
   const { store } = cluster.node('n2').listeners.proxy
-  const write = store.write.bind(store)
-  // Delay the command's first deletion until the slots of c1 have moved to c0.
-  store.write = (...args) => {
-    store.write = write
-    void cluster.move('c1', 'c0', [MOST_OF_C1]).then(() => write(...args))
-  }
   const wire = await cluster.connect('n2')
+  await wire.ask('PING')
+  const lane = store.openLane()
+  const write = lane.write.bind(lane)
+  vi.spyOn(store, 'openLane').mockReturnValueOnce(lane)
+  // Delay the command's first deletion until the slots of c1 have moved to c0.
+  vi.spyOn(lane, 'write').mockImplementationOnce((...args) => {
+    void cluster.move('c1', 'c0', [MOST_OF_C1]).then(() => write(...args))
+  })
   expect(await wire.ask(command)).toBe('+OK\r\n')
   expect(move).toHaveBeenCalledOnce()
   expect(await wire.ask('KEYS', '*')).toBe('*0\r\n')

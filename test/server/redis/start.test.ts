@@ -32,7 +32,6 @@ test('the Redis listener opens only when the chains of all slots are known', asy
     updateTime: noop,
     read: noop,
     fastPath: { readAtOnce: () => undefined, runAtOnce: () => false },
-    write: noop,
     changes: noop,
     peers: NO_PEERS,
     cutOff: null,

@@ -39,6 +39,7 @@ class LaneFixture {
     isHead: (config) => config?.members[0]?.server === 'n1',
     forward: (_, command, done) => this.forwarded.set(keyOf(command), done),
     hasRoom: () => this.hasRoom,
+    isUnheard: () => false,
   })
 
   write(key: string): void {
