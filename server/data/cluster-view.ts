@@ -1,6 +1,11 @@
 /** The configurations and addresses that this server knows, for its replicas, its links and its clients. */
 
-import { type ChainConfig, lastSlotMoveNumber } from '../../protocol/chain-config.ts'
+import {
+  type ChainConfig,
+  lastMembersOf,
+  lastSlotMoveNumber,
+  toServerIds,
+} from '../../protocol/chain-config.ts'
 import type { ClusterMap, ServerAddressAndLocation, ServerRegistration } from '../../protocol/cluster.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { ChangefeedCommand, Failure, ReadCommand, WriteCommand } from '../../protocol/commands.ts'
@@ -163,6 +168,13 @@ export class ClusterView {
       !members.includes(server) &&
       registered.some(([, other]) => other.host === host && other.port === port)
     return all.filter((entry) => !isReplaced(entry))
+  }
+
+  /** Whether `server` holds every chain alone, and no other server is registered. */
+  isOnlyServer(server: ServerId): boolean {
+    const { chains } = this
+    const members = chains.flatMap((config) => [...lastMembersOf(config), ...toServerIds(config.members)])
+    return chains.length > 0 && [...members, ...this.#registered].every((other) => other === server)
   }
 
   /** Whether a registration of `server` has ever been seen. */

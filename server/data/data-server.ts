@@ -146,7 +146,11 @@ export class DataServer {
     this.space = replicaParts.space
     this.configs = replicaParts.configs
 
-    this.interruptions = new Interruptions({ ...context, dropClient: (client) => this.onDown(client) })
+    this.interruptions = new Interruptions({
+      ...context,
+      view: this.view,
+      dropClient: (client) => this.onDown(client),
+    })
     const peerParts = this.#createPeerParts(context, wallClock)
     this.work = peerParts.work
     this.health = peerParts.health

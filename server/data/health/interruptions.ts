@@ -12,10 +12,12 @@
  * itself, through `watch` or `handle`, and must not wait for the next tick.
  */
 import type { ClientEngine } from '../../../client/engine.ts'
+import type { ClusterView } from '../cluster-view.ts'
 import type { ServerContext } from '../context.ts'
 import { PauseDetector } from './pause-detector.ts'
 
 export interface DataServerForInterruptions extends Pick<ServerContext, 'id' | 'options' | 'environment'> {
+  readonly view: Pick<ClusterView, 'isOnlyServer'>
   /** Drops the requests of a native client that wait at this server. */
   readonly dropClient: (client: string) => void
 }
@@ -76,7 +78,9 @@ export class Interruptions {
     // Mutant: pause-unnoticed
     const pausedMs = this.#pauses?.measure(nowMs) ?? null
     if (pausedMs === null) return
-    const { id, environment } = this.#server
+    const { id, environment, view } = this.#server
+    // While the only server is paused, its clients can write nowhere else.
+    if (view.isOnlyServer(id)) return
     this.#latest = { reason: `${id} was paused for ${Math.round(pausedMs)} ms`, isHandled: false }
     environment.logger.warn(`${this.#latest.reason}. It closes its Redis and HTTP connections`)
   }

@@ -39,6 +39,7 @@ async function start() {
     hasHealthMonitor: true,
   })
   onTestFinished(close)
+  server.learnRegistered(['n1', 'n2'])
   await expect.poll(() => cpuMs.mock.calls.length).toBeGreaterThan(0) // the first tick has passed
   const openEngine = async () => {
     const engine = await startClientEngine({ servers: [`127.0.0.1:${server.address?.port}`] })
@@ -126,6 +127,17 @@ test('a short suspension closes nothing', async () => {
   const open = await RedisWire.open(listener.port)
   suspend(100)
   expect(await open.ask('SET', 'k', 'new')).toBe('+OK\r\n')
+})
+
+test('the only server of a cluster serves its connections after a pause', async () => {
+  const { server, listener, suspend, beforeConnect, send } = await startWithHttp()
+  server.learnRegistered(['n1'])
+  const open = await RedisWire.open(listener.port)
+  await open.ask('PING')
+  suspend()
+  expect(await open.ask('SET', 'k', 'new')).toBe('+OK\r\n')
+  beforeConnect.mockImplementationOnce(suspend)
+  expect(String(await once(send(PUT), 'data'))).toMatch(/^HTTP\/1.1 200 /)
 })
 
 test('a lane from before the pause refuses writes, such as the next part of a split request', async () => {
