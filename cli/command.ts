@@ -3,6 +3,7 @@ import type { Argv, CommandModule, InferredOptionTypes, Options } from 'yargs'
 import { listOf } from '../runtime/list-text.ts'
 import { refuseStoreOnWindows } from '../runtime/supported-systems.ts'
 import { COLLAPSED_HELP_GROUPS, HELP_ALL_FLAG } from './options/option-groups.ts'
+import { EXIT_STATUS_HELP, reserveExitCodeForNo } from './output/exit-status.ts'
 
 type OptionTable = Readonly<Record<string, Options>>
 
@@ -20,6 +21,8 @@ interface Definition<Positionals extends OptionTable, Flags extends OptionTable>
   readonly commands?: readonly Command[]
   /** Whether the command runs a part of the store, or changes its files. It is then refused on Windows. */
   readonly hostsStore?: boolean
+  /** Whether status 1 means "absent" or "not applied", also for its subcommands. A failure then has another. */
+  readonly mayAnswerNo?: boolean
   readonly handler?: (args: InferredOptionTypes<Positionals & Flags>) => void | Promise<void>
 }
 
@@ -88,6 +91,7 @@ function build(yargs: Argv, definition: Definition<OptionTable, OptionTable>): A
     for (const name of Object.keys(options)) yargs.option(name, { global: false })
   for (const [line, effect] of Object.entries(examples)) yargs.example(line, effect)
   if (epilogue !== undefined) yargs.epilogue(epilogue)
+  if (definition.mayAnswerNo) yargs.middleware(reserveExitCodeForNo, true).epilogue(EXIT_STATUS_HELP)
   // Hide nothing for the shell's completion either, because it does not offer hidden options.
   if (![HELP_ALL_FLAG, '--get-yargs-completions'].some((word) => process.argv.includes(word)))
     hideCollapsedGroups(yargs, options)

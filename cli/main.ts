@@ -10,6 +10,6 @@ if (Number.parseInt(process.versions.node, 10) < NODE_MAJOR_MIN) {
   process.stderr.write(
     `catenary needs Node.js ${NODE_MAJOR_MIN} or later, but this is ${process.versions.node}\n`,
   )
-  process.exit(1)
+  process.exit(4) // 1 would tell the caller of `get` that its key is absent
 }
 await import(new URL('../bundle/bundle-entry.js', import.meta.url).href)

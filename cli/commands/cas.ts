@@ -23,6 +23,7 @@ export const casCommand = defineCommand({
     '$0 cas light green --version 17': 'sets green if the version is 17',
     '$0 put light red --if-absent': 'use put if the key must be absent',
   },
+  mayAnswerNo: true,
   handler: async (args) => {
     const { expected, next } = parseExpectedAndNext(args.expected, args.next, args.version)
     const outcome = await withStoreClient(args, (client) => client.compareAndSet(args.key, expected, next))

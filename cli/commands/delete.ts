@@ -25,6 +25,7 @@ export const deleteCommand = defineCommand({
     '$0 del lock --if-version 17': 'only if the key still has version 17',
     "$0 scan tmp: --keys-only | tr '\\n' '\\0' | xargs -0 $0 delete --": 'all that begin with tmp:',
   },
+  mayAnswerNo: true,
   handler: async (args) => {
     const ifVersion = args['if-version']
     const [key = ''] = args.keys

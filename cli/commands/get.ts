@@ -47,6 +47,7 @@ export const getCommand = defineCommand({
     '$0 get greeting --consistency age:500': 'at most 500 ms behind; may answer without asking the tail',
     '$0 get -- -x': 'a key that begins with a dash',
   },
+  mayAnswerNo: true,
   handler: async (args) => {
     const { keys, raw, json } = args
     if (raw && keys.length > 1) throw new UsageError('--raw prints one value: name one key')

@@ -29,9 +29,11 @@ export const putCommand = defineCommand({
   examples: {
     '$0 put greeting hello': 'stores it on every replica of its chain',
     '$0 put photo - < photo.jpg': 'any bytes, from standard input',
+    '$0 put mode green --if-absent': 'a default, which never replaces a value',
     '$0 put lock me --if-absent --expires-in 30s': 'a lock that expires after 30 seconds',
     '$0 put user:1 next --if-version 17': 'only if nobody else wrote meanwhile',
   },
+  mayAnswerNo: true,
   handler: async (args) => {
     const ifVersion = args['if-version']
     const expiresIn = args['expires-in']

@@ -18,6 +18,7 @@ export const znodeCommand = defineCommand({
     deleteZnodeCommand,
     aclZnodeCommand,
   ],
+  mayAnswerNo: true,
   examples: {
     '$0 znode tree /catenary': 'all that the cluster keeps there',
     '$0 znode get /catenary/chains/c0': 'the configuration of a chain',

@@ -1,10 +1,13 @@
 import { StoreError } from '../../protocol/errors.ts'
 import { escapeLine } from '../../protocol/escape-text.ts'
 import { InvariantViolation } from '../../protocol/invariants.ts'
+import { EXIT_CODE_NO, exitCodeOfFailure } from './exit-status.ts'
 import { withoutPasswords } from './hide-passwords.ts'
 import { printToStderr } from './print.ts'
 
 const EXIT_CODE_USAGE = 2
+/** The errors with which the coordinators say that a znode is absent, or that a condition does not hold. */
+const CODES_OF_NO: readonly unknown[] = ['NO_NODE', 'NODE_EXISTS', 'BAD_VERSION', 'NOT_EMPTY']
 
 /** Ends the process because its command line is wrong. */
 export function exitWithUsageError(message: string): never {
@@ -17,7 +20,8 @@ export function exitWithUsageError(message: string): never {
 /** Ends the process with an error message. A stack trace is printed only for a bug in Catenary. */
 export function exitWithError(error: Error): never {
   printToStderr(`catenary: ${describeError(error)}`)
-  process.exit(1)
+  const { code } = (error.cause ?? error) as MaybeSystemError
+  process.exit(CODES_OF_NO.includes(code) ? EXIT_CODE_NO : exitCodeOfFailure())
 }
 
 /** An error with the fields that Node.js adds when a system call fails. Other errors lack them. */

@@ -11,6 +11,7 @@ import { constants } from 'node:os'
 import type { Writable } from 'node:stream'
 import Table from 'cli-table3'
 import { escapeLine, escapeOutput } from '../../protocol/escape-text.ts'
+import { exitCodeOfFailure } from './exit-status.ts'
 import { withoutPasswords } from './hide-passwords.ts'
 import { OutputError, STDOUT_FD } from './output-file.ts'
 
@@ -24,7 +25,8 @@ const BUFFERED_CHARS_MAX = 64 * 1024
  * such as a full disk, but not for a closed pipe: a reader such as `head` closes the pipe on purpose.
  */
 export function exitOnOutputError(): void {
-  const exit = ({ code }: NodeJS.ErrnoException) => process.exit(code === 'EPIPE' ? EXIT_CODE_BROKEN_PIPE : 1)
+  const exit = ({ code }: NodeJS.ErrnoException) =>
+    process.exit(code === 'EPIPE' ? EXIT_CODE_BROKEN_PIPE : exitCodeOfFailure())
   process.stderr.on('error', exit)
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
     if (error.code !== 'EPIPE') {
@@ -124,7 +126,7 @@ export const printToStderr = (text: string): void => {
   process.stderr.write(`${escapeOutput(withoutPasswords(text))}\n`)
 }
 
-/** Reports a failure. The command goes on and ends with status 1. */
+/** Reports a failure, or the answer "no". The command goes on and ends with status 1. */
 export function printErrorAndSetExitCode(text: string): void {
   printToStderr(`catenary: ${text}`)
   process.exitCode = 1

@@ -221,7 +221,7 @@ test('output that cannot be written ends a command with a message and a failing 
   ]
   await eachOf(lines, async (line) => {
     const ended = await runInBash(line)
-    expect(ended.status, line).toBe(1)
+    expect(ended.status, line).toBe(line.startsWith('catenary get') ? 4 : 1)
     expect(ended.stderr, line).toMatch(/^catenary: .*cannot be written to .*\(E[A-Z]+\)\n(.*incomplete\n)?$/)
   })
 })

@@ -184,14 +184,20 @@ test('a usage error exits with status 2, and says what is expected', async () =>
   })
 })
 
-test('an unreachable cluster gives status 1 and advice', async () => {
-  const ended = await catenary(['get', 'k', '--servers', UNREACHABLE_ADDRESS, '--timeout', '200ms'])
-  expect(ended).toMatchObject({ status: 1, stdout: '' })
+test.each([
+  ['get k', 4],
+  ['put k v --if-absent', 4],
+  ['cas k v w', 4],
+  ['delete k --if-version 1', 4],
+  ['scan', 1],
+])('`%s` at an unreachable cluster gives status %i and advice', async (line, status) => {
+  const ended = await catenary([...line.split(' '), '--servers', UNREACHABLE_ADDRESS, '--timeout', '200ms'])
+  expect(ended).toMatchObject({ status, stdout: '' })
   expect(ended.stderr).toMatch(/none of the servers .* has answered.*Are they running.*--url/s)
   expect(ended.stderr).not.toContain('catenary dev') // that advice is only for the default address
 })
 
-test('unreachable coordinators give status 1 and advice', async () => {
+test('unreachable coordinators give status 4 and advice', async () => {
   const ended = await catenary([
     'znode',
     'ls',
@@ -201,8 +207,16 @@ test('unreachable coordinators give status 1 and advice', async () => {
     '--timeout',
     '200ms',
   ])
-  expect(ended).toMatchObject({ status: 1, stdout: '' })
+  expect(ended).toMatchObject({ status: 4, stdout: '' })
   expect(ended.stderr).toMatch(/none of the coordinators .* has answered.*--coordinator/s)
+})
+
+test('an uncaught error does not end `get` with the status of an absent key', async () => {
+  const crash =
+    "process.getBuiltinModule('net').Socket.prototype.connect=function(){setImmediate(()=>{throw(Error('bug'))});return(this)}"
+  const env = { NODE_OPTIONS: `--import=data:text/javascript,${crash}` }
+  const ended = await catenary(['get', 'k', '--servers', UNREACHABLE_ADDRESS, '--timeout', '20s'], { env })
+  expect(ended).toMatchObject({ status: 4, stderr: expect.stringContaining('Error: bug') })
 })
 
 test('environment variables set options, and those of other commands are ignored', async () => {
@@ -214,7 +228,7 @@ test('environment variables set options, and those of other commands are ignored
   }
   // The command gets as far as connecting to the address from the environment.
   const { status, stderr } = await catenary(['get', 'k'], { env })
-  expect(status).toBe(1)
+  expect(status).toBe(4)
   expect(stderr).toContain(`none of the servers ${UNREACHABLE_ADDRESS}`)
   // As a flag, the option of another command is a usage error.
   const asFlag = await catenary(['get', 'k', '--http-port', '1'], { env })

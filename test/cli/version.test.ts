@@ -19,7 +19,7 @@ test('the program refuses a Node.js that is older than package.json allows', () 
   }
   expect(runOn(oldest)).toMatchObject({ status: 0, stdout: `${packageVersion()}\n` })
   expect(runOn(oldest - 1)).toMatchObject({
-    status: 1,
+    status: 4,
     stderr: expect.stringContaining(`Node.js ${oldest} or`),
   })
 })

@@ -98,7 +98,15 @@ describe('the znode commands against an ensemble', () => {
     const changed = await run('acl', '/shell/b', 'world:anyone:r,auth::cdrwa', ...asAnn)
     expect(changed.lines[0]).toMatch(/^world:anyone:r,digest:ann:.+:cdrwa$/)
     const withoutLogin = await run('set', '/shell/b', 'x')
-    expect(withoutLogin.status).not.toBe(0)
+    expect(withoutLogin.status).toBe(4)
+    for (const line of [
+      'get /gone',
+      'stat /gone',
+      'create /shell',
+      'set /shell x --version 99',
+      'delete /shell',
+    ])
+      expect((await run(...line.split(' '))).status, line).toBe(1)
     expect(withoutLogin.stderr).toContain('--auth logs in')
     expect((await run('set', '/shell/b', 'x', ...asAnn)).status).toBe(0)
   })

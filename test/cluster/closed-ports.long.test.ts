@@ -71,7 +71,7 @@ test('the ZooKeeper port admits only the applications that --zookeeper-apps allo
     await expect(application(tls).create('/refused', 'x')).rejects.toMatchObject({ code: 'AUTH_FAILED' })
   await a.says('a ZooKeeper client was refused, because it is not an admin')
   expect(await lastChangeBelowRoot()).toBe(before)
-  await refused(runAs('app', 'znode ls /'), 'serve only admins')
+  await refused(runAs('app', 'znode ls /'), 'serve only admins', 4)
   expect(await runAs('admin', 'znode ls /catenary').status).toBe(0)
 
   // The setting `tls` admits applications with TLS, but not to the cluster's own znodes.

@@ -239,7 +239,7 @@ test('a CA that was saved by one login is not trusted for other logins', async (
 
   // A login with the secret does not trust that CA, and sends nothing to the impostor.
   for (const login of [`--secret-file=${secretWithoutCa}`, `--secret-file=${directory('a').secretFile}`])
-    expect(await new Run(['znode', 'ls', '/', '--timeout=3s', login]).status).toBe(1)
+    expect(await new Run(['znode', 'ls', '/', '--timeout=3s', login]).status).toBe(4)
   expect(seen.connections).toBeGreaterThan(0)
   expect(seen.text).toBe('')
 
@@ -338,10 +338,11 @@ test('after the secret was replaced, the former one and its CA are refused', asy
   writeFileSync(stolenSecret, readFileSync(former, 'utf8').split('\n')[0] ?? '', { mode: 0o600 })
   const coordinator = `${hostOf('a').host}:${directory('a').state.ports['coordinator-port']}`
   const login = ['--secret-file', stolenSecret, '--tls-ca', directory('a').caFile, '--timeout=3s']
-  await refused(new Run(['get', KEY, '--servers', addressOf('a'), ...login]), 'as user "member"')
+  await refused(new Run(['get', KEY, '--servers', addressOf('a'), ...login]), 'as user "member"', 4)
   await refused(
     new Run(['znode', 'ls', '/', '--coordinator', coordinator, ...login]),
     'none of the coordinators',
+    4,
   )
 })
 

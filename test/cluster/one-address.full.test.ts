@@ -72,7 +72,7 @@ test('an ordinary user, an unauthenticated client and a wrong ticket cannot read
     run(`znode get /catenary/users/root --coordinator ${testing.cluster.coordinatorAddresses[0]}`),
   ])
   for (const ended of [asAnn, withoutLogin])
-    expect(ended).toMatchObject({ status: 1, stderr: expect.stringContaining('access list forbids') })
+    expect(ended).toMatchObject({ status: 4, stderr: expect.stringContaining('access list forbids') })
 
   // The coordinators accept the ticket that `login` saves in the profile, but not the admin's password.
   const zk = coordinator({ servers: testing.cluster.coordinatorAddresses })
