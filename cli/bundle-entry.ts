@@ -1,5 +1,6 @@
 /** Runs the command that the command line names. scripts/bundle-commands.mjs bundles this program. */
 import { asksForHelpOverview, hasFalseHelpFlag, loadCommands } from './commands.ts'
+import { treatUncaughtErrorAsFailure } from './output/exit-status.ts'
 import { exitOnOutputError } from './output/print.ts'
 
 // Do not use a top-level `await`: the command's chunk may import this chunk, which would deadlock.
@@ -7,6 +8,7 @@ void run(process.argv.slice(2))
 
 async function run(words: readonly string[]): Promise<void> {
   exitOnOutputError()
+  treatUncaughtErrorAsFailure()
   if (asksForHelpOverview(words)) {
     const { formatHelpOverview } = await import('./overview.ts')
     console.log(formatHelpOverview())

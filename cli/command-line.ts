@@ -9,6 +9,7 @@ import { validateNumericOptions } from './options/number-ranges.ts'
 import { HELP_ALL_FLAG } from './options/option-groups.ts'
 import { usageErrorMessage } from './options/parse-values.ts'
 import { refuseRepeatedOptions } from './options/repeated-options.ts'
+import { chooseExitCodeOfFailure } from './output/exit-status.ts'
 import { exitWithError, exitWithUsageError } from './output/exit-with-error.ts'
 
 const HELP_COLUMNS_MAX = 110
@@ -58,6 +59,9 @@ function createParser(given: readonly string[], commands: Command[]) {
     })
     .version(packageVersion())
     .env('CATENARY')
+    .middleware(({ _: [name] }) => {
+      chooseExitCodeOfFailure(commands.find(({ names }) => names.includes(String(name))))
+    }, true)
     .middleware(
       [unescapeDashArguments, ignoreUnrelatedEnvVariables, addNatsOptionsToTransportUrl] as never,
       true,

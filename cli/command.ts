@@ -3,7 +3,7 @@ import type { Argv, CommandModule, InferredOptionTypes, Options } from 'yargs'
 import { listOf } from '../runtime/list-text.ts'
 import { refuseStoreOnWindows } from '../runtime/supported-systems.ts'
 import { COLLAPSED_HELP_GROUPS, HELP_ALL_FLAG } from './options/option-groups.ts'
-import { EXIT_STATUS_HELP, reserveExitCodeForNo } from './output/exit-status.ts'
+import { EXIT_STATUS_HELP } from './output/exit-status.ts'
 
 type OptionTable = Readonly<Record<string, Options>>
 
@@ -33,6 +33,7 @@ export interface Command extends CommandModule {
   readonly argumentsMax: number
   readonly optionNames: readonly string[]
   readonly subcommands: readonly Command[]
+  readonly mayAnswerNo: boolean
 }
 
 /**
@@ -70,6 +71,7 @@ export function defineCommand<
     // yargs also takes a positional argument as an option.
     optionNames: Object.keys({ ...positionals, ...options }),
     subcommands: commands,
+    mayAnswerNo: definition.mayAnswerNo ?? false,
   }
 }
 
@@ -91,7 +93,7 @@ function build(yargs: Argv, definition: Definition<OptionTable, OptionTable>): A
     for (const name of Object.keys(options)) yargs.option(name, { global: false })
   for (const [line, effect] of Object.entries(examples)) yargs.example(line, effect)
   if (epilogue !== undefined) yargs.epilogue(epilogue)
-  if (definition.mayAnswerNo) yargs.middleware(reserveExitCodeForNo, true).epilogue(EXIT_STATUS_HELP)
+  if (definition.mayAnswerNo) yargs.epilogue(EXIT_STATUS_HELP)
   // Hide nothing for the shell's completion either, because it does not offer hidden options.
   if (![HELP_ALL_FLAG, '--get-yargs-completions'].some((word) => process.argv.includes(word)))
     hideCollapsedGroups(yargs, options)

@@ -35,15 +35,16 @@ export const getCommand = defineCommand({
   describe: 'Read keys, from any replica; status 1 if one is missing',
   positionals: { keys: requiredStringListOption('Keys to read') },
   options: {
-    raw: flagOption('Print the bytes of the value and nothing else, not even a line end; for one key'),
+    raw: flagOption('Print only the bytes of the value, even to a terminal; for one key'),
     ...readConsistencyOptions,
     ...jsonOption,
     ...clusterTargetOptions,
   },
   examples: {
-    '$0 get greeting': 'its value; bytes that are not UTF-8 are shown as \\x00',
+    '$0 get greeting': 'its value; a terminal gets controls and bytes that are not UTF-8 as \\x00',
+    '$0 get user:1 user:2': 'key, tab and value, escaped so that each key has one line',
     '$0 get user:1 user:2 --json': 'one JSON object per line, with version and committed',
-    '$0 get photo --raw > photo.jpg': 'the bytes as they are stored',
+    '$0 get photo > photo.jpg': 'a file or a pipe gets the stored bytes, and no line end',
     '$0 get greeting --consistency age:500': 'at most 500 ms behind; may answer without asking the tail',
     '$0 get -- -x': 'a key that begins with a dash',
   },
@@ -52,6 +53,7 @@ export const getCommand = defineCommand({
     const { keys, raw, json } = args
     if (raw && keys.length > 1) throw new UsageError('--raw prints one value: name one key')
     if (raw && json) throw new UsageError('use --raw or --json, not both')
+    const printsExactBytes = raw || (keys.length === 1 && !process.stdout.isTTY)
     const readOptions = {
       consistency: parseConsistencyOption(args.consistency),
       readPolicy: args['read-policy'],
@@ -59,7 +61,7 @@ export const getCommand = defineCommand({
     await withStoreClient(args, async (client) => {
       const lines = new BufferedLineWriter()
       const printValue = async (key: string, bytes: StoredValue['value']) => {
-        if (raw) await writeToStdout(bytes)
+        if (printsExactBytes) await writeToStdout(bytes)
         else if (keys.length === 1) await lines.writeLine(escapeForTerminal(bytes))
         else await lines.writeLine(`${escapeToOneLine(Buffer.from(key))}\t${escapeToOneLine(bytes)}`)
       }

@@ -13,16 +13,15 @@ let failureStatus = 1
 /** Returns the status with which the running command ends if it fails. */
 export const exitCodeOfFailure = (): number => failureStatus
 
-/** From now on, status 1 means only "no". */
-export function reserveExitCodeForNo(): void {
-  if (failureStatus === EXIT_CODE_NO_ANSWER) return
-  failureStatus = EXIT_CODE_NO_ANSWER
-  // Node.js ends with status 1 after an uncaught error, whatever the `exitCode` was before.
-  process.once('uncaughtExceptionMonitor', () =>
-    process.once('exit', () => {
-      process.exitCode = failureStatus
-    }),
-  )
+export function chooseExitCodeOfFailure(command: { readonly mayAnswerNo: boolean } | undefined): void {
+  failureStatus = command?.mayAnswerNo ? EXIT_CODE_NO_ANSWER : 1
+}
+
+/** Gives an uncaught error the status of a failure. Node.js would end with 1, whatever the `exitCode` was. */
+export function treatUncaughtErrorAsFailure(): void {
+  process.once('uncaughtExceptionMonitor', () => {
+    if (failureStatus === EXIT_CODE_NO_ANSWER) process.once('exit', () => process.exit(failureStatus))
+  })
 }
 
 /** Explains the statuses in the help of a command that may answer "no". */

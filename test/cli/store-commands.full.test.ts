@@ -57,7 +57,7 @@ test('put stores a key, get prints it, and del removes several keys', async () =
     status: 0,
     stdout: expect.stringMatching(/^stored, version \d+\n$/),
   })
-  expect(await run(['get', 'greeting'])).toEqual({ status: 0, stdout: 'hello\n', stderr: '' })
+  expect(await run(['get', 'greeting'])).toEqual({ status: 0, stdout: 'hello', stderr: '' })
   await client.put('greeting:2', '')
   const deleted = await run(['del', 'greeting', 'greeting:2'])
   expect(deleted).toMatchObject({ status: 0, stdout: 'deleted\tgreeting\ndeleted\tgreeting:2\n' })
@@ -92,12 +92,16 @@ test('arguments that look like numbers, options or JSON are stored as text', asy
   expect(stdout).toBe('007\t1.50\nempty\t\nquoted\t"x"\n-k\t--v\n')
 })
 
-test('a binary value can come from standard input', async () => {
-  const value = Buffer.from([0x61, 0x00, 0xff, 0x5c, 0x0a]) // a, NUL, 0xff, backslash, newline
+test('a binary value can come from standard input, and only a terminal gets it escaped', async () => {
+  const value = Buffer.from([0x61, 0x00, 0xff, 0x5c, 0x0d, 0x0a]) // a, NUL, 0xff, backslash, CR, LF
   await run(['put', 'bytes', '-'], value)
-  const [text, asJson] = await Promise.all([run(['get', 'bytes']), run(['get', 'bytes', '--json'])])
-  const escaped = String.raw`a\x00\xff\\\n`
-  expect(text.stdout).toBe(`${escaped}\n`)
+  const [piped, shown, asJson] = await Promise.all([
+    runInBash('catenary get bytes | base64'),
+    runInTerminal('get bytes'),
+    run(['get', 'bytes', '--json']),
+  ])
+  expect(piped.stdout).toBe(`${value.toString('base64')}\n`)
+  expect(shown.stdout).toBe(`${String.raw`a\x00\xff\\\r\n`}\r\n`)
   expect(parseJsonLines(asJson.stdout)).toMatchObject([
     { key: 'bytes', valueBase64: value.toString('base64') },
   ])
@@ -207,6 +211,8 @@ async function runInBash(line: string, { fileKibMax = 1 } = {}) {
   ])
   return { status, stdout, stderr, files: readdirSync(folder) }
 }
+
+const runInTerminal = (words: string) => runInBash(`script -qec '"$NODE" "$MAIN" ${words}' /dev/null`)
 
 test('output that cannot be written ends a command with a message and a failing status', async () => {
   await client.put('full:short', 'x'.repeat(2000))

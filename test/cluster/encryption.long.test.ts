@@ -291,7 +291,7 @@ test('the nodes run for three years without an operator, and one of them is off 
   // Node a returns, and the cluster still has the same CA.
   await node('a', hostOf('a'), faked).says(REDUNDANT)
   await expect.poll(certificateDaysLeft).toEqual(renewedCertificates({ nodes: 3 }))
-  expect(await outputOf(`get ${KEY}`, faked)).toBe('1100\n')
+  expect(await outputOf(`get ${KEY}`, faked)).toBe('1100')
   expect(NAMES.map((name) => caOf(name).ca)).toEqual([ca, ca, ca])
 })
 

@@ -227,7 +227,7 @@ describe.skipIf(!isRoot)('on separate hosts', TEST_OPTIONS, () => {
         await situation.after?.(reader)
         if (situation.isUnfinished) continue
         await reader.untilHealthy()
-        expect(await reader.type('catenary get greeting')).toBe('hello\n')
+        expect(await reader.type('catenary get greeting')).toBe('hello')
       }
     }),
   )

@@ -145,7 +145,7 @@ test('only one of two simultaneous `node init` commands founds a cluster; later 
   await empty.says(REDUNDANT)
   // It has joined the same cluster as a new node, the fourth.
   expect(directory('a').state).toMatchObject({ number: 4, clusterId })
-  expect((await command('get key', ['a'])).output).toBe('value\n')
+  expect((await command('get key', ['a'])).output).toBe('value')
 
   // The old directory returns in place of the new one, and takes no part.
   await empty.end('SIGKILL')
@@ -256,7 +256,7 @@ test('after two lost volumes, the last pod is recovered while it runs, and only 
   await last.end('SIGTERM')
   await start('c').says(REDUNDANT)
   expect(ensembleId()).toEqual(recoveredId)
-  expect((await command('get key', ['a'])).output).toBe('value\n')
+  expect((await command('get key', ['a'])).output).toBe('value')
 })
 
 test('a node starts with the file modes and the Service variables that Kubernetes sets', async () => {
@@ -351,7 +351,7 @@ test.runIf(process.getuid?.() === 0)('commands work through one forwarded port',
     trap "kill $!" EXIT
     catenary() { "$0" ${PROGRAM} "$@"; }
     for key in 1 2 3 4 5; do catenary put $key - ${asApp} < ${valueFile}; done
-    catenary get 3 ${asApp} | cmp -n 1000000 - ${valueFile}
+    catenary get 3 ${asApp} | cmp - ${valueFile}
     catenary login catenarys://admin@127.0.0.1 --password-file ${directory('a').passwordFile('admin')}
     catenary health --timeout 20s
     catenary node list

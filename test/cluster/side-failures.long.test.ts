@@ -120,7 +120,7 @@ test.runIf(isLinux)(
       for (let i = 0; i < 80; i++) await client.put('large', Buffer.alloc(2 ** 20))
       // A second node can still join and copy the data, and a new client can still read.
       await node('b', { join: await tokenOf('a') }).says('2 of 3 copies')
-      expect((await command('get key', ['a'])).output).toBe('value\n')
+      expect((await command('get key', ['a'])).output).toBe('value')
       expect(a.output).not.toContain('EMFILE')
     } finally {
       for (const socket of sockets) socket.destroy()

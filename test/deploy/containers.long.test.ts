@@ -75,14 +75,14 @@ test.skipIf(missingPrograms.length > 0)(
 
     // n2 dies, and the others keep serving.
     await podman('kill', N2)
-    expect(await catenaryIn(N1, 'get', 'greeting')).toBe('hello\n')
+    expect(await catenaryIn(N1, 'get', 'greeting')).toBe('hello')
     await catenaryIn(N1, 'put', 'greeting', 'good day')
 
     // All nodes restart from their volumes.
     await compose('down')
     await compose('up', '--detach')
     await untilHealthy()
-    expect(await catenaryIn(N1, 'get', 'greeting')).toBe('good day\n')
+    expect(await catenaryIn(N1, 'get', 'greeting')).toBe('good day')
 
     // n1, which has founded the cluster, loses its disk. It must not found a second cluster, but ask for a
     // token with which to join. It is stopped first, because a running node can write a file during the
@@ -98,7 +98,7 @@ test.skipIf(missingPrograms.length > 0)(
     await podman('start', N1)
     const logs = async () => (await run('podman', ['logs', N1], options)).stderr
     await vi.waitFor(async () => expect(await logs()).toContain('no token was given'), POLL_OPTIONS)
-    expect(await catenaryIn(N2, 'get', 'greeting')).toBe('good day\n')
+    expect(await catenaryIn(N2, 'get', 'greeting')).toBe('good day')
   },
   TIMEOUT_MS,
 )

@@ -152,7 +152,7 @@ describe.each(NODE_VERSIONS)('on Node.js %s, in an empty project', (version) => 
       readFileSync(join(fullProject, 'data/app.password'), 'utf8').trim(),
     )
     await catenary(`put greeting hello --url ${url}`)
-    expect(await catenary(`get greeting --url ${url}`)).toBe('hello\n')
+    expect(await catenary(`get greeting --url ${url}`)).toBe('hello')
   })
 })
 

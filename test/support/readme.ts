@@ -31,7 +31,7 @@ export async function followReadme(
 
   // "Now kill any node. The others go on."
   await reader.running('catenary node').at(-1)?.end('SIGKILL')
-  expect(await reader.type('npx catenary get greeting', FIRST_HOST)).toBe('hello\n')
+  expect(await reader.type('npx catenary get greeting', FIRST_HOST)).toBe('hello')
 }
 
 /** Gives the nodes the addresses that README names for one machine, and each node its own folder. */

@@ -13,7 +13,13 @@ import {
 } from '../../coordinators/znodes.ts'
 import { flagOption, stringOptionWithDefault } from '../../options/option-kinds.ts'
 import { escapeForTerminal } from '../../output/bytes-as-text.ts'
-import { BufferedLineWriter, printErrorAndSetExitCode, printJson, printToStdout } from '../../output/print.ts'
+import {
+  BufferedLineWriter,
+  printErrorAndSetExitCode,
+  printJson,
+  printToStdout,
+  writeToStdout,
+} from '../../output/print.ts'
 
 export const lsZnodeCommand = defineCommand({
   command: 'ls [path]',
@@ -45,7 +51,7 @@ export const lsZnodeCommand = defineCommand({
 
 export const getZnodeCommand = defineCommand({
   command: 'get <path>',
-  describe: 'Print the data of a znode',
+  describe: 'Print the data of a znode; a file or a pipe gets its exact bytes',
   positionals: znodePathPositional,
   options: znodeCommandOptions,
   examples: {
@@ -58,7 +64,8 @@ export const getZnodeCommand = defineCommand({
       await client.sync(path)
       const znode = await client.getData(path)
       if (args.json) printJson(znodeToJson(path, znode))
-      else printToStdout(escapeForTerminal(znode.data))
+      else if (process.stdout.isTTY) printToStdout(escapeForTerminal(znode.data))
+      else await writeToStdout(znode.data)
     })
   },
 })
