@@ -1,6 +1,7 @@
 import { createWriteStream } from 'node:fs'
 import { finished } from 'node:stream/promises'
 import type { Client } from '../../client/index.ts'
+import { escapeOutput } from '../../protocol/escape-text.ts'
 import { defineCommand } from '../command.ts'
 import { withStoreClient } from '../connection/connect-store.ts'
 import { clusterTargetOptions } from '../connection/options.ts'
@@ -54,6 +55,8 @@ export const exportCommand = defineCommand({
     const format = args.format === 'resp' ? respFormat() : JSON_FORMAT
     const refuseExisting = args.overwrite ? undefined : { advice: '--overwrite replaces it' }
     const isToStdout = isStandardOutput(file)
+    if (args.format === 'resp' && isToStdout && process.stdout.isTTY)
+      throw new UsageError('--format resp writes raw bytes, so name a file, or pipe it into redis-cli --pipe')
     let isConnected = false
     try {
       await withStoreClient(args, async (client) => {
@@ -78,7 +81,7 @@ interface Format {
 
 const JSON_FORMAT: Format = {
   encoding: 'utf8',
-  encode: (record) => `${recordToJsonLine(record)}\n`,
+  encode: (record) => `${escapeOutput(recordToJsonLine(record))}\n`,
   failureMarker: `${INCOMPLETE_EXPORT_LINE}\n`,
 }
 

@@ -20,7 +20,10 @@ export function chooseExitCodeOfFailure(command: { readonly mayAnswerNo: boolean
 /** Gives an uncaught error the status of a failure. Node.js would end with 1, whatever the `exitCode` was. */
 export function treatUncaughtErrorAsFailure(): void {
   process.once('uncaughtExceptionMonitor', () => {
-    if (failureStatus === EXIT_CODE_NO_ANSWER) process.once('exit', () => process.exit(failureStatus))
+    if (failureStatus !== EXIT_CODE_NO_ANSWER) return
+    process.once('exit', () => {
+      process.exitCode = failureStatus
+    })
   })
 }
 

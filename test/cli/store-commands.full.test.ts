@@ -227,8 +227,20 @@ test('output that cannot be written ends a command with a message and a failing 
   ]
   await eachOf(lines, async (line) => {
     const ended = await runInBash(line)
-    expect(ended.status, line).toBe(line.startsWith('catenary get') ? 4 : 1)
+    expect(ended.status, line).toBe(line.includes('get full:') ? 4 : 1)
     expect(ended.stderr, line).toMatch(/^catenary: .*cannot be written to .*\(E[A-Z]+\)\n(.*incomplete\n)?$/)
+  })
+})
+
+test('export gives a terminal no control characters of a value', async () => {
+  const record = { key: 'controls:\u202e', value: '\x9b31m \x7f \u2028' }
+  await client.put(record.key, record.value)
+  const { stdout } = await run(['export', '--prefix', 'controls:'])
+  expect(stdout).toMatch(/^[ -~]+\n$/)
+  expect(JSON.parse(stdout)).toEqual(record)
+  expect(await runInTerminal('export --prefix controls: --format resp')).toMatchObject({
+    status: 2,
+    stdout: expect.stringContaining('writes raw bytes'),
   })
 })
 
