@@ -32,10 +32,7 @@ export interface CoordinatorMemberEnvironment {
    * The durable facts about the data directory. For a coordinator, `clusterId` is the id of its ensemble, and
    * `nextIncarnation` reserves connection numbers (connection-numbers.ts).
    */
-  readonly identity: Pick<
-    DataDirectory,
-    'dataId' | 'clusterId' | 'adoptCluster' | 'raiseFormatFor' | 'nextIncarnation'
-  >
+  readonly identity: Pick<DataDirectory, 'dataId' | 'clusterId' | 'adoptCluster' | 'nextIncarnation'>
   readonly peers: CoordinatorMessageSender
   readonly snapshots: SnapshotStore
   /**

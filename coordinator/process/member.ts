@@ -32,7 +32,6 @@ import { ConnectionWatchRegistry } from '../znodes/watches.ts'
 import { EMPTY_PROCESS_FACTS } from '../zookeeper/server-view.ts'
 import { ZookeeperListener, type ZookeeperListenerServices } from '../zookeeper/zookeeper-listener.ts'
 import { AdmissionGuard, GREETING } from './admission.ts'
-import { clusterOptionsInTree } from './cluster-options.ts'
 import { ConnectionNumberAllocator } from './connection-numbers.ts'
 import { type EnsembleIdentity, NO_ENSEMBLE_ID } from './ensemble.ts'
 import { CommandForwarder, type CommandForwarderServices } from './forwarder.ts'
@@ -493,15 +492,14 @@ export class CoordinatorMember {
   }
 
   /**
-   * Binds the data directory to this ensemble, and raises its format as the cluster's options require. This
-   * member fails if the directory belongs to another ensemble: the data of two ensembles must never mix.
+   * Binds the data directory to this ensemble. This member fails if the directory belongs to another
+   * ensemble: the data of two ensembles must never mix.
    */
   #updateIdentity(): void {
     const { identity } = this.#environment
-    const { ensemble, tree } = this.#machine
+    const { ensemble } = this.#machine
     try {
       if (ensemble !== null) identity.adoptCluster(ensemble.id)
-      identity.raiseFormatFor(clusterOptionsInTree(tree) ?? {})
     } catch (error) {
       this.fail(asError(error))
     }

@@ -61,9 +61,7 @@ const ENDLESS_DISK: DiskSpace = { freeBytes: Number.POSITIVE_INFINITY, reserveBy
 
 /** Reads what a data directory knows about its cluster. */
 export function openSavedClusterState(data: DataDirectory): SavedClusterState {
-  const savedState = new SavedClusterState(data.environment, data.path)
-  savedState.beforeStoring = (stored) => data.raiseFormatFor(stored)
-  return savedState
+  return new SavedClusterState(data.environment, data.path)
 }
 
 /**

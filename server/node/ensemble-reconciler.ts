@@ -17,12 +17,10 @@ import {
 } from '../../coordinator/znodes/ensemble-rows.ts'
 import { ENSEMBLE_CONFIG_PATH } from '../../coordinator/znodes/reconfig.ts'
 import { bracketedHost } from '../../protocol/address.ts'
-import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import { asError } from '../../runtime/as-error.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import type { CoordinatorSecurityOptions } from '../../runtime/node-control-environment.ts'
-import { directoryFormatFor } from '../../storage/directory/directory-format.ts'
 import { createDirectoryDurably } from '../../storage/files/node-storage.ts'
 import { childrenOf } from './cluster/cluster-metadata.ts'
 import type { CoordinatorChildProcess } from './coordinator-child.ts'
@@ -150,7 +148,7 @@ export class EnsembleReconciler {
       return true
     }
     const view = { rows: config.rows, roster, options: cluster?.options ?? {}, registered, drained }
-    this.#updateDirectory(view)
+    this.#updateDirectory(config.rows)
     const hasLostCoordinator = this.#parts.child.loss !== null
     const step = chooseEnsembleStep(view, { ...directory.state, number, hasLostCoordinator })
     this.view = view
@@ -159,18 +157,11 @@ export class EnsembleReconciler {
     return step === null
   }
 
-  /** Stores the directory format and the coordinators' addresses, and forgets completed moves. */
-  #updateDirectory({
-    rows,
-    options,
-  }: {
-    readonly rows: readonly EnsembleRow[]
-    readonly options: Partial<ClusterOptions>
-  }): void {
+  /** Stores the coordinators' addresses, and forgets completed moves. */
+  #updateDirectory(rows: readonly EnsembleRow[]): void {
     const { directory, number } = this.#parts
     const members = rows.map(rowToEnsembleMember)
     directory.update({
-      format: directoryFormatFor(options, directory.state.format),
       coordinators: coordinatorsToRemember(rows, { ...directory.state, number }),
       movedCoordinators: directory.state.movedCoordinators.filter(({ from }) =>
         members.some((member) => isSameCoordinator(from, member)),

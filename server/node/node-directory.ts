@@ -12,7 +12,11 @@ import { asError } from '../../runtime/as-error.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
 import { formatSecretFileText, parseSecretFileText, readSecretFile } from '../../runtime/security/secret.ts'
 import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
-import { checkDirectoryFormat, READABLE_DIRECTORY_FORMATS } from '../../storage/directory/directory-format.ts'
+import {
+  checkDirectoryFormat,
+  DIRECTORY_FORMAT_VERSION,
+  READABLE_DIRECTORY_FORMATS,
+} from '../../storage/directory/directory-format.ts'
 import { KEEP_DIRECTORY_ADVICE } from '../../storage/directory/directory-identity.ts'
 import {
   DirectoryInUseError,
@@ -284,9 +288,9 @@ export class NodeDirectory {
     this.#write({ ...state, secretHash: this.hashSecret() })
   }
 
-  /** Changes `node.json` durably. */
+  /** Changes `node.json` durably, and marks it with the current format. */
   update(change: Partial<PersistedNodeState>): void {
-    const next = { ...this.state, ...change }
+    const next: PersistedNodeState = { ...this.state, ...change, format: DIRECTORY_FORMAT_VERSION }
     if (JSON.stringify(next) !== JSON.stringify(this.state)) this.#write(next)
   }
 

@@ -8,9 +8,7 @@ import { randomBytes, randomUUID } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { isIP } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { readClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
 import { formatAddress } from '../../protocol/address.ts'
-import { checkEarlierUpgradeIsFinished } from '../../protocol/release-0-5.ts'
 import type { Address } from '../../protocol/transport.ts'
 import { type Binding, checkBoundPorts, replicaPortFor } from '../../runtime/binding.ts'
 import type { Logger } from '../../runtime/logger.ts'
@@ -27,10 +25,7 @@ import {
   type ProcessTlsCertificates,
 } from '../../runtime/security/tls.ts'
 import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
-import {
-  DIRECTORY_FORMAT_VERSION,
-  READABLE_DIRECTORY_FORMATS,
-} from '../../storage/directory/directory-format.ts'
+import { DIRECTORY_FORMAT_VERSION } from '../../storage/directory/directory-format.ts'
 import { askToJoinCluster, JoinTargetUnreachableError } from './ask-to-join.ts'
 import { classifyHost } from './classify-host.ts'
 import {
@@ -149,7 +144,6 @@ function createFirstNode(
   directory.create(
     {
       ...newState(listeners),
-      format: DIRECTORY_FORMAT_VERSION,
       cluster: randomBytes(CLUSTER_NAME_BYTES).toString('hex'),
       clusterId: null,
       number: 1,
@@ -381,7 +375,7 @@ export const usesClusterCa = (tls: ProcessTlsCertificates | null): boolean => tl
 
 const newState = ({ host, ports, binding, tls }: NodeListeners) =>
   ({
-    format: READABLE_DIRECTORY_FORMATS[0], // until the node knows the version of its cluster
+    format: DIRECTORY_FORMAT_VERSION,
     id: randomUUID(),
     host,
     ports,
@@ -417,16 +411,12 @@ async function joinCluster(
   const access = { ...deriveZnodeAuthAndAcl(secret), ...(tls && { tls: tls.dial }) }
   const cluster = await withTemporarySession(
     { members: coordinators, clusterId, access, timeoutMs: COORDINATORS_TIMEOUT_MS },
-    async (client) => ({
-      ...(await readEnsembleAndRoster(client)),
-      options: (await readClusterOptions(client))?.options,
-    }),
+    readEnsembleAndRoster,
   )
   if (cluster === null)
     throw new JoinTargetUnreachableError(
       `the coordinators ${coordinatorClientAddresses(coordinators).join(', ')} have not answered in ${COORDINATORS_TIMEOUT_MS / 1000} s. A majority of them must run, and this machine must reach them`,
     )
-  if (cluster.options) checkEarlierUpgradeIsFinished(cluster.options)
   const holder = cluster.config.rows.find((row) => hasPortConflictWithNode(listeners, row))
   if (holder !== undefined) {
     const id = serverIdForNode(holder.number)

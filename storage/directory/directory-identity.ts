@@ -1,7 +1,6 @@
 /** Reads and writes `identity.json`, which says whose data a directory holds. */
 
 import * as v from 'valibot'
-import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { asIncarnation, type Incarnation } from '../../protocol/ids.ts'
 import { lenientObjectSchema, parseJsonOrThrow, type SchemaOutput } from '../../protocol/json.ts'
 import { readTextFile, writeFileAtomically, writeFileAtomicallyAsync } from '../files/atomic-file.ts'
@@ -10,7 +9,7 @@ import { DamagedFilesError } from '../files/damaged-files-error.ts'
 import { joinPath } from '../files/directories.ts'
 import type { FileSystem, StorageEnvironment } from '../files/storage-environment.ts'
 import type { WalOptions } from '../wal/wal.ts'
-import { directoryFormatFor, READABLE_DIRECTORY_FORMATS } from './directory-format.ts'
+import { DIRECTORY_FORMAT_VERSION, READABLE_DIRECTORY_FORMATS } from './directory-format.ts'
 
 export const IDENTITY_FILE = 'identity.json'
 
@@ -59,11 +58,6 @@ export interface DataDirectory {
   /** Binds the data to another cluster, durably. Only an operator's command may do this. */
   moveToCluster(clusterId: string): void
   /**
-   * Raises the format's number durably, if this protocol version needs that. Call it before the directory
-   * stores anything of that version.
-   */
-  raiseFormatFor(cluster: Pick<ClusterOptions, 'protocolVersion'>): void
-  /**
    * Returns a number greater than every earlier one of this directory, and at least the wall clock. It is
    * durable on return.
    */
@@ -92,17 +86,18 @@ export interface LockedDirectoryOptions extends Pick<Identity, 'kind' | 'id'> {
 }
 
 /**
- * Checks the identity of a directory that no other process uses. An empty directory gets one.
+ * Checks the identity of a directory that no other process uses. An empty directory gets one, and a directory
+ * of an earlier format is marked with the current one.
  *
  * @throws {Error} if the directory belongs to another server or kind of process, or is corrupt.
  */
 export function openLockedDirectory(options: LockedDirectoryOptions): DataDirectory {
   const { environment, path, kind, id, release } = options
   const file = joinPath(path, IDENTITY_FILE)
+  const format = DIRECTORY_FORMAT_VERSION
   let identity = readIdentity(environment.files, file)
   if (identity === null) {
     refuseForeignFiles(environment.files, path)
-    const format = READABLE_DIRECTORY_FORMATS[0] // until the process knows its cluster's protocol version
     const dataId = environment.randomId()
     identity = { format, kind, id, clusterId: null, dataId, incarnation: 0, version: release }
     writeFileAtomically(environment, file, identityText(identity))
@@ -112,6 +107,10 @@ export function openLockedDirectory(options: LockedDirectoryOptions): DataDirect
       `data directory ${path} belongs to ${identity.kind} "${identity.id}", not to ${kind} "${id}". ` +
         'Start it with that identity, or use another directory.',
     )
+  }
+  if (identity.format !== format) {
+    identity = { ...identity, format }
+    writeFileAtomically(environment, file, identityText(identity))
   }
   return new LockedDataDirectory(options, identity)
 }
@@ -161,11 +160,6 @@ class LockedDataDirectory implements DataDirectory {
 
   moveToCluster(clusterId: string): void {
     this.#update({ ...this.#identity, clusterId })
-  }
-
-  raiseFormatFor(cluster: Pick<ClusterOptions, 'protocolVersion'>): void {
-    const format = directoryFormatFor(cluster, this.#identity.format)
-    if (format !== this.#identity.format) this.#update({ ...this.#identity, format })
   }
 
   nextIncarnation(): Incarnation {

@@ -32,15 +32,11 @@ const RELEASES = readdirSync(FOLDER).flatMap((file) => /^(.*)\.tar\.gz$/.exec(fi
  * The recordings whose directories this build refuses. A release must start on the directories of the one
  * just before it (CHANGELOG.md), so the newest release may never be added here.
  */
-const REFUSED = ['0.1.0', '0.2.0', '0.2.0-8099c27b', '0.3.0', '0.4.0']
+const REFUSED = ['0.1.0', '0.2.0', '0.2.0-8099c27b']
 const READABLE = RELEASES.filter((release) => !REFUSED.includes(release))
 /** The cluster that record.mjs runs. */
 const SHAPE = { coordinators: 1, servers: 1, chains: 2, replication: 1, sessionTimeoutMs: 1000 }
-/** The refusal advises an upgrade through 0.5.0 for 0.4.0, and a backup and restore for older releases. */
-const expectedRefusal = (release: string) =>
-  release === '0.4.0'
-    ? /has format 7\b.*Nothing was changed\..*run 0\.5\.0.*catenary upgrade finish/s
-    : /has format \d+\b.*Nothing was changed\..*catenary backup.*catenary restore/s
+const REFUSAL = /has format \d+\b.*Nothing was changed\..*catenary backup.*catenary restore/s
 
 const scratch = mkdtempSync(join(tmpdir(), 'catenary-releases-'))
 afterAll(() => rmSync(scratch, { recursive: true }))
@@ -158,12 +154,12 @@ test.each(REFUSED)('the directories of %s are refused and left untouched', (rele
     for (const process of cluster.processes) {
       await until(`${process.name} has ended`, () => !process.isRunning)
       expect(await process.exited).toBe(1)
-      expect(process.output).toMatch(expectedRefusal(release))
+      expect(process.output).toMatch(REFUSAL)
     }
     // The offline recovery of a coordinator must refuse the directory, too.
     const ownFlags = ['--id', 'coordinator-1', '--data', cluster.dataDirectory('coordinator-1')]
     const recovery = await catenary(['coordinator', 'recover', '--force-new-cluster', ...ownFlags])
-    expect(recovery.stderr).toMatch(expectedRefusal(release))
+    expect(recovery.stderr).toMatch(REFUSAL)
     expect(files()).toEqual(before)
   }),
 )

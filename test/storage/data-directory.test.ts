@@ -132,20 +132,20 @@ describe('identity', () => {
     expect(() => openAsN1()).toThrow(/that file is lost. Keep the directory/)
   })
 
-  test('the format rises with the protocol version, also during another write, and never falls', async () => {
-    const data = openAsN1()
-    // Release 0.5 has the protocol version 11 and the format 8. The protocol version 12 needs format 9.
-    data.raiseFormatFor({ protocolVersion: 11 })
-    expect(identity()['format']).toBe(8)
-    const otherWrite = data.nextIncarnationAsync()
-    data.raiseFormatFor({ protocolVersion: 12 })
-    const incarnation = await otherWrite
-    // A missing protocol version counts as an old one, and must not lower the format.
-    data.raiseFormatFor({})
-    data.close()
-    expect(identity()).toMatchObject({ format: 9, incarnation })
-    openAsN1().close()
-  })
+  test.each([6, 7, 8])(
+    'format %i is marked as format 9 when its owner opens it, and by nobody else',
+    (format) => {
+      openAsN1().close()
+      expect(identity()['format']).toBe(9)
+      editIdentity({ format })
+      const before = identity()
+      expect(() => openDataDirectory({ path, kind: 'server', id: 'n2' })).toThrow('belongs to server "n1"')
+      expect(identity()).toEqual(before)
+      const data = openAsN1()
+      expect(identity()).toEqual({ ...before, format: 9 })
+      data.close()
+    },
+  )
 
   test.each([
     { kind: 'server', identityFile: 'identity.json', open: openAsN1 },
@@ -168,9 +168,7 @@ describe('identity', () => {
       for (let format = 1; format < READABLE_DIRECTORY_FORMATS[0]; format++) {
         fs.writeFileSync(join(path, identityFile), JSON.stringify({ format }))
         const before = state()
-        // Of these formats, only the newest, 7, can be upgraded in place.
-        const advice = format === 7 ? 'catenary upgrade finish' : 'catenary backup.*catenary restore'
-        expect(open).toThrow(new RegExp(`has format ${format},.*${advice}`))
+        expect(open).toThrow(new RegExp(`has format ${format},.*catenary backup.*catenary restore`))
         expect(state()).toEqual(before)
       }
     },

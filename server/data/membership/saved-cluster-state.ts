@@ -33,8 +33,6 @@ export class SavedClusterState {
   onFailure: (error: Error) => void = () => {}
   /** Called after every change of the options. */
   onOptions: (options: ClusterOptions) => void = () => {}
-  /** Called before options or a configuration are stored. If it throws, the write fails. */
-  beforeStoring: (stored: Pick<ClusterOptions, 'protocolVersion'>) => void = () => {}
 
   /**
    * @param directory - the data directory. A damaged file counts as missing, because the
@@ -62,10 +60,9 @@ export class SavedClusterState {
   learnOptions(options: ClusterOptions): void {
     if (JSON.stringify(options) === JSON.stringify(this.#options)) return
     const json = JSON.stringify(withChecksum(options))
-    this.#write(async () => {
-      this.beforeStoring(options)
-      await writeFileAtomicallyAsync(this.#environment, joinPath(this.#directory, OPTIONS_FILE), `${json}\n`)
-    })
+    this.#write(() =>
+      writeFileAtomicallyAsync(this.#environment, joinPath(this.#directory, OPTIONS_FILE), `${json}\n`),
+    )
     this.#options = options
     this.onOptions(options)
   }
@@ -76,7 +73,6 @@ export class SavedClusterState {
     const folder = joinPath(this.#directory, CONFIGURATIONS_FOLDER)
     this.#write(async () => {
       if ((this.#chains.get(chain)?.epoch ?? -1) >= epoch) return
-      this.beforeStoring(config)
       const { files } = this.#environment
       if (files.size(folder) === null) {
         files.createDirectory(folder)

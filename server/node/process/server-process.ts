@@ -10,7 +10,6 @@ import { formatAddress } from '../../../protocol/address.ts'
 import { FORWARDER_NAME } from '../../../protocol/client-id.ts'
 import type { ClusterOptions } from '../../../protocol/cluster.ts'
 import { asServerId, type Incarnation } from '../../../protocol/ids.ts'
-import { checkEarlierUpgradeIsFinished } from '../../../protocol/release-0-5.ts'
 import { REPLICATION_PROTOCOLS, type ReplicationProtocolName } from '../../../protocol/replication.ts'
 import { SCRUB_ORDER_BYTES_MAX } from '../../../protocol/scrub.ts'
 import type { DataServerStatus } from '../../../protocol/status.ts'
@@ -629,7 +628,6 @@ async function beginIncarnation(
 ) {
   const savedState = openSavedClusterState(data)
   const cluster = await waitForClusterOptions(options, environment, savedState.options)
-  if (savedState.options === null) checkEarlierUpgradeIsFinished(cluster)
   data.adoptCluster(cluster.clusterId)
   savedState.learnOptions(cluster)
   await savedState.flush()
