@@ -6,6 +6,7 @@ import type { Mutation } from '../../protocol/commands.ts'
 import { asKey, asMillis, asRequestId, NEVER_EXPIRES } from '../../protocol/ids.ts'
 import { decodeHistoryRecord } from '../../protocol/key-history.ts'
 import { RELEASE_0_5_PROTOCOL_VERSION } from '../../protocol/release-0-5.ts'
+import type { SpaceLevel } from '../../protocol/space.ts'
 import { LoneHead } from '../support/lone-head.ts'
 
 const PREFIXES = [asKey('h:')]
@@ -71,6 +72,28 @@ export const HISTORY_STORIES = {
       return get(key, mode)
     }
     assert.deepEqual(write(head, put('h:damaged', [2]))?.replaced, [{ type: 'not-recorded' }])
+  },
+
+  async 'old values are not recorded without room on a disk, and their deletion goes on'() {
+    const head = recordingHead()
+    const value = new Array<number>(600).fill(1)
+    const setSpace = (level: SpaceLevel) => {
+      head.commit()
+      head.run({ type: 'space', limit: { server: head.replica.self, level, windowBytes: 1024 } })
+    }
+    for (const key of ['h:a', 'h:b', 'h:c', 'h:d']) head.seed(key, 0, Uint8Array.from(value))
+    head.seed('h:expiring', 1500, Uint8Array.of(1))
+    const notRecorded = { type: 'not-recorded' }
+    setSpace('exhausted')
+    assert.deepEqual(write(head, remove('h:a'))?.replaced, [notRecorded])
+    setSpace('full')
+    assert.deepEqual(write(head, remove('h:b'), remove('h:c'))?.replaced, [held(...value), notRecorded])
+    assert.deepEqual(write(head, remove('h:d'))?.replaced, [held(...value)])
+    // These two records fill the window, for which an expiry does not wait.
+    head.setClock(2000)
+    head.tick()
+    assert.deepEqual(head.entries.at(-1)?.writes[0]?.key, 'h:expiring')
+    assert.deepEqual(lastRecord(head)?.replaced, [notRecorded])
   },
 
   async 'the deletion of an expired key is recorded without a user'() {

@@ -15,6 +15,7 @@ import { isServingHead, type Replica } from '../../state.ts'
 import type { ItemReadMode } from '../../store/clean-store.ts'
 import { appendAtHead, newestVersionOfKey } from '../../write-path.ts'
 import { isDrainingWrites } from '../leaving/leaving.ts'
+import { spareEntryBytes } from '../space/space-limits.ts'
 
 interface KeyHistoryState {
   /** The prefixes that this replica records while it is the head. */
@@ -105,7 +106,10 @@ function replacedValues(
   isRecorded: (write: KeyWrite) => boolean,
 ): (ReplacedValue | null)[] {
   const newBytes = writes.reduce((sum, { value }) => sum + (value?.length ?? 0), 0)
-  let roomBytes = ENTRY_VALUES_MAX * replica.limits.valueBytesMax - newBytes
+  let roomBytes = Math.min(
+    ENTRY_VALUES_MAX * replica.limits.valueBytesMax - newBytes,
+    spareEntryBytes(replica),
+  )
   return writes.map((write) => {
     if (!isRecorded(write)) return null
     // Once the room is used up, read no more values. A deletion of many large ones must stay cheap.

@@ -114,6 +114,17 @@ export function isSpaceWindowFull({ space, log }: Replica): boolean {
 }
 
 /**
+ * Returns how many bytes the head may add to an entry that it has admitted, such as the old values of a
+ * history. The next write waits until the window has room for them, so they at most double what is uncommitted.
+ * The head's own entries wait for no window, so they get nothing once it is full.
+ */
+// Mutant: record-ignores-space
+export function spareEntryBytes(replica: Replica): number {
+  if (isSpaceWindowFull(replica) || memberShortOfSpace(replica, 'exhausted') !== null) return 0
+  return Math.min(...replica.space.all.map(({ windowBytes }) => windowBytes))
+}
+
+/**
  * Holds a write while the *window* is full: some member has no room to log more uncommitted entries. A
  * refusal would make a client send its whole pipeline again each time the window fills.
  *

@@ -126,6 +126,13 @@ export const BREAKABLE_MIRROR_RULES = {
       noticed: { story: 'a record has the value that a write replaces' },
     },
   },
+  'record-ignores-space': {
+    rule: 'a record for `catenary history` has old values only as far as every member’s disk has room for them',
+    mutant: {
+      change: () => Number.POSITIVE_INFINITY,
+      noticed: { story: 'old values are not recorded without room' },
+    },
+  },
   'history-survives-outage': {
     rule: 'a chain that was down begins a new history',
     mutant: { change: () => false, noticed: { profile: 'recovery' } },
