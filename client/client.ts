@@ -37,7 +37,7 @@ import { runTracedOperation } from './diagnostics.ts'
 import type { ClientEngine } from './engine.ts'
 import { Hash } from './hash.ts'
 import { type Lock, type LockOptions, LockTaker } from './lock.ts'
-import { asStepOfWrite, OperationSubmitter } from './operation-submitter.ts'
+import { asLockRenewal, asStepOfWrite, OperationSubmitter } from './operation-submitter.ts'
 import {
   CALL_AND_EXPIRY_OPTION_FIELDS,
   CLOSE_OPTION_FIELDS,
@@ -513,6 +513,8 @@ export class Client extends EventEmitter<ClientEvents> {
 
   /** Writes a lock's key. In `close`, a release follows the earlier writes, because the lock may guard them. */
   #writeLock(key: Bytes, expected: string | null, next: string | null, options: CallOptions = NO_OPTIONS) {
+    const isRenewal = expected !== null && next !== null
+    if (isRenewal) return this.compareAndSet(key, expected, next, asLockRenewal(options))
     if (this.#earlierWrites === null || next !== null) return this.compareAndSet(key, expected, next, options)
     const release = this.#earlierWrites.then(() =>
       this.compareAndSet(key, expected, null, asStepOfWrite(options)),
@@ -778,7 +780,8 @@ export class Client extends EventEmitter<ClientEvents> {
   /**
    * Waits for the writes and updates that were called before, and then closes all connections. Everything
    * else ends at once with `CLOSED`: reads, watches, mirrors and new calls. The leases of the cache and the
-   * mirrors are given back. The signals of locks abort at once, and the locks are released after those writes.
+   * mirrors are given back. Locks are kept until those writes have ended. Then their signals abort, and they
+   * are released.
    *
    * @param options.timeoutMs - limits the wait. Default: 5000. A write that has not ended by then fails with
    * `CLOSED`, and may have happened if its outcome is indefinite. A lock is then left to expire. A second
@@ -791,16 +794,20 @@ export class Client extends EventEmitter<ClientEvents> {
     if (!(timeoutMs >= 0 && timeoutMs <= TIMEOUT_MS_MAX))
       throw badArgumentError(`close: timeoutMs ${timeoutMs}: use a number from 0 to ${TIMEOUT_MS_MAX}`)
     if (timeoutMs > 0) await this.#finishWrites(timeoutMs)
+    const closed = this.#engine.close() // first, so that writes under a lock's signal also fail with `CLOSED`
     this.#locks.close()
-    await this.#engine.close()
+    await closed
   }
 
   async #finishWrites(timeoutMs: number): Promise<void> {
     const engine = this.#engine
     engine.beginClose()
     this.#earlierWrites ??= this.#updates.untilEnded().then(() => engine.untilIdle())
-    this.#locks.close()
-    const writes = this.#earlierWrites.then(() => Promise.allSettled(this.#releases))
+    this.#locks.endWaits()
+    const writes = this.#earlierWrites.then(() => {
+      this.#locks.close()
+      return Promise.allSettled(this.#releases)
+    })
     const timer = engine.loop.timers.after(timeoutMs, () => void engine.close())
     await awaitUnlessAborted(writes, engine.closeSignal).catch(() => {}) // the time is up
     timer.cancel()

@@ -3,7 +3,7 @@
  * attempt to take it.
  *
  * Renewals and the release compare that id, and not the version. After a renewal with an indefinite outcome,
- * the holder does not know the key's version, but it still knows the id.
+ * the holder does not know the key's version, but it still knows the id. So a renewal is also safe to apply twice.
  */
 import { randomUUID } from 'node:crypto'
 import { ERRORS, type ErrorCode, StoreError } from '../protocol/errors.ts'
@@ -51,8 +51,8 @@ interface LockContext {
   readonly name: string
   readonly key: Buffer
   readonly expiresInMs: number
-  /** Aborts when the client begins to close. */
-  readonly closing: AbortSignal
+  /** Aborts when the client closes, and its earlier writes have ended. */
+  readonly releasing: AbortSignal
 }
 
 const LOCK_OPTION_FIELDS: OptionsSchema<LockOptions> = {
@@ -81,6 +81,7 @@ export class LockTaker {
   readonly #store: LockStore
   readonly #loop: EventLoop
   readonly #closing = new AbortController()
+  readonly #releasing = new AbortController()
   /** The waiters for each key, as the functions that wake them. Only the first one sends requests. */
   readonly #queues = new Map<Key, Set<() => void>>()
 
@@ -89,9 +90,15 @@ export class LockTaker {
     this.#loop = loop
   }
 
+  /** Ends all waits for a lock, and refuses new ones. The locks that are held go on. */
+  endWaits(): void {
+    this.#closing.abort()
+  }
+
   /** Ends all waits, and submits the release of every lock before it returns. */
   close(): void {
-    this.#closing.abort()
+    this.endWaits()
+    this.#releasing.abort()
   }
 
   async take(key: Bytes, options: LockOptions): Promise<Lock> {
@@ -111,7 +118,8 @@ export class LockTaker {
     if (closing.aborted) throw closedError()
 
     const loop = this.#loop
-    const waiter = new LockWaiter({ store: this.#store, loop, name, key: keyBytes, expiresInMs, closing })
+    const releasing = this.#releasing.signal
+    const waiter = new LockWaiter({ store: this.#store, loop, name, key: keyBytes, expiresInMs, releasing })
     const cleanups = [
       onAbort(signal, (aborted) => waiter.end(abortedStoreCallError(name, aborted))),
       onAbort(closing, () => waiter.end(closedError())),
@@ -284,7 +292,7 @@ export class Lock {
     this.#context = context
     this.#id = taken.id
     this.#sinceSentMs = taken.sinceSentMs
-    this.#stopListening = onAbort(context.closing, () => void this.release())
+    this.#stopListening = onAbort(context.releasing, () => void this.release())
     this.#onTimer()
   }
 
@@ -293,7 +301,7 @@ export class Lock {
    * `StoreError`:
    * - `LOCK_LOST`: a renewal has found the key gone or replaced, or none was confirmed for two thirds of
    *   `expiresInMs`, counted from its sending. The lock is not renewed again.
-   * - `CLOSED`: the lock was released, or the client was closed.
+   * - `CLOSED`: the lock was released, or the client was closed and its earlier writes have ended.
    */
   get signal(): AbortSignal {
     this.#loseIfOverdue() // no timer has run yet if the process was frozen or busy until now

@@ -60,6 +60,11 @@ export const asStepOfWrite = <Options extends CallOptions>(options: Options): Op
   [FINISHES_WRITE]: true,
 })
 
+/** Marks the renewal of a lock. It overtakes the client's other writes, and goes on while `close` waits for them. */
+const RENEWS_LOCK = Symbol('renewsLock')
+export const asLockRenewal = <Options extends CallOptions>(options: Options): Options =>
+  asStepOfWrite({ ...options, [RENEWS_LOCK]: true })
+
 /** The option with which a server names the user for whom it forwards a write. @internal */
 export const WRITE_AUTHOR = Symbol('author')
 
@@ -271,6 +276,7 @@ export class OperationSubmitter {
         destination: { type: 'slot', slot: slotOfCommand(command) },
         command,
         lanes,
+        isUrgent: RENEWS_LOCK in options,
         author: options[WRITE_AUTHOR],
         policy: this.#defaults.policy,
         timeoutMs: this.timeoutOf(options),

@@ -33,6 +33,7 @@ import {
   type ClientState,
   createPendingRequest,
   getChainSession,
+  isUrgentWrite,
   mayWriteHaveBeenApplied,
   type PendingRequest,
   type SentAttempt,
@@ -268,7 +269,7 @@ function dispatchWrite(state: ClientState, request: PendingRequest, out: ClientO
       return blockBehindEarlierWrite(state, request)
     if (session.mustQueue) return enqueue(state, request, session, chain, out)
     admit(state, request, session)
-  } else if (!usesWriteSessions(state) && !request.isInWindow) {
+  } else if (!usesWriteSessions(state) && !request.isInWindow && !isUrgentWrite(request.operation)) {
     if (session.queue.length > 0 || session.window.isFull) return enqueue(state, request, session, chain, out)
     admit(state, request, session)
   }
@@ -336,6 +337,7 @@ const needsNumber = (
   usesWriteSessions(state) &&
   request.sessionToOpen === null &&
   request.requestNumber === null &&
+  !isUrgentWrite(request.operation) &&
   (session.mayOpen || !onlyReads(request))
 
 const onlyReads = ({ operation }: PendingRequest): boolean =>

@@ -79,6 +79,11 @@ export interface WriteOperation extends OperationBase {
    * caller may define other lanes, with numbers from `SLOT_COUNT` up.
    */
   readonly lanes?: readonly number[] | undefined
+  /**
+   * Whether the write renews a lock, and so must not wait for this client's other writes. It has no request
+   * number, and no limit of the client holds it back. It must be safe to apply twice. Default: false.
+   */
+  readonly isUrgent?: boolean
   /** The user for whom a server forwards this write. */
   readonly author?: string | undefined
   /** Which member gets the write, if every member accepts writes. Default: `spread`. */

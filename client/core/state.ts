@@ -378,6 +378,9 @@ export const hasRoomForRequest = (
 ): boolean =>
   outstandingCount < limits.outstandingMax && outstandingBytes + bytes <= limits.outstandingBytesMax
 
+export const isUrgentWrite = (operation: SubmittedOperation): boolean =>
+  operation.type === 'write' && operation.isUrgent === true
+
 /** Whether writes carry an identity, keep their order, and may be retried. That needs a leader. */
 export const usesWriteSessions = ({ exactlyOnce, routing }: ClientState): boolean =>
   exactlyOnce && !routing.isLeaderless

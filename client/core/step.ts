@@ -61,6 +61,7 @@ import { countReadCandidates } from './routing.ts'
 import {
   type ClientState,
   createPendingRequest,
+  isUrgentWrite,
   mayWriteHaveBeenApplied,
   type PendingRequest,
   setClientTime,
@@ -151,13 +152,14 @@ function onSubmit(
   if (state.closed && !(state.isFinishingWrites && operation.finishesWrite))
     return refuse('CLOSED', 'the client is closed')
   if (tryAnswerFromCache(state, operation, out)) return
-  if (outstandingCount >= limits.outstandingMax) {
+  const isUrgent = isUrgentWrite(operation)
+  if (outstandingCount >= limits.outstandingMax && !isUrgent) {
     return refuse(
       'OVERLOADED',
       `${outstandingCount} requests of this client wait for an answer; that is its limit`,
     )
   }
-  if (outstandingCount > 0 && outstandingBytes + operation.bytes > limits.outstandingBytesMax) {
+  if (outstandingCount > 0 && outstandingBytes + operation.bytes > limits.outstandingBytesMax && !isUrgent) {
     return refuse(
       'OVERLOADED',
       `${outstandingBytes} bytes wait for an answer; the limit is ${limits.outstandingBytesMax}`,
@@ -167,7 +169,7 @@ function onSubmit(
   state.outstandingBytes += operation.bytes
   if (state.nowMs - state.mapAtMs > limits.mapAgeMaxMs) requestClusterMapIfDue(state, out)
   const request = createPendingRequest(state, operation, null)
-  if (operation.type === 'write' && usesWriteSessions(state))
+  if (operation.type === 'write' && usesWriteSessions(state) && !isUrgent)
     request.positions = state.lanes.join(operation, request)
   if (event.isAbortable) state.abortable.set(operation.id, request)
   const mirror = mirrorOfOperation(state, operation)

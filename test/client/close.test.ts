@@ -11,7 +11,8 @@ const CLOSED = { code: 'CLOSED', outcome: 'definite' }
 let solo: SoloServer
 let observer: Client
 
-const open = () => connect({ servers: [`127.0.0.1:${solo.server.address?.port}`], ...PATIENT })
+const open = (limits = {}) =>
+  connect({ servers: [`127.0.0.1:${solo.server.address?.port}`], limits, ...PATIENT })
 const failureOf = (call: Promise<unknown>) => call.catch((error: unknown) => error)
 
 /** Begins an update whose function waits for `resume`. */
@@ -67,12 +68,50 @@ test('close gives locks back, but only after the earlier writes', async () => {
   const lock = await client.lock('lock', { expiresInMs: 3_600_000 })
   const update = beginUpdate(client, 'guarded')
   const closed = client.close(PATIENT)
-  expect(lock.signal.aborted).toBe(true)
   for (let round = 0; round < 5; round++) expect(await observer.get('lock')).not.toBeNull()
+  expect(lock.signal.aborted).toBe(false)
 
   update.resume()
   await closed
+  expect(lock.signal.reason).toMatchObject({ code: 'CLOSED' })
   expect(await observer.getMany(['guarded', 'lock']).then(String)).toBe('updated,')
+})
+
+test('close finishes the writes that have the signal of a lock', async () => {
+  const client = await open()
+  const { signal } = await client.lock('lock', { expiresInMs: 3_600_000 })
+  const keys = Array.from({ length: 100 }, (_, n) => `locked:${n}`)
+  const writes = Promise.all(keys.map((key) => client.put(key, '1', { signal })))
+  await client.close(PATIENT)
+  await writes
+  expect((await observer.getMany([...keys, 'lock'])).join('')).toBe('1'.repeat(100))
+})
+
+test('a lock is renewed while close waits, although the client has no room for a request', async () => {
+  const client = await open({ outstandingMax: 2 })
+  const lock = await client.lock('renewed', { expiresInMs: 6000 })
+  // A watch keeps one request waiting at each of the two chains.
+  const watch = client.watch('nothing')
+  const watched = failureOf(watch.next())
+  await watch.ready()
+  const untilRenewed = async () => {
+    const version = async () => (await observer.get('renewed'))?.version
+    await expect.poll(version, { timeout: 60_000 }).toBeGreaterThan((await version()) ?? Number.NaN)
+  }
+  await expect
+    .poll(() => failureOf(client.get('k')), { timeout: 60_000 })
+    .toMatchObject({ code: 'OVERLOADED' })
+  await untilRenewed()
+
+  watch.close()
+  await watched
+  const update = beginUpdate(client, 'long')
+  const closed = client.close(PATIENT)
+  await untilRenewed()
+  await untilRenewed()
+  expect(lock.signal.aborted).toBe(false)
+  update.resume()
+  await closed
 })
 
 test('a second close ends the wait, and nothing is written afterwards', async () => {

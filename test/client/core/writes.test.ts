@@ -7,7 +7,7 @@
  */
 import { describe, expect, test } from 'vitest'
 import { DEFAULT_CLIENT_LIMITS } from '../../../client/core/limits.ts'
-import { asKey, asSeq } from '../../../protocol/ids.ts'
+import { asKey, asRequestId, asSeq } from '../../../protocol/ids.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
 import { Driver, type Sent } from './driver.ts'
 
@@ -387,4 +387,29 @@ describe('slots that move', () => {
     driver.reply(settle.to, { type: 'write-reply', call: settle.message.call, result: NEVER_APPLIED })
     expect(driver.ending(id)).toBe('CROSS_CHAIN definite')
   })
+})
+
+test.each([true, false])('an urgent write overtakes a full queue (exactlyOnce: %s)', (exactlyOnce) => {
+  const limits = { ...DEFAULT_CLIENT_LIMITS, outstandingMax: 3 }
+  const driver = exactlyOnce
+    ? Driver.inSession(map, SESSION_ID, { limits })
+    : Driver.knowing(map, { limits, exactlyOnce })
+  const command = { type: 'delete', key: asKey('k'), condition: null } as const
+  const submit = (id: number, fields: { bytes: number; isUrgent?: boolean }) => {
+    const write = {
+      type: 'write',
+      destination: { type: 'slot', slot: 0 },
+      command,
+      timeoutMs: 10_000,
+    } as const
+    driver.step({ type: 'submit', operation: { ...write, id: asRequestId(id), ...fields } })
+  }
+  for (const id of [11, 12, 13]) submit(id, { bytes: limits.outstandingBytesMax / 3 })
+  expect(driver.takeRequests(), 'the first write fills the send window').toHaveLength(1)
+
+  submit(14, { bytes: 1, isUrgent: true })
+  const urgent = takeRequest(driver)
+  expect(identityOf(urgent)).toBeNull()
+  acknowledge(driver, urgent)
+  expect([11, 12, 13, 14].map((id) => driver.ending(id))).toEqual([PENDING, PENDING, PENDING, 'written'])
 })
