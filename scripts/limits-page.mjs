@@ -208,6 +208,7 @@ const SECTIONS = {
     ['server/node', 'NUMBER_MAX', 'the greatest number of a node that may run a coordinator'],
   ],
   Users: [
+    ['runtime', 'USERS_MAX', 'users; `user add` refuses a further one'],
     ['runtime', 'GRANTS_PER_USER_MAX', 'grants of one user'],
     ['runtime', 'PENDING_PER_NETWORK_MAX', 'logins of one network that wait for their answer'],
     ['coordinator', 'DIGESTS_PER_NETWORK_MAX', 'distinct ZooKeeper logins of one network in a second'],

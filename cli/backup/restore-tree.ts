@@ -13,6 +13,7 @@ import {
   zxidFloorFromText,
 } from '../../runtime/cluster-znodes.ts'
 import { formatCount } from '../../runtime/number-text.ts'
+import { FOLLOWED_USERS_MAX } from '../../runtime/security/users.ts'
 import type { BackupHeader, SavedZnode } from '../../server/data/backup/format.ts'
 import { childrenOf, readClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
 import type { DiscoveredClusterTarget } from '../connection/discover-cluster.ts'
@@ -122,6 +123,12 @@ export async function restoreUsers(
     if (existingNames.length > 0) warn(`the backup has no users, so these stay: ${existingNames.join(', ')}`)
     return
   }
+
+  const userCount = new Set([...existingNames.map(userZnodePath), ...users.map(({ path }) => path)]).size
+  if (userCount > FOLLOWED_USERS_MAX)
+    throw new Error(
+      `the cluster and the backup have ${userCount} users together, and servers read only ${FOLLOWED_USERS_MAX}: remove some first`,
+    )
 
   // Replacing the user who is logged in would end this session, and may lock the operator out.
   const isOtherUser = (path: string) => ticket === null || path !== userZnodePath(ticket.user)

@@ -10,6 +10,7 @@ import { CLUSTER_ZNODE_PATHS, userZnodePath } from '../../runtime/cluster-znodes
 import { hashPassword, isSamePassword } from '../../runtime/security/passwords.ts'
 import {
   GRANTS_PER_USER_MAX,
+  USERS_MAX,
   type UserZnode,
   userFromJson,
   userToJson,
@@ -128,6 +129,12 @@ export async function listUsers(client: CoordinatorClient): Promise<readonly Lis
 
 export async function addUser(client: CoordinatorClient, name: string, znode: UserZnode): Promise<void> {
   await client.ensurePath(CLUSTER_ZNODE_PATHS.users)
+  await client.sync(CLUSTER_ZNODE_PATHS.users)
+  const userCount = (await client.exists(CLUSTER_ZNODE_PATHS.users))?.numChildren ?? 0
+  if (userCount >= USERS_MAX)
+    throw new Error(
+      `the cluster has ${userCount} users, and the limit is ${USERS_MAX}: \`catenary user remove\` makes room`,
+    )
   try {
     await client.create(userZnodePath(name), toValidatedJson(znode))
   } catch (error) {

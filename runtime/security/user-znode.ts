@@ -35,6 +35,8 @@ export interface UserZnode {
   readonly oldRecord?: StoredPassword | undefined
 }
 
+/** There is a limit because every server watches the znode of each user. */
+export const USERS_MAX = 10_000
 export const GRANTS_PER_USER_MAX = 64
 const SALT_BYTES_MIN = 8
 const SALT_BYTES_MAX = 64

@@ -7,10 +7,13 @@ import type { AccessGrant, Principal } from '../../protocol/access.ts'
 import type { UserDirectory, UserPassword, UserPasswords } from '../../protocol/scram.ts'
 import { CLUSTER_ZNODE_PATHS, userZnodePath } from '../cluster-znodes.ts'
 import type { Logger } from '../logger.ts'
-import { type StoredPassword, userFromJson, whyInvalidUserName } from './user-znode.ts'
+import { type StoredPassword, USERS_MAX, userFromJson, whyInvalidUserName } from './user-znode.ts'
 
-/** Maximum number of users. There is a limit because each user's znode needs its own watch. */
-const USERS_MAX = 10_000
+/**
+ * The number of users that a server reads, each with a watch of its own. It is far above `USERS_MAX`, because
+ * concurrent commands, a restore or `znode create` can exceed that limit, and must lock nobody out.
+ */
+export const FOLLOWED_USERS_MAX = 5 * USERS_MAX
 
 /**
  * A user who has logged in with one of its passwords. The connections keep a reference to this object, so a
@@ -117,9 +120,12 @@ export class ClusterUserCache implements UserDirectory {
   }
 
   #onNames(client: CoordinatorClient, names: readonly string[]): void {
-    if (names.length > USERS_MAX)
-      this.#logger.error({ users: names.length }, `more than ${USERS_MAX} users: the last ones cannot log in`)
-    const listed = new Set(names.slice(0, USERS_MAX))
+    if (names.length > FOLLOWED_USERS_MAX)
+      this.#logger.error(
+        { users: names.length },
+        `more than ${FOLLOWED_USERS_MAX} users: the last ones cannot log in`,
+      )
+    const listed = new Set(names.slice(0, FOLLOWED_USERS_MAX))
     this.#hasNames = true
     for (const [name, stop] of this.#stopWatchByName) {
       if (listed.has(name)) continue

@@ -1,4 +1,4 @@
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest'
 import {
   addUser,
   changeUser,
@@ -13,8 +13,16 @@ import { UsageError } from '../../cli/options/parse-values.ts'
 import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
 import { grantToText } from '../../protocol/access.ts'
 import { PBKDF2_ITERATIONS_MIN } from '../../protocol/scram.ts'
+import { userZnodePath } from '../../runtime/cluster-znodes.ts'
+import { SILENT_LOGGER } from '../../runtime/logger.ts'
 import { newPasswordRecord } from '../../runtime/security/passwords.ts'
-import { GRANTS_PER_USER_MAX, type UserZnode } from '../../runtime/security/user-znode.ts'
+import {
+  GRANTS_PER_USER_MAX,
+  USERS_MAX,
+  type UserZnode,
+  userToJson,
+} from '../../runtime/security/user-znode.ts'
+import { ClusterUserCache } from '../../runtime/security/users.ts'
 import { TinyCoordinator } from '../coordinator/manager-process/tiny-coordinator.ts'
 
 const INITIAL_GRANT = 'write:a/'
@@ -112,4 +120,20 @@ describe('a change of a user', () => {
       /is not a valid user record.*remove ann/,
     )
   })
+})
+
+test('a user beyond the limit is refused, and one that got in otherwise locks nobody out', async () => {
+  const names = Array.from({ length: USERS_MAX - 1 }, (_, i) => `account${i}`)
+  const create = (name: string) => client.create(userZnodePath(name), userToJson(newUser))
+  await Promise.all(names.map(create))
+  await addUser(client, 'admin', newUser)
+  await expect(addUser(client, 'abel', newUser)).rejects.toThrow(`the limit is ${USERS_MAX}`)
+  expect(await client.exists(userZnodePath('abel'))).toBeNull()
+
+  await create('abel')
+  const users = new ClusterUserCache(SILENT_LOGGER)
+  users.follow(client)
+  await vi.waitUntil(() => users.hasLoaded(), { timeout: 120_000 })
+  expect(users.list()).toHaveLength(USERS_MAX + 1)
+  expect(users.find('admin')).not.toBeNull()
 })
