@@ -3,6 +3,7 @@
  * first contender again, to show the noise. It fails if it differs from that contender by more than
  * 10 %, and holds otherwise. The report calls the contender `raft` "Raft (ReadIndex)".
  */
+import { marked } from 'marked'
 import { describe, expect, test } from 'vitest'
 import { formatReportTable } from '../../../cli/compare/terminal-report.ts'
 import { parseExperimentDescription } from '../../../workbench/compare/description/description.ts'
@@ -16,6 +17,7 @@ import {
   type TimeSliceResult,
 } from '../../../workbench/compare/results.ts'
 import { parseResults, serializeResults } from '../../../workbench/compare/results-file.ts'
+import { escapeHtml } from '../../../workbench/sim/checker/explain/text.ts'
 
 /**
  * Makes results in which each contender has the given throughput in each start, at every point. Each slice
@@ -431,5 +433,42 @@ describe('a report', () => {
       protocols: ['craq', 'raft-lease', 'abd'],
       placement: 'given',
     })
+  })
+})
+
+describe('text of the user', () => {
+  const filesWith = (text: string) => {
+    const results = resultsOf({ title: text, note: text, cases: [{ name: text }] }, { craq: [9], raft: [1] })
+    const problems = [{ contender: 'abd', what: text }]
+    return buildComparisonReport({ ...results, command: text, problems }, 'x (1)').files
+  }
+
+  test.each(['=1+1', '+1', '-1+1', '@SUM(A1)', ' =1+1'])('%j is no formula in the CSV', (name) => {
+    expect(parseCsv(filesWith(name)['x (1).csv'])[0]?.['case']).toBe(`'${name}`)
+  })
+
+  const tagsOf = (html: string) => html.match(/<\w+/g)
+  const render = (text: string) => marked.parse(filesWith(text)['x (1).md'] ?? '', { async: false })
+  test.each([
+    '<b id=a>&amp;',
+    '[a](b) ![c](d)',
+    '*a* _b_ ~~c~~ `d` \\',
+    '# a | b',
+    '- a',
+    '1. a',
+    '> a',
+    'https://example.com www.example.com a@example.com',
+  ])('%j is no markup in the Markdown', (text) => {
+    const html = render(text)
+    expect(tagsOf(html)).toEqual(tagsOf(render('plain')))
+    expect(html).toContain(`<p>${escapeHtml(text)}</p>`)
+    expect(html).toContain('src="x%20%281%29.svg"')
+  })
+
+  test('begins no line in the Markdown, and puts no control character into a file', () => {
+    const text = 'a\n\n# b\x1b[31m\x9b\r'
+    expect(tagsOf(render(text))).toEqual(tagsOf(render('plain')))
+    for (const content of Object.values(filesWith(text))) expect(content).not.toMatch(/(?!\n)\p{Cc}/u)
+    expect(filesWith('a\x1b\uffff\ud800')['x (1).svg']).toContain('a\\x1b\\uffff\\ud800')
   })
 })

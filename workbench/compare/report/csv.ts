@@ -1,3 +1,4 @@
+import { escapeLines } from '../../../protocol/escape-text.ts'
 import { METRIC_NAMES } from '../description/metrics.ts'
 import { predictMetricByFormula } from '../formulas/formulas.ts'
 import type { ResultsAnalysis } from './analysis.ts'
@@ -79,6 +80,7 @@ export function formatResultsCsv(analysis: ResultsAnalysis): string {
 
 function formatCell(value: string | number | boolean | null): string {
   if (typeof value === 'number') return String(Number.isInteger(value) ? value : Number(value.toPrecision(5)))
-  const text = String(value ?? '')
-  return /[",\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text
+  // A spreadsheet takes a cell that begins like this for a formula, also in quotes. An apostrophe keeps it text.
+  const text = escapeLines(String(value ?? '')).replace(/^(?=\s*[=+\-@＝＋－＠])/, "'")
+  return /[",;\t\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text
 }

@@ -4,7 +4,12 @@ import { ResultsAnalysis } from './analysis.ts'
 import { describeControlRunAgreement, describeResultsProvenance, describeSampleSizes } from './captions.ts'
 import { renderSvgCharts } from './chart.ts'
 import { formatResultsCsv } from './csv.ts'
-import { formatMarkdownTable } from './markdown-table.ts'
+import {
+  escapeMarkdown,
+  escapeMarkdownParagraph,
+  formatMarkdownCode,
+  formatMarkdownTable,
+} from './markdown-table.ts'
 import {
   buildEstimateTables,
   buildResultTables,
@@ -50,15 +55,18 @@ export function buildComparisonReport(results: ExperimentResults, name: string):
   const chartFile = (index: number) => (index === 0 ? `${name}.svg` : `${name}-${index + 1}.svg`)
   const charts = renderSvgCharts(analysis).map((svg, i) => [chartFile(i), svg] as const)
   const markdown = [
-    `# ${title}`,
-    `\`${results.command}\``,
+    `# ${escapeMarkdown(title)}`,
+    formatMarkdownCode(results.command),
     ...advice.map(formatAdvice),
-    ...remarks,
-    ...charts.map(([file]) => `![${title}](${encodeURI(file)})`),
+    ...remarks.map(escapeMarkdownParagraph),
+    ...charts.map(([file]) => `![${escapeMarkdown(title)}](${toLinkTarget(file)})`),
     ...[...tables, ...buildEstimateTables(analysis.experiment)].flatMap((table) => [
-      `**${table.title}**`,
-      formatMarkdownTable(table.head, table.rows),
-      ...table.notes,
+      `**${escapeMarkdown(table.title)}**`,
+      formatMarkdownTable(
+        table.head.map(escapeMarkdown),
+        table.rows.map((row) => row.map(escapeMarkdown)),
+      ),
+      ...table.notes.map(escapeMarkdownParagraph),
     ]),
   ]
   const files = {
@@ -70,6 +78,9 @@ export function buildComparisonReport(results: ExperimentResults, name: string):
 }
 
 function formatAdvice({ caseName, sentences }: ComparisonReport['advice'][number]): string {
-  const text = sentences.join(' ')
-  return caseName === '' ? text : `**${caseName}.** ${text}`
+  const text = escapeMarkdownParagraph(sentences.join(' '))
+  return caseName === '' ? text : `**${escapeMarkdown(caseName)}.** ${text}`
 }
+
+const toLinkTarget = (file: string): string =>
+  encodeURIComponent(file.toWellFormed()).replaceAll('(', '%28').replaceAll(')', '%29')

@@ -2,6 +2,7 @@
  * The elements of a chart. They use only attributes, and no style sheet, so that every program that reads SVG
  * draws them in the same way.
  */
+import { escapeLines, shortEscape } from '../../../protocol/escape-text.ts'
 import { escapeHtml } from '../../sim/checker/explain/text.ts'
 import { wrapText } from './wrap-text.ts'
 
@@ -17,10 +18,14 @@ type Attributes = Readonly<Record<string, string | number>>
 
 function element(name: string, attributes: Attributes, content = ''): string {
   const list = Object.entries(attributes).map(
-    ([key, value]) => ` ${key}="${typeof value === 'number' ? rounded(value) : escapeHtml(value)}"`,
+    ([key, value]) => ` ${key}="${typeof value === 'number' ? rounded(value) : escapeXml(value)}"`,
   )
   return content === '' ? `<${name}${list.join('')}/>` : `<${name}${list.join('')}>${content}</${name}>`
 }
+
+/** XML has no notation for most control characters and for these others, so they are shown as escapes. */
+const escapeXml = (text: string): string =>
+  escapeHtml(escapeLines(text).replace(/[\p{Cs}\ufffe\uffff]/gu, shortEscape))
 
 const rounded = (value: number) => Math.round(value * 100) / 100
 
@@ -48,7 +53,7 @@ export const svgTranslate = ([x, y]: SvgPoint, parts: readonly string[]): string
   element('g', { transform: `translate(${rounded(x)} ${rounded(y)})` }, parts.join(''))
 
 export const svgText = ([x, y]: SvgPoint, text: string, attributes: Attributes = {}): string =>
-  element('text', { x, y, fill: DIM_TEXT_COLOUR, ...attributes }, escapeHtml(text))
+  element('text', { x, y, fill: DIM_TEXT_COLOUR, ...attributes }, escapeXml(text))
 
 const pathOf = (positions: readonly SvgPoint[]) =>
   positions.map(([x, y], i) => `${i === 0 ? 'M' : 'L'}${rounded(x)} ${rounded(y)}`).join('')
