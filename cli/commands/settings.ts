@@ -31,6 +31,7 @@ import {
   withDiscoveredCoordinatorSession,
 } from '../connection/connect-coordinators.ts'
 import { jsonOption } from '../connection/connect-store.ts'
+import { requireIntegerInRange } from '../options/number-ranges.ts'
 import { numberOption, stringOption } from '../options/option-kinds.ts'
 import { UsageError } from '../options/parse-values.ts'
 import { checkPlacementFitsReplicaCount, parsePlacement } from '../options/placement.ts'
@@ -151,10 +152,8 @@ function parseSettingsChange(args: InferredOptionTypes<typeof options>): Partial
   const placement = args.placement === undefined ? undefined : parsePlacement(args.placement)
   const aloneAfterMs = args['alone-after'] === undefined ? undefined : parseAloneAfter(args['alone-after'])
   const scriptWork = args['script-work']
-  if (scriptWork !== undefined && (scriptWork < SCRIPT_WORK_UNITS || scriptWork > SCRIPT_WORK_UNITS_MAX))
-    throw new UsageError(
-      `--script-work needs a number from ${SCRIPT_WORK_UNITS} to ${SCRIPT_WORK_UNITS_MAX}, not ${scriptWork}`,
-    )
+  if (scriptWork !== undefined)
+    requireIntegerInRange(scriptWork, '--script-work', SCRIPT_WORK_UNITS, SCRIPT_WORK_UNITS_MAX)
 
   return {
     ...(durability !== undefined && { durability }),

@@ -41,6 +41,8 @@ const BAD_COMMANDS: readonly { args: readonly string[]; error: RegExp; status?: 
   { args: [...server, '--port', '70000'], error: /--port: .*0 to 65535; not 70000/ },
   { args: [...server, '--http-port', '-1'], error: /--http-port: .*0 to 65535; not -1/ },
   { args: [...server, '--session-timeout', '0'], error: /--session-timeout: .*from 100/ },
+  { args: ['settings', '--script-work', 'many'], error: /--script-work: .*not a number/ },
+  { args: ['settings', '--script-work', '1000000.5'], error: /--script-work: use a whole number/ },
   { args: ['settings', '--silence-timeout', '50'], error: /--silence-timeout: .*from 300/ },
   { args: [...server, '--session-timeout', 'soon'], error: /--session-timeout: .*not a number/ },
   { args: [...server, '--transport', 'pigeons'], error: /transport "pigeons": .*tcp.*nats:/ },
