@@ -8,10 +8,11 @@ import { commitAtTail } from './commit.ts'
 import type { ReplicaOutbox } from './events.ts'
 import type { PreviousConfigAndRole } from './hooks.ts'
 import { reconnectUpstream } from './link-upstream.ts'
+import { hasBecomeLone } from './lone-member.ts'
 import { cancelQueriesOfOldEpoch, failAllWaitingReads } from './read-path.ts'
 import { hasCorruptLog } from './recovery/decode-failures.ts'
 import { becomeEmpty } from './recovery/restore.ts'
-import { logFirstEntryOfRestorer, serveOrStandBy } from './recovery/second-member.ts'
+import { logEmptyEntry, logFirstEntryOfRestorer, serveOrStandBy } from './recovery/second-member.ts'
 import { neighbourSilenceMs } from './round-trip.ts'
 import {
   downstreamServer,
@@ -80,9 +81,21 @@ function takeRole(replica: Replica, previous: PreviousConfigAndRole, out: Replic
     replica.upstreamDurable = replica.log.commit.seq // committed entries are durable at every member
   }
   if (!replica.serving) return
-  if (!wasHeadOfLastEpoch) logFirstEntryOfRestorer(replica, out)
+  if (hasBecomeLone(replica, previous.config)) becomeLoneMember(replica, out)
+  else if (!wasHeadOfLastEpoch) logFirstEntryOfRestorer(replica, out)
   serveOrStandBy(replica)
   if (wasServing && replica.standsBy) stopServing(replica, 'waits for a second member', out)
+}
+
+/**
+ * The dirty entries of a lone member still commit, because the old tail may have shown them. But they may be
+ * on this disk alone, so their clients get no acknowledgement. An empty entry follows them. After a restart,
+ * it proves to the manager that the log still has every entry that readers may have seen.
+ */
+function becomeLoneMember(replica: Replica, out: ReplicaOutbox): void {
+  // Mutant: lone-member-acknowledges
+  failWritesAwaitingCommit(replica, 'is the only member left, and a write must be on two disks', out)
+  logEmptyEntry(replica, out)
 }
 
 /**

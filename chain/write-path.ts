@@ -12,13 +12,14 @@ import type { Failure, ProgramCall, VersionedValue, WriteCommand } from '../prot
 import { bytesOfWriteResult } from '../protocol/entry.ts'
 import { asSeq, type Key, type Millis, type Seq } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
-import { evaluateWriteCommand } from './commands/evaluate.ts'
+import { evaluateWriteCommand, overwritesKey } from './commands/evaluate.ts'
 import { newFailure, validateWriteFields } from './commands/validation.ts'
 import { persistNewEntries } from './commit.ts'
 import type { ClientWrite, ReplicaOutbox } from './events.ts'
 import type { ProposedEntry, WriteEvaluationContext } from './hooks.ts'
 import type { ChainLimits } from './limits.ts'
 import { dirtyVersionToValue } from './log.ts'
+import { validateTwoCopies } from './lone-member.ts'
 import {
   distrustedStoreFailure,
   failureForDamagedRow,
@@ -60,8 +61,8 @@ function evaluateAndAppend(replica: Replica, write: ClientWrite, out: ReplicaOut
 }
 
 /**
- * Returns why a write is refused, or null. Only a serving head accepts writes, and it limits the dirty
- * entries (backpressure).
+ * Returns why a write is refused, or null. Only a serving head accepts writes, unless it is a lone member. It
+ * limits the dirty entries (backpressure).
  */
 function validateWrite(replica: Replica, command: WriteCommand): Failure | null {
   const { limits, log } = replica
@@ -80,7 +81,7 @@ function validateWrite(replica: Replica, command: WriteCommand): Failure | null 
       `${replica.chain}: ${log.dirtyCount} writes wait for their commit; try again later`,
     )
   }
-  return validateWriteFields(command, limits)
+  return validateWriteFields(command, limits) ?? validateTwoCopies(replica, command)
 }
 
 /** The state that the head evaluates a command against: the newest version of each key, dirty or not. */
@@ -92,16 +93,13 @@ class HeadContext implements WriteEvaluationContext {
   hiddenKeys: Key[] | null = null
   usedKeys: WriteEvaluationContext['usedKeys'] = null
   readonly #replica: Replica
-  /** Whether the command replaces or deletes its key without looking at the old version. */
   readonly #overwrites: boolean
 
   constructor(replica: Replica, { command, identity }: ClientWrite) {
     this.#replica = replica
     this.seq = asSeq(replica.log.last + 1 + replica.hooks.versionShift(replica))
     this.keepsResult = identity !== null
-    const ignoresOldExpiry =
-      command.type === 'delete' || (command.type === 'put' && command.expiry.type !== 'keep')
-    this.#overwrites = ignoresOldExpiry && command.condition === null
+    this.#overwrites = overwritesKey(command)
   }
 
   get wallMs(): Millis {
@@ -178,8 +176,8 @@ export function deferReplyUntilCommit(replica: Replica, write: WriteAwaitingComm
 }
 
 /**
- * Fails the waiting writes when this replica stops being the head. They may still commit, so their outcome is
- * unknown.
+ * Fails the waiting writes when this replica may no longer acknowledge them. They may still commit, so their
+ * outcome is unknown.
  */
 export function failWritesAwaitingCommit(replica: Replica, reason: string, out: ReplicaOutbox): void {
   const failure = newFailure('CONNECTION_LOST', `${replica.self} ${reason}; the write may have happened`)

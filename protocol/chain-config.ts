@@ -61,6 +61,15 @@ export interface SlotMove {
   readonly handover?: true
 }
 
+/** The only member that serves a chain which needs two copies (`two-copies.ts`). */
+export interface LoneMember {
+  readonly server: ServerId
+  /** The first epoch in which it served alone. Its first entry from then on follows all that clients wrote. */
+  readonly since: Epoch
+  /** The servers that served with it last. Each of them has every acknowledged write, too. */
+  readonly partners: readonly ServerId[]
+}
+
 /**
  * The members of a chain in one epoch, head first. Only the chain manager writes a configuration, by
  * compare-and-set on its znode. Every process follows the highest epoch that it has seen. No server decides
@@ -78,13 +87,24 @@ export interface ChainConfig {
   /**
    * The *last members* of a chain that was down: the servers that served it before. The field is set from
    * the return of one member until two serve again. If it names several servers, the chain serves no client
-   * meanwhile. If it names one, that member goes on alone. See `lastMembersOf` and `awaitsSecondMember`.
+   * meanwhile. If it names one, that member serves alone. See `lastMembersOf` and `awaitsSecondMember`.
    */
   readonly lastMembers?: readonly ServerId[]
   /**
-   * Records the last time that the chain continued with a log that may lack acknowledged writes. `epoch` is
+   * Set while the chain acknowledges no write that only one member has (`two-copies.ts`). The manager sets it
+   * whenever it sees two members serve. A reset removes it.
+   */
+  readonly needsTwoCopies?: true
+  /**
+   * Set while only one member serves such a chain. That member refuses clients' writes. If the chain goes
+   * down meanwhile, the field stays until two members serve, or until another server restores the chain.
+   */
+  readonly lone?: LoneMember
+  /**
+   * Records the last time that the chain continued with a log that may lack committed entries. `epoch` is
    * when that happened, and `last` is where that log ended. If a joiner's log is from before `epoch` but
-   * newer than `last`, the joiner keeps its data aside. `isReset` is set if an operator has chosen that log.
+   * newer than `last`, the joiner keeps its data aside. `isReset` is set if acknowledged writes may be among
+   * those entries: an operator has chosen that log, or the wait for the other members has ended.
    */
   readonly wentOnAlone?: { readonly epoch: Epoch; readonly last: LogPosition; readonly isReset?: true }
   /**
@@ -158,8 +178,12 @@ export const toServerIds = (list: readonly { readonly server: ServerId }[]): Ser
   list.map(({ server }) => server)
 export const servingMembers = (config: ChainConfig) => config.members.filter((member) => member.serving)
 /** Returns the servers that had every acknowledged write when they last served the chain. */
-export const lastMembersOf = (config: ChainConfig): readonly ServerId[] =>
-  config.lastMembers ?? toServerIds(servingMembers(config))
+export function lastMembersOf(config: ChainConfig): readonly ServerId[] {
+  const { lone, lastMembers } = config
+  // Mutant: lone-disk-trusted
+  if (lone !== undefined) return [lone.server, ...lone.partners]
+  return lastMembers ?? toServerIds(servingMembers(config))
+}
 /** Whether one member has restored the chain, and clients must wait until a second member has the log. */
 export const awaitsSecondMember = ({ lastMembers }: ChainConfig): boolean =>
   lastMembers !== undefined && lastMembers.length > 1
@@ -208,6 +232,10 @@ export const chainConfigSchema: Schema<ChainConfig> = v.pipe(
     joining: v.nullish(serverIncarnationSchema, null),
     slots: slotRangesSchema,
     lastMembers: v.exactOptional(v.pipe(v.array(serverIdSchema), v.nonEmpty())),
+    needsTwoCopies: optionalIfValid(v.literal(true)),
+    lone: v.exactOptional(
+      v.object({ server: serverIdSchema, since: epochSchema, partners: v.array(serverIdSchema) }),
+    ),
     wentOnAlone: optionalIfValid(
       v.object({
         epoch: epochSchema,

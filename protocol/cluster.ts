@@ -96,9 +96,14 @@ export interface ClusterOptions {
   readonly silenceMs?: number
   /**
    * How long the first member that returns after an outage of its chain waits for a second member, before it
-   * goes on alone. Read the option with `goOnAloneAfterMs`.
+   * goes on alone, which counts as a reset. Default: `never`. Read the option with `goOnAloneAfterMs`.
    */
   readonly aloneAfterMs?: number | 'never'
+  /**
+   * Set in the clusters of the course and of comparisons. They keep the papers' rule that one member is enough
+   * for a write, instead of the rule of two copies (`two-copies.ts`).
+   */
+  readonly oneCopySuffices?: true
   /**
    * A counter that rises whenever old data directories are left behind that could still form a cluster with
    * this id: at a recovery on new coordinators, and when a node moves. A server ignores coordinators of a
@@ -146,6 +151,7 @@ export const clusterOptionsSchema: Schema<ClusterOptions> = lenientObjectSchema(
   sessionTimeoutMs: countSchema,
   silenceMs: optionalIfValid(positiveCountSchema),
   aloneAfterMs: optionalIfValid(v.union([countSchema, v.literal('never')])),
+  oneCopySuffices: optionalIfValid(v.literal(true)),
   autoBalance: optionalIfValid(v.literal(true)),
   demoteSlow: optionalIfValid(v.literal(false)),
   autoCompact: optionalIfValid(v.literal(false)),
@@ -182,12 +188,8 @@ export const serverSilenceTimeoutMs = ({
   silenceMs = DEFAULT_SERVER_SILENCE_TIMEOUT_MS,
 }: Pick<ClusterOptions, 'silenceMs'>): number => silenceMs
 
-const DEFAULT_ALONE_AFTER_MS = 5 * 60_000
-
 /** How long a member waits before it goes on alone, in milliseconds. It is infinite for `never`. */
-export const goOnAloneAfterMs = ({
-  aloneAfterMs = DEFAULT_ALONE_AFTER_MS,
-}: Pick<ClusterOptions, 'aloneAfterMs'>): number =>
+export const goOnAloneAfterMs = ({ aloneAfterMs = 'never' }: Pick<ClusterOptions, 'aloneAfterMs'>): number =>
   aloneAfterMs === 'never' ? Number.POSITIVE_INFINITY : aloneAfterMs
 
 /** Number of members that this chain should have now. */

@@ -41,6 +41,7 @@ export const INVARIANTS = {
   ServingNeverEmpty: 'a configuration never loses its last serving member',
   SecondCopyFirst:
     'a chain that was down keeps its last members and commits nothing until two serve, or one goes on alone',
+  AckOnTwoDisks: 'a chain that needs two copies acknowledges no write that only one member has',
   TwoServeOn: 'a member is demoted for slowness or a full disk only if two others go on serving',
   RedundancyFirst:
     'probation never keeps out a server with good probes while a chain that wants more copies has one',

@@ -300,3 +300,12 @@ function evaluateProgram(call: ProgramCall, context: EvaluationContext): Command
     events,
   }
 }
+
+/** Whether a command replaces or deletes its key without looking at the old version. */
+export function overwritesKey(
+  command: WriteCommand,
+): command is Extract<WriteCommand, { type: 'put' | 'delete' }> {
+  const ignoresOldExpiry =
+    command.type === 'delete' || (command.type === 'put' && command.expiry.type !== 'keep')
+  return ignoresOldExpiry && command.condition === null
+}

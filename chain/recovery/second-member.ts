@@ -28,8 +28,13 @@ export function serveOrStandBy(replica: Replica): void {
  */
 // Mutant: restorer-logs-nothing
 export function logFirstEntryOfRestorer(replica: Replica, out: ReplicaOutbox): void {
+  if (replica.config?.lastMembers !== undefined) logEmptyEntry(replica, out)
+}
+
+/** Logs an empty entry of the present epoch, if this replica is the head. It need not serve. */
+export function logEmptyEntry(replica: Replica, out: ReplicaOutbox): void {
   const { config, hooks, log } = replica
-  if (config?.lastMembers === undefined || !isHead(replica)) return
+  if (config === null || !isHead(replica)) return
   const empty = { origin: null, writes: [], sessions: null }
   const entry = orIfDamaged(() => hooks.entryOf(replica, config.epoch, asSeq(log.last + 1), empty), null)
   if (entry !== null) persistNewEntries(replica, log.push(entry, replica.nowMs), out)

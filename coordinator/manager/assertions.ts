@@ -35,6 +35,11 @@ export function checkConfigProposalSafety(view: ManagerClusterView, proposal: Ch
   }
   const isCreationOrReset = proposal.step === 'create' || proposal.step === 'reset'
   checkEnoughMembersServe(view, proposal)
+  invariant(
+    'AckOnTwoDisks',
+    !after.needsTwoCopies || lastMembersOf(after).length >= 2,
+    () => `only one server is to have the acknowledged writes: ${describeProposal(proposal)}`,
+  )
   const epochIncrease = after.epoch - (before?.epoch ?? 0)
   // If one member continues the chain without the other last members, its epoch may skip those that the
   // absent members could have seen.
@@ -130,7 +135,7 @@ function checkSlotHandover(
 function checkLastMembers(proposal: ChainConfigProposal, before: ChainConfig): void {
   const { config: after, step } = proposal
   if (!awaitsSecondMember(before) && !awaitsSecondMember(after)) return
-  const isKept = lastMembersOf(after).join() === lastMembersOf(before).join() && awaitsSecondMember(after)
+  const isKept = after.lastMembers?.join() === lastMembersOf(before).join() && awaitsSecondMember(after)
   const goesAlone = (step === 'go-alone' || step === 'return') && after.lastMembers?.length === 1
   invariant('SecondCopyFirst', isKept || goesAlone || servingMembers(after).length >= 2, () =>
     describeProposal(proposal),
@@ -268,16 +273,19 @@ function isReturningMember(view: ManagerClusterView, before: ChainConfig, member
 }
 
 /**
- * Checks that a chain is created or reset only while none of its members can serve it. A creation also
- * requires that no server holds data of the chain. An operator's reset does not.
+ * Checks that a chain is created or reset only while none of its members can serve it, unless it is reset to
+ * its lone member. A creation also requires that no server holds data of the chain. An operator's reset does not.
  */
 function checkCreationOrReset(
   view: ManagerClusterView,
   proposal: ChainConfigProposal,
   before: ChainConfig | null,
 ): void {
+  const isLoneAndKept = (member: Member) =>
+    before?.lone?.server === member.server && findSameIncarnation(proposal.config, member) !== null
   const areAllOutOfService =
-    before === null || servingMembers(before).every((member) => isOutOfService(view, before, member))
+    before === null ||
+    servingMembers(before).every((member) => isOutOfService(view, before, member) || isLoneAndKept(member))
   invariant(
     'ServingNeverEmpty',
     areAllOutOfService,

@@ -51,8 +51,10 @@ export interface ChainConfigChange {
   readonly protocolVersion?: number
   /** The new list of last members. Absent if it does not change. It is removed once two members serve. */
   readonly lastMembers?: readonly ServerId[]
-  /** The end of the log of a member that goes on alone although it may lack acknowledged writes. */
+  /** The end of the log from which the chain goes on, although that log may lack committed entries. */
   readonly aloneFrom?: LogPosition
+  /** Set if the wait for other members has ended without them. That counts as a reset. */
+  readonly endsWait?: true
   /** Set if an absent server may have seen epochs that the coordinators have lost. They are skipped. */
   readonly skipsEpochs?: true
   /** The servers whose probations begin with this step. */

@@ -51,6 +51,7 @@ import { describeRunningJoin, joinStep } from './step/joining.ts'
 import { mayDropLeavers } from './step/leaving.ts'
 import { describeRotationBackoff, mustYield, whyHeadRequestEnds } from './step/reordering.ts'
 import { nextChainConfigChange } from './step/steps.ts'
+import { withRuleOfTwoCopies } from './two-copies.ts'
 import {
   type ChainConfigProposal,
   type ChainView,
@@ -331,7 +332,8 @@ function planCreation(
     draft.waiting.push({ chain, reason, ...(needsServers && { needsServers }) })
     return
   }
-  const config = buildInitialChainConfig(view, loads, index)
+  const first = buildInitialChainConfig(view, loads, index)
+  const config = withRuleOfTwoCopies(view.options, { before: first, next: first })
   loads.add(config)
   const reason = `${chain} is created: ${formatServerIds(config.members, ' -> ')}, head first`
   const proposal: ChainConfigProposal = {
@@ -410,7 +412,10 @@ function serversToFence(chain: AssessedChain, change: ChainConfigChange | null):
 function propose(chain: AssessedChain, change: ChainConfigChange, draft: Draft): void {
   const { view, state, config } = chain
   const { step, reason, demotions = [], rejoins } = change
-  const changed = applyChange(config, change)
+  const applied = applyChange(config, change)
+  // As after a reset, the rule returns with the second member.
+  const before = change.endsWait ? applied : config
+  const changed = withRuleOfTwoCopies(view.options, { before, next: applied })
   // Every step copies the floor, so that a chain which is down has it when it serves again.
   const versionFloor = highestFloor(config, view.options)
   const next = versionFloor === 0 ? changed : { ...changed, versionFloor }
@@ -433,9 +438,12 @@ function propose(chain: AssessedChain, change: ChainConfigChange, draft: Draft):
     state.rotationBackoffs.set(config.chain, view.nowMs + state.limits.rotationBackoffMs)
 }
 
-/** Returns the next configuration. A rotation that is under way ends, unless this change begins it. */
+/**
+ * Returns the next configuration, without the fields of the rule of two copies. A rotation that is under way
+ * ends, unless this change begins it.
+ */
 function applyChange(before: ChainConfig, change: ChainConfigChange): ChainConfig {
-  const { yielding: _, lastMembers: listed, ...config } = before
+  const { yielding: _, needsTwoCopies: __, lone: ___, lastMembers: listed, ...config } = before
   const { members = config.members, lastMembers = listed, aloneFrom } = change
   const epoch = asEpoch(config.epoch + (change.skipsEpochs ? FORCED_RECOVERY_EPOCH_JUMP : 1))
   const areTwoServing = members.filter(({ serving }) => serving).length >= 2
@@ -444,7 +452,9 @@ function applyChange(before: ChainConfig, change: ChainConfigChange): ChainConfi
     ...(change.step === 'yield' && { yielding: true }),
     ...(change.protocolVersion !== undefined && { protocolVersion: change.protocolVersion }),
     ...(lastMembers !== undefined && !areTwoServing && { lastMembers }),
-    ...(aloneFrom !== undefined && { wentOnAlone: { epoch, last: aloneFrom } }),
+    ...(aloneFrom !== undefined && {
+      wentOnAlone: { epoch, last: aloneFrom, ...(change.endsWait && { isReset: true }) },
+    }),
     epoch,
     members,
     joining: change.joining === undefined ? config.joining : change.joining,

@@ -100,6 +100,7 @@ export type ChainConfigChangeKind =
   | 'stay' // withdraws a request to leave or to yield
   | 'yield' // asks the head to stop accepting writes, before a rotation
   | 'rotate'
+  | 'count-copies' // only begins or ends the rule of two copies
   | 'raise-version'
   | 'raise-floor' // only copies the floor of versions from the cluster's options
   | 'return' // a last member restores the chain

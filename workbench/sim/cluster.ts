@@ -126,6 +126,8 @@ export interface SimClusterOptions {
   readonly slotsStay?: boolean
   /** Default: `ALONE_AFTER_MS`. */
   readonly aloneAfterMs?: number | 'never'
+  /** If true, a chain takes writes as long as one member serves, as in the papers. Default: false. */
+  readonly oneCopySuffices?: boolean
   /** Replaces the implementation of the replication protocol, so that tests can run mutants of it. */
   readonly makeHost?: SimReplicaHostFactory
   /**
@@ -295,6 +297,7 @@ export class SimCluster extends SimWorld {
       replication,
       sessionTimeoutMs,
       aloneAfterMs: this.#options.aloneAfterMs ?? ALONE_AFTER_MS,
+      ...(this.#options.oneCopySuffices && { oneCopySuffices: true }),
       ...(this.shape.recordsHistory && { history: ['{'] }),
       ...(this.#options.measured && { demoteSlow: this.#options.measured.demoteSlow }),
     }

@@ -60,7 +60,9 @@ const RESULT_BYTES_MAX = 4096
 
 const NO_SESSIONS: readonly SessionId[] = []
 
-const mayAnswerEarly = (replica: Replica): boolean => replica.serving && !isHead(replica)
+/** The new successor of a lone member stays silent, because the chain does not count it as a copy yet. */
+const mayAnswerEarly = (replica: Replica): boolean =>
+  replica.serving && !isHead(replica) && replica.config?.lone === undefined
 
 /**
  * Begins or ends the early answers of a session. There is no reply, so a user cannot discover the sessions of

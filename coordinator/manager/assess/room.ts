@@ -99,11 +99,12 @@ function classifyRoomAfterCopy(chain: ChainContext, spare: ServerId): RoomClass 
     return roomAfterCopyBytes >= space.reserveBytes ? 'ample' : 'enough'
   // A former member may try to rejoin even if the estimate says that the copy does not fit, because the
   // estimate can be too high. With an exhausted disk, it may try only if the copy is small, or if the chain
-  // waits for a second member after an outage. Such a chain refuses even the deletions that would free space.
+  // needs a second member to take writes. Such a chain refuses even the deletions that would free space.
   const mayTryToRejoin =
     level !== 'exhausted' ||
     bytesToCopy <= space.reserveBytes * SMALL_COPY_FRACTION ||
-    awaitsSecondMember(config)
+    awaitsSecondMember(config) ||
+    config.lone !== undefined
   const fitsIntoReserve = roomAfterCopyBytes >= -space.reserveBytes * USABLE_RESERVE_FRACTION
   return fitsIntoReserve || (holdsData && mayTryToRejoin) ? 'low' : 'none'
 }

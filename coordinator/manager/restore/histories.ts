@@ -16,13 +16,13 @@ export function withNewHistoryIfDue(proposal: ChainConfigProposal, newId: () => 
 }
 
 /**
- * Raises the chain's floor of versions to the time if the proposal may lose acknowledged writes: it is a
- * reset, or a member goes on alone. An ordinary return after an outage changes nothing.
+ * Raises the chain's floor of versions to the time if the proposal may lose committed entries: it is a
+ * reset, a member goes on alone, or the log of a lone member is incomplete. An ordinary return after an outage changes nothing.
  */
 // Mutant: loss-keeps-floor
 export function withRaisedFloorIfDue(proposal: ChainConfigProposal, wallMs: number): ChainConfigProposal {
   const { config, step } = proposal
-  if (step !== 'reset' && config.wentOnAlone?.epoch !== config.epoch) return proposal
+  if (step !== 'reset' && step !== 'go-alone' && config.wentOnAlone?.epoch !== config.epoch) return proposal
   const versionFloor = nextFloor({ wallMs, previous: highestFloor(config) })
   return { ...proposal, config: { ...config, versionFloor } }
 }

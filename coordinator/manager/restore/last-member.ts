@@ -7,9 +7,13 @@
  * for two of them, and chooses the one with the newer log. The chain serves again when a second member has
  * that log. Only a member that *goes on alone* is trusted by itself. If the list of last members may itself
  * be old (set-back.ts), the manager waits for all of them.
+ *
+ * The last members of a chain with a *lone member* are that member and its partners. The lone member must be
+ * one of the two, because readers may have seen entries that only it has.
  */
 import {
   awaitsSecondMember,
+  type ChainConfig,
   findMember,
   lastMembersOf,
   protocolVersionOf,
@@ -63,14 +67,19 @@ const liveServingMembers = ({ members }: AssessedChain): AssessedServer[] =>
 
 /**
  * Whether the chain must be restored from its last members. A member that knows of damage cannot stand in for
- * a last member that is away, because that one has the same writes and may be intact.
+ * a last member that is away, because that one has the same writes and may be intact. A lone member goes on
+ * although it is damaged, because its log has entries that its partners lack. They copy these when they join.
  */
 export function isChainDown(chain: AssessedChain): boolean {
   const { config } = chain
   const liveServing = liveServingMembers(chain)
   // Mutant: damaged-member-restores
   const areAllUnfit = liveServing.every((member) => isUnfitToContinue(chain, member))
-  return liveServing.length === 0 || (areAllUnfit && lastMembersOf(config).length > liveServing.length)
+  const servesAlone = config.lone !== undefined && !awaitsSecondMember(config)
+  return (
+    liveServing.length === 0 ||
+    (areAllUnfit && !servesAlone && lastMembersOf(config).length > liveServing.length)
+  )
 }
 
 /** Whether a live member is unfit to continue the chain, so that another last member may restore it. */
@@ -135,6 +144,7 @@ function goOnAloneIfDue(chain: AssessedChain): ChainConfigChange | null {
     return {
       step: 'go-alone',
       lastMembers: [member.server],
+      endsWait: true,
       reason: `${member.server} goes on alone in ${config.chain}: no second member has begun to serve`,
     }
   chain.waiting.push(
@@ -160,6 +170,7 @@ function restoreChainFromMember(
   const needsSecondMember = basis === 'compared' && chain.wanted > 1
   // Mutant: one-copy-commits
   const lastMembers = needsSecondMember ? last : [server]
+  const endsWait = basis === 'alone' || isInDoubt === true
   const arrival = `${server} is back${held === undefined ? '' : ' with its data'}`
   const loss = isInDoubt ? `. Writes that only ${lastMembersAway(chain).join(', ')} held are lost` : ''
   const describeReturn = (): string => {
@@ -177,10 +188,26 @@ function restoreChainFromMember(
     ],
     joining: config.joining && isOtherLiveServer(config.joining) ? config.joining : null,
     ...(recordsLastMembers && { lastMembers }),
-    ...((basis === 'alone' || isInDoubt) && { aloneFrom: lastEntryOf(held) }),
+    ...((endsWait || mayLackShownEntries(config, registration, basis)) && { aloneFrom: lastEntryOf(held) }),
+    ...(endsWait && { endsWait }),
     ...(isInDoubt && { skipsEpochs: true }),
     reason: describeReturn(),
   }
+}
+
+/**
+ * Whether a restorer may lack entries that a lone member has committed and shown to readers. Nobody has
+ * acknowledged them, but their versions must not be used again. The lone member's own log is complete if it
+ * reaches the time in which that member served alone.
+ */
+// Mutant: partner-reuses-versions
+function mayLackShownEntries(
+  { chain, lone }: ChainConfig,
+  { server, holds }: ServerRegistration,
+  basis: Restorer['basis'],
+): boolean {
+  if (lone === undefined || basis === 'trusted') return false
+  return server !== lone.server || lastEntryOf(holds[chain]).epoch < lone.since
 }
 
 /** Returns the position of the last entry on a server's disk, or the start of the log if it has no data. */
@@ -216,6 +243,8 @@ function chooseRestorer(chain: AssessedChain, back: readonly ServerRegistration[
     .sort((a, b) => compareTuples(newestLogFirst(chain, a), newestLogFirst(chain, b)))
   const doubt = whyLastMembersMayBeOld(view, config)
   const survivor = candidates.find((one) => hasNeverStopped(chain, one, back))
+  // Mutant: partners-outvote-lone-member
+  const lacksLoneMember = config.lone !== undefined && !toServerIds(back).includes(config.lone.server)
   if (survivor !== undefined && doubt === null) return { registration: survivor, basis: 'trusted' }
   const [registration] = candidates
   if (registration === undefined) {
@@ -227,7 +256,7 @@ function chooseRestorer(chain: AssessedChain, back: readonly ServerRegistration[
   // An empty or damaged member counts as the second one: if only one disk is bad, the chosen log is intact.
   // A server with an old protocol version does not count, because it may have the only intact log.
   // Mutant: first-back-restores
-  const areTwoBack = back.filter((one) => !hasOldProtocol(chain, one)).length >= 2
+  const areTwoBack = !lacksLoneMember && back.filter((one) => !hasOldProtocol(chain, one)).length >= 2
   if (areTwoBack && doubt === null) return { registration, basis: 'compared' }
   if (hasWaitedAlone(chain, registration, 'returned'))
     return { registration, basis: areTwoBack ? 'compared' : 'alone', ...(doubt && { isInDoubt: true }) }
@@ -266,6 +295,7 @@ function hasNeverStopped(
   const { server, holds } = registration
   const held = holds[config.chain]
   if (held?.servedAs === undefined || awaitsSecondMember(config)) return false
+  if (config.lone !== undefined && config.lone.server !== server) return false
   const isBehind = back.some(
     (other) =>
       (other.holds[config.chain]?.commit ?? 0) > held.last ||
@@ -323,7 +353,8 @@ function describeWait(
   const { config } = chain
   const last = lastMembersOf(config)
   const away = last.filter((server) => !toServerIds(back).includes(server))
-  const awaited = (away.length > 0 ? away : last).join(' or ')
+  const awayLone = away.find((server) => server === config.lone?.server)
+  const awaited = awayLone ?? (away.length > 0 ? away : last).join(' or ')
   const damaged = back.find(({ holds }) => holds[config.chain]?.damage !== undefined)
   return [
     `${config.chain} is down: it waits for ${awaited} to return with its data`,

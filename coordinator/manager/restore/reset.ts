@@ -19,8 +19,8 @@ type ResetOutcome = { readonly config: ChainConfig; readonly reason: string } | 
 /**
  * Carries out an operator's reset: the named server goes on alone, with whatever it holds. This is the only
  * way to restore a chain from a damaged server, or from one that was not among its last members. Data that
- * only the replaced members had is lost. A reset is refused while a member can serve the chain, because that
- * member may have newer data. Like every drop, a reset waits until the former members' leases have expired.
+ * only the replaced members had is lost. A reset is refused while another member can serve the chain, because
+ * that member may have newer data. A reset to a lone member loses nothing, and lets it take writes. Like every drop, a reset waits until the former members' leases have expired.
  *
  * @param index - the chain's position among all chains. It decides which slots the chain gets if its
  * configuration is lost.
@@ -48,13 +48,13 @@ export function planForcedChainReset(
   if (protocolVersionOf(target) < protocolVersionOf(view.options))
     return { refused: `reset of ${chain}: ${target.server} runs an earlier release; upgrade it first` }
 
-  // Any live member forbids the reset, with two exceptions: the target itself if it does not serve yet, and a
-  // member that is out of service if the target is a last member.
+  // Any live member forbids the reset, with two exceptions: the target itself if it does not serve yet or is
+  // the lone member, and a member that is out of service if the target is a last member.
   const isLastMember = config !== null && lastMembersOf(config).includes(target.server)
   const liveMember = config?.members.find(
     (member) =>
       isMemberAlive(view, member) &&
-      (member.serving || member.server !== target.server) &&
+      !(member.server === target.server && (!member.serving || config.lone?.server === member.server)) &&
       !(isLastMember && isOutOfService(view, config, member)),
   )
   if (liveMember)
@@ -79,7 +79,8 @@ function resetToServer(
     Math.max(config?.epoch ?? 0, ...epochs) + (mayLastMembersBeOld ? FORCED_RECOVERY_EPOCH_JUMP : 1),
   )
 
-  const formerMembers = config === null ? [] : (config.lastMembers ?? toServerIds(config.members))
+  const formerMembers =
+    config === null ? [] : [...new Set([...lastMembersOf(config), ...toServerIds(config.members)])]
   const replacedMembers = formerMembers.filter((server) => server !== target.server).join(', ') || 'nobody'
   // The target has every acknowledged write if it is a live, serving member. Otherwise record where its log
   // ends, so that a former member with a newer log keeps its data aside when it joins.

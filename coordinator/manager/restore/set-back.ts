@@ -63,7 +63,10 @@ function findSignOfOldData(
   const reports = view.chains.get(chain)?.reports ?? []
   const damage = held.damage ?? held.unreadable ?? reportedDamage(reports, registration)
   if (damage !== null) return `${server} has damaged data of ${chain}`
-  const ahead = registeredLastMembers(view, config).find((other) => lacksCommitOf(held, other.holds[chain]))
+  // A lone member commits entries that its partners never got.
+  const ahead = registeredLastMembers(view, config).find(
+    (other) => other.server !== config.lone?.server && lacksCommitOf(held, other.holds[chain]),
+  )
   return ahead === undefined ? null : `${server} lacks writes of ${chain} that ${ahead.server} has committed`
 }
 

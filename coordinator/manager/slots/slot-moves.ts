@@ -13,6 +13,7 @@ import {
   headOf,
   lastSlotMoveNumber,
   type SlotMove,
+  servingMembers,
 } from '../../../protocol/chain-config.ts'
 import { isChainMeantToExist } from '../../../protocol/cluster.ts'
 import { asEpoch, type ChainId } from '../../../protocol/ids.ts'
@@ -25,6 +26,8 @@ import {
   rangesContainRanges,
   subtractRanges,
 } from '../../../protocol/slots.ts'
+import { wantsTwoCopies } from '../../../protocol/two-copies.ts'
+import { SERVING_MEMBERS_MIN } from '../chain-context.ts'
 import {
   type ChainConfigChangeKind,
   type ChainConfigProposal,
@@ -184,12 +187,25 @@ function continueMove(
   if (earlierOutcome === 'end') return proposingPlan(proposeEnd(view, from, to, move))
   if (earlierOutcome === 'cancel' || !isOrdered)
     return proposingPlan(proposeCancel(from, to, move, isOverdue))
-  if (isHandoverDurable(view, from.config, to.config, move))
+  // Mutant: slots-move-to-one-disk
+  const lacksCopy = lacksSecondCopy(view, from.config, to.config)
+  if (!lacksCopy && isHandoverDurable(view, from.config, to.config, move))
     return proposingPlan(proposeEnd(view, from, to, move))
   // Mutant: stalled-move-stays
   const cancellation = isOverdue ? proposeCancel(from, to, move, isOverdue) : null
+  if (cancellation === null && lacksCopy)
+    return waitingPlan(move.to, `${describeSlotMove(move)}: it waits until two members serve ${move.to}`)
   return proposingPlan(cancellation ?? proposeHandover(view, from, to.config, move))
 }
+
+/**
+ * Whether the target would have the moved keys on one disk, against the rule of two copies. The source's rule
+ * counts, too, because a new target may not have had two members yet.
+ */
+const lacksSecondCopy = ({ options }: ManagerClusterView, from: ChainConfig, to: ChainConfig): boolean =>
+  servingMembers(to).length < SERVING_MEMBERS_MIN &&
+  (to.needsTwoCopies ?? from.needsTwoCopies) === true &&
+  wantsTwoCopies(options, to.chain)
 
 function proposeEnd(
   view: ManagerClusterView,

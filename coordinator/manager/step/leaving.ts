@@ -18,7 +18,12 @@ import {
   isFit,
   unfitness,
 } from '../assess/grades.ts'
-import { type ChainConfigChange, type Demotion, reportedReplicaState } from '../chain-context.ts'
+import {
+  type ChainConfigChange,
+  type Demotion,
+  reportedReplicaState,
+  SERVING_MEMBERS_MIN,
+} from '../chain-context.ts'
 import { chooseAmong, chooseMembers } from '../choose/choose.ts'
 import { costOf, type Lineup, MEMBER_AIMS } from '../choose/cost.ts'
 import { hasFencedLeaseExpired } from '../fences.ts'
@@ -55,7 +60,7 @@ export function keepBetterLeavers(chain: AssessedChain): ChainConfigChange | nul
  *    because any of them may recover. Damage never heals by itself, so all damaged members but one leave.
  * 2. In a *dispute*, members report each other as unreachable, and the evidence against each is equal.
  *    Removing any of them ends the stall, so the manager picks the one without which the best chain remains.
- * 3. A member leaves if an operator drains it by force, and another fit member serves.
+ * 3. A member leaves if an operator drains it by force, and enough fit members serve to take writes.
  */
 export function askToLeaveAtOnce(chain: AssessedChain): ChainConfigChange | null {
   return askUnfitMembersToLeave(chain) ?? settleDispute(chain) ?? askForcedMemberToLeave(chain)
@@ -86,7 +91,10 @@ function settleDispute(chain: AssessedChain): ChainConfigChange | null {
 }
 
 function askForcedMemberToLeave(chain: AssessedChain): ChainConfigChange | null {
-  const forced = chain.staying.find((one) => one.isForcedOut && otherFitMembers(chain, one).some(isServing))
+  const othersMin = chain.config.needsTwoCopies ? SERVING_MEMBERS_MIN : 1
+  const forced = chain.staying.find(
+    (one) => one.isForcedOut && otherFitMembers(chain, one).filter(isServing).length >= othersMin,
+  )
   return forced ? askToLeave(chain, [{ ...forced, condition: null }], 'is being drained') : null
 }
 

@@ -10,6 +10,7 @@ import { type AssessedChain, type AssessedServer, isFit } from '../assess/grades
 import type { ChainConfigChange } from '../chain-context.ts'
 import { decidingAim, type Lineup } from '../choose/cost.ts'
 import { restoreFromLastMembers } from '../restore/last-member.ts'
+import { followRuleOfTwoCopies } from '../two-copies.ts'
 import { isChainSteady } from '../view.ts'
 import { advanceJoin, beginJoin, markServing } from './joining.ts'
 import { askSurplusMemberToLeave, askToLeaveAtOnce, dropLeavers, keepBetterLeavers } from './leaving.ts'
@@ -48,6 +49,11 @@ export const STEPS: readonly Step[] = [
     when: 'The lease of a leaving member is over, and the others have given a sign of life.',
     effect: 'It is dropped.',
     take: dropLeavers,
+  },
+  {
+    when: 'The rule of two copies begins or ends, after `catenary scale` or an upgrade.',
+    effect: 'The configuration says so. Each other step would note it, too.',
+    take: followRuleOfTwoCopies,
   },
   {
     when: 'A hearing is running.',
@@ -163,6 +169,8 @@ function whyFlawedMemberStays(chain: AssessedChain, member: AssessedServer): str
   if (whyRetiring) {
     const isAlone = !others.some((other) => other.serving && isFit(other))
     if (isAlone) return `${whyRetiring}, but nobody else serves ${config.chain}: start another server`
+    if (member.isForcedOut)
+      return `${whyRetiring}, but ${config.chain} would take no writes without it: start another server`
     return `${whyRetiring}, and serves ${config.chain} until ${wanted} others do; \`catenary chain drain --force\` does not wait for that`
   }
   if (!condition) return null

@@ -96,6 +96,7 @@ export class SimulatedTestbed {
         slowMessageShare: 0,
         slowSyncShare: 0,
       },
+      oneCopySuffices: true,
       measured: {
         demoteSlow: point.faults.some(({ type }) => type === 'slow'),
         onCommitted: (server, _, { writes }) => {

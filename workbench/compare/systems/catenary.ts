@@ -1,6 +1,6 @@
 /** Catenary as a system to compare. All its protocols use the same logs, disks and client. */
 
-import type { Durability } from '../../../protocol/cluster.ts'
+import type { ClusterOptions, Durability } from '../../../protocol/cluster.ts'
 import type { DataServerStatus } from '../../../protocol/status.ts'
 import { packageVersion } from '../../../runtime/package-version.ts'
 import { type LocalCluster, prepareLocalCluster } from '../../../server/node/local/local-cluster.ts'
@@ -155,7 +155,7 @@ async function startSeparateProcesses(
     const ports = cluster.servers.map(({ name }) => [name, [cluster.port(name), cluster.redisPort(name)]])
     await relay?.open({ servers: Object.fromEntries(ports), clients: relayedClients ?? [] })
     await cluster.start()
-    if (isProtocolOnly) await setDemoteSlow(cluster, { isOn: false })
+    await changeOptions(cluster, { oneCopySuffices: true, ...(isProtocolOnly && { demoteSlow: false }) })
 
     const flags = describeFlags(variant, durability.setting)
     const client =
@@ -177,7 +177,7 @@ async function startSeparateProcesses(
         return catenaryLoadTargetSpec({ connect, ...via }, routing)
       },
       ...(relay !== null && { relay }),
-      ...(isProtocolOnly && { demoteSlowMembers: () => setDemoteSlow(cluster, { isOn: true }) }),
+      ...(isProtocolOnly && { demoteSlowMembers: () => changeOptions(cluster, { demoteSlow: true }) }),
       stop,
     }
   } catch (error) {
@@ -220,9 +220,9 @@ function describeFlags({ replication, deployed }: ProtocolVariant, durability: D
   ]
 }
 
-async function setDemoteSlow(cluster: LocalCluster, { isOn }: { isOn: boolean }): Promise<void> {
+async function changeOptions(cluster: LocalCluster, changes: Partial<ClusterOptions>): Promise<void> {
   const operator = new LocalOperator(cluster)
-  await operator.setDemoteSlow(isOn).finally(() => operator.close())
+  await operator.changeOptions(changes).finally(() => operator.close())
 }
 
 /**

@@ -7,6 +7,7 @@ import {
   submitChainCountOrder,
 } from '../../../coordinator/manager-process/chain-orders.ts'
 import { changeClusterOptions } from '../../../coordinator/manager-process/cluster-znode.ts'
+import type { ClusterOptions } from '../../../protocol/cluster.ts'
 import type { ChainId } from '../../../protocol/ids.ts'
 import type { SlotMoveOrder } from '../../../protocol/orders.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../../runtime/cluster-znodes.ts'
@@ -29,9 +30,9 @@ export class LocalOperator {
     this.#client = coordinator({ servers, renewExpired: true, ...deriveZnodeAuthAndAcl(secret) })
   }
 
-  /** Sets whether the manager replaces members that make their chain slow. */
-  async setDemoteSlow(demoteSlow: boolean): Promise<void> {
-    await this.#retry(() => changeClusterOptions(this.#client, () => ({ demoteSlow })))
+  /** Changes some of the cluster's options. */
+  async changeOptions(changes: Partial<ClusterOptions>): Promise<void> {
+    await this.#retry(() => changeClusterOptions(this.#client, () => changes))
   }
 
   /** Orders a new number of chains, and returns the chains that the cluster will have. */

@@ -35,6 +35,7 @@ export function createVisitorSimCluster(
     environment: environmentOf(options),
     rng: new Rng(options.seed).fork('page'),
     onFailure,
+    oneCopySuffices: true,
     ...(broken?.replica === undefined ? {} : { makeHost: brokenHosts(broken.replica, tailReadsOnly) }),
   })
 }
