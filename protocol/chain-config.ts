@@ -103,8 +103,7 @@ export interface ChainConfig {
   /**
    * Records the last time that the chain continued with a log that may lack committed entries. `epoch` is
    * when that happened, and `last` is where that log ended. If a joiner's log is from before `epoch` but
-   * newer than `last`, the joiner keeps its data aside. `isReset` is set if acknowledged writes may be among
-   * those entries: an operator has chosen that log, or the wait for the other members has ended.
+   * newer than `last`, the joiner keeps its data aside. `isReset` is set if an operator has chosen that log.
    */
   readonly wentOnAlone?: { readonly epoch: Epoch; readonly last: LogPosition; readonly isReset?: true }
   /**

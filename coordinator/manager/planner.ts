@@ -453,7 +453,7 @@ function applyChange(before: ChainConfig, change: ChainConfigChange): ChainConfi
     ...(change.protocolVersion !== undefined && { protocolVersion: change.protocolVersion }),
     ...(lastMembers !== undefined && !areTwoServing && { lastMembers }),
     ...(aloneFrom !== undefined && {
-      wentOnAlone: { epoch, last: aloneFrom, ...(change.endsWait && { isReset: true }) },
+      wentOnAlone: { epoch, last: aloneFrom },
     }),
     epoch,
     members,

@@ -292,11 +292,12 @@ export class ScenarioWorld {
 
   /**
    * `config n1 n2* n3- joining n4`: `*` does not serve yet, `-` is leaving. The servers learn it with `tell`.
+   * With the word `lone`, the head is a lone member.
    */
   #config(words: readonly string[]): void {
     const world = this.#running
     const at = words.indexOf('joining')
-    const names = (at < 0 ? words : words.slice(0, at)).filter((word) => word !== 'yielding')
+    const names = (at < 0 ? words : words.slice(0, at)).filter((word) => !['yielding', 'lone'].includes(word))
     const incarnationOf = (name: string) => this.#server(name).incarnation
     const members = names.map((word) => {
       const name = word.replace(/[*-]$/, '')
@@ -311,8 +312,10 @@ export class ScenarioWorld {
     const joiner = at < 0 ? undefined : words[at + 1]
     const joining =
       joiner === undefined ? null : { server: asServerId(joiner), incarnation: incarnationOf(joiner) }
-    const { yielding: _, ...before } = world.config
-    const next: ChainConfig = { ...before, epoch: asEpoch(before.epoch + 1), members, joining }
+    const { yielding: _, lone: wasLone, ...before } = world.config
+    const epoch = asEpoch(before.epoch + 1)
+    const lone = wasLone ?? { server: asServerId(names[0] ?? ''), since: epoch, partners: [] }
+    const next: ChainConfig = { ...before, epoch, members, joining, ...(words.includes('lone') && { lone }) }
     world.publish(words.includes('yielding') ? { ...next, yielding: true } : next)
   }
 

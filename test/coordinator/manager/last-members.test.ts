@@ -39,7 +39,7 @@ const proposedConfig = (sketch: ViewSketch, state = newPlannerState()) =>
 describe('SecondCopyFirst: a chain that is down', () => {
   test('waits for a second last member to return, and names the missing ones', () => {
     expect(planOnce({ servers: [restarted('n2')], chain })).toBe(
-      'nothing: c0 is down: it waits for n1 or n3 to return with its data; n2 goes on alone after a wait of 300 s, or by `catenary chain reset c0 --to n2`',
+      'nothing: c0 is down: it waits for n1 or n3 to return with its data; n2 goes on alone only by `catenary chain reset c0 --to n2`',
     )
   })
 
@@ -83,10 +83,11 @@ describe('SecondCopyFirst: a chain that is down', () => {
     // n2 may have come back from an old disk snapshot, together with its coordinator. Then n1 may have served
     // in epochs of which the coordinators know nothing.
     const servers = [restarted('n2', { last: 10 }), restarted('n3')]
-    expect(planOnce({ servers, chain }, state)).toMatch(
+    const aloneAfterMs = 300_000
+    expect(planOnce({ servers, chain, aloneAfterMs }, state)).toMatch(
       /waits for n1, because n2 lacks writes of c0 that n3 has/,
     )
-    expect(proposedConfig({ servers, chain, nowMs: 400_000 }, state)).toMatchObject({
+    expect(proposedConfig({ servers, chain, aloneAfterMs, nowMs: 400_000 }, state)).toMatchObject({
       // The wait of 300 s is over. The planner skips a million epochs, so that it reuses no lost one.
       epoch: 1_000_006,
       lastMembers: LAST_MEMBERS,
@@ -181,9 +182,10 @@ describe('a member goes on alone', () => {
     const state = newPlannerState()
     expect(planOnce({ servers: [], chain, nowMs: 100_000 }, state)).toMatch(/^nothing/)
     // The wait of 300 s begins here, when n2 returns.
-    expect(planOnce({ servers, chain, nowMs: 500_000 }, state)).toMatch(/^nothing/)
-    expect(planOnce({ servers, chain, nowMs: 799_999 }, state)).toMatch(/^nothing/)
-    expect(proposedConfig({ servers, chain, nowMs: 800_000 }, state)).toMatchObject({
+    const sketch = { servers, chain, aloneAfterMs: 300_000 }
+    expect(planOnce({ ...sketch, nowMs: 500_000 }, state)).toMatch(/^nothing/)
+    expect(planOnce({ ...sketch, nowMs: 799_999 }, state)).toMatch(/^nothing/)
+    expect(proposedConfig({ ...sketch, nowMs: 800_000 }, state)).toMatchObject({
       lastMembers: ['n2'],
       wentOnAlone: { epoch: 7, last: { epoch: 6, seq: 20 } },
     })
@@ -195,9 +197,9 @@ describe('a member goes on alone', () => {
     )
   })
 
-  test('never by waiting, if `aloneAfterMs` is "never"', () => {
+  test('never by waiting, unless an operator has set a limit', () => {
     const state = newPlannerState()
-    const sketch = { servers, chain, aloneAfterMs: 'never' as const }
+    const sketch = { servers, chain }
     for (const nowMs of [100_000, 1e12])
       expect(planOnce({ ...sketch, nowMs }, state)).toMatch(/goes on alone only by/)
   })

@@ -16,7 +16,7 @@ const [OLD, NEW] = [FIRST_UPGRADABLE_PROTOCOL_VERSION, FIRST_UPGRADABLE_PROTOCOL
 const servers = (...versions: number[]) =>
   versions.map((protocolVersion, i) => ({ ...server(`n${i + 1}`), protocolVersion }))
 /** A configuration without the field `protocolVersion` has the version `OLD`. */
-const oldChain = config(4, 'n1 n2 n3')
+const oldChain = { ...config(4, 'n1 n2 n3'), needsTwoCopies: true as const }
 const upgradedChain = { ...oldChain, protocolVersion: NEW }
 
 /** Returns the configurations that the planner proposes. */
@@ -42,7 +42,7 @@ test('a chain keeps its version while a member is old, but not because a spare i
 })
 
 test('a new chain begins with the version of its cluster, on servers that have it', () => {
-  expect(proposed({ servers: servers(NEW, NEW, NEW) })).toEqual([config(1, 'n1 n2 n3')])
+  expect(proposed({ servers: servers(NEW, NEW, NEW) })).toEqual([{ ...oldChain, epoch: 1 }])
   expect(proposed({ servers: servers(NEW, NEW, NEW), ...upgradeFinished })).toMatchObject([
     { protocolVersion: NEW },
   ])

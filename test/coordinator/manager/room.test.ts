@@ -12,7 +12,7 @@
 import { describe, expect, test } from 'vitest'
 import { newPlannerState } from '../../../coordinator/manager/planner-state.ts'
 import type { ServerRegistration } from '../../../protocol/cluster.ts'
-import { asServerId } from '../../../protocol/ids.ts'
+import { asEpoch, asServerId } from '../../../protocol/ids.ts'
 import type { SpaceLevel } from '../../../protocol/space.ts'
 import { C0, config, planOnce, planUntilStep, server } from './sketch.ts'
 
@@ -113,6 +113,13 @@ describe('a chain whose members are all full', () => {
 test('a chain that was down takes its second member back, even if that member’s disk is exhausted', () => {
   // n1 has restored the chain, which takes no writes until a second member serves. Not even deletions work.
   const chain = { ...config(5, 'n1'), lastMembers: ['n1', 'n2'].map(asServerId) }
+  const servers = [full('n1'), withSpace('n2', 'exhausted', { roomBytes: -60, storedBytes: 500 })]
+  expect(planOnce({ servers, chain })).toBe('join: n1 +n2')
+})
+
+test('a lone member takes its partner back, even if that partner’s disk is exhausted', () => {
+  const lone = { server: asServerId('n1'), since: asEpoch(5), partners: [asServerId('n2')] }
+  const chain = { ...config(5, 'n1'), needsTwoCopies: true as const, lone }
   const servers = [full('n1'), withSpace('n2', 'exhausted', { roomBytes: -60, storedBytes: 500 })]
   expect(planOnce({ servers, chain })).toBe('join: n1 +n2')
 })

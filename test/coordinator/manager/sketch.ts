@@ -6,6 +6,7 @@
 import { expect } from 'vitest'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import { newPlannerState } from '../../../coordinator/manager/planner-state.ts'
+import { withRuleOfTwoCopies } from '../../../coordinator/manager/two-copies.ts'
 import type { ChainView, ManagerClusterView } from '../../../coordinator/manager/view.ts'
 import type { ChainConfig, Member } from '../../../protocol/chain-config.ts'
 import type { ReplicaReport, ServerRegistration, StoredChainData } from '../../../protocol/cluster.ts'
@@ -176,7 +177,18 @@ export interface ViewSketch {
   readonly chainCount?: number
 }
 
-export const view = (sketch: ViewSketch): ManagerClusterView => ({
+/** Builds a view. Its chain gets the marks of the rule of two copies, as if this manager had written it. */
+export function view(sketch: ViewSketch): ManagerClusterView {
+  const { chain } = sketch
+  const unmarked = unmarkedView(sketch)
+  if (chain === undefined) return unmarked
+  return unmarkedView({
+    ...sketch,
+    chain: withRuleOfTwoCopies(unmarked.options, { before: chain, next: chain }),
+  })
+}
+
+export const unmarkedView = (sketch: ViewSketch): ManagerClusterView => ({
   nowMs: asMillis(sketch.nowMs ?? 100_000),
   electedAtMs: asMillis(sketch.electedAtMs ?? 0),
   options: {

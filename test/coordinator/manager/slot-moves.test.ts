@@ -9,6 +9,7 @@ import { checkConfigProposalSafety } from '../../../coordinator/manager/assertio
 import { DEFAULT_PLANNER_LIMITS } from '../../../coordinator/manager/limits.ts'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
 import { newPlannerState } from '../../../coordinator/manager/planner-state.ts'
+import { planSlotMoves } from '../../../coordinator/manager/slots/slot-moves.ts'
 import {
   type ChainConfigProposal,
   type ChainView,
@@ -165,6 +166,20 @@ describe('moves of slots', () => {
     const configs = [chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)]
     const onlyFromN1 = [storedHandover('n1', { epoch: 5 })]
     expect(planned(viewOf(configs, { reports: STORED_BY_ALL, oldChainReports: onlyFromN1 }))).toEqual([])
+  })
+
+  test('AckOnTwoDisks: a move does not end while one member serves a new chain that needs two copies', () => {
+    const target = chain(C1, [HIGH], { ...WITH_MOVE, needsTwoCopies: true })
+    const source = chain(C0, [LOW], { ...WITH_MOVE, needsTwoCopies: true })
+    const planWith = (members: ChainConfig['members']) => {
+      const view = viewOf([source, { ...target, members }], { reports: STORED_BY_ALL })
+      return planSlotMoves({ ...view, options: { ...view.options, replicationFactor: 3 } }, false)
+    }
+    expect(planWith(target.members).proposal?.step).toBe('end-move')
+    expect(planWith(target.members.slice(1))).toMatchObject({
+      proposal: null,
+      waiting: { reason: expect.stringContaining('waits until two members serve c1') },
+    })
   })
 
   test('without its order, a move is cancelled, and the old chain keeps the slots', () => {
