@@ -28,6 +28,7 @@ import { LEASE_STORIES } from '../workbench/sim/control/lease-stories.ts'
 import { HEALTH_STORIES, PROBATION_STORIES } from '../workbench/sim/failures/health-stories.ts'
 import { JOINER_STORIES } from '../workbench/sim/failures/joiner-stories.ts'
 import { LAST_FIT_MEMBER_STORIES } from '../workbench/sim/failures/last-fit-member-stories.ts'
+import { LONE_STORIES } from '../workbench/sim/failures/lone-stories.ts'
 import { NARROW_LINK_STORIES } from '../workbench/sim/failures/narrow-link-stories.ts'
 import { NETWORK_STORIES } from '../workbench/sim/failures/network-stories.ts'
 import { OUTVOTED_STORIES } from '../workbench/sim/failures/outvoted-stories.ts'
@@ -63,6 +64,7 @@ const stories = [
   SLOWNESS_STORIES,
   restoreStories('craq'),
   SET_BACK_STORIES,
+  LONE_STORIES,
   DAMAGE_STORIES,
   SCRUB_STORIES,
   OUTVOTED_STORIES,

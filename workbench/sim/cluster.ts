@@ -217,6 +217,8 @@ export class SimCluster extends SimWorld {
   readonly diskModel: DiskLatencyModel
   /** The first failure that was detected. */
   failure: SimulationFailure | null = null
+  /** False if some clients' checks cannot begin anew after a loss of writes, as `history` does at `resets`. */
+  checksAfterLoss = true
   /** The id that a manager uses when it has to create the cluster. */
   clusterId = DEFAULT_SIM_CLUSTER_ID
   readonly #options: SimClusterOptions
@@ -262,6 +264,10 @@ export class SimCluster extends SimWorld {
     })
     this.observer.chains.onReset = (survivor) =>
       this.resets.push(describeReset(this.history, this.groups, this.observer, survivor))
+    this.observer.chains.onLoneWritesLost = (survivor) => {
+      if (this.checksAfterLoss) this.observer.chains.onReset(survivor)
+      else this.atlas.suspension ??= `${survivor.chain} has lost writes that its lone member had shown`
+    }
     this.groupObserver = this.#createGroupObserver()
     for (let i = 0; i < shape.servers; i++) this.addServer()
     this.history = new HistoryRecorder(this.scheduler)
@@ -395,6 +401,8 @@ export class SimCluster extends SimWorld {
           : { onWrongVersion: ({ process }, violation) => this.onBug(process, violation) }),
         onEarlyAnswer: (server, sent) =>
           this.#runCheck(server.process, () => this.observer.answeredEarly(server, sent)),
+        onAcknowledged: (server, chain, version) =>
+          this.#runCheck(server.process, () => this.observer.acknowledged(server, chain, version)),
         beforeMessage: (replica, message) => this.#beforeMessage(replica, message),
         onMessage: (server) => this.#runCheck(server.process, () => this.observer.checkServer(server)),
         // Without a leader, the replicas have no common log whose entries could be compared.

@@ -1,6 +1,6 @@
 /**
  * The liveness check for permanent faults. The faults that are active at the end of the fault phase are kept.
- * Each chain with a viable member (see `findViableMember`) must then acknowledge a write, and reach the best
+ * Each chain with enough viable members (see `findViableMembers`) must then acknowledge a write, and reach the best
  * membership that these faults allow (docs/internals/SIMULATOR.md, Progress).
  */
 
@@ -10,6 +10,7 @@ import { DEFAULT_PLANNER_LIMITS } from '../../coordinator/manager/limits.ts'
 import { SLOT_MOVE_BACKOFF_DOUBLINGS_MAX } from '../../coordinator/manager/slots/move-progress.ts'
 import { isServerDraining, type ManagerClusterView } from '../../coordinator/manager/view.ts'
 import {
+  awaitsSecondMember,
   type ChainConfig,
   hasNeverOwnedSlots,
   type Member,
@@ -79,7 +80,7 @@ interface WriteRequirement {
 /**
  * Fails the run with `stuck` unless each of these happens in time:
  *
- * 1. Each chain that keeps a viable member acknowledges a write. Slots that are moving away get more time,
+ * 1. Each chain that keeps enough viable members acknowledges a write. Slots that are moving away get more time,
  *    because the manager may first have to cancel a stalled handover.
  * 2. Each server that is cut off refuses its clients.
  * 3. Each chain reaches the best membership that the faults allow.
@@ -117,8 +118,7 @@ export async function checkLiveness(cluster: SimCluster): Promise<void> {
 function whyChainCouldBeBetter(cluster: SimCluster, chain: ChainId): string | null {
   const config = cluster.config(chain)
   // `lastMembers` is set while a chain has not fully recovered from an outage.
-  if (config === null || config.lastMembers !== undefined || findViableMember(cluster, config) === null)
-    return null
+  if (config === null || config.lastMembers !== undefined || !canServe(cluster, config)) return null
   const view = viewOfHealthyManager(cluster)
   if (!view?.chains.get(chain)?.config || hasLongProbation(view)) return null
   const members: string[] = toServerIds(config.members)
@@ -236,12 +236,12 @@ async function checkCutOffServers(cluster: SimCluster): Promise<void> {
   await advanceTimeUntilOrFail(cluster, what, CUT_OFF_WITHIN_S, () => !servers.some(letsClientsWait))
 }
 
-/** Fails the run with `stuck` unless each chain with a viable member acknowledges a write in time. */
+/** Fails the run with `stuck` unless each chain with enough viable members acknowledges a write in time. */
 async function requireWrites(cluster: SimCluster, requirement: WriteRequirement): Promise<void> {
   const pendingChains = new Set(cluster.chains)
   const canBeWritten = (config: ChainConfig | null) =>
     config !== null &&
-    findViableMember(cluster, config) !== null &&
+    (config.needsTwoCopies ? hasViablePair(cluster, config) : canServe(cluster, config)) &&
     findKeyIn(requirement.slotsOf(config)) !== null
   // A chain stays pending until it acknowledges a write, or until it is found unwritable even once.
   const removeUnwritableChains = () => {
@@ -254,7 +254,8 @@ async function requireWrites(cluster: SimCluster, requirement: WriteRequirement)
   const what = () => {
     const configs = [...pendingChains].flatMap((chain) => cluster.config(chain) ?? [])
     const descriptions = configs.map(
-      (config) => `${findViableMember(cluster, config)} is a viable member of ${config.chain}`,
+      (config) =>
+        `${config.chain} can go on with ${toServerIds(findViableMembers(cluster, config)).join(', ')}`,
     )
     return `a write is acknowledged while the faults last: ${descriptions.join(', ')}`
   }
@@ -265,16 +266,29 @@ async function requireWrites(cluster: SimCluster, requirement: WriteRequirement)
   writer.process.crash('stop')
 }
 
+/** Whether a chain can answer reads. After a restart, one member is enough only if it may go on alone. */
+function canServe(cluster: SimCluster, config: ChainConfig): boolean {
+  const goesOn = ({ server, incarnation }: Member) =>
+    cluster.options.aloneAfterMs !== 'never' ||
+    (cluster.server(server).server?.replicas.incarnation === incarnation && !awaitsSecondMember(config))
+  return findViableMembers(cluster, config).some(goesOn) || hasViablePair(cluster, config)
+}
+
+function hasViablePair(cluster: SimCluster, config: ChainConfig): boolean {
+  const names = toServerIds(findViableMembers(cluster, config))
+  return names.some((a) => names.some((b) => a !== b && cluster.network.isHealthy(a, b)))
+}
+
 /**
- * Finds a *viable* member: one with which the chain can go on. It serves and has its data, and its process
+ * Finds the *viable* members: those with which the chain can go on. Each serves and has its data, and its process
  * and its disk are healthy. It has healthy links to a majority of the coordinators, which are healthy and
  * have healthy links to each other. All other processes and links may have any fault.
  */
-function findViableMember(cluster: SimCluster, config: ChainConfig): string | null {
+function findViableMembers(cluster: SimCluster, config: ChainConfig): Member[] {
   const { chain, members } = config
   // A leaving member may lack data. So may a member of a new chain, if it died before it heard of the chain.
   const mayLackData = ({ leaving }: Member) => leaving || hasNeverOwnedSlots(config)
-  const viable = members.find(
+  return members.filter(
     (member) =>
       member.serving &&
       !cluster.atlas.isDamaged(cluster.server(member.server), chain) &&
@@ -282,7 +296,6 @@ function findViableMember(cluster: SimCluster, config: ChainConfig): string | nu
       (!mayLackData(member) || hasItsData(cluster, chain, member)) &&
       reachesCoordinators(cluster, member.server),
   )
-  return viable?.server ?? null
 }
 
 const isHealthy = ({ disk }: SimCluster['coordinators' | 'servers'][number]): boolean =>

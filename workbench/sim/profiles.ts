@@ -113,6 +113,18 @@ export const SIMULATION_PROFILES = {
       { faults: ['filling-disk'] },
     ],
   },
+  /** A chain of three is left with one member, and then a disk loses data. */
+  lone: {
+    shape: { ...ONE_CHAIN, replicationFactor: 3, hashes: false },
+    faultSeconds: 6,
+    faultsPerSecond: 0.5,
+    variants: [
+      { faults: ['lone-disk'] },
+      { faults: ['lone-disk', 'crash', 'link-break'], faultsPerSecond: 1.2 },
+      { shape: { servers: 4, mirroringClients: 2 }, faults: ['lone-disk'] },
+      { shape: { chains: 2 }, faults: ['lone-disk', 'slot-moves'], faultsPerSecond: 1 },
+    ],
+  },
   /** Clients answer reads by themselves, from mirrors and caches, also while slots move. */
   mirrors: {
     shape: ONE_CHAIN,

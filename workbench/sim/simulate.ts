@@ -129,6 +129,9 @@ export async function simulate(given: SimulationOptions): Promise<SimulationResu
   return resultOf(cluster, plan, faultProgress, verdicts, znodes, redis?.check(plan) ?? null)
 }
 
+/** Share of the runs in which the wait for a chain's last members ends by itself. By default it never does. */
+const GO_ALONE_SHARE = 0.25
+
 /** @param isProxy - tells which Redis listeners are proxies. It is null in a run without Redis. */
 function createCluster(
   rng: Rng,
@@ -138,6 +141,10 @@ function createCluster(
   isProxy: ((server: string) => boolean) | null,
 ): SimCluster {
   const { writesStay, treeStays, leasesHold } = guaranteesUnderFaultPlan(plan)
+  // Only the observer of chains can follow a member that goes on without a lone member's entries.
+  const isChain = shape.replication === 'craq' || shape.replication === 'chain'
+  const mayGoOnAlone =
+    plan.kinds.includes('override') || (isChain && rng.fork('alone').chance(GO_ALONE_SHARE))
   const cluster = new SimCluster({
     shape: {
       ...shape,
@@ -156,6 +163,7 @@ function createCluster(
     rng: rng.fork('cluster'),
     trace: new HashedEventTrace(options.trace),
     leasesHold,
+    ...(!mayGoOnAlone && { aloneAfterMs: 'never' }),
     slotsStay: !plan.kinds.some((kind) => SLOT_MOVE_FAULT_KINDS.includes(kind)),
     ...(options.makeHost === undefined ? {} : { makeHost: options.makeHost }),
     ...(isProxy !== null && { extend: createRedisExtensionFactory(isProxy) }),
@@ -414,7 +422,9 @@ function supportedKinds({ faults, replication = 'craq' }: SimulationOptions): {
     ...(hasFixedMembers(replication) ? MEMBERSHIP_FAULT_KINDS : []),
     ...(rebuildsDamagedMembers(replication) ? [] : ['lost-files', 'node-set-back']),
     // These faults lose the newest committed entries. Only the observer of chains can handle that.
-    ...(replication === 'craq' || replication === 'chain' ? [] : ['lossy-power-cut', 'override']),
+    ...(replication === 'craq' || replication === 'chain'
+      ? []
+      : ['lossy-power-cut', 'override', 'lone-disk']),
   ]
   if (unsupported.length === 0) return faults === undefined ? {} : { kinds: faults }
   return { kinds: (faults ?? DEFAULT_FAULT_KINDS).filter((kind) => !unsupported.includes(kind)) }
@@ -444,6 +454,8 @@ async function runPhases(
   // Start the client that tests key expiry, unless the run has Redis clients, which test expiry themselves.
   // The expiry client needs `runKvOperationProgram`, and servers with a Redis listener do not run that.
   const expiryWorkload = redis === null ? startExpiryWorkload(cluster, plan) : null
+  cluster.checksAfterLoss =
+    redis === null && expiryWorkload === null && cluster.pipelines.size === 0 && !cluster.shape.hashes
   const beganUs = cluster.scheduler.nowUs
   nemesis.begin()
   const floorRng = new Rng(plan.seed).fork('floor')

@@ -8,6 +8,7 @@ import { BREAKABLE_FAST_PATH_RULES } from './fast-path-rules.ts'
 import { BREAKABLE_HEALTH_RULES } from './health-rules.ts'
 import { BREAKABLE_HERMES_RULES } from './hermes-rules.ts'
 import { BREAKABLE_LEASE_RULES } from './lease-rules.ts'
+import { BREAKABLE_LONE_MEMBER_RULES } from './lone-member-rules.ts'
 import { BREAKABLE_MIRROR_RULES } from './mirror-rules.ts'
 import { BREAKABLE_WRITE_ORDER_RULES } from './order-rules.ts'
 import { BREAKABLE_PRIMARY_BACKUP_RULES } from './primary-backup-rules.ts'
@@ -40,6 +41,7 @@ export const ALL_BREAKABLE_RULES = {
   ...BREAKABLE_MACHINE_SUSPEND_RULES,
   ...BREAKABLE_HEALTH_RULES,
   ...BREAKABLE_RESTORE_RULES,
+  ...BREAKABLE_LONE_MEMBER_RULES,
   ...BREAKABLE_DAMAGE_RULES,
   ...BREAKABLE_SNAPSHOT_RULES,
   ...BREAKABLE_SPACE_RULES,

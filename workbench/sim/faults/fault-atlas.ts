@@ -4,8 +4,9 @@
  * again, or when no chain relies on the first. The exception: values may be damaged at several servers at
  * once, if their chains repair single rows.
  *
- * The guarantee is suspended while a chain runs with a single member (docs/using/GUARANTEES.md), so the atlas
- * never damages such a member. If a damaged member later becomes the only one, the run cannot be checked.
+ * The guarantee is suspended while a single member takes writes (docs/using/GUARANTEES.md), so the atlas never
+ * damages such a member. If a damaged member later becomes the only one, the run cannot be checked. A lone
+ * member takes no writes, so it may lose its files.
  */
 import {
   type ChainConfig,
@@ -64,9 +65,12 @@ export class FaultAtlas {
 
   /** Whether every chain repairs this kind of damage without a rebuild of its member. */
   isRepairedInPlace(kind: RowDamageKind | null): boolean {
-    const { shape } = this.#cluster
-    const repairsSingleRows = shape.replication === 'craq' || shape.replication === 'chain'
-    return (kind === 'item' || kind === 'session') && repairsSingleRows
+    return (kind === 'item' || kind === 'session') && this.#hasChains
+  }
+
+  get #hasChains(): boolean {
+    const { replication } = this.#cluster.shape
+    return replication === 'craq' || replication === 'chain'
   }
 
   /**
@@ -80,6 +84,8 @@ export class FaultAtlas {
     return chains.every((chain) => {
       const config = this.#cluster.config(chain)
       if (config === null || isOnlyLastMember(config, server)) return false
+      // No member could repair a lone member's row. And only the observer of chains can follow a lost entry.
+      if (config.lone?.server === server.id && (kind !== null || !this.#hasChains)) return false
       const isReliedOn = ({ id }: SimDataServer) =>
         lastMembersOf(config).includes(id) || findMember(config, id) !== null || config.joining?.server === id
       return !servers.some(

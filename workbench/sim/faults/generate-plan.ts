@@ -150,6 +150,7 @@ const MEAN_GAP_RANGES_MS: { readonly [K in FaultKind]: readonly [number, number]
   'full-disk': [15_000, 90_000],
   'bit-rot': [20_000, 120_000],
   'lost-files': [4_000, 40_000],
+  'lone-disk': [15_000, 90_000],
   'damaged-row': [1_500, 20_000],
   'clock-rate': [5_000, 60_000],
   'wall-jump': [5_000, 60_000],
@@ -503,6 +504,22 @@ const DRAW_FAULT_BY_KIND: { readonly [K in FaultKind]: (context: DrawContext) =>
     // Often the sessions end before the last processes return.
     spreadMs: drawMs(context, context.sessionTimeoutMs / 2, context.sessionTimeoutMs * 3),
   }),
+  'lone-disk': (context) => {
+    const { rng, chains, sessionTimeoutMs } = context
+    return {
+      type: 'lone-disk',
+      chain: rng.pick(chains),
+      lone: rng.below(3),
+      victim: rng.pick([0, 0, 0, 1, 2]),
+      leavesBy: rng.pick(['crash', 'cut'] as const),
+      gapMs: rng.pick([0, drawMs(context, 100, sessionTimeoutMs * 1.5)]),
+      outMs: drawMs(context, sessionTimeoutMs * 2, sessionTimeoutMs * 5),
+      loss: rng.pick(FILE_LOSSES),
+      copyAfterMs: drawMs(context, 10, sessionTimeoutMs * 3),
+      copyAgeMs: drawMs(context, sessionTimeoutMs / 2, sessionTimeoutMs * 2),
+      downMs: drawMs(context, 10, 3_000),
+    }
+  },
   'clock-rate': (context) => ({
     type: 'clock-rate',
     target: anyProcess(context),

@@ -35,6 +35,7 @@ export const FAULT_KIND_DESCRIPTIONS = {
     'bits flip in a log; a chain rebuilds its member, and an operator empties any other damaged disk',
   'lost-files':
     'the log or the stores of one data server are damaged, deleted or outdated, often in an outage',
+  'lone-disk': 'all members of a chain but one go out, and then one of them loses files',
   'damaged-row':
     'a row is damaged or missing at one data server, or a value is damaged at each member of a chain',
   'clock-rate': 'a clock runs faster or slower, within the drift that leases tolerate',
@@ -101,6 +102,7 @@ export const MEMBERSHIP_FAULT_KINDS: readonly FaultKind[] = [
   'crash-in-snapshot',
   'bit-rot',
   'lost-files',
+  'lone-disk',
   'damaged-row',
   'other-coordinators',
   'coordinators-emptied',
@@ -158,6 +160,7 @@ export const FAULTS_OFF_WITH_RESETS: readonly FaultKind[] = [
   ...COORDINATOR_DATA_LOSS_FAULT_KINDS,
   'bit-rot',
   'lost-files',
+  'lone-disk',
   'damaged-row',
   'clock-rate',
   'wall-jump',

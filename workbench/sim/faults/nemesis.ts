@@ -1,3 +1,4 @@
+import { servingMembers, toServerIds } from '../../../protocol/chain-config.ts'
 import { unreachable } from '../../../protocol/invariants.ts'
 import { LEASE_MS_MAX } from '../../../protocol/leases.ts'
 import type { TimerHandle } from '../../../protocol/timers.ts'
@@ -266,6 +267,8 @@ export class Nemesis {
         return this.#cluster.balance()
       case 'override':
         return this.#reset(fault)
+      case 'lone-disk':
+        return this.#loneDisk(fault)
       case 'move-slots': {
         const cancelMove = this.#cluster.moveSlots(fault)
         return this.#after(fault.forMs, cancelMove)
@@ -488,15 +491,19 @@ export class Nemesis {
   #reset(fault: ResetFault): void {
     if (this.#isResetting) return
     this.#isResetting = true
-    const cutOff = (name: string, forMs: number) =>
-      this.#networkFaults.partition(
-        { type: 'alone', target: { role: 'process', name }, clientsToo: false },
-        forMs,
-      )
+    const cutOff = (name: string, forMs: number) => this.#cutOff(name, forMs)
     const onEnd = () => {
       this.#isResetting = false
     }
     this.#cluster.beginReset({ cutOff, onEnd, ...this.#scenarioTools }, fault)
+  }
+
+  /** Cuts a server off from all processes but the clients. */
+  #cutOff(name: string, forMs: number): void {
+    this.#networkFaults.partition(
+      { type: 'alone', target: { role: 'process', name }, clientsToo: false },
+      forMs,
+    )
   }
 
   readonly #scenarioTools: ScenarioTools = {
@@ -659,6 +666,30 @@ export class Nemesis {
       loseFiles(server, loss, copy, rng)
       this.#cluster.atlas.onFilesLost(server)
     })
+  }
+
+  #loneDisk(fault: Extract<Fault, { type: 'lone-disk' }>): void {
+    const { lone, leavesBy, gapMs, outMs, loss, copyAgeMs, downMs } = fault
+    const config = this.#cluster.config(fault.chain)
+    const serving = config === null ? [] : toServerIds(servingMembers(config))
+    const name = serving[(lone + fault.victim) % serving.length]
+    if (name === undefined) return
+    for (const [i, other] of serving.toSpliced(lone % serving.length, 1).entries())
+      this.#after(i * gapMs, () =>
+        leavesBy === 'crash' ? this.#crash(other, outMs) : this.#cutOff(other, outMs),
+      )
+    const target = { role: 'process', name } as const
+    this.#after(fault.copyAfterMs, () =>
+      this.#lostFiles(name, {
+        type: 'lost-files',
+        target,
+        loss,
+        dying: 'target',
+        copyAgeMs,
+        downMs,
+        spreadMs: 0,
+      }),
+    )
   }
 
   /**

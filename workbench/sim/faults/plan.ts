@@ -190,6 +190,22 @@ const fault = v.variant('type', [
     downMs: nonNegativeSchema,
     spreadMs: nonNegativeSchema,
   }),
+  // All serving members but one crash or are cut off, `gapMs` after each other, and are back after `outMs`.
+  // Meanwhile the files of one member are copied after `copyAfterMs`, and it loses files as in `lost-files`.
+  v.object({
+    type: v.literal('lone-disk'),
+    chain: stringSchema,
+    // The position of the member that is left, and how many positions further the victim is.
+    lone: countSchema,
+    victim: countSchema,
+    leavesBy: v.picklist(['crash', 'cut']),
+    gapMs: nonNegativeSchema,
+    outMs: nonNegativeSchema,
+    loss: v.picklist(FILE_LOSSES),
+    copyAfterMs: nonNegativeSchema,
+    copyAgeMs: nonNegativeSchema,
+    downMs: nonNegativeSchema,
+  }),
   // The target's clock runs at `rate` times the true speed.
   v.object({ type: v.literal('clock-rate'), target, rate: positiveNumberSchema }),
   // The target's wall clock jumps forward by `ms`, or back if that is negative.

@@ -22,8 +22,9 @@ import {
 } from '../../../protocol/chain-config.ts'
 import { isReservedKey } from '../../../protocol/collections.ts'
 import type { Entry, KeyWrite } from '../../../protocol/entry.ts'
-import { asChainId, asSeq, isSameLogPosition, type LogPosition } from '../../../protocol/ids.ts'
+import { asChainId, asSeq, type ChainId, isSameLogPosition, type LogPosition } from '../../../protocol/ids.ts'
 import { subtractRanges } from '../../../protocol/slots.ts'
+import { AcknowledgedWrites } from '../rules/acknowledged-writes.ts'
 import { checkEntrySurvivesPowerCut } from '../rules/committed-entries.ts'
 import {
   checkConfigTransition,
@@ -50,6 +51,7 @@ import type { InvariantObserverOptions, ObservedCluster, ObservedServer } from '
 interface ObservedChain {
   readonly log: CommittedLog
   readonly issued: IssuedNumbers
+  readonly acknowledged: AcknowledgedWrites
   /** Every configuration that the coordinators committed, by epoch. */
   readonly configs: Map<number, ChainConfig>
   /** Descriptions of the configurations whose epochs the coordinators reused after they had lost data. */
@@ -63,6 +65,11 @@ interface ObservedChain {
    * when a replica serves again.
    */
   isBeingReset: boolean
+  /**
+   * True from the return of a chain that had a lone member until a replica serves, if entries that only this
+   * member had may be lost. That is so if its files were harmed, or if the chain has not waited for it.
+   */
+  mayLoseLoneEntries: boolean
   /** The newest epoch in which a replica has begun to serve. */
   beganInEpoch: number
   /** Servers that have lost files, and have not served this chain since. */
@@ -80,6 +87,8 @@ export class ChainInvariantObserver {
   onCommitted: (chain: string, entry: Entry) => void = () => {}
   /** Called when a chain goes on after a reset, once the lost entries are removed from its committed log. */
   onReset: (survivor: Replica) => void = () => {}
+  /** Called like `onReset` when a chain has lost writes that a lone member had shown, but not acknowledged. */
+  onLoneWritesLost: (survivor: Replica) => void = () => {}
   /** The number of pages that each snapshot had when it was last checked. */
   readonly #checkedSnapshots = new WeakMap<IncomingSnapshot, number>()
   readonly #view: ObservedCluster
@@ -110,7 +119,16 @@ export class ChainInvariantObserver {
     if (config.removed) chain.isRemoved = true
     else chain.newest = config
     if (!isRepeated) this.#checkMovedSlots(before, config)
+    if (before?.lone !== undefined) this.#noteReturn(chain, before.lone.server, config)
     if (!this.#hasSyncDurability && before !== null) this.#resetLogAfterOutage(chain, before, config)
+  }
+
+  /** Sets `mayLoseLoneEntries` if this configuration restores a chain whose lone member was `lone`. */
+  #noteReturn(chain: ObservedChain, lone: string, config: ChainConfig): void {
+    if (config.histories?.at(-1)?.since !== config.epoch) return
+    const store = this.#view.servers.find(({ name }) => name === lone)?.stores?.get(config.chain)
+    const hasWaited = config.needsTwoCopies === true || config.wentOnAlone?.epoch !== config.epoch
+    chain.mayLoseLoneEntries ||= chain.wiped.has(lone) || store?.wasTamperedWith === true || !hasWaited
   }
 
   /** Returns how many members a chain has dropped since it was created. */
@@ -201,6 +219,14 @@ export class ChainInvariantObserver {
     this.#chain(chain).isBeingReset = true
   }
 
+  /** A server tells a client that the write with this version has happened. */
+  onAcknowledged(server: ObservedServer, name: ChainId, version: number): void {
+    // A lone member does acknowledge a write that replaces a damaged key.
+    if (server.stores?.get(name)?.wasTamperedWith) return
+    const config = server.replicas?.get(name)?.config ?? null
+    this.#chain(name).acknowledged.onAcknowledged(version, config, server.name)
+  }
+
   /** A server has lost some or all of its files. */
   onWiped(server: string): void {
     for (const { wiped } of this.#chains.values()) wiped.add(server)
@@ -217,6 +243,8 @@ export class ChainInvariantObserver {
       chain = {
         log: new CommittedLog(name),
         issued: new IssuedNumbers(),
+        acknowledged: new AcknowledgedWrites(),
+        mayLoseLoneEntries: false,
         configs: new Map(),
         configsInLostEpochs: new Set(),
         newest: null,
@@ -330,7 +358,8 @@ export class ChainInvariantObserver {
 
   /**
    * Removes from the committed log the entries that a replica lacks when it begins to serve, if their loss
-   * is allowed. It is allowed after an operator's reset, and after a power cut without `sync`.
+   * is allowed. It is allowed after an operator's reset, and after a power cut without `sync`. Entries that
+   * only a lone member had may be lost with its disk.
    */
   #acceptAllowedLoss(chain: ObservedChain, replica: Replica): void {
     const { config } = replica
@@ -341,10 +370,26 @@ export class ChainInvariantObserver {
     chain.beganInEpoch = Math.max(chain.beganInEpoch, config?.epoch ?? 0)
     const followsReset = servesAlone && chain.isBeingReset
     const followsLossyOutage = (servesAlone || wasDown) && !this.#hasSyncDurability
-    if (!followsReset && !followsLossyOutage) return
+    const { mayLoseLoneEntries } = chain
+    chain.mayLoseLoneEntries = false
+    if (!followsReset && !followsLossyOutage) {
+      // A member that goes on alone with harmed files promises nothing (see `GuaranteeSuspended`).
+      const isOnlyCopyHarmed = servesAlone && chain.wiped.has(replica.self)
+      if (mayLoseLoneEntries && !isOnlyCopyHarmed) this.#loseLoneEntries(chain, replica)
+      return
+    }
     chain.log.forgetAbove(newestSharedSeq(chain.log, replica))
+    chain.acknowledged.onReset()
     chain.isBeingReset = false
     if (followsReset) this.onReset(replica)
+  }
+
+  #loseLoneEntries({ log, acknowledged, issued }: ObservedChain, replica: Replica): void {
+    const keptCount = newestSharedSeq(log, replica)
+    acknowledged.checkKept(keptCount, replica.self)
+    const lost = log.forgetAbove(keptCount)
+    issued.keepOnlyVersionsOfValues()
+    if (lost.some(({ writes }) => writes.length > 0)) this.onLoneWritesLost(replica)
   }
 
   /** Appends to the committed log the entries that this replica commits first, and checks the others. */
@@ -373,6 +418,7 @@ export class ChainInvariantObserver {
       if (seq > chain.log.last) {
         first ??= entry
         chain.log.push(entry, self)
+        chain.acknowledged.onCommitted(entry, replica.config)
         // Without `sync`, a power cut may set a chain back unnoticed.
         if (this.#hasSyncDurability)
           chain.issued.onCommitted(entry, replica.config?.wentOnAlone?.epoch ?? 0, self)

@@ -99,11 +99,14 @@ export class CommittedLog {
 
   /**
    * Removes the committed entries above `seq`. Such a loss is allowed only after an operator has reset the
-   * chain, or after a power cut when the durability is not `sync`.
+   * chain, after a power cut when the durability is not `sync`, or with the disk of a lone member.
+   *
+   * @returns the removed entries.
    */
-  forgetAbove(seq: number): void {
-    if (seq >= this.last) return
-    this.#replaceBy(this.#entries.slice(0, seq))
+  forgetAbove(seq: number): Entry[] {
+    const lost = this.#entries.slice(seq)
+    if (lost.length > 0) this.#replaceBy(this.#entries.slice(0, seq))
+    return lost
   }
 
   /** Whether this position was committed once, and is no longer part of this log. */

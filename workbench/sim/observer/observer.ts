@@ -1,6 +1,7 @@
 import type { Replica } from '../../../chain/state.ts'
 import type { LogEntry } from '../../../coordinator/raft/entry.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
+import type { ChainId } from '../../../protocol/ids.ts'
 import { checkEarlyAnswer, type SentEarlyAnswer } from '../rules/early-answers.ts'
 import { ChainInvariantObserver } from './chain-observer.ts'
 import { LeaseInvariantObserver } from './lease-observer.ts'
@@ -124,6 +125,13 @@ export class ClusterInvariantObserver {
   answeredEarly(server: ObservedServer, sent: SentEarlyAnswer): void {
     this.chains.checkAfterEvent(server)
     checkEarlyAnswer(this.chains.committed(sent.chain), sent, server.name)
+    this.chains.onAcknowledged(server, sent.chain, sent.answer.at)
+  }
+
+  /** Called when a head tells a client that the write with this version has happened. */
+  acknowledged(server: ObservedServer, chain: ChainId, version: number): void {
+    this.chains.checkAfterEvent(server)
+    this.chains.onAcknowledged(server, chain, version)
   }
 
   /** An operator has emptied the disk of a process that is down. */

@@ -1,6 +1,7 @@
 import { isReservedKey } from '../../../protocol/collections.ts'
 import { type Entry, entryVersion, openedSession } from '../../../protocol/entry.ts'
 import type { Key } from '../../../protocol/ids.ts'
+import { changesKeyForClient } from './acknowledged-writes.ts'
 import { assertInvariant } from './violation.ts'
 
 /**
@@ -9,6 +10,7 @@ import { assertInvariant } from './violation.ts'
  */
 export class IssuedNumbers {
   #highestVersion = 0
+  #highestVersionOfValue = 0
   readonly #sessionIds = new Set<number>()
   /** The keys whose versions may have named other values. They need new ones before a client writes. */
   readonly #ambiguousKeys = new Set<Key>()
@@ -39,9 +41,18 @@ export class IssuedNumbers {
       () => `takes writes, and keeps the old versions of ${[...this.#ambiguousKeys].join(', ')}`,
     )
     if (isHighest) this.#highestVersion = version
+    if (isHighest && changesKeyForClient(entry)) this.#highestVersionOfValue = version
     const id = openedSession(entry)
     if (id === null) return
     assertInvariant('SessionIdsUnique', !this.#sessionIds.has(id), who, () => `opens session ${id} again`)
     this.#sessionIds.add(id)
+  }
+
+  /**
+   * Frees the versions of the entries after the last write of a client. A lone member logs such entries, for
+   * example when keys expire. They may be lost unnoticed, but no value had their versions.
+   */
+  keepOnlyVersionsOfValues(): void {
+    this.#highestVersion = this.#highestVersionOfValue
   }
 }

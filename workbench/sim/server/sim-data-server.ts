@@ -144,6 +144,8 @@ interface ServerHooks {
   beforeMessage?(replica: Replica, message: ChainMessage): (() => void) | null
   /** A member other than the head sends the answer to a write. */
   onEarlyAnswer?(server: SimDataServer, sent: SentEarlyAnswer): void
+  /** The head tells a client that the write with this version has happened. */
+  onAcknowledged?(server: SimDataServer, chain: ChainId, version: number): void
   /** Called between two messages that arrived together from another server. */
   onMessage?(server: SimDataServer): void
 }
@@ -171,6 +173,8 @@ export class SimDataServer {
   readonly #versionReplies = new VersionReplyChecker()
   /** The request of each `listen` message, by its client and call. */
   readonly #listens = new Map<string, Omit<SentEarlyAnswer, 'answer'>>()
+  /** The chain of each write, by its client and call. */
+  readonly #chainsOfWrites = new Map<string, ChainId>()
 
   constructor(options: SimDataServerOptions) {
     this.process = options.process
@@ -537,6 +541,7 @@ export class SimDataServer {
     const deliver = (from: string, request: ClientToServerMessage, principal: Principal) => {
       if (request.type === 'listen')
         this.#listens.set(`${from} ${request.call}`, { ...request, user: sessionOwnerName(principal) })
+      if (request.type === 'write') this.#chainsOfWrites.set(`${from} ${request.call}`, request.chain)
       const namedCluster = from === client ? cluster : undefined
       server.incoming.onBatch(from, { type: 'client', cluster: namedCluster, messages: [request] }, principal)
     }
@@ -553,8 +558,12 @@ export class SimDataServer {
     if (message.type === 'listen') intrude()
   }
 
-  #reportEarlyAnswers(to: string, messages: readonly ServerToClientMessage[]): void {
+  #reportAnswersToWrites(to: string, messages: readonly ServerToClientMessage[]): void {
     for (const answer of messages) {
+      if (answer.type === 'write-reply' && 'version' in answer.result) {
+        const chain = this.#chainsOfWrites.get(`${to} ${answer.call}`)
+        if (chain !== undefined) this.#hooks.onAcknowledged?.(this, chain, answer.result.version)
+      }
       if (answer.type !== 'early-answer') continue
       const listen = this.#listens.get(`${to} ${answer.call}`)
       if (listen !== undefined) this.#hooks.onEarlyAnswer?.(this, { ...listen, answer })
@@ -575,7 +584,7 @@ export class SimDataServer {
         sendToPeer(to, items)
       },
       toClient: (to, messages) => {
-        this.#reportEarlyAnswers(to, messages)
+        this.#reportAnswersToWrites(to, messages)
         transport.sendToClient(to, codec ? encodeServerToClientBatch(messages) : { type: 'server', messages })
         return true
       },

@@ -25,7 +25,7 @@ function submitPut(client: SimClient, name: string, done: () => void): void {
   const command = { type: 'put', key, value: Uint8Array.of(1), expiry, condition: null } as const
   const destination = { type: 'slot', slot: slotOfKey(key) } as const
   client.submit(
-    { type: 'write', command, destination, timeoutMs: 1000, bytes: 64 },
+    { type: 'write', command, destination, timeoutMs: 5000, bytes: 64 },
     { done, failed: () => {} },
   )
 }
@@ -58,8 +58,8 @@ class Story {
     )
   }
 
-  /** Sends puts from a new client, which dies after 0.2 s so that it repeats none. */
-  async put(count: number): Promise<void> {
+  /** Sends puts from a new client, which dies after `waitsSeconds` so that it repeats none. */
+  async put(count: number, { waitsSeconds = 0.2 } = {}): Promise<void> {
     const { cluster } = this
     const client = new SimClient({
       network: cluster.network,
@@ -76,7 +76,7 @@ class Story {
       for (let i = 0; i < count; i++)
         submitPut(client, `key ${this.#clientCount} ${i}`, () => this.acknowledged++)
     })
-    await cluster.runForSeconds(0.2)
+    await cluster.runForSeconds(waitsSeconds)
     client.process.crash('stop')
   }
 
