@@ -1,4 +1,5 @@
 import type { Key } from '../../protocol/ids.ts'
+import { DATE_MS_MAX } from '../../protocol/limits.ts'
 import type { LogEvent } from './log-reader.ts'
 
 const GAPS = {
@@ -48,4 +49,16 @@ export class Coverage {
   }
 }
 
-export const formatTime = (wallMs: number): string => new Date(wallMs).toISOString()
+/** The Gregorian calendar repeats after 400 years. */
+const CALENDAR_CYCLE = { years: 400, ms: 146_097 * 86_400_000 } as const
+
+/** Formats a time in ISO 8601, also one beyond the range of `Date`, as an expiry may be. */
+export function formatTime(wallMs: number): string {
+  const beyondMs = Math.max(0, Math.abs(wallMs) - DATE_MS_MAX)
+  const cycles = Math.ceil(beyondMs / CALENDAR_CYCLE.ms)
+  return new Date(wallMs - Math.sign(wallMs) * cycles * CALENDAR_CYCLE.ms)
+    .toISOString()
+    .replace(/(?<=^[+-])\d{6}/, (year) =>
+      String(Number(year) + cycles * CALENDAR_CYCLE.years).padStart(6, '0'),
+    )
+}

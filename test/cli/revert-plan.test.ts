@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { Coverage } from '../../cli/history/coverage.ts'
+import { Coverage, formatTime } from '../../cli/history/coverage.ts'
+import { describeValue } from '../../cli/history/describe-change.ts'
 import type { LogEvent } from '../../cli/history/log-reader.ts'
 import { RevertPlan } from '../../cli/history/revert-plan.ts'
 import { asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
@@ -100,4 +101,10 @@ test('only a mark shows that the setting does not cover the keys', () => {
   expect(coverage.describe()).toContain('the log may be too short')
   coverage.add(mark(0, 'other'))
   expect(coverage.describe()).toContain('are not being recorded')
+})
+
+test('a time beyond the range of Date is shown', () => {
+  expect(describeValue(held(0x61, Number.MAX_SAFE_INTEGER))).toBe('a (expires +287396-10-12T08:59:00.991Z)')
+  expect(formatTime(8.64e15)).toBe('+275760-09-13T00:00:00.000Z')
+  expect(formatTime(-8.64e15 - 1)).toBe('-271821-04-19T23:59:59.999Z')
 })
