@@ -40,8 +40,8 @@ export const revertCommand = defineCommand({
   epilogue: [
     'It needs an admin, and the records of `catenary settings --history` back to that time.',
     'It also undoes good changes, so read the users in the plan. A change at exactly that time stays.',
-    'It is not atomic, overwrites nothing that was written after the plan, and can be repeated and undone.',
-    'It leaves alone collections, values that were not recorded, and keys that have or had an expiry.',
+    'It is not atomic, overwrites nothing that was written or has expired after the plan, and can be repeated and undone.',
+    'It leaves alone collections, and keys whose old value had an expiry or was not recorded. The exit status is then 1.',
   ].join('\n'),
   handler: async (args) => {
     const prefix = parsePrefixArgument(args.prefix)
@@ -51,15 +51,17 @@ export const revertCommand = defineCommand({
       const readers = ChainLogReader.forEachChain(client, prefix)
       const plans: RevertPlan[] = []
       for (const reader of readers) plans.push(await makePlan(reader, prefix, toWallMs))
-      const keys = plans.flatMap((plan) => plan.keys).sort((a, b) => (a.key < b.key ? -1 : 1))
+      const keys = plans.flatMap((plan) => plan.keysAt(Date.now())).sort((a, b) => (a.key < b.key ? -1 : 1))
       const revertible = keys.filter(({ obstacle }) => obstacle === null)
       await printPlan(keys)
-      const leftAlone = `${keys.length - revertible.length} left alone`
+      const leftCount = keys.length - revertible.length
       printToStdout(
-        `${formatCount(revertible.length, 'key')} to revert to ${formatTime(toWallMs)}, and ${leftAlone}`,
+        `${formatCount(revertible.length, 'key')} to revert to ${formatTime(toWallMs)}, and ${leftCount} left alone`,
       )
       if (plans.some((plan) => plan.keepsChangeAtThatTime))
         printToStdout(`A change at exactly that time stays. To undo it, use --to ${formatTime(toWallMs - 1)}`)
+      if (leftCount > 0)
+        printErrorAndSetExitCode(`${formatCount(leftCount, 'key')} cannot be reverted: see "leave" above`)
       if (revertible.length === 0) return
       printToStdout(`Changes to undo: ${describeAuthors(revertible)}`)
       if (!args.yes) await confirmByTyping('yes', 'Type yes to revert them, or anything else to cancel: ')

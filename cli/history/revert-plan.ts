@@ -46,34 +46,51 @@ export class RevertPlan {
     const { firstWallMs = atWallMs, latestWallMs = atWallMs } = this.undone ?? {}
     this.undone = { firstWallMs, latestWallMs: Math.max(latestWallMs, atWallMs) }
     const { key } = change
+    const target = heldAt(replaced, this.#toWallMs)
     const known = this.#keys.get(key) ?? {
       key,
-      target: replaced,
+      target,
       last: change,
       countByAuthor: new Map(),
-      obstacle: replaced.type === 'not-recorded' ? 'its old value was not recorded' : null,
+      obstacle: obstacleIn(target),
     }
     known.last = change
     known.countByAuthor.set(author, (known.countByAuthor.get(author) ?? 0) + 1)
-    known.obstacle ??= obstacleIn(replaced) ?? obstacleIn(valueAfter(change))
+    if (replaced.type === 'collection' || valueAfter(change).type === 'collection')
+      known.obstacle ??= COLLECTION
     this.#keys.set(key, known)
   }
 
-  /** Whether the records reach back to the wanted time without a gap. Otherwise `keys` must not be used. */
+  /** Whether the records reach back to the wanted time without a gap. Otherwise `keysAt` must not be used. */
   get isComplete(): boolean {
     return (this.coverage.sinceWallMs ?? Infinity) <= this.#toWallMs && !this.#hasLaterGap
   }
 
-  /** The keys that may hold something else now than they did then. */
-  get keys(): KeyToRevert[] {
-    return [...this.#keys.values()].filter(({ target, last }) => !isSameValue(target, valueAfter(last)))
+  /** Returns the keys that may hold something else now than they would without the later changes. */
+  keysAt(nowWallMs: number): KeyToRevert[] {
+    return [...this.#keys.values()].filter(
+      ({ target, last }) =>
+        !isSameValue(target, valueAfter(last)) &&
+        !(last.value === null && heldAt(target, nowWallMs).type === 'absent'),
+    )
   }
 }
 
-function obstacleIn(held: ReplacedValue): string | null {
-  if (held.type === 'collection') return 'it is or was a collection'
-  return held.type === 'value' && held.expiresAtWallMs !== NEVER_EXPIRES ? 'it has or had an expiry' : null
+const COLLECTION = 'it is or was a collection'
+
+/** Says why a key cannot get this value again. One with an expiry may be a lock or a session that has ended. */
+function obstacleIn(target: ReplacedValue): string | null {
+  if (target.type === 'not-recorded') return 'its old value was not recorded'
+  return target.type === 'value' && target.expiresAtWallMs !== NEVER_EXPIRES
+    ? 'its old value had an expiry'
+    : null
 }
+
+/** Returns what is left of a value at some time. */
+const heldAt = (held: ReplacedValue, wallMs: number): ReplacedValue =>
+  held.type === 'value' && held.expiresAtWallMs !== NEVER_EXPIRES && held.expiresAtWallMs <= wallMs
+    ? { type: 'absent' }
+    : held
 
 function isSameValue(a: ReplacedValue, b: ReplacedValue): boolean {
   if (a.type !== 'value' || b.type !== 'value') return a.type === 'absent' && b.type === 'absent'

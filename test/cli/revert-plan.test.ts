@@ -35,7 +35,7 @@ function plan(...events: LogEvent[]) {
   const planned = new RevertPlan(asKey('p:'), 100)
   for (const event of events) planned.add(event)
   return planned.isComplete
-    ? Object.fromEntries(planned.keys.map(({ key, obstacle, target }) => [key, obstacle ?? target]))
+    ? Object.fromEntries(planned.keysAt(300).map(({ key, obstacle, target }) => [key, obstacle ?? target]))
     : null
 }
 
@@ -59,22 +59,33 @@ test('all that follows the first later record is undone, even if the clock went 
   })
 })
 
-test('collections, values that were not recorded, and keys with an expiry are left alone', () => {
+test('collections, values that were not recorded, and old values with an expiry are left alone', () => {
   expect(
     plan(
       mark(0),
       change(101, 'p:a', { type: 'collection' }, null),
       change(101, 'p:b', { type: 'not-recorded' }, null),
       change(101, 'p:c', held(1, 500), null),
-      change(101, 'p:d', held(1), held(2, 500)),
-      change(102, 'p:d', held(2, 500), held(3)),
     ),
   ).toEqual({
     'p:a': expect.stringContaining('collection'),
     'p:b': expect.stringContaining('not recorded'),
     'p:c': expect.stringContaining('expiry'),
-    'p:d': expect.stringContaining('expiry'),
   })
+})
+
+test('an expiry is no obstacle if only a later value has it, or if it has passed', () => {
+  expect(
+    plan(
+      mark(0),
+      change(101, 'p:bad', held(1), held(2, 500)),
+      change(101, 'p:new', ABSENT, held(2, 500)),
+      change(101, 'p:between', held(1), held(2, 500)),
+      change(102, 'p:between', held(2, 500), held(3)),
+      change(102, 'p:expired-before', held(1, 99), held(2)),
+      change(200, 'p:expired-since', held(1, 200), null),
+    ),
+  ).toEqual({ 'p:bad': held(1), 'p:new': ABSENT, 'p:between': held(1), 'p:expired-before': ABSENT })
 })
 
 const bad = change(200, 'p:a', held(1), null)

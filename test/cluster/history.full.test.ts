@@ -113,6 +113,19 @@ test(
   },
 )
 
+test('a bad value with an expiry is undone, and a key that is left alone gives status 1', SLOW, async () => {
+  await app.put('port:expiry:role', 'good')
+  await app.put('port:expiry:lock', 'good', { expiresInMs: 3_600_000 })
+  const good = await timeNow()
+  await bob.put('port:expiry:role', 'bad', { expiresInMs: 3_600_000 })
+  await bob.put('port:expiry:lock', 'bad')
+  await expect(cluster.command('revert', 'port:expiry:', '--to', good, '--yes')).rejects.toThrow(
+    '1 key cannot be reverted',
+  )
+  const [role, lock] = await app.getMany(['port:expiry:role', 'port:expiry:lock'])
+  expect([role?.text(), role?.expiresAt, lock?.text()]).toEqual(['good', null, 'bad'])
+})
+
 test(
   'the damage of a script is found and undone after the head has died, and that can be undone',
   SLOW,
@@ -124,7 +137,6 @@ test(
     const script =
       "for i, key in ipairs(KEYS) do if i % 2 == 0 then redis.call('del', key) else redis.call('set', key, '?') end end"
     await redisAt(tail as LocalNode).eval(script, keys.length + 1, ...keys, 'perm:new')
-    await bob.put('perm:temporary', 'x', { expiresInMs: 3_600_000 })
     const damaged = await values()
     await head?.kill()
 
@@ -142,7 +154,6 @@ test(
     const output = await cluster.command('revert', 'perm:', '--to', good, '--yes')
     expect(output).toContain('put\tperm:1\trole 1\tchanges: 1 by bob\n')
     expect(output).toContain('Changes to undo: 21 by bob\n')
-    expect(output).toMatch(/leave\tperm:temporary\t.*expiry/)
     expect(await values()).toEqual(before)
     expect(await cluster.command('revert', 'perm:', '--to', good, '--yes')).toContain('0 keys to revert')
 
