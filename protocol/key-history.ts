@@ -5,7 +5,7 @@
 import { CodecError, FieldReader } from './codec/field-reader.ts'
 import { FieldWriter } from './codec/field-writer.ts'
 import { reservedKey } from './collections.ts'
-import type { Key, Millis } from './ids.ts'
+import { asMillis, type Key, type Millis } from './ids.ts'
 
 /** What a key held before a write. A damaged value, or one that does not fit, is `not-recorded`. */
 export type ReplacedValue =
@@ -31,6 +31,17 @@ export const STORE_AS_AUTHOR = ''
  * `replaced` has one item for each of the entry's changes that follow it in the page.
  */
 export const HISTORY_CHANGE_KEY = reservedKey('history')
+
+/**
+ * The changefeed reports with this record that the head has raised its versions, as it does after a loss of
+ * writes. No log has it, and every other record that is reported is a mark or has an item.
+ */
+export const VERSIONS_RAISED_RECORD: HistoryRecord = {
+  atWallMs: asMillis(0),
+  author: STORE_AS_AUTHOR,
+  prefixes: null,
+  replaced: [],
+}
 
 /** The kinds of item in `replaced`. A kind is sent as its index in this list. */
 const KINDS = [null, 'absent', 'value', 'collection', 'not-recorded'] as const

@@ -4,6 +4,7 @@ import { jsonOption, withStoreClient } from '../connection/connect-store.ts'
 import { clusterTargetOptions } from '../connection/options.ts'
 import { Coverage, formatTime } from '../history/coverage.ts'
 import { changeToJson, changeToLine } from '../history/describe-change.ts'
+import { HiddenTimes } from '../history/hidden-times.ts'
 import { ChainLogReader } from '../history/log-reader.ts'
 import { flagOption, requiredStringOption } from '../options/option-kinds.ts'
 import { warnIfPattern } from '../options/prefix-argument.ts'
@@ -34,8 +35,10 @@ export const historyCommand = defineCommand({
       let longerKeyCount = 0
       for (const reader of ChainLogReader.forEachChain(client, wanted)) {
         const coverage = new Coverage(wanted)
+        const times = new HiddenTimes(reader.config, 0)
         for await (const event of reader.read()) {
           coverage.add(event)
+          times.add(event)
           if (event.type !== 'change') continue
           const { change } = event
           if (!args.prefix && change.key !== wanted) longerKeyCount++
@@ -48,6 +51,7 @@ export const historyCommand = defineCommand({
         const { firstWallMs } = coverage
         const reach = firstWallMs === null ? 'has no times' : `has times from ${formatTime(firstWallMs)} on`
         printToStderr(`${reader.chain}: the log of ${reader.server} ${reach}, and ${coverage.describe()}`)
+        for (const loss of times.describeLosses()) printToStderr(`${reader.chain}: but ${loss}`)
       }
       if (longerKeyCount > 0) printToStderr(`--prefix shows ${longerKeyCount} more changes, of longer keys`)
     })

@@ -8,6 +8,7 @@ import { withStoreClient } from '../connection/connect-store.ts'
 import { clusterTargetOptions } from '../connection/options.ts'
 import { formatTime } from '../history/coverage.ts'
 import { bytesOfKey, describeAuthor, describeValue } from '../history/describe-change.ts'
+import { HiddenTimes } from '../history/hidden-times.ts'
 import { ChainLogReader } from '../history/log-reader.ts'
 import { type KeyToRevert, RevertPlan } from '../history/revert-plan.ts'
 import { flagOption, requiredStringOption } from '../options/option-kinds.ts'
@@ -50,7 +51,8 @@ export const revertCommand = defineCommand({
     await withStoreClient(args, async (client) => {
       const readers = ChainLogReader.forEachChain(client, prefix)
       const plans: RevertPlan[] = []
-      for (const reader of readers) plans.push(await makePlan(reader, prefix, toWallMs))
+      const clockLagMs = await measureClockLag(client)
+      for (const reader of readers) plans.push(await makePlan(reader, { prefix, toWallMs, clockLagMs }))
       const keys = plans.flatMap((plan) => plan.keysAt(Date.now())).sort((a, b) => (a.key < b.key ? -1 : 1))
       const revertible = keys.filter(({ obstacle }) => obstacle === null)
       await printPlan(keys)
@@ -93,13 +95,28 @@ function parseTime(text: string): number {
   return wallMs
 }
 
+/** Returns how far the slowest clock of a server may be behind the others and ours, or 0 if they seem to agree. */
+async function measureClockLag(client: Client): Promise<number> {
+  const askedWallMs = Date.now()
+  const clocks = (await client.status()).flatMap(({ status }) => status?.wallMs ?? [])
+  const errorMs = Date.now() - askedWallMs
+  const slowestWallMs = Math.min(...clocks)
+  const lagMs = Math.max(askedWallMs, ...clocks.map((wallMs) => wallMs - errorMs)) - slowestWallMs
+  // A server that is further behind takes the time of the others.
+  return lagMs > 0 ? Math.min(lagMs + 2 * errorMs, CLOCK_OFFSET_MS_MAX) : 0
+}
+
 /** @throws if the chain's records do not reach back to that time. */
-async function makePlan(reader: ChainLogReader, prefix: Key, toWallMs: number): Promise<RevertPlan> {
-  const plan = new RevertPlan(prefix, toWallMs)
+async function makePlan(
+  reader: ChainLogReader,
+  { prefix, toWallMs, clockLagMs }: { prefix: Key; toWallMs: number; clockLagMs: number },
+): Promise<RevertPlan> {
+  const plan = new RevertPlan(prefix, toWallMs, new HiddenTimes(reader.config, clockLagMs))
   for await (const event of reader.read()) plan.add(event)
-  if (plan.isComplete) return plan
+  const { gap } = plan
+  if (gap === null) return plan
   throw new Error(
-    `nothing was changed: the records of ${reader.chain} do not reach back to ${formatTime(toWallMs)} without a gap. At ${reader.server}, ${plan.coverage.describe()}. To go further back, use a backup: \`catenary restore FILE --prefix PREFIX --overwrite\``,
+    `nothing was changed: the records of ${reader.chain} do not reach back to ${formatTime(toWallMs)} without a gap. At ${reader.server}, ${gap}. Or use a backup: \`catenary restore FILE --prefix PREFIX --overwrite\``,
   )
 }
 

@@ -1,6 +1,6 @@
 import type { Key } from '../../protocol/ids.ts'
 import { DATE_MS_MAX } from '../../protocol/limits.ts'
-import type { LogEvent } from './log-reader.ts'
+import { type LogEvent, timeOfEvent } from './log-reader.ts'
 
 const GAPS = {
   start: 'the log has no earlier record',
@@ -27,11 +27,12 @@ export class Coverage {
   /** Takes the next event of the log. */
   add(event: LogEvent): void {
     if (event.type === 'slot-move') return this.#noteGap('slot-move')
-    const atWallMs = event.type === 'mark' ? event.atWallMs : event.change.record?.atWallMs
-    this.firstWallMs ??= atWallMs ?? null
+    if (event.type === 'versions-raised') return // it hides only some times: see `HiddenTimes`
+    const atWallMs = timeOfEvent(event)
+    this.firstWallMs ??= atWallMs
     if (event.type === 'mark') this.#isRecorded = event.prefixes.some((one) => this.#prefix.startsWith(one))
     if (!this.#isRecorded) this.#noteGap('setting')
-    else if (atWallMs === undefined) this.#noteGap('unrecorded')
+    else if (atWallMs === null) this.#noteGap('unrecorded')
     else this.sinceWallMs ??= atWallMs
   }
 

@@ -1,6 +1,6 @@
 /** Reads the changes of a prefix, and their records, from the retained log of each chain. */
 import { Client } from '../../client/client.ts'
-import { lastSlotMoveNumber } from '../../protocol/chain-config.ts'
+import { type ChainConfig, lastSlotMoveNumber } from '../../protocol/chain-config.ts'
 import type { ChangefeedPage, ChangeRecord } from '../../protocol/commands.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import {
@@ -8,6 +8,7 @@ import {
   asSeq,
   asServerId,
   type ChainId,
+  type Epoch,
   type Key,
   type LogPosition,
   NO_EPOCH,
@@ -29,8 +30,20 @@ export interface KeyChange extends ChangeRecord {
 /** What a chain's log says about a prefix, in the order of the log. */
 export type LogEvent =
   | { readonly type: 'change'; readonly change: KeyChange }
-  | { readonly type: 'mark'; readonly atWallMs: number; readonly prefixes: readonly Key[] }
+  | {
+      readonly type: 'mark'
+      readonly epoch: Epoch
+      readonly atWallMs: number
+      readonly prefixes: readonly Key[]
+    }
+  | { readonly type: 'versions-raised'; readonly epoch: Epoch }
   | { readonly type: 'slot-move' }
+
+/** Returns the time of an event's record, or null if it has none. */
+export function timeOfEvent(event: LogEvent): number | null {
+  if (event.type === 'change') return event.change.record?.atWallMs ?? null
+  return event.type === 'mark' ? event.atWallMs : null
+}
 
 const PAGE_CHANGES = 4096
 const PROGRESS_EVERY_MS = 2000
@@ -61,6 +74,11 @@ export class ChainLogReader {
       .map(({ chain }) => chain)
       .sort()
       .map((chain) => new ChainLogReader(client, chain, prefix))
+  }
+
+  get config(): ChainConfig | null {
+    const { configs } = Client.bulkCallsOf(this.#client)
+    return configs().find(({ chain }) => chain === this.chain) ?? null
   }
 
   /**
@@ -107,7 +125,7 @@ export class ChainLogReader {
 
   /** Reads the page after a position. Without one, it finds the commit point by a strong read. */
   #readPage(after: LogPosition | null): Promise<ChangefeedPage> {
-    const { configs, readChangesAt } = Client.bulkCallsOf(this.#client)
+    const { readChangesAt } = Client.bulkCallsOf(this.#client)
     const command = {
       type: 'changes',
       prefix: this.#prefix,
@@ -116,7 +134,7 @@ export class ChainLogReader {
       waitMs: asMillis(0),
     } as const
     if (after !== null) return readChangesAt(this.server, this.chain, { ...command, withHistory: true })
-    const config = configs().find(({ chain }) => chain === this.chain)
+    const { config } = this
     return readChangesAt(this.server, this.chain, {
       ...command,
       lastMove: config ? lastSlotMoveNumber(config) : 0,
@@ -129,8 +147,9 @@ export function* eventsOfPage({ changes, move }: ChangefeedPage): Generator<LogE
   for (const change of changes) {
     if (change.key === HISTORY_CHANGE_KEY && change.value !== null) {
       current = { record: decodeHistoryRecord(change.value), seq: change.seq, index: 0 }
-      const { atWallMs, prefixes } = current.record
-      if (prefixes !== null) yield { type: 'mark', atWallMs, prefixes }
+      const { atWallMs, prefixes, replaced } = current.record
+      if (prefixes !== null) yield { type: 'mark', epoch: change.epoch, atWallMs, prefixes }
+      else if (replaced.length === 0) yield { type: 'versions-raised', epoch: change.epoch }
       continue
     }
     const replaced = current?.seq === change.seq ? current.record.replaced[current.index++] : null

@@ -3,6 +3,7 @@ import { type Key, NEVER_EXPIRES } from '../../protocol/ids.ts'
 import type { ReplacedValue } from '../../protocol/key-history.ts'
 import { Coverage } from './coverage.ts'
 import { valueAfter } from './describe-change.ts'
+import type { HiddenTimes } from './hidden-times.ts'
 import type { KeyChange, LogEvent } from './log-reader.ts'
 
 /** The changes of one key that are to be undone. */
@@ -19,16 +20,18 @@ export interface KeyToRevert {
 
 export class RevertPlan {
   readonly coverage: Coverage
-  /** The times of the first and of the latest change that is undone, or null if there is none. */
-  undone: { readonly firstWallMs: number; readonly latestWallMs: number } | null = null
+  /** The latest time in the log up to the last change that is undone, or null if there is none. */
+  undone: { readonly latestWallMs: number } | null = null
   /** Whether a change stays that has exactly the wanted time. Its time may have been copied in order to undo it. */
   keepsChangeAtThatTime = false
   readonly #toWallMs: number
+  readonly #times: HiddenTimes
   readonly #keys = new Map<Key, KeyToRevert>()
   /** Whether a gap follows a change that is undone. Its times may be earlier if a head's clock was behind. */
   #hasLaterGap = false
 
-  constructor(prefix: Key, toWallMs: number) {
+  constructor(prefix: Key, toWallMs: number, times: HiddenTimes) {
+    this.#times = times
     this.coverage = new Coverage(prefix)
     this.#toWallMs = toWallMs
   }
@@ -36,15 +39,18 @@ export class RevertPlan {
   /** Takes the next event of the log. */
   add(event: LogEvent): void {
     this.coverage.add(event)
+    this.#times.add(event)
     this.#hasLaterGap ||= this.undone !== null && this.coverage.sinceWallMs === null
     if (event.type !== 'change' || event.change.record === null) return
     const { change } = event
     const { atWallMs, author, replaced } = event.change.record
     this.keepsChangeAtThatTime ||= this.undone === null && atWallMs === this.#toWallMs
     // The order of the log decides, because the clocks of two heads may differ.
-    if (this.undone === null && atWallMs <= this.#toWallMs) return
-    const { firstWallMs = atWallMs, latestWallMs = atWallMs } = this.undone ?? {}
-    this.undone = { firstWallMs, latestWallMs: Math.max(latestWallMs, atWallMs) }
+    const { latestWallMs: reachedWallMs } = this.#times
+    const isLater =
+      reachedWallMs > this.#toWallMs || (reachedWallMs === this.#toWallMs && atWallMs < reachedWallMs)
+    if (this.undone === null && !isLater) return
+    this.undone = { latestWallMs: reachedWallMs }
     const { key } = change
     const target = heldAt(replaced, this.#toWallMs)
     const known = this.#keys.get(key) ?? {
@@ -61,9 +67,10 @@ export class RevertPlan {
     this.#keys.set(key, known)
   }
 
-  /** Whether the records reach back to the wanted time without a gap. Otherwise `keysAt` must not be used. */
-  get isComplete(): boolean {
-    return (this.coverage.sinceWallMs ?? Infinity) <= this.#toWallMs && !this.#hasLaterGap
+  /** Says what gap lies between the wanted time and now. `keysAt` may be used only if this is null. */
+  get gap(): string | null {
+    const reachesBack = (this.coverage.sinceWallMs ?? Infinity) <= this.#toWallMs && !this.#hasLaterGap
+    return reachesBack ? this.#times.whyHidden(this.#toWallMs) : this.coverage.describe()
   }
 
   /** Returns the keys that may hold something else now than they would without the later changes. */

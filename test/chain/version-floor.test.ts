@@ -1,8 +1,19 @@
 import { expect, test } from 'vitest'
 import { shiftAbove } from '../../chain/extensions/slots/version-shift.ts'
 import { step } from '../../chain/step.ts'
+import { eventsOfPage } from '../../cli/history/log-reader.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
-import { asChainId, asEpoch, asKey, asMillis, asRequestId, asSeq, NEVER_EXPIRES } from '../../protocol/ids.ts'
+import type { ChangefeedPage } from '../../protocol/commands.ts'
+import {
+  asChainId,
+  asEpoch,
+  asKey,
+  asMillis,
+  asRequestId,
+  asSeq,
+  NEVER_EXPIRES,
+  NO_EPOCH,
+} from '../../protocol/ids.ts'
 import { RELEASE_0_5_PROTOCOL_VERSION } from '../../protocol/release-0-5.ts'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { LoneHead } from '../support/lone-head.ts'
@@ -40,6 +51,23 @@ test('a head raises its versions above the floor, and only once', () => {
   expect(put(head)).toMatchObject({ version: FLOOR + 2 })
   head.configure(RAISED)
   expect(put(head)).toMatchObject({ version: FLOOR + 3 })
+})
+
+test('a reader of the history learns where the versions were raised', () => {
+  const head = headAfter(RAISED)
+  put(head)
+  const after = { epoch: NO_EPOCH, seq: asSeq(1) }
+  const command = {
+    type: 'changes',
+    prefix: asKey('k'),
+    after,
+    limit: 10,
+    waitMs: asMillis(0),
+    withHistory: true,
+  } as const
+  head.run({ type: 'changes', request: asRequestId(7), command })
+  const events = [...eventsOfPage(head.replies.at(-1) as ChangefeedPage)]
+  expect(events.map(({ type }) => type)).toEqual(['change', 'versions-raised', 'change'])
 })
 
 test('a put reads nothing from the store after the versions were raised', () => {

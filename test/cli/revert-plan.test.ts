@@ -1,8 +1,10 @@
 import { expect, test } from 'vitest'
 import { Coverage, formatTime } from '../../cli/history/coverage.ts'
 import { describeValue } from '../../cli/history/describe-change.ts'
+import { HiddenTimes } from '../../cli/history/hidden-times.ts'
 import type { LogEvent } from '../../cli/history/log-reader.ts'
 import { RevertPlan } from '../../cli/history/revert-plan.ts'
+import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import type { ReplacedValue } from '../../protocol/key-history.ts'
 
@@ -11,6 +13,7 @@ const held = (byte: number, expiresAt = 0) =>
   ({ type: 'value', value: Uint8Array.of(byte), expiresAtWallMs: asMillis(expiresAt) }) as const
 const mark = (atWallMs: number, prefix = 'p'): LogEvent => ({
   type: 'mark',
+  epoch: asEpoch(1),
   atWallMs,
   prefixes: [asKey(prefix)],
 })
@@ -31,10 +34,17 @@ function change(
 }
 
 /** Plans the revert of `p:` to the time 100. @returns each key with its obstacle or its target, or null if refused. */
-function plan(...events: LogEvent[]) {
-  const planned = new RevertPlan(asKey('p:'), 100)
+const plan = (...events: LogEvent[]) => planWith({}, events)
+
+/** The chain came back from an outage in epoch 3. */
+const CONFIG = {
+  histories: [1, 3].map((since) => ({ since: asEpoch(since), id: 1000 * since })),
+} as unknown as ChainConfig
+
+function planWith({ to = 100, clockLagMs = 0 }, events: LogEvent[]) {
+  const planned = new RevertPlan(asKey('p:'), to, new HiddenTimes(CONFIG, clockLagMs))
   for (const event of events) planned.add(event)
-  return planned.isComplete
+  return planned.gap === null
     ? Object.fromEntries(planned.keysAt(300).map(({ key, obstacle, target }) => [key, obstacle ?? target]))
     : null
 }
@@ -105,6 +115,57 @@ test('a gap before the wanted time does not matter', () => {
   expect(plan(change(null, 'p:a', ABSENT, held(1)), { type: 'slot-move' }, mark(50), bad)).toEqual({
     'p:a': held(1),
   })
+})
+
+const inEpoch = (number: number, ...events: LogEvent[]): LogEvent[] =>
+  events.map((event) => {
+    const epoch = asEpoch(number)
+    return event.type === 'change' ? { ...event, change: { ...event.change, epoch } } : { ...event, epoch }
+  })
+const RAISED: LogEvent = { type: 'versions-raised', epoch: asEpoch(1) }
+const GOOD = [mark(0), change(50, 'p:a', ABSENT, held(1))]
+const UNDONE = { 'p:a': held(1) }
+
+test.each([
+  ['before', [mark(150), RAISED]],
+  ['after', [RAISED, mark(150)]],
+])('a reset hides only the times of the writes that it may have lost, with its mark %s it', (_, reset) => {
+  const events = [...GOOD, ...inEpoch(3, ...reset, bad)]
+  expect([49, 50, 51, 149, 150].map((to) => planWith({ to }, events))).toEqual([
+    {},
+    UNDONE,
+    null,
+    null,
+    UNDONE,
+  ])
+})
+
+test('a reset hides those times also if nothing was written since', () => {
+  expect(plan(...GOOD, ...inEpoch(3, RAISED))).toBeNull()
+})
+
+test('the first record of a later epoch also ends the times that a reset hides', () => {
+  expect(plan(...GOOD, ...inEpoch(3, RAISED), ...inEpoch(4, mark(90), bad))).toEqual(UNDONE)
+})
+
+test('a failover, a return from an outage and a restore hide nothing', () => {
+  expect(plan(...GOOD, ...inEpoch(2, mark(150), bad))).toEqual(UNDONE)
+  expect(plan(...GOOD, ...inEpoch(3, mark(150), bad))).toEqual(UNDONE)
+  expect(plan(...GOOD, ...inEpoch(2, mark(150), RAISED, bad))).toEqual(UNDONE)
+})
+
+test('a head whose clock is behind hides the times at which its changes may have been made', () => {
+  const events = [...GOOD, ...inEpoch(2, mark(20), change(30, 'p:a', held(1), null))]
+  expect([50, 51, 30_049, 30_050].map((to) => planWith({ to }, events))).toEqual([UNDONE, null, null, {}])
+  // By either clock, this change is later.
+  expect(plan(...GOOD, ...inEpoch(2, mark(20), bad))).toEqual(UNDONE)
+  // This mark shows that the old head still served at the wanted time.
+  expect(plan(...GOOD, mark(101), ...events.slice(GOOD.length))).toEqual(UNDONE)
+})
+
+test('after an idle time, only the present clocks show that a new head is behind', () => {
+  const events = [...GOOD, ...inEpoch(2, mark(80), change(90, 'p:a', held(1), null))]
+  expect([0, 20, 21].map((clockLagMs) => planWith({ clockLagMs }, events))).toEqual([{}, {}, null])
 })
 
 test('only a mark shows that the setting does not cover the keys', () => {

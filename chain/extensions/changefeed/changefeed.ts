@@ -31,6 +31,7 @@ import {
   type Seq,
 } from '../../../protocol/ids.ts'
 import { KEY_EVENTS_CHANGE_KEY } from '../../../protocol/key-events.ts'
+import { VERSIONS_RAISED_RECORD } from '../../../protocol/key-history.ts'
 import { newFailure } from '../../commands/validation.ts'
 import type { ReplicaEvent, ReplicaOutbox } from '../../events.ts'
 import { notServingReadsFailure, serveStrongRead, validateRead } from '../../read-path.ts'
@@ -55,7 +56,13 @@ import {
   positionForClient,
 } from './client-positions.ts'
 import { RecentChanges } from './recent-changes.ts'
-import { changesWithHistory, isTrimStep, writesForChangefeed, writesForMirror } from './visible-writes.ts'
+import {
+  changesWithHistory,
+  changeWithRecord,
+  isTrimStep,
+  writesForChangefeed,
+  writesForMirror,
+} from './visible-writes.ts'
 import { type WaitingChangefeedRequest, WaitingChangefeedRequests } from './waiting-requests.ts'
 import { skipUnwatchedEntries, visitWatchedKeys, watchedKeyOf } from './watched-keys.ts'
 
@@ -340,6 +347,8 @@ function pageAfter(replica: Replica, { after, command }: WaitingChangefeedReques
     next = { epoch, seq: entry.seq }
     scannedCount += 1 + Math.floor(entry.writes.length / WRITES_PER_SCANNED_ENTRY)
     if (move !== null) break
+    if (command.withHistory && (entry.shift ?? 0) > (log.shiftAt(asSeq(entry.seq - 1)) ?? Infinity))
+      changes.push(changeWithRecord(entry, VERSIONS_RAISED_RECORD))
     if (entry.copied !== undefined) continue // keys that arrive from another chain have not changed
     if (command.withHistory) {
       for (const change of changesWithHistory(entry, command.prefix)) {

@@ -17,6 +17,7 @@ import {
   decodeHistoryRecord,
   encodeHistoryRecord,
   HISTORY_CHANGE_KEY,
+  type HistoryRecord,
 } from '../../../protocol/key-history.ts'
 
 /** What one entry does to collections. The keys of all parts of a collection share one *prefix*. */
@@ -77,9 +78,16 @@ export function changesWithHistory(entry: Entry, prefix: Key): ChangeRecord[] {
   const record = entry.history && decodeHistoryRecord(entry.history)
   if (record === undefined || (changes.length === 0 && record.prefixes === null)) return changes
   const replaced = entry.writes.flatMap((write, i) => (isShown(write) ? [record.replaced[i] ?? null] : []))
-  const value = encodeHistoryRecord({ ...record, replaced })
-  return [{ key: HISTORY_CHANGE_KEY, value, expiresAtWallMs: NEVER_EXPIRES, ...position }, ...changes]
+  return [changeWithRecord(entry, { ...record, replaced }), ...changes]
 }
+
+export const changeWithRecord = (entry: Entry, record: HistoryRecord): ChangeRecord => ({
+  key: HISTORY_CHANGE_KEY,
+  value: encodeHistoryRecord(record),
+  expiresAtWallMs: NEVER_EXPIRES,
+  seq: entryVersion(entry),
+  epoch: entry.epoch,
+})
 
 function groupByCollection(writes: readonly KeyWrite[]): CollectionWrites {
   const memberWritesByPrefix = new Map<Key, KeyWrite[]>()
