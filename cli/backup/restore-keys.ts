@@ -1,5 +1,6 @@
 import type { Client } from '../../client/index.ts'
 import { backupChainHeaderSchema, decodeItemBlock, parseJsonBlock } from '../../server/data/backup/format.ts'
+import { ExpiredKeys } from '../records/expired-keys.ts'
 import { createImportDestination, RecordImporter } from '../records/importer.ts'
 import type { ProgressIndicator } from '../records/progress.ts'
 import type { ImportExportRecord } from '../records/record.ts'
@@ -38,19 +39,13 @@ export async function restoreKeys(
 
   let recordCount = 0
   let keyCount = 0
-  let expiredCount = 0
-  // This is decided once for each key, because a collection may have several records.
-  let hasExpired = false
+  const expired = new ExpiredKeys()
   const storeRecords = async (records: readonly ImportExportRecord[]) => {
     for (const record of records) {
       if (prefix.length > 0 && !record.key.subarray(0, prefix.length).equals(prefix)) continue
       const continuesCollection = 'more' in record && record.more
-      if (!continuesCollection) {
-        keyCount++
-        hasExpired = record.expiresAt !== null && Number(record.expiresAt) <= Date.now()
-        if (hasExpired) expiredCount++
-      }
-      if (hasExpired && overwrite) continue
+      if (!continuesCollection) keyCount++
+      if (expired.hasExpired(record) && overwrite) continue
       recordCount++
       await importer.put(recordCount, record)
     }
@@ -80,5 +75,5 @@ export async function restoreKeys(
     await importer.drain()
   }
   if (importer.error !== null) throw importer.error
-  return { stored: keyCount - expiredCount, expired: expiredCount }
+  return { stored: keyCount - expired.count, expired: expired.count }
 }

@@ -15,6 +15,7 @@ import {
 import { parseWholeNumber, UsageError } from '../options/parse-values.ts'
 import { outstandingOption } from '../options/shared-options.ts'
 import { exitWithSignalStatus, printToStderr, waitForInterrupt } from '../output/print.ts'
+import { ExpiredKeys } from '../records/expired-keys.ts'
 import { createImportDestination, RecordImporter } from '../records/importer.ts'
 import { type ImportInputStream, openImportInput } from '../records/input.ts'
 import { type NumberedLine, readNumberedLines } from '../records/numbered-lines.ts'
@@ -53,7 +54,7 @@ export const importCommand = defineCommand({
   epilogue: [
     'One JSON object per line. Bytes that are not UTF-8: keyBase64, valueBase64. Optional: expiresAt, as 2030-01-31T12:00:00Z.',
     'A hash: {"key": ..., "type": "hash", "fields": {"name": "value"}}; lines with "more": true add fields to it. `export` shows the other types.',
-    'Each line is acknowledged by its whole chain; if several lines have the same key, the last one wins.',
+    'Each line is acknowledged by its whole chain; if several lines have the same key, the last one wins. A key that has expired is skipped.',
     'Once the import has begun, it slows down and waits if the cluster is slow, overloaded or down.',
     'If the import ends early, it prints the line to continue from. Importing lines again stores the same values again',
     '(at least once), and overwrites anything that was written to those keys in the meantime.',
@@ -136,9 +137,9 @@ async function importJsonLines(client: Client, run: ImportRun): Promise<void> {
   })
 
   let problem: string | null = null
-  let skippedCount = 0
+  const skipped: Skipped = { invalidCount: 0, expired: new ExpiredKeys() }
   try {
-    skippedCount = await importLines(run, importer, progress)
+    await importLines(run, { importer, progress, skipped })
   } catch (error) {
     // If a signal destroyed the stream, the error is not a problem of the input.
     if (signal === null) problem = (error as Error).message
@@ -147,9 +148,10 @@ async function importJsonLines(client: Client, run: ImportRun): Promise<void> {
   await importer.drain()
   progress.setRecordCount(importer.stored)
   progress.stop()
-  printToStderr(
-    `imported ${progress.summary}${skippedCount === 0 ? '' : `; invalid lines skipped: ${skippedCount}`}`,
-  )
+  const summary = [`imported ${progress.summary}`]
+  if (skipped.expired.count > 0) summary.push(`expired keys skipped: ${skipped.expired.count}`)
+  if (skipped.invalidCount > 0) summary.push(`invalid lines skipped: ${skipped.invalidCount}`)
+  printToStderr(summary.join('; '))
   if (importer.error !== null) problem = `${input.name}: ${importer.error.message}`
   const { storedBelow } = importer
   const resumeAdvice = `All lines before ${storedBelow} are stored; continue with --from-line ${storedBelow}`
@@ -159,13 +161,20 @@ async function importJsonLines(client: Client, run: ImportRun): Promise<void> {
   exitWithSignalStatus(signal)
 }
 
-/** Starts a put for each line, until a put fails. Returns the number of invalid lines that were skipped. */
+interface Skipped {
+  invalidCount: number
+  readonly expired: ExpiredKeys
+}
+
+/** Starts a put for each line, until a put fails. */
 async function importLines(
   { input, fromLine, skipBad }: ImportRun,
-  importer: RecordImporter,
-  progress: ProgressIndicator,
-): Promise<number> {
-  let skippedCount = 0
+  {
+    importer,
+    progress,
+    skipped,
+  }: { importer: RecordImporter; progress: ProgressIndicator; skipped: Skipped },
+): Promise<void> {
   const lines = readNumberedLines(input.chunks, RECORD_BYTES_MAX, (count) => progress.addBytes(count))
   for await (const line of lines) {
     importer.advanceTo(line.number)
@@ -178,12 +187,11 @@ async function importLines(
       const problem = `${input.name}:${line.number}: ${error.message}`
       if (!skipBad) throw new Error(problem)
       printToStderr(`catenary: skipped ${problem}`)
-      skippedCount++
+      skipped.invalidCount++
     }
-    if (record !== null) await importer.put(line.number, record)
+    if (record !== null && !skipped.expired.hasExpired(record)) await importer.put(line.number, record)
     progress.setRecordCount(importer.stored)
   }
-  return skippedCount
 }
 
 /**

@@ -261,6 +261,25 @@ test('on a full disk, a command leaves no partial file, and keeps the file that 
   ).toMatchObject({ stdout: 'before\n', files: ['old'] })
 })
 
+test('import skips and counts the keys that have expired, and keeps the live keys of their names', async () => {
+  const expiresAt = '2020-01-01T00:00:00Z'
+  const records = [
+    { key: 'old:plain', value: 'old', expiresAt },
+    { key: 'old:set', type: 'set', members: ['a'], expiresAt },
+    { key: 'old:set', type: 'set', members: ['b'], more: true },
+    { key: 'old:later', value: 'new', expiresAt: '2999-01-01T00:00:00Z' },
+  ]
+  const keys = ['old:plain', 'old:set', 'old:later']
+  for (const key of keys) await client.put(key, 'live')
+  expect(
+    await run(['import', '-'], records.map((record) => JSON.stringify(record)).join('\n')),
+  ).toMatchObject({
+    status: 0,
+    stderr: expect.stringMatching(/^imported 1 .*; expired keys skipped: 2\n$/),
+  })
+  expect((await client.getMany(keys)).map((found) => found?.text())).toEqual(['live', 'live', 'new'])
+})
+
 test('import refuses the output of an export that has failed', async () => {
   // No server listens at this address.
   const failed = await catenary(['export', '--servers', '127.0.0.1:1', '--timeout', '50ms'])
