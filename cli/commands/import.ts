@@ -22,6 +22,7 @@ import { type NumberedLine, readNumberedLines } from '../records/numbered-lines.
 import { ProgressIndicator } from '../records/progress.ts'
 import {
   type ImportExportRecord,
+  IncompleteExportError,
   InvalidRecordError,
   parseImportRecord,
   RECORD_BYTES_MAX,
@@ -185,7 +186,8 @@ async function importLines(
     } catch (error) {
       if (!(error instanceof InvalidRecordError)) throw error
       const problem = `${input.name}:${line.number}: ${error.message}`
-      if (!skipBad) throw new Error(problem)
+      // Keys are missing, so this is more than one bad line.
+      if (!skipBad || error instanceof IncompleteExportError) throw new Error(problem)
       printToStderr(`catenary: skipped ${problem}`)
       skipped.invalidCount++
     }

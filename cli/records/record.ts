@@ -61,6 +61,8 @@ export const INCOMPLETE_EXPORT_LINE = '{"error":"this export is incomplete"}'
 
 /** The input is not a record. The message says what is wrong with it. */
 export class InvalidRecordError extends Error {}
+/** The input is the last line of a failed export. */
+export class IncompleteExportError extends InvalidRecordError {}
 
 /** @throws {InvalidRecordError} if the bytes are not a valid record. */
 export function parseImportRecord(bytes: Buffer): ImportExportRecord {
@@ -68,7 +70,7 @@ export function parseImportRecord(bytes: Buffer): ImportExportRecord {
     throw new InvalidRecordError('not UTF-8; give such keys and values as keyBase64 and valueBase64')
   const line = bytes.toString('utf8')
   if (line === INCOMPLETE_EXPORT_LINE)
-    throw new InvalidRecordError('the export that wrote this input has failed, so keys are missing')
+    throw new IncompleteExportError('the export that wrote this input has failed, so keys are missing')
   const data = parseObject(line)
   const unknownField = Object.keys(data).find((name) => !FIELD_NAMES.has(name))
   if (unknownField !== undefined)

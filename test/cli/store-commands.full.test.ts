@@ -283,6 +283,7 @@ test('import skips and counts the keys that have expired, and keeps the live key
 test('import refuses the output of an export that has failed', async () => {
   // No server listens at this address.
   const failed = await catenary(['export', '--servers', '127.0.0.1:1', '--timeout', '50ms'])
+  expect((await run(['import', '-', '--skip-bad'], failed.stdout)).status).toBe(1)
   expect(await run(['import', '-'], failed.stdout)).toMatchObject({
     status: 1,
     stderr: expect.stringContaining('the export that wrote this input has failed'),
