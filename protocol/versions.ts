@@ -24,7 +24,7 @@ export const FIRST_UPGRADABLE_PROTOCOL_VERSION = 9
  * The protocol versions of this build. `oldest` must not exceed the `newest` of the previous release, or the
  * two releases could not work together during a rolling upgrade.
  */
-export const SUPPORTED_PROTOCOL_VERSIONS: ProtocolVersionRange = { oldest: 11, newest: 12 }
+export const SUPPORTED_PROTOCOL_VERSIONS: ProtocolVersionRange = { oldest: 12, newest: 12 }
 
 /** Returns the newest version that both sides speak; null if they have none in common. */
 export function newestCommonProtocolVersion(
