@@ -233,7 +233,6 @@ export function onLinkRequest(
     ...(lacksCommittedEntry(log, message.commit) && { lacksCommit: true }),
     ...(needsSnapshot && message.keptRows && { keptRows: { rightUpTo: lastCopiedKey } }),
     ...scrubFindingsForLink(replica),
-    ...(message.isRelease05 && { isRelease05: true }),
   }
   replica.downstream = newDownstreamLink(replica, target, accept)
   out.send(from, accept)

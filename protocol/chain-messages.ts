@@ -50,8 +50,6 @@ export type ChainMessage =
       readonly transfer: number
       /** Set if the sender has rows that a snapshot should compare, and not send again. */
       readonly keptRows?: KeptRows
-      /** Set if the sender runs release 0.5.0, and so needs its snapshot in that release's format. */
-      readonly isRelease05?: true
     }
   /**
    * The predecessor's reply to `link-request`. `from` is a position up to which both logs agree. The
@@ -81,8 +79,6 @@ export type ChainMessage =
       readonly last: Seq
       /** Set if the sender lacks the entry that the successor has named as committed. */
       readonly lacksCommit?: true
-      /** Set if one end of the link runs release 0.5.0. The pages of a snapshot then have it set, too. */
-      readonly isRelease05?: true
       /**
        * The sender's progress of the scrub, if the members have ever differed. The successor stores it, and
        * so refuses the listed keys. Without it, the successor keeps its progress until the head sends one.
@@ -157,8 +153,6 @@ export type ChainMessage =
       readonly rows: RowRun
       /** Whether this is the last page of keys. Only client sessions follow it. */
       readonly endsKeys: boolean
-      /** Set if the page travels in the format of release 0.5.0, in which `endsKeys` is always false. */
-      readonly isRelease05?: true
       readonly sessions: readonly SnapshotClientSession[]
       /**
        * Set if the page answers the receiver's oldest unanswered `snapshot-range`. `kept` has one bit for

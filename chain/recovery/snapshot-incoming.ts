@@ -79,7 +79,7 @@ export function expectSnapshotPages(replica: Replica, accept: LinkAccept, out: R
     isSecondTry: before?.from === upstream.server && (before.isSecondTry || before.state === 'miscounted'),
     isRebuild,
     described: accept.keptRows === undefined ? null : { open: [], count: 0, after, hasLast: false },
-    skipped: skipsWrites(accept) ? { after } : null,
+    skipped: { after },
   }
   if (continuesSnapshot(accept)) return
   replica.recounts.clear()
@@ -95,12 +95,6 @@ export function expectSnapshotPages(replica: Replica, accept: LinkAccept, out: R
   replica.decodeFailure = null
   if (replica.reportState === 'synced') replica.reportState = 'member' // it is no longer caught up
   persistRewrite(replica, { type: 'reset', to: accept.from }, out)
-}
-
-/** Whether writes may be skipped. A sender of 0.5.0 does not mark its last page of keys, which ends that. */
-// Mutant: skips-without-last-page
-function skipsWrites(accept: LinkAccept): boolean {
-  return accept.isRelease05 !== true
 }
 
 /**

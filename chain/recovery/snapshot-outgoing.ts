@@ -74,7 +74,6 @@ export function sendSnapshotPages(replica: Replica, out: ReplicaOutbox): void {
       rowCount: store.rowCount,
       sessionCount: store.sessionCount,
       ...content,
-      ...(downstream.accept.isRelease05 && { isRelease05: true, endsKeys: false }),
     }
     snapshot.sentLast = message.done
     snapshot.unconfirmed.push({

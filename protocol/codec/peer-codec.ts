@@ -56,7 +56,6 @@ import {
 import { CodecError, FieldReader, throwUnknownKind, tooManyMessagesError } from './field-reader.ts'
 import { beginPayload, type FieldWriter } from './field-writer.ts'
 import { encodePayloads, PAYLOAD_KIND, readPayloadKind } from './payloads.ts'
-import { RELEASE_0_5_PAGE_KIND, readItemsAsRun, writeRunAsItems } from './release-0-5.ts'
 
 /** A message and the chain that it belongs to. */
 export interface PeerMessageWithChainId {
@@ -67,7 +66,7 @@ export interface PeerMessageWithChainId {
 /** Longest JSON text in a message of a scrub. It leaves room for two lists of escaped keys. */
 const SCRUB_JSON_BYTES_MAX = 1024 * 1024
 
-/** The byte for each kind of message. Other releases read these numbers, so they must never change. */
+/** The byte for each kind of message. Other releases read these numbers, so never change or reuse one. */
 const KIND = {
   append: 0,
   ack: 1,
@@ -120,9 +119,7 @@ export function encodePeerBatch(items: readonly PeerMessageWithChainId[]): Uint8
 
 function writePeerMessage(to: FieldWriter, { chain, message }: PeerMessageWithChainId): void {
   to.name(chain)
-  to.byte(
-    message.type === 'snapshot-page' && message.isRelease05 ? RELEASE_0_5_PAGE_KIND : KIND[message.type],
-  )
+  to.byte(KIND[message.type])
   if (isHealthProbeOrReply(message)) return writeProbe(to, message)
   if (message.type === 'work-sign') {
     to.name(message.server)
@@ -340,7 +337,7 @@ function writeLinkRequest(to: FieldWriter, message: ChainMessage & { type: 'link
   to.integer(message.transfer)
   writeLogPositions(to, message.last, message.commit)
   if (message.keptRows !== undefined) writeAddedField(to, KEPT_ROWS, message.keptRows)
-  if (!message.isRelease05) writeAddedField(to, KNOWS_RUNS, true)
+  writeAddedField(to, KNOWS_RUNS, true)
 }
 
 function writeLinkAccept(to: FieldWriter, message: ChainMessage & { type: 'link-accept' }): void {
@@ -351,7 +348,7 @@ function writeLinkAccept(to: FieldWriter, message: ChainMessage & { type: 'link-
   writeLogPositions(to, message.from)
   if (message.keptRows !== undefined) writeAddedField(to, KEPT_ROWS, message.keptRows)
   if (message.scrub !== undefined) writeAddedField(to, LINK_SCRUB, message.scrub)
-  if (!message.isRelease05) writeAddedField(to, KNOWS_RUNS, true)
+  writeAddedField(to, KNOWS_RUNS, true)
 }
 
 function writeScrubRequest(to: FieldWriter, message: ChainMessage & { type: 'scrub-request' }): void {
@@ -374,11 +371,8 @@ function writeSnapshotPage(to: FieldWriter, message: ChainMessage & { type: 'sna
   writeCounts(to, message.attempt, message.page)
   to.flag(message.done)
   writeCounts(to, message.upTo, message.rowCount, message.sessionCount)
-  if (message.isRelease05) writeRunAsItems(to, message.rows)
-  else {
-    to.bytes(message.rows.bytes)
-    to.flag(message.endsKeys)
-  }
+  to.bytes(message.rows.bytes)
+  to.flag(message.endsKeys)
   to.list(message.sessions, writeSnapshotSession)
   if (message.compared !== undefined) writeAddedField(to, PAGE_COMPARED, message.compared)
 }
@@ -398,7 +392,7 @@ const LINK_SCRUB: AddedMessageField<ScrubProgress> = {
   read: (reader) => readScrubJson(reader, scrubProgressSchema),
 }
 
-/** Says that a link's end knows runs. The field has no content, and is absent if `isRelease05` is set. */
+/** Constant bytes of version 12, which we do not read. Without them, a peer may send pages of the kind 8. */
 const KNOWS_RUNS: AddedMessageField<true> = { tag: 2, isRequired: false, write: () => {}, read: () => true }
 
 const VOTES_WITHDRAWN: AddedMessageField<{ readonly isOperatorDecision: boolean }> = {
@@ -525,8 +519,7 @@ function readChainMessage(reader: FieldReader, kind: number): ChainMessage {
       return { type: 'snapshot-range', epoch, attempt, range, until, fingerprints: reader.bytes() }
     }
     case KIND['snapshot-page']:
-    case RELEASE_0_5_PAGE_KIND:
-      return readSnapshotPage(reader, epoch, kind === RELEASE_0_5_PAGE_KIND)
+      return readSnapshotPage(reader, epoch)
     case KIND['snapshot-ack']:
       return { type: 'snapshot-ack', epoch, attempt: reader.count(), page: reader.count() }
     case KIND.config: {
@@ -656,7 +649,6 @@ function readLinkRequest(reader: FieldReader, epoch: Epoch): ChainMessage {
     commit,
     transfer,
     ...readIfAdded(reader, 'keptRows', KEPT_ROWS),
-    ...(!readAddedField(reader, KNOWS_RUNS) && { isRelease05: true }),
   }
 }
 
@@ -678,26 +670,24 @@ function readLinkAccept(reader: FieldReader, epoch: Epoch): ChainMessage {
     ...(lacksCommit && { lacksCommit }),
     ...readIfAdded(reader, 'keptRows', KEPT_ROWS),
     ...readIfAdded(reader, 'scrub', LINK_SCRUB),
-    ...(!readAddedField(reader, KNOWS_RUNS) && { isRelease05: true }),
   }
 }
 
-function readSnapshotPage(reader: FieldReader, epoch: Epoch, isRelease05: boolean): ChainMessage {
+function readSnapshotPage(reader: FieldReader, epoch: Epoch): ChainMessage {
   const attempt = reader.count()
   const page = reader.count()
   const done = reader.flag()
   const upTo = readSeq(reader)
   const rowCount = reader.count()
   const sessionCount = reader.count()
-  const rows = isRelease05 ? readItemsAsRun(reader) : RowRun.decode(reader.bytesInPlace())
+  const rows = RowRun.decode(reader.bytesInPlace())
   return {
     type: 'snapshot-page',
     epoch,
     attempt,
     page,
     rows,
-    endsKeys: !isRelease05 && reader.flag(),
-    ...(isRelease05 && { isRelease05 }),
+    endsKeys: reader.flag(),
     sessions: reader.list(readSnapshotSession),
     done,
     upTo,

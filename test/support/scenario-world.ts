@@ -129,10 +129,6 @@ export class ScenarioWorld {
       case 'lose':
         this.#running.link(this.#server(first), this.#server(words[1])).length = 0
         return
-      case 'as-0.5.0':
-        return this.#changeMessages(words, (message) =>
-          message.type === 'link-request' ? { ...message, isRelease05: true } : message,
-        )
       case 'flip-bit':
         return this.#changeMessages(words, (message) => {
           if (message.type !== 'snapshot-page') return message

@@ -348,7 +348,6 @@ const ackFields = {
 
 const transfer = fc.oneof(fc.constant(-1), count)
 const keptRows = fc.record({ rightUpTo: orNull(key) })
-const isRelease05 = fc.constant(true as const)
 const rowRun = listOf(fc.tuple(key, versioned)).map((pairs) =>
   RowRun.of(
     [...new Map(pairs)].sort(([a], [b]) => (a < b ? -1 : 1)).map(([k, value]) => ({ key: k, ...value })),
@@ -365,7 +364,6 @@ const chainMessage: Arbitrary<PeerMessage> = one<PeerMessage>(
       commit: position,
       transfer,
       keptRows,
-      isRelease05,
     },
     { requiredKeys: ['type', 'epoch', 'incarnation', 'attempt', 'last', 'commit', 'transfer'] },
   ),
@@ -381,7 +379,6 @@ const chainMessage: Arbitrary<PeerMessage> = one<PeerMessage>(
       lacksCommit: fc.constant(true as const),
       keptRows,
       scrub: scrubProgress,
-      isRelease05,
     },
     { requiredKeys: ['type', 'epoch', 'incarnation', 'attempt', 'from', 'transfer', 'last'] },
   ),
@@ -398,42 +395,39 @@ const chainMessage: Arbitrary<PeerMessage> = one<PeerMessage>(
   }),
   fc.record(ackFields),
   fc.record({ ...ackFields, space: fc.array(spaceLimit, { minLength: 1, maxLength: 3 }) }),
-  fc
-    .record(
-      {
-        type: kind('snapshot-page'),
-        epoch,
-        attempt: count,
-        page: count,
-        rows: rowRun,
-        endsKeys: fc.boolean(),
-        isRelease05,
-        sessions: listOf(
-          fc.record({ session, owner: text, lastSeq: seq, origins: listOf(fc.record({ seq, origin })) }),
-        ),
-        done: fc.boolean(),
-        upTo: seq,
-        rowCount: count,
-        sessionCount: count,
-        compared: fc.record({ kept: bytes, endsRange: fc.boolean() }),
-      },
-      {
-        requiredKeys: [
-          'type',
-          'epoch',
-          'attempt',
-          'page',
-          'rows',
-          'endsKeys',
-          'sessions',
-          'done',
-          'upTo',
-          'rowCount',
-          'sessionCount',
-        ],
-      },
-    )
-    .map((page) => (page.isRelease05 ? { ...page, endsKeys: false } : page)),
+  fc.record(
+    {
+      type: kind('snapshot-page'),
+      epoch,
+      attempt: count,
+      page: count,
+      rows: rowRun,
+      endsKeys: fc.boolean(),
+      sessions: listOf(
+        fc.record({ session, owner: text, lastSeq: seq, origins: listOf(fc.record({ seq, origin })) }),
+      ),
+      done: fc.boolean(),
+      upTo: seq,
+      rowCount: count,
+      sessionCount: count,
+      compared: fc.record({ kept: bytes, endsRange: fc.boolean() }),
+    },
+    {
+      requiredKeys: [
+        'type',
+        'epoch',
+        'attempt',
+        'page',
+        'rows',
+        'endsKeys',
+        'sessions',
+        'done',
+        'upTo',
+        'rowCount',
+        'sessionCount',
+      ],
+    },
+  ),
   fc.record({
     type: kind('snapshot-range'),
     epoch,

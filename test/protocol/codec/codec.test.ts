@@ -298,15 +298,13 @@ describe('malformed payloads', () => {
   })
 
   test('a message that is cut short is refused, unless it lacks only added fields', async () => {
-    /**
-     * Returns the lengths of the message as earlier releases encode it: without the field that 0.5.0 lacks, also
-     * without the ones before it (`scrub`, `withdraws`), and also without the oldest (`keptRows`, `compared`).
-     */
+    /** Returns the lengths at which the message ends before one of its added fields. */
     const lengthsWithoutAddedFields = ({ chain, message }: PeerMessageWithChainId) => {
-      const last = message.type.startsWith('link-') ? { ...message, isRelease05: true } : message
-      const previous = { ...last, scrub: undefined, withdraws: undefined }
-      return [last, previous, { ...previous, keptRows: undefined, compared: undefined }].map(
-        (older) => encodePeerBatch([{ chain, message: older as unknown as typeof message }]).length,
+      const constantBytes = message.type.startsWith('link-') ? 3 : 0 // `KNOWS_RUNS`, the last field
+      const shorter = { ...message, scrub: undefined, withdraws: undefined }
+      return [message, shorter, { ...shorter, keptRows: undefined, compared: undefined }].map(
+        (cut) =>
+          encodePeerBatch([{ chain, message: cut as unknown as typeof message }]).length - constantBytes,
       )
     }
     const expectPrefixesRefused = (payload: Uint8Array, validLengths: readonly number[] = []) => {

@@ -142,7 +142,6 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       this.store,
       () => this.raft?.log.base.lastIndex ?? 0,
       (follower) => this.#isAlive(follower),
-      () => mayGoBackToRelease05(this.config ?? {}),
     )
     this.#log = new QuorumLog({
       persist: (record) => this.persist(record),

@@ -29,17 +29,14 @@ const PLACEHOLDER_EPOCH = asEpoch(0)
 export const storeSnapshotMeta = ({ meta }: CleanStore): SnapshotMeta =>
   ({ lastIndex: meta.applied.seq as number, lastTerm: meta.applied.epoch as number }) as SnapshotMeta
 
-/**
- * @param forRelease05 - whether the follower may run release 0.5.0.
- * @throws {DamagedRowError} a row is damaged or missing.
- */
-export function encodeStoreSnapshot(store: CleanStore, forRelease05 = false): Uint8Array {
+/** @throws {DamagedRowError} a row is damaged or missing. */
+export function encodeStoreSnapshot(store: CleanStore): Uint8Array {
   const pages: Uint8Array[] = []
   let rows = 0
   for (let after = null as Key | null; ;) {
     const run = store.readRun({ prefix: asKey(''), after, limit: ITEMS_PER_PAGE, bytesMax: PAGE_BYTES })
     if (run.count === 0) break
-    pages.push(encodePage({ rows: run }, forRelease05))
+    pages.push(encodePage({ rows: run }))
     rows += run.count
     after = run.lastKey
   }
@@ -49,7 +46,7 @@ export function encodeStoreSnapshot(store: CleanStore, forRelease05 = false): Ui
     const sessions = store.sessionsAfter(after, SESSIONS_PER_PAGE)
     const last = sessions.at(-1)
     if (last === undefined) break
-    pages.push(encodePage({ sessions }, forRelease05))
+    pages.push(encodePage({ sessions }))
     after = last.session
   }
   return joinWithLengthPrefixes(pages)
@@ -57,10 +54,7 @@ export function encodeStoreSnapshot(store: CleanStore, forRelease05 = false): Ui
 
 type Page = Extract<PeerMessage, { type: 'snapshot-page' }>
 
-function encodePage(
-  { rows = NO_ROWS, sessions = [] }: Partial<Pick<Page, 'rows' | 'sessions'>>,
-  forRelease05: boolean,
-): Uint8Array {
+function encodePage({ rows = NO_ROWS, sessions = [] }: Partial<Pick<Page, 'rows' | 'sessions'>>): Uint8Array {
   const message: Page = {
     type: 'snapshot-page',
     epoch: PLACEHOLDER_EPOCH,
@@ -68,7 +62,6 @@ function encodePage(
     page: 0,
     rows,
     endsKeys: false,
-    ...(forRelease05 && { isRelease05: true }),
     sessions,
     done: false,
     upTo: NO_SEQ,
@@ -120,7 +113,6 @@ export function replaceStoreFromSnapshot(store: CleanStore, bytes: Uint8Array, m
 export class QuorumSnapshotStore implements SnapshotStore {
   readonly #store: CleanStore
   readonly #logBaseIndex: () => number
-  readonly #mayHaveRelease05: () => boolean
   readonly isWantedBy: (follower: RaftMemberId) => boolean
   /** The snapshot that followers are being sent. It is kept as long as a follower needs it. */
   #outgoing: { readonly meta: SnapshotMeta; readonly bytes: Uint8Array } | null = null
@@ -131,15 +123,12 @@ export class QuorumSnapshotStore implements SnapshotStore {
    * useless.
    * @param isWantedBy - whether a follower is alive. Making a snapshot stalls the leader, so a dead follower
    * gets none.
-   * @param mayHaveRelease05 - whether a follower may run release 0.5.0.
    */
   constructor(
     store: CleanStore,
     logBaseIndex: () => number,
     isWantedBy: (follower: RaftMemberId) => boolean = () => true,
-    mayHaveRelease05: () => boolean = () => false,
   ) {
-    this.#mayHaveRelease05 = mayHaveRelease05
     this.isWantedBy = isWantedBy
     this.#store = store
     this.#logBaseIndex = logBaseIndex
@@ -156,7 +145,7 @@ export class QuorumSnapshotStore implements SnapshotStore {
       cached !== null && (continuesTransfer || cached.meta.lastIndex >= this.#logBaseIndex())
     const { meta, bytes } = isCacheUsable
       ? cached
-      : { meta: this.newest, bytes: encodeStoreSnapshot(this.#store, this.#mayHaveRelease05()) }
+      : { meta: this.newest, bytes: encodeStoreSnapshot(this.#store) }
     this.#outgoing = { meta, bytes }
     const offset = continuesTransfer ? from : 0
     const end = Math.min(bytes.length, offset + bytesMax)

@@ -38,10 +38,6 @@ export const BREAKABLE_SNAPSHOT_RULES = {
     rule: 'a joiner skips no write after the last page of keys',
     mutant: { change: () => false, noticed: { story: 'snapshot-skips-writes' } },
   },
-  'skips-without-last-page': {
-    rule: 'a joiner skips no write if its sender does not mark the last page of keys',
-    mutant: { change: () => true, noticed: { story: 'snapshot-with-the-last-release' } },
-  },
   'pages-unchecked': {
     rule: 'a joiner stores only rows that match their checksums',
     mutant: { change: () => false, noticed: { story: 'snapshot-page-damaged' } },
