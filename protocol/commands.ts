@@ -103,11 +103,7 @@ export type WriteCommand =
    * program's reply.
    */
   | ProgramCall
-  | {
-      readonly type: 'open-session'
-      /** Set by a client that looks for the id in the result's `number`. A client of 0.5.0 does not. */
-      readonly acceptsRandomId?: true
-    }
+  | { readonly type: 'open-session' }
   /**
    * Asks what became of an earlier write with the same session id and request number. A client sends it when
    * the write got no answer and its keys may have moved to another chain since. If this chain has applied the

@@ -392,7 +392,7 @@ function openSession(
     type: 'write',
     id: INTERNAL_REQUEST_ID,
     destination: { type: 'chain', chain },
-    command: { type: 'open-session', acceptsRandomId: true },
+    command: { type: 'open-session' },
     timeoutMs: deadlineMs - state.nowMs,
     bytes: 0,
   }

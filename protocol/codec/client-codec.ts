@@ -152,7 +152,10 @@ const FAILURE_KIND: AddedMessageField<FailureKind | undefined> = {
 /** Asks for a delegation. It follows a read-only program, and has no value. */
 const DELEGATE: AddedMessageField<true> = { tag: 0, isRequired: false, write() {}, read: () => true }
 
-/** Encodes `acceptsRandomId`. It follows the command `open-session`, and has no value. */
+/**
+ * Constant bytes of version 12 after the command `open-session`, which we do not read. Without them, a server
+ * may give the session a version as its id, and that can repeat after a set-back.
+ */
 const ACCEPTS_RANDOM_ID: AddedMessageField<true> = { tag: 0, isRequired: false, write() {}, read: () => true }
 
 /** Encodes the `author` of a forwarded write. */
@@ -345,7 +348,7 @@ function writeWriteRequest(to: FieldWriter, message: ClientToServerMessage & { t
     to.key(command.key)
     to.bytes(command.value)
   } else writeWriteCommand(to, command)
-  if (command.type === 'open-session' && command.acceptsRandomId) writeAddedField(to, ACCEPTS_RANDOM_ID, true)
+  if (command.type === 'open-session') writeAddedField(to, ACCEPTS_RANDOM_ID, true)
   if (message.author !== undefined) writeAddedField(to, AUTHOR, message.author)
 }
 
@@ -439,9 +442,7 @@ function readClientMessage(reader: FieldReader): ClientToServerMessage {
     }
     case CLIENT.write: {
       const identity = readIdentity(reader)
-      let command = readWriteCommand(reader)
-      if (command.type === 'open-session' && readAddedField(reader, ACCEPTS_RANDOM_ID))
-        command = { type: 'open-session', acceptsRandomId: true }
+      const command = readWriteCommand(reader)
       return withAuthor(reader, { type: 'write', call, chain, identity, command })
     }
     case CLIENT.changes:

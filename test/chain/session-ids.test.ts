@@ -1,8 +1,6 @@
 import { expect, test } from 'vitest'
 import { toRandomSessionId } from '../../chain/extensions/sessions/opening.ts'
 import { asRequestId, asSessionRequestNumber, type SessionId } from '../../protocol/ids.ts'
-import { RELEASE_0_5_PROTOCOL_VERSION } from '../../protocol/release-0-5.ts'
-import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { LoneHead } from '../support/lone-head.ts'
 
 const OF_A = toRandomSessionId('000000000000a')
@@ -10,14 +8,8 @@ const OF_B = toRandomSessionId('fffffffffffff')
 const request = asRequestId(1)
 const owner = 'app/1'
 
-function newHead(protocolVersion = SUPPORTED_PROTOCOL_VERSIONS.newest): LoneHead {
-  const head = new LoneHead()
-  head.configure({ protocolVersion })
-  return head
-}
-
-/** Opens a session, and returns the answer. A client of 0.5.0 gets no random id. */
-function open(head: LoneHead, randomSessionId?: SessionId) {
+/** Opens a session, and returns the answer. */
+function open(head: LoneHead, randomSessionId: SessionId) {
   const command = { type: 'open-session' } as const
   head.run({
     type: 'write',
@@ -25,7 +17,7 @@ function open(head: LoneHead, randomSessionId?: SessionId) {
     owner,
     identity: null,
     command,
-    ...(randomSessionId && { randomSessionId }),
+    randomSessionId,
   })
   head.commit()
   return head.replies.at(-1)
@@ -47,23 +39,16 @@ function writeFirst(head: LoneHead, session: SessionId) {
 }
 
 test('ExactlyOnce: a session that a reset has lost is not confused with one that has the same seq', () => {
-  expect(open(newHead(), OF_A)).toEqual({ type: 'written', version: 1, number: OF_A })
-  const afterReset = newHead()
+  expect(open(new LoneHead(), OF_A)).toEqual({ type: 'written', version: 1, number: OF_A })
+  const afterReset = new LoneHead()
   expect(open(afterReset, OF_B)).toEqual({ type: 'written', version: 1, number: OF_B })
   expect(writeFirst(afterReset, OF_B)).toMatchObject({ applied: true })
   expect(writeFirst(afterReset, OF_A)).toMatchObject({ code: 'SESSION_EXPIRED' })
 })
 
 test('a random id that is in use is not given out again', () => {
-  const head = newHead()
+  const head = new LoneHead()
   open(head, OF_A)
   expect(open(head, OF_A)).toEqual({ type: 'written', version: 2, number: null })
   expect(head.store.sessionCount).toBe(2)
-})
-
-test('until the upgrade is finished, the id is the seq, and the entry does not name it', () => {
-  const head = newHead(RELEASE_0_5_PROTOCOL_VERSION)
-  expect(open(head, OF_A)).toEqual({ type: 'written', version: 1, number: null })
-  expect(head.entries).toMatchObject([{ seq: 1 }])
-  expect(head.entries[0]?.sessions).toEqual({ opens: true, owner })
 })

@@ -106,7 +106,7 @@ test('the versions stay as they are until the upgrade from 0.5.0 is finished', (
   expect(put(head)).toMatchObject({ version: FLOOR + 2 })
 })
 
-test('the session of a client of 0.5.0 is named after a raised version', () => {
+test('a session without a random id is named after a raised version', () => {
   const head = headAfter(RAISED)
   head.write({ type: 'open-session' })
   head.commit()

@@ -1,17 +1,14 @@
 /** Real nodes lose writes while their clients keep running. No session id or version may come back. */
 import { cpSync, renameSync, rmSync } from 'node:fs'
 import { request } from 'node:https'
-import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import type { Client, connect } from '../../client/index.ts'
+import type { Client } from '../../client/index.ts'
 import { withTemporarySession } from '../../server/node/sessions.ts'
-import { buildOfCommit, LAST_RELEASE_COMMIT } from '../support/build-of-commit.ts'
 import {
   addressOf,
   caOf,
   clientOf,
-  closeAfterTest,
   command,
   directory,
   found,
@@ -129,7 +126,7 @@ test('a node that starts from an older disk loses no later write, and the runboo
   expect(await put(operator, 'k', 'after the restart')).toBeLessThan(last + OWN_ENTRIES_MAX)
 })
 
-test('a reset raises the versions, and the running clients of both releases lose no write', async () => {
+test('a reset raises the versions, and the running clients lose no write', async () => {
   const first = await found('a')
   const second = node('b', { join: await tokenOf('a') })
   await second.says('is ready')
@@ -139,16 +136,8 @@ test('a reset raises the versions, and the running clients of both releases lose
     expect(await command(`chain drain ${name} --force`, nodes)).toMatchObject({ status: 0 })
   await expect.poll(async () => (await command('chain list', nodes)).output).toMatch(/│ n1 +│ 1 of 3/)
 
-  const oldLibrary: { connect: typeof connect } = createRequire(import.meta.url)(
-    join(buildOfCommit(LAST_RELEASE_COMMIT), 'dist/client/index.cjs'),
-  )
-  const login = { user: 'admin', password: passwordOf('admin'), tls: {}, timeoutMs: 60_000 }
   const clients: Client[] = []
-  for (let i = 0; i < CLIENT_COUNT; i++) {
-    const oldClient = await oldLibrary.connect({ servers: nodes.map(addressOf), ...login })
-    closeAfterTest(oldClient)
-    clients.push(oldClient, await clientOf(nodes))
-  }
+  for (let i = 0; i < CLIENT_COUNT; i++) clients.push(await clientOf(nodes))
   await writeAndCheck(clients, 'lost')
 
   await first.kill()

@@ -456,7 +456,6 @@ export class SimCluster extends SimWorld {
         ...(this.#clientPipelines(index) && { sessionWindowMax: 2 * SESSION_RESULTS_MAX }),
       },
       mayLoseMessages: index % 3 === 2, // every third client expects losses, as over NATS
-      isOfRelease05: index % 4 === 1,
       caches: this.#clientHasCache(index),
       mirroredPrefix: this.#mirroredPrefix(index),
       lostRecalls,

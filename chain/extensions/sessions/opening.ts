@@ -8,7 +8,6 @@ import { NON_USER_SESSION_OWNER } from '../../../protocol/access.ts'
 import type { WriteResult } from '../../../protocol/commands.ts'
 import type { SessionTableChange } from '../../../protocol/entry.ts'
 import { asSeq, asSessionId, type Seq, type SessionId } from '../../../protocol/ids.ts'
-import { mayGoBackToRelease05 } from '../../../protocol/release-0-5.ts'
 import type { ClientWrite } from '../../events.ts'
 import type { Replica } from '../../state.ts'
 import type { CleanStore } from '../../store/clean-store.ts'
@@ -24,11 +23,8 @@ type Opener = Pick<ClientWrite, 'owner' | 'randomSessionId'>
 
 /** Returns the opening of a session by the head's next entry. */
 export function openSessionAtHead(replica: Replica, opener: Opener): SessionOpening {
-  const { config, log, store } = replica
+  const { log, store } = replica
   const seq = asSeq(log.last + 1)
-  // A member of 0.5.0 takes the seq for the id.
-  if (mayGoBackToRelease05(config ?? {}))
-    return openSession(store, { owner: opener.owner }, { seq, version: seq })
   return openSession(store, opener, { seq, version: asSeq(versionOfLastEntry(replica) + 1) })
 }
 

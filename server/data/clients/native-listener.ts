@@ -276,7 +276,7 @@ export class NativeProtocolListener {
       command,
       author,
     } as const
-    if (command.type !== 'open-session' || !command.acceptsRandomId) return hosted.step(event)
+    if (command.type !== 'open-session') return hosted.step(event)
     hosted.step({ randomSessionId: this.#server.environment.drawSessionId(), ...event })
   }
 

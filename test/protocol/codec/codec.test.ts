@@ -318,7 +318,11 @@ describe('malformed payloads', () => {
     }
     const fewerRuns = { numRuns: 150 }
     await fc.assert(
-      fc.property(clientMessage, (message) => expectPrefixesRefused(encodeClientBatch([message]))),
+      fc.property(clientMessage, (message) => {
+        const payload = encodeClientBatch([message])
+        const isOpening = message.type === 'write' && message.command.type === 'open-session'
+        expectPrefixesRefused(payload, isOpening ? [payload.length - 3] : []) // `ACCEPTS_RANDOM_ID`
+      }),
       fewerRuns,
     )
     await fc.assert(

@@ -59,7 +59,7 @@ const FROM_CLIENT = {
     ],
   }),
   call: write(program),
-  'open-session': write({ type: 'open-session', acceptsRandomId: true }, { identity: null }),
+  'open-session': write({ type: 'open-session' }, { identity: null }),
   settle: write({ type: 'settle' }),
   changes: {
     type: 'changes',

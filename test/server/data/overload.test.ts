@@ -246,7 +246,7 @@ describe('native clients', () => {
     send('a', [
       read(1),
       { ...write, call: 2, command: { type: 'delete', key, condition: null } },
-      { ...write, call: 3, command: { type: 'open-session', acceptsRandomId: true } },
+      { ...write, call: 3, command: { type: 'open-session' } },
       { type: 'status-request', call: 4 },
       { type: 'map-request', call: 5 },
     ])

@@ -44,7 +44,6 @@ import {
   type RequestId,
 } from '../../../protocol/ids.ts'
 import { invariant, unreachable } from '../../../protocol/invariants.ts'
-import { mayGoBackToRelease05 } from '../../../protocol/release-0-5.ts'
 import { ShortLivedMap } from '../../../protocol/short-lived-map.ts'
 import type { ReplicaStatus } from '../../../protocol/status.ts'
 import { BaseHost, type ProtocolEvent } from '../../../server/data/hosting/base-host.ts'
@@ -533,8 +532,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       if (result !== null) return this.reply(request, result)
     }
     const write = { type: 'write', wallMs: this.wallMs, owner, identity, command } as const
-    const logsId = randomSessionId !== undefined && !mayGoBackToRelease05(this.config ?? {})
-    const decoded = logsId ? { randomSessionId, ...write } : write
+    const decoded = randomSessionId === undefined ? write : { randomSessionId, ...write }
     // Mutant: replicates-repeats
     const original = this.#pendingWrites.originalOf(decoded)
     if (original === null) return this.#propose(decoded, request)

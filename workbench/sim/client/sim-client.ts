@@ -51,8 +51,6 @@ interface SimClientOptions extends Pick<EarlyAnswerOptions, 'listens'> {
   readonly exactlyOnce: boolean
   /** Whether the client expects that messages are lost, as over NATS. Default: false. */
   readonly mayLoseMessages?: boolean
-  /** Whether the client opens its sessions as one of 0.5.0, which gets no random id. Default: false. */
-  readonly isOfRelease05?: boolean
   /** The limits that differ from `DEFAULT_CLIENT_LIMITS`. */
   readonly limits?: Partial<ClientLimits>
   /** The zone whose replicas the read policy `nearest` prefers. Default: none. */
@@ -285,12 +283,7 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
     return id
   }
 
-  send(to: string, given: ClientToServerMessage): void {
-    const isOldOpening =
-      this.#options.isOfRelease05 && given.type === 'write' && given.command.type === 'open-session'
-    const message: ClientToServerMessage = isOldOpening
-      ? { ...given, command: { type: 'open-session' } }
-      : given
+  send(to: string, message: ClientToServerMessage): void {
     if (this.#state?.mayLoseMessages === false) this.#repeatedWrites.onSend(this.#state, to, message)
     const batch = this.#batches.get(to)
     if (batch !== undefined) batch.push(message)

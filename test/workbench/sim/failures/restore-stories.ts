@@ -339,7 +339,7 @@ export const SET_BACK_STORIES = {
       measured: { demoteSlow: false, onCommitted() {} },
     })
     const server = cluster.server('n1')
-    const [first, , second] = cluster.clients // the one in between is of 0.5.0
+    const [first, second] = cluster.clients
     assert.ok(first !== undefined && second !== undefined)
     const put = async (client: SimClient, name: string) => {
       let isAcknowledged = false
