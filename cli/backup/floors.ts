@@ -6,7 +6,6 @@ import type { Client } from '../../client/index.ts'
 import { changeClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
 import { type ChainConfig, headOf } from '../../protocol/chain-config.ts'
 import type { ClusterOptions } from '../../protocol/cluster.ts'
-import { describeWaitForUpgrade, mayGoBackToRelease05 } from '../../protocol/release-0-5.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import { highestFloor } from '../../protocol/version-floor.ts'
@@ -60,10 +59,6 @@ export async function waitForHeads(
   readStatuses: () => Promise<readonly DataServerStatus[]>,
 ): Promise<string | null> {
   if (hasFixedMembers(options.replication)) return null // the quorum protocols have no floor
-  if (mayGoBackToRelease05(options)) {
-    printToStderr(`warning: ${describeWaitForUpgrade('Raising the versions of keys')}`)
-    return null
-  }
   const deadlineMs = performance.now() + HEADS_WAIT_MS
   for (;;) {
     const { chains } = await repeatUntilAnswered(() => readClusterMetadata(session))
@@ -71,11 +66,7 @@ export async function waitForHeads(
     const isRaised = (config: ChainConfig) => {
       const head = statuses.find(({ server }) => server === headOf(config)?.server)
       const epoch = head?.replicas.find(({ chain }) => chain === config.chain)?.epoch ?? 0
-      return (
-        highestFloor(config) >= highestFloor(options) &&
-        !mayGoBackToRelease05(config) &&
-        epoch >= config.epoch
-      )
+      return highestFloor(config) >= highestFloor(options) && epoch >= config.epoch
     }
     const late = chains.find(({ config }) => config !== null && !config.removed && !isRaised(config))
     if (late === undefined || performance.now() > deadlineMs) return late?.chain ?? null

@@ -14,12 +14,10 @@ import {
   NEVER_EXPIRES,
   NO_EPOCH,
 } from '../../protocol/ids.ts'
-import { RELEASE_0_5_PROTOCOL_VERSION } from '../../protocol/release-0-5.ts'
-import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { LoneHead } from '../support/lone-head.ts'
 
 const FLOOR = 1_800_000_000_000_000
-const RAISED = { protocolVersion: SUPPORTED_PROTOCOL_VERSIONS.newest, versionFloor: FLOOR }
+const RAISED = { versionFloor: FLOOR }
 const PUT = {
   type: 'put',
   key: asKey('k'),
@@ -96,13 +94,6 @@ test('a write that arrives together with the configuration is above the floor', 
     note: ignore,
   }
   step(head.replica, { type: 'config', config }, out) // no flush follows
-  expect(put(head)).toMatchObject({ version: FLOOR + 2 })
-})
-
-test('the versions stay as they are until the upgrade from 0.5.0 is finished', () => {
-  const head = headAfter({ ...RAISED, protocolVersion: RELEASE_0_5_PROTOCOL_VERSION })
-  expect(put(head)).toMatchObject({ version: 3 })
-  head.configure(RAISED)
   expect(put(head)).toMatchObject({ version: FLOOR + 2 })
 })
 

@@ -1,5 +1,4 @@
 import { isReservedKey } from '../../../protocol/collections.ts'
-import { mayGoBackToRelease05 } from '../../../protocol/release-0-5.ts'
 import type { ReplicaOutbox } from '../../events.ts'
 import { isServingHead, type Replica } from '../../state.ts'
 import { appendAtHead, newestVersionOfKey } from '../../write-path.ts'
@@ -11,8 +10,7 @@ import { shiftAbove, versionOfLastEntry } from './version-shift.ts'
 
 /**
  * Raises the head's versions above the floor of its configuration, if they are below it. So a version that a
- * lost write had is never given to another value (docs/internals/failover.md#versions-after-a-loss). That
- * waits for the end of an upgrade, because the HTTP port of 0.5.0 refuses an ETag with so many digits.
+ * lost write had is never given to another value (docs/internals/failover.md#versions-after-a-loss).
  *
  * @throws {DamagedRowError} the row that holds the shift is damaged.
  */
@@ -21,8 +19,7 @@ export function raiseVersionsToFloor(replica: Replica, out: ReplicaOutbox): void
   const { config } = replica
   if (config?.versionFloor === undefined || !isServingHead(replica)) return
   const floor = config.versionFloor
-  if (versionOfLastEntry(replica) >= floor || mayGoBackToRelease05(config) || isDrainingWrites(replica))
-    return
+  if (versionOfLastEntry(replica) >= floor || isDrainingWrites(replica)) return
   const state = decodeStoredSlotMoveState(newestVersionOfKey(replica, SLOT_MOVE_STATE_KEY))
   // A watch that has seen lost writes has a position among the versions that we skip. It resumes after the
   // last entry below them. That entry must be of our epoch, so that the watch is refused for its other stamp.
