@@ -12,7 +12,6 @@ import {
   ZOOKEEPER_APPS,
 } from '../../protocol/cluster.ts'
 import { SCRIPT_WORK_UNITS, SCRIPT_WORK_UNITS_MAX } from '../../protocol/limits.ts'
-import { describeWaitForUpgrade, mayGoBackToRelease05 } from '../../protocol/release-0-5.ts'
 import {
   hasFixedMembers,
   REPLICATION_PROTOCOLS,
@@ -277,11 +276,7 @@ export function formatClusterSettings(metadata: ClusterMetadata, hasNodes = fals
       ['silence-timeout', `${serverSilenceTimeoutMs(metadata.options)} ms`, ''],
       ['alone-after', Number.isFinite(aloneAfterMs) ? `${aloneAfterMs} ms` : 'never', ''],
       ['late-after', `${metadata.options.lateAfterMs ?? DEFAULT_LATE_AFTER_MS} ms`, ''],
-      [
-        'history',
-        history?.map((prefix) => prefix || '(all keys)').join(',') ?? 'none',
-        history && mayGoBackToRelease05(metadata.options) ? describeWaitForUpgrade('It') : '',
-      ],
+      ['history', history?.map((prefix) => prefix || '(all keys)').join(',') ?? 'none', ''],
       ['open-sentinel', metadata.options.openSentinel ? 'on' : 'off', ''],
       ['split-mset', metadata.options.splitMset ? 'on' : 'off', ''],
       ['script-work', metadata.options.scriptWork ?? SCRIPT_WORK_UNITS, ''],

@@ -110,9 +110,7 @@ export class ChainLogReader {
       })
       const [furthest] = starts.sort((a, b) => a.seq - b.seq)
       if (furthest === undefined)
-        throw new Error(
-          `no member of ${this.chain} can show its history: it is down, runs 0.5.0, or has no changefeed`,
-        )
+        throw new Error(`no member of ${this.chain} can show its history: it is down, or has no changefeed`)
       this.server = asServerId(furthest.server)
       try {
         return await this.#readPage({ epoch: NO_EPOCH, seq: asSeq(furthest.seq) })

@@ -5,17 +5,15 @@ import { DamagedRowError } from '../../chain/store/clean-store.ts'
 import type { Mutation } from '../../protocol/commands.ts'
 import { asKey, asMillis, asRequestId, NEVER_EXPIRES } from '../../protocol/ids.ts'
 import { decodeHistoryRecord } from '../../protocol/key-history.ts'
-import { RELEASE_0_5_PROTOCOL_VERSION } from '../../protocol/release-0-5.ts'
 import type { SpaceLevel } from '../../protocol/space.ts'
 import { LoneHead } from '../support/lone-head.ts'
 
 const PREFIXES = [asKey('h:')]
-const protocolVersion = RELEASE_0_5_PROTOCOL_VERSION + 1
 
 function recordingHead(limits: Partial<ChainLimits> = {}): LoneHead {
   const head = new LoneHead({ limits })
   head.out.historyPrefixes = () => PREFIXES
-  head.configure({ protocolVersion })
+  head.configure({})
   return head
 }
 
@@ -115,20 +113,12 @@ export const HISTORY_STORIES = {
     head.tick()
     assert.equal(head.entries.length, 1, 'an idle head logs nothing')
     for (const key of ['one', 'two']) write(head, put(key, [1]))
-    head.configure({ protocolVersion })
+    head.configure({})
     assert.deepEqual(marks(), ['h:', 'h:', 'h:'])
     head.out.historyPrefixes = () => []
     head.tick()
     head.setClock(200_000)
     assert.equal(write(head, put('h:a', [1])), undefined)
     assert.deepEqual(marks(), ['h:', 'h:', 'h:', ''])
-  },
-
-  async 'a head records nothing while its cluster may go back to 0.5.0'() {
-    const head = new LoneHead()
-    head.out.historyPrefixes = () => PREFIXES
-    head.configure({ protocolVersion: RELEASE_0_5_PROTOCOL_VERSION })
-    assert.equal(write(head, put('h:a', [1])), undefined)
-    assert.equal(head.entries.length, 1)
   },
 }

@@ -7,7 +7,6 @@ import type { VersionedValue } from '../../../protocol/commands.ts'
 import type { KeyWrite } from '../../../protocol/entry.ts'
 import { asMillis, type Epoch, type Key, NO_EPOCH } from '../../../protocol/ids.ts'
 import { encodeHistoryRecord, type ReplacedValue, STORE_AS_AUTHOR } from '../../../protocol/key-history.ts'
-import { mayGoBackToRelease05 } from '../../../protocol/release-0-5.ts'
 import type { ReplicaOutbox } from '../../events.ts'
 import type { ProposedEntry } from '../../hooks.ts'
 import { isStoreDistrusted, orIfDamaged } from '../../recovery/damage.ts'
@@ -56,10 +55,9 @@ export function followHistorySetting(replica: Replica, out: ReplicaOutbox): void
   appendAtHead(replica, { origin: null, writes: [], sessions: null }, out)
 }
 
-/** Takes over the setting, unless the cluster may still go back to 0.5.0, which cannot read a record. */
 export function adoptHistoryPrefixes({ keyHistory, config }: Replica, out: ReplicaOutbox): void {
   const prefixes = out.historyPrefixes?.() ?? NO_PREFIXES
-  const isOff = prefixes.length === 0 || config === null || mayGoBackToRelease05(config)
+  const isOff = prefixes.length === 0 || config === null
   keyHistory.prefixes = isOff ? NO_PREFIXES : prefixes
 }
 
