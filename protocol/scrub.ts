@@ -72,7 +72,7 @@ const differenceSchema = v.object({
   holders: v.exactOptional(v.array(v.array(serverIdSchema))),
   /**
    * The members that have the row of `rightDigest`, until all of them have counted their rows. Meanwhile,
-   * `witnesses` and `holders` also name the outvoted members, as in a tie. Never set beside release 0.5.0.
+   * `witnesses` and `holders` also name the outvoted members, as in a tie.
    */
   majority: v.exactOptional(v.array(serverIdSchema)),
 })
@@ -88,7 +88,7 @@ const refusedRangeSchema = v.object({
   witnesses: v.array(serverIdSchema),
   /** The groups of all those keys together, as in `ScrubDifference.holders`. */
   holders: v.array(v.array(serverIdSchema)),
-  /** The members that have won in all those keys, and so serve the range. Never set beside release 0.5.0. */
+  /** The members that have won in all those keys, and so serve the range. */
   winners: v.exactOptional(v.array(serverIdSchema)),
   /** The members that have yet to count their rows, of all `ScrubDifference.majority` together. */
   majority: v.exactOptional(v.array(serverIdSchema)),
@@ -142,7 +142,7 @@ export const scrubProgressSchema = v.object({
   unlisted: v.exactOptional(v.array(serverIdSchema)),
   /**
    * The members that have won in this scrub's first difference, and in each later one on which they have
-   * voted. Nobody wins a tie. Absent until the first difference, and dropped by release 0.5.0.
+   * voted. Nobody wins a tie. Absent until the first difference.
    */
   trusted: v.exactOptional(v.array(serverIdSchema)),
   /** The ranges of keys that the members refuse as a whole. */

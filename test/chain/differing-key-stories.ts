@@ -24,7 +24,6 @@ import {
   NO_SEQ,
   type RequestId,
 } from '../../protocol/ids.ts'
-import { RELEASE_0_5_PROTOCOL_VERSION } from '../../protocol/release-0-5.ts'
 import { orderWithout, SCRUB_START } from '../../protocol/scrub.ts'
 import type { CrashableStore } from '../../workbench/sim/server/crashable-store.ts'
 import { KEYS, keyAt, ScrubbedChain } from './scrubbed-chain.ts'
@@ -571,17 +570,6 @@ export const DIFFERING_KEY_STORIES: Readonly<Record<string, () => Promise<void>>
       assert.ok(hasDifferingRow(chain, 'n2'))
       assert.equal(chain.read('n1'), 'values')
     }
-  },
-
-  async 'beside release 0.5.0, all members refuse a key until the majority has counted its rows'() {
-    const chain = new StoryChain(3)
-    chain.setProtocolVersion(RELEASE_0_5_PROTOCOL_VERSION)
-    for (const key of [KEY, ...LONG_KEYS]) chain.store('n2').putSnapshotItem({ ...DIFFERING_ROW, key })
-    chain.scrubUntil(() => chain.progress?.cursor?.table === 'expiries')
-    assert.deepEqual(chain.membersServing(), [])
-    assert.doesNotMatch(JSON.stringify(chain.progress), /majority|winners/)
-    chain.runForSeconds(1)
-    assert.deepEqual([...chain.damaged.keys()], ['n2'])
   },
 
   async 'a tied member that finds damage keeps its vote and its row, until the key is overwritten'() {

@@ -4,7 +4,6 @@ import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import type { WriteCommand } from '../../protocol/commands.ts'
 import { asEpoch, asKey, asMillis, asServerId, type Key } from '../../protocol/ids.ts'
 import type { ScrubProgress } from '../../protocol/scrub.ts'
-import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { ChainWorld, type WorldOptions } from '../support/chain-world.ts'
 
 export const KEYS = 40
@@ -25,17 +24,11 @@ export class ScrubbedChain {
       if (effect.type === 'damage' && !this.damaged.has(id)) this.damaged.set(id, effect.reason)
       if (effect.type === 'send' && effect.message.type === 'scrub-request') this.requestCount++
     }
-    this.setProtocolVersion(SUPPORTED_PROTOCOL_VERSIONS.newest)
+    for (const server of this.world.servers) this.world.tellConfig(server)
     this.tick()
     this.write({ type: 'open-session' })
     for (let i = 0; i < KEYS; i++) this.put(i)
     this.tick()
-  }
-
-  setProtocolVersion(protocolVersion: number): void {
-    const { world } = this
-    world.publish({ ...world.config, epoch: asEpoch(world.config.epoch + 1), protocolVersion })
-    for (const server of world.servers) world.tellConfig(server)
   }
 
   store(server: string) {

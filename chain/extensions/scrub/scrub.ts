@@ -10,7 +10,6 @@
 import { type ChainConfig, successorOf } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import { isSameLogPosition, type Key, type ServerId } from '../../../protocol/ids.ts'
-import { mayGoBackToRelease05 } from '../../../protocol/release-0-5.ts'
 import { listedKeys, type ScrubProgress } from '../../../protocol/scrub.ts'
 import type { ReplicaOutbox } from '../../events.ts'
 import { isOutvoted, isRowLost, otherServingMembers, runUnlessDamaged } from '../../recovery/damage.ts'
@@ -303,7 +302,6 @@ function finishStep(
   const step = {
     range: pendingStep.range,
     at: pendingStep.at.seq,
-    mayHaveRelease05: mayGoBackToRelease05(config),
     hasSoleReader: tailReadsOnly || hasPrimary,
   }
   const membersToRebuild = endScrubStep(replica, step, pendingStep.summaries)

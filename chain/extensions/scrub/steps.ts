@@ -70,8 +70,6 @@ interface EndedStep {
   readonly range: ScrubRange
   /** The seq at which the members have read the range. */
   readonly at: Seq
-  /** Whether a member may run release 0.5.0, which knows no provisional majority. */
-  readonly mayHaveRelease05: boolean
   /** Whether the protocol may send all reads to one member, which then supplies copies even if outvoted. */
   readonly hasSoleReader: boolean
 }
@@ -253,7 +251,7 @@ export function endScrubStep(
   } else {
     const listed = progress.differences.find(namesSameRowAs(range))
     const haveCounted = progress.cursor === null && findMissedSpan(progress, voters) === null
-    const isFinal = haveCounted || !mayBeProvisional(range.table, step)
+    const isFinal = haveCounted || !mayBeProvisional(range.table)
     const verdict = listed && compareRow({ at, ...listed }, summaries, isFinal)
     if (verdict) progress = withVerdict(progress, verdict, wallMs)
     // The others agree because the outvoted member is away. All its rows are compared again when it returns.
@@ -289,8 +287,8 @@ export function endScrubStep(
 
 /** Whether a majority may win before the counts. Only keys are refused, so other rows gain nothing by it. */
 // Mutant: majority-serves-after-counts
-function mayBeProvisional(table: ScrubTable, { mayHaveRelease05 }: EndedStep): boolean {
-  return table === 'items' && !mayHaveRelease05
+function mayBeProvisional(table: ScrubTable): boolean {
+  return table === 'items'
 }
 
 /** Ends the repair of a stale row once the row is no longer stale, or the tries are used up. */
@@ -403,20 +401,19 @@ function listRow(
   // A majority that may not serve yet is listed without its digest, so that all members refuse the key.
   const { rightDigest, ...unproved } = verdict.difference
   const isNewMajority = verdict.type === 'majority-wins' && rightDigest !== known?.rightDigest
-  const mustWait = isNewMajority && !mayBeProvisional(found.table, found)
+  const mustWait = isNewMajority && !mayBeProvisional(found.table)
   const winners = winnersOf(verdict.difference)
   const trusted = (progress.trusted ?? winners).filter((one) => winners.includes(one) || !summaries.has(one))
   const noted = { ...progress, trusted }
   const listed = hasRoom
     ? withVerdict(noted, mustWait ? { type: 'undecided', difference: unproved } : verdict, wallMs)
-    : withOverflow(noted, verdict, [...summaries.keys()], found)
+    : withOverflow(noted, verdict, [...summaries.keys()])
   if (found.table !== 'items') return listed
   scrub.stepsLeft = Math.max(scrub.stepsLeft, 1)
   // Only trusted members have supplied copies since they last began again (`isUnfitToCopy`). If those are
   // right in this key, too, the copies go on. Otherwise none could finish while many keys are found.
   // Mutant: each-key-restarts-copies
-  const suppliesOnlyTrusted =
-    trusted.some((one) => summaries.has(one)) && !found.mayHaveRelease05 && !found.hasSoleReader
+  const suppliesOnlyTrusted = trusted.some((one) => summaries.has(one)) && !found.hasSoleReader
   const isNew = known?.at === undefined || known.rightDigest !== (mustWait ? undefined : rightDigest)
   const mayCopiesBeWrong = suppliesOnlyTrusted ? trusted.join() !== scrub.trustedForCopies : isNew
   return mayCopiesBeWrong ? restartCopies(member, listed) : listed
@@ -431,7 +428,7 @@ function compareFoundRow(
 ): RowVerdict {
   const { table, row, at, refusedIn } = found
   const listed = { text: '', wasUndecided: refusedIn?.wasUndecided ?? false, table, row, at, ...known }
-  const verdict = compareRow(listed, summaries, !mayBeProvisional(table, found))
+  const verdict = compareRow(listed, summaries, !mayBeProvisional(table))
   const { wasUndecided, witnesses = [] } = verdict.difference
   if (listed.wasUndecided || !wasUndecided) return verdict
   // The voters are tied. If a trusted member is away, its vote may still decide when it returns.
@@ -448,12 +445,7 @@ function restartCopies({ scrub }: ScrubbedMember, progress: ScrubProgress): Scru
 }
 
 /** Notes a differing row for which the list has no room. A key is refused as part of a range instead. */
-function withOverflow(
-  progress: ScrubProgress,
-  verdict: RowVerdict,
-  voters: ServerId[],
-  found: FoundRow,
-): ScrubProgress {
+function withOverflow(progress: ScrubProgress, verdict: RowVerdict, voters: ServerId[]): ScrubProgress {
   const { table, row, wasUndecided, witnesses = [], holders = [], majority } = verdict.difference
   const noted = withUnlisted(progress, 'outvoted' in verdict ? verdict.outvoted : voters)
   const range = {
@@ -462,7 +454,7 @@ function withOverflow(
     wasUndecided,
     witnesses: [...new Set([...voters, ...witnesses])],
     holders,
-    ...(mayBeProvisional(table, found) && { winners: [...winnersOf(verdict.difference)] }),
+    ...(mayBeProvisional(table) && { winners: [...winnersOf(verdict.difference)] }),
     ...(majority && { majority }),
   }
   // Mutant: unlisted-key-served
@@ -492,7 +484,7 @@ export function scrubOwnRows(member: ScrubbedMember, mayWork: () => boolean): st
     if (range === null) break
     const summary = readScrubRange(member, range)
     if (summary === null) return member.scrub.damage
-    const step = { range, at: member.store.meta.applied.seq, mayHaveRelease05: false, hasSoleReader: false }
+    const step = { range, at: member.store.meta.applied.seq, hasSoleReader: false }
     endScrubStep(member, step, new Map([[member.self, summary]]))
   }
   return null

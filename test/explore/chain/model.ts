@@ -19,7 +19,6 @@ import type { ChainLimits } from '../../../chain/limits.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import { asEpoch, asIncarnation, asServerId, type ServerId } from '../../../protocol/ids.ts'
-import { SUPPORTED_PROTOCOL_VERSIONS } from '../../../protocol/versions.ts'
 import type { BreakableRule } from '../../../workbench/sim/broken/rule.ts'
 import { StringInterner } from '../../../workbench/sim/interner.ts'
 import {
@@ -141,7 +140,6 @@ export class ChainModel implements ExplorableModel {
         .map((server) => ({ server, incarnation: asIncarnation(1), serving: true, leaving: false })),
       joining: null,
       slots: [[0, 16_383]],
-      ...(flips > 0 && { protocolVersion: SUPPORTED_PROTOCOL_VERSIONS.newest }),
     }
     const servers = this.#ids.map((server) => ({ server, incarnation: 1, holds: null }))
     const state = this.#steps.next

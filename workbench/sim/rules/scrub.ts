@@ -4,7 +4,6 @@ import { orIfDamaged } from '../../../chain/recovery/damage.ts'
 import { hasRightRow } from '../../../chain/recovery/differing-keys.ts'
 import type { Replica } from '../../../chain/state.ts'
 import { invariant } from '../../../protocol/invariants.ts'
-import { mayGoBackToRelease05 } from '../../../protocol/release-0-5.ts'
 import { listedKeys } from '../../../protocol/scrub.ts'
 import type { SimDataServer } from '../server/sim-data-server.ts'
 
@@ -36,7 +35,7 @@ export function checkScrubInvariants(server: SimDataServer, allServers: readonly
 
 /** Checks the listed keys of which more than half of the witnesses, and at least two, have the same row. */
 function checkMajorityServes({ chain, store, self, config }: Replica): void {
-  if (config === null || mayGoBackToRelease05(config)) return
+  if (config === null) return
   for (const difference of store.meta.scrub?.differences ?? []) {
     const { row, wasUndecided, witnesses = [], holders = [] } = difference
     const majority = holders.find(({ length }) => length > 1 && 2 * length > witnesses.length)
