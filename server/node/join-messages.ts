@@ -39,48 +39,21 @@ const joinApplicationSchema = v.object({
 })
 
 /** The content of a sealed reply: what a new node needs to join, or why it does not get that. */
-export type JoinDecision =
-  | ({ readonly type: 'admitted' } & SchemaOutput<typeof admissionSchema>)
-  | { readonly type: 'problem'; readonly problem: string }
+export type JoinDecision = SchemaOutput<typeof joinDecisionSchema>
+const joinDecisionSchema = v.variant('type', [
+  v.object({
+    type: v.literal('admitted'),
+    secret: v.string(),
+    /** The name of the cluster in its tokens. */
+    cluster: v.exactOptional(v.string()),
+    clusterId: v.nullable(v.string()),
+    coordinators: coordinatorListSchema,
+  }),
+  v.object({ type: v.literal('problem'), problem: v.string() }),
   // Only a peer with an empty directory gives these two answers (empty-peer.ts).
-  | { readonly type: 'empty' }
-  | { readonly type: 'founded' }
-
-const admissionSchema = v.object({
-  secret: v.string(),
-  /** The name of the cluster in its tokens. */
-  cluster: v.exactOptional(v.string()),
-  clusterId: v.nullable(v.string()),
-  coordinators: coordinatorListSchema,
-})
-
-/** Reads a decision by its fields, because 0.5.0 sends no `type`. */
-const joinDecisionSchema = v.union([
-  v.pipe(
-    admissionSchema,
-    v.transform((fields): JoinDecision => ({ type: 'admitted', ...fields })),
-  ),
-  v.pipe(
-    v.object({ problem: v.string() }),
-    v.transform((fields): JoinDecision => ({ type: 'problem', ...fields })),
-  ),
-  v.pipe(
-    v.object({ isEmpty: v.literal(true) }),
-    v.transform((): JoinDecision => ({ type: 'empty' })),
-  ),
-  v.pipe(
-    v.object({ hasFounded: v.literal(true) }),
-    v.transform((): JoinDecision => ({ type: 'founded' })),
-  ),
+  v.object({ type: v.literal('empty') }),
+  v.object({ type: v.literal('founded') }),
 ])
-
-/** Writes a decision with the fields by which `joinDecisionSchema`, and 0.5.0, tell its type. */
-const joinDecisionToJson = (decision: JoinDecision): string =>
-  JSON.stringify({
-    ...decision,
-    ...(decision.type === 'empty' && { isEmpty: true }),
-    ...(decision.type === 'founded' && { hasFounded: true }),
-  })
 
 /** The reasons for which a request is refused before it is trusted. They are sent in plain text. */
 export const JOIN_REFUSAL_REASONS = [
@@ -166,7 +139,7 @@ export function authenticateJoinRequest(
     token: isPeer ? null : { id: request.id, expires: request.expires },
     application,
     reply: (decision) =>
-      JSON.stringify({ publicKey, sealed: encryptText(sealingKey, joinDecisionToJson(decision)) }),
+      JSON.stringify({ publicKey, sealed: encryptText(sealingKey, JSON.stringify(decision)) }),
   }
 }
 

@@ -81,17 +81,13 @@ describe('the exchange of a token', () => {
     expect(buildJoinRequest(token, application).readReply(reply)).toBeNull()
   })
 
-  test.for<[JoinDecision, object]>([
-    [decision, { ...decision, type: undefined }],
-    [{ type: 'problem', problem: 'no' }, { problem: 'no' }],
-    [{ type: 'empty' }, { isEmpty: true }],
-    [{ type: 'founded' }, { hasFounded: true }],
-  ])('a decision has its type, also if it comes from 0.5.0 (%#)', ([tagged, untagged]) => {
-    const request = buildJoinRequest(token, application)
-    const join = authenticateOrThrow(request.text)
-    for (const sent of [tagged, untagged as JoinDecision])
-      expect(request.readReply(join.reply(sent))).toEqual(tagged)
-  })
+  test.for<JoinDecision>([{ type: 'problem', problem: 'no' }, { type: 'empty' }, { type: 'founded' }])(
+    'delivers the decision $type',
+    (sent) => {
+      const request = buildJoinRequest(token, application)
+      expect(request.readReply(authenticateOrThrow(request.text).reply(sent))).toEqual(sent)
+    },
+  )
 
   /** Returns what a node of the cluster makes of a request whose token has some fields changed. */
   const authenticateWith = (changeOfToken: object, receiver = { secret, cluster }) =>
