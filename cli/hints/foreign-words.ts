@@ -1,7 +1,4 @@
-/**
- * The words that users of redis-cli, etcdctl, Consul and our earlier releases type, each with our words for
- * the same task.
- */
+/** The words that users of redis-cli, etcdctl and Consul type, each with our words for the same task. */
 
 export interface ForeignWords {
   /**
@@ -177,16 +174,6 @@ export const FOREIGN_WORDS: readonly ForeignWords[] = [
   {
     typed: ['-w', '-o', '--write-out', '--output', '--format', '--csv'],
     hint: 'Most commands can print JSON, as `catenary status --json` does.',
-  },
-
-  // Commands of earlier releases
-  {
-    typed: ['nats-gateway'],
-    hint: 'The NATS gateway was removed. Use the HTTP API, which nodes and `catenary dev` serve: see docs/using/HTTP.md.',
-  },
-  {
-    typed: ['znode copy'],
-    hint: 'It was removed after release 0.5.0. `catenary znode create PATH DATA` creates a znode. To copy a whole tree, run the command of 0.5.0.',
   },
 ]
 
