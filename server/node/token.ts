@@ -56,10 +56,8 @@ const EXPIRY_OFFSET = CLUSTER_NAME_BYTES
 const KEY_OFFSET = EXPIRY_OFFSET + EXPIRY_BYTES
 const FLAGS_OFFSET = KEY_OFFSET + KEY_BYTES
 const ID_OFFSET = FLAGS_OFFSET + 1
-/**
- * The bits that say whether the cluster uses TLS, and whether the token has an id and a CA fingerprint. Tokens of earlier
- * builds have no id. No node accepts them, but they must parse, because a restart may still be given one.
- */
+const CA_FINGERPRINT_OFFSET = ID_OFFSET + ID_BYTES
+/** The bits that say whether the cluster uses TLS, and whether the token has an id (always) and a CA fingerprint. */
 const FLAGS = { tls: 1, id: 2, caFingerprint: 4 } as const
 
 /** Makes the record of a token that is valid for `ttlMs` from now on, rounded up to a whole second. */
@@ -109,8 +107,7 @@ export function parseJoinToken(text: string, source: string): JoinToken {
   const bytes = Buffer.from(trimmed.slice(PREFIX.length), 'base64url')
   const body = bytes.subarray(0, -CHECKSUM_BYTES)
   const has = (flag: keyof typeof FLAGS) => ((body[FLAGS_OFFSET] ?? 0) & FLAGS[flag]) !== 0
-  const caFingerprintOffset = ID_OFFSET + (has('id') ? ID_BYTES : 0)
-  const addressOffset = caFingerprintOffset + (has('caFingerprint') ? CA_FINGERPRINT_BYTES : 0)
+  const addressOffset = CA_FINGERPRINT_OFFSET + (has('caFingerprint') ? CA_FINGERPRINT_BYTES : 0)
   const address = parseHostPort(body.subarray(addressOffset).toString())
   // The decoder ignores invalid characters and unused bits, so also compare the text with its own encoding.
   const isWhole =
@@ -120,11 +117,11 @@ export function parseJoinToken(text: string, source: string): JoinToken {
     throw new Error(`${source}: the token is cut off or mistyped. Copy all of it`)
   return {
     cluster: body.toString('hex', 0, EXPIRY_OFFSET),
-    id: body.toString('hex', ID_OFFSET, caFingerprintOffset),
+    id: body.toString('hex', ID_OFFSET, CA_FINGERPRINT_OFFSET),
     expires: body.readUIntBE(EXPIRY_OFFSET, EXPIRY_BYTES),
     key: body.subarray(KEY_OFFSET, FLAGS_OFFSET),
     usesTls: has('tls'),
-    caFingerprint: has('caFingerprint') ? body.toString('hex', caFingerprintOffset, addressOffset) : null,
+    caFingerprint: has('caFingerprint') ? body.toString('hex', CA_FINGERPRINT_OFFSET, addressOffset) : null,
     address,
   }
 }

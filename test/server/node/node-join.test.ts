@@ -48,19 +48,6 @@ describe('a token', () => {
     expect(tokenText).toMatch(/^cat1_[\w-]+$/)
   })
 
-  test('from an earlier build can still be read, because a node may restart with its old --join option', () => {
-    const old = parseJoinToken(
-      'cat1_ASNFZ4mrze8AayPa0lzc0C6ZOT8tRGf7HLXk79AAMTAuMC4wLjE6ODAwMXX9ohE',
-      '--join',
-    )
-    expect(old).toMatchObject({
-      cluster,
-      id: '',
-      caFingerprint: null,
-      address: { host: '10.0.0.1', port: 8001 },
-    })
-  })
-
   test('is refused if it is cut off or has a wrong character anywhere', () => {
     for (let at = 0; at < tokenText.length; at++) {
       const mistyped = tokenText.slice(0, at) + (tokenText[at] === 'A' ? 'B' : 'A') + tokenText.slice(at + 1)
