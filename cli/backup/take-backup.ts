@@ -189,9 +189,12 @@ async function takeOnce(
  * @throws if slots moved between two chains during the backup, so that keys may be missing or duplicated.
  */
 function checkSlots(chainHeaders: readonly BackupChainHeader[], leftOut: readonly SlotRange[]): void {
-  // Servers of earlier builds do not report their slots.
-  if (chainHeaders.some(({ slots }) => slots === undefined)) return
-  const all = [...chainHeaders.flatMap(({ slots = [] }) => slots), ...leftOut]
+  const all = chainHeaders
+    .flatMap(({ chain, slots }) => {
+      if (slots === undefined) throw new Error(`the copy of ${chain} does not say which slots it has`)
+      return slots
+    })
+    .concat(leftOut)
   if (countSlots(all) !== SLOT_COUNT || countSlots(mergeRanges(all)) !== SLOT_COUNT)
     throw new ClusterChangedError('slots were moved between chains while they were copied')
 }
