@@ -58,7 +58,7 @@ export function parseFragment(fragment: string): ParsedFragment | null {
   const [secret, prefix, key] = [parameter('secret'), parameter('prefix'), parameter('key')]
   const [first = ''] = parts
   if (first.startsWith('secret=')) return { route: null, secret }
-  const tab = first === '' ? 'keys' : first === 'live' ? 'cluster' : first // older releases printed `#live`
+  const tab = first === '' ? 'keys' : first
   if (!isTab(tab)) return null
   if (tab !== 'keys') return { route: routeToTab(tab), secret }
   if (key) return { route: routeToKey(key, prefix), secret }
