@@ -86,10 +86,7 @@ async function openFragment(page: PageStore, fragment: string): Promise<void> {
     return openRun(page, run, chapter?.scenarios.find(({ id }) => id === parameters.get('scenario')) ?? null)
   }
   if (fragment === '' || fragment === 'board') return openChapter(page, null)
-  // Links of earlier versions say `chapter=07-old-clean-value&scenario=ask`.
-  const parsed = parseGuideUrlFragment(
-    parameters.has('chapter') ? `${parameters.get('chapter')}/${parameters.get('scenario') ?? ''}` : fragment,
-  )
+  const parsed = parseGuideUrlFragment(fragment)
   if (parsed.type === 'invalid') return showUrlError(page, parsed.error)
   await openGuidePosition(page, parsed.position)
 }
