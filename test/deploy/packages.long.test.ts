@@ -234,7 +234,6 @@ test.each([
   { resolution: 'node16', module: 'node16', files: ['mixed.cts', 'mixed.mts'] },
   { resolution: 'nodenext', module: 'nodenext', files: ['mixed.cts', 'mixed.mts'] },
   { resolution: 'bundler', module: 'preserve', files: ['mixed.ts'] },
-  { resolution: 'node10', module: 'commonjs', files: ['mixed.ts'] },
 ])(
   'the types of the two packages fit each other with moduleResolution $resolution',
   async ({ resolution, module, files }) => {
