@@ -62,11 +62,6 @@ export interface Transport {
   receivedBytes?(from: string): number
   /** Notes that long work keeps a peer from answering, so that its link does not count as dead. */
   excuseSilence?(peer: string): void
-  /**
-   * Returns the protocol version agreed with a peer. Until the peer's versions are known, it is the oldest
-   * version of this build.
-   */
-  versionOf(peer: string): number
   /** Pauses or resumes reading from a peer that has dialled us. Absent if the transport cannot pause. */
   setPaused?(peer: string, isPaused: boolean): void
   /**

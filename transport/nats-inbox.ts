@@ -34,8 +34,6 @@ interface PartialMessage {
 
 interface Sender {
   streamId: number
-  /** The newest protocol version that both sides support. */
-  version: number
   /** The ids of the sender's retired streams, the oldest first. */
   readonly retired: number[]
   /** The number of the next message that we expect. */
@@ -70,21 +68,16 @@ export class NatsInbox {
   accept(bytes: Uint8Array, nowMs: number): void {
     try {
       const envelope = decodeEnvelope(bytes)
-      const version = newestCommonProtocolVersion(this.#versions, envelope.versions)
-      if (version === null) return this.#onIncompatible(envelope)
-      const sender = this.#senders.get(envelope.from) ?? this.#addSender(envelope, version)
+      if (newestCommonProtocolVersion(this.#versions, envelope.versions) === null)
+        return this.#onIncompatible(envelope)
+      const sender = this.#senders.get(envelope.from) ?? this.#addSender(envelope)
       sender.heardMs = nowMs
       if (envelope.index > 0) this.#onLaterFragment(sender, envelope)
-      else this.#onFirstFragment(sender, envelope, version)
+      else this.#onFirstFragment(sender, envelope)
     } catch (error) {
       if (!(error instanceof FrameError)) throw error
       this.#events.onProtocolError(error.message)
     }
-  }
-
-  /** Returns the protocol version agreed with a sender, or null if nothing has been received from it. */
-  versionOf(from: string): number | null {
-    return this.#senders.get(from)?.version ?? null
   }
 
   #onIncompatible(envelope: Envelope): void {
@@ -92,12 +85,11 @@ export class NatsInbox {
     if (envelope.index === 0) this.#events.onIncompatible(envelope)
   }
 
-  #addSender({ from, streamId }: Envelope, version: number): Sender {
+  #addSender({ from, streamId }: Envelope): Sender {
     checkSender(from)
     // We expect the start of the sender's stream. If we have missed that, `#checkForLoss` reports the gap.
     const sender: Sender = {
       streamId,
-      version,
       retired: [],
       nextMessageNumber: 0,
       interrupted: false,
@@ -109,7 +101,7 @@ export class NatsInbox {
     return sender
   }
 
-  #onFirstFragment(sender: Sender, envelope: Envelope, version: number): void {
+  #onFirstFragment(sender: Sender, envelope: Envelope): void {
     const { from, streamId, messageNumber } = envelope
     // Drop a late message from a retired stream of this sender, which has since started a new one.
     if (streamId !== sender.streamId && sender.retired.includes(streamId)) return
@@ -120,7 +112,6 @@ export class NatsInbox {
       this.#events.onDown(from, 'it has left', true)
       return
     }
-    sender.version = version // the sender may have restarted with another release
     this.#checkForLoss(sender, envelope)
     sender.nextMessageNumber = messageNumber + 1
     if (envelope.count === 1) this.#deliver(from, envelope.fragment)

@@ -198,10 +198,6 @@ class NatsTransport implements Transport {
     return `catenary.${this.#options.cluster}.gone.${this.self}.${streamId}`
   }
 
-  versionOf(peer: string): number {
-    return this.#inbox.versionOf(peer) ?? this.#versions.oldest
-  }
-
   /**
    * Returns the number of bytes that wait to be sent to any peer. There is no count for each peer, because
    * all peers share one connection to the broker.

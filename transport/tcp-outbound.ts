@@ -139,19 +139,6 @@ export class OutboundTcpTransport implements Transport {
     this.links.get(peer)?.excuseSilence()
   }
 
-  versionOf(peer: string): number {
-    return this.agreedVersion(this.links.get(peer)?.versions ?? null)
-  }
-
-  /**
-   * Returns the protocol version to use with a peer.
-   * @param theirs - null until the peer's hello has arrived.
-   */
-  protected agreedVersion(theirs: ProtocolVersionRange | null): number {
-    const ours = this.dialler.versions
-    return (theirs === null ? null : newestCommonProtocolVersion(ours, theirs)) ?? ours.oldest
-  }
-
   flush(): void {
     this.dialler.flusher.flush()
   }
@@ -286,11 +273,6 @@ class TcpLink {
 
   get waitingBytes(): number {
     return this.#isUp && this.#connection !== null ? this.#connection.waitingBytes : this.#waitingBytes
-  }
-
-  /** The versions that the peer speaks; null while the link is down. */
-  get versions(): ProtocolVersionRange | null {
-    return this.#isUp ? (this.#connection?.hello?.versions ?? null) : null
   }
 
   /** The id of the node at the other end; null while the link is down. */

@@ -151,11 +151,6 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
     return this.#inbound.get(from)?.socket.bytesRead ?? 0
   }
 
-  override versionOf(peer: string): number {
-    if (this.links.has(peer)) return super.versionOf(peer)
-    return this.agreedVersion(this.#inbound.get(peer)?.connection.hello?.versions ?? null)
-  }
-
   setPaused(peer: string, isPaused: boolean): void {
     this.#inbound.get(peer)?.connection.setPaused(isPaused)
   }

@@ -2,7 +2,6 @@ import { UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import { FrameError } from '../../protocol/frame.ts'
 import type { Transport, TransportEvents, TransportLimits } from '../../protocol/transport.ts'
 import { checkClusterNodeOrSiteName, TRANSPORT_LIMITS } from '../../protocol/transport.ts'
-import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 
 /**
  * After this many consecutive rounds of message delivery, the next round waits for a timer, so that two busy
@@ -82,7 +81,6 @@ class Network implements MemoryNetwork {
       self,
       send: (to, payload) => node.open && this.#send(self, to, payload),
       waitingBytes: (to) => this.#pair(self, to).queuedBytes.get(self) ?? 0,
-      versionOf: () => SUPPORTED_PROTOCOL_VERSIONS.newest,
       flush: () => {},
       setAddress: () => {},
       close: async () => {

@@ -4,7 +4,6 @@ import { CLUSTER_MEMBER_PRINCIPAL } from '../../../protocol/access.ts'
 import type { ServerToClientMessage } from '../../../protocol/client-messages.ts'
 import { encodeServerToClientBatch } from '../../../protocol/codec/client-codec.ts'
 import type { Transport, TransportEvents } from '../../../protocol/transport.ts'
-import { SUPPORTED_PROTOCOL_VERSIONS } from '../../../protocol/versions.ts'
 import type { DataServer } from '../../../server/data/data-server.ts'
 import { RedisListenerCore } from '../../../server/redis/listener/listener.ts'
 import { createProgramRunner } from '../../../server/redis/programs/program.ts'
@@ -134,7 +133,6 @@ function proxyTransport(
       return true
     },
     waitingBytes: () => 0,
-    versionOf: () => SUPPORTED_PROTOCOL_VERSIONS.newest,
     flush: () => {},
     setAddress: (peer, address) => {
       if (address === null) transport.hangUp(peer)
