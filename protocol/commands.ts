@@ -405,6 +405,6 @@ export interface Failure {
   readonly type: 'failure'
   readonly code: ErrorCode
   readonly message: string
-  /** Set by the server that refuses. If it is absent, as from 0.5.0, the code alone decides. */
+  /** Set by the server that refuses. If it is absent, the code alone decides. */
   readonly kind?: FailureKind | undefined
 }

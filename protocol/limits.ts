@@ -56,7 +56,7 @@ export function totalKeyCostBytes(keys: readonly string[]): number {
 }
 
 /**
- * Returns the message of a `TOO_LARGE`. Servers of 0.5.0 recognise its ending, so keep that while they may run.
+ * Returns the message of a `TOO_LARGE`.
  * @param excess - says what is too large, such as "the key has 600 bytes".
  */
 export const overLimitMessage = (excess: string, limit: number): string => `${excess}; the limit is ${limit}`

@@ -45,8 +45,8 @@ export interface ChainStatusNote {
   readonly reason: string
   /** True if the note only reports the progress of some work. Otherwise it reports a problem. */
   readonly isProgress?: boolean
-  /** True if the note says that the chain lacks members, and why. Release 0.5.0 leaves it out. */
+  /** True if the note says that the chain lacks members, and why. */
   readonly isShortage?: boolean
-  /** True if the chain waits only because the cluster has too few servers. Release 0.5.0 leaves it out. */
+  /** True if the chain waits only because the cluster has too few servers. */
   readonly needsServers?: boolean
 }

@@ -94,7 +94,7 @@ export function decodeEnvelope(bytes: Uint8Array): Envelope {
   const start = FIXED_BYTES + (bytes[OFFSETS.fromLength] ?? 0)
   const versions = { oldest: bytes[OFFSETS.oldestVersion] ?? 0, newest: bytes[OFFSETS.newestVersion] ?? 0 }
   if (bytes.length < start || versions.oldest > versions.newest)
-    throw new FrameError('not a Catenary message, or one from a release before 0.3.0')
+    throw new FrameError('not a Catenary message')
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const streamId = view.getFloat64(OFFSETS.streamId)
   const messageNumber = view.getFloat64(OFFSETS.messageNumber)

@@ -1,4 +1,4 @@
-# Publishes both packages and the container image when a tag such as v0.5.0 is pushed.
+# Publishes both packages and the container image when a tag such as v1.2.3 is pushed.
 # It needs the secret NPM_TOKEN. See "Releasing" in CONTRIBUTING.md.
 name: release
 

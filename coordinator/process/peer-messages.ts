@@ -77,7 +77,7 @@ export interface CoordinatorMessageBatch extends CoordinatorPayloadHeader {
 
 /**
  * Encodes a payload as `[ensembleId, ...messages]`. The directory ids travel as two extra items of a first
- * `heard` message that lists no sessions. This is the wire format of 0.4.0, so they cannot move to the front.
+ * `heard` message that lists no sessions. The fixed fields never change, so they cannot move to the front.
  *
  * @param arrays - the messages, as `coordinatorMessageToArray` encodes them.
  */

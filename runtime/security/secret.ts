@@ -116,7 +116,7 @@ export class ClusterSecret {
     const derive = (label: string) => createHmac('sha256', secret).update(label).digest()
     this.linkKey = derive('link')
     this.joinKey = derive('join')
-    // A new label would give another key, and so other fake salts than those of release 0.4.0.
+    // A new label would give another key, and the changed fake salts would show which users do not exist.
     this.unknownUsersKey = derive('strangers')
     this.coordinatorPassword = derive('coordinator').toString('base64url')
     this.httpPassword = derive('http').toString('base64url')

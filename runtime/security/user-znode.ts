@@ -80,8 +80,7 @@ const passwordFields = {
   isGenerated: v.optional(v.boolean()),
 }
 const rotatedPasswordSchema = v.object({ ...passwordFields, id: v.optional(v.string()) })
-// The fields of rotated passwords are nested, so that a command of 0.4.0 refuses the znode. Otherwise its
-// `user grant` would write the user back without the old password, and without the id that revokes tickets.
+// Both shapes are stored. The fields of a password are nested only once it has been rotated.
 const userSchema = v.union([
   v.object({
     ...userFields,
