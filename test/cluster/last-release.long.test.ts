@@ -1,10 +1,9 @@
 /**
- * Runs real nodes of the last release, 0.5.0, together with those of this build (`PROGRAM`).
+ * Runs real nodes of the last release together with those of this build (`PROGRAM`).
  *
  * A node says `REDUNDANT` when the cluster can survive the loss of any one node.
  */
 
-import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -23,8 +22,6 @@ import {
   passwordOf,
   REDUNDANT,
   Run,
-  refused,
-  root,
   sessionAt,
   tokenOf,
   useNodes,
@@ -33,22 +30,10 @@ import {
 useNodes()
 
 /** The directories of the nodes n1, n2 and so on. The cluster numbers its nodes in the order of joining. */
-const [N1, N2, N3, N4] = ['a', 'b', 'c', 'd']
+const [N1, N2, N3, N4, N5] = ['a', 'b', 'c', 'd', 'e']
 const NODES = [N1, N2, N3]
-const DIRECTORY_OF_NODE: Readonly<Record<string, string>> = { n1: N1, n2: N2, n3: N3 }
+const DIRECTORY_OF_NODE: Readonly<Record<string, string>> = { n1: N1, n2: N2, n3: N3, n4: N4, n5: N5 }
 const NO_SHELL_SETUP = ':'
-/** The protocol version and directory format of 0.5.0. Finishing the upgrade raises both. */
-const OLD_VERSIONS = { protocol: 11, format: 8 }
-const NEW_VERSIONS = { protocol: 12, format: 9 }
-const FILES_WITH_FORMAT = ['node.json', 'server/identity.json', 'coordinator/identity.json']
-const FINISH_COMMAND = 'catenary upgrade finish'
-
-/** Returns the format numbers in the files of a node. */
-const formatsOf = (name: string): number[] =>
-  FILES_WITH_FORMAT.map((file) => JSON.parse(readFileSync(join(root, name, file), 'utf8')).format)
-
-/** Returns what `formatsOf` gives for all nodes together, if every file has this format. */
-const inAllFiles = (format: number) => Array(NODES.length * FILES_WITH_FORMAT.length).fill(format)
 
 const configOfChain = () =>
   withTemporarySession(sessionAt(N1), async (tree) => {
@@ -56,9 +41,13 @@ const configOfChain = () =>
     return parseChainConfigJson(Buffer.from(data).toString())
   })
 
-const protocolVersionOfChain = async () => (await configOfChain())?.protocolVersion
+/** Returns the directories of the chain's serving members, from the head to the tail. */
+const members = async () =>
+  (await configOfChain())?.members
+    .filter(({ serving }) => serving)
+    .map(({ server }) => DIRECTORY_OF_NODE[server]) ?? []
 
-/** Founds a cluster of three nodes of 0.5.0, and connects a client of each release. */
+/** Founds a cluster of three nodes of the last release, and connects a client of each release. */
 async function startOldCluster() {
   const release = buildOfCommit(LAST_RELEASE_COMMIT)
   const oldProgram = join(release, 'dist/cli/main.js')
@@ -81,7 +70,7 @@ async function startOldCluster() {
   await start(N2, oldProgram, { join: joinTokenIn(founding.output) }).says('is ready')
   await start(N3, oldProgram, { join: joinTokenIn(founding.output) }).says(REDUNDANT)
 
-  // One application has the client of 0.5.0, and the other has the client of this build.
+  // One application has the client of the last release, and the other has the client of this build.
   const library: { connect: typeof connect } = createRequire(oldProgram)(
     join(release, 'dist/client/index.cjs'),
   )
@@ -93,79 +82,72 @@ async function startOldCluster() {
     connectTimeoutMs: 60_000,
   })
   const newClient = await clientOf(NODES)
-  return { oldProgram, runs, start, restartWith, oldClient, newClient }
+  return { oldProgram, start, restartWith, oldClient, newClient }
 }
 
-test('every node can go back to 0.5.0 until the upgrade is finished, and none afterwards', async () => {
-  const { oldProgram, runs, start, restartWith, oldClient, newClient } = await startOldCluster()
-  const health = async () => (await command('health', NODES)).output
-  const finish = () => command('upgrade finish', NODES)
-  const mirrors = await Promise.all([oldClient, newClient].map((client) => client.view('count').mirror()))
+test('an upgrade under load loses nothing, and each release can join the other', async () => {
+  const { oldProgram, start, restartWith, oldClient, newClient } = await startOldCluster()
+  const clients = [oldClient, newClient]
+  const mirrors = await Promise.all(clients.map((client) => client.view('count').mirror()))
   onTestFinished(() => oldClient.close())
+  await Promise.all(sendPipeline(oldClient, 'before:', 0))
 
-  // Both clients keep incrementing a counter.
+  // Both clients keep incrementing a counter, and writing new keys.
   let isWriting = true
-  let count = 0
+  const written: string[] = []
   const writing = Promise.all(
-    [oldClient, newClient].map(async (client) => {
-      while (isWriting) {
-        await client.increment('count')
-        count++
+    clients.map(async (client, clientIndex) => {
+      for (let n = 0; isWriting; n++) {
+        const key = `during:${clientIndex}:${n}`
+        await Promise.all([client.increment('count'), client.put(key, key)])
+        written.push(key)
         await sleep(10)
       }
     }),
   )
   writing.catch(() => {}) // it is awaited below
 
+  /** Starts an empty node, which takes the place of the head, and gets its snapshot from the tail. */
+  async function replaceHead(joiner: string, program: string) {
+    const [head, ...others] = await members()
+    await start(joiner, program, { join: await tokenOf(N1) }).says('is ready')
+    const headId = Object.keys(DIRECTORY_OF_NODE).find((id) => DIRECTORY_OF_NODE[id] === head)
+    expect(await command(`chain drain ${headId}`, NODES)).toMatchObject({ status: 0 })
+    await expect.poll(members).toEqual([...others, joiner])
+    expect(await command('scrub', NODES), 'the stores are equal').toMatchObject({ status: 0 })
+  }
+
   try {
-    // The upgrade cannot be finished while a node runs 0.5.0.
-    expect(await health()).not.toContain(FINISH_COMMAND)
-    expect(await finish()).toMatchObject({ status: 1, output: expect.stringContaining('Upgrade its nodes') })
-    await restartWith([N1, N2], PROGRAM)
-    expect(await health()).toContain(`Upgrade n3, coordinator n3. Then, run \`${FINISH_COMMAND}\``)
-    expect(await finish()).toMatchObject({ status: 1, output: expect.stringContaining('still runs at n3') })
-    await restartWith([N3], PROGRAM)
-    await expect.poll(health).toMatch(/proved itself, run `catenary upgrade finish`.*\nall is well/s)
-
-    // Until then, this build writes nothing that 0.5.0 cannot read.
-    const backup = join(root, 'all.backup')
-    for (const words of ['settings --plain-redis off', 'scrub', 'compact', `backup ${backup}`])
-      expect(await command(words, NODES), words).toMatchObject({ status: 0 })
-    expect(await new Run(['backup', 'verify', backup], NO_SHELL_SETUP, oldProgram).status).toBe(0)
-    expect(await protocolVersionOfChain()).toBe(OLD_VERSIONS.protocol)
-
-    // All nodes go back, and are upgraded again.
-    await restartWith(NODES, oldProgram)
-    await expect.poll(health).toContain('all is well')
-    await restartWith(NODES, PROGRAM)
-
-    // Finishing needs every node, and only finishing raises the versions.
-    await runs.get(N3)?.end('SIGTERM')
-    expect(await finish()).toMatchObject({ status: 1, output: expect.stringContaining('release of n3') })
-    await start(N3, PROGRAM).says(REDUNDANT)
-    expect(NODES.flatMap(formatsOf)).toEqual(inAllFiles(OLD_VERSIONS.format))
-    expect(await finish()).toMatchObject({ status: 0, output: expect.stringContaining('is finished') })
-    await expect.poll(() => NODES.flatMap(formatsOf)).toEqual(inAllFiles(NEW_VERSIONS.format))
-    await expect.poll(protocolVersionOfChain).toBe(NEW_VERSIONS.protocol)
-    expect(await health()).not.toContain(FINISH_COMMAND)
-    expect(await finish()).toMatchObject({ status: 0, output: expect.stringContaining('nothing to finish') })
-
-    // From now on, 0.5.0 can neither join nor restart.
-    await refused(start(N4, oldProgram, { join: await tokenOf(N1) }), 'Install that release here')
-    await runs.get(N3)?.end('SIGTERM')
-    await refused(start(N3, oldProgram), `has format ${NEW_VERSIONS.format}`)
-    await restartWith([N3, N1, N2], PROGRAM)
-    await expect.poll(health).toContain('all is well')
+    await replaceHead(N4, PROGRAM)
+    await replaceHead(N5, oldProgram)
+    await restartWith([N1, N2, N3, N5], PROGRAM)
+    // Both releases have the same formats, so there is nothing to switch on, and a node can still go back.
+    expect(await command('upgrade finish', NODES)).toMatchObject({
+      status: 0,
+      output: expect.stringContaining('nothing to finish'),
+    })
+    await restartWith([N4], oldProgram)
+    await restartWith([N4], PROGRAM)
+    await expect.poll(async () => (await command('health', NODES)).output).toContain('all is well')
   } finally {
     isWriting = false
     await writing
   }
 
-  // The clients have worked all along, and each increment was applied once.
-  expect(count, 'the clients have made progress').toBeGreaterThan(100)
-  expect((await newClient.get('count'))?.text()).toBe(`${count}`)
+  // The clients have worked all along, and each write was applied once.
+  expect(written.length, 'the clients have made progress').toBeGreaterThan(100)
+  const valuesBefore = valuesAfterPipeline(0)
+  const keys = [...valuesBefore.map((_, i) => `before:${i}`), ...written, 'count']
+  for (const readPolicy of ['head', 'tail', 'no-tail'] as const) {
+    const found = await Promise.all(keys.map((key) => newClient.get(key, { readPolicy })))
+    expect(found.map((one) => one?.text() ?? null)).toEqual([
+      ...valuesBefore,
+      ...written,
+      `${written.length}`,
+    ])
+  }
   // A view's keys omit its prefix, so the key "count" is the empty string here.
-  for (const mirror of mirrors) expect(await mirror.get('')).toBe(count)
+  for (const mirror of mirrors) expect(await mirror.get('')).toBe(written.length)
 })
 
 const PIPELINE_KEYS = 200
@@ -194,12 +176,10 @@ function sendPipeline(client: Client, prefix: string, round: number): Promise<un
 const valuesAfterPipeline = (round: number) =>
   Array.from({ length: PIPELINE_KEYS }, (_, i) => valueOfWrite(round, PIPELINE_WRITES - PIPELINE_KEYS + i))
 
-test('a chain of 0.5.0 and this build works in every order of its members', async () => {
+test('a chain of the last release and this build works in every order of its members', async () => {
   const { oldProgram, restartWith, oldClient, newClient } = await startOldCluster()
   const clients = [oldClient, newClient]
   const upgraded = new Set<string>()
-  const members = async () =>
-    (await configOfChain())?.members.map(({ server }) => DIRECTORY_OF_NODE[server] ?? server) ?? []
   const orders: string[] = []
   let count = 0
 

@@ -60,6 +60,10 @@ test(
       // A server of the next release logs when it first reads a new field.
       const readersOf = (field: 'hint' | 'stamp') =>
         cluster.servers.filter(({ output }) => output.includes(lineAbout(field))).map(({ name }) => name)
+      const env = { CATENARY_SERVERS: cluster.clientServers.join(',') }
+      const finish = () => catenary(['upgrade', 'finish'], { env })
+      const refusal = (reason: string) => ({ status: 1, stderr: expect.stringContaining(reason) })
+      const health = async () => (await catenary(['health'], { env })).stdout
 
       for (const { name } of cluster.coordinators) await restartOnNextRelease(name)
 
@@ -74,13 +78,15 @@ test(
       expect((await cluster.chain('c0'))?.members.at(-1)?.server).toBe('n3')
       expect(readersOf('hint')).toEqual(['n1', 'n2'])
       expect(readersOf('stamp')).toEqual([])
+      expect(await finish()).toMatchObject(refusal('still runs at n3'))
+      expect(await health()).toContain('Upgrade n3. Then, run `catenary upgrade finish`')
       expect(await chainProtocolVersion()).toBe(OLD_VERSION)
 
       // All servers are upgraded, but the chain's version changes only with `upgrade finish`.
       await restartOnNextRelease('n3')
       expect(await chainProtocolVersion()).toBe(OLD_VERSION)
-      const env = { CATENARY_SERVERS: cluster.clientServers.join(',') }
-      expect(await catenary(['upgrade', 'finish'], { env })).toMatchObject({ status: 0 })
+      expect(await finish()).toMatchObject({ status: 0 })
+      expect(await health()).not.toContain('upgrade finish')
       await until(
         'the chain has the next version',
         async () => (await chainProtocolVersion()) === NEXT_VERSION,
