@@ -37,7 +37,7 @@ import { runTracedOperation } from './diagnostics.ts'
 import type { ClientEngine } from './engine.ts'
 import { Hash } from './hash.ts'
 import { type Lock, type LockOptions, LockTaker } from './lock.ts'
-import { asLockRenewal, asStepOfWrite, OperationSubmitter } from './operation-submitter.ts'
+import { asStepOfLock, asStepOfWrite, OperationSubmitter } from './operation-submitter.ts'
 import {
   CALL_AND_EXPIRY_OPTION_FIELDS,
   CLOSE_OPTION_FIELDS,
@@ -513,9 +513,14 @@ export class Client extends EventEmitter<ClientEvents> {
 
   /** Writes a lock's key. In `close`, a release follows the earlier writes, because the lock may guard them. */
   #writeLock(key: Bytes, expected: string | null, next: string | null, options: CallOptions = NO_OPTIONS) {
-    const isRenewal = expected !== null && next !== null
-    if (isRenewal) return this.compareAndSet(key, expected, next, asLockRenewal(options))
-    if (this.#earlierWrites === null || next !== null) return this.compareAndSet(key, expected, next, options)
+    if (next !== null)
+      return this.compareAndSet(
+        key,
+        expected,
+        next,
+        asStepOfLock(expected === null ? 'take' : 'renew', options),
+      )
+    if (this.#earlierWrites === null) return this.compareAndSet(key, expected, next, options)
     const release = this.#earlierWrites.then(() =>
       this.compareAndSet(key, expected, null, asStepOfWrite(options)),
     )

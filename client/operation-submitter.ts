@@ -60,10 +60,12 @@ export const asStepOfWrite = <Options extends CallOptions>(options: Options): Op
   [FINISHES_WRITE]: true,
 })
 
-/** Marks the renewal of a lock. It overtakes the client's other writes, and goes on while `close` waits for them. */
-const RENEWS_LOCK = Symbol('renewsLock')
-export const asLockRenewal = <Options extends CallOptions>(options: Options): Options =>
-  asStepOfWrite({ ...options, [RENEWS_LOCK]: true })
+/** The option that marks a write which takes or renews a lock. */
+const LOCK_STEP = Symbol('lockStep')
+export const asStepOfLock = (lockStep: 'take' | 'renew', options: CallOptions): CallOptions => {
+  const marked = { ...options, [LOCK_STEP]: lockStep }
+  return lockStep === 'renew' ? asStepOfWrite(marked) : marked // renewals go on while `close` waits
+}
 
 /** The option with which a server names the user for whom it forwards a write. @internal */
 export const WRITE_AUTHOR = Symbol('author')
@@ -265,7 +267,7 @@ export class OperationSubmitter {
 
   #submitWrite(
     command: WriteCommand,
-    options: CallOptions & { readonly [WRITE_AUTHOR]?: string },
+    options: CallOptions & { readonly [WRITE_AUTHOR]?: string; readonly [LOCK_STEP]?: 'take' | 'renew' },
     pending: OperationResultCallbacks,
     lanes?: readonly number[],
   ): void {
@@ -276,7 +278,7 @@ export class OperationSubmitter {
         destination: { type: 'slot', slot: slotOfCommand(command) },
         command,
         lanes,
-        isUrgent: RENEWS_LOCK in options,
+        lockStep: options[LOCK_STEP],
         author: options[WRITE_AUTHOR],
         policy: this.#defaults.policy,
         timeoutMs: this.timeoutOf(options),

@@ -348,7 +348,7 @@ const onlyReads = ({ operation }: PendingRequest): boolean =>
 /** Gives a write its room in the send window, and a request number if the client uses sessions. */
 function admit(state: ClientState, request: PendingRequest, session: ChainSession<PendingRequest>): void {
   request.isInWindow = true
-  request.windowBytes = request.operation.bytes
+  request.windowBytes = state.lockPace.windowBytes(request.operation, state.nowMs)
   session.window.usedBytes += request.windowBytes
   if (!usesWriteSessions(state)) return
   request.sessionId = session.id

@@ -80,10 +80,10 @@ export interface WriteOperation extends OperationBase {
    */
   readonly lanes?: readonly number[] | undefined
   /**
-   * Whether the write renews a lock, and so must not wait for this client's other writes. It has no request
-   * number, and no limit of the client holds it back. It must be safe to apply twice. Default: false.
+   * Set if the write takes or renews a lock (`lock-pace.ts`). A renewal is *urgent*: it has no request number,
+   * and waits neither for this client's other writes nor for its limits. It must be safe to apply twice.
    */
-  readonly isUrgent?: boolean
+  readonly lockStep?: 'take' | 'renew' | undefined
   /** The user for whom a server forwards this write. */
   readonly author?: string | undefined
   /** Which member gets the write, if every member accepts writes. Default: `spread`. */

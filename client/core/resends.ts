@@ -65,5 +65,5 @@ export function noteWriteProgress(state: ClientState, request: PendingRequest, c
   progress.call = Math.max(progress.call, call)
   progress.atMs = state.nowMs
   progress.resends = 0
-  window.adapt(operation, state.nowMs - request.sentAtMs)
+  state.lockPace.adaptWindow(window, operation, state.nowMs - request.sentAtMs, state.nowMs)
 }

@@ -31,9 +31,13 @@ export class SendWindow {
    * Notes how long a write has waited for its answer, or for its deadline. A whole window of slow answers
    * halves the limit. A whole window of quick ones doubles it, or adds a quarter if they were barely quick.
    */
-  adapt({ bytes, timeoutMs }: { bytes: number; timeoutMs: number }, latencyMs: number): void {
+  adapt(
+    { bytes, timeoutMs }: { bytes: number; timeoutMs: number },
+    latencyMs: number,
+    quickMsMax = Infinity,
+  ): void {
     this.latencyMs = latencyMs
-    const quickMs = timeoutMs * QUICK_SHARE
+    const quickMs = Math.min(timeoutMs * QUICK_SHARE, quickMsMax)
     if (latencyMs > quickMs) this.#limitBytes = Math.max(WINDOW_BYTES_MIN, this.#limitBytes - bytes / 2)
     else if (this.isHalfFull) {
       // A larger window raises the latency only a round trip later, so grow less before answers become slow.

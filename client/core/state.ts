@@ -25,6 +25,7 @@ import { ServerHealthTracker } from './health.ts'
 import { HotKeys } from './hot-keys.ts'
 import { type LanePosition, Lanes } from './lanes.ts'
 import { type ClientLimits, checkClientLimits } from './limits.ts'
+import { LockPace } from './lock-pace.ts'
 import type { MirrorItem, MirrorItems } from './mirrors/items.ts'
 import { Outages } from './outages.ts'
 import type { RequestPhase } from './phases.ts'
@@ -181,6 +182,7 @@ export interface ClientState {
   readonly health: ServerHealthTracker
   readonly outages: Outages
   readonly hotKeys: HotKeys
+  readonly lockPace: LockPace
   readonly earlyAnswers: EarlyAnswers
   /** Servers that have answered that they belong to another cluster. */
   readonly inOtherCluster: Set<string>
@@ -290,6 +292,7 @@ export function createClientState(options: ClientOptions): ClientState {
     health,
     outages: new Outages(),
     hotKeys: new HotKeys(health, !options.cache),
+    lockPace: new LockPace(),
     earlyAnswers: new EarlyAnswers(options),
     inOtherCluster: new Set(),
     loginRefusals: new Map(),
@@ -379,7 +382,7 @@ export const hasRoomForRequest = (
   outstandingCount < limits.outstandingMax && outstandingBytes + bytes <= limits.outstandingBytesMax
 
 export const isUrgentWrite = (operation: SubmittedOperation): boolean =>
-  operation.type === 'write' && operation.isUrgent === true
+  operation.type === 'write' && operation.lockStep === 'renew'
 
 /** Whether writes carry an identity, keep their order, and may be retried. That needs a leader. */
 export const usesWriteSessions = ({ exactlyOnce, routing }: ClientState): boolean =>

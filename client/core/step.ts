@@ -165,6 +165,8 @@ function onSubmit(
       `${outstandingBytes} bytes wait for an answer; the limit is ${limits.outstandingBytesMax}`,
     )
   }
+  if (operation.type === 'write' && operation.lockStep !== undefined)
+    state.lockPace.onLockWrite(operation, state.nowMs)
   state.outstandingCount++
   state.outstandingBytes += operation.bytes
   if (state.nowMs - state.mapAtMs > limits.mapAgeMaxMs) requestClusterMapIfDue(state, out)

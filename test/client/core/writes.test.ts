@@ -7,7 +7,7 @@
  */
 import { describe, expect, test } from 'vitest'
 import { DEFAULT_CLIENT_LIMITS } from '../../../client/core/limits.ts'
-import { asKey, asRequestId, asSeq } from '../../../protocol/ids.ts'
+import { asKey, asMillis, asRequestId, asSeq } from '../../../protocol/ids.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
 import { Driver, type Sent } from './driver.ts'
 
@@ -395,7 +395,7 @@ test.each([true, false])('an urgent write overtakes a full queue (exactlyOnce: %
     ? Driver.inSession(map, SESSION_ID, { limits })
     : Driver.knowing(map, { limits, exactlyOnce })
   const command = { type: 'delete', key: asKey('k'), condition: null } as const
-  const submit = (id: number, fields: { bytes: number; isUrgent?: boolean }) => {
+  const submit = (id: number, fields: { bytes: number; lockStep?: 'renew' }) => {
     const write = {
       type: 'write',
       destination: { type: 'slot', slot: 0 },
@@ -407,9 +407,34 @@ test.each([true, false])('an urgent write overtakes a full queue (exactlyOnce: %
   for (const id of [11, 12, 13]) submit(id, { bytes: limits.outstandingBytesMax / 3 })
   expect(driver.takeRequests(), 'the first write fills the send window').toHaveLength(1)
 
-  submit(14, { bytes: 1, isUrgent: true })
+  submit(14, { bytes: 1, lockStep: 'renew' })
   const urgent = takeRequest(driver)
   expect(identityOf(urgent)).toBeNull()
   acknowledge(driver, urgent)
   expect([11, 12, 13, 14].map((id) => driver.ending(id))).toEqual([PENDING, PENDING, PENDING, 'written'])
+})
+
+test('while a lock is held, a client keeps few writes in flight, and fewer if they are slow for that lock', () => {
+  const driver = Driver.inSession(map)
+  const timeoutMs = 600_000
+  const expiry = { type: 'span', ms: asMillis(6000) } as const
+  const command = {
+    type: 'put',
+    key: asKey('lock'),
+    value: new Uint8Array(),
+    expiry,
+    condition: null,
+  } as const
+  const take = { type: 'write', lockStep: 'take', destination: { type: 'slot', slot: 0 }, command } as const
+  driver.step({ type: 'submit', operation: { ...take, id: asRequestId(99_999), timeoutMs, bytes: 1 } })
+  acknowledge(driver, takeRequest(driver))
+  for (let i = 0; i < 2000; i++) driver.put(`row:${i}`, timeoutMs)
+  /** Answers the writes in flight after this time, and returns how many there were. */
+  const answerAfter = (ms: number) => {
+    const sent = driver.takeRequests()
+    driver.after(ms)
+    for (const write of sent) acknowledge(driver, write)
+    return sent.length
+  }
+  expect([answerAfter(800), answerAfter(800), answerAfter(800)]).toEqual([256, 128, 64])
 })
