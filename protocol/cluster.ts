@@ -71,7 +71,7 @@ export interface ClusterOptions {
   readonly lateAfterMs?: number
   /** The prefixes whose changes are logged with their time, user and old value. Default: none. */
   readonly history?: readonly string[]
-  /** Whether the Redis port of a node with TLS also takes plain connections. Default: true. */
+  /** Whether the Redis port of a node with TLS also takes plain connections. Default: false. */
   readonly plainRedis?: boolean
   /** Whether Redis clients may ask the sentinels without a login. Default: false. */
   readonly openSentinel?: boolean
@@ -157,7 +157,7 @@ export const clusterOptionsSchema: Schema<ClusterOptions> = lenientObjectSchema(
   autoCompact: optionalIfValid(v.literal(false)),
   lateAfterMs: optionalIfValid(positiveCountSchema),
   history: optionalIfValid(v.pipe(v.array(v.string()), v.nonEmpty())),
-  plainRedis: optionalIfValid(v.literal(false)),
+  plainRedis: optionalIfValid(v.boolean()), // false is kept too, because absent meant true up to 0.6.0
   openSentinel: optionalIfValid(v.literal(true)),
   splitMset: optionalIfValid(v.literal(true)),
   scriptWork: optionalIfValid(positiveCountSchema),

@@ -140,7 +140,7 @@ export const settingsCommand = defineCommand({
 
       const metadata = await readClusterMetadata(client)
       if (args.json) printJson(metadata.options)
-      else printToStdout(formatClusterSettings(metadata, hasNodes))
+      else printToStdout(formatClusterSettings(metadata, { hasNodes, usesTls: tls !== null }))
     })
   },
 })
@@ -244,7 +244,10 @@ const placementRemarks = (metadata: ClusterMetadata): string =>
     .map(({ site, wanted, count }) => `site ${site} has ${count} of ${wanted} servers`)
     .join(', ')
 
-export function formatClusterSettings(metadata: ClusterMetadata, hasNodes = false): string {
+export function formatClusterSettings(
+  metadata: ClusterMetadata,
+  { hasNodes = false, usesTls = false } = {},
+): string {
   const {
     replicationFactor,
     chainReplicas = {},
@@ -256,7 +259,7 @@ export function formatClusterSettings(metadata: ClusterMetadata, hasNodes = fals
   const aloneAfterMs = goOnAloneAfterMs(metadata.options)
   const replicaOverrides = Object.entries(chainReplicas).map(([chain, count]) => `${chain} has ${count}`)
   const nodeSettingRows = [
-    ['plain-redis', metadata.options.plainRedis === false ? 'off' : 'on', ''],
+    ['plain-redis', metadata.options.plainRedis || !usesTls ? 'on' : 'off', ''],
     ['zookeeper-apps', metadata.options.zookeeperApps ?? 'off', ''],
   ]
   return formatTable(

@@ -2,6 +2,7 @@
 
 import { availableParallelism } from 'node:os'
 import { formatStoreUrl } from '../../client/url.ts'
+import { quoteForShell } from '../../runtime/shell-word.ts'
 import type { LocalNodes } from '../../server/node/local/local-nodes.ts'
 import { formatShortDuration } from '../output/print.ts'
 import type { DemoVerdict } from './verify.ts'
@@ -52,12 +53,13 @@ export function formatDemoSuggestions(
   { pageUrl, key }: { pageUrl: string; key: string },
 ): string {
   const { app: password } = cluster.logins
+  const first = cluster.node('n1')
   const url = formatStoreUrl({ servers: cluster.connectOptions.servers, user: 'app', password, tls: {} })
   return `The cluster runs until you press Ctrl-C. Watch it, and kill nodes yourself:
   ${pageUrl}
 Read a city, in another terminal:
   npx catenary get '${key}' --url ${url}
-  redis-cli -u redis://app:${password}@${cluster.node('n1').addressOf('redis-port')} get '${key}'`
+  redis-cli --cacert ${quoteForShell(first.directory.caFile)} -u rediss://app:${password}@${first.addressOf('redis-port')} get '${key}'`
 }
 
 export const DEMO_NEXT_STEPS_TEXT = `Start a store for your own application:

@@ -195,9 +195,10 @@ function scheduledCommands(): { service: string; cronJob: string } {
 /** Expects LASTSAVE, INFO and the metrics of a node to give this Unix time as that of the last backup. */
 async function expectLastBackup(node: string, seconds: number): Promise<void> {
   const { host, ports } = directory(node).state
-  const url = `redis://admin:${passwordOf('admin')}@${host}:${ports['redis-port']}`
+  const url = `rediss://admin:${passwordOf('admin')}@${host}:${ports['redis-port']}`
   const redis = async (words: string) =>
-    (await shell(node, `redis-cli --no-auth-warning -u ${url} ${words}`)).output
+    (await shell(node, `redis-cli --no-auth-warning --cacert ${directory(node).caFile} -u ${url} ${words}`))
+      .output
   await expect.poll(() => redis('LASTSAVE')).toBe(`${seconds}\n`)
   expect(await redis('INFO persistence')).toContain(`rdb_last_save_time:${seconds}\r`)
 

@@ -92,8 +92,18 @@ test('the ZooKeeper port admits only the applications that --zookeeper-apps allo
   for (const client of [encrypted, plain]) await expect.poll(() => client.state).not.toBe('connected')
 })
 
-test('a setting closes the Redis port to plain connections, also after a restart', async () => {
+test('the Redis port takes plain connections only while a setting allows them, also after a restart', async () => {
   const a = await found('a')
+  const plainLogin = async () => {
+    const socket = dial(portOf('redis-port'), '127.0.0.1').end(`AUTH admin ${passwordOf('admin')}\r\n`)
+    return String(await once(socket, 'data'))
+  }
+  expect(await plainLogin()).toMatch(/^-ERR this port takes only TLS.*settings --plain-redis on\r\n/)
+  expect((await command('settings', ['a'])).output).toMatch(/plain-redis\W+off/)
+
+  await changeSettings('--plain-redis on')
+  await a.end('SIGTERM')
+  await node('a').says('is ready')
   const redis = (extraOptions = {}) => {
     const options = {
       username: 'app',
@@ -119,12 +129,7 @@ test('a setting closes the Redis port to plain connections, also after a restart
   await changeSettings('--plain-redis off')
   await ended
   expect(await encrypted.get('key')).toBe('value')
-
-  // It still applies after a restart.
-  await a.end('SIGTERM')
-  await node('a').says('is ready')
-  const [reply] = await once(dial(portOf('redis-port'), '127.0.0.1').end('PING\r\n'), 'data')
-  expect(String(reply)).toMatch(/^-ERR this port takes only TLS/)
+  expect(await plainLogin()).toMatch(/^-ERR this port takes only TLS/)
 })
 
 test('without TLS, the http ports answer only health checks, even during 400 unfinished joins', async () => {

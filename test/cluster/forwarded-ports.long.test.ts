@@ -12,6 +12,7 @@ import { findFreePorts } from '../../server/node/process/free-ports.ts'
 import { untilHealthy } from '../support/node-checks.ts'
 import {
   addressOf,
+  caOf,
   clientOf,
   command,
   directory,
@@ -84,6 +85,7 @@ test('nodes behind forwarded ports form a cluster, and an error names the advert
   const redis = new Redis(directory('b').state.ports['redis-port'], forwarderOfB.options.host, {
     username: 'admin',
     password: passwordOf('admin'),
+    tls: caOf('b'),
   })
   expect(await redis.set('other', 'value')).toBe('OK')
   redis.disconnect()

@@ -62,6 +62,7 @@ function redisAt({ options }: LocalNode): Redis {
     port: options.ports['redis-port'],
     username: 'bob',
     password: PASSWORD,
+    tls: cluster.connectOptions.tls,
   })
   onTestFinished(() => redis.disconnect())
   return redis

@@ -88,6 +88,7 @@ const CONNECTIONS_PER_PORT = 300
 
 /** Opens more idle connections at each port than the node has descriptors. Those at the Redis port log in. */
 async function floodPorts(names = Object.keys(directory('a').state.ports)) {
+  expect(await command('settings --plain-redis on', ['a'])).toMatchObject({ status: 0 })
   const login = `AUTH admin ${readTrimmedFile(directory('a').passwordFile('admin'))}\r\n`
   const sockets: Socket[] = []
   let replies = ''

@@ -251,8 +251,7 @@ async function startParts(
   await startListener.close() // the real listener needs its port
   const keys = options.servesKeysOverHttp ? createKeyApi(options, server, tls) : undefined
   const http = await openHttp(context, server, keys)
-  const takesPlain = () => options.isNode === true && !tls?.mutual && savedState.options?.plainRedis !== false
-  redis = await openRedis(options, server, cluster.chainCount, { accessControl, tls, takesPlain, programs })
+  redis = await openRedis(options, server, cluster.chainCount, { accessControl, tls, savedState, programs })
 
   const compactor = new Compactor(server)
   joinCluster(context, { server, redis, compactor })
@@ -412,7 +411,7 @@ function joinCluster(
       options.onClone?.(message)
     },
     onOptions: ({ plainRedis }) => {
-      if (plainRedis === false) redis?.closePlainConnections()
+      if (!plainRedis) redis?.closePlainConnections()
       redis?.onSettingsChanged()
     },
     environment,
@@ -551,13 +550,12 @@ async function openRedis(
   {
     accessControl,
     tls,
-    takesPlain,
+    savedState,
     programs,
   }: {
     readonly accessControl: AccessControl
     readonly tls: ProcessTlsCertificates | null
-    /** Whether the port now accepts connections without TLS beside those with it. */
-    readonly takesPlain: () => boolean
+    readonly savedState: StartContext['savedState']
     readonly programs: SharedProgramServices
   },
 ): Promise<NodeRedisListener | null> {
@@ -589,7 +587,7 @@ async function openRedis(
     proxies: redisProxy,
     access: createRedisAuthenticator(accessControl),
     tls,
-    takesPlain,
+    ...(options.isNode && !tls?.mutual && { takesPlain: () => savedState.options?.plainRedis === true }),
     version: options.version ?? '',
     onProtocolError: createClosedConnectionLogger(logger, 'redis: connection closed'),
     onAudit: (line) => logger.warn({ audit: true }, line),

@@ -26,7 +26,7 @@ export interface NodeRedisListenerOptions extends RedisListenerCoreOptions {
   readonly replicaPort?: number | null
   /** The certificates for TLS. Default: null, which means no TLS. */
   readonly tls?: ProcessTlsCertificates | null
-  /** Returns whether a port with TLS currently also takes plain connections. Default: never. */
+  /** Returns whether `plain-redis` is on. Absent if a port with TLS never takes plain connections. */
   readonly takesPlain?: () => boolean
   /** The maximum number of connections from one IP address. Default: 9,000. */
   readonly connectionsPerAddressMax?: number
@@ -72,12 +72,15 @@ export class NodeRedisListener extends RedisListenerCore {
   }
 
   #createSocketServer({ isReplicaPort }: { isReplicaPort: boolean }): SocketServer {
-    const { tls = null, takesPlain = () => false } = this.#options
+    const { tls = null, takesPlain } = this.#options
+    const otherWay = takesPlain
+      ? '. An admin can allow logins without TLS: catenary settings --plain-redis on'
+      : ''
     return createSocketServer({
       listener: 'redis',
       tls,
-      takesPlain,
-      plainRefusal: '-ERR this port takes only TLS: use rediss://, or redis-cli --tls\r\n',
+      ...(takesPlain && { takesPlain }),
+      plainRefusal: `-ERR this port takes only TLS: use rediss://, or redis-cli --tls, with the CA of the cluster${otherWay}\r\n`,
       admits: (socket) => this.#admits(socket),
       limitRefusal: `-ERR ${TOO_MANY_CLIENTS}\r\n`,
       onSocket: (socket) => {

@@ -20,7 +20,9 @@ export interface Server {
  * @param build - the folder of a checkout that has been built.
  */
 export async function startBuild(build: string, directory: string): Promise<Server> {
-  const cluster = await startLocalNodes({ directory, entry: resolve(build, 'dist/cli/main.js'), count: 1 })
+  const entry = resolve(build, 'dist/cli/main.js')
+  const settings = [['settings', '--plain-redis', 'on']]
+  const cluster = await startLocalNodes({ directory, entry, count: 1, settings })
   const { pid, options } = cluster.node('n1')
   const words = ['-p', `${options.ports['redis-port']}`, '--user', 'app', '-a', cluster.logins.app]
   return { name: build, words, pid: pid ?? 0, stop: () => cluster.kill() }

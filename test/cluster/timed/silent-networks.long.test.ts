@@ -7,7 +7,17 @@ import { expect, onTestFinished, test } from 'vitest'
 import { readTrimmedFile } from '../../../server/node/node-directory.ts'
 import { joinTokenIn } from '../../support/join-token.ts'
 import { namesIn, startNameServer } from '../../support/name-server.ts'
-import { clientOf, directory, init, node, REDUNDANT, type Run, root, useNodes } from '../../support/nodes.ts'
+import {
+  caOf,
+  clientOf,
+  directory,
+  init,
+  node,
+  REDUNDANT,
+  type Run,
+  root,
+  useNodes,
+} from '../../support/nodes.ts'
 import { NamespaceNetwork } from '../../torture/network.ts'
 
 useNodes()
@@ -53,6 +63,7 @@ function redisAt(network: NamespaceNetwork, name: string): Redis {
     port: directory(name).state.ports['redis-port'],
     username: 'admin',
     password: readTrimmedFile(directory('a').passwordFile('admin')) ?? '',
+    tls: caOf('a'),
     maxRetriesPerRequest: null,
   })
   redis.on('error', () => {})
