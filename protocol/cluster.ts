@@ -138,6 +138,7 @@ export interface ClusterOptions {
 
 export const COORDINATOR_COUNTS = [3, 5] as const
 
+/** Each value lets more applications in than the one before. */
 export const ZOOKEEPER_APPS = ['off', 'tls', 'plain'] as const
 export type ZookeeperApps = (typeof ZOOKEEPER_APPS)[number]
 

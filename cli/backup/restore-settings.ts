@@ -1,6 +1,6 @@
 /** Decides which settings of a backup are restored into a cluster. */
 
-import type { ClusterOptions } from '../../protocol/cluster.ts'
+import { type ClusterOptions, ZOOKEEPER_APPS } from '../../protocol/cluster.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import { placementMemberCount, placementToText } from '../../protocol/site-placement.ts'
 import { describeWeakerDurability } from '../options/weaker-durability.ts'
@@ -66,7 +66,7 @@ export function planSettings(saved: SavedSettings, target: RestoreTarget): Setti
   const plan = new DraftPlan(old)
 
   plan.restore('durability', 'sessionTimeoutMs', 'silenceMs', 'aloneAfterMs', 'lateAfterMs', 'autoCompact')
-  plan.restore('openSentinel', 'splitMset', 'scriptWork', 'history')
+  plan.restore('splitMset', 'scriptWork', 'history')
   if (old.replication !== current.replication)
     plan.skipWithWarning(
       `replication ${old.replication}`,
@@ -79,7 +79,8 @@ export function planSettings(saved: SavedSettings, target: RestoreTarget): Setti
     )
 
   planReplicasAndPlacement(plan, old, target)
-  planNodeSettings(plan, saved, target)
+  planCoordinators(plan, saved, target)
+  planPorts(plan, saved, target)
 
   const { change, warnings } = plan
   const weakerDurability = describeWeakerDurability(current, { ...current, ...change })
@@ -108,8 +109,8 @@ function planReplicasAndPlacement(plan: DraftPlan, old: ClusterOptions, target: 
   }
 }
 
-/** Plans the settings that only a cluster of `catenary node` processes has. */
-function planNodeSettings(plan: DraftPlan, saved: SavedSettings, target: RestoreTarget): void {
+/** Plans the number of coordinators, which only a cluster of `catenary node` processes has. */
+function planCoordinators(plan: DraftPlan, saved: SavedSettings, target: RestoreTarget): void {
   const old = saved.options
   const current = target.options
   const { coordinators = DEFAULT_COORDINATOR_COUNT } = old
@@ -117,22 +118,41 @@ function planNodeSettings(plan: DraftPlan, saved: SavedSettings, target: Restore
     if (target.hasNodes && target.servers.length >= coordinators) plan.set({ coordinators })
     else plan.skipWithWarning(`coordinators ${coordinators}`, 'see `catenary scale --coordinators`')
   }
+}
 
-  // A cluster without nodes has no settings for their ports, so its backup says nothing about them.
-  for (const { name, setting, needsTls } of saved.hasNodes ? portSettings(old) : []) {
+/** Plans whom the ports serve. A backup may close a port further, but only an operator opens one. */
+function planPorts(plan: DraftPlan, { options: old, hasNodes }: SavedSettings, target: RestoreTarget): void {
+  const current = target.options
+  const refuseToOpen = (setting: string) =>
+    plan.skipWithWarning(
+      setting,
+      `a restore opens no port. If you need it, run \`catenary settings --${setting}\``,
+    )
+
+  if (old.openSentinel && !current.openSentinel) refuseToOpen('open-sentinel on')
+  else plan.restore('openSentinel')
+
+  // A cluster without nodes has none of the other settings, so its backup says nothing about them.
+  if (!hasNodes) return
+  const planNodePort = (name: keyof ClusterOptions, setting: string, { needsTls = false, opens = false }) => {
     if (old[name] !== undefined && !target.hasNodes)
       plan.skipWithWarning(setting, 'it is for `catenary node`')
     else if (needsTls && !target.usesTls) plan.skipWithWarning(setting, 'this cluster has no TLS')
+    else if (opens) refuseToOpen(setting)
     else plan.restore(name)
   }
-}
 
-/** Lists the options of ports, each with its text for warnings, and whether its value needs TLS. */
-const portSettings = ({ plainRedis, zookeeperApps }: ClusterOptions) =>
-  [
-    { name: 'plainRedis', setting: 'plain-redis off', needsTls: plainRedis === false },
-    { name: 'zookeeperApps', setting: `zookeeper-apps ${zookeeperApps}`, needsTls: zookeeperApps === 'tls' },
-  ] as const
+  // An absent value meant on up to 0.6.0, and means off since, so it changes nothing.
+  if (old.plainRedis === false) planNodePort('plainRedis', 'plain-redis off', { needsTls: true })
+  else if (old.plainRedis && !current.plainRedis && target.usesTls)
+    planNodePort('plainRedis', 'plain-redis on', { opens: true })
+
+  const { zookeeperApps = 'off' } = old
+  planNodePort('zookeeperApps', `zookeeper-apps ${zookeeperApps}`, {
+    needsTls: zookeeperApps === 'tls',
+    opens: ZOOKEEPER_APPS.indexOf(zookeeperApps) > ZOOKEEPER_APPS.indexOf(current.zookeeperApps ?? 'off'),
+  })
+}
 
 const countChains = ({ chainCount, unwantedChains = [] }: ClusterOptions) =>
   chainCount - unwantedChains.length

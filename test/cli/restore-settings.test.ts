@@ -21,8 +21,6 @@ const CHANGED_SETTINGS = {
   autoBalance: true,
   autoCompact: false,
   demoteSlow: false,
-  plainRedis: false,
-  zookeeperApps: 'tls',
 } as const
 
 /**
@@ -68,4 +66,26 @@ test('a weaker durability is restored with a warning', () => {
     options: { ...NEW, durability: 'interval' },
     warnings: [expect.stringContaining('lose power')],
   })
+})
+
+test.each<[Partial<ClusterOptions>, Partial<ClusterOptions>, string]>([
+  [{ plainRedis: true }, {}, '--plain-redis on'],
+  [{ plainRedis: true }, { plainRedis: false }, '--plain-redis on'],
+  [{ openSentinel: true }, {}, '--open-sentinel on'],
+  [{ zookeeperApps: 'tls' }, {}, '--zookeeper-apps tls'],
+  [{ zookeeperApps: 'plain' }, { zookeeperApps: 'tls' }, '--zookeeper-apps plain'],
+])('a backup with %j does not open the port of a cluster with %j', (old, current, flag) => {
+  const options = { ...NEW, ...current }
+  expect(restore(old, { options })).toEqual({ options, warnings: [expect.stringContaining(flag)] })
+})
+
+test.each([true, false])('a backup that does not name plain-redis leaves it at %s', (plainRedis) => {
+  const options = { ...NEW, plainRedis }
+  expect(restore({}, { options })).toEqual({ options, warnings: [] })
+})
+
+test('a backup closes the ports that were closed in its cluster', () => {
+  const options = { ...NEW, plainRedis: true, openSentinel: true, zookeeperApps: 'plain' } as const
+  const closed = { plainRedis: false, zookeeperApps: 'tls' } as const
+  expect(restore(closed, { options })).toEqual({ options: { ...NEW, ...closed }, warnings: [] })
 })

@@ -125,9 +125,10 @@ async function restoreIntoNewCluster(node: string): Promise<Run> {
     `catenary secret ${node}.pw; catenary user add eve write: --password-file ${node}.pw`,
   )
 
+  await expectSuccess(node, 'catenary settings --zookeeper-apps tls') // a restore opens no port
   const output = await expectSuccess(node, 'gunzip < monday.gz | catenary restore -', 'removed the user eve')
   expect(output).not.toContain('warning')
-  expect(await expectSuccess(node, 'catenary settings')).toMatch(/plain-redis\W+off/)
+  expect(await expectSuccess(node, 'catenary settings')).toMatch(/late-after\W+400 ms/)
 
   const login = { user: 'app', password: passwordOf('app'), tls: caOf('a') }
   const app = await connect({ servers: [addressOf(node)], ...login })
@@ -148,7 +149,7 @@ test('a piped backup restores one prefix, and the data, users and settings of tw
   await client.put('shop:1', 'x'.repeat(LARGE_VALUE_BYTES))
   await client.hash('shop:2').set('day', 'monday')
   await client.put('bank:1', 'monday')
-  await expectSuccess('a', 'catenary settings --plain-redis off --zookeeper-apps tls')
+  await expectSuccess('a', 'catenary settings --late-after 400 --zookeeper-apps tls')
   // Afterwards the user `app` may write only keys with the prefix `shop:`.
   await expectSuccess('a', 'catenary user grant app write:shop:; catenary user revoke app write:')
   const fencingTokens = [await nextFencingToken('a')]

@@ -124,7 +124,7 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
   '**The coordinators.**': { isUnfinished: true },
   '## Backup and restore': {
     async before(reader) {
-      await reader.type('catenary settings --plain-redis off --zookeeper-apps tls')
+      await reader.type('catenary settings --zookeeper-apps tls')
       for (const file of ['ca.pem', 'app.password']) await reader.type(`scp data/${file} ${CLIENT_HOST}:`)
       writeFileSync(join(reader.hosts.home(CLIENT_HOST), 'job.mjs'), FENCED_CLIENT)
       await runApplications(reader, { at: '10.0.0.1', runCount: 1 })
@@ -132,8 +132,12 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
   },
   '**To restore it,**': {
     before: eraseCluster,
-    // The backup has the count of the first run.
-    after: (reader) => runApplications(reader, { at: '10.0.0.2', runCount: 2 }),
+    prints: /a restore opens no port.* --zookeeper-apps tls/,
+    async after(reader) {
+      await reader.type('catenary settings --zookeeper-apps tls')
+      // The backup has the count of the first run.
+      await runApplications(reader, { at: '10.0.0.2', runCount: 2 })
+    },
   },
   '## Replacing a coordinator': {
     after: (reader) => reader.stop('catenary-coordinator@coordinator-3', '10.0.0.3'),
