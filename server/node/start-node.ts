@@ -111,8 +111,7 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
   const server = await startServer(parts, reconciler, options)
   const stopTokenRenewal = startTokenFileRenewal(directory, client, options)
   const { status } = server
-  // systemd sets this variable if the output goes to its journal.
-  const showsToken = options.tokenFile === null && process.env['JOURNAL_STREAM'] === undefined
+  const showsToken = options.tokenFile === null && process.stdout.isTTY === true
   const node = { status, client, reconciler, directory, tls: tls?.dial ?? null }
   const stopReports = startReadinessReporter({
     ...options,

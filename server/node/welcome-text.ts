@@ -14,7 +14,7 @@ export interface WelcomeOptions {
   readonly hasPeers: boolean
   /** False if the Redis port serves clients of Redis Cluster. */
   readonly isRedisProxy: boolean
-  /** Whether to print a token. A service must not: its output is logged, and a token yields the secret. */
+  /** Whether to print a token. It yields the secret, so it goes only to a terminal, and never into a log. */
   readonly showsToken: boolean
 }
 

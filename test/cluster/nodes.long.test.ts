@@ -41,12 +41,13 @@ async function listCoordinators(through: string): Promise<string[] | undefined> 
 }
 
 test('a cluster grows, replaces its first node, and survives a kill of all nodes', async () => {
-  // The first node prints how to join, but no password.
+  // The first node prints how to join, but no password and no token.
   const founding = init(N1)
   expect(await founding.status).toBe(0)
   const token = joinTokenIn(founding.output)
   const n1 = node(N1)
-  await n1.says('--join cat1_')
+  await n1.says('--join <token>')
+  expect(n1.output).not.toContain('cat1_')
   expect(n1.output).not.toMatch(/warning: c0/)
   expect(n1.output).not.toContain(passwordOf('admin'))
   await (await clientOf([N1])).put('first', '1')
