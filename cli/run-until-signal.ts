@@ -1,6 +1,7 @@
 import type { DestinationStream, Logger } from 'pino'
 import { exitDespiteWaitingOutput, serverOutput } from '../runtime/server-output.ts'
 import { logReachedLimitsTo } from '../transport/reached-limits.ts'
+import { hideSecretsInProcessList } from './output/hide-passwords.ts'
 
 /** The exit status for an internal error: EX_SOFTWARE of sysexits.h. */
 const EXIT_CODE_BUG = 70
@@ -24,6 +25,7 @@ export async function runServerUntilSignal(
   start: (logger: Logger) => Promise<Stoppable>,
   destination: DestinationStream = serverOutput().stdout,
 ): Promise<void> {
+  hideSecretsInProcessList()
   // pino is imported only now, because commands such as `node list` load this file too, and need no logger.
   const { pino } = await import('pino')
   const logger = pino({ level, base: null, timestamp: pino.stdTimeFunctions.isoTime }, destination)

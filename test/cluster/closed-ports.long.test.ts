@@ -6,7 +6,7 @@
  */
 
 import { once } from 'node:events'
-import { writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { connect as dial } from 'node:net'
 import { join } from 'node:path'
 import { Redis } from 'ioredis'
@@ -262,4 +262,15 @@ test('a node that has used TLS never runs without it', async () => {
   await a.end('SIGTERM')
   authority.remove()
   await refused(node('a'), 'cannot be read')
+})
+
+test.runIf(process.platform === 'linux')('the process list does not show the token of a node', async () => {
+  const a = await found('a')
+  const b = node('b', { join: await tokenOf('a') })
+  await b.says('is ready')
+  const read = ({ pid }: Run, file: string) => readFileSync(`/proc/${pid}/${file}`, 'utf8')
+  expect(read(b, 'cmdline')).toMatch(/main\.js node --data=.* --join=\*\*\*\0*$/)
+  expect(read(b, 'comm')).toBe(read(a, 'comm'))
+  const port = directory('b').state.ports.port
+  await refused(init('c', { port }), `process ${b.pid} (catenary node)`)
 })

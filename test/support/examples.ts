@@ -100,4 +100,6 @@ export const promisedOutputOf = ({ code }: Example): string =>
 
 /** Tells whether a command runs until it is stopped. A reader gives it a terminal of its own. */
 export const keepsRunning = (command: string): boolean =>
-  /^(npx )?catenary (dev|lab|watch|znode watch|(node|server|coordinator|manager)(?= --))( |$)/.test(command)
+  /^(CATENARY_JOIN=\S+ )?(npx )?catenary (dev|lab|watch|znode watch|(node|server|coordinator|manager)(?= --))( |$)/.test(
+    command,
+  )

@@ -8,8 +8,8 @@ import type { Address } from '../../../protocol/transport.ts'
 const TCP_COLUMNS = { localAddress: 1, state: 3, inode: 9 } as const
 /** The state of a listening socket in /proc/net/tcp. */
 const LISTENING = '0A'
-/** Captures the command in one of our command lines, whose words end with a zero byte. */
-const OUR_COMMAND = /(?:\/catenary|\/cli\/main\.js)\0([a-z-]+)\0/
+/** Captures the command in one of our command lines, whose words end with a zero byte or a space. */
+const OUR_COMMAND = /(?:\/catenary|\/cli\/main\.js)[\0 ]([a-z-]+)[\0 ]/
 
 /**
  * Returns a text such as `process 4711 (catenary dev)`. Returns null if the process cannot be found, for
