@@ -112,6 +112,8 @@ const stateSchema = v.object({
 
 /** These files may be in a directory without `node.json`, because a first start was interrupted. */
 const LEFTOVER = /^(lock|cluster\.secret|ca\.pem|(admin|app)\.password|lost\+found)$/
+/** Keeps the secret and the passwords out of git, if the directory is inside a repository. */
+const GITIGNORE = { name: '.gitignore', pattern: '*' }
 /** `writeFileAtomically` adds this suffix to the name of a file until it is complete. */
 const TEMPORARY_SUFFIX = /\.[0-9a-f]{12}\.tmp$/
 
@@ -201,6 +203,7 @@ export class NodeDirectory {
   writeSecret(secretText: string, tls: ProcessTlsCertificates | null): void {
     const ca = tls?.files === null ? tls.ca : null // only the cluster's own CA is stored
     this.#withFileErrorContext(() => createDirectoryDurably(this.path, 0o700))
+    this.#hideFromGit()
     writeIfDifferent(this.secretFile, formatSecretFileText(secretText, tls && { ca }))
     if (ca !== null) writeIfDifferent(this.caFile, ca)
   }
@@ -254,7 +257,11 @@ export class NodeDirectory {
   /** @throws if the directory has files that a new node must not be mixed with. */
   checkEmpty(): void {
     const names = this.#withFileErrorContext(() => (existsSync(this.path) ? readdirSync(this.path) : []))
-    const found = names.filter((name) => !LEFTOVER.test(name) && !TEMPORARY_SUFFIX.test(name))
+    const isOurs = (name: string) =>
+      name === GITIGNORE.name
+        ? readTrimmedFile(join(this.path, name)) === GITIGNORE.pattern
+        : LEFTOVER.test(name) || TEMPORARY_SUFFIX.test(name)
+    const found = names.filter((name) => !isOurs(name))
     if (found.length > 0)
       throw new Error(
         `data directory ${this.path} is not empty (${found.slice(0, 3).join(', ')}) and has no node.json. ` +
@@ -297,6 +304,15 @@ export class NodeDirectory {
   /** Releases the lock, if this object holds it. */
   close(): void {
     this.#lock?.release()
+  }
+
+  #hideFromGit(): void {
+    const file = join(this.path, GITIGNORE.name)
+    try {
+      if (!existsSync(file)) writeFileAtomically(nodeStorage, file, `${GITIGNORE.pattern}\n`)
+    } catch {
+      // A full disk must not prevent a restart. The next start tries again.
+    }
   }
 
   #write(state: PersistedNodeState): void {

@@ -5,8 +5,9 @@
  * node, and `node('a')` starts a node. The cluster has two users, `admin` and `app`.
  */
 
+import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { connect as dial } from 'node:net'
 import { join } from 'node:path'
 import { Redis } from 'ioredis'
@@ -273,4 +274,16 @@ test.runIf(process.platform === 'linux')('the process list does not show the tok
   expect(read(b, 'comm')).toBe(read(a, 'comm'))
   const port = directory('b').state.ports.port
   await refused(init('c', { port }), `process ${b.pid} (catenary node)`)
+})
+
+test('git leaves out the directory of a node, also one that an earlier release has made', async () => {
+  const git = (...args: string[]) => execFileSync('git', args, { cwd: root, encoding: 'utf8' })
+  git('init', '--quiet')
+  expect(await init('a').status).toBe(0)
+  expect(git('add', '--all', '--dry-run')).toBe('')
+
+  rmSync(join(root, 'a', '.gitignore'))
+  expect(git('add', '--all', '--dry-run')).toContain('cluster.secret')
+  await node('a').says('is ready')
+  expect(git('add', '--all', '--dry-run')).toBe('')
 })
