@@ -15,16 +15,19 @@ interface Stoppable {
 /**
  * Runs a server process until SIGTERM or SIGINT, or until the parent that forked it exits, and then stops it
  * cleanly. A second signal ends the process immediately. So does an uncaught error, because it is better to
- * stop than to give wrong answers.
+ * stop than to give wrong answers. SIGHUP only makes it read its certificates again (runtime/security/tls.ts).
  *
  * @param level - the lowest level that is logged, as pino names it.
  * @param destination - gets the log as JSON lines. Default: standard output.
+ * @param options.stopsAtHangup - for a process that should end with its terminal.
  */
 export async function runServerUntilSignal(
   level: string,
   start: (logger: Logger) => Promise<Stoppable>,
   destination: DestinationStream = serverOutput().stdout,
+  { stopsAtHangup = false } = {},
 ): Promise<void> {
+  if (!stopsAtHangup) process.on('SIGHUP', () => {})
   hideSecretsInProcessList()
   // pino is imported only now, because commands such as `node list` load this file too, and need no logger.
   const { pino } = await import('pino')

@@ -105,7 +105,8 @@ export const devCommand = defineCommand({
       }
     }
     const level = args['log-level']
-    await runServerUntilSignal(level ?? 'warn', start, level === undefined ? log : serverOutput().stderr)
+    const destination = level === undefined ? log : serverOutput().stderr
+    await runServerUntilSignal(level ?? 'warn', start, destination, { stopsAtHangup: true })
   },
 })
 

@@ -13,6 +13,7 @@ import { joinTokenIn } from '../support/join-token.ts'
 import { healthAt } from '../support/node-checks.ts'
 import {
   clientOf,
+  command,
   directory,
   files,
   found,
@@ -126,6 +127,18 @@ test('a node that is refused changes neither the cluster nor its own directory',
   // Pretend that n2 crashed just after it entered itself into the roster. It needs no valid token to go on.
   directory(N2).update({ number: null, coordinator: 'none' })
   await node(N2, { join: expired }).says('Node n2 is ready')
+})
+
+test('SIGHUP ends neither a node nor its coordinator', async () => {
+  const run = await found(N1)
+  const coordinatorPid = () => JSON.parse(readFileSync(join(root, N1, 'coordinator/lock'), 'utf8')).pid
+  const pid = coordinatorPid()
+  run.child.kill('SIGHUP')
+  process.kill(pid, 'SIGHUP')
+  expect(await command('put key value', [N1])).toMatchObject({ status: 0 })
+  expect(await rolesAt(N1)).toEqual(['1 participant'])
+  expect(coordinatorPid()).toBe(pid)
+  expect(await run.end('SIGTERM')).toBe(0)
 })
 
 test('the command of the systemd unit founds nothing in an empty directory', async () => {
