@@ -91,6 +91,35 @@ describe('the znode commands against an ensemble', () => {
     expect(list.lines).toEqual(['/shell/a', '/shell/a/here', '/shell/b'])
   })
 
+  test('the znodes of a cluster are changed only after a confirmation', async () => {
+    const kept = ['/catenary/cluster', '/chroot/catenary/cluster']
+    for (const path of [...kept, '/catenary/restores/one', '/catenary/chains/c0/reset'])
+      await client.ensurePath(path)
+    const before = await Promise.all(kept.map((path) => client.exists(path)))
+    for (const line of [
+      'delete --recursive /catenary/',
+      'delete --recursive /chroot',
+      'delete /catenary/cluster',
+      'set /catenary/cluster {}',
+      'acl /catenary/cluster world:anyone:r',
+      'create /catenary/cluster/child',
+    ]) {
+      const { status, stderr } = await run(...line.split(' '))
+      expect({ failed: status !== 0, stderr }, line).toEqual({
+        failed: true,
+        stderr: expect.stringContaining('give --yes'),
+      })
+    }
+    expect(await Promise.all(kept.map((path) => client.exists(path)))).toEqual(before)
+
+    // Other commands advise these two deletions.
+    expect((await run('delete', '--recursive', '/catenary/restores')).status).toBe(0)
+    expect((await run('delete', '/catenary/chains/c0/reset')).status).toBe(0)
+    expect((await run('delete', '--recursive', '/catenary', '--yes')).lines).toEqual([
+      'deleted /catenary and 3 below it',
+    ])
+  })
+
   test('acl shows and changes the permissions of a znode', async () => {
     const asAnn = ['--auth', 'digest:ann:secret']
     expect((await run('acl', '/shell/b')).lines).toEqual(['world:anyone:cdrwa'])

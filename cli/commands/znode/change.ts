@@ -3,7 +3,11 @@
 import { OPEN_ACL_UNSAFE } from '../../../client/coordinator/create-operation.ts'
 import type { Acl } from '../../../protocol/zookeeper/records.ts'
 import { nullIfNoNode } from '../../../runtime/cluster-session.ts'
-import { isClusterOwnedZnodePath } from '../../../runtime/cluster-znodes.ts'
+import {
+  CLUSTER_ZNODE_PATHS,
+  chainResetOrderPath,
+  isClusterOwnedZnodePath,
+} from '../../../runtime/cluster-znodes.ts'
 import { defineCommand } from '../../command.ts'
 import { withDiscoveredCoordinatorSession } from '../../connection/connect-coordinators.ts'
 import { formatAcl, formatPermissions, parseAclText } from '../../coordinators/acl-text.ts'
@@ -17,7 +21,26 @@ import {
 } from '../../coordinators/znodes.ts'
 import { flagOption, requiredStringOption, stringOption } from '../../options/option-kinds.ts'
 import { parseDurationMs, UsageError } from '../../options/parse-values.ts'
+import { confirmByTyping } from '../../output/confirm.ts'
 import { printJson, printToStderr, printToStdout, waitForInterrupt } from '../../output/print.ts'
+
+const changeOptions = {
+  yes: flagOption('Do not ask before changing a znode of the cluster, below /catenary'),
+  ...znodeCommandOptions,
+} as const
+
+/** Asks before a znode of the cluster is changed by hand. The notes of unfinished restores are harmless. */
+async function confirmIfClusterOwned(
+  path: string,
+  { yes }: { readonly yes: boolean | undefined },
+): Promise<void> {
+  if (yes || !isClusterOwnedZnodePath(path) || `${path}/`.startsWith(`${CLUSTER_ZNODE_PATHS.restores}/`))
+    return
+  printToStderr(
+    `${path} belongs to the cluster. Changing it by hand can stop the cluster, and lose its users and data.`,
+  )
+  await confirmByTyping(path, 'Type the path to continue, or anything else to cancel: ')
+}
 
 export const createZnodeCommand = defineCommand({
   command: 'create <path> [data]',
@@ -33,7 +56,7 @@ export const createZnodeCommand = defineCommand({
     container: flagOption('Delete it some time after its last child'),
     ttl: stringOption('Delete it after this time without children and writes'),
     acl: stringOption('Access list, such as world:anyone:r,auth::cdrwa'),
-    ...znodeCommandOptions,
+    ...changeOptions,
   },
   examples: {
     '$0 znode create /app/mode green --parents': 'also creates /app if it is missing',
@@ -47,6 +70,7 @@ export const createZnodeCommand = defineCommand({
       ...(args.ttl !== undefined && { ttlMs: parseDurationMs(args.ttl, '--ttl') }),
       ...chooseAcl(path, args.acl),
     }
+    await confirmIfClusterOwned(path, args)
     return withDiscoveredCoordinatorSession({ ...args, endless: ephemeral }, async (client) => {
       if (args.parents) await client.ensurePath(path.slice(0, path.lastIndexOf('/')))
       const created = await client.create(path, args.data ?? null, {
@@ -84,7 +108,7 @@ export const setZnodeCommand = defineCommand({
   },
   options: {
     version: stringOption('Only if this is its dataVersion'),
-    ...znodeCommandOptions,
+    ...changeOptions,
   },
   examples: {
     '$0 znode set /app/mode blue': 'replaces any data',
@@ -94,6 +118,7 @@ export const setZnodeCommand = defineCommand({
   handler: async (args) => {
     const path = parseZnodePath(args.path)
     const version = parseVersionOption(args.version)
+    await confirmIfClusterOwned(path, args)
     return withDiscoveredCoordinatorSession(args, async (client) => {
       const stat = await client.setData(path, args.data, version)
       if (args.json) printJson({ path, ...statToJson(stat) })
@@ -109,7 +134,7 @@ export const deleteZnodeCommand = defineCommand({
   options: {
     recursive: { ...flagOption('Also delete everything below it'), alias: 'R' },
     version: stringOption('Only if this is its dataVersion'),
-    ...znodeCommandOptions,
+    ...changeOptions,
   },
   examples: {
     '$0 znode delete /app/mode': 'it must have no children',
@@ -121,10 +146,16 @@ export const deleteZnodeCommand = defineCommand({
     if (args.recursive && args.version !== undefined)
       throw new UsageError('use --recursive or --version, not both')
     const version = parseVersionOption(args.version)
+    const cancelsReset = path === chainResetOrderPath(path.split('/').at(-2) ?? '')
+    if (!cancelsReset) await confirmIfClusterOwned(path, args)
     return withDiscoveredCoordinatorSession(args, async (client) => {
       const descendants: string[] = []
       if (args.recursive)
         for await (const descendant of listDescendants(client, path)) descendants.push(descendant)
+      // A cluster whose coordinators' address ends in a chroot has its znodes further down.
+      const nested = descendants.find((descendant) => descendant.endsWith(CLUSTER_ZNODE_PATHS.cluster))
+      if (nested !== undefined && !args.yes && !isClusterOwnedZnodePath(path))
+        throw new Error(`${nested} belongs to a cluster. Nothing was changed; give --yes to delete it`)
       // Delete children before their parents. Ignore a znode that another client has deleted meanwhile.
       for (const descendant of descendants.reverse()) await nullIfNoNode(client.delete(descendant))
       const count = descendants.length
@@ -144,7 +175,7 @@ export const aclZnodeCommand = defineCommand({
   },
   options: {
     version: stringOption('Change it only if this is its aclVersion'),
-    ...znodeCommandOptions,
+    ...changeOptions,
   },
   examples: {
     '$0 znode acl /app': 'world:anyone:cdrwa, for example',
@@ -159,6 +190,7 @@ export const aclZnodeCommand = defineCommand({
     const newAcl = args.acl === undefined ? null : parseAclText(args.acl)
     if (newAcl === null && args.version !== undefined)
       throw new UsageError('--version needs a new access list')
+    if (newAcl !== null) await confirmIfClusterOwned(path, args)
     return withDiscoveredCoordinatorSession(args, async (client) => {
       if (newAcl !== null) await client.setAcl(path, newAcl, version)
       else await client.sync(path)
