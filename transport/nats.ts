@@ -49,6 +49,8 @@ const CLOSE_GRACE_MS = 500
  */
 const CONFIRM_BYTES = 256 * 1024
 const NO_RESPONDERS_CODE = 503
+/** The pause after the broker has denied a subscription. */
+const RESUBSCRIBE_MS = 2000
 /** The interval at which idle streams, silent senders and stale fragments are dropped. */
 const SWEEP_MS = 10_000
 /**
@@ -132,13 +134,27 @@ class NatsTransport implements Transport {
   }
 
   async subscribe(): Promise<void> {
-    this.#connection.subscribe(this.#subjectOf(this.self), {
-      callback: (error, message) => this.#runCallback(() => this.#onMessage(error, message)),
-    })
-    this.#connection.subscribe(this.#noRespondersSubject('*'), {
-      callback: (_, message) => this.#runCallback(() => this.#onNoResponders(message)),
-    })
+    this.#keepSubscribed(this.#subjectOf(this.self), ({ data }) =>
+      this.#inbox.accept(data, performance.now()),
+    )
+    this.#keepSubscribed(this.#noRespondersSubject('*'), (message) => this.#onNoResponders(message))
     await this.#connection.flush() // from here on, messages of peers reach us
+  }
+
+  /**
+   * The library drops a subscription that the broker denies, and does not renew it when it reconnects. So this
+   * asks again until the permission is back.
+   */
+  #keepSubscribed(subject: string, onMessage: (message: Msg) => void): void {
+    if (this.#closed || this.#connection.isClosed()) return
+    const onDenied = (error: Error) => {
+      this.#onProtocolError(error.message)
+      setTimeout(() => this.#keepSubscribed(subject, onMessage), RESUBSCRIBE_MS).unref()
+    }
+    this.#connection.subscribe(subject, {
+      callback: (error, message) =>
+        this.#runCallback(() => (error === null ? onMessage(message) : onDenied(error))),
+    })
   }
 
   get #envelopeBytesMax(): number {
@@ -151,11 +167,6 @@ class NatsTransport implements Transport {
     } catch (error) {
       throwFromEventLoop(error)
     }
-  }
-
-  #onMessage(error: Error | null, message: Msg): void {
-    if (error !== null) this.#onProtocolError(error.message)
-    else this.#inbox.accept(message.data, performance.now())
   }
 
   /**

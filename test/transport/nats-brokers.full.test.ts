@@ -292,3 +292,18 @@ test('on a lossy network, payloads arrive in order and once, and every gap is re
   expect(receiver.payloads.length, 'most payloads arrive').toBeGreaterThan(300)
   expectAscendingWithGapsReported(arrivals.slice(0, arrivals.indexOf(lastNumber)))
 })
+
+test('a node that may not subscribe reports that, and goes on once it has the permission', async () => {
+  const config = (permissions: string) =>
+    `authorization { users = [{ user: u, password: p, permissions: { ${permissions} } }] }`
+  const broker = await startBroker('denying', config('subscribe: { deny: "catenary.>" }'))
+  const url = broker.url.replace('//', '//u:p@')
+  const [a, b] = await Promise.all([openNode(url, 'a'), openNode(url, 'b')])
+  await expect
+    .poll(() => JSON.stringify(a.recorder.errors))
+    .toContain('Permissions Violation for Subscription')
+
+  writeTempFile('denying.conf', config(''))
+  await broker.restart()
+  await exchangePayloads(a, b)
+})
