@@ -2,6 +2,8 @@
 import fs from 'node:fs'
 import { dirname, join } from 'node:path'
 import { asError } from '../../runtime/as-error.ts'
+import { syncPathAsync } from '../files/directories.ts'
+import { nodeFiles } from '../files/node-storage.ts'
 import { SUB_DATABASE_NAMES } from './encoded-write-batch.ts'
 
 /** The file names that LMDB uses. */
@@ -85,4 +87,13 @@ export const isDamageErrorCode = (code: unknown): boolean => DAMAGE_CODES.includ
  */
 export function createStoreDirectory(path: string): void {
   for (const folder of [dirname(path), path]) if (!fs.existsSync(folder)) fs.mkdirSync(folder)
+}
+
+/**
+ * Makes the names of a store's file, of its directory and of the folder of all stores durable. A sync of the
+ * file does not promise that, and the log is cut as soon as a batch counts as durable.
+ */
+export async function syncStoreNames(path: string): Promise<void> {
+  const folders = [path, dirname(path), dirname(dirname(path))]
+  await Promise.all(folders.map((folder) => syncPathAsync(nodeFiles, folder)))
 }

@@ -11,7 +11,7 @@ import type { StoreFiles } from '../damage-files.ts'
 import { writeFileAtomically } from '../files/atomic-file.ts'
 import { syncPath } from '../files/directories.ts'
 import { removePath } from '../files/large-files.ts'
-import { nodeFiles, nodeStorage } from '../files/node-storage.ts'
+import { createDirectoryDurably, nodeFiles, nodeStorage } from '../files/node-storage.ts'
 import { createStoreDirectory, DATA_FILE, LOCK_FILE, storeFileBytes } from './file-options.ts'
 
 /** The order names the folder for the old file, relative to the store's. An empty order deletes that file. */
@@ -49,7 +49,7 @@ export function replaceFileIfOrdered(path: string): void {
   const keepIn = fs.readFileSync(order, 'utf8')
   if (keepIn !== '' && fs.existsSync(file)) {
     const folder = join(path, keepIn)
-    fs.mkdirSync(folder, { recursive: true })
+    createDirectoryDurably(folder)
     fs.renameSync(file, join(folder, DATA_FILE))
     syncPath(nodeFiles, folder)
   }

@@ -15,6 +15,7 @@ import {
   prepareStoreDirectory,
   storeFileBytes,
   storeFileInode,
+  syncStoreNames,
 } from './file-options.ts'
 import { replaceFileIfOrdered } from './file-replacement.ts'
 import { deleteSnapshotFiles, FileSnapshot } from './file-snapshot.ts'
@@ -47,6 +48,7 @@ export class StoreFile implements CompactableFile {
   readonly #background = new Set<Promise<unknown>>()
   /** Set if a compaction has failed after its rename, so that nothing more may be written. */
   #fatalError: Error | null = null
+  #areNamesSynced = false
   #isClosed = false
 
   /**
@@ -163,6 +165,8 @@ export class StoreFile implements CompactableFile {
       putMeta(meta, writes)
       return { type: 'write', file: buildLmdbOpenOptions(this.#path), clears, ...writes.end() }
     })
+    if (!this.#areNamesSynced) await syncStoreNames(this.#path)
+    this.#areNamesSynced = true
     padToLastPage(this.#path)
     // A snapshot that has run out of room gives its space back at once, even if its reader is slow.
     for (const snapshot of this.#snapshots) if (snapshot.problem !== null) this.closeSnapshot(snapshot)

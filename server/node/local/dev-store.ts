@@ -4,7 +4,7 @@
  */
 
 import { randomUUID } from 'node:crypto'
-import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Logger } from 'pino'
@@ -31,6 +31,7 @@ import { packageVersion } from '../../../runtime/package-version.ts'
 import type { ClusterSecret } from '../../../runtime/security/secret.ts'
 import type { TlsFilePaths } from '../../../runtime/security/tls.ts'
 import { LOCK_HOLDER_FILE, lockDirectory } from '../../../storage/directory/directory-lock.ts'
+import { createDirectoryDurably } from '../../../storage/files/node-storage.ts'
 import { areAllChainsFullyReplicated, areAllChainsServing } from '../cluster/chain-state.ts'
 import { type RunningDataServer, startDataServerInThisProcess } from '../process/server-process.ts'
 import { LOOPBACK_ADDRESS } from './forwarder.ts'
@@ -161,7 +162,8 @@ async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit
  * @returns the highest number of a data server that has a directory in it, or 0.
  */
 function claimDirectory(directory: string, stops: Stop[]): number {
-  const isNew = mkdirSync(directory, { recursive: true }) !== undefined
+  const isNew = !existsSync(directory)
+  createDirectoryDurably(directory)
   const highestServerNumber = highestStoredServerNumber(directory)
   const lock = lockDirectory(directory)
   stops.push(async () => lock.release())
