@@ -1,5 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import type { Client } from '../../client/index.ts'
+import { APPEND_ONLY_BASE_TEXT } from '../../server/redis/rdb/items.ts'
 import { RdbError } from '../../server/redis/rdb/rdb-error.ts'
 import { exitWithSignalStatus, printToStderr, waitForInterrupt } from '../output/print.ts'
 import { createImportDestination, RecordImporter } from '../records/importer.ts'
@@ -36,6 +37,8 @@ export function checkRdbAndReportImportPlan(
 ): RdbRecordReader {
   let reader: RdbRecordReader
   try {
+    // A server may also rename an ordinary RDB file to become the base. Only the name shows that.
+    if (/\.\d+\.base\.rdb$/.test(name)) throw new RdbError(APPEND_ONLY_BASE_TEXT)
     reader = new RdbRecordReader(fd, filter)
   } catch (error) {
     if (!(error instanceof RdbError)) throw error

@@ -1,7 +1,8 @@
 /** Tests the validation of an RDB file, which runs before any key is stored. */
-import { readFileSync } from 'node:fs'
+import { closeSync, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { checkRdbAndReportImportPlan } from '../../cli/migration/import-rdb.ts'
 import { Crc64 } from '../../server/redis/rdb/crc64.ts'
 import { readRdbItems } from '../../server/redis/rdb/items.ts'
 import { BufferByteSource } from '../../server/redis/rdb/primitive-reader.ts'
@@ -99,6 +100,18 @@ describe('the header of a file decides what a type number means', () => {
     ])
     expect(() => read(fileOf('VALKEY080', [243]))).toThrow('while slots moved')
   })
+})
+
+test('the base of an append-only folder is refused, by its content or its name', () => {
+  const withMark = (value: number) =>
+    fileOf('REDIS0010', [250, ...text('aof-base'), 0xc0, value, ...STRING_ITEM])
+  expect(read(withMark(0))).toEqual(['string'])
+  expect(() => read(withMark(1))).toThrow(/append-only folder.*redis-cli --rdb/)
+  const fd = openSync(join(import.meta.dirname, 'rdb', 'redis-8.8.rdb'), 'r')
+  onTestFinished(() => closeSync(fd))
+  expect(() =>
+    checkRdbAndReportImportPlan({ fd, name: 'appendonly.aof.2.base.rdb' }, { database: null, fromKey: 1 }),
+  ).toThrow(/nothing was stored.*append-only folder/)
 })
 
 // A header is the name of the program and the version of its format. These versions are not supported.

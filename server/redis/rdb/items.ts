@@ -78,6 +78,7 @@ export function* readRdbItems(source: RdbSource): Generator<RdbItem, void> {
     if (opcode === OPCODE.database) database = reader.length()
     else if (opcode === OPCODE.expiryMs) expiresAt = reader.timestampMs()
     else if (opcode === OPCODE.expirySeconds) expiresAt = 1000 * reader.take(4).readInt32LE()
+    else if (opcode === OPCODE.information) refuseAppendOnlyBase(reader.string(), reader.string())
     else if (opcode === OPCODE.functions) {
       reader.string()
       yield { type: 'other', what: 'a library of functions: this store has none' }
@@ -107,6 +108,16 @@ function readHeader(reader: RdbPrimitiveReader): { readonly version: number; rea
   throw new RdbError(`its format ${header} is unknown; the known versions are ${SUPPORTED_RDB_VERSIONS_TEXT}`)
 }
 
+/** Why the first file of Redis's append-only folder cannot be imported, and what to do. */
+export const APPEND_ONLY_BASE_TEXT =
+  'it is the base of an append-only folder, and lacks the later writes in the files beside it. ' +
+  'Start a Redis with --appendonly yes on a copy of that folder, and import what `redis-cli --rdb dump.rdb` fetches'
+
+/** Takes the name and the value of a record of information about the file. */
+function refuseAppendOnlyBase(name: Buffer, value: Buffer): void {
+  if (name.toString() === 'aof-base' && value.toString() !== '0') throw new RdbError(APPEND_ONLY_BASE_TEXT)
+}
+
 function readKey(
   reader: RdbPrimitiveReader,
   opcode: number,
@@ -131,11 +142,9 @@ function skipRest(value: RdbValue): void {
  * @returns whether `opcode` was the opcode of such a record.
  */
 function skipAuxiliaryRecord(reader: RdbPrimitiveReader, opcode: number): boolean {
-  // `information` has a name and a value. `sizes` counts all keys and the expiring ones. `slot` has a slot's
-  // number and the same two counts.
+  // `sizes` counts all keys and the expiring ones. `slot` has a slot's number and the same two counts.
   if (opcode === OPCODE.idleTime) reader.length()
   else if (opcode === OPCODE.frequency) reader.byte()
-  else if (opcode === OPCODE.information) for (let i = 0; i < 2; i++) reader.string()
   else if (opcode === OPCODE.sizes) for (let i = 0; i < 2; i++) reader.length()
   else if (opcode === OPCODE.slot) for (let i = 0; i < 3; i++) reader.length()
   else return false
