@@ -3,6 +3,7 @@ import { closeSync, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { checkRdbAndReportImportPlan } from '../../cli/migration/import-rdb.ts'
+import { listpackEntries } from '../../server/redis/rdb/compact-encodings.ts'
 import { Crc64 } from '../../server/redis/rdb/crc64.ts'
 import { readRdbItems } from '../../server/redis/rdb/items.ts'
 import { BufferByteSource } from '../../server/redis/rdb/primitive-reader.ts'
@@ -127,4 +128,14 @@ test('the data of a module is named, and what follows it is read', () => {
     'the data of a module: this store has no modules',
     'string',
   ])
+})
+
+test.each([
+  ['most releases', [0, 0xff, 0xff]],
+  ['Redis 8.8.0', [0x7f, 0xff]],
+])('a listpack entry of 16,383 bytes is read with the length that %s put after it', (_, backLength) => {
+  const item = Buffer.alloc(16_378, 'x')
+  const [header, stringOfThatSize, seven] = [Array(6).fill(0), [0xf0, 0xfa, 0x3f, 0, 0], [7, 1]]
+  const bytes = Buffer.from([...header, ...stringOfThatSize, ...item, ...backLength, ...seven, 0xff])
+  expect(Array.from(listpackEntries(bytes), String)).toEqual([String(item), '7'])
 })

@@ -27,17 +27,18 @@ export function* listpackEntries(bytes: Buffer): Generator<Buffer, void> {
   for (let first = reader.byte(); first !== END; first = reader.byte()) {
     const [entry, length] = listpackEntry(reader, first)
     yield entry
-    reader.take(backLengthBytes(length))
+    skipBackLength(reader, length)
   }
   if (!reader.done) throw new RdbError('bytes follow the end of a listpack')
 }
 
-/** Returns the size of the field after a listpack entry that repeats its length. The limits are Redis's. */
-function backLengthBytes(length: number): number {
-  if (length < 128) return 1
-  if (length < 16_383) return 2
-  if (length < 2_097_151) return 3
-  return length < 268_435_455 ? 4 : 5
+/**
+ * Skips the field after a listpack entry that repeats its length, in groups of seven bits. If all its bits are
+ * set, as in 16,383, most releases of Redis begin it with a needless zero byte. Redis 8.8.0 to 8.10.2 do not.
+ */
+function skipBackLength(reader: RdbPrimitiveReader, length: number): void {
+  const byteCount = Math.ceil((32 - Math.clz32(length)) / 7)
+  reader.take(reader.byte() === 0 ? byteCount : byteCount - 1)
 }
 
 /** The size in bytes of a listpack integer, by its first byte (0xf1 to 0xf4). */
