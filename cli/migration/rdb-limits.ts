@@ -12,7 +12,7 @@ import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 import { INTERNAL_PART_ID_BYTES_MAX } from '../../server/redis/collections/sorted/sorted-set.ts'
 import { DATABASE_COUNT, databaseKeyPrefix, splitDatabaseKey } from '../../server/redis/keys/databases.ts'
 import type { RdbKeyWithValue } from '../../server/redis/rdb/items.ts'
-import { HASH_FIELD_EXPIRY_ERROR_TEXT, type RdbMember } from '../../server/redis/rdb/value-reader.ts'
+import { memberExpiryErrorText, type RdbMember } from '../../server/redis/rdb/value-reader.ts'
 
 /** In a member's key, a type tag of this length follows the collection's prefix. */
 const TYPE_TAG_BYTES = 1
@@ -59,7 +59,7 @@ export function whyKeyCannotBeStored(item: RdbKeyWithValue): string | null {
 /** Checks a member of a collection. Returns the reason why it cannot be stored, or null. */
 export function whyMemberCannotBeStored(key: Key, type: CollectionType, member: RdbMember): string | null {
   const [name, value, expiresAt] = member
-  if (expiresAt !== undefined) return HASH_FIELD_EXPIRY_ERROR_TEXT
+  if (expiresAt !== undefined) return memberExpiryErrorText(type)
   // A sorted set also stores the nodes of its tree under this prefix, so their ids must fit, too.
   const idBytes = Math.max(ID_BYTES[type] + name.length, type === 'zset' ? INTERNAL_PART_ID_BYTES_MAX : 0)
   if (MEMBER_PREFIX_EXTRA_BYTES + key.length + idBytes > KEY_BYTES_MAX)

@@ -140,7 +140,7 @@ export class RdbRecordReader {
   }
 }
 
-/** Leaves out the fields of a hash that have expired. */
+/** Leaves out the members that have expired. */
 function* liveMembers(members: Iterable<RdbMember>, nowMs: number): Generator<RdbMember, void> {
   for (const member of members) {
     const [, , expiresAt] = member

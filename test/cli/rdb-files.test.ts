@@ -6,8 +6,9 @@ import { checkRdbAndReportImportPlan } from '../../cli/migration/import-rdb.ts'
 import { listpackEntries } from '../../server/redis/rdb/compact-encodings.ts'
 import { Crc64 } from '../../server/redis/rdb/crc64.ts'
 import { readRdbItems } from '../../server/redis/rdb/items.ts'
-import { BufferByteSource } from '../../server/redis/rdb/primitive-reader.ts'
+import { BufferByteSource, RdbPrimitiveReader } from '../../server/redis/rdb/primitive-reader.ts'
 import { RdbError } from '../../server/redis/rdb/rdb-error.ts'
+import { type RdbValue, readRdbValue } from '../../server/redis/rdb/value-reader.ts'
 
 const fixture = (name: string) => readFileSync(join(import.meta.dirname, 'rdb', `${name}.rdb`))
 
@@ -116,7 +117,7 @@ test('the base of an append-only folder is refused, by its content or its name',
 })
 
 // A header is the name of the program and the version of its format. These versions are not supported.
-test.each(['REDIS0015', 'REDIS0080', 'VALKEY081', 'VALKEY011'])('the format %s is refused', (header) => {
+test.each(['REDIS0018', 'REDIS0080', 'VALKEY081', 'VALKEY011'])('the format %s is refused', (header) => {
   expect(() => read(fileOf(header, STRING_ITEM))).toThrow(`its format ${header} is unknown`)
 })
 
@@ -138,4 +139,62 @@ test.each([
   const [header, stringOfThatSize, seven] = [Array(6).fill(0), [0xf0, 0xfa, 0x3f, 0, 0], [7, 1]]
   const bytes = Buffer.from([...header, ...stringOfThatSize, ...item, ...backLength, ...seven, 0xff])
   expect(Array.from(listpackEntries(bytes), String)).toEqual([String(item), '7'])
+})
+
+describe('the forms of Redis 8.10 and 8.12', () => {
+  /** Encodes a listpack of numbers below 128 and of short texts, as a string. */
+  function listpack(...entries: (number | string)[]): number[] {
+    const body = entries.flatMap((entry) =>
+      typeof entry === 'number' ? [entry, 1] : [0x80 + entry.length, ...Buffer.from(entry), entry.length + 1],
+    )
+    return [body.length + 7, body.length + 7, 0, 0, 0, entries.length, 0, ...body, 0xff]
+  }
+  const show = (value: RdbValue) =>
+    'members' in value
+      ? `${value.type} ${Array.from(value.members, (member) => member.join(':'))}`
+      : value.type
+  const valuesOf = (header: string, payload: number[]) =>
+    Array.from(readRdbItems(new FileInMemory(fileOf(header, payload))), (item) =>
+      item.type === 'key' ? show(item.value) : item.what,
+    )
+  const names = [2, ...text('a'), ...text('b')]
+  const values = [...text('x'), ...text('y')]
+  const TEMPLATE_ID = 7
+  const template = [242, TEMPLATE_ID, ...names]
+
+  test('a hash in a file gets its field names from its template', () => {
+    const small = [30, ...text('h'), ...listpack(TEMPLATE_ID, 'x', 5)]
+    const large = [32, ...text('i'), TEMPLATE_ID, ...values]
+    expect(valuesOf('REDIS0015', [...template, ...small, ...large, ...STRING_ITEM])).toEqual([
+      'hash a:x,b:5',
+      'hash a:x,b:y',
+      'string',
+    ])
+    expect(() => valuesOf('REDIS0015', small)).toThrow('unknown template')
+    for (const wrong of [['x'], ['x', 'y', 'z']])
+      expect(() =>
+        valuesOf('REDIS0015', [...template, 30, ...text('h'), ...listpack(TEMPLATE_ID, ...wrong)]),
+      ).toThrow('one value for each name')
+  })
+
+  test.each([
+    [29, [0, ...listpack('a', 'b'), ...listpack(TEMPLATE_ID, 'x', 'y')]],
+    [31, [1, ...names, ...values]],
+  ])('a hash of type %i in a DUMP payload has its own field names', (type, bytes) => {
+    const reader = new RdbPrimitiveReader(new BufferByteSource(Buffer.from(bytes)))
+    expect(show(readRdbValue(reader, type, 'redis'))).toBe('hash a:x,b:y')
+  })
+
+  test('sets with expiry times are read, and a compressed bitmap and a mark against eviction are skipped', () => {
+    const earliest = [100, ...Array(7).fill(0)]
+    const small = [34, ...text('s'), ...earliest, ...listpack('a', 100, 'b', 0)]
+    const large = [35, ...text('t'), ...earliest, 2, 3, ...text('a'), 0, ...text('b')]
+    const bitmap = [33, ...text('b'), 9, ...text('bits')]
+    expect(valuesOf('REDIS0017', [...small, ...large, ...bitmap, 241, ...STRING_ITEM])).toEqual([
+      'set a::100,b:',
+      'set a::102,b:',
+      'unsupported',
+      'string',
+    ])
+  })
 })

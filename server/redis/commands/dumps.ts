@@ -19,7 +19,7 @@ import { eventOrDel } from '../programs/command-events.ts'
 import { EXPIRY_NEVER, type ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { DumpPayloadWriter, parseDumpPayload } from '../rdb/dump.ts'
 import { RdbError } from '../rdb/rdb-error.ts'
-import { HASH_FIELD_EXPIRY_ERROR_TEXT, type RdbMember, type RdbValue } from '../rdb/value-reader.ts'
+import { memberExpiryErrorText, type RdbMember, type RdbValue } from '../rdb/value-reader.ts'
 import { decodeLatin1, encodeLatin1 } from '../resp/latin1.ts'
 import { parseInt64Argument } from '../resp/numbers.ts'
 import { ReplyError, ReplyTooLongError, throwSyntaxError } from '../resp/reply-error.ts'
@@ -164,7 +164,7 @@ function putValue(keyspace: ProgramKeyspace, key: Key, value: RdbValue | null): 
   keyspace.delete(key)
   const collection = openOrCreateHashOrSet(keyspace, key, value.type)
   for (const [name, bytes, expiresAt] of value.members) {
-    if (expiresAt !== undefined) throw new ReplyError(`ERR ${HASH_FIELD_EXPIRY_ERROR_TEXT}`)
+    if (expiresAt !== undefined) throw new ReplyError(`ERR ${memberExpiryErrorText(value.type)}`)
     if (collection.size === MEMBERS_MAX) throw new ReplyError(ERR_TOO_MANY_MEMBERS)
     const isNew = collection.set(
       decodeLatin1(name),

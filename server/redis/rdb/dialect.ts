@@ -5,13 +5,13 @@
  */
 export type RdbDialect = 'redis' | 'valkey'
 
-/** The RDB format version of Redis 8.8. */
-const REDIS_VERSION_MAX = 14
+/** The RDB format version of Redis 8.12. Redis 8.10 has version 15. */
+const REDIS_VERSION_MAX = 17
 /** The RDB format version of Valkey 9.0 and 9.1. */
 const VALKEY_VERSION = 80
 
 /** The supported versions as text, for error messages. */
-export const SUPPORTED_RDB_VERSIONS_TEXT = `up to ${REDIS_VERSION_MAX} (Redis 8.8), and ${VALKEY_VERSION} (Valkey 9.1)`
+export const SUPPORTED_RDB_VERSIONS_TEXT = `up to ${REDIS_VERSION_MAX} (Redis 8.12), and ${VALKEY_VERSION} (Valkey 9.1)`
 
 /**
  * Finds the dialect of a format version.

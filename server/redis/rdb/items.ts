@@ -3,6 +3,7 @@
  */
 
 import { dialectForVersion, type RdbDialect, SUPPORTED_RDB_VERSIONS_TEXT } from './dialect.ts'
+import { type HashTemplates, readHashTemplate } from './hash-templates.ts'
 import { type ByteSource, RdbPrimitiveReader } from './primitive-reader.ts'
 import { RdbError } from './rdb-error.ts'
 import { skipModuleMetadata, skipRdbModuleValue } from './skip-unsupported.ts'
@@ -18,6 +19,9 @@ export const hasRdbSignature = (first: Buffer): boolean =>
 
 /** The opcodes of the records in a file that are not keys. */
 const OPCODE = {
+  /** Redis must not evict the next key. This store evicts none. */
+  noEviction: 241,
+  hashTemplate: 242,
   /** In Redis 8.6, this opcode begins a key to which modules have attached data. */
   metadata: 243,
   /** In Valkey 9, the same opcode begins a record about slots that the server is importing. */
@@ -72,6 +76,7 @@ type RdbItem = RdbKeyWithValue | { readonly type: 'other'; readonly what: string
 export function* readRdbItems(source: RdbSource): Generator<RdbItem, void> {
   const reader = new RdbPrimitiveReader(source)
   const { version, dialect } = readHeader(reader)
+  const templates = new Map<number, Buffer[]>()
   let database = 0
   let expiresAt: number | null = null
   for (let opcode = reader.byte(); opcode !== OPCODE.end; opcode = reader.byte()) {
@@ -82,13 +87,17 @@ export function* readRdbItems(source: RdbSource): Generator<RdbItem, void> {
     else if (opcode === OPCODE.functions) {
       reader.string()
       yield { type: 'other', what: 'a library of functions: this store has none' }
-    } else if (opcode === OPCODE.moduleData) {
+    } else if (opcode === OPCODE.hashTemplate && dialect === 'redis') {
+      const { id, names } = readHashTemplate(reader)
+      templates.set(id, names)
+    } else if (opcode === OPCODE.noEviction && dialect === 'redis') continue
+    else if (opcode === OPCODE.moduleData) {
       skipRdbModuleValue(reader)
       yield { type: 'other', what: 'the data of a module: this store has no modules' }
     } else if (opcode === OPCODE.slotImport && dialect === 'valkey')
       throw new RdbError('it was saved while slots moved to its server, so keys are missing; save it again')
     else if (!skipAuxiliaryRecord(reader, opcode)) {
-      const { key, value } = readKey(reader, opcode, dialect)
+      const { key, value } = readKey(reader, opcode, dialect, templates)
       yield { type: 'key', database, key, expiresAt, value }
       skipRest(value)
       expiresAt = null
@@ -122,10 +131,11 @@ function readKey(
   reader: RdbPrimitiveReader,
   opcode: number,
   dialect: RdbDialect,
+  templates: HashTemplates,
 ): Pick<RdbKeyWithValue, 'key' | 'value'> {
   const type = opcode === OPCODE.metadata ? skipModuleMetadata(reader) : opcode
   const key = reader.string()
-  const value = readRdbValue(reader, type, dialect)
+  const value = readRdbValue(reader, type, dialect, templates)
   if (opcode !== OPCODE.metadata) return { key, value }
   const reason = 'a module of Redis has attached data to it'
   return { key, value: { type: 'unsupported', reason, skip: () => skipRest(value) } }

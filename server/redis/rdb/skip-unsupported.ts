@@ -70,6 +70,12 @@ export function skipRdbArrayValue(reader: RdbPrimitiveReader): void {
   }
 }
 
+/** Skips a compressed bitmap of Redis 8.12. */
+export function skipRdbBitmapValue(reader: RdbPrimitiveReader): void {
+  reader.length() // its size as a string
+  reader.string()
+}
+
 /**
  * Skips what modules have attached to a key.
  * @returns the type of the key, which follows.

@@ -3,13 +3,25 @@ import type { CollectionType } from '../../../protocol/collections.ts'
 import { parseFloatOrNaN } from '../resp/numbers.ts'
 import { intsetEntries, listpackEntries, ziplistEntries, zipmapEntries } from './compact-encodings.ts'
 import type { RdbDialect } from './dialect.ts'
+import {
+  type HashTemplates,
+  packedFieldsOfFile,
+  packedFieldsOfPayload,
+  plainFieldsOfFile,
+  plainFieldsOfPayload,
+} from './hash-templates.ts'
 import { type RdbPrimitiveReader, toLatin1Buffer } from './primitive-reader.ts'
 import { RdbError } from './rdb-error.ts'
-import { skipRdbArrayValue, skipRdbModuleValue, skipRdbStreamValue } from './skip-unsupported.ts'
+import {
+  skipRdbArrayValue,
+  skipRdbBitmapValue,
+  skipRdbModuleValue,
+  skipRdbStreamValue,
+} from './skip-unsupported.ts'
 
 /**
  * A member's name and value, as this store keeps them. Set members have no value, and list items have no
- * name. Only a hash field can have an expiry time, in milliseconds since 1970.
+ * name. Only a member of a hash or a set can have an expiry time, in milliseconds since 1970.
  */
 export type RdbMember = readonly [name: Buffer, value: Buffer, expiresAt?: number]
 
@@ -23,11 +35,11 @@ export type RdbValue =
 const NO_BYTES = Buffer.alloc(0)
 
 /** Reads a value of one type. */
-type ReadValue = (reader: RdbPrimitiveReader) => RdbValue
+type ReadValue = (reader: RdbPrimitiveReader, templates: HashTemplates) => RdbValue
 
 const collection =
-  (type: CollectionType, members: (reader: RdbPrimitiveReader) => Iterable<RdbMember>): ReadValue =>
-  (reader) => ({ type, members: members(reader) })
+  (type: CollectionType, members: (...source: Parameters<ReadValue>) => Iterable<RdbMember>): ReadValue =>
+  (reader, templates) => ({ type, members: members(reader, templates) })
 
 // The next four functions create a collection's reader from a function that yields its stored strings.
 
@@ -153,36 +165,40 @@ const fieldOf = (name: Buffer, value: Buffer, expiresAt: number | null): RdbMemb
   expiresAt === null ? [name, value] : [name, value, expiresAt]
 
 /**
- * Reads a large hash of Redis 7.4. A field's expiry is stored as its offset from the earliest expiry, plus 1.
- * 0 means no expiry.
+ * Reads a large hash of Redis 7.4, or a large set of Redis 8.12. A member's expiry is stored as its offset from
+ * the earliest expiry, plus 1. 0 means no expiry.
  */
-function* fieldsWithOffsets(reader: RdbPrimitiveReader): Generator<RdbMember, void> {
-  const earliest = reader.timestampMs()
-  for (let left = reader.length(); left > 0; left--) {
-    const offset = reader.length()
-    yield fieldOf(reader.string(), reader.string(), offset === 0 ? null : earliest + offset - 1)
-  }
-}
+const withExpiryOffsets = (type: 'hash' | 'set') =>
+  collection(type, function* (reader) {
+    const earliest = reader.timestampMs()
+    for (let left = reader.length(); left > 0; left--) {
+      const offset = reader.length()
+      const name = reader.string()
+      const value = type === 'hash' ? reader.string() : NO_BYTES
+      yield fieldOf(name, value, offset === 0 ? null : earliest + offset - 1)
+    }
+  })
 
 /**
- * Reads a small hash of Redis 7.4: a listpack with the name, value and expiry of each field. 0 means no
- * expiry.
+ * Reads a small hash of Redis 7.4, or a small set of Redis 8.12: a listpack with the name, in a hash the value,
+ * and the expiry of each member. 0 means no expiry.
  */
-function* fieldsInListpack(reader: RdbPrimitiveReader): Generator<RdbMember, void> {
-  reader.timestampMs() // skips the earliest expiry time
-  let field: Buffer[] = []
-  for (const entry of listpackEntries(reader.string())) {
-    const [name, value] = field
-    if (name === undefined || value === undefined) field.push(entry)
-    else {
-      const expiresAt = Number(entry.toString('latin1'))
-      if (!(expiresAt >= 0)) throw new RdbError('the expiry time of a field is not a number')
-      yield fieldOf(name, value, expiresAt === 0 ? null : expiresAt)
-      field = []
+const withExpiriesInListpack = (type: 'hash' | 'set') =>
+  collection(type, function* (reader) {
+    reader.timestampMs() // skips the earliest expiry time
+    let member: Buffer[] = []
+    for (const entry of listpackEntries(reader.string())) {
+      const [name, value = type === 'set' ? NO_BYTES : undefined] = member
+      if (name === undefined || value === undefined) member.push(entry)
+      else {
+        const expiresAt = Number(entry.toString('latin1'))
+        if (!(expiresAt >= 0)) throw new RdbError('the expiry time of a field is not a number')
+        yield fieldOf(name, value, expiresAt === 0 ? null : expiresAt)
+        member = []
+      }
     }
-  }
-  if (field.length > 0) throw new RdbError('a field has no expiry time')
-}
+    if (member.length > 0) throw new RdbError('a field has no expiry time')
+  })
 
 /** Reads a hash of Valkey 9. Each field is followed by its expiry time, or by -1 if it has none. */
 function* fieldsWithTimestamps(reader: RdbPrimitiveReader): Generator<RdbMember, void> {
@@ -200,7 +216,8 @@ const unsupported =
 
 const STREAM_REASON = 'this store has no streams'
 const MODULE_REASON = 'its type belongs to a module of Redis'
-export const HASH_FIELD_EXPIRY_ERROR_TEXT = 'fields of a hash cannot expire in this store'
+export const memberExpiryErrorText = (type: CollectionType): string =>
+  `${type === 'hash' ? 'fields' : 'members'} of a ${type} cannot expire in this store`
 
 type ReadersByType = Readonly<Record<number, ReadValue>>
 
@@ -234,18 +251,30 @@ const COMMON_READERS: ReadersByType = {
 const READERS_BY_DIALECT: Readonly<Record<RdbDialect, ReadersByType>> = {
   redis: {
     ...COMMON_READERS,
-    24: collection('hash', fieldsWithOffsets), // HASH_METADATA
-    25: collection('hash', fieldsInListpack), // HASH_LISTPACK_EX
+    24: withExpiryOffsets('hash'), // HASH_METADATA
+    25: withExpiriesInListpack('hash'), // HASH_LISTPACK_EX
     26: unsupported(STREAM_REASON, (reader) => skipRdbStreamValue(reader, 4)),
     27: unsupported(STREAM_REASON, (reader) => skipRdbStreamValue(reader, 5)),
     28: unsupported('this store has no arrays', skipRdbArrayValue),
+    29: collection('hash', packedFieldsOfPayload), // HASH_TMPL_LP
+    30: collection('hash', packedFieldsOfFile), // HASH_TMPL_LP_REF
+    31: collection('hash', plainFieldsOfPayload), // HASH_TMPL_ARRAY
+    32: collection('hash', plainFieldsOfFile), // HASH_TMPL_ARRAY_REF
+    33: unsupported('this store has no compressed bitmaps', skipRdbBitmapValue), // BITMAP
+    34: withExpiriesInListpack('set'), // SET_LISTPACK_EX
+    35: withExpiryOffsets('set'), // SET_METADATA
   },
   valkey: { ...COMMON_READERS, 22: collection('hash', fieldsWithTimestamps) },
 }
 
 /** @throws {RdbError} the type is unknown, or the data is corrupt; also while the members are read. */
-export function readRdbValue(reader: RdbPrimitiveReader, type: number, dialect: RdbDialect): RdbValue {
+export function readRdbValue(
+  reader: RdbPrimitiveReader,
+  type: number,
+  dialect: RdbDialect,
+  templates: HashTemplates = new Map(),
+): RdbValue {
   const read = READERS_BY_DIALECT[dialect][type]
   if (read === undefined) throw new RdbError(`type ${type} is unknown`)
-  return read(reader)
+  return read(reader, templates)
 }
