@@ -58,6 +58,8 @@ export class ScrubFollower {
   readonly #damageFindings = new Map<string, string>()
   /** Holds one sentence for each server or replica that was not compared with the members of its chain. */
   readonly #skipped = new Set<string>()
+  /** The servers that have not even checked their own rows. */
+  readonly unreadServers = new Set<string>()
 
   constructor(options: ScrubFollowerOptions) {
     this.#options = options
@@ -111,15 +113,18 @@ export class ScrubFollower {
 
   #noteSkippedNonMembers(chain: string, nonMembers: readonly Participant[]): void {
     for (const participant of nonMembers) {
+      if (isUnfinished(participant)) this.unreadServers.add(participant.server)
       const what = isUnfinished(participant) ? 'was skipped' : 'has checked only its own rows'
       this.#skipped.add(`${participant.server} is out of ${chain}, and ${what}: ${COMPARED_LATER_TEXT}`)
     }
   }
 
   #noteSilentServers(servers: readonly ServerStatus[]): void {
-    for (const { server, status } of servers)
-      if (status === null)
-        this.#skipped.add(`${server} does not answer, and was skipped: ${COMPARED_LATER_TEXT}`)
+    for (const { server, status } of servers) {
+      if (status !== null) continue
+      this.unreadServers.add(server)
+      this.#skipped.add(`${server} does not answer, and was skipped: ${COMPARED_LATER_TEXT}`)
+    }
   }
 
   #noteDamage(servers: readonly ServerStatus[], chains: readonly ReportedChain[]): void {

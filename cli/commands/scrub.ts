@@ -17,6 +17,7 @@ import {
 import { jsonOption, withStoreClientForTarget } from '../connection/connect-store.ts'
 import { resolveClusterTarget } from '../connection/target.ts'
 import { parseDurationMs } from '../options/parse-values.ts'
+import { EXIT_INCOMPLETE } from '../output/exit-status.ts'
 import {
   exitWithSignalStatus,
   formatShortDuration,
@@ -45,7 +46,8 @@ export const scrubCommand = defineCommand({
     ...coordinatorConnectionOptions,
   },
   examples: {
-    '$0 scrub': 'exit status 0: nothing was found; 1: damage was found, or the scrub did not end',
+    '$0 scrub':
+      'exit status 0: nothing was found; 1: damage was found, or the scrub did not end; 3: a server was skipped',
     "$0 scrub --json | jq -r '.findings[]'": 'for other programs',
   },
   epilogue: [
@@ -66,8 +68,9 @@ export const scrubCommand = defineCommand({
         await session.close()
         return exitWithSignalStatus(outcome.signal)
       }
-      const { findings, skipped, rows, tookMs } = outcome.result
+      const { findings, skipped, rows, tookMs, complete } = outcome.result
       if (findings.length > 0) process.exitCode = 1
+      else if (!complete) process.exitCode = EXIT_INCOMPLETE
       if (args.json) return printJson({ clean: findings.length === 0, ...outcome.result })
       for (const finding of findings) printToStdout(`! ${finding}`)
       for (const sentence of skipped) printToStdout(sentence)
@@ -107,7 +110,8 @@ async function scrubNow(
     progress.stop()
   }
   const { findings, skipped, rows } = follower
-  return { findings, skipped, rows, tookMs: Math.round(performance.now() - begunMs) }
+  const complete = follower.unreadServers.values().every((server) => server === without)
+  return { findings, skipped, complete, rows, tookMs: Math.round(performance.now() - begunMs) }
 }
 
 /** Creates the order as an ephemeral znode, so it ends with this command. Waits while another one exists. */

@@ -5,7 +5,9 @@
 
 /** The status of the answer "no". */
 export const EXIT_CODE_NO = 1
-/** The status of a failure where 1 is an answer. Some commands use 2 and 3 for other things. */
+/** The status of a backup or a scrub that has not failed, but lacks a part. */
+export const EXIT_INCOMPLETE = 3
+/** The status of a failure where 1 is an answer. */
 const EXIT_CODE_NO_ANSWER = 4
 
 let failureStatus = 1

@@ -158,6 +158,7 @@ describe('catenary scrub', () => {
       expect.stringMatching(/^n4 is out of c0, and has checked only/),
       expect.stringMatching(/^n5 does not answer/),
     ])
+    expect([...follower.unreadServers]).toEqual(['n5'])
   })
 
   test('skips a server that is out of its chain if it has not begun within the stall timeout', () => {
@@ -166,6 +167,7 @@ describe('catenary scrub', () => {
     poll(follower, { atMs: STALL_TIMEOUT_MS }, withN4AndN5({ hasN4Finished: false }))
     expect(follower.findings).toEqual([])
     expect(follower.skipped[0]).toMatch(/^n4 .* was skipped/)
+    expect(follower.unreadServers).toContain('n4')
   })
 
   test('waits while the head compares the differing rows again', () => {

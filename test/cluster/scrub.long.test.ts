@@ -86,7 +86,10 @@ test('a stale row and a missing row are repaired', { timeout: STORY_TIMEOUT_MS }
       cluster,
       (rows) => rows.putSync(rowKey('key 701'), staleRow701),
       async () => {
-        expect((await runWithSecret('scrub')).stdout).toContain('n2 does not answer, and was skipped')
+        expect(await runWithSecret('scrub')).toMatchObject({
+          status: 3,
+          stdout: expect.stringContaining('n2 does not answer, and was skipped'),
+        })
       },
     )
     await untilRepaired()

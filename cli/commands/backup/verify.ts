@@ -12,11 +12,9 @@ import {
 import { defineCommand } from '../../command.ts'
 import { jsonOption } from '../../connection/connect-store.ts'
 import { flagOption, requiredStringOption } from '../../options/option-kinds.ts'
+import { EXIT_INCOMPLETE } from '../../output/exit-status.ts'
 import { formatTable, printJson, printToStderr, printToStdout } from '../../output/print.ts'
 import { ProgressIndicator } from '../../records/progress.ts'
-
-/** The exit status for a backup that is intact, but not whole: it lacks users or znodes, or has warnings. */
-const EXIT_INCOMPLETE = 3
 
 export const allowIncompleteOption = {
   'allow-incomplete': flagOption(
