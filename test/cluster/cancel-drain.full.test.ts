@@ -27,4 +27,8 @@ test('chain add --no-wait cancels the drain of a server that is not running', ()
       status: 1,
       stderr: expect.stringContaining('n1 not running'),
     })
+    expect(await catenary(['slots', 'list'], { env })).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining('the slots of c0 cannot be counted'),
+    })
   }))

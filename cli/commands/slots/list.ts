@@ -17,7 +17,13 @@ import {
 import { jsonOption } from '../../connection/connect-store.ts'
 import { type DiscoveredClusterTarget, discoverCluster } from '../../connection/discover-cluster.ts'
 import { resolveClusterTarget } from '../../connection/target.ts'
-import { formatTable, printJson, printToStderr, printToStdout } from '../../output/print.ts'
+import {
+  formatTable,
+  printErrorAndSetExitCode,
+  printJson,
+  printToStderr,
+  printToStdout,
+} from '../../output/print.ts'
 
 /** How much data some slots hold. The counts are null if their chain did not answer. */
 interface SlotUsage {
@@ -58,7 +64,7 @@ export const listSlotsCommand = defineCommand({
   },
 })
 
-/** Counts the keys and bytes of each chain and each range. If a chain does not answer, it prints why. */
+/** Counts the keys and bytes of each chain and each range. It fails if a chain with slots does not answer. */
 async function fetchChainUsages(
   target: DiscoveredClusterTarget,
   metadata: ClusterMetadata,
@@ -66,7 +72,8 @@ async function fetchChainUsages(
   const chains: ChainUsage[] = []
   for (const { chain, config } of metadata.chains) {
     const sizes = await fetchChainSlotSizes(target, metadata, chain).catch(({ message }: Error) => {
-      printToStderr(message)
+      const report = config?.slots.length ? printErrorAndSetExitCode : printToStderr
+      report(message)
       return null
     })
     const usageOf = (slots: readonly SlotRange[]): SlotUsage => ({
