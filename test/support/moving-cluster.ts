@@ -222,6 +222,18 @@ export class MovingCluster {
     this.#publish({ ...config, members: config.members.filter(({ server }) => server !== id) })
   }
 
+  /** Drops all members but the head, which becomes a lone member. */
+  leaveHeadAlone(name: string): void {
+    const config = this.#config(name)
+    const [head, ...others] = config.members
+    const lone = {
+      server: head.server,
+      since: config.epoch + 1,
+      partners: others.map(({ server }) => server),
+    }
+    this.#publish({ ...config, members: [head], needsTwoCopies: true, lone })
+  }
+
   async addMember(name: string, id: string): Promise<void> {
     const { members } = this.#config(name)
     const reached = (state: string) => this.#reported(name, id, (report) => report.state === state)

@@ -16,6 +16,8 @@ export function failureToRedisError(
   key: Key | null,
   topology: RedisClusterTopology,
 ): string {
+  // No other server could take what a lone member refuses, and its message names the ways out.
+  if (code === 'NOT_SERVING' && key !== null && topology.isLoneMemberFor(key)) return `CLUSTERDOWN ${message}`
   if (ERRORS[code].retry === 'after-refresh')
     return key === null ? `CLUSTERDOWN ${message}` : topology.redirection(key)
   // The listener's own refusal for a lack of memory is a Redis error already.

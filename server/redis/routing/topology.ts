@@ -196,6 +196,11 @@ export class RedisClusterTopology {
     return address === null ? ERR_SLOT_NOT_SERVED : `MOVED ${slot} ${address.host}:${address.port}`
   }
 
+  /** Whether this server is the lone member of the key's chain. */
+  isLoneMemberFor(key: Key): boolean {
+    return this.routeOfSlot(slotOfKey(key))?.config.lone?.server === this.#store.id
+  }
+
   addressOf(server: ServerId): Address | null {
     return this.#store.view.redisAddress(server)
   }
