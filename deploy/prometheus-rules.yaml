@@ -57,6 +57,14 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} reaches the coordinators of another cluster'
           action: Correct the addresses of the coordinators. Do not empty its directory.
+      # A server that is cut off may report an old configuration, so all servers must agree.
+      - alert: CatenaryLoneMember
+        expr: min by (chain) (catenary_chain_lone_member) == 1
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.chain }} takes no writes, because only one member is left'
+          action: Start another node, or follow "Only one member serves" in docs/operating/OUTAGES.md.
       - alert: CatenaryChainWaits
         expr: max(catenary_manager_waiting_chains) > 0
         for: 1m

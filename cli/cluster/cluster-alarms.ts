@@ -6,6 +6,7 @@ import type { DataServerStatus } from '../../protocol/status.ts'
 import { formatBinaryBytes } from '../../runtime/number-text.ts'
 import { whyServerNotSynced } from '../../server/data/status/readiness.ts'
 import { type ReportedChain, silentMembers, statusesOfAnsweringServers } from './cluster-status.ts'
+import { loneMemberAlarms } from './lone-members.ts'
 
 /** A failed compaction is an alarm only if more than this share of the file is free. */
 const ALARM_FREE_SHARE = 0.5
@@ -18,6 +19,7 @@ export function listClusterAlarms(
   const running = statusesOfAnsweringServers(servers)
   return [
     ...coordinatorOutageAlarms(chains, running),
+    ...loneMemberAlarms(running),
     ...running.flatMap((status) => [
       ...readinessAlarms(status),
       ...spaceAlarms(status),

@@ -257,6 +257,44 @@ test('a chain that lacks members is one problem, with the reason of the manager'
   ])
 })
 
+/** Returns the problems of a cluster in which n1 is the lone member of c0. */
+function problemsOfLoneMember({ replica = {}, config = {}, ...more } = {}) {
+  const members = servingMembers('n1')
+  const lone = { server: 'n1', since: 5, partners: ['n2'] }
+  const configurations = [
+    { chain: 'c0', epoch: 5, members, slots: [], needsTwoCopies: true, lone, ...config },
+  ]
+  const n1 = serverStatus('n1', {
+    ...withReplica({ epoch: 5, members, ...replica }),
+    configurations,
+    ...more,
+  })
+  return describeHealthProblems(clusterState([n1])).join('\n')
+}
+
+test('a lone member is reported with the ways out, unless its chain is down', () => {
+  expect(problemsOfLoneMember()).toMatch(
+    /c0 takes no writes.*Start another node.*chain reset c0 --to n1.*scale --replicas 2 --yes/,
+  )
+  expect(problemsOfLoneMember()).not.toContain('new member')
+  expect(problemsOfLoneMember({ config: { lastMembers: ['n1', 'n2'] } })).not.toContain('takes no writes')
+})
+
+test('whatever keeps a second member from joining a lone one is named', () => {
+  for (const replica of [{ damagedRows: 1, lostRows: 1 }, { refusedKeys: 1 }])
+    expect(problemsOfLoneMember({ replica })).toMatch(/no new member can finish.*delete` without a condition/)
+  const damage = {
+    marks: [{ chain: 'c0', reason: 'a bad page' }],
+    aside: [],
+    found: 1,
+    repairs: 0,
+    lastRepair: null,
+  }
+  expect(problemsOfLoneMember({ damage })).toMatch(/from the damaged store of n1\. Start n2/)
+  const reason = 'c0 is 2 short of 3 members; n2 has no room on its disk'
+  expect(problemsOfLoneMember(withManagerNote({ chain: 'c0', reason, isShortage: true }))).toContain(reason)
+})
+
 /** Builds metadata in which n3 is registered with these fields, and so has a session. */
 const metadataWithN3 = (registration: object = {}, { drains = [] }: { drains?: string[] } = {}) => ({
   options: CLUSTER,

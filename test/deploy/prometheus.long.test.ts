@@ -37,6 +37,7 @@ const SERIES_BY_ALERT: Readonly<Record<string, Readonly<Record<string, Values>>>
   DiskFull: { catenary_disk_full: { healthy: 0, failing: 1 } },
   DiskShort: { catenary_disk_short: { healthy: 0, failing: 1 } },
   OtherCluster: { catenary_other_cluster: { healthy: 0, failing: 1 } },
+  LoneMember: { 'catenary_chain_lone_member{chain="c0"}': { healthy: 0, failing: 1 } },
   ChainWaits: { catenary_manager_waiting_chains: { healthy: 0, failing: 1 } },
   ChainMisplaced: { catenary_manager_misplaced_chains: { healthy: 0, failing: 1 } },
   MemberDemoted: { catenary_manager_probations: { healthy: 0, failing: 1 } },

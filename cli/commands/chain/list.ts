@@ -1,7 +1,8 @@
 import type { ChainZnode } from '../../../coordinator/manager-process/chain-znode.ts'
 import { formatAddress } from '../../../protocol/address.ts'
-import { awaitsSecondMember } from '../../../protocol/chain-config.ts'
+import { awaitsSecondMember, type ChainConfig } from '../../../protocol/chain-config.ts'
 import { desiredChainLength, type ServerRegistration } from '../../../protocol/cluster.ts'
+import { describeLoneMember } from '../../../protocol/two-copies.ts'
 import {
   type ClusterMetadata,
   chainsWithServer,
@@ -30,23 +31,41 @@ export const listChainsCommand = defineCommand({
     if (args.json) printJson(metadataToJson(metadata))
     else
       printToStdout(
-        [chainTable(metadata), ...formatChainStatusNotes(metadata.notes), serverTable(metadata)].join('\n'),
+        [
+          chainTable(metadata),
+          ...loneMemberLines(metadata),
+          ...formatChainStatusNotes(metadata.notes),
+          serverTable(metadata),
+        ].join('\n'),
       )
   },
 })
 
-function chainTable({ chains, servers, options }: ClusterMetadata): string {
+const liveServingCount = ({ servers }: ClusterMetadata, { members }: ChainConfig): number =>
+  members.filter(
+    ({ server, incarnation, serving }) => serving && servers.get(server)?.incarnation === incarnation,
+  ).length
+
+const isDown = (metadata: ClusterMetadata, config: ChainConfig): boolean =>
+  liveServingCount(metadata, config) === 0 || awaitsSecondMember(config)
+
+const loneMemberLines = (metadata: ClusterMetadata): string[] =>
+  metadata.chains.flatMap(({ config }) =>
+    config?.lone && !isDown(metadata, config)
+      ? `! ${describeLoneMember(config.chain, config.lone.server)}`
+      : [],
+  )
+
+function chainTable(metadata: ClusterMetadata): string {
+  const { chains, options } = metadata
   const rows = chains.map(({ chain, config }) => {
     if (config === null) return [chain, '', 'its znode has no valid configuration', '', '']
-    const serving = config.members.filter(
-      (member) => member.serving && servers.get(member.server)?.incarnation === member.incarnation,
-    ).length
-    const isDown = serving === 0 || awaitsSecondMember(config)
+    const serving = liveServingCount(metadata, config)
     return [
       chain,
       config.epoch,
       formatChainMembers(config.members, config.joining),
-      `${serving} of ${desiredChainLength(options, config.chain)}${isDown ? ': down' : ''}`,
+      `${serving} of ${desiredChainLength(options, config.chain)}${isDown(metadata, config) ? ': down' : ''}`,
       slotsText(config),
     ]
   })

@@ -234,6 +234,12 @@ const REPLICAS: readonly MetricFamily<ServerMetricsSource>[] = [
       ? replicas.map(({ chain }): MetricSample => [{ chain }, desiredChainLength(cluster, chain)])
       : []
   }),
+  defineGauge(
+    'catenary_chain_lone_member',
+    '1 if the chain takes no writes, because only one member is left',
+    ({ status }) =>
+      status.configurations.map(({ chain, lone }): MetricSample => [{ chain }, lone === undefined ? 0 : 1]),
+  ),
   counterOfEach(
     'catenary_configurations_total',
     'Configurations adopted since the start',
