@@ -1,7 +1,8 @@
 /** The line that tells the person who runs a node how safe the data is. */
 
-import { servingMembers } from '../../protocol/chain-config.ts'
+import { awaitsSecondMember, servingMembers } from '../../protocol/chain-config.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
+import { describeLoneMember } from '../../protocol/two-copies.ts'
 import { ENSEMBLE_SIZE, type EnsembleView, isCoordinatorInRoster } from './ensemble-step.ts'
 import { serverIdForNode } from './roster.ts'
 
@@ -29,12 +30,21 @@ export function redundancyText(
     .filter((row) => !isCoordinatorInRoster(row, roster) || registered.includes(serverIdForNode(row.number)))
   const wantedVoters = Math.max(cluster?.coordinators ?? ENSEMBLE_SIZE, voters.length)
   // Two nodes may fail if that leaves one copy (of three) and a majority of the voters (three of five).
-  const mayFail = copies >= 3 && wantedVoters >= 5 ? 'two nodes' : 'one node'
+  const mayTwoFail = copies >= 3 && wantedVoters >= 5
+  const mayFail = mayTwoFail ? 'two nodes' : 'one node'
+  const needsTwoCopies = configurations.some((config) => config.needsTwoCopies)
+  const pause =
+    mayTwoFail && copies === 3 && needsTwoCopies ? ' Writes wait while only one copy is left.' : ''
   const hasRedundantCopies = copies >= Math.max(2, wantedCopies)
   if (hasRedundantCopies && liveVoters.length === wantedVoters)
-    return `Cluster: ${copies} copies of the data, ${wantedVoters} voting coordinators. Any ${mayFail} may fail.`
+    return `Cluster: ${copies} copies of the data, ${wantedVoters} voting coordinators. Any ${mayFail} may fail.${pause}`
   const summary = `Cluster: ${copies} of ${wantedCopies} copies of the data, ${liveVoters.length} of ${wantedVoters} voting coordinators.`
   if (wantedCopies === 1) return `${summary} Not redundant: the cluster is set to keep one copy.`
-  if (registered.length < ENSEMBLE_SIZE) return `${summary} Not redundant: it needs three running nodes.`
+  for (const config of configurations)
+    if (config.lone && registered.includes(config.lone.server) && !awaitsSecondMember(config))
+      return `${summary} ${describeLoneMember(config.chain, config.lone.server)}.`
+  const risk = copies === 2 && needsTwoCopies ? ' Writes stop if either copy fails.' : ''
+  if (registered.length < ENSEMBLE_SIZE)
+    return `${summary} Not redundant: it needs three running nodes.${risk}`
   return `${summary} If this lasts, see \`catenary health\`.`
 }

@@ -10,6 +10,7 @@ import {
   readClusterMetadata,
 } from './cluster/cluster-metadata.ts'
 import { submitDrainOrder } from './cluster/manager-orders.ts'
+import { checkTwoMembersStay } from './cluster/second-member.ts'
 import { isCoordinatorInRoster } from './ensemble-step.ts'
 import { markRemovedInRoster, readEnsembleAndRoster, serverIdForNode } from './roster.ts'
 
@@ -26,14 +27,16 @@ export interface NodeRemoval {
 /**
  * Drains a node, removes its coordinator, and marks it as removed. The call may be repeated after any
  * failure.
- * @throws if the node may have the last copy of a chain, the other coordinators would have no majority, or
- * only one copy would remain and the operator has not accepted that.
+ * @throws if the node may have the last copy of a chain, a chain would take no writes without it, the other
+ * coordinators would have no majority, or only one copy would remain and the operator has not accepted that.
  */
 export async function removeNode(client: CoordinatorClient, removal: NodeRemoval): Promise<void> {
   const name = serverIdForNode(removal.number)
   const metadata = await readClusterMetadata(client)
   checkOtherCopies(metadata, name)
   await checkRemainingMajority(client, removal)
+  const isReplaced = hasReplacement(metadata, name)
+  if (!isReplaced) checkTwoMembersStay(metadata, name)
   if (!removal.acceptsOneCopy && leavesOneCopy(metadata, name))
     throw new Error(
       `without ${name}, the data would have only one copy. Add a node first, or repeat the command with --yes`,
@@ -41,7 +44,7 @@ export async function removeNode(client: CoordinatorClient, removal: NodeRemoval
 
   // The drain order is never deleted. So a server that returns joins no chain, even if it has not yet learnt
   // of its removal.
-  await submitDrainOrder(client, name, hasReplacement(metadata, name) ? 'once-replaced' : 'at-once')
+  await submitDrainOrder(client, name, isReplaced ? 'once-replaced' : 'at-once')
   await removal.awaitDrain((current) => describeChainsLeftToDrain(current, name))
 
   // The drain may have taken long, so check the majority again.

@@ -181,6 +181,7 @@ async function expectClusterCommandsAudited(logged: () => string, backupFile: st
   const actions = {
     'settings --plain-redis off': 'change the settings: plainRedis from unset to false',
     [`backup ${backupFile}`]: 'back up the chain "c0"',
+    'scale --replicas 2 --yes': 'change the settings: replicationFactor from 3 to 2',
     [`node remove ${ID_OF_B} --yes`]: `remove the node "${ID_OF_B}"`,
   }
   for (const [words, line] of Object.entries(actions)) {

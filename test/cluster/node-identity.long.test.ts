@@ -231,11 +231,14 @@ test('a dead spare that has no coordinator is reported until it is removed', asy
   expect((await command('chain add n9', [N1])).output).toContain('start it with catenary node;')
 })
 
-test('node remove needs --yes if only one copy of the data would remain', async () => {
+test('node remove leaves one copy only in a chain of two, and only with --yes', async () => {
   await found(N1)
   const n2 = await joinNode(N2, N1)
   await n2.says('2 of 3 copies')
   await expect.poll(() => healthAt(N1)).toMatch(/n2 .* learner, no vote/)
+  const refusal = { status: 1, output: expect.stringContaining('scale --replicas 2 --yes') }
+  expect(await command('node remove n2 --yes', [N1])).toEqual(refusal)
+  expect(await command('scale --replicas 2 --yes', [N1])).toMatchObject({ status: 0 })
   const unconfirmed = await command('node remove n2', [N1])
   expect(unconfirmed).toEqual({ status: 1, output: expect.stringContaining('with --yes') })
   expect(unconfirmed.output).not.toContain('drained')
@@ -261,6 +264,7 @@ test('node remove says that it is half done if it fails after the drain, and so 
   const removal = command('node remove n2', [N1])
   await expect.poll(async () => (await command('status', [N1])).output).toContain('n2 is being drained')
   await n3.end('SIGKILL')
+  await expect.poll(() => command('scale --replicas 2 --yes', [N1])).toMatchObject({ status: 0 })
   await command('chain drain n2 --force', [N1])
   const output = expect.stringMatching(/not a majority.*\nn2 is drained, but not removed yet/)
   expect(await removal).toEqual({ status: 1, output })

@@ -132,9 +132,11 @@ test('a reset raises the versions, and the running clients lose no write', async
   await second.says('is ready')
   await node('c', { join: await tokenOf('a') }).says(REDUNDANT)
   const nodes = ['a', 'b', 'c']
-  for (const name of ['n2', 'n3'])
+  // A chain of two may go on with one member.
+  expect(await command('scale --replicas 2 --yes', nodes)).toMatchObject({ status: 0 })
+  for (const name of ['n3', 'n2'])
     expect(await command(`chain drain ${name} --force`, nodes)).toMatchObject({ status: 0 })
-  await expect.poll(async () => (await command('chain list', nodes)).output).toMatch(/│ n1 +│ 1 of 3/)
+  await expect.poll(async () => (await command('chain list', nodes)).output).toMatch(/│ n1 +│ 1 of 2/)
 
   const clients: Client[] = []
   for (let i = 0; i < CLIENT_COUNT; i++) clients.push(await clientOf(nodes))

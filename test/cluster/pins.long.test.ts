@@ -116,9 +116,10 @@ test('a node deletes its secret after its removal, and `node remove` reports whe
   expect(await init(N1).status).toBe(0)
   await node(N1).says('is ready')
   await outputOf(`login catenarys://${addressOf(N1)} --secret-file ${directory(N1).secretFile}`)
+  await outputOf('scale --replicas 2 --yes')
   const tokenFile = join(root, N2, 'token')
   const n2 = node(N2, { join: await tokenOf(N1), 'token-file': tokenFile })
-  await n2.says('2 of 3 copies')
+  await n2.says('2 of 2 copies')
   expect(existsSync(tokenFile)).toBe(true)
   expect(await outputOf('node remove n2 --yes')).toContain('n2 has deleted the secret')
   expect(await n2.status).toBe(0)
@@ -129,7 +130,7 @@ test('a node deletes its secret after its removal, and `node remove` reports whe
 
   // A stopped node deletes its secret at its next start.
   const n3 = node(N3, { join: await tokenOf(N1) })
-  await n3.says('2 of 3 copies')
+  await n3.says('2 of 2 copies')
   await n3.end('SIGTERM')
   expect(await outputOf('node remove n3 --yes')).toContain('the secret must be replaced')
   expect(await node(N3).status).toBe(0)

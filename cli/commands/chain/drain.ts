@@ -6,6 +6,7 @@ import {
   readClusterMetadata,
 } from '../../../server/node/cluster/cluster-metadata.ts'
 import { submitDrainOrder } from '../../../server/node/cluster/manager-orders.ts'
+import { checkTwoMembersStay } from '../../../server/node/cluster/second-member.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'
 import { defineCommand } from '../../command.ts'
 import {
@@ -21,7 +22,7 @@ export const drainCommand = defineCommand({
   positionals: { server: requiredStringOption('Id of a data server, such as n1') },
   options: {
     force: flagOption(
-      'Leave each chain at once, even without a replacement; the last serving member always stays',
+      'Leave each chain at once, even without a replacement, unless the chain would then take no writes',
     ),
     wait: flagOptionDefaultOn('Wait until the server is in no chain; --no-wait only sets the marker'),
     ...coordinatorConnectionOptions,
@@ -45,6 +46,7 @@ export const drainCommand = defineCommand({
       }
       if (hasFixedMembers(metadata.options.replication) && chainsWithServer(metadata, server).length > 0)
         throw new Error(`the members of a quorum never change, so ${server} cannot be drained`)
+      if (force) checkTwoMembersStay(metadata, server)
       await submitDrainOrder(client, server, force ? 'at-once' : 'once-replaced')
       if (!wait) return printToStdout(`${server} is marked for draining`)
       await waitForClusterState(

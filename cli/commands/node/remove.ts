@@ -26,7 +26,8 @@ export const removeNodeCommand = defineCommand({
   options: { ...confirmWeakerDurabilityOption, ...coordinatorConnectionOptions },
   examples: { '$0 node remove n1': 'a running n1 then deletes its secret, and stops' },
   epilogue: [
-    'It refuses to remove the last copy of any data, or to leave the coordinators without a majority. To leave only one copy, it needs --yes.',
+    'It refuses to remove the last copy of any data, to leave the coordinators without a majority, or to leave one member in a chain that should have three or more.',
+    'To leave only one copy in a chain of two, it needs --yes.',
     'If there is a spare, a running node stays until the spare has its data. If the command is interrupted, repeat it.',
   ].join(' '),
   handler: async (args) => {
