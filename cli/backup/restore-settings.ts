@@ -65,8 +65,12 @@ export function planSettings(saved: SavedSettings, target: RestoreTarget): Setti
   const current = target.options
   const plan = new DraftPlan(old)
 
-  plan.restore('durability', 'sessionTimeoutMs', 'silenceMs', 'aloneAfterMs', 'lateAfterMs', 'autoCompact')
+  plan.restore('durability', 'sessionTimeoutMs', 'silenceMs', 'lateAfterMs', 'autoCompact')
   plan.restore('splitMset', 'scriptWork', 'history')
+  // `catenary dev` limits the wait by itself, which is safe only because its members start together.
+  if (typeof old.aloneAfterMs === 'number' && !saved.hasNodes && target.hasNodes)
+    plan.skipWithWarning(`alone-after ${old.aloneAfterMs}`, 'the backup is not of `catenary node`')
+  else plan.restore('aloneAfterMs')
   if (old.replication !== current.replication)
     plan.skipWithWarning(
       `replication ${old.replication}`,

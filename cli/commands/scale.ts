@@ -66,6 +66,7 @@ export const scaleCommand = defineCommand({
     '$0 scale --replicas 5': 'more reads: spare servers join every chain, one at a time',
     '$0 scale --replicas 5 --chain c2 --wait': 'changes only c2, and returns when five members serve',
     '$0 scale --replicas 3': 'the members that are not needed leave',
+    '$0 scale --replicas 2 --yes': 'a chain then takes writes even if only one member serves',
     '$0 scale --replicas 5 --placement a:3,b:2': 'with sites, change the placement too',
     '$0 scale --chains 4': 'more writes and data: new chains take over slots of the others',
     '$0 scale --chains 2': 'the newest chains give their slots to the others, and are removed',
@@ -73,6 +74,7 @@ export const scaleCommand = defineCommand({
   },
   epilogue: [
     'More members answer more reads, and a write waits for all of them. More chains share writes and data.',
+    'A chain of three or more members acknowledges a write only when two disks have it, so a change to fewer needs --yes.',
     'The coordinators store the request, so the change continues even if this command ends.',
     'If there are too few servers, the change waits until you start more.',
     '`catenary status` shows the progress.',
@@ -234,8 +236,8 @@ export function describePendingReplicaScaling(metadata: ClusterMetadata, onlyCha
   const descriptions = metadata.chains.flatMap(({ chain, config }) => {
     if (onlyChain !== undefined && chain !== onlyChain) return []
     if (config === null) return [`${chain}: its znode has no valid configuration`]
-    const { members, joining } = config
-    const isStable = joining === null && members.every(({ serving, leaving }) => serving && !leaving)
+    const { members, joining, lone } = config
+    const isStable = joining === null && !lone && members.every(({ serving, leaving }) => serving && !leaving)
     const wanted = desiredChainLength(metadata.options, config.chain)
     return isStable && members.length === wanted
       ? []

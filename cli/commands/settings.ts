@@ -52,7 +52,7 @@ const options = {
   'session-timeout': numberOption('Milliseconds after which a server that reaches no coordinator leaves'),
   'silence-timeout': numberOption('Milliseconds after which a member that does not answer the others leaves'),
   'alone-after': stringOption(
-    'Milliseconds after which the only member that has returned to a chain continues alone, or "never"',
+    'Milliseconds after which the only member that has returned to a chain continues alone, as after a reset. Default: never',
   ),
   'late-after': numberOption(
     'Milliseconds for which a mirror or cache may keep a write waiting. One that often takes longer is paused',

@@ -11,7 +11,11 @@ import { createPendingSlotMovesDescriber } from '../../cli/cluster/scale-chains.
 import { describeSessionTimeoutMismatches } from '../../cli/cluster/session-timeouts.ts'
 import { clusterStatusToJson } from '../../cli/cluster/status-json.ts'
 import { describePendingJoin } from '../../cli/commands/chain/add.ts'
-import { formatChainResetCandidates, predictChainReset } from '../../cli/commands/chain/reset.ts'
+import {
+  describeResetRisk,
+  formatChainResetCandidates,
+  predictChainReset,
+} from '../../cli/commands/chain/reset.ts'
 import { formatRebalancePlan } from '../../cli/commands/rebalance.ts'
 import { describePendingReplicaScaling, replicaCountChange } from '../../cli/commands/scale.ts'
 import { describePendingDurabilityChange, formatClusterSettings } from '../../cli/commands/settings.ts'
@@ -323,7 +327,12 @@ describe('settings', () => {
     expect(weaker({ durability: 'memory' })).toMatch(/are lost if all machines lose power/)
     expect(weaker({ replicationFactor: 1 })).toMatch(/one copy/)
     expect(weaker({ chainReplicas: { [asChainId('c2')]: 1 } })).toMatch(/one copy/)
-    expect(weaker({ replicationFactor: 2, sessionTimeoutMs: 5 })).toBeNull()
+    expect(weaker({ replicationFactor: 2 })).toMatch(/takes writes while only one serves/)
+    expect(weaker({ chainReplicas: { c0: 2 } })).toMatch(/takes writes while only one serves/)
+    expect(describeWeakerDurability({ ...options, replicationFactor: 5 }, options)).toBeNull()
+    expect(weaker({ aloneAfterMs: 300_000 })).toMatch(/resets itself to one member/)
+    expect(weaker({ aloneAfterMs: 0, durability: 'memory' })).toMatch(/lose power; with alone-after 0/)
+    expect(weaker({ aloneAfterMs: 'never', sessionTimeoutMs: 5 })).toBeNull()
     expect(describeWeakerDurability({ ...options, durability: 'memory' }, options)).toBeNull()
     const isConfirmed = false
     expect(() =>
@@ -407,6 +416,21 @@ describe('reset', () => {
     expect(predictChainReset(lost, znode, resetToN3)).toMatchObject({
       config: { epoch: 6, members: [{ server: 'n3' }] },
     })
+  })
+
+  test('says that nothing is lost only if the server is the lone member, and has not restarted', () => {
+    const lone = { server: 'n1', since: 5, partners: ['n3'] }
+    const alone = { ...znode, config: { ...znode.config, needsTwoCopies: true, lone } }
+    const riskOf = (server, incarnation) => describeResetRisk(alone, { server, incarnation })
+    expect(riskOf('n1', 1)).toMatch(/^Nothing is lost.* ONLY ON THE DISK OF n1/)
+    expect(riskOf('n1', 2)).toMatch(/MAY BE LOST/)
+    expect(riskOf('n2', 1)).toBe('ACKNOWLEDGED WRITES MAY BE LOST.')
+    expect(riskOf('n3', 1)).toMatch(/MAY BE LOST\. n3 had all of them/)
+    const running = metadataOf([member('n1')], [holding('n1', { epoch: 5, last: 100 })])
+    expect(predictChainReset(running, alone, { server: 'n1', incarnation: 1 }).reason).toBe(
+      'OPERATOR RESET of c0: n1 takes writes, although no second member serves',
+    )
+    expect(formatChainResetCandidates(lost, alone)).toMatch(/n3 .*a last member/)
   })
 
   test('predicts that the manager refuses while a member is alive', () => {

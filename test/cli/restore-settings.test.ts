@@ -13,7 +13,6 @@ const NEW: ClusterOptions = {
 
 /** Each of these differs from the setting of the new cluster. */
 const CHANGED_SETTINGS = {
-  replicationFactor: 2,
   sessionTimeoutMs: 5000,
   silenceMs: 700,
   aloneAfterMs: 'never',
@@ -59,6 +58,27 @@ test.each<[Partial<ClusterOptions>, Partial<RestoreTarget>, RegExp]>([
   [{ zookeeperApps: 'plain' }, { hasNodes: false }, /zookeeper-apps plain .* `catenary node`/],
 ])('a setting that does not fit the new cluster is skipped with a warning: %j', (old, target, warning) => {
   expect(restore(old, target)).toEqual({ options: NEW, warnings: [expect.stringMatching(warning)] })
+})
+
+test('a shorter chain, and a limit of the wait for other members, are restored with a warning', () => {
+  for (const [old, warning] of [
+    [{ replicationFactor: 2 }, 'while only one serves'],
+    [{ aloneAfterMs: 300_000 }, 'resets itself'],
+  ])
+    expect(restore(old)).toEqual({
+      options: { ...NEW, ...old },
+      warnings: [expect.stringContaining(warning)],
+    })
+})
+
+test('nodes do not get the limit of the wait that `catenary dev` has chosen by itself', () => {
+  const target = { options: NEW, servers: [{}, {}, {}], hasNodes: true, usesTls: true }
+  const { change, warnings } = planSettings(
+    { options: { ...NEW, aloneAfterMs: 3000 }, hasNodes: false },
+    target,
+  )
+  expect(change.aloneAfterMs).toBeUndefined()
+  expect(warnings).toContainEqual(expect.stringContaining('alone-after 3000 is not restored'))
 })
 
 test('a weaker durability is restored with a warning', () => {

@@ -93,7 +93,7 @@ test(
 
       // The first server returns, and the operator shortens the wait for a second server to 500 ms.
       first.start()
-      await catenary(['settings', '--alone-after', '500', '--coordinator', coordinator])
+      await catenary(['settings', '--alone-after', '500', '--yes', '--coordinator', coordinator])
       await until('the first server serves alone', () => cluster.isWhole(1))
       await until('its own status says what is missing', async () => {
         const { stdout } = await catenary(['status', '--servers', cluster.address(first.name)])

@@ -2,7 +2,7 @@ import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
 import { lastEntryOf } from '../../../coordinator/manager/restore/last-member.ts'
 import { planForcedChainReset } from '../../../coordinator/manager/restore/reset.ts'
 import { type ChainZnode, readChainZnode } from '../../../coordinator/manager-process/chain-znode.ts'
-import { findMember, lastMembersOf, toServerIds } from '../../../protocol/chain-config.ts'
+import { awaitsSecondMember, findMember, lastMembersOf, toServerIds } from '../../../protocol/chain-config.ts'
 import type { ServerRegistration, StoredChainData } from '../../../protocol/cluster.ts'
 import type { HealthReport } from '../../../protocol/health.ts'
 import { asChainId, asServerId, type ServerId } from '../../../protocol/ids.ts'
@@ -35,7 +35,7 @@ import {
 
 export const resetChainCommand = defineCommand({
   command: 'reset <chain>',
-  describe: 'Restart a chain that is down with the data of one server; MAY LOSE DATA',
+  describe: 'Let a chain go on with the data of one server; MAY LOSE DATA',
   positionals: { chain: requiredStringOption('The chain, such as c0') },
   options: {
     to: requiredStringOption('The server whose data the chain will continue with'),
@@ -49,7 +49,8 @@ export const resetChainCommand = defineCommand({
   epilogue: [
     'A chain that was down waits for two of its last members, because the files of one may be damaged. This command does not wait:',
     'the named server continues alone, with the data that it has. ACKNOWLEDGED WRITES MAY BE LOST.',
-    'It is refused while a member can still serve the chain. Try to start the old members first: they come back by themselves.',
+    'It is refused while another member can still serve the chain. Try to start the old members first: they come back by themselves.',
+    'If a chain takes no writes because only one member serves it, a reset to that member loses nothing. It then takes writes, which are on one disk until a second member serves.',
   ].join(' '),
   handler: async (args) => {
     const { chain, to, yes } = args
@@ -66,7 +67,7 @@ export const resetChainCommand = defineCommand({
       const health = await readHealthReports(client, toServerIds(znode.config?.members ?? []))
       const outcome = predictChainReset(metadata, znode, order, health)
       if ('refused' in outcome) throw new Error(outcome.refused)
-      printToStderr(`\nACKNOWLEDGED WRITES MAY BE LOST.\n${outcome.reason}.\n`)
+      printToStderr(`\n${describeResetRisk(znode, order)}\n${outcome.reason}.\n`)
       if (!yes)
         await confirmByTyping(
           chain,
@@ -87,6 +88,21 @@ export const resetChainCommand = defineCommand({
     })
   },
 })
+
+/** Says what the operator risks by a reset to this server. */
+export function describeResetRisk({ config }: ChainZnode, order: ChainResetOrder): string {
+  const { server, incarnation } = order
+  if (
+    config?.lone?.server === server &&
+    !awaitsSecondMember(config) &&
+    findMember(config, server)?.incarnation === incarnation
+  )
+    return `Nothing is lost now. But until a second member serves, NEW WRITES ARE ONLY ON THE DISK OF ${server}.`
+  const warning = 'ACKNOWLEDGED WRITES MAY BE LOST.'
+  return config !== null && lastMembersOf(config).includes(server)
+    ? `${warning} ${server} had all of them when it last served, so check that its files were not damaged, emptied or set back since.`
+    : warning
+}
 
 /**
  * Waits until the chain manager has handled the order to reset this chain. The manager deletes the
@@ -138,7 +154,7 @@ function describeRole({ server, incarnation }: ServerRegistration, config: Chain
   const member = config?.members.find((other) => other.server === server)
   if (member !== undefined)
     return member.incarnation === incarnation ? 'a member, alive' : 'a member, restarted'
-  return config?.lastMembers?.includes(server) ? 'a last member' : ''
+  return config !== null && lastMembersOf(config).includes(server) ? 'a last member' : ''
 }
 
 function storedDataCells(data: StoredChainData | undefined, role: string): (string | number)[] {

@@ -1,4 +1,5 @@
 import {
+  awaitsSecondMember,
   type ChainConfig,
   lastMembersOf,
   protocolVersionOf,
@@ -90,6 +91,10 @@ function resetToServer(
   const wentOnAlone = hasAllWrites
     ? config?.wentOnAlone
     : ({ epoch, last: lastEntryOf(held), isReset: true } as const)
+  const servesAlone = hasAllWrites && config?.lone !== undefined && !awaitsSecondMember(config)
+  const effect = servesAlone
+    ? `${target.server} takes writes, although no second member serves`
+    : `it restarts from ${target.server}, which has ${dataDescription}; writes that only its former members (${replacedMembers}) had are lost`
   return {
     config: {
       chain,
@@ -108,6 +113,6 @@ function resetToServer(
       ...(config?.moved !== undefined && { moved: config.moved }),
       ...(config?.givenUpTo !== undefined && { givenUpTo: config.givenUpTo }),
     },
-    reason: `OPERATOR RESET of ${chain}: it restarts from ${target.server}, which has ${dataDescription}; writes that only its former members (${replacedMembers}) had are lost`,
+    reason: `OPERATOR RESET of ${chain}: ${effect}`,
   }
 }
