@@ -162,15 +162,16 @@ export class TestStoreInChildProcess implements TestStoreIpcMethods {
   }
 
   /**
-   * Whether the chain stays down until a killed member restarts. Either none of its last members runs, or
-   * only one of several runs, and that one waits for a second.
+   * Whether the chain stays down until a killed member restarts. That is so if none of its last members runs,
+   * if its lone member does not run, or if only one of several runs, and that one waits for a second.
    */
   #waitsForKilledMember(config: ChainConfig, statuses: readonly (DataServerStatus | null)[]): boolean {
     const lastMembers = lastMembersOf(config)
     const runningCount = lastMembers.filter((name) => this.#cluster.process(name).isRunning).length
     const isServed = statuses.some((status) => status?.replicas.some(({ serving }) => serving))
     const awaitsSecondMember = runningCount === 1 && lastMembers.length > 1 && !isServed
-    return runningCount === 0 || awaitsSecondMember
+    const awaitsLoneMember = config.lone !== undefined && !this.#cluster.process(config.lone.server).isRunning
+    return runningCount === 0 || awaitsLoneMember || awaitsSecondMember
   }
 }
 
