@@ -36,9 +36,9 @@ test(
         cluster.process('n2').start()
       }
 
-      // The chain waits for the other servers, and so keeps every write. 300 s is the default wait.
+      // The chain waits for the other servers, and so keeps every write.
       await stopAllAndStartOldCopy()
-      await untilHealthSays(/c0 is down: it waits for n1 or n3 .*; n2 goes on alone after a wait of 300 s/)
+      await untilHealthSays(/c0 is down: it waits for n1 or n3 .*; n2 goes on alone only by/)
       cluster.process('n3').start()
       await untilHealthSays(
         /c0 is down: it waits for n1, because n2 lacks writes of c0 that n3 has committed/,

@@ -212,14 +212,17 @@ test(
       const { cluster } = testing
       const client = await testing.connect()
       await client.put('kept', 'original')
+      const resetTo = (server: string) =>
+        testing.coordinator().create('/catenary/chains/c0/reset', JSON.stringify({ server }))
 
-      // The members die one after another. The middle one is the last, and has one write more. The three
-      // names below keep their meaning, although the positions change.
+      // The members die one after another. The middle one is the last, and has one write more, which it takes
+      // after a reset. The three names below keep their meaning, although the positions change.
       const [head = '', middle = '', tail = ''] = await membersOf(cluster)
       await cluster.process(head).kill()
       await untilDropped(cluster, head)
       await cluster.process(tail).kill()
       await untilDropped(cluster, tail)
+      await resetTo(middle)
       await client.put('kept', 'written at the last member')
       await cluster.process(middle).kill()
 
@@ -242,6 +245,7 @@ test(
       // The same server is the last member again, and this time it loses its disk.
       await cluster.process(head).kill()
       await untilDropped(cluster, head)
+      await resetTo(middle)
       const watch = client.watch('kept')
       await watch.ready()
       await client.put('kept', 'lost in the reset')
@@ -258,7 +262,7 @@ test(
 
       // The operator resets the chain to a former member, because slightly old data is better than none.
       await until(`${head} has registered`, async () => (await cluster.serverStatus(head))?.admitted === true)
-      await testing.coordinator().create('/catenary/chains/c0/reset', JSON.stringify({ server: head }))
+      await resetTo(head)
       await until('two members serve: the chosen server and the wiped one', () => cluster.isWhole(2))
       expect((await membersOf(cluster))[0]).toBe(head)
       // The reset has lost the last write, so a watch that has seen it cannot go on.
