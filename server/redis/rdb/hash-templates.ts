@@ -5,7 +5,8 @@
 import { listpackEntries } from './compact-encodings.ts'
 import type { RdbPrimitiveReader } from './primitive-reader.ts'
 import { RdbError } from './rdb-error.ts'
-import type { RdbMember } from './value-reader.ts'
+
+type Field = readonly [name: Buffer, value: Buffer]
 
 /** The field names of each template of a file, by its id. */
 export type HashTemplates = ReadonlyMap<number, readonly Buffer[]>
@@ -26,7 +27,7 @@ export function readHashTemplate(reader: RdbPrimitiveReader): { id: number; name
 export function* packedFieldsOfFile(
   reader: RdbPrimitiveReader,
   templates: HashTemplates,
-): Generator<RdbMember, void> {
+): Generator<Field, void> {
   const entries = listpackEntries(reader.string())
   yield* withNames(findTemplate(templates, Number(entries.next().value?.toString())), entries)
 }
@@ -35,19 +36,19 @@ export function* packedFieldsOfFile(
 export function* plainFieldsOfFile(
   reader: RdbPrimitiveReader,
   templates: HashTemplates,
-): Generator<RdbMember, void> {
+): Generator<Field, void> {
   const names = findTemplate(templates, reader.length())
   yield* withNames(names, stringsOf(reader, names.length))
 }
 
 /** Reads a small hash of a payload: the names, and then a listpack as in a file. */
-export function* packedFieldsOfPayload(reader: RdbPrimitiveReader): Generator<RdbMember, void> {
+export function* packedFieldsOfPayload(reader: RdbPrimitiveReader): Generator<Field, void> {
   const names = readNamesOfPayload(reader)
   yield* withNames(names, listpackEntries(reader.string()).drop(1))
 }
 
 /** Reads a large hash of a payload: the names, and then a string for each value. */
-export function* plainFieldsOfPayload(reader: RdbPrimitiveReader): Generator<RdbMember, void> {
+export function* plainFieldsOfPayload(reader: RdbPrimitiveReader): Generator<Field, void> {
   const names = readNamesOfPayload(reader)
   yield* withNames(names, stringsOf(reader, names.length))
 }
@@ -73,7 +74,7 @@ function* stringsOf(reader: RdbPrimitiveReader, count: number): Generator<Buffer
   for (let left = count; left > 0; left--) yield reader.string()
 }
 
-function* withNames(names: readonly Buffer[], values: Iterable<Buffer>): Generator<RdbMember, void> {
+function* withNames(names: readonly Buffer[], values: Iterable<Buffer>): Generator<Field, void> {
   let count = 0
   for (const value of values) {
     const name = names[count++]
