@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { parseHostPort } from '../protocol/address.ts'
-import { FORWARDER_NAME, formatClientId, isValidClientName } from '../protocol/client-id.ts'
+import { formatClientId, isValidClientName } from '../protocol/client-id.ts'
 import type { ClusterMap } from '../protocol/cluster.ts'
 import { StoreError } from '../protocol/errors.ts'
 import { isValidNodeId } from '../protocol/ids.ts'
@@ -383,7 +383,6 @@ function createEngine(options: ConnectOptions) {
     site: options.site,
     exactlyOnce: options.exactlyOnce ?? true,
     mayLoseMessages: !usesTcp(options),
-    isForwarder: options.name === FORWARDER_NAME,
     limits: toClientLimits(options.limits),
     clusterId: options.clusterId,
     cache: toCacheLimits(options.cache ?? false),

@@ -67,9 +67,6 @@ export const asStepOfLock = (lockStep: 'take' | 'renew', options: CallOptions): 
   return lockStep === 'renew' ? asStepOfWrite(marked) : marked // renewals go on while `close` waits
 }
 
-/** The option with which a server names the user for whom it forwards a write. @internal */
-export const WRITE_AUTHOR = Symbol('author')
-
 type ScanCommand = ReadCommand & { readonly type: 'scan' }
 type FailureCallback = (error: Error) => void
 
@@ -267,7 +264,7 @@ export class OperationSubmitter {
 
   #submitWrite(
     command: WriteCommand,
-    options: CallOptions & { readonly [WRITE_AUTHOR]?: string; readonly [LOCK_STEP]?: 'take' | 'renew' },
+    options: CallOptions & { readonly [LOCK_STEP]?: 'take' | 'renew' },
     pending: OperationResultCallbacks,
     lanes?: readonly number[],
   ): void {
@@ -279,7 +276,6 @@ export class OperationSubmitter {
         command,
         lanes,
         lockStep: options[LOCK_STEP],
-        author: options[WRITE_AUTHOR],
         policy: this.#defaults.policy,
         timeoutMs: this.timeoutOf(options),
         bytes: commandBytes(command),

@@ -170,6 +170,13 @@ export class ClusterView {
     return all.filter((entry) => !isReplaced(entry))
   }
 
+  /** Whether a server accepts the writes of a chain. */
+  acceptsWrites(server: ServerId, { members }: ChainConfig): boolean {
+    return this.protocol.writers === 'any'
+      ? members.some((member) => member.server === server && member.serving)
+      : members[0]?.server === server
+  }
+
   /** Whether `server` holds every chain alone, and no other server is registered. */
   isOnlyServer(server: ServerId): boolean {
     const { chains } = this

@@ -146,11 +146,7 @@ export class DataServer {
     this.space = replicaParts.space
     this.configs = replicaParts.configs
 
-    this.interruptions = new Interruptions({
-      ...context,
-      view: this.view,
-      dropClient: (client) => this.onDown(client),
-    })
+    this.interruptions = new Interruptions({ ...context, view: this.view })
     const peerParts = this.#createPeerParts(context, wallClock)
     this.work = peerParts.work
     this.health = peerParts.health
@@ -240,7 +236,9 @@ export class DataServer {
         this.native.failWaiting(reason)
         this.local.failWaiting(reason)
       },
-      onBusy: (server) => this.peers.onBusy(server),
+      onBusy: (server) => {
+        for (const listener of this.peers.busyListeners.values()) listener(server)
+      },
     })
     const peers = new PeerRouter({ id, view, iteration, outgoing, replicas, configs, health })
     return { work, health, peers }

@@ -4,6 +4,7 @@ import type { Role } from '../../protocol/access.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
 import type { Key } from '../../protocol/ids.ts'
 import type { ETags } from './etags.ts'
+import type { KeyCaller } from './gateway.ts'
 
 /**
  * Tries a strong read on the fast path of this server's own replica.
@@ -14,13 +15,11 @@ import type { ETags } from './etags.ts'
 export type LocalReader = (key: Key) => Promise<VersionedValue | null | undefined>
 
 /** One admitted request for keys, with what its handler needs. */
-export interface KeyCall {
+export interface KeyCall extends Pick<KeyCaller, 'client' | 'write'> {
   readonly request: IncomingMessage
   readonly response: ServerResponse
   /** The part of the URL after the question mark. */
   readonly query: string
-  /** The name of the caller's user. */
-  readonly user: string
   /** Reads at this server's own replica. It is undefined in a process without replicas. */
   readonly readLocally: LocalReader | undefined
   /**
@@ -33,12 +32,7 @@ export interface KeyCall {
    * It is a function because Node.js creates a signal lazily, and that costs more than reading a key.
    */
   signal(): AbortSignal
-  /**
-   * Returns the native client, which is shared with other calls.
-   * @throws {StoreError} the cluster cannot be reached now.
-   */
-  client(): Promise<Client>
-  /** Returns the ETags of that client's cluster. */
+  /** Returns the ETags of a client's cluster. */
   etags(client: Client): ETags
   /** @throws {StoreError} `FORBIDDEN`, unless the caller has this role on the prefix at this moment. */
   demand(role: Role, prefix: Key): void

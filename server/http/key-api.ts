@@ -1,13 +1,11 @@
 /**
- * Serves keys over HTTP (docs/using/HTTP.md). All requests share one native client, which finds the replicas
- * and repeats a write safely. That client does not log in as the caller, so each caller's grants and quotas
- * are checked here. A `GET` of one key tries this server's own replica first.
+ * Serves keys over HTTP (docs/using/HTTP.md). The gateway does not log in as the caller, so each caller's
+ * grants and quotas are checked here. A `GET` of one key tries this server's own replica first.
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { badArgumentError } from '../../client/arguments.ts'
-import type { Client } from '../../client/index.ts'
 import { type Principal, sessionOwnerName, whyRoleMissing } from '../../protocol/access.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
@@ -21,21 +19,17 @@ import { MAIN_CONNECTION_SHARE, UserQuotas } from '../../transport/user-quotas.t
 import { type KeyCall, type LocalReader, sendJson } from './call.ts'
 import { streamChanges } from './change-stream.ts'
 import { ETags } from './etags.ts'
+import type { KeyCaller, KeyGateway } from './gateway.ts'
 import { listKeys } from './listing.ts'
 import { percentDecode } from './request.ts'
 import { deleteKey, getKey, putKey } from './single-key.ts'
 
 export interface KeyApiOptions {
-  /** Opens a client. It is called when one is first needed, and again after it has failed. */
-  readonly connect: () => Promise<Client>
+  readonly gateway: KeyGateway
   /** Reads at this server's replicas. Default: the client makes every read. */
   readonly readLocally?: LocalReader
   /** See `KeyCall.awaitTurn`. Default: no request waits. */
   readonly awaitTurn?: KeyCall['awaitTurn']
-  /** Returns why this server is cut off and must refuse requests, or null. Default: it is never cut off. */
-  readonly whyCutOff?: () => string | null
-  /** Called when a request arrives, before any work is done for it. */
-  readonly onRequest?: () => void
   /** Handlers of further paths, for GET. */
   readonly routes?: Handlers
   /** Called with an exception that is not a `StoreError`. Only its request fails. */
@@ -53,7 +47,6 @@ export const KEY_API_LIMITS = { requests: 1024, streams: 8192, bytes: 128 * 1024
 const UNCOUNTED_BYTES = 16 * 1024
 /** A server that stops waits this long for the requests that are under way. */
 const STOP_GRACE_MS = 2_000
-const STOPPING = 'this server is stopping'
 
 export class KeyApi implements KeyRoutes {
   readonly #options: KeyApiOptions
@@ -66,8 +59,6 @@ export class KeyApi implements KeyRoutes {
   readonly #bytes = new UserQuotas(KEY_API_LIMITS.bytes)
   /** The calls that are under way, with a way to end those that are streams. */
   readonly #running = new ShortLivedMap<Promise<void>, AbortController | null>()
-  /** Streams have a separate client. One write sends a page to every stream, which would delay requests. */
-  readonly #clients = new Map<'requests' | 'streams', Promise<Client>>()
   #isStopping = false
 
   constructor(options: KeyApiOptions) {
@@ -85,12 +76,15 @@ export class KeyApi implements KeyRoutes {
     target: RequestTarget,
     logIn: () => Promise<Principal>,
   ): Promise<void> {
-    this.#options.onRequest?.()
+    const whyEnding = () => (this.#isStopping ? 'this server is stopping' : target.whyEnding())
+    const client = { principal: null as Principal | null, whyEnding }
+    const caller = this.#options.gateway.open(client, target.path === '/changes')
     // Pipelined requests run one after the other. A response has no socket until the earlier ones end.
     if (response.socket === null) await new Promise((resolve) => response.once('socket', resolve))
     try {
       if (isFromOtherSite(request)) throw new StoreError('FORBIDDEN', 'a page of another site may not ask')
       const principal = await logIn()
+      client.principal = principal
       const route = this.#options.routes?.[target.path]
       const handlers = route === undefined ? handlersOf(target.path) : { GET: route }
       const handle = handlers[request.method ?? '']
@@ -98,9 +92,9 @@ export class KeyApi implements KeyRoutes {
         const allow = Object.keys(handlers).join(', ')
         return sendJson(response, 405, errorToJson(badArgumentError(`use ${allow} here`)), { allow })
       }
-      if (!request.socket.destroyed) await this.#run(handle, { request, response, target, principal })
+      if (!request.socket.destroyed) await this.#run(handle, { request, response, target, principal, caller })
     } catch (error) {
-      this.#sendError(response, target, error)
+      this.#sendError(response, caller, error)
     }
   }
 
@@ -112,9 +106,10 @@ export class KeyApi implements KeyRoutes {
       response: ServerResponse
       target: RequestTarget
       principal: Principal
+      caller: KeyCaller
     },
   ): Promise<void> {
-    const { request, response, target, principal } = parts
+    const { request, response, target, principal, caller } = parts
     const owner = sessionOwnerName(principal)
     const isStream = handle === streamChanges
     const quota = isStream ? this.#streams : this.#requests
@@ -141,7 +136,6 @@ export class KeyApi implements KeyRoutes {
       request,
       response,
       query: target.query,
-      user: principal.name,
       readLocally: this.#options.readLocally,
       // Turns need not be in order. So a write whose caller has hung up could overtake that caller's next one.
       awaitTurn: () =>
@@ -149,7 +143,8 @@ export class KeyApi implements KeyRoutes {
           if (ending.signal.aborted) throw new StoreError('ABORTED', 'the caller has hung up')
         }),
       signal: () => ending.signal,
-      client: () => this.#sharedClient(isStream ? 'streams' : 'requests', target),
+      client: caller.client,
+      write: caller.write,
       etags: ({ clusterId }) => new ETags(clusterId),
       demand: (role, prefix) => {
         const refusal = whyRoleMissing(principal, role, [prefix])
@@ -167,7 +162,7 @@ export class KeyApi implements KeyRoutes {
       },
     }
 
-    const done = handle(call).catch((error: unknown) => this.#sendError(response, target, error))
+    const done = handle(call).catch((error: unknown) => this.#sendError(response, caller, error))
     this.#running.set(done, isStream ? ending : null)
     await done
     await closed
@@ -176,70 +171,26 @@ export class KeyApi implements KeyRoutes {
     quota.release(owner)
   }
 
-  /** @throws {StoreError} `NOT_SERVING`: the server is stopping, is cut off, was paused, or cannot connect. */
-  async #sharedClient(use: 'requests' | 'streams', target: RequestTarget): Promise<Client> {
-    const { connect } = this.#options
-    const refusal = this.#whyRefused(target)
-    if (refusal !== null) throw notServingError(refusal)
-    const client =
-      this.#clients.get(use) ??
-      connect().catch((error: Error) => {
-        this.#clients.delete(use)
-        throw new StoreError('NOT_SERVING', error.message)
-      })
-    this.#clients.set(use, client)
-    return client
-  }
-
-  #whyRefused({ whyEnding }: RequestTarget): string | null {
-    return this.#isStopping ? STOPPING : (this.#options.whyCutOff?.() ?? whyEnding())
-  }
-
-  #sendError(response: ServerResponse, target: RequestTarget, error: unknown): void {
+  #sendError(response: ServerResponse, caller: KeyCaller, error: unknown): void {
     if (!(error instanceof StoreError)) this.#options.onFault(error)
     if (response.headersSent || !(error instanceof StoreError)) return void response.destroy()
-    // `close` and `interrupt` end the calls that are under way. Their callers have not given up.
-    const refusal = error.code === 'ABORTED' || error.code === 'CLOSED' ? this.#whyRefused(target) : null
-    const reported = refusal === null ? error : endedCallError(refusal, error)
+    const reported = caller.explain(error)
     if (askEventSourceToRetry(response, reported)) return
     sendJson(response, httpStatusOfError(reported), errorToJson(reported), HEADERS_OF_ERRORS[reported.code])
-  }
-
-  /** Ends the streams, and closes the clients. Later requests get new ones. */
-  interrupt(): void {
-    this.#endStreams()
-    void this.#closeClients()
   }
 
   /** Ends the streams, refuses new requests, and gives running requests `STOP_GRACE_MS` to finish. */
   async close(): Promise<void> {
     this.#isStopping = true
-    this.#endStreams()
+    this.endStreams()
     await Promise.race([Promise.all(this.#running.keys()), sleep(STOP_GRACE_MS, null, { ref: false })])
-    await this.#closeClients()
+    await this.#options.gateway.close()
   }
 
-  #endStreams(): void {
+  endStreams(): void {
     for (const stream of this.#running.values()) stream?.abort()
   }
-
-  async #closeClients(): Promise<void> {
-    const clients = [...this.#clients.values()]
-    this.#clients.clear()
-    for (const connecting of clients) {
-      const client = await connecting.catch(() => null)
-      await client?.close({ timeoutMs: 0 })
-    }
-  }
 }
-
-const notServingError = (why: string) => new StoreError('NOT_SERVING', `${why}; ask another server`)
-
-/** Returns the error for a call that this server has ended for the reason `why`. */
-const endedCallError = (why: string, { outcome }: StoreError): StoreError =>
-  outcome === 'definite'
-    ? notServingError(why)
-    : new StoreError('CONNECTION_LOST', `${why}; the write may have happened`, { outcome })
 
 function handlersOf(path: string): Handlers {
   if (path === '/changes') return { GET: streamChanges }

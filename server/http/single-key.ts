@@ -2,7 +2,6 @@
 
 import { badArgumentError, parseKeyArgument } from '../../client/arguments.ts'
 import type { Client, WriteOutcome } from '../../client/index.ts'
-import { WRITE_AUTHOR } from '../../client/operation-submitter.ts'
 import { StoredValue } from '../../client/stored-value.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import { MILLIS_MAX } from '../../protocol/limits.ts'
@@ -52,7 +51,6 @@ export async function putKey(call: KeyCall, key: Buffer): Promise<void> {
   const parameters = new QueryParameters(call.query, ['expiresInMs', 'keepExpiry'])
   const expiresInMs = parameters.wholeNumber('expiresInMs', MILLIS_MAX)
   const options = {
-    [WRITE_AUTHOR]: call.user,
     signal: call.signal(),
     keepExpiry: parameters.flag('keepExpiry'),
     ...(expiresInMs !== undefined && { expiresInMs }),
@@ -62,9 +60,8 @@ export async function putKey(call: KeyCall, key: Buffer): Promise<void> {
   const condition = conditionOfWrite(request, etags)
   const value = await readValue(request, call.hold)
   await call.awaitTurn()
-  const client = await call.client()
   call.demand('write', parseKeyArgument(key)) // the grant may have been revoked meanwhile
-  const outcome = await client.put(key, value, { ...condition, ...options })
+  const outcome = await call.write(key, value, { ...condition, ...options })
   sendOutcome(call, etags, outcome, outcome.applied ? outcome.version : outcome.current?.version)
 }
 
@@ -72,12 +69,10 @@ export async function deleteKey(call: KeyCall, key: Buffer): Promise<void> {
   refuseParameters(call)
   await call.awaitTurn()
   call.demand('write', parseKeyArgument(key))
-  const client = await call.client()
-  const etags = call.etags(client)
+  const etags = call.etags(await call.client())
   const { ifAbsent, ifPresent, ...condition } = conditionOfWrite(call.request, etags)
   if (ifAbsent) throw badArgumentError('a DELETE cannot have If-None-Match')
-  const options = { [WRITE_AUTHOR]: call.user, signal: call.signal(), ...condition }
-  const outcome = await client.delete(key, options)
+  const outcome = await call.write(key, null, { signal: call.signal(), ...condition })
   // The store accepts the deletion of an absent key, and reports version 0. `If-Match: *` must refuse it.
   const wasAbsent = outcome.applied && outcome.version === 0
   if (ifPresent && wasAbsent) return sendOutcome(call, etags, { applied: false, current: null })

@@ -19,7 +19,7 @@ import type { DataServerEnvironment } from '../../server/data/environment.ts'
 import { RedisListenerCore } from '../../server/redis/listener/listener.ts'
 import { nodeRedisListenerEnvironment } from '../../server/redis/listener/node-environment.ts'
 import { SharedProgramServices } from '../../server/redis/programs/program-services.ts'
-import { LocalRedisStore } from '../../server/redis/routing/local-store.ts'
+import { ServerRedisStore } from '../../server/redis/routing/server-store.ts'
 import { createMemoryNetwork, type MemoryNetwork } from '../support/memory-network.ts'
 import { startMemoryServers } from '../support/memory-servers.ts'
 import { encodeRequest } from '../support/redis-wire.ts'
@@ -139,7 +139,7 @@ function connectRedis(server: DataServer): (packet: Buffer) => void {
   }
   const listener = new RedisListenerCore({
     programs: new SharedProgramServices({ ...nodeRedisListenerEnvironment, timers, wallMs, nextIteration }),
-    store: new LocalRedisStore(server),
+    store: new ServerRedisStore(server),
     host: server.id,
     version: 'test',
     onProtocolError: onBug,

@@ -7,10 +7,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Redis } from 'ioredis'
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { Client } from '../../client/client.ts'
+import { ClientEngine } from '../../client/engine.ts'
 import { connect } from '../../client/index.ts'
-import { WRITE_AUTHOR } from '../../client/operation-submitter.ts'
 import { asChainId, asKey, asMillis, asServerId } from '../../protocol/ids.ts'
 import type { LocalNode } from '../../server/node/local/local-node.ts'
 import { type LocalNodes, startLocalNodes } from '../../server/node/local/local-nodes.ts'
@@ -96,8 +96,18 @@ test(
       await httpAt(node, 'PUT', `port:by-bob:${node.name}`)
       await httpAt(node, 'DELETE', `port:by-bob:${node.name}`)
     }
-    const forged = { timeoutMs: 10_000, [WRITE_AUTHOR]: 'admin' }
-    await bob.put('port:by-bob:forged', 'x', forged)
+    // Bob's client claims to forward a write for the admin.
+    const { submit } = ClientEngine.prototype
+    const forge = vi.spyOn(ClientEngine.prototype, 'submit').mockImplementationOnce(function (
+      this: ClientEngine,
+      operation,
+      callbacks,
+    ) {
+      submit.call(this, Object.assign(operation, { author: 'admin' }), callbacks)
+    })
+    await bob.put('port:by-bob:forged', 'x')
+    expect(forge.mock.calls).toMatchObject([[{ type: 'write', author: 'admin' }, {}]])
+    forge.mockRestore()
     expect((await historyOf('port:by-bob:')).map(({ user }) => user)).toEqual(Array(16).fill('bob'))
 
     const command = {

@@ -8,7 +8,6 @@ export const NO_PEERS: RedisPeerLinks = {
   list: () => [],
   sendToRedisListeners: () => {},
   broadcast: { subscribers: null, isCurrent: true, isBusy: false, publish: (_, done) => done(null) },
-  onBusy: () => {},
   listen: () => {},
 }
 

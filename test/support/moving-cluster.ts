@@ -19,9 +19,8 @@ import { nodeRedisListenerEnvironment } from '../../server/redis/listener/node-e
 import { type NodeRedisListener, openRedisListener } from '../../server/redis/listener/node-listener.ts'
 import { createProgramRunner } from '../../server/redis/programs/program.ts'
 import { SharedProgramServices } from '../../server/redis/programs/program-services.ts'
-import { LocalRedisStore } from '../../server/redis/routing/local-store.ts'
-import { ProxyRedisStore } from '../../server/redis/routing/proxy-store.ts'
 import type { RedisStore } from '../../server/redis/routing/redis-store.ts'
+import { ServerRedisStore } from '../../server/redis/routing/server-store.ts'
 import { createMemoryNetwork } from './memory-network.ts'
 import { CRAQ } from './protocols.ts'
 import { RedisWire } from './redis-wire.ts'
@@ -128,16 +127,14 @@ export class MovingCluster {
         onProtocolError: () => {},
         onBug,
       })
-    const proxy = new ProxyRedisStore({
-      local: new LocalRedisStore(server),
+    const proxy = new ServerRedisStore(server, {
       environment: programs.environment,
-      address: null,
       dial: (self, handlers) => {
         this.#clients.set(id, self)
         return this.network.open(self, handlers)
       },
     })
-    const openCluster = () => open(new LocalRedisStore(server), false)
+    const openCluster = () => open(new ServerRedisStore(server), false)
     // The listener that is opened last gets the messages.
     const listeners =
       registered === 'proxy'

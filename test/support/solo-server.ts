@@ -19,6 +19,7 @@ import {
 import { splitSlotsEvenly } from '../../protocol/slots.ts'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import type { LinkAuthentication } from '../../runtime/security/link-authentication.ts'
+import type { ForwardingOptions } from '../../server/data/clients/gateway.ts'
 import { DataServer } from '../../server/data/data-server.ts'
 import type { DataServerEnvironment } from '../../server/data/environment.ts'
 import type { ReplicationProtocol } from '../../server/data/hosting/host-options.ts'
@@ -33,9 +34,10 @@ import {
 } from '../../server/redis/listener/node-listener.ts'
 import { createProgramRunner } from '../../server/redis/programs/program.ts'
 import { SharedProgramServices } from '../../server/redis/programs/program-services.ts'
-import { LocalRedisStore } from '../../server/redis/routing/local-store.ts'
+import { ServerRedisStore } from '../../server/redis/routing/server-store.ts'
 import type { DurableStore } from '../../storage/durable-store.ts'
 import { nodeTimers } from '../../transport/node-timers.ts'
+import { openClientTransport } from '../../transport/open-client.ts'
 import { openTcpServerTransport } from '../../transport/tcp.ts'
 import { CRAQ } from './protocols.ts'
 
@@ -90,6 +92,12 @@ interface SoloOptions {
 
 const ID = asServerId('n1')
 const NEVER_MS = Number.MAX_SAFE_INTEGER
+
+/** Lets a gateway reach a server that listens for the cluster `catenary`, without logins. */
+export const SOLO_FORWARDING: ForwardingOptions = {
+  environment: nodeRedisListenerEnvironment,
+  dial: (self, events) => openClientTransport({ transport: 'tcp', self, cluster: 'catenary', events }),
+}
 
 /** A store that needs no disk. */
 export class VolatileStore extends MemoryStore {
@@ -185,7 +193,7 @@ export async function startSoloServer(options: SoloOptions = {}): Promise<SoloSe
   else await listenOverTcp(server, options.native)
   const listener = await openRedisListener({
     programs,
-    store: new LocalRedisStore(server),
+    store: new ServerRedisStore(server),
     host: '127.0.0.1',
     port: 0,
     proxies: options.proxies ?? false,

@@ -12,6 +12,7 @@ import { StoreError } from '../../protocol/errors.ts'
 import { asError } from '../../runtime/as-error.ts'
 import { type HttpListener, openGuardedHttpServer, PLAIN_TEXT } from '../../runtime/http/guard.ts'
 import { type KeyCall, sendJson } from '../../server/http/call.ts'
+import { gatewayOverClient } from '../../server/http/gateway.ts'
 import { KeyApi } from '../../server/http/key-api.ts'
 import { builtPageDirectory, readPageFileResponse } from '../learn/page/serve/page-files.ts'
 import { sendFirstMembers } from './collection-members.ts'
@@ -111,7 +112,7 @@ class LabServer implements RunningLabServer {
       keys === undefined || poller === null
         ? null
         : new KeyApi({
-            connect: () => keys.connect(poller.clientAddresses),
+            gateway: gatewayOverClient(() => keys.connect(poller.clientAddresses)),
             routes: {
               '/live/members': sendFirstMembers,
               '/live/activity': (call) => this.#sendActivity(call, poller),

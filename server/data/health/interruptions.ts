@@ -11,15 +11,12 @@
  * After a pause, any callback may run first. So whatever begins or sends such a write must look at the clock
  * itself, through `watch` or `handle`, and must not wait for the next tick.
  */
-import type { ClientEngine } from '../../../client/engine.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { ServerContext } from '../context.ts'
 import { PauseDetector } from './pause-detector.ts'
 
 export interface DataServerForInterruptions extends Pick<ServerContext, 'id' | 'options' | 'environment'> {
   readonly view: Pick<ClusterView, 'isOnlyServer'>
-  /** Drops the requests of a native client that wait at this server. */
-  readonly dropClient: (client: string) => void
 }
 
 export class Interruptions {
@@ -27,8 +24,6 @@ export class Interruptions {
   /** Null until the first tick, because no client waits while the server starts. */
   #pauses: PauseDetector | null = null
   readonly #listeners: ((reason: string) => void)[] = []
-  /** The native clients that forward the requests of Redis and HTTP clients. */
-  readonly #forwarders: ClientEngine[] = []
   /** The latest interruption. Each is a new object, so that `watch` can tell them apart. */
   #latest = { reason: '', isHandled: true }
 
@@ -42,22 +37,16 @@ export class Interruptions {
   }
 
   /**
-   * Returns a function that gives null until the next interruption, and from then on its reason. That function
-   * may be called anywhere, also inside a replica's step.
+   * Returns a function that gives null until the next interruption, and from then on its reason. One that is not
+   * handled yet counts as the next. That function may be called anywhere, also inside a replica's step.
    */
   watch(): () => string | null {
     this.noticePause()
-    const before = this.#latest
+    const before = this.#latest.isHandled ? this.#latest : null
     return () => {
       this.noticePause()
       return this.#latest === before ? null : this.#latest.reason
     }
-  }
-
-  /** Closes a native client at the next interruption, before it sends or repeats another request. */
-  addForwarder(client: ClientEngine): void {
-    this.#forwarders.push(client)
-    client.beforeSending = () => this.handle()
   }
 
   /** Begins an interruption, and handles it. */
@@ -92,10 +81,5 @@ export class Interruptions {
     if (latest.isHandled) return
     latest.isHandled = true
     for (const listener of this.#listeners) listener(latest.reason)
-    for (const client of this.#forwarders.splice(0)) {
-      void client.abandon()
-      // If this server is the head, the client's writes may wait here.
-      this.#server.dropClient(client.ownIdAt(this.#server.id))
-    }
   }
 }

@@ -42,8 +42,8 @@ export class PeerRouter {
   // optional, registers them here together with `onPeerPayload`, and other parts of the server call them.
   /** `ServerIterationDriver` calls this with the interval of each tick, so the listener needs no timer. */
   onTick: (stepMs: number) => void = () => {}
-  /** The `HealthMonitor` calls this when another server says that long work keeps it from answering. */
-  onBusy: (server: ServerId) => void = () => {}
+  /** One function for each gateway. It is called when a server says that long work keeps it from answering. */
+  readonly busyListeners = new Map<object, (server: ServerId) => void>()
 
   readonly #server: DataServerForPeers
   /** The messages from one chain to another whose sender and receiver are both on this server. */

@@ -83,7 +83,7 @@ export async function openServerHttpListener(options: {
   if (keys !== undefined)
     server.interruptions.listen((reason) => {
       http.endConnections(reason)
-      keys.interrupt()
+      keys.endStreams()
     })
   server.httpPort = advertisedPort(binding, http.port)
   return http

@@ -1,19 +1,15 @@
 /** Starts the parts of a data server (`startParts`), and stops them (`stopAll`). */
 
 import type { Logger } from 'pino'
-import { Client } from '../../../client/client.ts'
-import { startClientEngine } from '../../../client/connect.ts'
 import { parseCoordinatorAddresses } from '../../../client/coordinator/addresses.ts'
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
 import { crashOnBug } from '../../../client/crash-on-bug.ts'
-import { formatAddress } from '../../../protocol/address.ts'
-import { FORWARDER_NAME } from '../../../protocol/client-id.ts'
 import type { ClusterOptions } from '../../../protocol/cluster.ts'
 import { asServerId, type Incarnation } from '../../../protocol/ids.ts'
 import { REPLICATION_PROTOCOLS, type ReplicationProtocolName } from '../../../protocol/replication.ts'
 import { SCRUB_ORDER_BYTES_MAX } from '../../../protocol/scrub.ts'
 import type { DataServerStatus } from '../../../protocol/status.ts'
-import { checkClusterNodeOrSiteName, type TransportEvents } from '../../../protocol/transport.ts'
+import { checkClusterNodeOrSiteName } from '../../../protocol/transport.ts'
 import { asError } from '../../../runtime/as-error.ts'
 import {
   advertisedPort,
@@ -58,14 +54,15 @@ import { NoRoomToStartError, RestartWithRoom } from '../../../storage/directory/
 import { checkTransportName, openClientTransport } from '../../../transport/open-client.ts'
 import { listReachedLimits } from '../../../transport/reached-limits.ts'
 import { ChainHost } from '../../data/chain-host/host.ts'
+import type { ForwardingOptions } from '../../data/clients/gateway.ts'
 import { HttpTurns } from '../../data/clients/http-turns.ts'
-import { LOCAL_REQUEST_DEADLINE_MS } from '../../data/clients/local-calls.ts'
 import { Compactor } from '../../data/compaction/compactor.ts'
 import type { DataServer } from '../../data/data-server.ts'
 import type { ReplicationProtocol } from '../../data/hosting/host-options.ts'
 import type { ClusterMembershipAgent } from '../../data/membership/membership.ts'
 import type { SavedClusterState } from '../../data/membership/saved-cluster-state.ts'
 import { attachBroadcast } from '../../data/network/broadcast.ts'
+import { createKeyGateway } from '../../data/process/key-gateway.ts'
 import { openDataServer } from '../../data/process/open-data-server.ts'
 import { openServerHttpListener } from '../../data/process/server-http.ts'
 import { MembershipWiring, openSavedClusterState } from '../../data/wiring.ts'
@@ -75,8 +72,7 @@ import { nodeRedisListenerEnvironment } from '../../redis/listener/node-environm
 import { type NodeRedisListener, openRedisListener } from '../../redis/listener/node-listener.ts'
 import { createProgramRunner } from '../../redis/programs/program.ts'
 import { SharedProgramServices } from '../../redis/programs/program-services.ts'
-import { LocalRedisStore } from '../../redis/routing/local-store.ts'
-import { ProxyRedisStore } from '../../redis/routing/proxy-store.ts'
+import { ServerRedisStore } from '../../redis/routing/server-store.ts'
 import { isPortFree } from './free-ports.ts'
 import { leaveRoomForBuffers } from './memory-flags.ts'
 import { SignThread } from './signs/sign-thread.ts'
@@ -510,37 +506,30 @@ async function stopAll(parts: RunningParts, recordCleanStop: () => void): Promis
   logger.info('data server has stopped')
 }
 
-/**
- * Creates the HTTP API for keys. Its client logs in as a process of the cluster, and learns the other
- * servers from this one.
- */
+/** The gateways' forwarders log in as processes of the cluster. */
+function forwardingOf(
+  { transport, clusterName: cluster, secret = null, site }: ServerProcessOptions,
+  tls: ProcessTlsCertificates | null,
+): ForwardingOptions {
+  const security = {
+    ...(secret !== null && { credentials: clusterMemberCredentials(secret) }),
+    ...(tls !== null && { tls: tls.dial }),
+  }
+  return {
+    environment: nodeRedisListenerEnvironment,
+    site,
+    dial: (self, events) => openClientTransport({ transport, self, cluster, events, ...security }),
+  }
+}
+
 function createKeyApi(
-  { transport, clusterName, secret = null, site, logger }: ServerProcessOptions,
+  options: ServerProcessOptions,
   server: DataServer,
   tls: ProcessTlsCertificates | null,
 ): KeyApi {
   const { readLocally, awaitTurn } = new HttpTurns(server)
-  return new KeyApi({
-    connect: async () => {
-      const engine = await startClientEngine({
-        servers: [server.address === null ? server.id : formatAddress(server.address)],
-        name: FORWARDER_NAME,
-        transport,
-        cluster: clusterName,
-        ...(site !== undefined && { site }),
-        ...(secret !== null && clusterMemberCredentials(secret)),
-        ...(tls !== null && { tls: tls.dial }),
-      })
-      server.interruptions.addForwarder(engine)
-      return new Client({ engine, timeoutMs: LOCAL_REQUEST_DEADLINE_MS, readPolicy: 'spread' })
-    },
-    readLocally,
-    awaitTurn,
-    whyCutOff: () => server.health.cutOff,
-    // Without this, the CPU time of many requests in one iteration could hide a pause before or among them.
-    onRequest: () => server.interruptions.noticePause(),
-    onFault: createBugLogger(logger, 'http'),
-  })
+  const gateway = createKeyGateway(server, forwardingOf(options, tls))
+  return new KeyApi({ gateway, readLocally, awaitTurn, onFault: createBugLogger(options.logger, 'http') })
 }
 
 async function openRedis(
@@ -559,11 +548,8 @@ async function openRedis(
     readonly programs: SharedProgramServices
   },
 ): Promise<NodeRedisListener | null> {
-  const { redisPort = null, redisProxy = false, secret = null, host, logger } = options
-  const { transport, clusterName, site, binding = BIND_AS_ADVERTISED } = options
+  const { redisPort = null, redisProxy = false, host, logger, binding = BIND_AS_ADVERTISED } = options
   if (redisPort === null) return null
-  const local = new LocalRedisStore(server)
-  const { address } = server
   const replica = boundAddress(binding, { host, port: options.redisReplicaPort ?? replicaPortFor(redisPort) })
   // Clients learn a proxy's second port from the sentinels, so it need not be the usual one.
   const isReplicaPortTaken =
@@ -571,17 +557,9 @@ async function openRedis(
   if (isReplicaPortTaken)
     logger.warn(`port ${replica.port} is taken, so Redis clients read from replicas at a free port`)
   const wantedReplicaPort = redisProxy || chainCount > 1 ? replica.port : null
-  const security = {
-    ...(secret !== null && { credentials: clusterMemberCredentials(secret) }),
-    ...(tls !== null && { tls: tls.dial }),
-  }
-  const dial = (self: string, events: TransportEvents) =>
-    openClientTransport({ transport, self, cluster: clusterName, events, ...security })
   return openRedisListener({
     programs,
-    store: redisProxy
-      ? new ProxyRedisStore({ local, address, site, environment: programs.environment, dial })
-      : local,
+    store: new ServerRedisStore(server, redisProxy ? forwardingOf(options, tls) : null),
     ...boundAddress(binding, { host, port: redisPort }),
     replicaPort: isReplicaPortTaken ? 0 : wantedReplicaPort,
     proxies: redisProxy,

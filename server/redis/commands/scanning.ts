@@ -9,6 +9,7 @@ import type { WriteResult } from '../../../protocol/commands.ts'
 import { StoreError } from '../../../protocol/errors.ts'
 import type { Key } from '../../../protocol/ids.ts'
 import { intersectRanges, mergeRanges, SLOT_COUNT } from '../../../protocol/slots.ts'
+import type { WriteLane } from '../../data/clients/write-lane.ts'
 import { mayListKey } from '../access/permissions.ts'
 import {
   type AsyncReply,
@@ -42,7 +43,6 @@ import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
 import { ReplyWriter } from '../resp/reply-writer.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
 import { callStoreAsPromise } from '../routing/client-adapter.ts'
-import type { WriteLane } from '../routing/redis-store.ts'
 import { countKeysInScript, listKeysInScript, scanInScript } from './script-listings.ts'
 
 /** FLUSHDB and FLUSHALL read and delete this many keys at a time. */

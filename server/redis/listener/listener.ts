@@ -176,7 +176,7 @@ export class RedisListenerCore implements RedisConnectionServices {
       onPeerPayload: (payload, from) => this.#onPeerPayload(payload, from),
       onTick: (stepMs) => this.#onTick(stepMs),
     })
-    store.interruptions.listen(() => {
+    store.onInterruption(() => {
       for (const connection of this.#connections.values()) connection.endAfterReplies()
     })
     this.#isUnrestricted = this.access === UNRESTRICTED_AUTHENTICATOR
@@ -431,6 +431,6 @@ export class RedisListenerCore implements RedisConnectionServices {
   async close(): Promise<void> {
     for (const connection of [...this.#connections.values()]) connection.kill()
     this.changes.close()
-    await this.store.close?.()
+    await this.store.close()
   }
 }

@@ -65,7 +65,7 @@ export class NodeRedisListener extends RedisListenerCore {
     this.#mainSocketServer = this.#createSocketServer({ isReplicaPort: false })
     this.#replicaSocketServer =
       (options.replicaPort ?? null) === null ? null : this.#createSocketServer({ isReplicaPort: true })
-    this.store.interruptions.listen(() => {
+    this.store.onInterruption(() => {
       this.#mainSocketServer.admission.closeWaiting()
       this.#replicaSocketServer?.admission.closeWaiting()
     })

@@ -1,7 +1,7 @@
 import type { ClusterOptions } from '../../../protocol/cluster.ts'
 import type { Key } from '../../../protocol/ids.ts'
+import { mustPassThroughCommand } from '../../data/clients/fatal-errors.ts'
 import type { RedisListenerEnvironment } from '../listener/environment.ts'
-import { mustPassThroughCommand } from '../listener/fatal-errors.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import { ScriptCache } from './script-cache.ts'
 

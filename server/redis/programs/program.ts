@@ -30,12 +30,12 @@ import {
   withAccessedKeys,
   withPublishedMessages,
 } from '../../../protocol/programs.ts'
+import { callMarkingErrorsFatal } from '../../data/clients/fatal-errors.ts'
 import type { UndeclaredKeyPolicy } from '../access/script-key-guard.ts'
 import { computeTrimCleanupMutations } from '../collections/trim-cleaners.ts'
 import { extractCommandKeys, isWriteCommand, type RedisRequest, readKeyArgument } from '../command.ts'
 import type { RedisListenerServices, RedisSession } from '../connection/session.ts'
 import { DATABASE_COUNT, databaseKeyPrefix } from '../keys/databases.ts'
-import { callMarkingErrorsFatal } from '../listener/fatal-errors.ts'
 import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
 import { lookUpCommand } from '../registry.ts'
 import { ReplyError, ReplyTooLongError } from '../resp/reply-error.ts'

@@ -79,7 +79,7 @@ export class RedisClusterTopology {
         chain: config.chain,
         config,
         isHead: config.members[0]?.server === self,
-        isWriter: acceptsChainWrites(this.#store, config),
+        isWriter: this.#store.view.acceptsWrites(this.#store.id, config),
         isReader: config.members.some((member) => member.server === self && servesAndStays(member)),
       }))
     this.#heads = new Set(
@@ -280,12 +280,3 @@ export class RedisClusterTopology {
     return count
   }
 }
-
-/** Whether a server accepts the writes of a chain. */
-export const acceptsChainWrites = (
-  { id, view }: Pick<RedisStore, 'id' | 'view'>,
-  { members }: ChainConfig,
-): boolean =>
-  view.protocol.writers === 'any'
-    ? members.some(({ server, serving }) => server === id && serving)
-    : members[0]?.server === id

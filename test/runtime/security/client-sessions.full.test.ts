@@ -19,8 +19,7 @@ import {
 import { newPasswordRecord } from '../../../runtime/security/passwords.ts'
 import { ClusterSecret } from '../../../runtime/security/secret.ts'
 import { openRedisListener } from '../../../server/redis/listener/node-listener.ts'
-import { LocalRedisStore } from '../../../server/redis/routing/local-store.ts'
-import { ProxyRedisStore } from '../../../server/redis/routing/proxy-store.ts'
+import { ServerRedisStore } from '../../../server/redis/routing/server-store.ts'
 import { openClientTransport } from '../../../transport/open-client.ts'
 import { programServices } from '../../support/program-host.ts'
 import { replicaIn } from '../../support/protocols.ts'
@@ -181,14 +180,13 @@ test('a foreign and an unknown session get the same answer, and each adds one lo
 /** Starts the Redis listener of a spare server, which forwards every command, and connects to it. */
 async function connectThroughRedisProxy(): Promise<Redis> {
   // The only real server is n1. Under the id n2, the proxy believes that it is not a member of the chain.
-  class Spare extends LocalRedisStore {
-    override get id() {
-      return asServerId('n2')
-    }
-  }
-  const store = new ProxyRedisStore({
-    local: new Spare(solo.server),
-    address: solo.server.address,
+  const server = new Proxy(solo.server, {
+    get(real, name) {
+      const value = name === 'id' ? asServerId('n2') : Reflect.get(real, name)
+      return typeof value === 'function' ? value.bind(real) : value
+    },
+  })
+  const store = new ServerRedisStore(server, {
     environment: programServices.environment,
     dial: (self, events) =>
       openClientTransport({

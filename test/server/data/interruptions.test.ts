@@ -9,13 +9,12 @@ import { Client } from '../../../client/client.ts'
 import { startClientEngine } from '../../../client/connect.ts'
 import type { ClientEngine } from '../../../client/engine.ts'
 import { asChainId, asKey } from '../../../protocol/ids.ts'
-import type { TransportEvents } from '../../../protocol/transport.ts'
 import { openHttpListener } from '../../../runtime/http/listener.ts'
+import { type ForwardingOptions, Gateway } from '../../../server/data/clients/gateway.ts'
+import { createKeyGateway } from '../../../server/data/process/key-gateway.ts'
 import { KeyApi } from '../../../server/http/key-api.ts'
-import { ProxyRedisStore } from '../../../server/redis/routing/proxy-store.ts'
-import { openClientTransport } from '../../../transport/open-client.ts'
 import { RedisWire } from '../../support/redis-wire.ts'
-import { startSoloServer } from '../../support/solo-server.ts'
+import { SOLO_FORWARDING, startSoloServer } from '../../support/solo-server.ts'
 
 const PUT = 'PUT /kv/k HTTP/1.1\r\nhost: localhost\r\ncontent-length: 7\r\n\r\ngranted'
 
@@ -41,12 +40,8 @@ async function start() {
   onTestFinished(close)
   server.learnRegistered(['n1', 'n2'])
   await expect.poll(() => cpuMs.mock.calls.length).toBeGreaterThan(0) // the first tick has passed
-  const openEngine = async () => {
-    const engine = await startClientEngine({ servers: [`127.0.0.1:${server.address?.port}`] })
-    onTestFinished(() => engine.close())
-    return engine
-  }
-  const native = clientOver(await openEngine())
+  const native = clientOver(await startClientEngine({ servers: [`127.0.0.1:${server.address?.port}`] }))
+  onTestFinished(() => native.close({ timeoutMs: 0 }))
   await native.put('k', 'revoked')
   const suspend = (ms = 10_000) => {
     suspendedMs += ms
@@ -58,23 +53,19 @@ async function start() {
     return () => void cpuMs.mockImplementation(clock.nowMs)
   }
   const expectUnchanged = async () => expect((await native.get('k'))?.text()).toBe('revoked')
-  return { server, listener, openEngine, suspend, freeze, expectUnchanged }
+  return { server, listener, suspend, freeze, expectUnchanged }
 }
 
 async function startWithHttp() {
   const parts = await start()
   const beforeConnect = vi.fn()
-  const connectClient = async () => {
+  const dial: ForwardingOptions['dial'] = (self, events) => {
     beforeConnect()
-    const engine = await parts.openEngine()
-    parts.server.interruptions.addForwarder(engine)
-    return clientOver(engine)
+    return SOLO_FORWARDING.dial(self, events)
   }
-  const keys = new KeyApi({
-    connect: connectClient,
-    onRequest: () => parts.server.interruptions.noticePause(),
-    onFault: (error) => expect.fail(String(error)),
-  })
+  const gateway = createKeyGateway(parts.server, { ...SOLO_FORWARDING, dial })
+  const keys = new KeyApi({ gateway, onFault: (error) => expect.fail(String(error)) })
+  onTestFinished(() => keys.close())
   const http = await openHttpListener({
     host: '127.0.0.1',
     port: 0,
@@ -87,7 +78,7 @@ async function startWithHttp() {
   onTestFinished(http.close)
   parts.server.interruptions.listen((reason) => {
     http.endConnections(reason)
-    keys.interrupt()
+    keys.endStreams()
   })
   const send = (request: string) => {
     const socket = connect(http.port, '127.0.0.1').on('error', () => {})
@@ -142,10 +133,8 @@ test('the only server of a cluster serves its connections after a pause', async 
 
 test('a lane from before the pause refuses writes, such as the next part of a split request', async () => {
   const { server, listener, suspend } = await start()
-  const { store: local, environment } = listener
-  const dial = (self: string, events: TransportEvents) =>
-    openClientTransport({ transport: 'tcp', self, cluster: 'catenary', events })
-  const proxy = new ProxyRedisStore({ local, environment, address: server.address, dial })
+  const local = listener.store
+  const proxy = new Gateway(server, SOLO_FORWARDING)
   onTestFinished(() => proxy.close())
   // The proxy forwards a write whose chain it does not know. The key then decides where it goes.
   const lanes = { c0: local.openLane(), c1: proxy.openLane() }
@@ -174,10 +163,11 @@ test('FLUSHALL deletes no further page', async () => {
 test.for(['queued', 'waiting for a connection'])(
   'a forwarder does not send a write that is %s',
   async (state) => {
-    const { server, openEngine, suspend } = await start()
-    const engine = await openEngine()
+    const { server, suspend } = await start()
+    const gateway = new Gateway(server, SOLO_FORWARDING)
+    onTestFinished(() => gateway.close())
+    const engine = await gateway.forwarderForReads(gateway.open())
     const forwarder = clientOver(engine)
-    server.interruptions.addForwarder(engine)
     await forwarder.put('other', 'opens the session')
     const id = engine.ownIdAt(server.id)
     const onDown = vi.spyOn(server, 'onDown')

@@ -17,6 +17,7 @@ import { asChainId, asKey } from '../../../protocol/ids.ts'
 import { openHttpListener } from '../../../runtime/http/listener.ts'
 import { HttpTurns } from '../../../server/data/clients/http-turns.ts'
 import { BEHIND_OTHERS_MS_MAX } from '../../../server/data/scheduler.ts'
+import { gatewayOverClient } from '../../../server/http/gateway.ts'
 import { KeyApi } from '../../../server/http/key-api.ts'
 import { encodeRequest, RedisWire } from '../../support/redis-wire.ts'
 import { startSoloServer } from '../../support/solo-server.ts'
@@ -297,7 +298,7 @@ test.each(['GET /kv/a', 'PUT /kv/a', 'DELETE /kv/a', 'GET /kv'])(
       unhealthy: () => null,
       unready: () => null,
       metrics: { contentType: 'text/plain', text: async () => '' },
-      keys: new KeyApi({ connect: async () => client, readLocally, awaitTurn, onFault }),
+      keys: new KeyApi({ gateway: gatewayOverClient(async () => client), readLocally, awaitTurn, onFault }),
     })
     onTestFinished(close)
     const agent = new Agent({ keepAlive: true, maxSockets: 1 })

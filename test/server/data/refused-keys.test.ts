@@ -3,16 +3,16 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { connect } from '../../../client/index.ts'
 import { UNRESTRICTED_PRINCIPAL } from '../../../protocol/access.ts'
 import { asKey, asServerId } from '../../../protocol/ids.ts'
 import type { ScrubProgress } from '../../../protocol/scrub.ts'
 import { HttpTurns } from '../../../server/data/clients/http-turns.ts'
 import type { DataServer } from '../../../server/data/data-server.ts'
+import { createKeyGateway } from '../../../server/data/process/key-gateway.ts'
 import { KeyApi } from '../../../server/http/key-api.ts'
 import { progressWithTie } from '../../chain/scrubbed-chain.ts'
 import { RedisWire } from '../../support/redis-wire.ts'
-import { startSoloServer, VolatileStore } from '../../support/solo-server.ts'
+import { SOLO_FORWARDING, startSoloServer, VolatileStore } from '../../support/solo-server.ts'
 
 const REFUSAL = /the members of c0 differ in .* See "Scrubs" in docs/
 /** The scrub lists the key `tied`, because none of its values has a majority. A write of it ends the tie. */
@@ -50,7 +50,7 @@ async function start(scrub: ScrubProgress) {
 /** Serves the keys of a data server over HTTP, and returns the URL. */
 async function listenForHttp(server: DataServer): Promise<string> {
   const api = new KeyApi({
-    connect: () => connect({ servers: [`127.0.0.1:${server.address?.port}`] }),
+    gateway: createKeyGateway(server, SOLO_FORWARDING),
     readLocally: new HttpTurns(server).readLocally,
     onFault: (error) => expect.fail(String(error)),
   })

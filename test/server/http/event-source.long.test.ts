@@ -11,6 +11,7 @@ import { type Client, connect } from '../../../client/index.ts'
 import { UNRESTRICTED_PRINCIPAL } from '../../../protocol/access.ts'
 import { type ErrorCode, StoreError } from '../../../protocol/errors.ts'
 import { openGuardedHttpServer } from '../../../runtime/http/guard.ts'
+import { gatewayOverClient } from '../../../server/http/gateway.ts'
 import { KeyApi } from '../../../server/http/key-api.ts'
 import { type DevStore, startDevStore } from '../../../server/node/local/dev-store.ts'
 import { findFreePorts } from '../../../server/node/process/free-ports.ts'
@@ -42,7 +43,10 @@ async function serveKeys(
   port: number,
   { failure, connect = connectToStore }: { failure?: ErrorCode; connect?: () => Promise<Client> } = {},
 ) {
-  const keys = new KeyApi({ connect, onFault: (error) => expect.fail(String(error)) })
+  const keys = new KeyApi({
+    gateway: gatewayOverClient(connect),
+    onFault: (error) => expect.fail(String(error)),
+  })
   const logIn = async () => {
     if (failure !== undefined) throw new StoreError(failure, 'the test has caused this')
     return UNRESTRICTED_PRINCIPAL

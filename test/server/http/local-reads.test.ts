@@ -4,6 +4,7 @@ import { Agent, type IncomingMessage, request } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { pino } from 'pino'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { Client } from '../../../client/client.ts'
 import { connect } from '../../../client/index.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { asChainId, asEpoch, asKey, asServerId } from '../../../protocol/ids.ts'
@@ -19,9 +20,10 @@ import { HttpActivity } from '../../../server/data/activity/http-activity.ts'
 import { ActivityWindow } from '../../../server/data/activity/window.ts'
 import { HttpTurns } from '../../../server/data/clients/http-turns.ts'
 import type { DataServer } from '../../../server/data/data-server.ts'
+import { createKeyGateway } from '../../../server/data/process/key-gateway.ts'
 import { KEY_API_LIMITS, KeyApi } from '../../../server/http/key-api.ts'
 import { DamageableVolatileStore } from '../../support/damageable-volatile-store.ts'
-import { startSoloServer } from '../../support/solo-server.ts'
+import { SOLO_FORWARDING, startSoloServer } from '../../support/solo-server.ts'
 
 const CHAIN = asChainId('c0')
 const KEY = asKey('ann/1')
@@ -76,11 +78,10 @@ function createLogins() {
  */
 async function start({ chains = 1 } = {}) {
   const parts = { ...(await startServer({ chains })), ...createLogins() }
-  const { server, client, readLocally, logins } = parts
+  const { server, readLocally, logins } = parts
   const api = new KeyApi({
-    connect: async () => client,
+    gateway: createKeyGateway(server, SOLO_FORWARDING),
     readLocally,
-    whyCutOff: () => server.health.cutOff,
     onFault: (error) => expect.fail(String(error)),
   })
   const { port, close } = await openHttpListener({
@@ -102,7 +103,9 @@ async function start({ chains = 1 } = {}) {
     const body = await text(response)
     return { status: response.statusCode, headers: { ...response.headers, date: '' }, body }
   }
-  const forward = vi.spyOn(client, 'get')
+  const forward = vi.spyOn(Client.prototype, 'get')
+  onTestFinished(() => forward.mockRestore())
+  onTestFinished(() => api.close())
   expect(await get()).toMatchObject({ status: 200, body: 'one' })
   return { ...parts, api, get, forward }
 }

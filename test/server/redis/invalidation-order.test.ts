@@ -12,7 +12,7 @@ import { Socket } from 'node:net'
 import { createClient, WatchError } from 'redis'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { asKey } from '../../../protocol/ids.ts'
-import type { WriteCallback } from '../../../server/redis/routing/redis-store.ts'
+import type { WriteCallback } from '../../../server/data/clients/write-lane.ts'
 import { MovingCluster, WAIT_OPTIONS, wordsOf } from '../../support/moving-cluster.ts'
 import { encodeRequest, type RedisWire } from '../../support/redis-wire.ts'
 

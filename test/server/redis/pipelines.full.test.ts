@@ -3,10 +3,11 @@
  */
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest'
 import type { Failure } from '../../../protocol/commands.ts'
+import { LocalCalls } from '../../../server/data/clients/local-calls.ts'
 import { RedisListenerCore } from '../../../server/redis/listener/listener.ts'
 import { REDIS_LISTENER_LIMITS } from '../../../server/redis/listener/settings.ts'
 import { ReplyError } from '../../../server/redis/resp/reply-error.ts'
-import { LocalRedisStore } from '../../../server/redis/routing/local-store.ts'
+import { ServerRedisStore } from '../../../server/redis/routing/server-store.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { encodeRequest, type RealRedis, RedisWire, startRealRedis } from '../../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
@@ -118,7 +119,7 @@ describe('pipelines', () => {
     const failure = { type: 'failure', code: 'CROSS_CHAIN', message: 'moved' } as const
     // Turn the fast path off, so that the reads reach the store.
     vi.spyOn(solo.server.local, 'readAtOnce').mockReturnValue(undefined)
-    const storeSpy = vi.spyOn(LocalRedisStore.prototype, 'read')
+    const storeSpy = vi.spyOn(ServerRedisStore.prototype, 'read')
     storeSpy.mockImplementationOnce((_chain, _command, done) => done(failure))
     wire.send(Buffer.concat([encodeRequest(['GET', 'a']), encodeRequest(['GET', 'b'])]))
     expect([await wire.reply(), await wire.reply()]).toEqual(['$1\r\n1\r\n', '$1\r\n2\r\n'])
@@ -134,12 +135,12 @@ describe('pipelines', () => {
    */
   async function tracePipeline(requests: readonly string[][], failure?: Failure) {
     const wire = await RedisWire.open(solo.listener.port)
-    const { write } = LocalRedisStore.prototype
-    const storeSpy = vi.spyOn(LocalRedisStore.prototype, 'write')
+    const { write } = LocalCalls.prototype
+    const storeSpy = vi.spyOn(LocalCalls.prototype, 'write')
     // Freeze the clock, so that no time slice ends during the test.
     const clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now())
     let inFlightCount = 0
-    storeSpy.mockImplementation(function (this: LocalRedisStore, chain, command, done) {
+    storeSpy.mockImplementation(function (this: LocalCalls, chain, command, done) {
       return write.call(this, chain, command, (result) => {
         inFlightCount ||= storeSpy.mock.calls.length
         done(failure ?? result)
@@ -189,7 +190,7 @@ describe('pipelines', () => {
 
   test('WriteOrder: after TRYAGAIN, the rest of the pipeline is refused, and a retry succeeds', async () => {
     const wire = await RedisWire.open(solo.listener.port)
-    const storeSpy = vi.spyOn(LocalRedisStore.prototype, 'write')
+    const storeSpy = vi.spyOn(LocalCalls.prototype, 'write')
     storeSpy.mockImplementationOnce((_chain, _command, done) => {
       done({ type: 'failure', code: 'OVERLOADED', message: 'busy' })
       return false // not appended to the log
@@ -228,9 +229,9 @@ describe('pipelines', () => {
 
   test('WriteOrder: no write reaches the head while an earlier one waits for the log', async () => {
     const wire = await RedisWire.open(solo.listener.port)
-    const { write } = LocalRedisStore.prototype
-    const storeSpy = vi.spyOn(LocalRedisStore.prototype, 'write')
-    storeSpy.mockImplementationOnce(function (this: LocalRedisStore, chain, command, done) {
+    const { write } = LocalCalls.prototype
+    const storeSpy = vi.spyOn(LocalCalls.prototype, 'write')
+    storeSpy.mockImplementationOnce(function (this: LocalCalls, chain, command, done) {
       setImmediate(() => write.call(this, chain, command, done))
       return false // not appended to the log yet
     })

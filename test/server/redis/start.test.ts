@@ -35,7 +35,8 @@ test('the Redis listener opens only when the chains of all slots are known', asy
     changes: noop,
     peers: NO_PEERS,
     cutOff: null,
-    interruptions: { listen: noop, watch: () => () => null, addForwarder: noop },
+    onInterruption: noop,
+    close: async () => {},
     keyCount: () => null,
     committed: () => 0,
   }

@@ -8,8 +8,7 @@ import type { DataServer } from '../../../server/data/data-server.ts'
 import { RedisListenerCore } from '../../../server/redis/listener/listener.ts'
 import { createProgramRunner } from '../../../server/redis/programs/program.ts'
 import { SharedProgramServices } from '../../../server/redis/programs/program-services.ts'
-import { LocalRedisStore } from '../../../server/redis/routing/local-store.ts'
-import { ProxyRedisStore } from '../../../server/redis/routing/proxy-store.ts'
+import { ServerRedisStore } from '../../../server/redis/routing/server-store.ts'
 import { AcceptQueueMark } from '../../../transport/accept-queue.ts'
 import type { SimProcessAndNetwork } from '../control/session-environment.ts'
 import { SimIncarnation } from '../control/session-environment.ts'
@@ -18,6 +17,7 @@ import type { SimServerExtension } from '../server/extension.ts'
 import { DATA_SERVER_LISTENER_NAME } from '../server/sim-data-server.ts'
 import { createSimRedisListenerEnvironment } from './environment.ts'
 import { SimRedisServerSocket } from './socket.ts'
+import { SimProxyStore } from './store.ts'
 
 export const SIM_REDIS_PORT = 6379
 export const SIM_REDIS_REPLICA_PORT = 16_379
@@ -72,11 +72,10 @@ function listen(
 ): void {
   const { network, process } = processAndNetwork
   const { environment } = programs
-  const local = new LocalRedisStore(server)
   const dial = (self: string, events: TransportEvents) =>
     proxyTransport(processAndNetwork, PROXY_NAME_PREFIX + self, events)
   const listener = new RedisListenerCore({
-    store: isProxy ? new ProxyRedisStore({ local, environment, address: null, dial }) : local,
+    store: isProxy ? new SimProxyStore(server, { environment, dial }) : new ServerRedisStore(server),
     programs,
     host: process.name,
     proxies: isProxy,

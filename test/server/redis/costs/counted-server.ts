@@ -11,7 +11,7 @@ import { SuspendDetector } from '../../../../protocol/suspend-detector.ts'
 import type { Timers } from '../../../../protocol/timers.ts'
 import { openRedisListener } from '../../../../server/redis/listener/node-listener.ts'
 import { mixBits } from '../../../../server/redis/programs/mix-bits.ts'
-import { LocalRedisStore } from '../../../../server/redis/routing/local-store.ts'
+import { ServerRedisStore } from '../../../../server/redis/routing/server-store.ts'
 import { encodeRequest, RedisWire } from '../../../support/redis-wire.ts'
 import { startSoloServer, VolatileStore } from '../../../support/solo-server.ts'
 
@@ -122,7 +122,7 @@ export async function startCountedServer(): Promise<CountedServer> {
   // A proxy refuses CLUSTER, so that command goes to a second listener.
   const ofCluster = await openRedisListener({
     programs: solo.listener.programServices,
-    store: new LocalRedisStore(solo.server),
+    store: new ServerRedisStore(solo.server),
     host: '127.0.0.1',
     port: 0,
     proxies: false,

@@ -10,6 +10,7 @@ import { SimRedisClientConnection } from '../../../../workbench/sim/redis/connec
 import { SIM_REDIS_PORT } from '../../../../workbench/sim/redis/listener.ts'
 import { createRedisExtensionFactory } from '../../../../workbench/sim/redis/redis-workload.ts'
 import type { RespReply } from '../../../../workbench/sim/redis/resp.ts'
+import { LANES_PER_HTTP_LANE } from '../../../../workbench/sim/redis/store.ts'
 
 type Process = SimCluster['servers'][number]['process']
 
@@ -86,6 +87,24 @@ export const PAUSE_STORIES = {
       assert.equal(await ask(other, 'GET', 'k'), '$revoked')
       assert.match(String(replies), /^-UNCERTAIN n4 was paused/)
     }
+  },
+
+  async 'a write that goes the way of HTTP outlasts a failover, but not a pause of its server'() {
+    const { cluster, connect, ask } = await begin()
+    for (let i = 1; i < LANES_PER_HTTP_LANE; i++) assert.equal(await ask(connect('n2'), 'PING'), '+PONG')
+    const [http, other] = [connect('n2'), connect('n3')]
+    assert.equal(await ask(http, 'INCR', 'k'), ':1')
+    cluster.server('n1').crash()
+    assert.equal(await ask(http, 'INCR', 'k'), ':2')
+
+    // n2 is the head now, and would take its own forwarder's write.
+    cluster.server('n2').process.pause()
+    http.send(['SET', 'k', 'granted'])
+    await cluster.runForSeconds(8)
+    assert.equal(await ask(other, 'SET', 'k', 'revoked'), '+OK')
+    cluster.server('n2').process.resume()
+    await cluster.runForSeconds(5)
+    assert.equal(await ask(other, 'GET', 'k'), '$revoked')
   },
 
   async 'a busy server keeps its Redis connections, although it gets only a tenth of a core'() {

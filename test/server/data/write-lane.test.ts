@@ -4,8 +4,11 @@ import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { keysOfCommand } from '../../../protocol/command-keys.ts'
 import type { WriteCommand } from '../../../protocol/commands.ts'
 import { asChainId, asKey, asSeq } from '../../../protocol/ids.ts'
-import type { WriteCallback } from '../../../server/redis/routing/redis-store.ts'
-import { LocalWriteLane, ProxyWriteLane } from '../../../server/redis/routing/write-lane.ts'
+import {
+  LocalWriteLane,
+  ProxyWriteLane,
+  type WriteCallback,
+} from '../../../server/data/clients/write-lane.ts'
 import { fakeChain } from '../../support/fake-server.ts'
 
 const C0 = asChainId('c0')

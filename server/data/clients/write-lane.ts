@@ -13,8 +13,17 @@ import type {
 } from '../../../protocol/commands.ts'
 import { ERRORS } from '../../../protocol/errors.ts'
 import type { ChainId } from '../../../protocol/ids.ts'
-import type { LocalCalls } from '../../data/clients/local-calls.ts'
-import type { WriteCallback, WriteLane } from './redis-store.ts'
+import type { LocalCalls } from './local-calls.ts'
+
+export type WriteCallback = (result: WriteResult | Failure) => void
+
+/** The writes of one connection. They are applied in the order of the calls to `write`. */
+export interface WriteLane {
+  /** True if a write to this chain may be sent now, while earlier writes are still in flight. */
+  mayFollow(chain: ChainId): boolean
+  /** Call it only if `mayFollow` allows it, or if all earlier writes have ended. */
+  write(chain: ChainId, command: WriteCommand, done: WriteCallback): void
+}
 
 /**
  * Sends the writes of one connection, in order, to chains whose head is on this server. A write need not wait
@@ -59,7 +68,7 @@ export interface ProxyWritePaths {
    * sends one write at a time.
    */
   hasRoom(): boolean
-  /** See `LaneClient.isUnheard`. */
+  /** See `PortClient.isUnheard`. */
   isUnheard(): boolean
 }
 
