@@ -177,13 +177,24 @@ const KIND = {
   messages: 4,
   /** The keys that the program has read and changed. */
   keys: 5,
+  /** Refusals that name a `ProgramLimit`. A reader takes any kind that it does not know for `refused`. */
+  refusedForSize: 6,
+  refusedForLua: 7,
 } as const
+
+/** A limit that a program can exceed: on the work or the replies of its commands, or on what its scripts calculate. */
+export type ProgramLimit = 'size' | 'lua'
+const KIND_BY_LIMIT = { size: KIND.refusedForSize, lua: KIND.refusedForLua }
+const LIMIT_BY_KIND: Readonly<Record<number, ProgramLimit>> = {
+  [KIND.refusedForSize]: 'size',
+  [KIND.refusedForLua]: 'lua',
+}
 
 export type ProgramAnswer =
   /** A key that the client named in WATCH has changed since, so no command was run. */
   | { readonly type: 'changed' }
   /** The program as a whole was refused, for this reason. Nothing was done. */
-  | { readonly type: 'refused'; readonly reason: Uint8Array }
+  | { readonly type: 'refused'; readonly reason: Uint8Array; readonly limit: ProgramLimit | undefined }
   /** One reply for each request. */
   | { readonly type: 'replies'; readonly replies: readonly Uint8Array[] }
 
@@ -208,7 +219,8 @@ export interface ProgramSideEffects {
 
 export const WATCHED_KEY_CHANGED_ANSWER = Uint8Array.of(KIND.watchedKeyChanged)
 
-export const encodeProgramRefusal = (reason: Uint8Array): Uint8Array => withKind(KIND.refused, reason)
+export const encodeProgramRefusal = (reason: Uint8Array, limit?: ProgramLimit): Uint8Array =>
+  withKind(limit === undefined ? KIND.refused : KIND_BY_LIMIT[limit], reason)
 
 function withKind(kind: number, bytes: Uint8Array): Uint8Array {
   const answer = new Uint8Array(bytes.length + 1)
@@ -303,7 +315,8 @@ export function decodeAnswerWithJoinedReplies(
   const answer = splitAnswer(encoded).rest
   if (answer[0] === KIND.watchedKeyChanged) return { type: 'changed' }
   if (answer[0] === KIND.singleReply) return { type: 'replies', joined: answer, bounds: [1, answer.length] }
-  if (answer[0] !== KIND.replies) return { type: 'refused', reason: answer.subarray(1) }
+  if (answer[0] !== KIND.replies)
+    return { type: 'refused', reason: answer.subarray(1), limit: LIMIT_BY_KIND[answer[0] ?? KIND.refused] }
   const reader = new FieldReader(answer)
   reader.skip(1)
   const ends = reader.list((from) => from.count())

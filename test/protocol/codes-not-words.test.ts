@@ -4,6 +4,7 @@ import { createPrettyLogStream } from '../../cli/output/pretty-log.ts'
 import { OVERDUE_MESSAGE, StoreError } from '../../protocol/errors.ts'
 import { asChainId } from '../../protocol/ids.ts'
 import { parseJsonWithSchema } from '../../protocol/json.ts'
+import { decodeProgramAnswer, encodeProgramRefusal } from '../../protocol/programs.ts'
 import { chainStatusNoteSchema } from '../../protocol/status.ts'
 import { chainStatusNotesFromJson, chainStatusNotesToJson } from '../../runtime/cluster-znodes.ts'
 import { httpStatusOfError } from '../../runtime/json-records.ts'
@@ -11,6 +12,17 @@ import { httpStatusOfError } from '../../runtime/json-records.ts'
 test('the kind of an overload decides its HTTP status, and its words do not', () => {
   expect(httpStatusOfError(new StoreError('OVERLOADED', 'any words', { kind: 'overdue' }))).toBe(503)
   expect(httpStatusOfError(new StoreError('OVERLOADED', OVERDUE_MESSAGE))).toBe(429)
+})
+
+test.each([
+  { limit: undefined, words: 'ERR 5 units of work', kind: 2 },
+  { limit: 'size', words: 'any words', kind: 6 },
+  { limit: 'lua', words: 'any words', kind: 7 },
+] as const)('the refusal of a program has the limit $limit, whatever its words', ({ limit, words, kind }) => {
+  const reason = new TextEncoder().encode(words)
+  const bytes = Uint8Array.of(kind, ...reason)
+  expect(encodeProgramRefusal(reason, limit)).toEqual(bytes)
+  expect(decodeProgramAnswer(bytes)).toEqual({ type: 'refused', reason, limit })
 })
 
 test('the fields of a note survive its znode and a status', () => {

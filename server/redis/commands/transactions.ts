@@ -28,13 +28,15 @@ import { fetchKeyCount } from '../keys/key-listing.ts'
 import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
 import { ARGUMENTS_PER_UNIT, WorkMeter } from '../programs/work-meter.ts'
 import { isNextReadCachedByClient } from '../pubsub/tracking.ts'
-import { ReplyError, UNITS_OF_WORK } from '../resp/reply-error.ts'
+import { BatchAbortedError, ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import { RespRequestArguments } from '../resp/request-reader.ts'
 import { untilSubscribable } from './pub-sub.ts'
 
-const workLimitMessage = (unitsMax: number) =>
-  `ERR the commands of this transaction that are not on keys have reached the limit of ${unitsMax} ${UNITS_OF_WORK}; this one was not carried out. Send it outside MULTI`
+const workLimitError = (unitsMax: number) =>
+  new BatchAbortedError(
+    `ERR the commands of this transaction that are not on keys have reached the limit of ${unitsMax} units of work; this one was not carried out. Send it outside MULTI`,
+  )
 const ERR_EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.'
 
 /**
@@ -219,7 +221,7 @@ function writeExecReply(
 ): void {
   reply.array(requests.length)
   const replyStart = reply.length
-  const meter = new WorkMeter(session.listener.programServices, workLimitMessage)
+  const meter = new WorkMeter(session.listener.programServices, workLimitError)
   session.multi.meter = meter
   let replyIndex = 0
   let messageIndex = 0

@@ -15,8 +15,9 @@ import type {
   WriteCommand,
   WriteResult,
 } from '../../../protocol/commands.ts'
-import { ERRORS, type ErrorCode } from '../../../protocol/errors.ts'
+import { ERRORS } from '../../../protocol/errors.ts'
 import { type ChainId, type Key, NO_SEQ } from '../../../protocol/ids.ts'
+import type { ProgramLimit } from '../../../protocol/programs.ts'
 import type { WriteLane } from '../../data/clients/write-lane.ts'
 import { checkKeySizes, extractCommandKeys, isWriteCommand, type RedisCommand } from '../command.ts'
 import type { ReplyMemoryReservation } from '../listener/reply-memory.ts'
@@ -38,7 +39,7 @@ import type { RespRequestArguments } from '../resp/request-reader.ts'
 import type { RedisChainRoute } from '../routing/topology.ts'
 import { keysNamedByWrites, trackAfterReply, trackBeforeReply } from './invalidation-order.ts'
 import { countedErrorCode, recordEndedRequest } from './redis-activity.ts'
-import { isProgramLimitError, withAdvice } from './refusal-advice.ts'
+import { withAdvice } from './refusal-advice.ts'
 import { type ConnectionInputOffsets, RefusedWrites } from './refused-writes.ts'
 import type { ExecutedBatchResult, RedisListenerServices, RedisSession, RedisTransaction } from './session.ts'
 import { answerShortRead } from './short-reads.ts'
@@ -593,7 +594,7 @@ export class CommandPipeline {
     const listener = this.#listener
     const { requests, transaction } = batch
     const replyStart = reply.length
-    if (outcome.type === 'refused') this.#refuse(reply, outcome.reason, requests, outcome.code)
+    if (outcome.type === 'refused') this.#refuse(reply, outcome.reason, requests, outcome.limit)
     else if (outcome.type === 'failure') {
       // Independent reads get one error each. A transaction gets one for all its commands.
       const failed = transaction === null && requests.length > 1 ? requests : [batch]
@@ -620,14 +621,19 @@ export class CommandPipeline {
     const text = failureToRedisError(failure, key, this.#listener.topology)
     if (key !== null && requests.some(({ command }) => isWriteCommand(command)))
       this.#refusedWrites.note(text, key)
-    this.#refuse(reply, text, requests, failure.code)
+    this.#refuse(reply, text, requests, failure.code === 'TOO_LARGE' ? 'size' : undefined)
   }
 
   /** Writes an error reply. A request that was too large gets advice, and is counted for its user. */
-  #refuse(reply: ReplyWriter, error: string, requests: Batch['requests'], code: ErrorCode | undefined): void {
-    if (code !== 'TOO_LARGE' && !isProgramLimitError(error)) return this.#listener.refuse(reply, error)
+  #refuse(
+    reply: ReplyWriter,
+    error: string,
+    requests: Batch['requests'],
+    limit: ProgramLimit | undefined,
+  ): void {
+    if (limit === undefined) return this.#listener.refuse(reply, error)
     this.#listener.refusedWork.note(this.#session.principal?.name ?? '')
-    this.#listener.refuse(reply, withAdvice(error, requests))
+    this.#listener.refuse(reply, withAdvice(error, limit, requests))
   }
 
   /** Writes the reply to one request of a batch, and counts a GET as a hit or a miss. */

@@ -3,19 +3,9 @@
  * numbers come from the table of limits in docs/using/REDIS-COMMANDS.md, and must change with it.
  */
 
+import type { ProgramLimit } from '../../../protocol/programs.ts'
 import { POINTER_KEY_ADVICE } from '../collections/copy-key.ts'
 import { isWriteCommand, type RedisCommand, type RedisRequest } from '../command.ts'
-import { ERR_REPLIES_EXCEED, ERR_SCRIPT_STOPPED, UNITS_OF_WORK } from '../resp/reply-error.ts'
-
-/** Matches the error of a request that has exceeded its limit of work. */
-const TOO_MUCH_WORK = new RegExp(`^ERR .* ${UNITS_OF_WORK}`)
-
-/**
- * Whether a Redis error says that a request has exceeded the limit on its work or its replies. A program's
- * answer has only the error's text, so these two are recognized by the constants in their messages.
- */
-export const isProgramLimitError = (error: string): boolean =>
-  TOO_MUCH_WORK.test(error) || error.startsWith(ERR_REPLIES_EXCEED)
 
 /** The advice for a refused read, by command group: how much one request may read, and how to page. */
 const READ_ADVICE: Readonly<Record<string, string>> = {
@@ -34,10 +24,10 @@ const WRITE_ADVICE: Readonly<Record<string, string>> = {
 }
 
 /** Appends advice to an error that says that these requests were too large. */
-export function withAdvice(error: string, requests: readonly RedisRequest[]): string {
+export function withAdvice(error: string, limit: ProgramLimit, requests: readonly RedisRequest[]): string {
   const [first] = requests
   if (first === undefined) return error
-  if (error.startsWith(ERR_SCRIPT_STOPPED))
+  if (limit === 'lua')
     return `${error}. Let each call calculate less, or raise \`catenary settings --script-work\``
   return `${error}. ${requests.length > 1 ? 'Split the transaction into smaller ones' : adviceFor(first.command)}`
 }

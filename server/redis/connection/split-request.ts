@@ -6,7 +6,7 @@ import type { Key } from '../../../protocol/ids.ts'
 import { MULTI_GET_BYTES_MAX } from '../../../protocol/limits.ts'
 import type { RedisCommand } from '../command.ts'
 import type { AtomicRequestBatch, BatchOutcome, RedisRequestWithKeys } from '../programs/store-operations.ts'
-import { ERR_REPLIES_EXCEED, ReplyError } from '../resp/reply-error.ts'
+import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import { RespRequestArguments } from '../resp/request-reader.ts'
 import type { RedisClusterTopology } from '../routing/topology.ts'
@@ -80,7 +80,7 @@ export class SplitRequest {
     if (reply.toString('latin1', 0, 1) === '-') throw new ReplyError(reply.toString('latin1', 1).trimEnd())
     this.#replyBytes += reply.length
     if (this.#replyBytes > MULTI_GET_BYTES_MAX)
-      throw new ReplyError(`${ERR_REPLIES_EXCEED} ${MULTI_GET_BYTES_MAX} bytes`)
+      throw new ReplyError(`ERR the replies have more than ${MULTI_GET_BYTES_MAX} bytes`)
     const answered = new Set(this.#currentIndexes)
     this.#remainingIndexes = this.#remainingIndexes.filter((index) => !answered.has(index))
     if (this.command.joins === 'counts') this.#sum += Number(reply.toString('latin1', 1))

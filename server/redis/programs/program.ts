@@ -38,7 +38,7 @@ import type { RedisListenerServices, RedisSession } from '../connection/session.
 import { DATABASE_COUNT, databaseKeyPrefix } from '../keys/databases.ts'
 import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
 import { lookUpCommand } from '../registry.ts'
-import { ReplyError, ReplyTooLongError } from '../resp/reply-error.ts'
+import { ProgramLimitError, ReplyError, ReplyTooLongError } from '../resp/reply-error.ts'
 import { ReplyWriter } from '../resp/reply-writer.ts'
 import { RespRequestArguments } from '../resp/request-reader.ts'
 import { ProgramKeyspace } from './program-keyspace.ts'
@@ -206,7 +206,8 @@ function refusalFor(error: unknown, programServices: SharedProgramServices): Pro
     error instanceof CodecError
       ? `ERR invalid program: ${error.message}`
       : programServices.errorFor(error).message
-  return { writes: [], reply: encodeProgramRefusal(Buffer.from(message)) }
+  const limit = error instanceof ProgramLimitError ? error.limit : undefined
+  return { writes: [], reply: encodeProgramRefusal(Buffer.from(message), limit) }
 }
 
 /** Returns a user who has only these permissions. */

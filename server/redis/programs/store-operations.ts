@@ -12,11 +12,11 @@ import type {
   WriteCommand,
   WriteResult,
 } from '../../../protocol/commands.ts'
-import type { ErrorCode } from '../../../protocol/errors.ts'
 import { asKey, asMillis, type Key, NO_SEQ, type Seq } from '../../../protocol/ids.ts'
 import {
   decodeAnswerWithJoinedReplies,
   decodeProgramSideEffects,
+  type ProgramLimit,
   programAnswerBytesFromResult,
   type WatchedKeyVersions,
 } from '../../../protocol/programs.ts'
@@ -50,8 +50,8 @@ export type BatchOutcome =
   | ExecutedBatchResult
   /** A watched key had changed, so nothing was done. */
   | { readonly type: 'changed' }
-  /** The whole batch of requests was refused with this error. `code` is set if the store has refused it. */
-  | { readonly type: 'refused'; readonly reason: string; readonly code?: ErrorCode }
+  /** The whole batch of requests was refused with this error. `limit` is set if it was too large. */
+  | { readonly type: 'refused'; readonly reason: string; readonly limit: ProgramLimit | undefined }
   | Failure
 
 const NONE = [] as const
@@ -159,7 +159,8 @@ export function storeResultToBatchOutcome(
   if (result.type === 'refused') {
     // Redis clients know a full store as OOM. The store's message completes the sentence.
     const prefix = result.code === 'DISK_FULL' ? 'OOM command not allowed when' : 'ERR'
-    return { type: 'refused', reason: `${prefix} ${result.message}`, code: result.code }
+    const limit = result.code === 'TOO_LARGE' ? 'size' : undefined
+    return { type: 'refused', reason: `${prefix} ${result.message}`, limit }
   }
   const at = commitPointOf(result)
   // The condition of a SET with NX or XX did not hold.
@@ -202,7 +203,7 @@ function outcomeOfProgram(bytes: Uint8Array, at: Seq): BatchOutcome {
   const answer = decodeAnswerWithJoinedReplies(bytes)
   if (answer.type === 'changed') return answer
   if (answer.type === 'refused')
-    return { type: 'refused', reason: Buffer.from(answer.reason).toString('latin1') }
+    return { type: 'refused', reason: Buffer.from(answer.reason).toString('latin1'), limit: answer.limit }
   const { messages, read, changed } = decodeProgramSideEffects(bytes)
   const { joined, bounds } = answer
   const writeReply = (index: number, reply: ReplyWriter) =>

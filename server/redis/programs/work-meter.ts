@@ -3,7 +3,7 @@
  * on a slow machine. One unit is about a microsecond of CPU time at a warmed-up server.
  */
 import type { Timers } from '../../../protocol/timers.ts'
-import { BatchAbortedError, ERR_SCRIPT_STOPPED, UNITS_OF_WORK } from '../resp/reply-error.ts'
+import { BatchAbortedError, ProgramLimitError } from '../resp/reply-error.ts'
 
 /** The most units of work for the commands of one request without scripts. */
 export const WORK_UNITS_MAX = 128_000
@@ -12,15 +12,19 @@ export const ARGUMENTS_PER_UNIT = 4
 /** Copying this many bytes counts as one unit of work. */
 export const BYTES_PER_UNIT = 1024
 
-/**
- * Returns the error for a request that has reached a limit. The listener adds advice (`refusal-advice.ts`).
- */
-type Refusal = (unitsMax: number) => string
+/** Returns the error for a request that has reached a limit. */
+type Refusal = (unitsMax: number) => BatchAbortedError
 
 export const tooMuchWork: Refusal = (unitsMax) =>
-  `ERR this request reads or writes too much at once: the limit is ${unitsMax} ${UNITS_OF_WORK}; no key was changed`
+  new ProgramLimitError(
+    'size',
+    `ERR this request reads or writes too much at once: the limit is ${unitsMax} units of work; no key was changed`,
+  )
 export const tooMuchLua: Refusal = (unitsMax) =>
-  `${ERR_SCRIPT_STOPPED}: Lua and its libraries may do ${unitsMax} ${UNITS_OF_WORK} in one request; no key was changed`
+  new ProgramLimitError(
+    'lua',
+    `ERR the script was stopped: Lua and its libraries may do ${unitsMax} units of work in one request; no key was changed`,
+  )
 
 /** The server is told of the progress after this many units. */
 const UNITS_PER_REPORT = 500
@@ -83,7 +87,7 @@ export class WorkMeter {
 
   /** Enforces the limits of work and of time, and reports the progress to the server. */
   #check(): void {
-    if (this.units > this.unitsMax) throw new BatchAbortedError(this.#refusal(this.unitsMax))
+    if (this.units > this.unitsMax) throw this.#refusal(this.unitsMax)
     this.#nextReportUnits = Math.min(this.units + UNITS_PER_REPORT, this.unitsMax)
     this.#report()
     if (this.#host === null || !this.#hasTimeLimit) return

@@ -1,3 +1,5 @@
+import type { ProgramLimit } from '../../../protocol/programs.ts'
+
 /** An error for the client, in the words of Redis 7 if Redis has this error. Any other exception is a bug. */
 export class ReplyError extends Error {}
 
@@ -7,10 +9,20 @@ export class NotFloatError extends ReplyError {}
 /** Aborts a whole transaction or script and discards all its changes, instead of failing only one command. */
 export class BatchAbortedError extends ReplyError {}
 
+/** A program has exceeded a limit. The listener adds advice to the message (`refusal-advice.ts`). */
+export class ProgramLimitError extends BatchAbortedError {
+  readonly limit: ProgramLimit
+
+  constructor(limit: ProgramLimit, message: string) {
+    super(message)
+    this.limit = limit
+  }
+}
+
 /** The replies exceed the output buffer. */
-export class ReplyTooLongError extends BatchAbortedError {
+export class ReplyTooLongError extends ProgramLimitError {
   constructor(bytesMax: number) {
-    super(`${ERR_REPLIES_EXCEED} ${bytesMax} bytes; no key was changed`)
+    super('size', `ERR the replies have more than ${bytesMax} bytes; no key was changed`)
   }
 }
 
@@ -28,12 +40,6 @@ export const ERR_CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same 
 export const ERR_SLOT_NOT_SERVED = 'CLUSTERDOWN Hash slot not served'
 export const ERR_WRONG_TYPE = 'WRONGTYPE Operation against a key holding the wrong kind of value'
 export const ERR_NO_SUCH_KEY = 'ERR no such key'
-
-// The refusal of a program reaches the listener only as text, perhaps from a replica of version 0.5.0. The
-// listener recognises a refusal by these parts (`refusal-advice.ts`), so they must not change.
-export const ERR_REPLIES_EXCEED = 'ERR the replies have more than'
-export const ERR_SCRIPT_STOPPED = 'ERR the script was stopped'
-export const UNITS_OF_WORK = 'units of work'
 
 /** In RESP, the first word of an error is its code. */
 export const hasRespErrorCode = (

@@ -9,7 +9,7 @@ import type { RedisAuthenticator } from '../../../server/redis/access/authentica
 import { connectionCountsOf } from '../../../transport/connection-counts.ts'
 import { ADMIN_RESERVE } from '../../../transport/descriptor-limits.ts'
 import { useCountedTime } from '../../support/counted-time.ts'
-import { encodeRequest } from '../../support/redis-wire.ts'
+import { encodeRequest, RedisWire } from '../../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 
 useCountedTime()
@@ -214,6 +214,18 @@ test('a transaction whose replies would exceed 32 MiB is refused as a whole', as
   socket.write(request('GET', '{k}2'))
   await expectReply(socket, '$-1\r\n')
   expect(solo.bugs).toEqual([])
+})
+
+test.each([
+  { script: 'while true do end', advice: 'Let each call calculate less' },
+  {
+    script: "for i = 1, 1e6 do redis.call('SET', KEYS[1], i) end",
+    advice: 'Let each call of the script handle fewer',
+  },
+])('a script that exceeds a limit gets the advice: $advice', async ({ script, advice }) => {
+  const wire = await RedisWire.open((await start({})).listener.port)
+  expect(await wire.ask('EVAL', script, '1', 'k')).toContain(`no key was changed. ${advice}`)
+  wire.close()
 })
 
 test('a write that the store refuses as too large gets advice', async () => {
