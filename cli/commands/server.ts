@@ -45,6 +45,10 @@ export const serverCommand = defineCommand({
     'redis-proxy': flagOption(
       'Let the Redis port also answer for other servers, instead of MOVED, for clients without cluster support',
     ),
+    'http-keys': {
+      ...flagOption('Serve keys at the http port, as a node does. For `startStore`'),
+      hidden: true,
+    },
     ...bindOptions,
     zone: stringOptionWithDefault('', 'Failure domain: a chain is spread over zones'),
     site: stringOption('Data centre or region: a chain keeps the members of one site next to each other'),
@@ -125,6 +129,7 @@ export const serverCommand = defineCommand({
         redisPort: args['redis-port'] ?? null,
         redisReplicaPort: args['redis-replica-port'] ?? null,
         redisProxy: args['redis-proxy'],
+        servesKeysOverHttp: args['http-keys'],
         secret: readSecretOption(args),
         tls: parseServerTlsOptions(args),
         version: packageVersion(),

@@ -13,7 +13,7 @@ import { builtEntry } from '../support/cluster.ts'
 // The store runs the built program. This throws with advice if the build is missing or old.
 beforeAll(() => void builtEntry())
 
-test('the native and Redis URLs survive the death of the head, which returns with its ports', async () => {
+test('the native, Redis and HTTP URLs survive the death of the head, which returns with its ports', async () => {
   // The test of an application may use fake timers. The store must start nevertheless.
   vi.useFakeTimers()
   const store = await startStore({ replicas: 2 }).finally(() => vi.useRealTimers())
@@ -21,7 +21,8 @@ test('the native and Redis URLs survive the death of the head, which returns wit
   const client = await store.connect({ timeoutMs: 60_000 })
   const redis = new Redis(store.redisUrl).on('error', () => {})
   onTestFinished(() => redis.disconnect())
-  await redis.set('count', 1)
+  expect((await fetch(`${store.httpUrl}/kv/count`, { method: 'PUT', body: '1' })).status).toBe(200)
+  expect(await redis.get('count')).toBe('1')
   const [head, tail] = await store.members()
   expect(head?.role).toBe('head')
   expect(tail?.role).toBe('tail')
@@ -30,10 +31,12 @@ test('the native and Redis URLs survive the death of the head, which returns wit
   await expect(store.kill('middle')).rejects.toThrow('the chain has no middle')
   await expect(store.kill('n3')).rejects.toThrow('there is no member "n3"')
 
-  // The tail takes over, and both clients go on.
+  // The tail takes over, and all clients go on.
   expect(await store.kill('head')).toBe(head?.name)
   expect(await client.increment('count')).toBe(2)
   expect(await redis.get('count')).toBe('2')
+  for (const url of [store.httpUrl, tail?.httpUrl])
+    expect(await (await fetch(`${url}/kv/count`)).text()).toBe('2')
   expect(await store.members()).toEqual([
     { ...tail, role: 'head' },
     { ...head, role: 'down', pid: null },

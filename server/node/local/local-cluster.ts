@@ -58,6 +58,8 @@ export interface LocalClusterOptions extends LocalStoreOptions {
    * the client (`cluster`) or forwards the request (`proxy`). Default: no listener.
    */
   readonly redis?: 'cluster' | 'proxy'
+  /** Whether each server's http port serves keys. Default: false. */
+  readonly servesKeysOverHttp?: boolean
   /** Options that every process gets as `CATENARY_...` variables. Default: none. */
   readonly env?: Readonly<Record<string, string>>
   /** The cluster's secret, which is written to `secretFile`. Default: none, so there is no authentication. */
@@ -205,6 +207,7 @@ export async function prepareLocalCluster(options: LocalClusterOptions): Promise
       // A data server has no use for the peer port, so it takes that port as its second Redis port.
       ...(redis && { 'redis-port': at.ports['redis-port'], 'redis-replica-port': at.ports['peer-port'] }),
       ...(redis === 'proxy' && { 'redis-proxy': true }),
+      ...(options.servesKeysOverHttp && { 'http-keys': true }),
       ...(options.ownZones && { zone: at.name }),
     }),
   )

@@ -16,6 +16,8 @@ export interface TestMember {
   readonly url: string
   /** The URL of this server's own Redis port. It stays the same across restarts. */
   readonly redisUrl: string
+  /** The URL of this server's own HTTP port. It stays the same across restarts. */
+  readonly httpUrl: string
   /** The id of its process, or null while it is down. */
   readonly pid: number | null
 }
@@ -24,6 +26,7 @@ export interface TestMember {
 export interface TestStoreInfo {
   readonly url: string
   readonly redisUrl: string
+  readonly httpUrl: string
   readonly coordinatorAddress: string
   readonly directory: string
 }

@@ -46,19 +46,24 @@ export class TestStoreInChildProcess implements TestStoreIpcMethods {
       servers: replicas,
       replication: replicas,
       redis: 'proxy',
+      servesKeysOverHttp: true,
       sessionTimeoutMs: FAILURE_TIMEOUT_MS,
       silenceMs: FAILURE_TIMEOUT_MS,
     })
     this.#clusterIfStarted = cluster
     for (const process of cluster.processes) process.start()
-    // A Redis URL has room for one address only, so it needs a port that no kill affects.
+    // A Redis or HTTP URL has room for one address only, so it needs a port that no kill affects.
     const redis = await openPortForwarder(0, async () =>
       cluster.servers.map(({ name }) => cluster.redisPort(name)),
+    )
+    const http = await openPortForwarder(0, async () =>
+      cluster.servers.map(({ name }) => cluster.httpPort(name)),
     )
     await this.settled()
     return {
       url: formatStoreUrl({ servers: cluster.clientServers }),
       redisUrl: redisUrlOf(redis.port),
+      httpUrl: httpUrlOf(http.port),
       coordinatorAddress: cluster.coordinatorAddresses.join(','),
       directory,
     }
@@ -81,6 +86,7 @@ export class TestStoreInChildProcess implements TestStoreIpcMethods {
         role: roleOf(server),
         url: formatStoreUrl({ servers: [cluster.address(server.name)] }),
         redisUrl: redisUrlOf(cluster.redisPort(server.name)),
+        httpUrl: httpUrlOf(cluster.httpPort(server.name)),
         pid: server.pid,
       }))
   }
@@ -176,6 +182,7 @@ export class TestStoreInChildProcess implements TestStoreIpcMethods {
 }
 
 const redisUrlOf = (port: number): string => `redis://${LOOPBACK_ADDRESS}:${port}`
+const httpUrlOf = (port: number): string => `http://${LOOPBACK_ADDRESS}:${port}`
 
 /** Returns the names of the serving members, head first. */
 const servingNames = (config: ChainConfig | null): string[] =>

@@ -34,6 +34,8 @@ export interface TestStore extends AsyncDisposable {
    * and breaks if that member is killed.
    */
   readonly redisUrl: string
+  /** The URL for keys over HTTP, to which you append `/kv/KEY`. Connections are passed on as for `redisUrl`. */
+  readonly httpUrl: string
   /** The `host:port` of the coordinator, for `catenary/coordinator` and other ZooKeeper clients. */
   readonly coordinatorAddress: string
   /** The temporary folder with the data. The logs are in its folder `logs`. */
