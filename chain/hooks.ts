@@ -10,7 +10,7 @@ import type { ReplicaReport } from '../protocol/cluster.ts'
 import type { EntryBatch } from '../protocol/codec/entry-batch.ts'
 import type { ProgramCall, ReadCommand, ReadResult, VersionedValue } from '../protocol/commands.ts'
 import type { Entry } from '../protocol/entry.ts'
-import type { Epoch, Key, Seq, ServerId } from '../protocol/ids.ts'
+import type { Epoch, Key, Seq, ServerId, Version } from '../protocol/ids.ts'
 import type { CommandOutcome, EvaluationContext } from './commands/evaluate.ts'
 import type {
   CacheDelegationHolder,
@@ -124,7 +124,7 @@ export interface ReplicaExtensionHooks<Replica> {
     read: CleanStoreRead,
     out: ReplicaOutbox,
     holder: CacheDelegationHolder | undefined,
-  ): Seq | null
+  ): Version | null
   /** Decides whether the values that a `get` has found may be sent. @returns the reply to send. */
   admitAnswer(
     replica: Replica,

@@ -13,13 +13,14 @@ import {
   type Millis,
   NO_SEQ,
   type Seq,
+  type Version,
 } from '../protocol/ids.ts'
 import { ShortLivedMap } from '../protocol/short-lived-map.ts'
 
 /** A dirty version of a key: a write in an entry above the commit point. */
 export interface DirtyVersion {
   readonly seq: Seq
-  readonly version: Seq
+  readonly version: Version
   readonly write: KeyWrite
   /** When it reached this replica, on the replica's own clock (bounded-age reads, CRAQ §2.4). */
   readonly receivedAt: Millis

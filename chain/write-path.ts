@@ -9,8 +9,8 @@
  */
 
 import type { Failure, ProgramCall, VersionedValue, WriteCommand } from '../protocol/commands.ts'
-import { bytesOfWriteResult } from '../protocol/entry.ts'
-import { asSeq, type Key, type Millis, type Seq } from '../protocol/ids.ts'
+import { bytesOfWriteResult, entryVersion } from '../protocol/entry.ts'
+import { asSeq, type Key, type Millis, type Version } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
 import { evaluateWriteCommand, overwritesKey } from './commands/evaluate.ts'
 import { newFailure, validateWriteFields } from './commands/validation.ts'
@@ -86,8 +86,7 @@ function validateWrite(replica: Replica, command: WriteCommand): Failure | null 
 
 /** The state that the head evaluates a command against: the newest version of each key, dirty or not. */
 class HeadContext implements WriteEvaluationContext {
-  /** The version of the written keys. It is the entry's seq plus its shift. */
-  readonly seq: Seq
+  readonly version: Version
   readonly keepsResult: boolean
   /** The keys that `newest` has reported as absent, because `admitVersion` has refused their version. */
   hiddenKeys: Key[] | null = null
@@ -97,7 +96,10 @@ class HeadContext implements WriteEvaluationContext {
 
   constructor(replica: Replica, { command, identity }: ClientWrite) {
     this.#replica = replica
-    this.seq = asSeq(replica.log.last + 1 + replica.hooks.versionShift(replica))
+    this.version = entryVersion({
+      seq: asSeq(replica.log.last + 1),
+      shift: replica.hooks.versionShift(replica),
+    })
     this.keepsResult = identity !== null
     this.#overwrites = overwritesKey(command)
   }

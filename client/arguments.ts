@@ -2,7 +2,7 @@
 
 import type { Consistency, Expiry, WriteCommand, WriteCondition } from '../protocol/commands.ts'
 import { StoreError } from '../protocol/errors.ts'
-import { asKey, asMillis, asSeq, type Key } from '../protocol/ids.ts'
+import { asKey, asMillis, asVersion, type Key } from '../protocol/ids.ts'
 import { isBytes } from '../protocol/is-bytes.ts'
 import { KEY_BYTES_MAX, MILLIS_MAX, VALUE_BYTES_MAX } from '../protocol/limits.ts'
 import type { RedisCommandArguments } from '../protocol/programs.ts'
@@ -217,7 +217,7 @@ export function buildCompareAndSetCondition(expected: number | Bytes | null): Wr
 }
 
 function parseVersion(version: number) {
-  if (Number.isSafeInteger(version) && version >= 0) return asSeq(version)
+  if (Number.isSafeInteger(version) && version >= 0) return asVersion(version)
   throw badArgumentError(`version ${version}: use the version that a read returned`)
 }
 

@@ -18,12 +18,13 @@ import { StoreError } from '../protocol/errors.ts'
 import { SeenPositions } from '../protocol/history.ts'
 import {
   asMillis,
-  asSeq,
+  asVersion,
   type ChainId,
+  type FeedPosition,
   type Key,
-  type LogPosition,
   type Millis,
   NO_EPOCH,
+  NO_STAMP,
 } from '../protocol/ids.ts'
 import type { Member } from './collection-commands.ts'
 import { type ClusterMapForScans, nextPageCursor, type ScanPageReader } from './scan.ts'
@@ -94,7 +95,7 @@ export interface ChainFeedStartPosition {
   /** The first seq to deliver, or null to start with the next change. */
   readonly fromSeq: number | null
   /** Log entries that an earlier watch has seen. The feed fails if the log now has other entries there. */
-  readonly seen?: readonly LogPosition[]
+  readonly seen?: readonly FeedPosition[]
   /** Whether to deliver the existing keys first, as the initial snapshot. */
   readonly snapshot: boolean
 }
@@ -130,7 +131,7 @@ export class ChainFeed {
   /** The number of items in the buffer that the caller has taken. */
   #takenCount = 0
   /** The next request asks for the changes after this position. Null until the feed knows where it starts. */
-  #after: LogPosition | null
+  #after: FeedPosition | null
   /** The next page of the snapshot begins after this key. Null before the first page. */
   #snapshotCursor: Key | null = null
   /** The range of each page of the snapshot, in key order. Emptied once the feed is past all their seqs. */
@@ -168,7 +169,7 @@ export class ChainFeed {
     this.#source = source
     this.resumeSeq = fromSeq
     this.seen = new SeenPositions(seen)
-    this.#after = fromSeq === null ? null : { epoch: NO_EPOCH, seq: asSeq(fromSeq - 1) }
+    this.#after = fromSeq === null ? null : { stamp: NO_STAMP, version: asVersion(fromSeq - 1) }
     this.#hasMoreSnapshotPages = snapshot
   }
 
@@ -200,7 +201,7 @@ export class ChainFeed {
     // A later watch normally resumes after the last entry that was read. There is one exception: that entry
     // moved keys here from another chain, and we still wait for that chain's older changes (`#awaitedMove`).
     // Then the later watch must read the entry again, so that it also waits for those changes.
-    this.resumeSeq = this.#after.seq + (this.#awaitedMove === null ? 1 : 0)
+    this.resumeSeq = this.#after.version + (this.#awaitedMove === null ? 1 : 0)
   }
 
   /** Returns the next buffered item, or null. Until it is handled, a later watch would deliver it again. */
@@ -226,7 +227,7 @@ export class ChainFeed {
         `watch: slots left ${this.chain} while its snapshot was read; ${RESTART_ADVICE}`,
       )
     if (this.hasEnded) return true
-    return this.isEmpty && !this.#isReadingSnapshot && this.#after !== null && this.#after.seq >= upTo
+    return this.isEmpty && !this.#isReadingSnapshot && this.#after !== null && this.#after.version >= upTo
   }
 
   /** Buffers the next page of the snapshot or of changes. Pauses instead if it must wait for a move. */
@@ -246,11 +247,11 @@ export class ChainFeed {
    * The feed keeps `resumeSeq`, so that a later watch can resume there and know that it has missed no change.
    */
   async #endAt(end: number): Promise<void> {
-    this.#after ??= { epoch: NO_EPOCH, seq: asSeq(end) }
-    if (this.#after.seq < end)
+    this.#after ??= { stamp: NO_STAMP, version: asVersion(end) }
+    if (this.#after.version < end)
       throw new StoreError(
         'POSITION_LOST',
-        `watch: ${this.chain} was removed before its changes from seq ${this.#after.seq + 1} on were read; ${RESTART_ADVICE}`,
+        `watch: ${this.chain} was removed before its changes from seq ${this.#after.version + 1} on were read; ${RESTART_ADVICE}`,
       )
     // The pages that were not read count as empty pages at the end of the log, so that `hasDelivered` throws.
     if (this.#hasMoreSnapshotPages) this.#lastSnapshotPageSeq = end
@@ -261,20 +262,20 @@ export class ChainFeed {
 
   /** Returns the chain's current commit point. */
   async commitPoint(): Promise<number> {
-    return this.#source.map.endOf(this.chain) ?? (await this.#askChanges(null, NO_WAIT_MS)).next.seq
+    return this.#source.map.endOf(this.chain) ?? (await this.#askChanges(null, NO_WAIT_MS)).next.version
   }
 
   /** Whether the caller has taken the snapshot, and all changes up to this seq. */
   async isCaughtUpTo(upTo: number): Promise<boolean> {
     if (!this.isEmpty || !this.isFollowing || this.#after === null) return false
-    if (this.hasEnded || this.#after.seq >= upTo) return true
+    if (this.hasEnded || this.#after.version >= upTo) return true
     // The server holds the pending request while no key of the prefix changes, so `#after` may lag. Send a
     // second request that does not wait, to learn whether any change is left.
     const { changes, next, move } = await this.#askChanges(this.#after, NO_WAIT_MS)
-    return changes.length === 0 && move === undefined && next.seq >= upTo
+    return changes.length === 0 && move === undefined && next.version >= upTo
   }
 
-  #askChanges(after: LogPosition | null, waitMs: Millis): Promise<ChangefeedPage> {
+  #askChanges(after: FeedPosition | null, waitMs: Millis): Promise<ChangefeedPage> {
     const { prefix } = this.#source
     return this.#source.askChanges(this.chain, {
       type: 'changes',
@@ -290,10 +291,10 @@ export class ChainFeed {
     const { changes, next, move } = await this.#askChanges(this.#after, this.#source.waitMs())
     const newChanges = changes.map(decodeChange).filter((change) => !this.#isInSnapshot(change))
     this.#setBuffer(newChanges.map((change) => ({ chain: this.chain, change, snapshot: false })))
-    if (this.#after === null) this.resumeSeq = next.seq + 1
+    if (this.#after === null) this.resumeSeq = next.version + 1
     this.#after = next
     this.seen.advanceTo(next)
-    if (this.#snapshotRanges.every(({ readAtSeq }) => readAtSeq <= next.seq)) this.#snapshotRanges = []
+    if (this.#snapshotRanges.every(({ readAtSeq }) => readAtSeq <= next.version)) this.#snapshotRanges = []
     if (move === undefined) return
     // A move without `upTo` has taken keys away from this chain. Otherwise keys have arrived.
     if (move.upTo === null) this.#source.onSlotsLeft(this.chain, move.chain)
@@ -323,8 +324,8 @@ export class ChainFeed {
     if (page.type !== 'page' || (page.more && cursor === null))
       throw new Error(`watch: ${this.chain} gave no page with which the snapshot can continue`)
     this.#snapshotRanges.push({ lastKey: page.more ? cursor : null, readAtSeq: page.at })
-    this.#after = { epoch: NO_EPOCH, seq: asSeq(Math.min(this.#after?.seq ?? page.at, page.at)) }
-    this.seen.add({ epoch: page.stamp ?? NO_EPOCH, seq: page.at })
+    this.#after = { stamp: NO_STAMP, version: asVersion(Math.min(this.#after?.version ?? page.at, page.at)) }
+    this.seen.add({ stamp: page.stamp ?? NO_STAMP, version: page.at })
     this.#snapshotCursor = cursor
     this.#lastSnapshotPageSeq = page.at
     this.#hasMoreSnapshotPages = page.more

@@ -4,24 +4,24 @@
  * `ihv3k9x2ab` (`protocol/history.ts`).
  */
 import { StoreError } from '../protocol/errors.ts'
-import { asEpoch, asSeq, type ChainId, type LogPosition } from '../protocol/ids.ts'
+import { asStamp, asVersion, type ChainId, type FeedPosition } from '../protocol/ids.ts'
 
 type SavedPositions = Readonly<Record<string, number>>
 
-/** A stamp is written in this base. A `LogPosition` carries it in its field `epoch`. */
+/** A stamp is written in this base. */
 const RADIX = 36
 
 /** Returns the fields that are saved for one chain. */
-export const toSavedFields = (chain: ChainId, fromSeq: number, seen: readonly LogPosition[]) => [
+export const toSavedFields = (chain: ChainId, fromSeq: number, seen: readonly FeedPosition[]) => [
   [chain, fromSeq] as const,
-  ...seen.map(({ epoch, seq }) => [`${chain}_${epoch.toString(RADIX)}`, seq] as const),
+  ...seen.map(({ stamp, version }) => [`${chain}_${stamp.toString(RADIX)}`, version] as const),
 ]
 
 /** Whether a field names an entry that the watch has seen, and not a chain. */
 export const isSeenField = (name: string): boolean => name.includes('_')
 
 /** Returns the entries of a chain that an earlier watch has seen. @throws {StoreError} `BAD_ARGUMENT`. */
-export function parseSeenPositions(saved: SavedPositions, chain: ChainId): LogPosition[] {
+export function parseSeenPositions(saved: SavedPositions, chain: ChainId): FeedPosition[] {
   return Object.entries(saved).flatMap(([name, seq]) => {
     if (!name.startsWith(`${chain}_`)) return []
     const digits = name.slice(chain.length + 1)
@@ -33,6 +33,6 @@ export function parseSeenPositions(saved: SavedPositions, chain: ChainId): LogPo
       )
     // Skip a field that the watch has passed. An application that saves fields one by one never deletes them.
     const lastHandledSeq = (saved[chain] ?? 1) - 1
-    return seq < lastHandledSeq ? [] : [{ epoch: asEpoch(stamp), seq: asSeq(seq) }]
+    return seq < lastHandledSeq ? [] : [{ stamp: asStamp(stamp), version: asVersion(seq) }]
   })
 }

@@ -1,6 +1,6 @@
 /** Implements `client.update`: the loop of a read, a function of the application, and a conditional write. */
 import { StoreError } from '../protocol/errors.ts'
-import { asMillis, asSeq, type Key, NEVER_EXPIRES } from '../protocol/ids.ts'
+import { asMillis, asVersion, type Key, NEVER_EXPIRES } from '../protocol/ids.ts'
 import type { TimerHandle, Timers } from '../protocol/timers.ts'
 import { awaitUnlessAborted } from './abort.ts'
 import { abortedStoreCallError, throwIfAborted } from './abortable-calls.ts'
@@ -130,7 +130,7 @@ export class UpdateRunner {
 /** Describes the value that an update has stored. The head's reply has only its version. */
 function toWrittenValue(value: Uint8Array, version: number, options: ExpiryOptions, old: StoredValue | null) {
   const atWallMs = expiryAfterWrite(options, old)
-  return new StoredValue({ value, version: asSeq(version), expiresAtWallMs: asMillis(atWallMs) }, true)
+  return new StoredValue({ value, version: asVersion(version), expiresAtWallMs: asMillis(atWallMs) }, true)
 }
 
 /** Returns when the written value expires, or `NEVER_EXPIRES`. For `expiresInMs`, this is an estimate. */

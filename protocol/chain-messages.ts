@@ -2,7 +2,18 @@ import type { ChainConfig } from './chain-config.ts'
 import type { EntryBatch } from './codec/entry-batch.ts'
 import type { VersionedValue } from './commands.ts'
 import type { EntryOriginRequest } from './entry.ts'
-import type { ChainId, Epoch, Incarnation, Key, LogPosition, Millis, RowId, Seq, SessionId } from './ids.ts'
+import type {
+  ChainId,
+  Epoch,
+  Incarnation,
+  Key,
+  LogPosition,
+  Millis,
+  RowId,
+  Seq,
+  SessionId,
+  Version,
+} from './ids.ts'
 import type { RowRun } from './rows/row-run.ts'
 import type { ScrubProgress, ScrubRange, ScrubSummary } from './scrub.ts'
 import type { MemberSpaceLimit } from './space.ts'
@@ -322,7 +333,7 @@ export type ChainMessage =
        * An upper bound for the versions of all moved keys. The new chain needs it because a key's
        * version must never decrease.
        */
-      readonly version: Seq
+      readonly version: Version
       /** The number of rows in the moving slots at `upTo`, or null if this page does not tell it. */
       readonly rowCount: number | null
     }
@@ -352,7 +363,7 @@ export interface SlotMoveKeyValue {
   readonly key: Key
   /** Null: the key was deleted. */
   readonly value: Uint8Array | null
-  readonly version: Seq
+  readonly version: Version
   readonly expiresAtWallMs: Millis
 }
 

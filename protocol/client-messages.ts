@@ -9,7 +9,7 @@ import type {
   WriteCommand,
   WriteResult,
 } from './commands.ts'
-import type { ChainId, Key, Seq, SessionId, SessionRequestNumber } from './ids.ts'
+import type { ChainId, Key, SessionId, SessionRequestNumber, Version } from './ids.ts'
 
 /** Identifies a write, so that it happens exactly once (docs/internals/sessions.md). */
 export interface ExactlyOnceWriteId {
@@ -101,7 +101,7 @@ export interface EarlyAnswer {
   readonly call: number
   readonly requestNumber: SessionRequestNumber
   /** The version that the write got. The client sends it as `atLeast`, so that later reads see the write. */
-  readonly at: Seq
+  readonly at: Version
   readonly result: WriteResult
 }
 

@@ -14,7 +14,7 @@
  * Watchers see each changed member, however it is stored. If the member is a part, they see the write of that
  * part. Otherwise the entry has a *hint*: a write that only the changefeed reads, and that no store keeps.
  */
-import { asKey, asSeq, type Key, type Seq } from './ids.ts'
+import { asKey, asVersion, type Key, type Version } from './ids.ts'
 
 /** The prefix of the store's internal keys. Keys that clients write never begin with it. */
 const RESERVED_PREFIX = '\0catenary\0'
@@ -66,7 +66,7 @@ export type CollectionType = (typeof COLLECTION_TYPES)[number]
 export interface CollectionRoot {
   readonly type: CollectionType
   /** The seq of the entry that created the collection. With the key, it identifies the collection. */
-  readonly born: Seq
+  readonly born: Version
   /** Up to 14 numbers that depend on the type. The first one is the number of members. */
   readonly counts: readonly number[]
   /** Bytes whose layout depends on the type. In a decoded root they share the memory of the stored value. */
@@ -123,7 +123,7 @@ export function decodeCollectionRoot(value: Uint8Array): CollectionRoot | null {
   for (let at = COUNTS_AT; at < bodyAt; at += NUMBER_BYTES) counts.push(readNumber(value, at))
   return {
     type: COLLECTION_TYPES[layoutByte & TYPE_BITS] ?? 'hash',
-    born: asSeq(readNumber(value, NUMBERS_AT)),
+    born: asVersion(readNumber(value, NUMBERS_AT)),
     counts,
     body: hasBody ? value.subarray(bodyAt) : undefined,
     isPacked: (layoutByte & PACKED) !== 0,
@@ -163,12 +163,12 @@ export function encodeSortableNumber(number: number): string {
  * Returns the common prefix of the internal keys that store a collection's parts, such as the fields of a
  * hash. `born` is the seq that created the collection.
  */
-export const collectionPartKeyPrefix = (key: Key, born: Seq): Key =>
+export const collectionPartKeyPrefix = (key: Key, born: Version): Key =>
   asKey(PART_PREFIX + encodeCollectionId(key, born))
 
 /** Returns the common prefix of the parts of every collection that has ever been stored under this key. */
 export const partKeyPrefixOfAnyCollection = (key: Key): Key =>
-  asKey(collectionPartKeyPrefix(key, asSeq(0)).slice(0, -NUMBER_BYTES))
+  asKey(collectionPartKeyPrefix(key, asVersion(0)).slice(0, -NUMBER_BYTES))
 
 /** Given the key of a part, returns that of its collection's tombstone. */
 export const tombstoneKeyForPart = ({ partKeyPrefix }: DecodedCollectionPartKey): Key =>
@@ -178,24 +178,24 @@ export const tombstoneKeyForPart = ({ partKeyPrefix }: DecodedCollectionPartKey)
  * Returns the key of a tombstone: the record that a collection was deleted, and that its parts still have
  * to be removed from the store.
  */
-export const tombstoneKey = (key: Key, born: Seq): Key =>
+export const tombstoneKey = (key: Key, born: Version): Key =>
   asKey(TOMBSTONE_KEY_PREFIX + encodeCollectionId(key, born))
 
 /**
  * Returns the key of a trim record. It exists while a collection that was not deleted has parts that a
  * large trim has made unreachable, and that still have to be removed from the store.
  */
-export const trimRecordKey = (key: Key, born: Seq): Key =>
+export const trimRecordKey = (key: Key, born: Version): Key =>
   asKey(TRIM_RECORD_KEY_PREFIX + encodeCollectionId(key, born))
 
 /** Returns the collection that the key of a trim record names. */
-export function collectionOfTrimRecord(record: Key): { readonly key: Key; readonly born: Seq } {
+export function collectionOfTrimRecord(record: Key): { readonly key: Key; readonly born: Version } {
   const bornAt = record.length - NUMBER_BYTES
   let born = 0
   for (let i = bornAt; i < record.length; i++) born = born * 0x100 + record.charCodeAt(i)
   return {
     key: asKey(record.slice(TRIM_RECORD_KEY_PREFIX.length + KEY_LENGTH_BYTES, bornAt)),
-    born: asSeq(born),
+    born: asVersion(born),
   }
 }
 
@@ -231,7 +231,7 @@ export const targetKeyOfChangefeedHint = (hint: Key): Key =>
   )
 
 /** Identifies a collection inside internal keys: the key's length in two bytes, the key, and `born`. */
-const encodeCollectionId = (key: Key, born: Seq): string =>
+const encodeCollectionId = (key: Key, born: Version): string =>
   String.fromCharCode(key.length >>> 8, key.length & 0xff) + key + encodeSortableNumber(born)
 
 /**

@@ -3,13 +3,14 @@ import type { ErrorCode, FailureKind } from './errors.ts'
 import {
   type ChainId,
   type Epoch,
+  type FeedPosition,
   type Key,
-  type LogPosition,
   type Millis,
   NEVER_EXPIRES,
-  NO_SEQ,
-  type Seq,
+  NO_VERSION,
   type ServerId,
+  type Stamp,
+  type Version,
 } from './ids.ts'
 
 /** A committed or dirty version of a key, as a read returns it. */
@@ -19,7 +20,7 @@ export interface VersionedValue {
    * The version of the entry that wrote the value (`entryVersion`). It only grows, also across a delete. In
    * the reply to a weak read, it is 0 if that entry has not committed.
    */
-  readonly version: Seq
+  readonly version: Version
   /** Wall-clock time at which it expires; 0: never. */
   readonly expiresAtWallMs: Millis
 }
@@ -35,7 +36,7 @@ export const isExpired = (found: VersionedValue | null, wallMs: Millis): boolean
 export type WriteCondition =
   | { readonly type: 'absent' }
   | { readonly type: 'present' }
-  | { readonly type: 'version'; readonly version: Seq }
+  | { readonly type: 'version'; readonly version: Version }
   | { readonly type: 'value'; readonly value: Uint8Array }
 
 export interface KeyCondition {
@@ -161,7 +162,7 @@ export type ReadCommand =
        */
       readonly lastMove?: number
       /** Set only inside a replica, for the scan that finds where a watch begins. It is never sent. */
-      readonly beginsWatch?: { readonly seen: readonly LogPosition[] }
+      readonly beginsWatch?: { readonly seen: readonly FeedPosition[] }
     }
   /**
    * Runs a read-only program on one committed state of the chain. It is always a strong read. The result has
@@ -172,13 +173,13 @@ export type ReadCommand =
 export interface ReadOptions {
   readonly consistency: Consistency
   /**
-   * The highest seq that the client has seen on this chain, or 0. A replica that is behind it delays the
+   * The highest version that the client has seen on this chain, or 0. A replica that is behind it delays the
    * read.
    */
-  readonly atLeast: Seq
+  readonly atLeast: Version
 }
 
-export const STRONG_READ_OPTIONS: ReadOptions = { consistency: { type: 'strong' }, atLeast: NO_SEQ }
+export const STRONG_READ_OPTIONS: ReadOptions = { consistency: { type: 'strong' }, atLeast: NO_VERSION }
 
 /** Asks for the changes of a chain after a position. */
 export interface ChangefeedCommand {
@@ -186,15 +187,14 @@ export interface ChangefeedCommand {
   /** Only changes of keys with this prefix are returned. */
   readonly prefix: Key
   /**
-   * The last entry that the client has seen. The field `epoch` holds the stamp of the entry's epoch
-   * (`history.ts`), or `NO_EPOCH` if the stamp is unknown. Null requests only the chain's current position.
+   * The last entry that the client has seen. Null requests only the chain's current position.
    */
-  readonly after: LogPosition | null
+  readonly after: FeedPosition | null
   /**
    * Other committed entries on which the client's state depends, with their stamps. If the log has different
    * entries there, the request fails with `LOG_SET_BACK`.
    */
-  readonly seen?: readonly LogPosition[]
+  readonly seen?: readonly FeedPosition[]
   /**
    * The desired number of changes in one page. A page may have more, because the changes of one log entry are
    * never split.
@@ -263,8 +263,8 @@ export interface ChangeRecord {
    * that names the collection and that member.
    */
   readonly key: Key
-  /** All writes of one transaction have the same seq. */
-  readonly seq: Seq
+  /** The entry's version, which a watch shows as `seq`. All writes of one transaction have the same one. */
+  readonly seq: Version
   /** The entry's epoch. After an operator has reset the chain, a seq may be reused in another epoch. */
   readonly epoch: Epoch
   /** Null: the key was deleted or has expired. */
@@ -277,7 +277,7 @@ export interface ChangefeedPage {
   readonly type: 'changes'
   readonly changes: readonly ChangeRecord[]
   /** The position up to which the log was read. Pass it as `after` to get the next page. */
-  readonly next: LogPosition
+  readonly next: FeedPosition
   /** Set if the log entry at position `next` moves keys between this chain and another one. */
   readonly move?: ChangefeedSlotMove
   readonly mirror?: MirrorPage
@@ -297,11 +297,11 @@ export interface ChangefeedSlotMove {
   /** The chain that the keys came from, or went to. */
   readonly chain: ChainId
   /**
-   * If keys moved here from the other chain, the client must deliver that chain's changes up to this seq
+   * If keys moved here from the other chain, the client must deliver that chain's changes up to this version
    * before any later change of this chain. Null if keys moved away: their next changes then come from the
    * other chain.
    */
-  readonly upTo: Seq | null
+  readonly upTo: Version | null
 }
 
 /** Why a command cannot be applied to the current value of its key, or to the store as it is now. */
@@ -313,7 +313,7 @@ type Refusal = 'NOT_A_NUMBER' | 'TOO_LARGE' | 'WRONG_TYPE' | 'WRONG_CHAIN' | 'DI
  */
 export type WriteResult =
   /** `number` is the sum of an increment, or the new length after an append or prepend. Otherwise null. */
-  | { readonly type: 'written'; readonly version: Seq; readonly number: number | null }
+  | { readonly type: 'written'; readonly version: Version; readonly number: number | null }
   /** A condition did not hold, and nothing changed. `current` is what the key holds; null if absent. */
   | { readonly type: 'unmatched'; readonly current: VersionedValue | null }
   /**
@@ -328,7 +328,7 @@ export type WriteResult =
   | {
       readonly type: 'read-back'
       readonly applied: boolean
-      readonly version: Seq
+      readonly version: Version
       readonly reads: readonly (VersionedValue | null)[]
     }
 
@@ -362,11 +362,11 @@ export type ReadResult =
        */
       readonly committed: boolean
       /**
-       * The seq of the state that this answer shows: the commit point or, if the answer is not committed, the
-       * replica's last seq. The client sends it as `atLeast` with later reads, so that it never sees an older
+       * The version of the state that this answer shows: the commit point or, if the answer is not committed, the
+       * replica's last entry. The client sends it as `atLeast` with later reads, so that it never sees an older
        * state.
        */
-      readonly at: Seq
+      readonly at: Version
       /** Set if the client may cache this value. */
       readonly delegation?: CacheDelegation
       readonly cacheRefusal?: CacheRefusal
@@ -380,7 +380,7 @@ export type ReadResult =
       /** Whether more keys follow. Pass the last key as `after` to get the next page. */
       readonly more: boolean
       readonly committed: boolean
-      readonly at: Seq
+      readonly at: Version
       /**
        * The total number of keys in the chain when this page was read. It is set only for a strong scan
        * without a prefix, and not while the replica still has to delete keys that have moved to another
@@ -397,7 +397,7 @@ export type ReadResult =
        * The stamp of the entry `at` (`history.ts`). It is set for a strong scan, if the chain's configuration
        * lists histories.
        */
-      readonly stamp?: Epoch
+      readonly stamp?: Stamp
     }
 
 /** An error in a message. Callers match on `code` and `kind`; `message` is for people. */

@@ -1,13 +1,14 @@
 import type { Failure, WriteResult } from './commands.ts'
 import {
-  asSeq,
   asSessionId,
+  asVersion,
   type Epoch,
   type Key,
   type Millis,
   type Seq,
   type SessionId,
   type SessionRequestNumber,
+  type Version,
 } from './ids.ts'
 
 /**
@@ -74,7 +75,7 @@ export interface Entry {
    * copies keys from another chain, or deletes keys that another chain now owns. The list holds one version
    * for each item of `writes`. Watches do not report these entries.
    */
-  readonly copied?: readonly Seq[] | undefined
+  readonly copied?: readonly Version[] | undefined
   /** The keyspace events that the writes alone do not show, encoded by `encodeKeyEvents`. */
   readonly events?: Uint8Array | undefined
   /** The time, the user and the replaced values, encoded by `encodeHistoryRecord`. From protocol version 12 on. */
@@ -84,10 +85,11 @@ export interface Entry {
 export type EntryHeader = Omit<Entry, 'writes'>
 
 /** Returns the version that an entry gives to the keys that it writes. */
-export const entryVersion = ({ seq, shift = 0 }: Pick<Entry, 'seq' | 'shift'>): Seq => asSeq(seq + shift)
+export const entryVersion = ({ seq, shift = 0 }: Pick<Entry, 'seq' | 'shift'>): Version =>
+  asVersion(seq + shift)
 
 /** Returns the version of one write of an entry. */
-export const versionOfWrite = (entry: EntryHeader, index: number): Seq =>
+export const versionOfWrite = (entry: EntryHeader, index: number): Version =>
   entry.copied?.[index] ?? entryVersion(entry)
 
 /** Returns the id of the session that an entry opens, or null if it opens none. */

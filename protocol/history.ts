@@ -5,7 +5,7 @@
  * an id that is on none of those disks.
  */
 import type { ChainConfig } from './chain-config.ts'
-import { asEpoch, type Epoch, type LogPosition, NO_EPOCH } from './ids.ts'
+import { asStamp, type Epoch, type FeedPosition, NO_STAMP, type Stamp } from './ids.ts'
 
 /** A configuration lists at most this many histories. A position in an earlier history counts as lost. */
 export const HISTORIES_MAX = 32
@@ -30,8 +30,8 @@ const historyIdAt = (config: ChainConfig | null, epoch: number): number | undefi
  * repeat. The positions that clients get have the stamp in place of the epoch. Clients only send it back.
  */
 // Mutant: epoch-names-history
-export function stampOfEpoch(config: ChainConfig | null, epoch: Epoch): Epoch {
-  return asEpoch(epoch + (historyIdAt(config, epoch) ?? 0))
+export function stampOfEpoch(config: ChainConfig | null, epoch: Epoch): Stamp {
+  return asStamp(epoch + (historyIdAt(config, epoch) ?? 0))
 }
 
 /**
@@ -52,33 +52,35 @@ export function isSetBackSince({ known, heard }: { known: ChainConfig; heard: Ch
  * snapshot add later ones.
  */
 export class SeenPositions {
-  #positions: readonly LogPosition[]
+  #positions: readonly FeedPosition[]
 
-  constructor(positions: readonly LogPosition[] = []) {
+  constructor(positions: readonly FeedPosition[] = []) {
     this.#positions = positions
   }
 
-  get all(): readonly LogPosition[] {
+  get all(): readonly FeedPosition[] {
     return this.#positions
   }
 
   /** Records the position of a page of a snapshot. Only the highest position of each stamp is kept. */
-  add(position: LogPosition): void {
-    const same = this.#positions.find(({ epoch }) => epoch === position.epoch)
-    if (position.epoch === NO_EPOCH || (same !== undefined && same.seq >= position.seq)) return
+  add(position: FeedPosition): void {
+    const same = this.#positions.find(({ stamp }) => stamp === position.stamp)
+    if (position.stamp === NO_STAMP || (same !== undefined && same.version >= position.version)) return
     this.#positions = [...this.#positions.filter((other) => other !== same), position]
   }
 
   /** Records the end of a page of changes, and drops the earlier positions, which the replica has checked. */
-  advanceTo(next: LogPosition): void {
-    if (next.epoch === NO_EPOCH) return
-    this.#positions = this.#positions.filter(({ seq }) => seq > next.seq)
+  advanceTo(next: FeedPosition): void {
+    if (next.stamp === NO_STAMP) return
+    this.#positions = this.#positions.filter(({ version }) => version > next.version)
     this.add(next)
   }
 
   /** Returns the field `seen` for a request for changes. It is omitted if `after` is the only position. */
-  toRequestField(after: LogPosition | null): { readonly seen?: readonly LogPosition[] } {
-    const seen = this.#positions.filter(({ epoch, seq }) => epoch !== after?.epoch || seq !== after.seq)
+  toRequestField(after: FeedPosition | null): { readonly seen?: readonly FeedPosition[] } {
+    const seen = this.#positions.filter(
+      ({ stamp, version }) => stamp !== after?.stamp || version !== after.version,
+    )
     return seen.length === 0 ? {} : { seen }
   }
 }

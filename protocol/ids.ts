@@ -19,6 +19,13 @@ export type Epoch = Brand<number, 'Epoch'>
  */
 export type Seq = Brand<number, 'Seq'>
 /**
+ * What clients see in place of a seq: the seq plus the chain's shift (chain/extensions/versions/versions.ts).
+ * The two differ after a restore, a reset or a move of slots. A key has the version of the entry that wrote it.
+ */
+export type Version = Brand<number, 'Version'>
+/** What clients see in place of an epoch. Unlike an epoch, a stamp does not repeat (`history.ts`). */
+export type Stamp = Brand<number, 'Stamp'>
+/**
  * Identifies one run of a server. The number grows with each restart and with each new coordinator session.
  */
 export type Incarnation = Brand<number, 'Incarnation'>
@@ -43,6 +50,8 @@ export const asServerId = (id: string) => id as ServerId
 export const asChainId = (id: string) => id as ChainId
 export const asEpoch = (n: number) => n as Epoch
 export const asSeq = (n: number) => n as Seq
+export const asVersion = (n: number) => n as Version
+export const asStamp = (n: number) => n as Stamp
 export const asIncarnation = (n: number) => n as Incarnation
 export const asSessionId = (n: number) => n as SessionId
 export const asSessionRequestNumber = (n: number) => n as SessionRequestNumber
@@ -52,6 +61,10 @@ export const asRequestId = (n: number) => n as RequestId
 
 /** The seq before the first entry. */
 export const NO_SEQ = asSeq(0)
+/** The version below that of every entry. */
+export const NO_VERSION = asVersion(0)
+/** The stamp of a position whose history is unknown. */
+export const NO_STAMP = asStamp(0)
 /** The epoch before the first configuration. */
 export const NO_EPOCH = asEpoch(0)
 /** The position before the first entry. */
@@ -63,6 +76,12 @@ export const NEVER_EXPIRES = asMillis(0)
 export interface LogPosition {
   readonly epoch: Epoch
   readonly seq: Seq
+}
+
+/** Where a client continues to read changes: after the entry with this stamp and version. */
+export interface FeedPosition {
+  readonly stamp: Stamp
+  readonly version: Version
 }
 
 export const isSameLogPosition = (a: LogPosition, b: LogPosition) => a.epoch === b.epoch && a.seq === b.seq

@@ -7,7 +7,7 @@ import { type AccessGrant, ROLES } from './access.ts'
 import { CodecError, FieldReader } from './codec/field-reader.ts'
 import { FieldWriter } from './codec/field-writer.ts'
 import type { ProgramCall, ReadResult, WriteResult } from './commands.ts'
-import { asSeq, type Key, type Seq } from './ids.ts'
+import { asVersion, type Key, type Version } from './ids.ts'
 
 /** The arguments of a request, the name of the command included, as parts of one array of bytes. */
 export interface RedisCommandArguments {
@@ -35,7 +35,7 @@ export interface AbsentSince {
  * The version that a key had when a Redis client sent WATCH for it, or the moment at which it was absent.
  * Null stands for an absent key at a replica that remembers no deletions.
  */
-export type WatchedVersion = Seq | AbsentSince | null
+export type WatchedVersion = Version | AbsentSince | null
 export type WatchedKeyVersions = ReadonlyMap<Key, WatchedVersion>
 
 /**
@@ -144,7 +144,7 @@ export const readWatchedKeyVersions = (reader: FieldReader): WatchedKeyVersions 
 
 function readWatchedVersion(reader: FieldReader): WatchedVersion {
   const version = reader.count()
-  if (version > 0) return asSeq(version)
+  if (version > 0) return asVersion(version)
   return reader.flag() ? { version: reader.count(), lastMove: reader.count() } : null
 }
 

@@ -9,7 +9,14 @@ import type {
   WriteResult,
 } from '../../protocol/commands.ts'
 import type { KeyWrite } from '../../protocol/entry.ts'
-import { asMillis, type Key, type Millis, NEVER_EXPIRES, NO_SEQ, type Seq } from '../../protocol/ids.ts'
+import {
+  asMillis,
+  type Key,
+  type Millis,
+  NEVER_EXPIRES,
+  NO_VERSION,
+  type Version,
+} from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import type { KeyEvent } from '../../protocol/key-events.ts'
 import { MILLIS_MAX, overLimitMessage } from '../../protocol/limits.ts'
@@ -29,10 +36,8 @@ export interface CommandOutcome {
 export interface EvaluationContext {
   /** Returns the newest version of a key, dirty or not, or null if the key is absent, deleted or expired. */
   newest(key: Key, mode?: ItemReadMode): VersionedValue | null
-  /**
-   * The version that the written keys will get. It is the seq of the new entry, plus its `shift`.
-   */
-  readonly seq: Seq
+  /** The version that the written keys will get. */
+  readonly version: Version
   /** The head's wall clock. */
   readonly wallMs: Millis
   readonly limits: ChainLimits
@@ -53,7 +58,7 @@ export interface EvaluationContext {
 export function evaluateWriteCommand(command: WriteCommand, context: EvaluationContext): CommandOutcome {
   switch (command.type) {
     case 'open-session':
-      return { writes: [], result: written(context.seq) } // `openSession` completes the result
+      return { writes: [], result: written(context.version) } // `openSession` completes the result
     case 'settle':
       // A `settle` is evaluated only if the write that it asks about has no stored result. The code
       // `WRONG_CHAIN` tells the client that it may send that write to the key's current chain.
@@ -72,7 +77,7 @@ export function evaluateWriteCommand(command: WriteCommand, context: EvaluationC
       const old = context.newest(command.key)
       return {
         writes: [valueToWrite(command, command.expiry, old, context)],
-        result: { type: 'read-back', applied: true, version: context.seq, reads: [old] },
+        result: { type: 'read-back', applied: true, version: context.version, reads: [old] },
       }
     }
     case 'expire':
@@ -84,7 +89,7 @@ export function evaluateWriteCommand(command: WriteCommand, context: EvaluationC
           ? { type: 'set', atWallMs: command.atWallMs }
           : { type: 'span', ms: command.ms }
       const write = valueToWrite({ key: command.key, value: old.value }, expiry, old, context)
-      return { writes: [write], result: written(context.seq) }
+      return { writes: [write], result: written(context.version) }
     }
     case 'transaction':
       return evaluateTransaction(command, context)
@@ -111,10 +116,10 @@ function refuseIfCollection(
 }
 
 /**
- * Returns the result of a successful write. `version` is `NO_SEQ` for the deletion of an absent key. `number`
+ * Returns the result of a successful write. `version` is `NO_VERSION` for the deletion of an absent key. `number`
  * is the sum of an increment, or the new length of a value after an append or prepend.
  */
-const written = (version: Seq, number: number | null = null): WriteResult => ({
+const written = (version: Version, number: number | null = null): WriteResult => ({
   type: 'written',
   version,
   number,
@@ -132,8 +137,8 @@ function evaluateMutation(
   // Deleting an absent key gives an entry without writes. The client still waits for that entry to commit,
   // which confirms that the key was really absent.
   if (command.type === 'delete' && context.newest(command.key, 'without-value') === null)
-    return { writes: [], result: written(NO_SEQ) }
-  return { writes: [mutationToWrite(command, context)], result: written(context.seq) }
+    return { writes: [], result: written(NO_VERSION) }
+  return { writes: [mutationToWrite(command, context)], result: written(context.version) }
 }
 
 function mutationToWrite(mutation: Mutation, context: EvaluationContext): KeyWrite {
@@ -206,7 +211,7 @@ function evaluateConcatenation(
   if (isCollectionRoot(value))
     return refused('WRONG_TYPE', `${command.type}: the value would look like a collection`)
   const write = { key: command.key, value, expiresAtWallMs: old?.expiresAtWallMs ?? NEVER_EXPIRES }
-  return { writes: [write], result: written(context.seq, length) }
+  return { writes: [write], result: written(context.version, length) }
 }
 
 const INTEGER_LENGTH_MAX = String(Number.MIN_SAFE_INTEGER).length
@@ -236,7 +241,7 @@ function evaluateIncrement(key: Key, by: number, context: EvaluationContext): Co
     return refused('NOT_A_NUMBER', message)
   }
   const write = { key, value: encodeInteger(sum), expiresAtWallMs: old?.expiresAtWallMs ?? NEVER_EXPIRES }
-  return { writes: [write], result: written(context.seq, sum) }
+  return { writes: [write], result: written(context.version, sum) }
 }
 
 /** Compares, reads and writes as one entry, in this order (Sinfonia's mini-transaction; CRAQ §4.1). */
@@ -260,7 +265,7 @@ function evaluateTransaction(
     conditionHolds(condition, context.newest(key, condition.type === 'value' ? undefined : 'without-value')),
   )
   const writes = applied && command.writes.length > 0 ? mutationsToWrites(command.writes, context) : []
-  return { writes, result: { type: 'read-back', applied, version: context.seq, reads } }
+  return { writes, result: { type: 'read-back', applied, version: context.version, reads } }
 }
 
 /**
@@ -293,10 +298,10 @@ function evaluateProgram(call: ProgramCall, context: EvaluationContext): Command
     const message = refusal?.message ?? overLimitMessage(`the reply has ${reply.length} bytes`, replyBytesMax)
     return refused('TOO_LARGE', message)
   }
-  const answer = { value: reply, version: context.seq, expiresAtWallMs: NEVER_EXPIRES }
+  const answer = { value: reply, version: context.version, expiresAtWallMs: NEVER_EXPIRES }
   return {
     writes: mutationsToWrites(writes, context),
-    result: { type: 'read-back', applied: true, version: context.seq, reads: [answer] },
+    result: { type: 'read-back', applied: true, version: context.version, reads: [answer] },
     events,
   }
 }

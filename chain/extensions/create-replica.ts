@@ -84,7 +84,6 @@ import { onScrubMessage, onScrubTick, readRangeIfAtPosition, runScrub } from './
 import { newScrubState } from './scrub/scrub-state.ts'
 import { newClientSessionsState } from './sessions/session-state.ts'
 import { redirectParkedReads, retryOrRedirectParkedReads, timeOutParkedReads } from './slots/parked-reads.ts'
-import { raiseVersionsAfterReset, raiseVersionsToFloor } from './slots/raise-versions.ts'
 import { flushMovedSlots, markSlotMoveDurableIfFlushed } from './slots/slot-durability.ts'
 import { admitReadIfSlotOwner } from './slots/slot-owner.ts'
 import { updateSlotMoveProgress, withSlotMoveProgress } from './slots/slot-progress.ts'
@@ -103,7 +102,6 @@ import {
 import { lastSeqCopiedByTarget, newSlotMoveState } from './slots/slot-state.ts'
 import { continueSweepIfIdle, sweepAfterSlotMove } from './slots/slot-sweep.ts'
 import { onSlotsPage, requestSlotsPage } from './slots/slot-target.ts'
-import { newestShift, refreshCleanShift } from './slots/version-shift.ts'
 import {
   abandonJoinWithoutSpace,
   adoptSpaceLimits,
@@ -112,6 +110,8 @@ import {
   setOwnSpaceLimit,
   withSpaceLimits,
 } from './space/space-limits.ts'
+import { raiseVersionsAfterReset, raiseVersionsToFloor } from './versions/raise-versions.ts'
+import { newestShift, refreshCleanShift } from './versions/versions.ts'
 import { readCountInExtensions } from './waiting-requests.ts'
 import {
   admitOutcome,

@@ -3,6 +3,7 @@
  * the hooks in `create-replica.ts`. The scenarios in test/chain/scenarios/core give the same output with
  * either set of hooks.
  */
+import { entryVersion } from '../../protocol/entry.ts'
 import { asSeq } from '../../protocol/ids.ts'
 import type { ReplicaExtensionHooks } from '../hooks.ts'
 import type { Replica } from '../state.ts'
@@ -29,7 +30,7 @@ export const PLAIN_CRAQ_HOOKS: ReplicaExtensionHooks<Replica> = {
   onAck: doNothing,
 
   admitRead: () => true,
-  admitCleanRead: (replica) => replica.log.commit.seq,
+  admitCleanRead: (replica) => entryVersion(replica.log.commit),
   admitAnswer: (_replica, _read, answer) => answer,
   waitingReadCount: () => 0,
   abandonReads: doNothing,

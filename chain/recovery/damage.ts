@@ -7,7 +7,7 @@
  * piece of background work. Both read first, and only then append or send.
  */
 import type { Failure, VersionedValue } from '../../protocol/commands.ts'
-import { asMillis, NEVER_EXPIRES, NO_SEQ, type RowId, type ServerId } from '../../protocol/ids.ts'
+import { asMillis, NEVER_EXPIRES, NO_VERSION, type RowId, type ServerId } from '../../protocol/ids.ts'
 import { type ScrubFinding, winnersOf } from '../../protocol/scrub.ts'
 import { newFailure } from '../commands/validation.ts'
 import type { ReplicaEvent, ReplicaOutbox } from '../events.ts'
@@ -160,7 +160,7 @@ export function runUnlessDamaged(
 /** The stand-in for a value of which no sound copy is left. */
 export const UNKNOWN_VERSION: VersionedValue = {
   value: new Uint8Array(0),
-  version: NO_SEQ,
+  version: NO_VERSION,
   expiresAtWallMs: NEVER_EXPIRES,
 }
 

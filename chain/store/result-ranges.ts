@@ -1,6 +1,6 @@
 import type { WriteResult } from '../../protocol/commands.ts'
 import { bytesOfWriteResult, type EntryOriginRequest } from '../../protocol/entry.ts'
-import { asSeq, asSessionRequestNumber, type Seq } from '../../protocol/ids.ts'
+import { asSeq, asSessionRequestNumber, asVersion, type Seq } from '../../protocol/ids.ts'
 import type { ClientSessionRecord } from './clean-store.ts'
 
 /**
@@ -116,7 +116,11 @@ const seqIn = ({ seq, origin }: Range, request: number): Seq => asSeq(seq + requ
 
 function resultIn({ origin: { requestNumber, result } }: Range, request: number): WriteResult {
   if (result.type !== 'written') return result
-  return { type: 'written', version: asSeq(result.version + request - requestNumber), number: result.number }
+  return {
+    type: 'written',
+    version: asVersion(result.version + request - requestNumber),
+    number: result.number,
+  }
 }
 
 /** Whether a range would give exactly this result for the request after its last one. */

@@ -5,13 +5,13 @@ import type { ChangefeedPage, ChangeRecord } from '../../protocol/commands.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import {
   asMillis,
-  asSeq,
   asServerId,
+  asVersion,
   type ChainId,
   type Epoch,
+  type FeedPosition,
   type Key,
-  type LogPosition,
-  NO_EPOCH,
+  NO_STAMP,
   type ServerId,
 } from '../../protocol/ids.ts'
 import {
@@ -57,7 +57,7 @@ export class ChainLogReader {
   readonly #client: Client
   readonly #prefix: Key
   /** The position up to which the log has been read, or null before the first page. */
-  #after: LogPosition | null = null
+  #after: FeedPosition | null = null
 
   private constructor(client: Client, chain: ChainId, prefix: Key) {
     this.#client = client
@@ -89,15 +89,15 @@ export class ChainLogReader {
    */
   async *read(): AsyncGenerator<LogEvent, void> {
     let page = this.#after === null ? await this.#readFirstPage() : await this.#readPage(this.#after)
-    const startSeq = page.next.seq
-    const endSeq = (await this.#readPage(null)).next.seq
+    const startSeq = page.next.version
+    const endSeq = (await this.#readPage(null)).next.version
     for (let reportedAtMs = performance.now(); ; page = await this.#readPage(page.next)) {
       yield* eventsOfPage(page)
       this.#after = page.next
-      if (page.next.seq >= endSeq) return
+      if (page.next.version >= endSeq) return
       if (performance.now() - reportedAtMs < PROGRESS_EVERY_MS) continue
       reportedAtMs = performance.now()
-      const percent = Math.floor((100 * (page.next.seq - startSeq)) / (endSeq - startSeq))
+      const percent = Math.floor((100 * (page.next.version - startSeq)) / (endSeq - startSeq))
       printToStderr(`${this.chain}: reading the log of ${this.server}, ${percent} %`)
     }
   }
@@ -113,7 +113,7 @@ export class ChainLogReader {
         throw new Error(`no member of ${this.chain} can show its history: it is down, or has no changefeed`)
       this.server = asServerId(furthest.server)
       try {
-        return await this.#readPage({ epoch: NO_EPOCH, seq: asSeq(furthest.seq) })
+        return await this.#readPage({ stamp: NO_STAMP, version: asVersion(furthest.seq) })
       } catch (error) {
         if (!(error instanceof StoreError) || error.code !== 'POSITION_LOST' || count === STARTS_MAX)
           throw error
@@ -122,7 +122,7 @@ export class ChainLogReader {
   }
 
   /** Reads the page after a position. Without one, it finds the commit point by a strong read. */
-  #readPage(after: LogPosition | null): Promise<ChangefeedPage> {
+  #readPage(after: FeedPosition | null): Promise<ChangefeedPage> {
     const { readChangesAt } = Client.bulkCallsOf(this.#client)
     const command = {
       type: 'changes',

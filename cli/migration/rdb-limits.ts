@@ -7,7 +7,7 @@ import {
   isReservedKey,
   MEMBER_NAME_HASH_BYTES,
 } from '../../protocol/collections.ts'
-import { asKey, type Key, NO_SEQ } from '../../protocol/ids.ts'
+import { asKey, type Key, NO_VERSION } from '../../protocol/ids.ts'
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 import { INTERNAL_PART_ID_BYTES_MAX } from '../../server/redis/collections/sorted/sorted-set.ts'
 import { DATABASE_COUNT, databaseKeyPrefix, splitDatabaseKey } from '../../server/redis/keys/databases.ts'
@@ -22,7 +22,7 @@ const LIST_ITEM_NUMBER_BYTES = 7
  * Each member of a collection is stored under its own key. That key begins with a prefix that is this many
  * bytes longer than the collection's key.
  */
-const MEMBER_PREFIX_EXTRA_BYTES = collectionPartKeyPrefix(asKey(''), NO_SEQ).length + TYPE_TAG_BYTES
+const MEMBER_PREFIX_EXTRA_BYTES = collectionPartKeyPrefix(asKey(''), NO_VERSION).length + TYPE_TAG_BYTES
 /**
  * For each collection type, the extra bytes in a member's storage key besides the prefix and the member's
  * name. They hold the hash of the name, or the item's number in a list.

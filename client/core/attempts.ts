@@ -9,7 +9,7 @@ import type { ClientToServerMessage } from '../../protocol/client-messages.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import { type Failure, STRONG_READ_OPTIONS, type WriteCommand } from '../../protocol/commands.ts'
 import { StoreError } from '../../protocol/errors.ts'
-import { asSeq, asSessionId, type ChainId, type RequestId, type ServerId } from '../../protocol/ids.ts'
+import { asSessionId, asVersion, type ChainId, type RequestId, type ServerId } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import { withJitter } from '../../protocol/jitter.ts'
 import { slotOfKey } from '../../protocol/slots.ts'
@@ -508,7 +508,7 @@ function buildAttemptMessage(
   const { command, consistency } = operation
   if (command.type === 'changes') return { type: 'changes', call, chain, command }
   const options =
-    consistency.type === 'strong' ? STRONG_READ_OPTIONS : { consistency, atLeast: asSeq(session.atLeast) }
+    consistency.type === 'strong' ? STRONG_READ_OPTIONS : { consistency, atLeast: asVersion(session.atLeast) }
   const read = { type: 'read', call, chain, command, options } as const
   return delegate ? { delegate, ...read } : read
 }

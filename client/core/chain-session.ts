@@ -1,11 +1,11 @@
 import type { ExactlyOnceWriteId } from '../../protocol/client-messages.ts'
 import {
-  asSeq,
   asSessionRequestNumber,
-  NO_SEQ,
-  type Seq,
+  asVersion,
+  NO_VERSION,
   type SessionId,
   type SessionRequestNumber,
+  type Version,
 } from '../../protocol/ids.ts'
 import { NO_CALL } from './events.ts'
 import { SendWindow } from './send-window.ts'
@@ -15,7 +15,7 @@ import { SendWindow } from './send-window.ts'
  * - The session, in which writes are numbered. The head recognises a retried write by its number, and applies
  *   it only once (docs/internals/PROTOCOL.md, trap 13).
  * - The flow control of writes: `window`, `queue` and `progress`.
- * - The newest seq that the client has seen. Reads that are not strong send it, so that they never return an
+ * - The newest version that the client has seen. Reads that are not strong send it, so that they never return an
  *   older state (docs/internals/chain.md#weak-reads).
  */
 export class ChainSession<Request> {
@@ -54,8 +54,8 @@ export class ChainSession<Request> {
   #answeredBelow = 1
   /** The request numbers above `#answeredBelow` that have been answered out of order. */
   readonly #answered = new Set<number>()
-  #seenCommitted: Seq = NO_SEQ
-  #seenUncommitted: Seq = NO_SEQ
+  #seenCommitted: Version = NO_VERSION
+  #seenUncommitted: Version = NO_VERSION
 
   constructor(numbersMax: number) {
     this.#numbersMax = numbersMax
@@ -131,27 +131,27 @@ export class ChainSession<Request> {
   }
 
   /**
-   * The highest seq that this client has seen in the chain. An eventual or bounded read sends it, so that a
+   * The highest version that this client has seen in the chain. An eventual or bounded read sends it, so that a
    * lagging replica does not answer with an older state.
    */
-  get atLeast(): Seq {
-    return asSeq(Math.max(this.#seenCommitted, this.#seenUncommitted))
+  get atLeast(): Version {
+    return asVersion(Math.max(this.#seenCommitted, this.#seenUncommitted))
   }
 
-  sawCommitted(seq: Seq): void {
-    if (seq > this.#seenCommitted) this.#seenCommitted = seq
+  sawCommitted(version: Version): void {
+    if (version > this.#seenCommitted) this.#seenCommitted = version
   }
 
-  sawUncommitted(seq: Seq): void {
-    if (seq > this.#seenUncommitted) this.#seenUncommitted = seq
+  sawUncommitted(version: Version): void {
+    if (version > this.#seenUncommitted) this.#seenUncommitted = version
   }
 
   /**
-   * Forgets the newest uncommitted seq that the client has seen. It is called after a read has timed out. A
-   * replica delays an eventual or bounded read until its log has reached that seq. But the uncommitted entry
+   * Forgets the newest uncommitted version that the client has seen. It is called after a read has timed out. A
+   * replica delays an eventual or bounded read until its log has reached that version. But the uncommitted entry
    * is lost if the head fails (docs/internals/PROTOCOL.md, trap 19), and reads could then wait for long.
    */
   forgetUncommitted(): void {
-    this.#seenUncommitted = NO_SEQ
+    this.#seenUncommitted = NO_VERSION
   }
 }

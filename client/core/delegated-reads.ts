@@ -11,7 +11,7 @@ import type { ServerToClientMessage } from '../../protocol/client-messages.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import { type CacheDelegation, STRONG_READ_OPTIONS, type VersionedValue } from '../../protocol/commands.ts'
 import { forgetOldest } from '../../protocol/forget-oldest.ts'
-import { type ChainId, type Key, type Millis, NO_SEQ, type ServerId } from '../../protocol/ids.ts'
+import { type ChainId, type Key, type Millis, NO_VERSION, type ServerId } from '../../protocol/ids.ts'
 import { UNDETECTED_SUSPEND_MS_MAX } from '../../protocol/suspend-detector.ts'
 import { CLOCK_DRIFT_FRACTION_MAX } from '../../protocol/timers.ts'
 import type { ClientOutbox, OperationResult, ReadOperation, SubmittedOperation } from './events.ts'
@@ -170,7 +170,7 @@ export function tryAnswerFromCache(
   }
   // All delegations hold at this moment, so the values are one snapshot.
   cache.hits++
-  let at = NO_SEQ
+  let at = NO_VERSION
   for (const { key, cached, result } of found) {
     if (noteHit(cache, cached, state.nowMs))
       renewDelegations(state, program === null ? getCommand(key) : command, cached.expiry, state.nowMs, out)

@@ -7,7 +7,7 @@
 import type { ServerToClientMessage } from '../../protocol/client-messages.ts'
 import { isCollectionRoot } from '../../protocol/collections.ts'
 import { STRONG_READ_OPTIONS, type VersionedValue } from '../../protocol/commands.ts'
-import type { Key, Millis, RequestId, Seq, ServerId } from '../../protocol/ids.ts'
+import type { Key, Millis, RequestId, ServerId, Version } from '../../protocol/ids.ts'
 import { slotOfKey } from '../../protocol/slots.ts'
 import { assignToChain, noteAttemptSent } from './attempts.ts'
 import { CallRing } from './call-ring.ts'
@@ -33,7 +33,7 @@ export interface FastReadOptions {
 /** @typeParam Caller - whatever the runtime needs to answer the caller of a read. */
 export interface FastPathOutbox<Caller> extends ClientOutbox {
   /** Ends a read with a plain value, or with null if the key is absent. `at` is the commit point. */
-  completeFastRead(caller: Caller, found: VersionedValue | null, at: Seq): void
+  completeFastRead(caller: Caller, found: VersionedValue | null, at: Version): void
   /** Returns the id under which the state machine will end this read: `abortId`, or a new one. */
   register(caller: Caller, abortId?: RequestId): RequestId
 }

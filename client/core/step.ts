@@ -362,7 +362,7 @@ function noteSeen({ session }: PendingRequest, result: ServerResult): void {
       if (result.current !== null) session.sawCommitted(result.current.version)
       break
     case 'changes':
-      session.sawCommitted(result.next.seq)
+      session.sawCommitted(result.next.version)
       break
     case 'refused':
       break

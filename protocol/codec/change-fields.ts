@@ -10,9 +10,9 @@ import type {
   MirrorPage,
   MirrorRequest,
 } from '../commands.ts'
-import { asChainId, asEpoch, asSeq, type Epoch, type LogPosition } from '../ids.ts'
+import { asChainId, asEpoch, asStamp, asVersion, type FeedPosition, type Stamp } from '../ids.ts'
 import { type AddedMessageField, readAddedField, writeAddedField } from './added-fields.ts'
-import { readKeyField, readLogPosition, writeKeyField, writeLogPositions } from './command-fields.ts'
+import { readKeyField, writeKeyField } from './command-fields.ts'
 import type { FieldReader } from './field-reader.ts'
 import type { FieldWriter } from './field-writer.ts'
 
@@ -55,29 +55,29 @@ export const MIRROR_PACE: AddedMessageField<number> = {
 }
 
 /** Encodes `ChangefeedCommand.seen`. */
-const SEEN_POSITIONS: AddedMessageField<readonly LogPosition[]> = {
+const SEEN_POSITIONS: AddedMessageField<readonly FeedPosition[]> = {
   tag: 1,
   isRequired: false,
-  write: (to, seen) => to.list(seen, (writer, position) => writeLogPositions(writer, position)),
-  read: (reader) => reader.list(readLogPosition),
+  write: (to, seen) => to.list(seen, writeFeedPosition),
+  read: (reader) => reader.list(readFeedPosition),
 }
 
 /** Encodes `ChangefeedCommand.withHistory`. It is required, and has no value. */
 const WITH_HISTORY: AddedMessageField<true> = { tag: 2, isRequired: true, write() {}, read: () => true }
 
 /** Encodes the `stamp` of a scan's page (`history.ts`). A mirror or a watch needs it to ask for changes. */
-export const PAGE_STAMP: AddedMessageField<Epoch> = {
+export const PAGE_STAMP: AddedMessageField<Stamp> = {
   tag: 0,
   isRequired: false,
   write: (to, stamp) => to.count(stamp),
-  read: (reader) => asEpoch(reader.count()),
+  read: (reader) => asStamp(reader.count()),
 }
 
 /** Writes a command with its added fields. So no fixed field of the message may follow the command. */
 export function writeChangefeedCommand(to: FieldWriter, command: ChangefeedCommand): void {
   to.key(command.prefix)
   to.flag(command.after !== null)
-  if (command.after !== null) writeLogPositions(to, command.after)
+  if (command.after !== null) writeFeedPosition(to, command.after)
   to.count(command.limit)
   to.millis(command.waitMs)
   to.count(command.lastMove ?? 0)
@@ -89,7 +89,7 @@ export function writeChangefeedCommand(to: FieldWriter, command: ChangefeedComma
 
 export function readChangefeedCommand(reader: FieldReader): ChangefeedCommand {
   const prefix = reader.key()
-  const after = reader.flag() ? readLogPosition(reader) : null
+  const after = reader.flag() ? readFeedPosition(reader) : null
   const limit = reader.count()
   const waitMs = reader.millis()
   const lastMove = reader.count()
@@ -106,12 +106,12 @@ export function readChangefeedCommand(reader: FieldReader): ChangefeedCommand {
 
 /** Writes the fields that every page has. `client-codec.ts` writes the optional ones after them. */
 export function writeChangefeedPage(to: FieldWriter, { next, changes }: ChangefeedPage): void {
-  writeLogPositions(to, next)
+  writeFeedPosition(to, next)
   to.list(changes, writeChange)
 }
 
 export function readChangefeedPage(reader: FieldReader): ChangefeedPage {
-  const next = readLogPosition(reader)
+  const next = readFeedPosition(reader)
   return { type: 'changes', next, changes: reader.list(readChange) }
 }
 
@@ -123,19 +123,30 @@ export function writeChangefeedSlotMove(to: FieldWriter, { chain, upTo }: Change
 
 export const readChangefeedSlotMove = (reader: FieldReader): ChangefeedSlotMove => ({
   chain: asChainId(reader.name()),
-  upTo: reader.flag() ? asSeq(reader.count()) : null,
+  upTo: reader.flag() ? asVersion(reader.count()) : null,
 })
 
 function writeChange(to: FieldWriter, change: ChangeRecord): void {
   to.key(change.key)
-  writeLogPositions(to, change)
+  to.count(change.epoch)
+  to.count(change.seq)
   to.bytesOrNull(change.value)
   to.millis(change.expiresAtWallMs)
 }
 
 const readChange = (reader: FieldReader): ChangeRecord => ({
   key: reader.key(),
-  ...readLogPosition(reader),
+  epoch: asEpoch(reader.count()),
+  seq: asVersion(reader.count()),
   value: reader.bytesOrNull(),
   expiresAtWallMs: reader.millis(),
 })
+
+function writeFeedPosition(to: FieldWriter, { stamp, version }: FeedPosition): void {
+  to.count(stamp)
+  to.count(version)
+}
+
+function readFeedPosition(reader: FieldReader): FeedPosition {
+  return { stamp: asStamp(reader.count()), version: asVersion(reader.count()) }
+}

@@ -18,14 +18,14 @@ import {
 import { FAILURE_KINDS, type FailureKind, isErrorCode } from '../errors.ts'
 import {
   asChainId,
-  asSeq,
   asServerId,
   asSessionId,
   asSessionRequestNumber,
+  asVersion,
   type ChainId,
   type Key,
   NEVER_EXPIRES,
-  NO_SEQ,
+  NO_VERSION,
   type ServerId,
   type SessionRequestNumber,
 } from '../ids.ts'
@@ -308,7 +308,7 @@ function writeDelegationEnd(
 function writeReadRequest(to: FieldWriter, message: ClientToServerMessage & { type: 'read' }): void {
   const { call, chain, command, options } = message
   const key = onlyKey(command)
-  if (key !== null && options.consistency.type === 'strong' && options.atLeast === NO_SEQ) {
+  if (key !== null && options.consistency.type === 'strong' && options.atLeast === NO_VERSION) {
     writeKindAndCall(to, CLIENT[message.delegate === true ? 'delegated-get' : 'strong-get'], call)
     to.name(chain)
     to.key(key)
@@ -419,11 +419,11 @@ function readClientMessage(reader: FieldReader): ClientToServerMessage {
       return withAuthor(reader, { type: 'write', call, chain, identity, command })
     }
     case CLIENT.get: {
-      const options = { consistency: readConsistency(reader), atLeast: asSeq(reader.count()) }
+      const options = { consistency: readConsistency(reader), atLeast: asVersion(reader.count()) }
       return { type: 'read', call, chain, command: { type: 'get', keys: reader.list(readKeyField) }, options }
     }
     case CLIENT.scan: {
-      const options = { consistency: readConsistency(reader), atLeast: asSeq(reader.count()) }
+      const options = { consistency: readConsistency(reader), atLeast: asVersion(reader.count()) }
       const prefix = reader.key()
       const after = reader.flag() ? reader.key() : null
       const limit = reader.count()
@@ -584,7 +584,7 @@ function readServerMessage(reader: FieldReader): ServerToClientMessage {
   const call = reader.count()
   switch (kind) {
     case SERVER.value: {
-      const at = asSeq(reader.count())
+      const at = asVersion(reader.count())
       const values = [readVersionedValue(reader)]
       const result = { type: 'values', values, committed: true, at } as const
       if (!hasAddedField(reader)) return { type: 'read-reply', call, result }
@@ -597,7 +597,7 @@ function readServerMessage(reader: FieldReader): ServerToClientMessage {
       const ms = reader.count()
       const recalls = reader.count()
       const delegation = reader.flag() ? { ms, recalls, keyMs: reader.count() } : { ms, recalls }
-      const at = asSeq(reader.count())
+      const at = asVersion(reader.count())
       const values = [readVersionedValue(reader)]
       return {
         type: 'read-reply',
@@ -609,10 +609,10 @@ function readServerMessage(reader: FieldReader): ServerToClientMessage {
       return {
         type: 'write-reply',
         call,
-        result: { type: 'written', version: asSeq(reader.count()), number: null },
+        result: { type: 'written', version: asVersion(reader.count()), number: null },
       }
     case SERVER.values: {
-      const at = asSeq(reader.count())
+      const at = asVersion(reader.count())
       const committed = reader.flag()
       const values = reader.list(readVersionedValue)
       return { type: 'read-reply', call, result: { type: 'values', values, committed, at } }
@@ -623,7 +623,7 @@ function readServerMessage(reader: FieldReader): ServerToClientMessage {
       return { type: 'write-reply', call, result: readWriteResult(reader) }
     case SERVER['early-answer']: {
       const requestNumber = readRequestNumber(reader)
-      const at = asSeq(reader.count())
+      const at = asVersion(reader.count())
       return { type: 'early-answer', call, requestNumber, at, result: readWriteResult(reader) }
     }
     case SERVER.changes:
@@ -649,7 +649,7 @@ function readServerMessage(reader: FieldReader): ServerToClientMessage {
 }
 
 function readScanPage(reader: FieldReader): ReadResult {
-  const at = asSeq(reader.count())
+  const at = asVersion(reader.count())
   const committed = reader.flag()
   const more = reader.flag()
   const counted = reader.flag() ? { keyCount: reader.count() } : null

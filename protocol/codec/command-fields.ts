@@ -10,7 +10,7 @@ import type {
   WriteCondition,
   WriteResult,
 } from '../commands.ts'
-import { asEpoch, asSeq, type Key, type LogPosition, NEVER_EXPIRES } from '../ids.ts'
+import { asEpoch, asSeq, asVersion, type Key, type LogPosition, NEVER_EXPIRES } from '../ids.ts'
 import { unreachable } from '../invariants.ts'
 import { type FieldReader, throwUnknownKind } from './field-reader.ts'
 import type { FieldWriter } from './field-writer.ts'
@@ -51,7 +51,7 @@ export function writeVersionedValue(to: FieldWriter, versioned: VersionedValue |
 export function readVersionedValue(reader: FieldReader): VersionedValue | null {
   const value = reader.bytesOrNull()
   if (value === null) return null
-  return { value, version: asSeq(reader.count()), expiresAtWallMs: reader.millis() }
+  return { value, version: asVersion(reader.count()), expiresAtWallMs: reader.millis() }
 }
 
 /** Writes a value that cannot be null. The bytes differ from those of `writeVersionedValue`. */
@@ -66,7 +66,7 @@ export function writeNonNullVersionedValue(
 
 export const readNonNullVersionedValue = (reader: FieldReader): VersionedValue => ({
   value: reader.bytes(),
-  version: asSeq(reader.count()),
+  version: asVersion(reader.count()),
   expiresAtWallMs: reader.millis(),
 })
 
@@ -106,7 +106,7 @@ function readConditionOrNull(reader: FieldReader): WriteCondition | null {
     case CONDITION.present:
       return { type: 'present' }
     case CONDITION.version:
-      return { type: 'version', version: asSeq(reader.count()) }
+      return { type: 'version', version: asVersion(reader.count()) }
     case CONDITION.value:
       return { type: 'value', value: reader.bytes() }
     default:
@@ -290,14 +290,14 @@ export function readWriteResult(reader: FieldReader): WriteResult {
     case RESULT.written:
       return {
         type: 'written',
-        version: asSeq(reader.count()),
+        version: asVersion(reader.count()),
         number: reader.flag() ? reader.integer() : null,
       }
     case RESULT.unmatched:
       return { type: 'unmatched', current: readVersionedValue(reader) }
     case RESULT['read-back']: {
       const applied = reader.flag()
-      const version = asSeq(reader.count())
+      const version = asVersion(reader.count())
       return { type: 'read-back', applied, version, reads: reader.list(readVersionedValue) }
     }
     case RESULT.refused: {
@@ -333,7 +333,7 @@ export function readStoredItem(reader: FieldReader): { readonly key: Key } & Ver
   return {
     key,
     value: reader.bytesInPlace(),
-    version: asSeq(reader.count()),
+    version: asVersion(reader.count()),
     expiresAtWallMs: reader.millis(),
   }
 }

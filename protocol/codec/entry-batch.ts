@@ -14,12 +14,14 @@ import {
 import {
   asEpoch,
   asSeq,
+  asVersion,
   type Key,
   type LogPosition,
   type Millis,
   NEVER_EXPIRES,
   NO_SEQ,
   type Seq,
+  type Version,
 } from '../ids.ts'
 import { lastReadPosition, readEntryHeader, resetLastReadPosition, writeEntry } from './entry-codec.ts'
 import { CodecError, FieldReader, NEARLY_FULL_SHARE } from './field-reader.ts'
@@ -60,7 +62,7 @@ export interface BatchVisitor {
    * writes differ. The puts that a client sends together form a run.
    */
   onRun?(first: EntryHeader, count: number): void
-  onWrite?(write: WriteInPlace, version: Seq, seq: Seq): void
+  onWrite?(write: WriteInPlace, version: Version, seq: Seq): void
 }
 
 /**
@@ -330,7 +332,11 @@ export class EntryBatch implements Iterable<Entry> {
       if (onWrite === undefined) continue
       let indexInRun = 0
       const visit = (write: WriteInPlace, writeIndex: number) =>
-        onWrite(write, asSeq(versionOfWrite(first, writeIndex) + indexInRun), asSeq(first.seq + indexInRun))
+        onWrite(
+          write,
+          asVersion(versionOfWrite(first, writeIndex) + indexInRun),
+          asSeq(first.seq + indexInRun),
+        )
       for (; start + indexInRun < next; indexInRun++) block.visitWrites(start + indexInRun, visit)
     }
   }

@@ -5,12 +5,14 @@ import {
   asSeq,
   asSessionId,
   asSessionRequestNumber,
+  asVersion,
   type ChainId,
   type LogPosition,
   NO_EPOCH,
   NO_SEQ,
   type Seq,
   type SessionId,
+  type Version,
 } from '../ids.ts'
 import { readWriteResult, writeWriteResult } from './command-fields.ts'
 import { CodecError, type FieldReader, UndecodableMessageError } from './field-reader.ts'
@@ -163,12 +165,13 @@ function readOptionalFields(reader: FieldReader): OptionalFields {
   const isCopied = reader.flag()
   // Once the versions were raised, nearly every entry has only a shift. Spreading objects is slow.
   if (flags === FLAGS.hasMoveFields && shift > 0 && !isCopied) return { sessions: null, shift }
-  return { ...optional, ...(shift > 0 && { shift }), ...(isCopied && { copied: reader.list(readSeq) }) }
+  return { ...optional, ...(shift > 0 && { shift }), ...(isCopied && { copied: reader.list(readVersion) }) }
 }
 
 const NO_OPTIONAL_FIELDS: OptionalFields = { sessions: null }
 
-const writeVersion = (to: FieldWriter, version: Seq): void => to.count(version)
+export const readVersion = (reader: FieldReader): Version => asVersion(reader.count())
+const writeVersion = (to: FieldWriter, version: Version): void => to.count(version)
 
 const writeSessionId = (to: FieldWriter, session: SessionId): void => to.count(session)
 

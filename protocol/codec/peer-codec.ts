@@ -49,6 +49,7 @@ import {
   readEntryOrigin,
   readKeyWrite,
   readSeq,
+  readVersion,
   resetLastReadPosition,
   writeEntryOrigin,
   writeKeyWrite,
@@ -593,7 +594,7 @@ function readSlotsMessage(reader: FieldReader, kind: number, epoch: Epoch): Chai
       const request = reader.count()
       const progress = readCopyProgress(reader)
       const isLast = reader.flag()
-      const version = readSeq(reader)
+      const version = readVersion(reader)
       const rowCount = reader.flag() ? reader.count() : null
       const items = reader.list(readMovedItem)
       return { type: 'slots-page', epoch, askedIn, request, ...progress, isLast, version, rowCount, items }
@@ -720,7 +721,7 @@ function writeMovedItem(to: FieldWriter, item: SlotMoveKeyValue): void {
 
 function readMovedItem(reader: FieldReader): SlotMoveKeyValue {
   const { key, value, expiresAtWallMs } = readKeyWrite(reader)
-  return { key, value, version: readSeq(reader), expiresAtWallMs }
+  return { key, value, version: readVersion(reader), expiresAtWallMs }
 }
 
 function writeSnapshotSession(to: FieldWriter, session: SnapshotClientSession): void {

@@ -9,7 +9,7 @@
 import { CodecError, latin1 } from '../codec/field-reader.ts'
 import type { VersionedValue } from '../commands.ts'
 import { concatBytes } from '../concat-bytes.ts'
-import { asKey, asMillis, asSeq, type Key, type Millis, type Seq } from '../ids.ts'
+import { asKey, asMillis, asVersion, type Key, type Millis, type Version } from '../ids.ts'
 import { isNonNegativeSafeInteger, isValidMillis } from '../limits.ts'
 import { crcChangeAfter, crcOfRange } from './crc32.ts'
 import {
@@ -142,8 +142,8 @@ export class RowRun implements Iterable<Item> {
     return asKey(latin1(this.bytes, this.keyOffset(index), this.rowOffset(index)))
   }
 
-  versionAt(index: number): Seq {
-    return asSeq(this.#view.getFloat64(this.rowOffset(index) + VERSION_OFFSET, true))
+  versionAt(index: number): Version {
+    return asVersion(this.#view.getFloat64(this.rowOffset(index) + VERSION_OFFSET, true))
   }
 
   expiryAt(index: number): Millis {

@@ -47,8 +47,9 @@ import {
   type Millis,
   NEVER_EXPIRES,
   NO_SEQ,
-  type Seq,
+  NO_VERSION,
   type SessionId,
+  type Version,
 } from '../../protocol/ids.ts'
 import type { RowRun } from '../../protocol/rows/row-run.ts'
 import { asError } from '../../runtime/as-error.ts'
@@ -72,7 +73,7 @@ import { checkCount } from './store-reader.ts'
 
 /** The version and expiry time of a stored item. */
 interface ItemHeader {
-  readonly version: Seq
+  readonly version: Version
   /** Null if damage has made the time unknown. */
   readonly expiresAtWallMs: Millis | null
   /** True if no row was found, but damage may hide one. A write to this key then adds a row. */
@@ -80,7 +81,7 @@ interface ItemHeader {
 }
 
 /** Stands in for a damaged row, which every write replaces. */
-const DAMAGED_ROW: ItemHeader = { version: NO_SEQ, expiresAtWallMs: null }
+const DAMAGED_ROW: ItemHeader = { version: NO_VERSION, expiresAtWallMs: null }
 const HIDDEN_ROW: ItemHeader = { ...DAMAGED_ROW, isHidden: true }
 
 export interface LmdbStoreOptions {
@@ -324,7 +325,7 @@ export class LmdbStore implements DurableStore {
   }
 
   deleteSnapshotItem(key: Key): void {
-    this.#write(inPlace({ key, value: null, expiresAtWallMs: NEVER_EXPIRES }), NO_SEQ, 'snapshot')
+    this.#write(inPlace({ key, value: null, expiresAtWallMs: NEVER_EXPIRES }), NO_VERSION, 'snapshot')
     this.#schedule()
   }
 
@@ -554,7 +555,7 @@ export class LmdbStore implements DurableStore {
    * Puts or deletes a key. A write of an entry is skipped if the stored version is newer. An item of a
    * snapshot that this replica receives always replaces the stored one.
    */
-  #write(write: WriteInPlace, version: Seq, source: 'entry' | 'snapshot'): void {
+  #write(write: WriteInPlace, version: Version, source: 'entry' | 'snapshot'): void {
     const { key } = write
     const isDeletion = write.bytes === null
     const activeItem = this.#active.items.get(key)

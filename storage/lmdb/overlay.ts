@@ -2,7 +2,14 @@ import type { ClientSessionRecord, ExpiryIndexEntry, StoreMeta } from '../../cha
 import { ExpiryIndex } from '../../chain/store/expiry-index.ts'
 import { OrderedKeys } from '../../chain/store/ordered-keys.ts'
 import { inPlace, type WriteInPlace } from '../../protocol/codec/entry-batch.ts'
-import { type Key, type Millis, NEVER_EXPIRES, NO_SEQ, type Seq, type SessionId } from '../../protocol/ids.ts'
+import {
+  type Key,
+  type Millis,
+  NEVER_EXPIRES,
+  NO_VERSION,
+  type SessionId,
+  type Version,
+} from '../../protocol/ids.ts'
 import type { RowRun } from '../../protocol/rows/row-run.ts'
 
 /**
@@ -10,7 +17,7 @@ import type { RowRun } from '../../protocol/rows/row-run.ts'
  * place, until its overlay is sealed.
  */
 export class UnflushedItem {
-  version: Seq = NO_SEQ
+  version: Version = NO_VERSION
   expiresAtWallMs = NEVER_EXPIRES
   /**
    * The expiry time of the older version that this item replaces, or `NEVER_EXPIRES`. It is needed to delete
@@ -42,7 +49,7 @@ export class UnflushedItem {
     return this.#bytes
   }
 
-  set({ bytes, from, to, expiresAtWallMs }: WriteInPlace, version: Seq): void {
+  set({ bytes, from, to, expiresAtWallMs }: WriteInPlace, version: Version): void {
     this.#bytes = bytes
     this.#from = from
     this.length = to - from
@@ -182,7 +189,7 @@ export class Overlay {
   }
 
   /** Updates `item`, which is this overlay's item for the key of the write. */
-  change(item: UnflushedItem, write: WriteInPlace, version: Seq): void {
+  change(item: UnflushedItem, write: WriteInPlace, version: Version): void {
     const { length, expiresAtWallMs } = item
     item.set(write, version)
     this.#bytes += item.length - length

@@ -2,7 +2,7 @@ import type { ExpiryIndexEntry, ItemReadMode, StoredItem } from '../../chain/sto
 import { KEYS_ONLY_EMPTY_VALUE } from '../../chain/store/memory-store.ts'
 import { mayBeCollectionRoot } from '../../protocol/collections.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
-import { asKey, asMillis, asSeq, type Key, type Millis, type Seq } from '../../protocol/ids.ts'
+import { asKey, asMillis, asVersion, type Key, type Millis, type Version } from '../../protocol/ids.ts'
 import {
   EXPIRY_OFFSET,
   PAYLOAD_OFFSET,
@@ -56,7 +56,7 @@ export class LmdbItemTable implements ItemRows {
   }
 
   /** Reads only the version and the expiry time. In a large row, the key checksum has covered them. */
-  header(key: Key): { version: Seq; expiresAtWallMs: Millis } | null {
+  header(key: Key): { version: Version; expiresAtWallMs: Millis } | null {
     const bytes = this.#table.get(key)
     if (bytes === undefined) return null
     if (!isLargeRow(bytes)) checkPayload('items', bytes, key)
@@ -148,7 +148,7 @@ export function addItemRow(run: RowRunBuilder, { key, value }: StoredRow): void 
   if (run.withoutValues && !isLargeRow(value) && !hasSoundPayload(value)) run.markDamaged()
 }
 
-const versionIn = (bytes: Buffer) => asSeq(viewOfRow(bytes).getFloat64(VERSION_OFFSET, true))
+const versionIn = (bytes: Buffer) => asVersion(viewOfRow(bytes).getFloat64(VERSION_OFFSET, true))
 const expiryIn = (bytes: Buffer) => asMillis(viewOfRow(bytes).getFloat64(EXPIRY_OFFSET, true))
 const valueIn = (bytes: Buffer) => copyOf(bytes, VALUE_OFFSET)
 

@@ -19,8 +19,9 @@ import {
   asKey,
   asMillis,
   asRequestId,
-  asSeq,
   asServerId,
+  asStamp,
+  asVersion,
   NEVER_EXPIRES,
 } from '../../protocol/ids.ts'
 import { ALL_SLOTS } from '../../protocol/slots.ts'
@@ -115,7 +116,7 @@ function soleMember(
     },
     /** Sends the request of a watch, and returns its id. */
     watch({ after, prefix = '', limit = 100, waitMs = 1000, epoch = 0 }: WatchOptions): number {
-      const position = after === null ? null : { epoch: asEpoch(epoch), seq: asSeq(after) }
+      const position = after === null ? null : { stamp: asStamp(epoch), version: asVersion(after) }
       const command = {
         type: 'changes',
         prefix: asKey(prefix),
@@ -140,7 +141,7 @@ function soleMember(
         key,
         value: value === null ? null : Buffer.from(value).toString(),
       }))
-      return { changes, next: result.next.seq }
+      return { changes, next: result.next.version }
     },
   }
 }

@@ -2,11 +2,13 @@
  * Stories of a head with more mirrors than its budget allows (docs/internals/mirrors.md#a-crowd-of-mirrors).
  * The budget is 100 pages a second, so 100 mirrors get one page a second each.
  */
+
 import assert from 'node:assert/strict'
 import type { EndedRecall } from '../../chain/extensions/client-caches/cache-events.ts'
+import { toFeedPosition } from '../../chain/extensions/versions/versions.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
 import type { ChangefeedPage } from '../../protocol/commands.ts'
-import { asKey, asMillis, asRequestId, type LogPosition } from '../../protocol/ids.ts'
+import { asKey, asMillis, asRequestId, type FeedPosition } from '../../protocol/ids.ts'
 import { fakeChain } from '../support/fake-server.ts'
 import { LoneHead } from '../support/lone-head.ts'
 import { committedValue, MirrorWorld, put } from './mirror-stories.ts'
@@ -17,7 +19,7 @@ const FIRST_REQUEST_ID = 100
 /** A client that only asks for one delegation after another. */
 interface Holder {
   readonly id: number
-  after: LogPosition
+  after: FeedPosition
   /** The round of the delegation that it uses, and when that ends. */
   held: number | null
   untilMs: number
@@ -52,7 +54,7 @@ class Crowd {
       holder.untilMs = delegation === undefined ? 0 : sentAtMs + 0.9 * delegation.ms
       this.#answered.push(holder)
     }
-    const after = this.head.replica.log.commit
+    const after = toFeedPosition(this.head.replica, this.head.replica.log.commit)
     for (let id = 0; id < count; id++)
       this.holders.push({ id, after, held: null, untilMs: 0, pages: [], isFrozen: false })
     this.#answered = [...this.holders]

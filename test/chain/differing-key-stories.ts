@@ -19,6 +19,8 @@ import {
   asMillis,
   asSeq,
   asServerId,
+  asStamp,
+  asVersion,
   type Key,
   type LogPosition,
   NO_SEQ,
@@ -627,7 +629,8 @@ export const DIFFERING_KEY_STORIES: Readonly<Record<string, () => Promise<void>>
   async 'a mirror reads its keys again after a scrub has repaired a row'() {
     const chain = new StoryChain(2)
     const commit = () => chain.head.replica?.log.commit ?? assert.fail()
-    const follow = (after: LogPosition) => {
+    const follow = ({ epoch, seq }: LogPosition) => {
+      const after = { stamp: asStamp(epoch), version: asVersion(seq) }
       const mirror = { id: 1, round: 0, returnsBelow: 0 }
       const command = {
         type: 'changes',

@@ -412,7 +412,10 @@ export const MIRROR_STORIES = {
       // Only the requests that ask for a delegation arrive, so that no other one lets the mirror catch up.
       world.send((message) => message.type === 'changes' && (message.command.mirror?.round ?? 0) > 0)
       for (const answer of world.answers) {
-        if (answer.type !== 'changes-reply' || answer.result.next.seq === world.head.replica.log.commit.seq)
+        if (
+          answer.type !== 'changes-reply' ||
+          answer.result.next.version === world.head.replica.log.commit.seq
+        )
           continue
         pagesBehind++
         assert.equal(answer.result.mirror?.delegation, undefined)

@@ -3,11 +3,11 @@ import { evaluateWriteCommand } from '../../chain/commands/evaluate.ts'
 import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
 import { type ProgramOutcome, readOnlyProgramAnswer } from '../../chain/extensions/programs/programs.ts'
 import type { Mutation, ProgramCall } from '../../protocol/commands.ts'
-import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
+import { asKey, asMillis, asVersion } from '../../protocol/ids.ts'
 
 const KEY = asKey('k')
 const CALL: ProgramCall = { type: 'call', keys: [KEY], payload: new Uint8Array() }
-const SEQ = asSeq(7)
+const VERSION = asVersion(7)
 /** Returns a write of `KEY` with a value of this size. */
 const put = (bytes: number): Mutation => ({
   type: 'put',
@@ -24,7 +24,7 @@ const put = (bytes: number): Mutation => ({
 const evaluateCall = (outcome: ProgramOutcome, { keepsResult = true } = {}) =>
   evaluateWriteCommand(CALL, {
     newest: () => null,
-    seq: SEQ,
+    version: VERSION,
     wallMs: asMillis(0),
     limits: CHAIN_LIMITS,
     keepsResult,
@@ -36,7 +36,7 @@ test('the entry of a program holds its reply and its last write of each key', ()
   const [firstBytes, lastBytes] = [1, 2]
   const evaluated = evaluateCall({ writes: [put(firstBytes), put(lastBytes)], reply })
   expect(evaluated.writes.map(({ value }) => value?.length)).toEqual([lastBytes])
-  expect(evaluated.result).toMatchObject({ type: 'read-back', version: SEQ, reads: [{ value: reply }] })
+  expect(evaluated.result).toMatchObject({ type: 'read-back', version: VERSION, reads: [{ value: reply }] })
 })
 
 test.each([
@@ -68,7 +68,7 @@ test('a reply that is stored in an entry may hold the largest value with its Red
 
 test('a program that runs as a read is refused if it writes', () => {
   const reply = new Uint8Array(1)
-  const read = (writes: Mutation[]) => readOnlyProgramAnswer({ writes, reply }, SEQ, CHAIN_LIMITS)
-  expect(read([])).toMatchObject({ type: 'values', values: [{ value: reply }], at: SEQ })
+  const read = (writes: Mutation[]) => readOnlyProgramAnswer({ writes, reply }, VERSION, CHAIN_LIMITS)
+  expect(read([])).toMatchObject({ type: 'values', values: [{ value: reply }], at: VERSION })
   expect(read([put(1)])).toMatchObject({ type: 'failure', code: 'BAD_ARGUMENT' })
 })

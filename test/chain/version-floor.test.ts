@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { shiftAbove } from '../../chain/extensions/slots/version-shift.ts'
+import { shiftAbove } from '../../chain/extensions/versions/versions.ts'
 import { step } from '../../chain/step.ts'
 import { eventsOfPage } from '../../cli/history/log-reader.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
@@ -10,9 +10,10 @@ import {
   asKey,
   asMillis,
   asRequestId,
-  asSeq,
+  asStamp,
+  asVersion,
   NEVER_EXPIRES,
-  NO_EPOCH,
+  NO_STAMP,
 } from '../../protocol/ids.ts'
 import { LoneHead } from '../support/lone-head.ts'
 
@@ -54,7 +55,7 @@ test('a head raises its versions above the floor, and only once', () => {
 test('a reader of the history learns where the versions were raised', () => {
   const head = headAfter(RAISED)
   put(head)
-  const after = { epoch: NO_EPOCH, seq: asSeq(1) }
+  const after = { stamp: NO_STAMP, version: asVersion(1) }
   const command = {
     type: 'changes',
     prefix: asKey('k'),
@@ -112,10 +113,22 @@ test.each([
 ])('a watch that has seen version $seen of epoch 1 goes on only if the log has it', ({ seen, answer }) => {
   const head = headAfter(RAISED)
   put(head)
-  const after = { epoch: asEpoch(1), seq: asSeq(seen) }
+  const after = { stamp: asStamp(1), version: asVersion(seen) }
   const command = { type: 'changes', prefix: asKey(''), after, limit: 10, waitMs: asMillis(0) } as const
   head.run({ type: 'changes', request: asRequestId(9), command })
   expect(head.replies.at(-1)).toMatchObject(answer)
+})
+
+test('a watch that cannot go on is told of versions, and not of seqs', () => {
+  const head = headAfter(RAISED)
+  put(head)
+  const after = { stamp: asStamp(99), version: asVersion(FLOOR + 1) }
+  const command = { type: 'changes', prefix: asKey(''), after, limit: 10, waitMs: asMillis(0) } as const
+  head.run({ type: 'changes', request: asRequestId(9), command })
+  expect(head.replies.at(-1)).toMatchObject({
+    code: 'LOG_SET_BACK',
+    message: expect.stringMatching(`since version ${FLOOR + 1}, .* ends with ${FLOOR + 2} now`),
+  })
 })
 
 test('versions rise no further than they must, so that moves of slots do not take them ahead of the clock', () => {

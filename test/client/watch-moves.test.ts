@@ -3,7 +3,7 @@ import { setImmediate as nextIteration } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { Watch, watchWaitMs } from '../../client/watch.ts'
 import { StoreError } from '../../protocol/errors.ts'
-import { asChainId, asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
+import { asChainId, asEpoch, asKey, asMillis, asSeq, asStamp, asVersion } from '../../protocol/ids.ts'
 
 const [C0, C1] = [asChainId('c0'), asChainId('c1')]
 /** The entry of c1's log at which its slots left. */
@@ -14,9 +14,10 @@ const C1_LAST_SEQ = 25
 const ARRIVAL_SEQ = 30
 /** The entry of the only change, a put of the key `k`. */
 const CHANGE_SEQ = ARRIVAL_SEQ + 1
-const positionAt = (seq: number) => ({ epoch: asEpoch(1), seq: asSeq(seq) })
+const positionAt = (seq: number) => ({ stamp: asStamp(1), version: asVersion(seq) })
 const CHANGE = {
-  ...positionAt(CHANGE_SEQ),
+  epoch: asEpoch(1),
+  seq: asVersion(CHANGE_SEQ),
   key: asKey('k'),
   value: Uint8Array.of(1),
   expiresAtWallMs: asMillis(0),
@@ -46,7 +47,7 @@ function createWatch(c1: { fromSeq: number | null } | { snapshotAtSeq: number })
       if (chain === C1) return { type: 'changes', changes: [], next: positionAt(C1_LAST_SEQ) }
       // The first page of c0 reports the move, and its second page has the change.
       const move = { chain: C1, upTo: MOVE_SEQ }
-      if (after?.seq === 0) return { type: 'changes', changes: [], next: positionAt(ARRIVAL_SEQ), move }
+      if (after?.version === 0) return { type: 'changes', changes: [], next: positionAt(ARRIVAL_SEQ), move }
       return { type: 'changes', changes: [CHANGE], next: positionAt(CHANGE_SEQ) }
     },
     readPage: async () => ({
@@ -98,7 +99,11 @@ test('a chain that a running watch first sees after a refusal is read from its f
       await nextIteration()
       // Here c1 is a new chain. Only a request that begins at its first entry gets the change.
       if (chain === C1)
-        return { type: 'changes', changes: after?.seq === 0 ? [CHANGE] : [], next: positionAt(CHANGE_SEQ) }
+        return {
+          type: 'changes',
+          changes: after?.version === 0 ? [CHANGE] : [],
+          next: positionAt(CHANGE_SEQ),
+        }
       // The chain c0 refuses the first request, and the client then learns of c1. Later c0 is idle.
       if (map.chains.length > 1) return { type: 'changes', changes: [], next: positionAt(1) }
       map.chains = [C0, C1]

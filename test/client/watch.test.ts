@@ -68,7 +68,7 @@ test('a watch shows writes in order, and a resumed one repeats a whole unfinishe
   )
 })
 
-test('a watch sends the epoch of its position, so that a server can detect a rolled-back log', async () => {
+test('a watch sends the stamp of its position, so that a server can detect a rolled-back log', async () => {
   const watch = client.watch('e:')
   await watch.ready()
   await client.put('e:1', 'x')
@@ -76,7 +76,7 @@ test('a watch sends the epoch of its position, so that a server can detect a rol
   void watch.next() // this sends the next request
   await expect
     .poll(() => cluster.received.findLast(({ message }) => message.type === 'changes')?.message)
-    .toMatchObject({ command: { prefix: 'e:', after: { epoch: 1, seq: expect.any(Number) } } })
+    .toMatchObject({ command: { prefix: 'e:', after: { stamp: 1, version: expect.any(Number) } } })
   watch.close()
 })
 

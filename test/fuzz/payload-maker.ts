@@ -16,6 +16,8 @@ import {
   asServerId,
   asSessionId,
   asSessionRequestNumber,
+  asStamp,
+  asVersion,
   type ChainId,
   type Key,
   type LogPosition,
@@ -184,7 +186,9 @@ export class PayloadMaker {
     if (kind < 0.02) return { type: 'map-request', call }
     if (kind < 0.03) return { type: 'status-request', call }
     if (kind < 0.05) {
-      const after = rng.chance(0.5) ? null : { epoch: asEpoch(rng.pick([0, 1])), seq: asSeq(this.#number()) }
+      const after = rng.chance(0.5)
+        ? null
+        : { stamp: asStamp(rng.pick([0, 1])), version: asVersion(this.#number()) }
       const command = { type: 'changes', prefix: this.#key(), after, limit: this.#number() } as const
       return { type: 'changes', call, chain, command: { ...command, waitMs: asMillis(rng.pick([0, 1, 50])) } }
     }

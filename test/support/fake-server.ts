@@ -22,6 +22,8 @@ import {
   asMillis,
   asSeq,
   asServerId,
+  asStamp,
+  asVersion,
   type ChainId,
   type Key,
 } from '../../protocol/ids.ts'
@@ -30,7 +32,7 @@ import { splitSlotsEvenly } from '../../protocol/slots.ts'
 import type { Transport, TransportEvents } from '../../protocol/transport.ts'
 import { statusOfServer } from './statuses.ts'
 
-const positionOf = (seq: number) => ({ epoch: asEpoch(1), seq: asSeq(seq) })
+const positionOf = (seq: number) => ({ stamp: asStamp(1), version: asVersion(seq) })
 
 /** A chain of `servers`, head first, that has a share of the slots. */
 export function fakeChain(options: {
@@ -196,9 +198,9 @@ export class FakeCluster {
   #changesAfter({ prefix, after, limit }: ChangefeedCommand): ChangefeedPage {
     if (after === null) return { type: 'changes', changes: [], next: positionOf(this.#seq) }
     const changes = this.#changes
-      .filter(({ seq, key }) => seq > after.seq && key.startsWith(prefix))
+      .filter(({ seq, key }) => seq > after.version && key.startsWith(prefix))
       .slice(0, limit)
-    const next = changes.length < limit ? this.#seq : (changes.at(-1)?.seq ?? after.seq)
+    const next = changes.length < limit ? this.#seq : (changes.at(-1)?.seq ?? after.version)
     return { type: 'changes', changes, next: positionOf(next) }
   }
 
@@ -230,7 +232,7 @@ export class FakeCluster {
     const written = (number: number | null = null): WriteResult => ({ type: 'written', version, number })
     const text = (key: Key) => Buffer.from(this.#values.get(key)?.value ?? []).toString('latin1')
     const store = (key: Key, value: Uint8Array | null, expiresAtWallMs = asMillis(0)) => {
-      this.#changes.push({ key, ...positionOf(version), value, expiresAtWallMs })
+      this.#changes.push({ key, epoch: asEpoch(1), seq: asVersion(version), value, expiresAtWallMs })
       if (value === null) this.#values.delete(key)
       else this.#values.set(key, { value: value.slice(), version, expiresAtWallMs })
     }

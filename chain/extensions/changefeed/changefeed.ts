@@ -13,7 +13,6 @@
 import type { EntryBatch } from '../../../protocol/codec/entry-batch.ts'
 import {
   type ChangefeedCommand,
-  type ChangefeedPage,
   type ChangefeedSlotMove,
   type ChangeRecord,
   type Failure,
@@ -23,8 +22,8 @@ import { entryVersion } from '../../../protocol/entry.ts'
 import {
   asKey,
   asSeq,
+  type FeedPosition,
   type Key,
-  type LogPosition,
   NEVER_EXPIRES,
   NO_SEQ,
   type RequestId,
@@ -47,14 +46,8 @@ import {
 } from '../client-caches/mirrors.ts'
 import { wrongChainFailure } from '../slots/parked-reads.ts'
 import { slotMoveInEntry } from '../slots/slot-records.ts'
-import { clientPositionToLogPosition } from '../slots/version-shift.ts'
-import {
-  cannotResumeFailure,
-  hasLogPassedPosition,
-  hasOtherStamp,
-  isOfOtherLog,
-  positionForClient,
-} from './client-positions.ts'
+import { locatePosition, toFeedPosition } from '../versions/versions.ts'
+import { cannotResumeFailure, hasLogPassedPosition, hasOtherStamp, isOfOtherLog } from './client-positions.ts'
 import { RecentChanges } from './recent-changes.ts'
 import {
   changesWithHistory,
@@ -63,7 +56,7 @@ import {
   writesForChangefeed,
   writesForMirror,
 } from './visible-writes.ts'
-import { type WaitingChangefeedRequest, WaitingChangefeedRequests } from './waiting-requests.ts'
+import { type LogPage, type WaitingChangefeedRequest, WaitingChangefeedRequests } from './waiting-requests.ts'
 import { skipUnwatchedEntries, visitWatchedKeys, watchedKeyOf } from './watched-keys.ts'
 
 interface ChangefeedState {
@@ -163,16 +156,12 @@ export function onChangefeedRequest(
   const refusal = validateRequest(replica, command)
   if (refusal !== null) return out.reply(request, refusal)
   if (command.after === null) return beginWatch(replica, request, command, out)
-  const after = clientPositionToLogPosition(replica, command.after)
-  const seen = [
-    after,
-    ...(command.seen ?? []).map((position) => clientPositionToLogPosition(replica, position)),
-  ]
+  const after = locatePosition(replica, command.after)
+  const seen = [after, ...(command.seen ?? []).map((position) => locatePosition(replica, position))]
   const isBeyondLog = seen.some(({ seq }) => seq > log.last)
   const dueAtMs = pacedUntilMs(replica, { command, sender, since: nowMs })
   const wasPaced = dueAtMs > nowMs
-  const knownSeq = after.seq
-  const waiting = { request, command, after, knownSeq, seen, since: nowMs, isBeyondLog, wasPaced, sender }
+  const waiting = { request, command, after, asked: after, seen, since: nowMs, isBeyondLog, wasPaced, sender }
   if (wasPaced) {
     changefeed.recentChanges.track(command.prefix, log.commit.seq, nowMs)
     return changefeed.requests.addPaced(waiting, dueAtMs)
@@ -224,29 +213,31 @@ function beginWatch(
 export function answerStartOfWatch(
   replica: Replica,
   request: RequestId,
-  seen: readonly LogPosition[],
+  seen: readonly FeedPosition[],
   out: ReplicaOutbox,
 ): void {
   const { log } = replica
   const missing = seen
-    .map((position) => clientPositionToLogPosition(replica, position))
+    .map((position) => locatePosition(replica, position))
     .find((position) => position.seq > log.last || hasOtherStamp(replica, position))
   // Mutant: commit-point-of-other-history
   if (missing !== undefined) return out.reply(request, cannotResumeFailure(replica, missing))
-  out.reply(request, { type: 'changes', changes: [], next: positionForClient(replica, log.commit) })
+  out.reply(request, { type: 'changes', changes: [], next: toFeedPosition(replica, log.commit) })
 }
 
 function replyWithPage(
   replica: Replica,
   waiting: WaitingChangefeedRequest,
-  page: ChangefeedPage,
+  page: LogPage,
   out: ReplicaOutbox,
 ): void {
-  const { type, changes, move } = page
-  const next = positionForClient(replica, page.next)
+  const { changes, move } = page
+  const next = toFeedPosition(replica, page.next)
   const isMirror = waiting.command.mirror !== undefined
   if (isMirror) replica.changefeed.scannedCount += SCANNED_PER_MIRROR_PAGE
-  const result = isMirror ? pageForMirror(replica, waiting, page, next) : { type, changes, next }
+  const result = isMirror
+    ? pageForMirror(replica, waiting, page, next)
+    : ({ type: 'changes', changes, next } as const)
   out.reply(waiting.request, move === undefined ? result : { move, ...result })
 }
 
@@ -274,10 +265,10 @@ function validateRequest(replica: Replica, command: ChangefeedCommand): Failure 
  */
 function refuseMirrorWithWrongRow(
   replica: Replica,
-  { request, command, knownSeq }: WaitingChangefeedRequest,
+  { request, command, asked }: WaitingChangefeedRequest,
   out: ReplicaOutbox,
 ): boolean {
-  if (command.mirror === undefined || !mayCopyHoldWrongRow(replica, knownSeq)) return false
+  if (command.mirror === undefined || !mayCopyHoldWrongRow(replica, asked.seq)) return false
   const message = `mirror: a scrub found that the members of ${replica.chain} differ; read the keys again`
   out.reply(request, newFailure('POSITION_LOST', message))
   return true
@@ -295,7 +286,7 @@ function tryAnswer(replica: Replica, waiting: WaitingChangefeedRequest, out: Rep
     return true
   }
   if (!log.reaches(waiting.after.seq) || isOfOtherLog(replica, waiting)) {
-    out.reply(waiting.request, cannotResumeFailure(replica, waiting.after))
+    out.reply(waiting.request, cannotResumeFailure(replica, { ...waiting.asked, seq: waiting.after.seq }))
     return true
   }
   if (waiting.isBeyondLog) return false // only a lease can show whether the position is lost
@@ -322,7 +313,7 @@ function tryAnswer(replica: Replica, waiting: WaitingChangefeedRequest, out: Rep
  * never split. It ends early at an entry that moves slots to or from another chain. The work is charged to
  * this iteration's `scannedCount`.
  */
-function pageAfter(replica: Replica, { after, command }: WaitingChangefeedRequest): ChangefeedPage {
+function pageAfter(replica: Replica, { after, command }: WaitingChangefeedRequest): LogPage {
   const { log, limits, changefeed } = replica
   const changes: ChangeRecord[] = []
   let bytes = 0
@@ -357,7 +348,7 @@ function pageAfter(replica: Replica, { after, command }: WaitingChangefeedReques
       }
       continue
     }
-    const seq = entryVersion(entry) // clients see versions in place of seqs
+    const seq = entryVersion(entry)
     if (command.withEvents && command.prefix === ALL_KEYS_PREFIX) {
       if (isTrimStep(entry.writes)) continue
       const { events: value } = entry
@@ -372,7 +363,7 @@ function pageAfter(replica: Replica, { after, command }: WaitingChangefeedReques
     }
   }
   changefeed.scannedCount += scannedCount + Math.floor(bytes / PAGE_BYTES_PER_SCANNED_ENTRY)
-  return move === null ? { type: 'changes', changes, next } : { type: 'changes', changes, next, move }
+  return move === null ? { changes, next } : { changes, next, move }
 }
 
 /** Wakes the idle requests whose keys may be changed by entries that have just committed. */
@@ -492,7 +483,7 @@ function allowedWaitMs(replica: Replica, waiting: WaitingChangefeedRequest): num
   // Give the client a newer position before its old one is trimmed, so that it can resume at another replica.
   // While the whole log is still in memory, no position counts as old.
   const middleSeq = log.base.seq === 0 ? 0 : (log.base.seq + log.commit.seq) / 2
-  return waiting.knownSeq < middleSeq ? Math.min(requestedMs, OLD_POSITION_WAIT_MS_MAX) : requestedMs
+  return waiting.asked.seq < middleSeq ? Math.min(requestedMs, OLD_POSITION_WAIT_MS_MAX) : requestedMs
 }
 
 /**
@@ -513,10 +504,10 @@ function answerTimedOutRequest(
     isOfOtherLog(replica, waiting) ||
     hasLogPassedPosition(replica, waiting)
   )
-    return out.reply(request, cannotResumeFailure(replica, after))
+    return out.reply(request, cannotResumeFailure(replica, { ...waiting.asked, seq: after.seq }))
   if (refuseMirrorWithWrongRow(replica, waiting, out)) return
-  if (after.seq > waiting.knownSeq || isLeaseValid(replica))
-    return replyWithPage(replica, waiting, { type: 'changes', changes: [], next: after }, out)
+  if (after.seq > waiting.asked.seq || isLeaseValid(replica))
+    return replyWithPage(replica, waiting, { changes: [], next: after }, out)
   const message = `${replica.self} has no lease, so it may be cut off from ${replica.chain}; ask another replica`
   out.reply(request, newFailure('NOT_SERVING', message))
 }

@@ -1,34 +1,13 @@
 import type { Failure } from '../../../protocol/commands.ts'
-import { stampOfEpoch } from '../../../protocol/history.ts'
-import { type Epoch, type LogPosition, NO_EPOCH, type Seq } from '../../../protocol/ids.ts'
+import { NO_STAMP } from '../../../protocol/ids.ts'
 import { newFailure } from '../../commands/validation.ts'
 import { isLeaseValid, type Replica } from '../../state.ts'
-import { logPositionToClientPosition } from '../slots/version-shift.ts'
+import { type LocatedPosition, stampAt, versionAtSeq, versionOfLastEntry } from '../versions/versions.ts'
 import type { WaitingChangefeedRequest } from './waiting-requests.ts'
 
-/**
- * Converts a position in the log to the position from which a client continues. The result has a version in
- * place of the seq, because the two can differ after keys have moved here from another chain. It has a stamp
- * in place of the epoch. If the position has not committed here, it came from the client, and its `epoch`
- * already holds the client's stamp.
- */
-export function positionForClient(replica: Replica, position: LogPosition): LogPosition {
-  const { seq } = position
-  const stamp = seq <= replica.log.commit.seq ? stampAt(replica, seq) : null
-  return logPositionToClientPosition(replica, { epoch: stamp ?? position.epoch, seq })
-}
-
-function stampAt({ config, log }: Replica, seq: Seq): Epoch | null {
-  const entry = log.positionAt(seq)
-  return entry === null ? null : stampOfEpoch(config, entry.epoch)
-}
-
-/**
- * Whether the log has an entry at `seq`, but not the one that the client has seen. The position must hold the
- * client's stamp and a seq of this log, not the client's version.
- */
-export const hasOtherStamp = (replica: Replica, { epoch: stamp, seq }: LogPosition): boolean =>
-  stamp !== NO_EPOCH && (stampAt(replica, seq) ?? stamp) !== stamp
+/** Whether the log has an entry at `seq`, but not the one that the client has seen. */
+export const hasOtherStamp = (replica: Replica, { stamp, seq }: LocatedPosition): boolean =>
+  stamp !== NO_STAMP && (stampAt(replica, seq) ?? stamp) !== stamp
 
 /**
  * Whether the client's position belongs to another log, because the chain was restored or reset since. A
@@ -63,11 +42,12 @@ export const hasLogPassedPosition = (
  * Returns the failure for a watch that cannot continue: `POSITION_LOST` if the log no longer reaches back to
  * its position, and otherwise `LOG_SET_BACK`.
  */
-export const cannotResumeFailure = ({ self, chain, log }: Replica, { seq }: LogPosition): Failure => {
+export const cannotResumeFailure = (replica: Replica, { version, seq }: LocatedPosition): Failure => {
+  const { self, chain, log } = replica
   const isDiscarded = !log.reaches(seq)
   const why = isDiscarded
-    ? `${self} keeps the changes of ${chain} from seq ${log.start.seq + 1} on, and no longer from ${seq + 1} on`
-    : `the log of ${chain} was rolled back since seq ${seq}, by a restore or a reset, and ends with ${log.last} now`
+    ? `${self} keeps the changes of ${chain} from version ${versionAtSeq(replica, log.start.seq) + 1} on, and no longer from ${version + 1} on`
+    : `the log of ${chain} was rolled back since version ${version}, by a restore or a reset, and ends with ${versionOfLastEntry(replica)} now`
   return newFailure(
     isDiscarded ? 'POSITION_LOST' : 'LOG_SET_BACK',
     `watch: ${why}; discard your copy, and watch again with snapshot: true`,

@@ -1,7 +1,8 @@
-import type { ChangefeedCommand } from '../../../protocol/commands.ts'
-import type { Key, LogPosition, Millis, RequestId, Seq } from '../../../protocol/ids.ts'
+import type { ChangefeedCommand, ChangefeedPage } from '../../../protocol/commands.ts'
+import type { Key, LogPosition, Millis, RequestId } from '../../../protocol/ids.ts'
 import type { MirrorSender } from '../client-caches/cache-events.ts'
 import { roundName } from '../client-caches/mirror-table.ts'
+import type { LocatedPosition } from '../versions/versions.ts'
 import { PrefixIndex } from './prefix-index.ts'
 
 /** A changefeed request that waits for changes after the position `after`. */
@@ -12,13 +13,11 @@ export interface WaitingChangefeedRequest {
    * The position up to which the log has been searched. While the request is idle, its real position is the
    * commit point, and this field is not updated.
    */
-  after: LogPosition
-  /** The seq of the position that the client has sent. Unlike `after`, it does not advance. */
-  readonly knownSeq: Seq
-  /**
-   * The positions that the client has seen. Each has a seq of this log, and the client's stamp as `epoch`.
-   */
-  readonly seen: readonly LogPosition[]
+  after: LogPosition | LocatedPosition
+  /** The position that the client has sent. Unlike `after`, it does not advance. */
+  readonly asked: LocatedPosition
+  /** The positions that the client has seen. */
+  readonly seen: readonly LocatedPosition[]
   /** When the request arrived. */
   readonly since: Millis
   /**
@@ -33,6 +32,11 @@ export interface WaitingChangefeedRequest {
    * delegation, so this field is cleared if the client returns the delegation before it is granted.
    */
   sender: MirrorSender | undefined
+}
+
+/** A page whose end is still a position of this log. */
+export interface LogPage extends Pick<ChangefeedPage, 'changes' | 'move'> {
+  readonly next: WaitingChangefeedRequest['after']
 }
 
 type RequestPredicate = (waiting: WaitingChangefeedRequest) => boolean

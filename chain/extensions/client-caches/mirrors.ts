@@ -16,12 +16,12 @@
 import { lastSlotMoveNumber } from '../../../protocol/chain-config.ts'
 import { isReservedKey } from '../../../protocol/collections.ts'
 import type { ChangefeedCommand, ChangefeedPage, MirrorPage } from '../../../protocol/commands.ts'
-import { asMillis, type Key, type LogPosition, type Millis, type Seq } from '../../../protocol/ids.ts'
+import { asMillis, type FeedPosition, type Key, type Millis, type Seq } from '../../../protocol/ids.ts'
 import type { CacheDelegationHolder, ReplicaOutbox } from '../../events.ts'
 import { advanceCommitAndRecovery } from '../../link-upstream.ts'
 import { orIfDamaged } from '../../recovery/damage.ts'
 import { isHead, type Replica } from '../../state.ts'
-import type { WaitingChangefeedRequest } from '../changefeed/waiting-requests.ts'
+import type { LogPage, WaitingChangefeedRequest } from '../changefeed/waiting-requests.ts'
 import { newestSlotHandover } from '../slots/slot-owner.ts'
 import { releaseWritesOfKey } from './cached-key-writes.ts'
 import { delegationLengthMs, moveBeforeHandover } from './delegations.ts'
@@ -145,8 +145,8 @@ export function hasNewsForMirror(replica: Replica, request: RequestWithSender): 
 export function pageForMirror(
   replica: Replica,
   waiting: WaitingChangefeedRequest,
-  { changes, next }: ChangefeedPage,
-  clientPosition: LogPosition,
+  { changes, next }: LogPage,
+  clientPosition: FeedPosition,
 ): ChangefeedPage {
   const { mirrors, pace } = replica.delegations
   const mirror = grantDelegation(replica, waiting, next.seq)

@@ -6,6 +6,7 @@
  * A step changes nothing that a reader can see, so it does not write the root. Every step rewrites or deletes
  * the trim record.
  */
+
 import {
   collectionOfTrimRecord,
   decodeCollectionRoot,
@@ -22,12 +23,13 @@ import { BackgroundStepBudget } from '../background/budget.ts'
 import type { ProgramRunner, ProgramStoreView } from '../programs/programs.ts'
 import { scanPageWithDirtyVersions } from '../scans/dirty-scan.ts'
 import { ownedKeyFilter } from '../slots/slot-owner.ts'
+import { versionOfLastEntry } from '../versions/versions.ts'
 
 /**
  * The newest versions, as a step sees them. They must include expired keys: until its deletion is in the log,
  * a collection may still be alive for a later head whose clock is behind.
  */
-export type TrimCleanupStoreView = Pick<ProgramStoreView, 'newest' | 'newestFrom' | 'seq'>
+export type TrimCleanupStoreView = Pick<ProgramStoreView, 'newest' | 'newestFrom' | 'version'>
 
 const NO_PAYLOAD = new Uint8Array(0)
 /** The head scans at most this many trim records to find one that this chain owns and has not deleted. */
@@ -80,7 +82,7 @@ export function deleteTrimmedCollectionParts(replica: Replica, out: ReplicaOutbo
     newest: (key) => newestVersionOfKey(replica, key),
     newestFrom: (options) =>
       scanPageWithDirtyVersions(replica, options, (key) => log.newestDirtyVersion(key)).items,
-    seq: log.last,
+    version: versionOfLastEntry(replica),
   }
   const writes = nextTrimCleanupWrites(
     record.key,

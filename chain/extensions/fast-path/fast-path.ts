@@ -7,7 +7,7 @@
 
 import { hasPastOrCurrentSlotMove } from '../../../protocol/chain-config.ts'
 import { isExpired, type VersionedValue } from '../../../protocol/commands.ts'
-import type { Key, Millis, Seq } from '../../../protocol/ids.ts'
+import type { Key, Millis, Version } from '../../../protocol/ids.ts'
 import { totalKeyCostBytes } from '../../../protocol/limits.ts'
 import { rangesContainSlot, SLOT_COUNT, slotOfKey } from '../../../protocol/slots.ts'
 import { validateKey } from '../../commands/validation.ts'
@@ -15,7 +15,7 @@ import { isStoreDistrusted } from '../../recovery/damage.ts'
 import { isLeaseValid, isTail, mayAnswerReads, type Replica } from '../../state.ts'
 import { DamagedRowError, type ItemReadMode, type StoredItem } from '../../store/clean-store.ts'
 import type { ProgramPageOptions, ProgramStoreView } from '../programs/programs.ts'
-import { versionAtCommitPoint } from '../slots/version-shift.ts'
+import { versionAtCommitPoint } from '../versions/versions.ts'
 
 /** Whether the clean store has the answer to a strong read of `key` now. Every fast path checks this. */
 export function mayReadAtOnce(replica: Replica, key: Key): boolean {
@@ -140,13 +140,13 @@ const SHORT_READ_BYTES = 64 * 1024
 
 /** A view of the clean store that throws `NEEDS_USUAL_PATH` where the fast path may not answer. */
 class ShortReadView implements ProgramStoreView {
-  readonly seq: Seq
+  readonly version: Version
   readonly wallMs: Millis
   readonly #replica: Replica
   #bytes = 0
 
   constructor(replica: Replica) {
-    this.seq = versionAtCommitPoint(replica)
+    this.version = versionAtCommitPoint(replica)
     this.wallMs = replica.wallMs
     this.#replica = replica
   }

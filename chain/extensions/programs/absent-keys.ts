@@ -7,7 +7,7 @@ import type { Key } from '../../../protocol/ids.ts'
 import type { AbsentSince } from '../../../protocol/programs.ts'
 import type { Replica } from '../../state.ts'
 import { newestVersionOfKey } from '../../write-path.ts'
-import { versionOfLastEntry } from '../slots/version-shift.ts'
+import { versionOfLastEntry } from '../versions/versions.ts'
 import type { AbsentKeyLookup } from './programs.ts'
 import type { RecentDeletions } from './recent-deletions.ts'
 

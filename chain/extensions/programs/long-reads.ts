@@ -6,7 +6,7 @@
  */
 import type { Failure, VersionedValue } from '../../../protocol/commands.ts'
 import type { Entry } from '../../../protocol/entry.ts'
-import type { Key, RequestId, Seq } from '../../../protocol/ids.ts'
+import type { Key, RequestId, Version } from '../../../protocol/ids.ts'
 import { newFailure } from '../../commands/validation.ts'
 import type { ChainLimits } from '../../limits.ts'
 import { type CleanStore, DamagedRowError, type StoredItem } from '../../store/clean-store.ts'
@@ -19,7 +19,7 @@ const OLD_VALUE_OVERHEAD_BYTES = 150
 /** A paused read, with the collection as it was when the read began. */
 export class LongRead {
   /** The commit point when the read began, as a version. */
-  readonly at: Seq
+  readonly at: Version
   program: PausedProgram
   /** Why the read cannot go on, or null. */
   failure: Failure | null = null
@@ -30,7 +30,7 @@ export class LongRead {
   /** The sorted keys of those changed parts that existed at the start. */
   #oldKeys = new SortedList<Key>((a, b) => a < b)
 
-  constructor(program: PausedProgram, at: Seq) {
+  constructor(program: PausedProgram, at: Version) {
     this.program = program
     this.at = at
   }

@@ -1,6 +1,6 @@
 import { keysOfCommand } from '../../../protocol/command-keys.ts'
 import type { ProgramCall } from '../../../protocol/commands.ts'
-import type { Seq } from '../../../protocol/ids.ts'
+import type { Version } from '../../../protocol/ids.ts'
 import type { CacheDelegationHolder, CleanStoreRead, ReplicaOutbox } from '../../events.ts'
 import { mayAnswerLocally, scheduleReadAnswer, toWaitingRead } from '../../read-path.ts'
 import type { Replica } from '../../state.ts'
@@ -35,7 +35,7 @@ export function answerReadOnlyProgram(
   replica: Replica,
   read: CleanStoreRead,
   call: ProgramCall,
-  at: Seq,
+  at: Version,
   out: ReplicaOutbox,
   holder?: CacheDelegationHolder,
 ): void {

@@ -1,7 +1,7 @@
 /** A program that writes runs at the head, on the newest versions, like any other write. */
 import { keysOfCommand } from '../../../protocol/command-keys.ts'
 import type { ProgramCall, VersionedValue } from '../../../protocol/commands.ts'
-import type { Key, Millis, Seq } from '../../../protocol/ids.ts'
+import type { Key, Millis, Version } from '../../../protocol/ids.ts'
 import type { ClientWrite, ReplicaOutbox } from '../../events.ts'
 import type { WriteEvaluationContext } from '../../hooks.ts'
 import type { Replica } from '../../state.ts'
@@ -38,7 +38,7 @@ export function runProgramAtHead(
 
 /** One run of a program at the head: the state that it sees, and the keys that it uses. */
 class ProgramRun extends UndeclaredKeyCollector implements ProgramStoreView {
-  readonly seq: Seq
+  readonly version: Version
   readonly wallMs: Millis
   readonly undeclared: UndeclaredKeyAccess = this
   readonly #replica: Replica
@@ -46,7 +46,7 @@ class ProgramRun extends UndeclaredKeyCollector implements ProgramStoreView {
 
   constructor(replica: Replica, call: ProgramCall, context: WriteEvaluationContext) {
     super(call, replica.config)
-    this.seq = context.seq
+    this.version = context.version
     this.wallMs = context.wallMs
     this.#replica = replica
     this.#context = context

@@ -12,7 +12,7 @@ import {
   type ReadResult,
   type VersionedValue,
 } from '../../../protocol/commands.ts'
-import { type Key, type Millis, NEVER_EXPIRES, type Seq } from '../../../protocol/ids.ts'
+import { type Key, type Millis, NEVER_EXPIRES, type Version } from '../../../protocol/ids.ts'
 import type { KeyEvent } from '../../../protocol/key-events.ts'
 import { overLimitMessage } from '../../../protocol/limits.ts'
 import type { AbsentSince } from '../../../protocol/programs.ts'
@@ -77,7 +77,7 @@ export interface ProgramStoreView {
   /** Returns the lookup for absent keys. It is not set if the replica remembers no deletions. */
   readonly absentKeys?: (() => AbsentKeyLookup) | undefined
   /** In a write, the version that the program's changes get. In a read, the commit point as a version. */
-  readonly seq: Seq
+  readonly version: Version
   readonly wallMs: Millis
   /**
    * Set if every replica runs the program by itself, as with Raft. The outcome must then depend only on the
@@ -129,7 +129,7 @@ export const noOpProgramRunner = (): ProgramOutcome => EMPTY_OUTCOME
 export interface ReadOnlyProgramOptions
   extends Pick<ProgramStoreView, 'undeclared' | 'absentKeys' | 'mayPause'> {
   /** The commit point of the store, as a version. */
-  readonly at: Seq
+  readonly at: Version
   /** Called with each expired item that the program has read. */
   readonly onExpired?: (item: StoredItem) => void
   /** Returns a test for whether a stored key belongs to this chain, or null if all keys do. */
@@ -164,7 +164,7 @@ export function runReadOnlyProgram(
       }
       return { items: scanVisibleKeys(store, range).items, skippedCount: 0 }
     },
-    seq: at,
+    version: at,
     wallMs,
     mayPause,
     undeclared,
@@ -175,7 +175,7 @@ export function runReadOnlyProgram(
 /** Turns the outcome of a read-only program into the answer to a read at the commit point `at`. */
 export function readOnlyProgramAnswer(
   { writes, reply }: ProgramOutcome,
-  at: Seq,
+  at: Version,
   limits: ChainLimits,
 ): ReadResult | Failure {
   if (writes.length > 0) return newFailure('BAD_ARGUMENT', 'this program changes keys: send it as a write')

@@ -1,6 +1,6 @@
 import type { ReadCommand } from '../../../protocol/commands.ts'
 import { stampOfEpoch } from '../../../protocol/history.ts'
-import type { Seq } from '../../../protocol/ids.ts'
+import type { Version } from '../../../protocol/ids.ts'
 import type { CleanStoreRead, ReplicaOutbox } from '../../events.ts'
 import { distrustedStoreFailure, isUnfitToCopy } from '../../recovery/damage.ts'
 import type { Replica } from '../../state.ts'
@@ -18,7 +18,7 @@ export function answerScan(
   replica: Replica,
   read: CleanStoreRead,
   { prefix, after, limit }: Extract<ReadCommand, { type: 'scan' }>,
-  at: Seq,
+  at: Version,
   out: ReplicaOutbox,
 ): void {
   // A mirror begins with such a scan, and a backup, too.

@@ -7,11 +7,11 @@
 import { NON_USER_SESSION_OWNER } from '../../../protocol/access.ts'
 import type { WriteResult } from '../../../protocol/commands.ts'
 import type { SessionTableChange } from '../../../protocol/entry.ts'
-import { asSeq, asSessionId, type Seq, type SessionId } from '../../../protocol/ids.ts'
+import { asSeq, asSessionId, type Seq, type SessionId, type Version } from '../../../protocol/ids.ts'
 import type { ClientWrite } from '../../events.ts'
 import type { Replica } from '../../state.ts'
 import type { CleanStore } from '../../store/clean-store.ts'
-import { versionOfLastEntry } from '../slots/version-shift.ts'
+import { versionOfNextEntry } from '../versions/versions.ts'
 
 /** What an entry needs to open a session, and the result that tells the client the session's id. */
 interface SessionOpening {
@@ -25,7 +25,7 @@ type Opener = Pick<ClientWrite, 'owner' | 'randomSessionId'>
 export function openSessionAtHead(replica: Replica, opener: Opener): SessionOpening {
   const { log, store } = replica
   const seq = asSeq(log.last + 1)
-  return openSession(store, opener, { seq, version: asSeq(versionOfLastEntry(replica) + 1) })
+  return openSession(store, opener, { seq, version: versionOfNextEntry(replica) })
 }
 
 /**
@@ -35,7 +35,7 @@ export function openSessionAtHead(replica: Replica, opener: Opener): SessionOpen
 export function openSession(
   store: CleanStore,
   { owner, randomSessionId }: Opener,
-  { seq, version }: { readonly seq: Seq; readonly version: Seq },
+  { seq, version }: { readonly seq: Seq; readonly version: Version },
 ): SessionOpening {
   // Mutant: session-id-not-random
   const isRandom = randomSessionId !== undefined && store.results(randomSessionId) === null

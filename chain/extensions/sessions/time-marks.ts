@@ -6,7 +6,14 @@
  * The marks are the results of a session that no client owns. So they are replicated and stored like any
  * result, and expire when no session needs them. A mark is a `written` result whose `number` is the time.
  */
-import { asSeq, asSessionId, asSessionRequestNumber, NO_SEQ, type Seq } from '../../../protocol/ids.ts'
+import {
+  asSeq,
+  asSessionId,
+  asSessionRequestNumber,
+  asVersion,
+  NO_SEQ,
+  type Seq,
+} from '../../../protocol/ids.ts'
 import type { ReplicaOutbox } from '../../events.ts'
 import type { Replica } from '../../state.ts'
 import type { ClientSessionRecord } from '../../store/clean-store.ts'
@@ -50,7 +57,8 @@ export function appendTimeMark(replica: Replica, out: ReplicaOutbox): void {
     requestNumber: asSessionRequestNumber(seq),
     // A store drops the results below this number.
     answeredBelow: asSessionRequestNumber(oldestKept?.seq ?? seq),
-    result: { type: 'written', version: seq, number: Math.ceil(replica.wallMs) },
+    // No client sees this result, so it has no shift.
+    result: { type: 'written', version: asVersion(seq), number: Math.ceil(replica.wallMs) },
   } as const
   appendAtHead(replica, { origin, writes: [], sessions }, out)
 }

@@ -10,10 +10,11 @@
 import { hasPastOrCurrentSlotMove, lastSlotMoveNumber } from '../../../protocol/chain-config.ts'
 import { keysOfCommand } from '../../../protocol/command-keys.ts'
 import type { ReadCommand, WriteCommand } from '../../../protocol/commands.ts'
-import { asSeq, type Key, type Seq } from '../../../protocol/ids.ts'
+import { asVersion, type Key, type Version } from '../../../protocol/ids.ts'
 import { rangesContainSlot, slotOfKey, subtractRanges } from '../../../protocol/slots.ts'
 import type { CleanStoreRead, ClientRequest, ReplicaOutbox } from '../../events.ts'
 import type { Replica } from '../../state.ts'
+import { versionAtCommitPoint } from '../versions/versions.ts'
 import { holdWrite } from '../waiting-writes/hold-and-release.ts'
 import { parkRead, wrongChainFailure } from './parked-reads.ts'
 import {
@@ -24,7 +25,6 @@ import {
   type SlotHandover,
   slotOfStoredKey,
 } from './slot-records.ts'
-import { versionAtCommitPoint } from './version-shift.ts'
 
 /** Decodes a handover record. Returns null if there is none, or if it is left from a move that has ended. */
 function decodeCurrentHandover({ config, chain }: Replica, record: { readonly value: Uint8Array } | null) {
@@ -67,16 +67,16 @@ export function usesHandedOverSlots(replica: Replica, command: Command): boolean
  * A scan must always wait. After the entry has committed, a read must also wait if it includes keys that stay
  * in this chain, because those keys may have changed since the entry.
  */
-function versionBeforeHandover(replica: Replica, command: ReadCommand): Seq | null {
+function versionBeforeHandover(replica: Replica, command: ReadCommand): Version | null {
   const handover = newestSlotHandover(replica)
   if (handover === null || command.type === 'scan') return null
   if (replica.log.isDirty(SLOT_HANDOVER_KEY)) return versionAtCommitPoint(replica)
   if (!keysOfCommand(command).every((key) => isHandedOver(handover, key))) return null
-  return asSeq(slotHandoverVersion(replica) - 1)
+  return asVersion(slotHandoverVersion(replica) - 1)
 }
 
 /** Returns the version of the entry that handed the slots over. No key in them has a higher version here. */
-export const slotHandoverVersion = (replica: Replica): Seq =>
+export const slotHandoverVersion = (replica: Replica): Version =>
   replica.store.get(SLOT_HANDOVER_KEY)?.version ?? versionAtCommitPoint(replica)
 
 /**
@@ -145,7 +145,7 @@ export function admitReadIfSlotOwner(
   read: CleanStoreRead,
   out: ReplicaOutbox,
   command = read.command,
-): Seq | null {
+): Version | null {
   if (refuseOrHoldIfForeign(replica, read, out, command)) return null
   // Mutant: give-up-is-clean
   if (!usesHandedOverSlots(replica, command)) return versionAtCommitPoint(replica)

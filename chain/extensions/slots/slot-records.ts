@@ -12,7 +12,7 @@ import {
 } from '../../../protocol/collections.ts'
 import type { ChangefeedSlotMove } from '../../../protocol/commands.ts'
 import type { Entry } from '../../../protocol/entry.ts'
-import type { ChainId, Epoch, Key, LogPosition, Seq } from '../../../protocol/ids.ts'
+import type { ChainId, Epoch, Key, LogPosition, Version } from '../../../protocol/ids.ts'
 import { type SlotRange, slotOfKey } from '../../../protocol/slots.ts'
 
 /** The reserved key of the `SlotHandover` record. */
@@ -42,7 +42,7 @@ export interface StoredSlotMoveState {
    * It is negative if a copy to this chain must begin again, and the keys copied so far must be deleted.
    */
   readonly swept: number
-  /** The number that is added to the seq of each later entry to get its version (`version-shift.ts`). */
+  /** The number that is added to the seq of each later entry to get its version (`versions/versions.ts`). */
   readonly shift: number
   readonly copy: SlotCopyProgress | null
 }
@@ -75,7 +75,7 @@ export interface SlotCopyProgress {
    */
   readonly wholeIn: Epoch | null
   /** An upper bound on the versions that the moving keys have at the source. */
-  readonly version: Seq
+  readonly version: Version
 }
 
 const NO_STATE: StoredSlotMoveState = { swept: 0, shift: 0, copy: null }

@@ -26,9 +26,9 @@ import { isHead, isServingHead, type Replica } from '../../state.ts'
 import { appendAtHead } from '../../write-path.ts'
 import { BackgroundStepBudget } from '../background/budget.ts'
 import { recallSlots } from '../client-caches/delegations.ts'
+import { versionAtCommitPoint } from '../versions/versions.ts'
 import { newestSlotHandover, slotHandoverVersion } from './slot-owner.ts'
 import { encodeSlotRecord, SLOT_HANDOVER_KEY, type SlotHandover, slotOfStoredKey } from './slot-records.ts'
-import { versionAtCommitPoint } from './version-shift.ts'
 
 type SlotsRequest = Extract<ChainMessage, { type: 'slots-request' }>
 type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>

@@ -55,7 +55,7 @@ interface SlotMoveState {
   completeMove: (NonNullable<ReplicaReport['took']> & { isOnDisk: boolean }) | null
   /** The number of the source's last `slots-query`, which asks if the move has ended (`slot-reads.ts`). */
   lastQuery: number
-  /** The cached shift at the commit point (`version-shift.ts`), or null if it must be read from the store. */
+  /** The cached shift at the commit point (`versions/versions.ts`), or null if it must be read from the store. */
   cleanShift: number | null
 }
 

@@ -5,13 +5,14 @@
  */
 
 import { hasPastOrCurrentSlotMove, lastSlotMoveNumber } from '../../../protocol/chain-config.ts'
-import { asKey, asSeq, type Key, NEVER_EXPIRES } from '../../../protocol/ids.ts'
+import { asKey, asVersion, type Key, NEVER_EXPIRES } from '../../../protocol/ids.ts'
 import { rangesContainRanges, rangesContainSlot } from '../../../protocol/slots.ts'
 import type { ReplicaOutbox } from '../../events.ts'
 import { isServingHead, type Replica } from '../../state.ts'
 import type { StoredItem } from '../../store/clean-store.ts'
 import { BackgroundStepBudget } from '../background/budget.ts'
 import { isDrainingWrites } from '../leaving/leaving.ts'
+import { newestShift } from '../versions/versions.ts'
 import { recordSlotCopyStep } from './slot-progress.ts'
 import {
   decodeStoredSlotMoveState,
@@ -20,7 +21,6 @@ import {
   slotOfStoredKey,
 } from './slot-records.ts'
 import { appendCopies, appendSlotMoveState, newestSlotMoveState } from './slot-target.ts'
-import { newestShift } from './version-shift.ts'
 
 /** One step deletes at most this many keys, because clients' writes wait behind the deletions. */
 const SWEEP_STEP_KEYS_MAX = 512
@@ -69,7 +69,7 @@ export function sweepAfterSlotMove(replica: Replica, out: ReplicaOutbox): void {
   const deletions = foreign.map(({ key, version }) => ({
     key,
     value: null,
-    version: asSeq(Math.max(version, nextVersion)),
+    version: asVersion(Math.max(version, nextVersion)),
     expiresAtWallMs: NEVER_EXPIRES,
   }))
   const hasDeleted = deletions.length > 0

@@ -8,13 +8,14 @@
 import { lastSlotMoveNumber } from '../../../protocol/chain-config.ts'
 import type { ChainMessage, SlotMoveKeyValue } from '../../../protocol/chain-messages.ts'
 import { isChangefeedHintKey, isReservedKey } from '../../../protocol/collections.ts'
-import { asSeq, NEVER_EXPIRES } from '../../../protocol/ids.ts'
+import { NEVER_EXPIRES } from '../../../protocol/ids.ts'
 import type { ReplicaOutbox } from '../../events.ts'
 import { beginRecount, WHOLE_STORE } from '../../recovery/recount.ts'
 import { isServingHead, type Replica } from '../../state.ts'
 import { appendAtHead, newestVersionOfKey } from '../../write-path.ts'
 import { isDrainingWrites } from '../leaving/leaving.ts'
 import { isSpaceWindowFull, memberShortOfSpace } from '../space/space-limits.ts'
+import { newestShift, shiftAbove, versionOfNextEntry } from '../versions/versions.ts'
 import { recordSlotCopyStep } from './slot-progress.ts'
 import {
   decodeStoredSlotMoveState,
@@ -23,7 +24,6 @@ import {
   type SlotCopyProgress,
   type StoredSlotMoveState,
 } from './slot-records.ts'
-import { newestShift, shiftAbove } from './version-shift.ts'
 
 type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
 
@@ -166,7 +166,7 @@ export function appendSlotMoveState(
   items: readonly SlotMoveKeyValue[],
   out: ReplicaOutbox,
 ): void {
-  const version = asSeq(replica.log.last + 1 + state.shift)
+  const version = versionOfNextEntry(replica, state.shift)
   const record = {
     key: SLOT_MOVE_STATE_KEY,
     value: encodeSlotRecord(state),

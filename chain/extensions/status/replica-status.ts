@@ -8,7 +8,7 @@ import { isLeaseValid, type Replica } from '../../state.ts'
 import { hasBackgroundWork } from '../background/background.ts'
 import { newestSlotHandover } from '../slots/slot-owner.ts'
 import { summarizeForeignKeys } from '../slots/slot-sweep.ts'
-import { logPositionToClientPosition } from '../slots/version-shift.ts'
+import { versionAtSeq } from '../versions/versions.ts'
 import { waitingRequestCount } from '../waiting-requests.ts'
 
 /** Describes one replica for status pages. */
@@ -28,7 +28,7 @@ export function replicaStatus(replica: Replica): ReplicaStatus {
     durable: replica.incoming === null ? replica.walDurable : 0,
     upstreamDurable: replica.upstreamDurable,
     commit: log.commit.seq,
-    logStart: orIfDamaged(() => logPositionToClientPosition(replica, log.start).seq, log.commit.seq),
+    logStart: orIfDamaged(() => versionAtSeq(replica, log.start.seq), log.commit.seq),
     dirty: log.dirtyCount,
     retainedBytes: log.retainedBytes,
     keys: replica.store.keyCount - foreign.copiedCount,

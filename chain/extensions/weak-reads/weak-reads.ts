@@ -13,7 +13,7 @@ import {
   type ReadOptions,
   type VersionedValue,
 } from '../../../protocol/commands.ts'
-import { asMillis, type Key, NO_SEQ, type Seq } from '../../../protocol/ids.ts'
+import { asMillis, type Key, NO_VERSION, type Version } from '../../../protocol/ids.ts'
 import { unreachable } from '../../../protocol/invariants.ts'
 import type { ClientRead, ReplicaOutbox, WaitingRead } from '../../events.ts'
 import { type DirtyVersion, dirtyVersionToValue } from '../../log.ts'
@@ -31,7 +31,7 @@ import { isYieldingHead } from '../leaving/leaving.ts'
 import { scanPageWithDirtyVersions } from '../scans/dirty-scan.ts'
 import { SCAN_SKIPPED_KEYS_MAX } from '../scans/visible-keys.ts'
 import { refuseOrHoldIfNotSlotOwner, usesHandedOverSlots } from '../slots/slot-owner.ts'
-import { versionAtCommitPoint, versionOfLastEntry } from '../slots/version-shift.ts'
+import { versionAtCommitPoint, versionOfLastEntry } from '../versions/versions.ts'
 
 declare module '../../state.ts' {
   interface ReplicaExtensionState {
@@ -67,7 +67,7 @@ export function onWeakRead(replica: Replica, read: ClientRead, out: ReplicaOutbo
  * given to another write (docs/internals/PROTOCOL.md, trap 6). So a removed replica could have a dirty entry
  * with the right number but the wrong content.
  */
-export function hasVersionSeenByClient(replica: Replica, atLeast: Seq): boolean {
+export function hasVersionSeenByClient(replica: Replica, atLeast: Version): boolean {
   if (atLeast <= versionAtCommitPoint(replica)) return true
   if (isYieldingHead(replica)) return false
   return (
@@ -146,7 +146,7 @@ function visibleDirtyVersion(
   while ((versions[count]?.version ?? Number.POSITIVE_INFINITY) <= atLeast) count++
   const visible = versions[count - 1]
   // Mutant: dirty-value-has-version
-  return visible === undefined ? null : { ...visible, version: NO_SEQ }
+  return visible === undefined ? null : { ...visible, version: NO_VERSION }
 }
 
 /** Returns how many of a key's dirty versions, counted from the oldest, this consistency lets a read see. */

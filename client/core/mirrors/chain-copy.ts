@@ -17,12 +17,12 @@ import { StoreError } from '../../../protocol/errors.ts'
 import { SeenPositions } from '../../../protocol/history.ts'
 import {
   asMillis,
-  asSeq,
+  asVersion,
   type ChainId,
+  type FeedPosition,
   type Key,
-  type LogPosition,
   NEVER_EXPIRES,
-  NO_EPOCH,
+  NO_STAMP,
 } from '../../../protocol/ids.ts'
 import { withJitter } from '../../../protocol/jitter.ts'
 import { rangesContainSlot, type SlotRange, slotOfKey } from '../../../protocol/slots.ts'
@@ -88,7 +88,7 @@ export class ChainCopy {
   readonly seen = new SeenPositions()
   readonly #id: number
   #snapshot: Snapshot | null
-  #position: LogPosition | null = null
+  #position: FeedPosition | null = null
   /** The newest seq that any item of this copy may show. */
   #changedUpTo = 0
   /** The delegation that we have not returned yet: its round, and the head that granted it. */
@@ -110,7 +110,7 @@ export class ChainCopy {
 
   /** The seq up to which the mirror's items show this chain, or null while the snapshot is being read. */
   get shownSeq(): number | null {
-    return this.#snapshot === null ? (this.#position?.seq ?? null) : null
+    return this.#snapshot === null ? (this.#position?.version ?? null) : null
   }
 
   get snapshotBytes(): number {
@@ -205,7 +205,7 @@ export class ChainCopy {
     const round = wantsDelegation ? state.nextCall++ : NO_ROUND
     // Once the snapshot is complete, ask for an immediate reply, because the reply installs the snapshot. An
     // idle chain that grants no delegation would otherwise hold the request.
-    const isComplete = this.#snapshot !== null && (this.#position?.seq ?? 0) >= this.#changedUpTo
+    const isComplete = this.#snapshot !== null && (this.#position?.version ?? 0) >= this.#changedUpTo
     const returnsBelow = this.#delegation?.round ?? round
     const waitMs = isComplete ? 0 : Math.max(WAIT_MS, PACED_WAIT_INTERVALS * this.paceMs)
     const request = this.#requestChanges(context, { round, returnsBelow }, asMillis(waitMs))
@@ -238,7 +238,7 @@ export class ChainCopy {
     more,
     at,
     skippedTo,
-    stamp = NO_EPOCH,
+    stamp = NO_STAMP,
   }: ReadResult & { type: 'page' }): void {
     const snapshot = this.#snapshot
     if (snapshot === null) return
@@ -248,14 +248,14 @@ export class ChainCopy {
     }
     snapshot.after = skippedTo ?? keys.at(-1) ?? snapshot.after
     snapshot.hasMorePages = more
-    this.#position = { epoch: NO_EPOCH, seq: asSeq(Math.min(at, this.#position?.seq ?? at)) }
+    this.#position = { stamp: NO_STAMP, version: asVersion(Math.min(at, this.#position?.version ?? at)) }
     this.#changedUpTo = Math.max(at, this.#changedUpTo)
     // Mutant: snapshot-of-two-histories
-    this.seen.add({ epoch: stamp, seq: at })
+    this.seen.add({ stamp, version: at })
   }
 
   #onChanges(context: MirrorContext, { changes, next }: ChangefeedPage): void {
-    const appliedSeq = this.#position?.seq ?? 0
+    const appliedSeq = this.#position?.version ?? 0
     for (const change of changes) {
       if (change.seq <= appliedSeq) continue
       this.#changedUpTo = Math.max(change.seq, this.#changedUpTo)
@@ -268,7 +268,7 @@ export class ChainCopy {
         applyChange(context, change.key, itemOf(change))
       }
     }
-    if (next.seq < appliedSeq) return
+    if (next.version < appliedSeq) return
     this.#position = next
     this.seen.advanceTo(next)
   }
@@ -296,7 +296,7 @@ export class ChainCopy {
 
   /** Whether no item of this copy shows a later seq than the page's end. */
   #isNewest(page: ChangefeedPage): boolean {
-    return page.next.seq >= this.#changedUpTo
+    return page.next.version >= this.#changedUpTo
   }
 
   /** Uses the page's delegation if it is wanted and valid. Otherwise the copy is left without any. */

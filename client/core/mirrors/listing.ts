@@ -58,7 +58,7 @@ export class MirrorListing {
     if (goal.step === 'commit-point' && goal.reads.length === 0) goal.reads = [readCommitPoint(context, copy)]
     for (const { outcome } of goal.reads) {
       if (outcome === null || outcome instanceof StoreError) return false
-      if (outcome.type === 'changes') goal.seq = Math.max(goal.seq, outcome.next.seq)
+      if (outcome.type === 'changes') goal.seq = Math.max(goal.seq, outcome.next.version)
       if (outcome.type === 'values') goal.seq = Math.max(goal.seq, outcome.at)
     }
     copy.wantedSeq = Math.max(copy.wantedSeq, goal.seq)

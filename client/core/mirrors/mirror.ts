@@ -7,7 +7,7 @@
 import { lastSlotMoveNumber } from '../../../protocol/chain-config.ts'
 import type { CacheRefusal } from '../../../protocol/commands.ts'
 import { StoreError } from '../../../protocol/errors.ts'
-import { asKey, type ChainId, NEVER_EXPIRES, NO_SEQ } from '../../../protocol/ids.ts'
+import { asKey, type ChainId, NEVER_EXPIRES, NO_VERSION } from '../../../protocol/ids.ts'
 import { withJitter } from '../../../protocol/jitter.ts'
 import { SLOT_COUNT } from '../../../protocol/slots.ts'
 import { completeRequest, failRequest } from '../attempts.ts'
@@ -165,7 +165,7 @@ export class MirrorState implements ClientMirror {
   #tryAnswerRead({ state, out }: MirrorContext, name: string, request: PendingRequest): boolean {
     const item = this.#lookUp(name, state.nowMs)
     if (item === undefined) return false
-    completeRequest(state, request, { type: 'values', values: [item], committed: true, at: NO_SEQ }, out)
+    completeRequest(state, request, { type: 'values', values: [item], committed: true, at: NO_VERSION }, out)
     return true
   }
 

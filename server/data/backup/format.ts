@@ -24,7 +24,7 @@ import {
   isReservedKey,
   RESERVED_KEYS_START,
 } from '../../../protocol/collections.ts'
-import { asKey, asMillis, asSeq, type Key, NO_SEQ } from '../../../protocol/ids.ts'
+import { asKey, asMillis, asVersion, type Key, NO_VERSION } from '../../../protocol/ids.ts'
 import {
   countSchema,
   parseJsonOrThrow,
@@ -265,7 +265,7 @@ export function* decodeItemBlock(payload: Buffer): Generator<StoredItem, void> {
     yield {
       key,
       value: payload.subarray(at + ITEM_HEADER_BYTES + key.length, end),
-      version: asSeq(payload.readDoubleLE(at + ITEM_OFFSETS.version)),
+      version: asVersion(payload.readDoubleLE(at + ITEM_OFFSETS.version)),
       expiresAtWallMs: asMillis(payload.readDoubleLE(at + ITEM_OFFSETS.expiry)),
     }
     at = end
@@ -278,7 +278,7 @@ export const buildCollectionHeaderItem = (
   { type, counts }: CollectionRoot,
 ): StoredItem => ({
   ...item,
-  value: encodeCollectionRoot({ type, born: NO_SEQ, counts: counts.slice(0, 1) }),
+  value: encodeCollectionRoot({ type, born: NO_VERSION, counts: counts.slice(0, 1) }),
 })
 
 /** Returns the type of the collection that an item begins, or null for a plain value. */
@@ -292,7 +292,7 @@ export const collectionTypeOfItem = ({ value }: StoredItem): CollectionType | nu
 export const buildCollectionMemberItem = (name: string, value: Uint8Array): StoredItem => ({
   key: asKey(RESERVED_KEYS_START + name),
   value,
-  version: NO_SEQ,
+  version: NO_VERSION,
   expiresAtWallMs: asMillis(0),
 })
 

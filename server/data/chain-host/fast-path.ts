@@ -1,9 +1,9 @@
 import { readAtOnce, readManyAtOnce, runAtOnce } from '../../../chain/extensions/fast-path/fast-path.ts'
 import type { ProgramStoreView } from '../../../chain/extensions/programs/programs.ts'
-import { versionAtCommitPoint } from '../../../chain/extensions/slots/version-shift.ts'
+import { versionAtCommitPoint } from '../../../chain/extensions/versions/versions.ts'
 import type { Replica } from '../../../chain/state.ts'
 import type { VersionedValue } from '../../../protocol/commands.ts'
-import type { Key, Seq } from '../../../protocol/ids.ts'
+import type { Key, Version } from '../../../protocol/ids.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { FastReadPath } from '../hosting/replica-host.ts'
 
@@ -22,7 +22,7 @@ export class ChainFastPath implements FastReadPath {
     this.#keyCounters = keyCounters
   }
 
-  get version(): Seq {
+  get version(): Version {
     return versionAtCommitPoint(this.#replica)
   }
 

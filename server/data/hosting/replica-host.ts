@@ -32,6 +32,7 @@ import type {
   Seq,
   ServerId,
   SessionId,
+  Version,
 } from '../../../protocol/ids.ts'
 import type { ReplicaMessage } from '../../../protocol/peer-messages.ts'
 import type { MemberSpaceLimit } from '../../../protocol/space.ts'
@@ -164,7 +165,7 @@ export interface ReplicaHost {
 /** The fast path of a replica. `chain/extensions/fast-path/fast-path.ts` describes these calls. */
 export interface FastReadPath {
   /** The commit point, as the version that clients see. It is valid after a read that has succeeded. */
-  readonly version: Seq
+  readonly version: Version
   read(key: Key): VersionedValue | null | undefined
   readMany(keys: readonly Key[]): (VersionedValue | null)[] | undefined
   run(keys: readonly Key[], run: (view: ProgramStoreView) => boolean): boolean

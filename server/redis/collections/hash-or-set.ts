@@ -173,7 +173,7 @@ export class HashOrSetCollection {
   copyTo(key: Key): void {
     const keyspace = this.#keyspace
     keyspace.delete(key)
-    const copy = new HashOrSetCollection(keyspace, key, { ...this.#root, born: keyspace.seq })
+    const copy = new HashOrSetCollection(keyspace, key, { ...this.#root, born: keyspace.version })
     for (const { name, value } of this.members()) {
       const part = checkCollectionPartKeyLength(copy.#keyOfMember(name))
       if (this.#packed === null) keyspace.putPart(part, value)
@@ -345,7 +345,7 @@ export const openOrCreateHashOrSet = (
     key,
     findCollectionRoot(keyspace, key, type) ?? {
       type,
-      born: keyspace.seq,
+      born: keyspace.version,
       counts: [0, 0],
       body: EMPTY_BODY,
     },

@@ -3,7 +3,7 @@ import {
   PACKED_COLLECTION_BYTES_MAX,
   PACKED_COLLECTION_MEMBERS_MAX,
 } from '../../../protocol/collections.ts'
-import type { Key, Seq } from '../../../protocol/ids.ts'
+import type { Key, Version } from '../../../protocol/ids.ts'
 import {
   chunkKeySuffix,
   type EncodedListItems,
@@ -48,7 +48,7 @@ const NO_ITEMS = new Uint8Array(0)
  */
 export class ListItemStorage {
   readonly key: Key
-  readonly born: Seq
+  readonly born: Version
   /** The number of the first item. */
   first: number
   /** The number that follows the last item. */

@@ -225,7 +225,8 @@ export function openList(keyspace: ProgramKeyspace, key: Key): RedisList | null 
  * @throws {ReplyError} the key holds another type.
  */
 export const openOrCreateList = (keyspace: ProgramKeyspace, key: Key): RedisList =>
-  openList(keyspace, key) ?? new RedisList(keyspace, key, { type: 'list', born: keyspace.seq, counts: [] })
+  openList(keyspace, key) ??
+  new RedisList(keyspace, key, { type: 'list', born: keyspace.version, counts: [] })
 
 /** Replaces whatever a key holds by a list of these items. */
 export function replaceKeyWithList(keyspace: ProgramKeyspace, key: Key, items: readonly Uint8Array[]): void {

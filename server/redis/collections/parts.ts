@@ -9,7 +9,7 @@ import {
   decodeCollectionRoot,
 } from '../../../protocol/collections.ts'
 import { fnv1a } from '../../../protocol/fnv1a.ts'
-import { asKey, type Key, type Seq } from '../../../protocol/ids.ts'
+import { asKey, type Key, type Version } from '../../../protocol/ids.ts'
 import { KEY_BYTES_MAX } from '../../../protocol/limits.ts'
 import { mixBits } from '../programs/mix-bits.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
@@ -43,10 +43,10 @@ export function findCollectionRoot(
 /** The keys of one collection's parts. Their prefix is built on first use, which a packed read avoids. */
 export class CollectionPartKeys {
   readonly #key: Key
-  readonly #born: Seq
+  readonly #born: Version
   #prefix: Key | null = null
 
-  constructor(key: Key, born: Seq) {
+  constructor(key: Key, born: Version) {
     this.#key = key
     this.#born = born
   }

@@ -13,7 +13,7 @@ import {
   encodeSortableNumber,
   trimRecordKey,
 } from '../../../protocol/collections.ts'
-import { asKey, type Key, type Seq } from '../../../protocol/ids.ts'
+import { asKey, type Key, type Version } from '../../../protocol/ids.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { decodeLatin1, encodeLatin1 } from '../resp/latin1.ts'
 
@@ -35,25 +35,30 @@ export type TrimCleaner = (
 /** The letter that marks a part as a job. It differs from all `MEMBER_KEY_TYPE_TAGS`. */
 const JOB_KEY_MARK = 'j'
 
-const jobKey = (key: Key, born: Seq, index: number): Key =>
+const jobKey = (key: Key, born: Version, index: number): Key =>
   asKey(collectionPartKeyPrefix(key, born) + JOB_KEY_MARK + encodeSortableNumber(index))
 
-function jobCount(keyspace: ProgramKeyspace, key: Key, born: Seq): number {
+function jobCount(keyspace: ProgramKeyspace, key: Key, born: Version): number {
   const record = keyspace.item(trimRecordKey(key, born))
   return record === null ? 0 : Number(decodeLatin1(record.value))
 }
 
-function setJobCount(keyspace: ProgramKeyspace, key: Key, born: Seq, count: number): void {
+function setJobCount(keyspace: ProgramKeyspace, key: Key, born: Version, count: number): void {
   if (count === 0) keyspace.deletePart(trimRecordKey(key, born))
   else keyspace.putPart(trimRecordKey(key, born), encodeLatin1(String(count)))
 }
 
 /** Whether a collection may still have parts that a trim has made unreachable. It takes one lookup. */
-export const hasPendingTrimCleanup = (keyspace: ProgramKeyspace, key: Key, born: Seq): boolean =>
+export const hasPendingTrimCleanup = (keyspace: ProgramKeyspace, key: Key, born: Version): boolean =>
   jobCount(keyspace, key, born) > 0
 
 /** Adds a job for the `TrimCleaner` of the collection's type. */
-export function scheduleTrimCleanup(keyspace: ProgramKeyspace, key: Key, born: Seq, job: Uint8Array): void {
+export function scheduleTrimCleanup(
+  keyspace: ProgramKeyspace,
+  key: Key,
+  born: Version,
+  job: Uint8Array,
+): void {
   const count = jobCount(keyspace, key, born)
   keyspace.putPart(jobKey(key, born, count), job)
   setJobCount(keyspace, key, born, count + 1)

@@ -2,7 +2,7 @@
  * MULTI, EXEC and WATCH. At EXEC, the queued commands on keys run first, atomically at a replica. Then the
  * queued messages are published. The commands about the connection or the server run last.
  */
-import { asSeq, type Key } from '../../../protocol/ids.ts'
+import { asVersion, type Key } from '../../../protocol/ids.ts'
 import { COMMAND_KEY_BYTES_MAX, totalKeyCostBytes } from '../../../protocol/limits.ts'
 import type { WatchedVersion } from '../../../protocol/programs.ts'
 import { supportsFeature } from '../../../protocol/replication.ts'
@@ -47,7 +47,9 @@ const ERR_EXEC_ABORT = 'EXECABORT Transaction discarded because of previous erro
 const readVersions: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const versions = readKeyArguments(args, 1).map((key) => keyspace.item(key, 'without-value')?.version ?? 0)
   const { absentKeys } = keyspace
-  reply.simple(`${versions.join(' ')}${absentKeys === null ? '' : `,${keyspace.seq},${absentKeys.lastMove}`}`)
+  reply.simple(
+    `${versions.join(' ')}${absentKeys === null ? '' : `,${keyspace.version},${absentKeys.lastMove}`}`,
+  )
 }
 
 /**
@@ -62,7 +64,7 @@ function parseWatchedVersions(result: ExecutedBatchResult, reply: ReplyWriter): 
   reply.rewind(replyStart)
   const absent =
     commitPoint === undefined ? null : { version: Number(commitPoint), lastMove: Number(lastMove) }
-  return versions.split(' ').map((version) => (Number(version) === 0 ? absent : asSeq(Number(version))))
+  return versions.split(' ').map((version) => (Number(version) === 0 ? absent : asVersion(Number(version))))
 }
 
 const versionIfPresent = (version: WatchedVersion): number | null =>

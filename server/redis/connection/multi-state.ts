@@ -1,6 +1,6 @@
 /** The commands that a connection has queued since MULTI, and the keys that it watches. */
 
-import { asSeq, type Key } from '../../../protocol/ids.ts'
+import { asVersion, type Key } from '../../../protocol/ids.ts'
 import { totalKeyCostBytes } from '../../../protocol/limits.ts'
 import type { WatchedVersion } from '../../../protocol/programs.ts'
 import type { RedisCommand, RedisRequest } from '../command.ts'
@@ -16,7 +16,7 @@ const COMMAND_OVERHEAD_BYTES = 256
 const NEVER_QUEUED = new Set(['exec', 'discard', 'multi', 'watch', 'quit', 'reset'])
 
 /** A version that no key has. A key that is watched with it counts as changed. */
-const CHANGED_VERSION = asSeq(Number.MAX_SAFE_INTEGER)
+const CHANGED_VERSION = asVersion(Number.MAX_SAFE_INTEGER)
 
 export class MultiState<Command extends RedisCommand> {
   /** True between MULTI and EXEC or DISCARD. */

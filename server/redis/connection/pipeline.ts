@@ -16,7 +16,7 @@ import type {
   WriteResult,
 } from '../../../protocol/commands.ts'
 import { ERRORS } from '../../../protocol/errors.ts'
-import { type ChainId, type Key, NO_SEQ } from '../../../protocol/ids.ts'
+import { type ChainId, type Key, NO_VERSION } from '../../../protocol/ids.ts'
 import type { ProgramLimit } from '../../../protocol/programs.ts'
 import type { WriteLane } from '../../data/clients/write-lane.ts'
 import { checkKeySizes, extractCommandKeys, isWriteCommand, type RedisCommand } from '../command.ts'
@@ -85,7 +85,7 @@ const EMPTY_GROUP: RequestGroup = { requests: [], keys: [], watched: null, isTra
 const NOTHING_EXECUTED: ExecutedBatchResult = {
   type: 'done',
   count: 0,
-  at: NO_SEQ,
+  at: NO_VERSION,
   messages: NONE,
   read: NONE,
   changed: NONE,

@@ -1,7 +1,7 @@
 /** The interfaces through which a Redis command uses its client's session and the listener. */
 
 import type { Principal } from '../../../protocol/access.ts'
-import type { ChainId, Key, Seq } from '../../../protocol/ids.ts'
+import type { ChainId, Key, Version } from '../../../protocol/ids.ts'
 import type { ProgramSideEffects, WatchedKeyVersions } from '../../../protocol/programs.ts'
 import type { WorkQueue } from '../../data/scheduler.ts'
 import type { RedisAuthenticator } from '../access/authenticator.ts'
@@ -70,7 +70,7 @@ export interface ExecutedBatchResult extends ProgramSideEffects {
    */
   readonly count: number
   /** The commit point (a seq of the chain's log) whose state the replies show. */
-  readonly at: Seq
+  readonly at: Version
   /** Writes the reply to one of the requests. Throws `ReplyError` if that is an error. */
   writeReply(index: number, reply: ReplyWriter): void
 }

@@ -14,7 +14,7 @@ import {
   isReservedKey,
 } from '../../../protocol/collections.ts'
 import { type Expiry, isExpired, type Mutation, type VersionedValue } from '../../../protocol/commands.ts'
-import { asMillis, type Key, type Millis, type Seq } from '../../../protocol/ids.ts'
+import { asMillis, type Key, type Millis, type Version } from '../../../protocol/ids.ts'
 import type { KeyEvent } from '../../../protocol/key-events.ts'
 import { MILLIS_MAX, MULTI_GET_BYTES_MAX, SCRIPT_WORK_UNITS } from '../../../protocol/limits.ts'
 import { callMarkingErrorsFatal } from '../../data/clients/fatal-errors.ts'
@@ -147,8 +147,8 @@ export class ProgramKeyspace {
   }
 
   /** The version that every key written by this program will get. */
-  get seq(): Seq {
-    return this.#view.seq
+  get version(): Version {
+    return this.#view.version
   }
 
   /** The clock that decides what has expired. */
@@ -162,7 +162,7 @@ export class ProgramKeyspace {
    */
   random(): number {
     const draw = Math.imul(++this.#draws, GOLDEN_RATIO_32)
-    return mixBits(this.#seed ^ this.#view.seq ^ Math.floor(this.wallMs) ^ draw) / 2 ** 32
+    return mixBits(this.#seed ^ this.#view.version ^ Math.floor(this.wallMs) ^ draw) / 2 ** 32
   }
 
   /** The units of work so far. */
@@ -178,7 +178,7 @@ export class ProgramKeyspace {
 
   /** Lets a paused read go on with another view of the store. */
   resumeOn({ newest, newestFrom }: Pick<ProgramStoreView, 'newest' | 'newestFrom'>): void {
-    this.#view = { seq: this.seq, wallMs: this.wallMs, newest, newestFrom }
+    this.#view = { version: this.version, wallMs: this.wallMs, newest, newestFrom }
   }
 
   /**
@@ -310,11 +310,11 @@ export class ProgramKeyspace {
     const next =
       newItem === null || isAlreadyExpired
         ? null
-        : { value: newItem.value, version: this.#view.seq, expiresAtWallMs: newItem.expiresAtWallMs }
+        : { value: newItem.value, version: this.#view.version, expiresAtWallMs: newItem.expiresAtWallMs }
     const root = before === null ? null : decodeCollectionRoot(before.value)
     // If this program has created the collection and now replaces it, its parts need never be stored.
     if (
-      root?.born === this.#view.seq &&
+      root?.born === this.#view.version &&
       (next === null || decodeCollectionRoot(next.value)?.born !== root.born)
     )
       this.forgetParts(collectionPartKeyPrefix(key, root.born))
@@ -343,7 +343,7 @@ export class ProgramKeyspace {
     const before = this.item(key)
     const expiresAtWallMs = before?.expiresAtWallMs ?? NO_EXPIRY
     const value = encodeCollectionRoot(root)
-    this.#changeKey(key, before, { value, version: this.#view.seq, expiresAtWallMs })
+    this.#changeKey(key, before, { value, version: this.#view.version, expiresAtWallMs })
     if (buffer === undefined) return
     this.#buffers ??= new Map()
     this.#buffers.set(key, { root: value, buffer })
@@ -357,7 +357,7 @@ export class ProgramKeyspace {
 
   /** Stores a part of a collection. If it holds a member, the watchers of the change feed see the change. */
   putPart(key: Key, value: Uint8Array): void {
-    this.#change(key, { value, version: this.#view.seq, expiresAtWallMs: NO_EXPIRY })
+    this.#change(key, { value, version: this.#view.version, expiresAtWallMs: NO_EXPIRY })
   }
 
   deletePart(key: Key): void {
@@ -369,7 +369,7 @@ export class ProgramKeyspace {
    */
   putPartSilently(key: Key, value: Uint8Array): void {
     this.#spendOnChange(key, value)
-    const item = { value, version: this.#view.seq, expiresAtWallMs: NO_EXPIRY }
+    const item = { value, version: this.#view.version, expiresAtWallMs: NO_EXPIRY }
     this.#changes.writeSilently(key, item)
   }
 

@@ -14,7 +14,7 @@ import { type AccessGrant, type Principal, UNRESTRICTED_PRINCIPAL } from '../../
 import { CodecError, FieldReader } from '../../../protocol/codec/field-reader.ts'
 import { collectionPartKeyPrefix, decodeCollectionRoot } from '../../../protocol/collections.ts'
 import type { ProgramCall } from '../../../protocol/commands.ts'
-import { type Key, NO_SEQ } from '../../../protocol/ids.ts'
+import { type Key, NO_VERSION } from '../../../protocol/ids.ts'
 import { MULTI_GET_BYTES_MAX, PAYLOAD_BYTES_MAX } from '../../../protocol/limits.ts'
 import {
   encodeProgram,
@@ -359,7 +359,7 @@ class PausedRead implements PausedProgram {
   constructor(keyspace: ProgramKeyspace, { args }: RedisRequest, steps: Iterator<void>) {
     const key = readKeyArgument(args, 1)
     const root = decodeCollectionRoot(keyspace.item(key)?.value ?? NO_BYTES)
-    this.prefix = collectionPartKeyPrefix(key, root?.born ?? NO_SEQ)
+    this.prefix = collectionPartKeyPrefix(key, root?.born ?? NO_VERSION)
     this.#keyspace = keyspace
     this.#steps = steps
   }

@@ -12,7 +12,7 @@ import type {
   WriteCommand,
   WriteResult,
 } from '../../../protocol/commands.ts'
-import { asKey, asMillis, type Key, NO_SEQ, type Seq } from '../../../protocol/ids.ts'
+import { asKey, asMillis, type Key, NO_VERSION, type Version } from '../../../protocol/ids.ts'
 import {
   decodeAnswerWithJoinedReplies,
   decodeProgramSideEffects,
@@ -141,14 +141,14 @@ export function runKeylessBatch(
   const view = {
     newest: () => null,
     newestFrom: () => [],
-    seq: NO_SEQ,
+    version: NO_VERSION,
     wallMs: asMillis(listener.wallMs()),
     undeclared,
   }
   const { reply } = runProgram(programOf(batch, batch.requests, session), view, listener.programServices)
   const [key] = wanted
   if (key !== undefined) return { type: 'needs-key', key }
-  return outcomeOfProgram(reply, NO_SEQ)
+  return outcomeOfProgram(reply, NO_VERSION)
 }
 
 export function storeResultToBatchOutcome(
@@ -191,15 +191,15 @@ export function storeResultToBatchOutcome(
   }
 }
 
-function commitPointOf(result: ReadResult | WriteResult): Seq {
+function commitPointOf(result: ReadResult | WriteResult): Version {
   if ('at' in result) return result.at
-  return 'version' in result ? result.version : NO_SEQ
+  return 'version' in result ? result.version : NO_VERSION
 }
 
 const writeNull = (_: number, reply: ReplyWriter): void => reply.null()
 const writeOk = (_: number, reply: ReplyWriter): void => reply.ok()
 
-function outcomeOfProgram(bytes: Uint8Array, at: Seq): BatchOutcome {
+function outcomeOfProgram(bytes: Uint8Array, at: Version): BatchOutcome {
   const answer = decodeAnswerWithJoinedReplies(bytes)
   if (answer.type === 'changed') return answer
   if (answer.type === 'refused')

@@ -316,7 +316,7 @@ export class ChangeFollower {
     progress.nextProbeAtMs = probe.beganAtMs + PROBE_INTERVAL_MS
     this.#feed ??= this.#openFeed()
     const added = this.#feed.has(chain) ? null : chain
-    const seen = page.type === 'page' && page.stamp ? [{ epoch: page.stamp, seq: page.at }] : []
+    const seen = page.type === 'page' && page.stamp ? [{ stamp: page.stamp, version: page.at }] : []
     if (this.#isNewChain(chain)) this.#feed.addNew(chain)
     else this.#feed.add({ chain, fromSeq: page.at + 1, seen, snapshot: false })
     if (!this.#followSlots(config.slots, page.at)) return

@@ -13,7 +13,7 @@ import {
   type ChangefeedPage,
   STRONG_READ_OPTIONS,
 } from '../../../protocol/commands.ts'
-import { asChainId, asKey, asMillis, type Key, type LogPosition } from '../../../protocol/ids.ts'
+import { asChainId, asKey, asMillis, type FeedPosition, type Key } from '../../../protocol/ids.ts'
 import type { Address, Transport } from '../../../protocol/transport.ts'
 
 /** What all light mirrors of a process share. */
@@ -35,7 +35,7 @@ export class LightMirror {
   readonly #id = Math.floor(Math.random() * 2 ** 48)
   #transport: Transport | null = null
   #nextCall = 1
-  #position: LogPosition | null = null
+  #position: FeedPosition | null = null
   /** The request for the next page. Its call is also its round. */
   #request = { call: 0, server: '', sentAtMs: 0 }
   #delegation: { round: number; server: string; untilMs: number; dirty: readonly Key[] } | null = null
@@ -86,7 +86,7 @@ export class LightMirror {
     if (nowMs - this.#provedAtMs >= Math.max(1000, 2 * this.#paceMs)) {
       this.#provedAtMs = nowMs
       this.#probe(pickReader(), (page) => {
-        const isBehind = (page?.next.seq ?? 0) > (this.#position?.seq ?? 0)
+        const isBehind = (page?.next.version ?? 0) > (this.#position?.version ?? 0)
         if (isBehind) this.#sendChanges(pickReader(), { mirror: { id: this.#id, round: 0, returnsBelow: 0 } })
       })
     }

@@ -28,6 +28,8 @@ import {
   asMillis,
   asSeq,
   asServerId,
+  asStamp,
+  asVersion,
 } from '../../../protocol/ids.ts'
 import { NO_CHAIN_ID } from '../../../protocol/peer-messages.ts'
 
@@ -138,7 +140,7 @@ test('the reply to a read may name a replica at which its key is clean', () => {
 })
 
 const key = asKey('f:k')
-const position = { epoch: asEpoch(1), seq: asSeq(7) }
+const position = { stamp: asStamp(1), version: asVersion(7) }
 
 test('a request may have the added fields `mirror`, `delegate` and `seen`', () => {
   const changes = {
@@ -168,7 +170,7 @@ test('a reply may have the added fields `mirror`, `cacheRefusal`, `paceMs` and `
   const page = { type: 'changes', changes: [], next: position } as const
   const wallMs = asMillis(5)
   const move = { chain, upTo: null }
-  const value = { type: 'values', values: [null], committed: true, at: position.seq } as const
+  const value = { type: 'values', values: [null], committed: true, at: position.version } as const
   const messages: ServerToClientMessage[] = [
     {
       type: 'changes-reply',

@@ -47,6 +47,7 @@ const positive = count.map((n) => Math.max(1, n))
 const seq = count.map(asSeq)
 const epoch = count.map(asEpoch)
 const position: Arbitrary<LogPosition> = fc.record({ epoch, seq })
+const feedPosition = fc.record({ stamp: count, version: count })
 const incarnation = count.map(asIncarnation)
 const session = positive.map(asSessionId)
 const requestNumber = count.map(asSessionRequestNumber)
@@ -216,7 +217,7 @@ export const clientMessage: Arbitrary<ClientToServerMessage> = one<ClientToServe
     command: fc.record({
       type: kind('changes'),
       prefix: key,
-      after: orNull(position),
+      after: orNull(feedPosition),
       limit: count,
       waitMs: millis,
       lastMove: count,
@@ -266,7 +267,7 @@ export const serverMessage: Arbitrary<ServerToClientMessage> = one<ServerToClien
       {
         type: kind('changes'),
         changes: listOf(fc.record({ key, epoch, seq, value: orNull(bytes), expiresAtWallMs: millis })),
-        next: position,
+        next: feedPosition,
         move: fc.record({ chain, upTo: orNull(seq) }),
       },
       { requiredKeys: ['type', 'changes', 'next'] },

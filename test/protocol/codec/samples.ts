@@ -8,7 +8,7 @@ const [call, chain, epoch, key, value] = [1, 'c0', 2, 'k\xff', Uint8Array.of(118
 const [attempt, query, request, incarnation, wallMs] = [3, 4, 5, 6, 1_800_000_000_000]
 const [seq, version, session] = [300, 1_800_000_000_000_104, 2 ** 52 + 7]
 const position = { epoch: 8, seq: 290 }
-const feedPosition = { epoch: 9, seq: version }
+const feedPosition = { stamp: 9, version }
 const stored = { value, version, expiresAtWallMs: wallMs }
 const written = { type: 'written', version, number: null }
 const identity = { session, requestNumber: 11, answeredBelow: 10 }
@@ -90,7 +90,7 @@ const oneValue = { type: 'values', values: [stored], committed: true, at: seq }
 const changes = {
   type: 'changes',
   next: feedPosition,
-  changes: [{ key, ...feedPosition, value, expiresAtWallMs: wallMs }],
+  changes: [{ key, epoch: 9, seq: version, value, expiresAtWallMs: wallMs }],
 }
 
 const TO_CLIENT = {

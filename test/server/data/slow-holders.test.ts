@@ -24,9 +24,10 @@ import {
   asKey,
   asMillis,
   asServerId,
-  type LogPosition,
-  NO_EPOCH,
+  type FeedPosition,
   NO_SEQ,
+  NO_STAMP,
+  NO_VERSION,
 } from '../../../protocol/ids.ts'
 import { SLOT_COUNT } from '../../../protocol/slots.ts'
 import { DataServer } from '../../../server/data/data-server.ts'
@@ -332,7 +333,7 @@ interface MirrorRequest {
   readonly round: number
   readonly returnsBelow: number
   /** The request asks for the changes after this position. */
-  readonly after: LogPosition
+  readonly after: FeedPosition
 }
 
 /**
@@ -380,7 +381,7 @@ async function startMirrorsAtSlowHead(count: number) {
     }
     return loop.ms - beganMs
   }
-  const firstRequest = { round: 1, returnsBelow: 1, after: { epoch: NO_EPOCH, seq: NO_SEQ } }
+  const firstRequest = { round: 1, returnsBelow: 1, after: { stamp: NO_STAMP, version: NO_VERSION } }
   for (let n = 0; n < count; n++) ask(`mirror ${n}`, firstRequest)
   // Run for a second, so that the mirrors get their first delegations.
   while (loop.ms < START_MS + 1000) iterate()

@@ -1,7 +1,7 @@
 /** Tests pub/sub at one server: channels, keyspace events, and the messages that scripts publish. */
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { type Principal, UNRESTRICTED_PRINCIPAL } from '../../../protocol/access.ts'
-import { asMillis, asSeq } from '../../../protocol/ids.ts'
+import { asMillis, asVersion } from '../../../protocol/ids.ts'
 import { decodeProgramSideEffects } from '../../../protocol/programs.ts'
 import { RedisProgram } from '../../../server/redis/programs/program.ts'
 import { encodePubSubMessageForServers } from '../../../server/redis/pubsub/channels.ts'
@@ -218,7 +218,7 @@ describe('messages of scripts', () => {
         listener: { programServices, proxies: false },
       })
       const { type, keys, payload } = program
-      const state = { newest: () => null, newestFrom: () => [], seq: asSeq(1), wallMs: asMillis(0) }
+      const state = { newest: () => null, newestFrom: () => [], version: asVersion(1), wallMs: asMillis(0) }
       return runProgram({ type, keys, payload }, state).reply
     }
     const message = encodePubSubMessageForServers('channels', 'topic', Buffer.from('news'))

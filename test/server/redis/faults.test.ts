@@ -5,7 +5,7 @@
  */
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest'
 import type { ProgramStoreView } from '../../../chain/extensions/programs/programs.ts'
-import { asMillis, asSeq } from '../../../protocol/ids.ts'
+import { asMillis, asVersion } from '../../../protocol/ids.ts'
 import { InvariantViolation } from '../../../protocol/invariants.ts'
 import { decodeProgramAnswer } from '../../../protocol/programs.ts'
 import type { SessionCommand } from '../../../server/redis/connection/session.ts'
@@ -87,7 +87,7 @@ test.each([
 const EMPTY_STORE: ProgramStoreView = {
   newest: () => null,
   newestFrom: () => [],
-  seq: asSeq(1),
+  version: asVersion(1),
   wallMs: asMillis(1),
 }
 

@@ -4,7 +4,7 @@
  */
 
 import { describe, expect, test } from 'vitest'
-import { asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
+import { asKey, asMillis, asVersion } from '../../../protocol/ids.ts'
 import {
   decodeProgramAnswer,
   encodeProgram,
@@ -18,7 +18,7 @@ import { runProgram } from '../../support/program-host.ts'
 const DECLARED_KEY = asKey('own')
 /** The hash tag puts this key into the slot of `DECLARED_KEY`. */
 const UNDECLARED_KEY = '{own}x'
-const EMPTY_STORE = { newest: () => null, newestFrom: () => [], seq: asSeq(1), wallMs: asMillis(1) }
+const EMPTY_STORE = { newest: () => null, newestFrom: () => [], version: asVersion(1), wallMs: asMillis(1) }
 
 /** Runs a program that declares only `DECLARED_KEY`. @returns why it was refused, or null if it has run. */
 function refusalOf(

@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import type { ProgramStoreView } from '../../../chain/extensions/programs/programs.ts'
 import { encodeCollectionRoot } from '../../../protocol/collections.ts'
-import { asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
+import { asKey, asMillis, asSeq, asVersion } from '../../../protocol/ids.ts'
 import type { SessionCommand } from '../../../server/redis/connection/session.ts'
 import { REDIS_LISTENER_LIMITS } from '../../../server/redis/listener/settings.ts'
 import { ProgramKeyspace } from '../../../server/redis/programs/program-keyspace.ts'
@@ -102,7 +102,7 @@ test('a command with more arguments or matches than fit on the stack is refused 
       return key === 'list' ? root : chunk
     },
     newestFrom: () => [],
-    seq: asSeq(2),
+    version: asVersion(2),
     wallMs: asMillis(1),
     isRepeated: true, // turns the time limit off, so that only the limit of work applies
   }

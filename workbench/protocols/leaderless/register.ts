@@ -3,7 +3,7 @@
 import type { FieldReader } from '../../../protocol/codec/field-reader.ts'
 import type { FieldWriter } from '../../../protocol/codec/field-writer.ts'
 import type { ReadResult, VersionedValue, WriteResult } from '../../../protocol/commands.ts'
-import { NEVER_EXPIRES, NO_SEQ } from '../../../protocol/ids.ts'
+import { NEVER_EXPIRES, NO_VERSION } from '../../../protocol/ids.ts'
 import { decodeTagFields, encodeTagFields, type LogicalTimestampTag, NO_TAG, versionOfTag } from './tag.ts'
 
 export interface TaggedRegister {
@@ -39,7 +39,7 @@ export const registerToReadResult = (register: TaggedRegister): ReadResult => ({
   type: 'values',
   values: [registerToVersionedValue(register)],
   committed: true,
-  at: NO_SEQ,
+  at: NO_VERSION,
 })
 
 export const tagToWriteResult = (tag: LogicalTimestampTag): WriteResult => ({

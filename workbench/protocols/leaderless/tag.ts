@@ -2,7 +2,7 @@
 
 import type { FieldReader } from '../../../protocol/codec/field-reader.ts'
 import type { FieldWriter } from '../../../protocol/codec/field-writer.ts'
-import { asSeq, type Seq } from '../../../protocol/ids.ts'
+import { asVersion, type Version } from '../../../protocol/ids.ts'
 
 /** Each write of a key has its own tag. Tags are ordered by counter, and the other fields break ties. */
 export interface LogicalTimestampTag {
@@ -46,8 +46,8 @@ const tieBreakOf = ({ incarnation, member }: LogicalTimestampTag): number =>
  * multiple of 2,048. In Hermes, which compares versions in conditions, a write would have to stay unfinished
  * for that many epochs.
  */
-export const versionOfTag = (tag: LogicalTimestampTag): Seq =>
-  asSeq(tag.counter * INCARNATION_MODULUS * MEMBERS_MAX + tieBreakOf(tag))
+export const versionOfTag = (tag: LogicalTimestampTag): Version =>
+  asVersion(tag.counter * INCARNATION_MODULUS * MEMBERS_MAX + tieBreakOf(tag))
 
 export function encodeTagFields(
   writer: FieldWriter,

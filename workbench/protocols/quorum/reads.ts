@@ -30,6 +30,7 @@ import type {
   ReadResult,
   VersionedValue,
 } from '../../../protocol/commands.ts'
+import { entryVersion } from '../../../protocol/entry.ts'
 import type { Millis, RequestId, Seq } from '../../../protocol/ids.ts'
 import { unreachable } from '../../../protocol/invariants.ts'
 import { ShortLivedMap } from '../../../protocol/short-lived-map.ts'
@@ -253,7 +254,7 @@ export class QuorumReadHandler {
 
   #read(command: ReadCommand, undeclared: UndeclaredKeyCollector | undefined): ReadResult | Failure {
     const { store } = this.#quorumHost
-    const at = store.meta.applied.seq
+    const at = entryVersion(store.meta.applied)
     if (command.type === 'scan') {
       const { prefix, after, limit } = command
       const { items, more } = scanVisibleKeys(store, {

@@ -35,8 +35,14 @@ import {
   type VersionedValue,
   type WriteResult,
 } from '../../../protocol/commands.ts'
-import type { Entry, KeyWrite } from '../../../protocol/entry.ts'
-import { type Key, type LogPosition, type Millis, NEVER_EXPIRES, type Seq } from '../../../protocol/ids.ts'
+import { type Entry, entryVersion, type KeyWrite } from '../../../protocol/entry.ts'
+import {
+  type Key,
+  type LogPosition,
+  type Millis,
+  NEVER_EXPIRES,
+  type Version,
+} from '../../../protocol/ids.ts'
 import { invariant, unreachable } from '../../../protocol/invariants.ts'
 import type { QuorumCommand } from './commands.ts'
 
@@ -115,7 +121,7 @@ const deletionOf = (key: Key): KeyWrite => ({ key, value: null, expiresAtWallMs:
 /** Returns the writes of the next step that cleans up a trimmed collection, if there is one. */
 function trimCleanupWrites(
   store: CleanStore,
-  { seq }: LogPosition,
+  at: LogPosition,
   { limits, programRunner }: EvaluationRules,
 ): KeyWrite[] {
   const [record] = store.scan({ prefix: TRIM_RECORD_KEY_PREFIX, after: null, limit: 1 })
@@ -123,7 +129,7 @@ function trimCleanupWrites(
   const view: TrimCleanupStoreView = {
     newest: (key) => store.get(key),
     newestFrom: (options) => store.scan({ bytesMax: limits.pageBytesMax, ...options }),
-    seq,
+    version: entryVersion(at),
   }
   return nextTrimCleanupWrites(record.key, view, programRunner, new BackgroundStepBudget(limits))
 }
@@ -141,9 +147,10 @@ function evaluateWrite(
   const answer =
     refusal ?? (identity === null ? null : answerWithoutExecuting(store, identity, owner, limits))
   if (answer !== null) return { entry: emptyEntry(at), answer }
-  const context = new CommittedContext(store, rules, { seq: at.seq, wallMs, keepsResult: identity !== null })
+  const version = entryVersion(at)
+  const context = new CommittedContext(store, rules, { version, wallMs, keepsResult: identity !== null })
   const { writes, result: evaluated } = evaluateWriteCommand(command, context)
-  const opening = opensSession ? openSession(store, write, { seq: at.seq, version: at.seq }) : null
+  const opening = opensSession ? openSession(store, write, { seq: at.seq, version }) : null
   const result = opening?.result ?? evaluated
   const { expired } = context
   if (expired !== null) for (const { key } of writes) expired.delete(key)
@@ -165,7 +172,7 @@ function evaluateWrite(
 class CommittedContext implements EvaluationContext, ProgramStoreView {
   /** Tells the program runner that every replica runs the program, so it must be deterministic. */
   readonly isRepeated = true
-  readonly seq: Seq
+  readonly version: Version
   readonly wallMs: Millis
   readonly keepsResult: boolean
   readonly limits: ChainLimits
@@ -177,12 +184,12 @@ class CommittedContext implements EvaluationContext, ProgramStoreView {
   constructor(
     store: CleanStore,
     rules: EvaluationRules,
-    write: { seq: Seq; wallMs: Millis; keepsResult: boolean },
+    write: { version: Version; wallMs: Millis; keepsResult: boolean },
   ) {
     this.#store = store
     this.#programRunner = rules.programRunner
     this.limits = rules.limits
-    this.seq = write.seq
+    this.version = write.version
     this.wallMs = write.wallMs
     this.keepsResult = write.keepsResult
   }
@@ -205,7 +212,7 @@ class CommittedContext implements EvaluationContext, ProgramStoreView {
     // keys without waiting for this entry.
     const named = new Set(call.keys)
     const other = outcome.writes.find(({ key }) => !named.has(key) && !isReservedKey(key))
-    invariant('WritesOnlyNamedKeys', other === undefined, () => `entry ${this.seq} writes ${other?.key}`)
+    invariant('WritesOnlyNamedKeys', other === undefined, () => `entry ${this.version} writes ${other?.key}`)
     return outcome
   }
 }

@@ -4,7 +4,7 @@
  */
 import type { ReplicaEvent, ReplicaOutbox } from '../../../chain/events.ts'
 import { SLOT_HANDOVER_KEY } from '../../../chain/extensions/slots/slot-records.ts'
-import { versionOfLastEntry } from '../../../chain/extensions/slots/version-shift.ts'
+import { versionOfLastEntry } from '../../../chain/extensions/versions/versions.ts'
 import { dirtyVersionToValue } from '../../../chain/log.ts'
 import { answerFromCleanStore, validateRead } from '../../../chain/read-path.ts'
 import { isLeaseValid, ownMemberRecord, type Replica } from '../../../chain/state.ts'

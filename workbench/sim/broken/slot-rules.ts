@@ -7,7 +7,7 @@
 import type { ClientRequest, ClientWrite, ReplicaOutbox } from '../../../chain/events.ts'
 import { isAboutToOwnMovedKeys } from '../../../chain/extensions/slots/slot-owner.ts'
 import { SLOT_HANDOVER_KEY } from '../../../chain/extensions/slots/slot-records.ts'
-import { newestShift } from '../../../chain/extensions/slots/version-shift.ts'
+import { newestShift } from '../../../chain/extensions/versions/versions.ts'
 import type { Replica } from '../../../chain/state.ts'
 import { appendAtHead } from '../../../chain/write-path.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'

@@ -10,7 +10,7 @@ import type {
   WriteCommand,
   WriteCondition,
 } from '../../../protocol/commands.ts'
-import { asMillis, asSeq, type Key } from '../../../protocol/ids.ts'
+import { asMillis, asVersion, type Key } from '../../../protocol/ids.ts'
 import { type ReplicationProtocolTraits, supportsFeature } from '../../../protocol/replication.ts'
 import type { KvInput, KvOutput, KvVersionedValue, KvWriteCondition } from '../checker/operations.ts'
 import type { Rng } from '../kernel/rng.ts'
@@ -154,7 +154,7 @@ export function buildPutIfVersion(key: Key, seen: VersionedValue, value: string)
 }
 
 function toCommandCondition(expect: KvWriteCondition): WriteCondition {
-  if ('version' in expect) return { type: 'version', version: asSeq(expect.version) }
+  if ('version' in expect) return { type: 'version', version: asVersion(expect.version) }
   return expect.value === null ? { type: 'absent' } : { type: 'value', value: encoder.encode(expect.value) }
 }
 

@@ -36,7 +36,7 @@ import type {
   WriteCommand,
 } from '../../../protocol/commands.ts'
 import type { KeyWrite } from '../../../protocol/entry.ts'
-import { asKey, asMillis, type Key, type Seq } from '../../../protocol/ids.ts'
+import { asKey, asMillis, type Key, type Version } from '../../../protocol/ids.ts'
 import type { DrawnKvOperation } from './kv-operations.ts'
 
 /**
@@ -69,9 +69,16 @@ export function runKvOperationProgram(
   const hashes = reader.flag() ? new ValuesInHashes(state) : null
   const command = readWriteCommand(reader)
   for (const key of keysOfCommand(command)) if (!keys.includes(key)) state.undeclared?.use(key)
-  const { seq, wallMs } = state
+  const { version, wallMs } = state
   const newest: ProgramStoreView['newest'] = (key) => (hashes ?? state).newest(key)
-  const context = { newest, seq, wallMs, limits: CHAIN_LIMITS, keepsResult: true, call: noOpProgramRunner }
+  const context = {
+    newest,
+    version,
+    wallMs,
+    limits: CHAIN_LIMITS,
+    keepsResult: true,
+    call: noOpProgramRunner,
+  }
   const { writes, result } = evaluateWriteCommand(command, context)
   const writer = beginPayload()
   writeWriteResult(writer, result)
@@ -110,26 +117,26 @@ class ValuesInHashes {
    */
   changesOf({ key, value, expiresAtWallMs }: KeyWrite): readonly Mutation[] {
     if (value === null) return this.#deletionOf(key)
-    const { seq } = this.#state
-    const startsPacked = seq % 4 === 0
+    const { version } = this.#state
+    const startsPacked = version % 4 === 0
     if (startsPacked) {
       const packed = encodeCollectionRoot({
         type: 'hash',
-        born: seq,
+        born: version,
         counts: [1, 0],
         body: value,
         isPacked: true,
       })
       const changefeedHint = toMutation({
-        key: changefeedHintKey(fieldKey(key, seq, 0)),
+        key: changefeedHintKey(fieldKey(key, version, 0)),
         value,
         expiresAtWallMs: NO_EXPIRY,
       })
       return [changefeedHint, toMutation({ key, value: packed, expiresAtWallMs })]
     }
-    const replacesHash = seq % 2 === 0
+    const replacesHash = version % 2 === 0
     const old = replacesHash ? null : this.#rootOf(key)
-    const [born, fieldIndex] = old === null ? [seq, 0] : [old.born, 1 - currentFieldIndex(old)]
+    const [born, fieldIndex] = old === null ? [version, 0] : [old.born, 1 - currentFieldIndex(old)]
     const root = encodeCollectionRoot({ type: 'hash', born, counts: [1, fieldIndex] })
     const trimRecord = { key: trimRecordKey(key, born), value: new Uint8Array(0), expiresAtWallMs: NO_EXPIRY }
     return [
@@ -172,8 +179,8 @@ const currentFieldIndex = (root: CollectionRoot): number => root.counts[1] ?? 0
 /** In the key of a field, a four-byte digest of its name precedes the name. Any four bytes will do here. */
 const FIELD_NAME_DIGEST = '1234'
 
-/** @param born - the seq of the entry that created the hash. */
-const fieldKey = (key: Key, born: Seq, fieldIndex: number): Key =>
+/** @param born - the version of the entry that created the hash. */
+const fieldKey = (key: Key, born: Version, fieldIndex: number): Key =>
   asKey(
     `${collectionPartKeyPrefix(key, born)}${MEMBER_KEY_TYPE_TAGS.hash}${FIELD_NAME_DIGEST}value${fieldIndex}`,
   )

@@ -24,9 +24,9 @@ import {
   asRequestId,
   type ChainId,
   type Key,
-  NO_SEQ,
+  NO_VERSION,
   type RequestId,
-  type Seq,
+  type Version,
 } from '../../../protocol/ids.ts'
 import { splitClientBatch } from '../../../protocol/message-bytes.ts'
 import { slotOfKey } from '../../../protocol/slots.ts'
@@ -229,7 +229,7 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
     const done = (result: OperationResult) => {
       const items = result.type === 'mirrored' ? result.items : null
       const values = keys.map((key) => items?.byName.get(items.nameOf(key)) ?? null)
-      callbacks.done({ type: 'values', values, committed: true, at: NO_SEQ })
+      callbacks.done({ type: 'values', values, committed: true, at: NO_VERSION })
     }
     return [
       { ...operation, command, mirror },
@@ -269,11 +269,11 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
     // Null means that the key is known to be absent. Undefined means that a server must be asked.
     if (found === undefined)
       return !mirror && !decideToSeekDelegation(state) && fastPath.beginRead(key, callbacks, operation)
-    this.completeFastRead(callbacks, found, NO_SEQ)
+    this.completeFastRead(callbacks, found, NO_VERSION)
     return true
   }
 
-  completeFastRead(callbacks: OperationCallbacks, found: VersionedValue | null, at: Seq): void {
+  completeFastRead(callbacks: OperationCallbacks, found: VersionedValue | null, at: Version): void {
     this.#answers.push(() => callbacks.done({ type: 'values', values: [found], committed: true, at }))
   }
 

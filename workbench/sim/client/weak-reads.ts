@@ -2,7 +2,7 @@ import { sameBytes } from '../../../chain/commands/evaluate.ts'
 import type { OperationResult } from '../../../client/core/events.ts'
 import type { VersionedValue } from '../../../protocol/commands.ts'
 import { type Entry, entryVersion } from '../../../protocol/entry.ts'
-import { type ChainId, type Key, NO_SEQ } from '../../../protocol/ids.ts'
+import { type ChainId, type Key, NO_VERSION } from '../../../protocol/ids.ts'
 import type { CommittedLog } from '../observer/committed-log.ts'
 
 /** A weak read violated its guarantee. */
@@ -60,7 +60,7 @@ export class WeakReadChecker {
   }): void {
     const { chain, keys, floor, result } = read
     // An answer may be older than a reset, or come from a former member that has not heard of it.
-    const versions = [result.at, ...result.values.map((value) => value?.version ?? NO_SEQ)]
+    const versions = [result.at, ...result.values.map((value) => value?.version ?? NO_VERSION)]
     if (versions.some((version) => this.#committedWrites.isLost(chain, version))) return
     this.reads++
     for (const [i, key] of keys.entries()) {
@@ -73,8 +73,8 @@ export class WeakReadChecker {
       if (result.committed) this.#checkCommitted(chain, key, value, Math.max(result.at, floor))
       // An absent key passes, because its deletion may be uncommitted.
       else if (value !== null) {
-        if (value.version !== NO_SEQ) this.#checkCommitted(chain, key, value, value.version)
-        if (value.version !== NO_SEQ || !read.repeating?.includes(key))
+        if (value.version !== NO_VERSION) this.#checkCommitted(chain, key, value, value.version)
+        if (value.version !== NO_VERSION || !read.repeating?.includes(key))
           this.#checkNotOlder(chain, key, value, floor)
       }
     }

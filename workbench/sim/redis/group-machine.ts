@@ -10,7 +10,7 @@ import {
   isChangefeedHintKey,
 } from '../../../protocol/collections.ts'
 import type { Mutation, VersionedValue } from '../../../protocol/commands.ts'
-import { asMillis, asSeq, type Key } from '../../../protocol/ids.ts'
+import { asMillis, asVersion, type Key } from '../../../protocol/ids.ts'
 import { absoluteExpiryTime } from '../../../server/redis/programs/program-keyspace.ts'
 import { NO_OPERATION } from '../checker/event-list.ts'
 import { ILLEGAL_MODEL_TRANSITION, type ModelStateMachine, ModelTransitionCache } from '../checker/machine.ts'
@@ -203,7 +203,7 @@ function applyWrites(before: Content, writes: readonly Mutation[]): Content {
     const keptExpiry = content.get(key)?.expiresAtWallMs ?? asMillis(0)
     const expiresAtWallMs =
       expiry.type === 'keep' ? keptExpiry : absoluteExpiryTime(expiry, REDIS_MODEL_FIXED_CLOCK_MS)
-    content.set(key, { value: Uint8Array.from(value), version: asSeq(1), expiresAtWallMs })
+    content.set(key, { value: Uint8Array.from(value), version: asVersion(1), expiresAtWallMs })
   }
   for (const key of content.keys()) {
     const part = decodeCollectionPartKey(key)

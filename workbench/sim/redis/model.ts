@@ -5,7 +5,7 @@
 import type { ProgramRunner, ProgramStoreView } from '../../../chain/extensions/programs/programs.ts'
 import { UNRESTRICTED_PRINCIPAL } from '../../../protocol/access.ts'
 import type { Mutation } from '../../../protocol/commands.ts'
-import { asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
+import { asKey, asMillis, asVersion } from '../../../protocol/ids.ts'
 import { decodeProgramAnswer, encodeProgram } from '../../../protocol/programs.ts'
 import type { RedisListenerEnvironment } from '../../../server/redis/listener/environment.ts'
 import { createProgramRunner } from '../../../server/redis/programs/program.ts'
@@ -33,12 +33,12 @@ export class RedisReferenceModel {
   /**
    * Runs commands atomically.
    *
-   * @param seq - a unique number, which becomes the id of any collection that the commands create.
+   * @param version - a unique number, which becomes the id of any collection that the commands create.
    */
   run(
     input: RedisModelInput,
     keyspace: RedisModelKeyspace,
-    seq = 1,
+    version = 1,
   ): { replies: RespReply[]; writes: readonly Mutation[] } {
     const { commands, databasePrefix, protocol } = input
     const requests = commands.map(({ modelWords }) =>
@@ -51,7 +51,12 @@ export class RedisReferenceModel {
       grants: UNRESTRICTED_PRINCIPAL.grants,
       isFromProxy: true,
     }
-    const state = { seq: asSeq(seq), wallMs: REDIS_MODEL_FIXED_CLOCK_MS, undeclared: ANY_KEY, ...keyspace }
+    const state = {
+      version: asVersion(version),
+      wallMs: REDIS_MODEL_FIXED_CLOCK_MS,
+      undeclared: ANY_KEY,
+      ...keyspace,
+    }
     const { writes, reply } = this.#programRunner(
       { senderGrants: UNRESTRICTED_PRINCIPAL.grants, ...encodeProgram(requests, options) },
       state,

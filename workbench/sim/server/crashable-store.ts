@@ -7,7 +7,7 @@ import type {
 } from '../../../chain/store/clean-store.ts'
 import { MemoryStore } from '../../../chain/store/memory-store.ts'
 import type { Entry } from '../../../protocol/entry.ts'
-import { asKey, asSeq, asSessionId, type Key, type RowId } from '../../../protocol/ids.ts'
+import { asKey, asSessionId, asVersion, type Key, type RowId } from '../../../protocol/ids.ts'
 import { DamageableStore } from './damageable-store.ts'
 
 export type DeferredStoreWrite = (store: MemoryStore) => void
@@ -56,7 +56,7 @@ export class CrashableStore extends DamageableStore {
     const writes = [{ ...item, key, value: null }]
     super.apply({ ...meta.applied, origin: null, writes, sessions: null, copied: [item.version] })
     if (how === 'missing') this.#lostRowCount++
-    else super.putSnapshotItem({ ...item, key, value: STALE_VALUE, version: asSeq(item.version - 1) })
+    else super.putSnapshotItem({ ...item, key, value: STALE_VALUE, version: asVersion(item.version - 1) })
     super.setMeta(meta)
   }
 

@@ -451,7 +451,7 @@ export function openSortedSet(keyspace: ProgramKeyspace, key: Key): SortedSet | 
 export const newSortedSet = (keyspace: ProgramKeyspace, key: Key): SortedSet =>
   new SortedSet(keyspace, key, {
     type: 'zset',
-    born: keyspace.seq,
+    born: keyspace.version,
     counts: [],
     body: TreeNode.empty(0).toBytes(),
   })

@@ -2,7 +2,7 @@ import type { OperationResult } from '../../../../client/core/events.ts'
 import type { ServerToClientMessage } from '../../../../protocol/client-messages.ts'
 import type { MessageBatch } from '../../../../protocol/codec/batch.ts'
 import type { Consistency, ReadCommand, WriteCommand } from '../../../../protocol/commands.ts'
-import { asKey, asMillis, asSeq, type ChainId } from '../../../../protocol/ids.ts'
+import { asKey, asMillis, asVersion, type ChainId } from '../../../../protocol/ids.ts'
 import { slotOfKey } from '../../../../protocol/slots.ts'
 import type { KvInput, KvOutput } from '../../../sim/checker/operations.ts'
 import type { HistoryRecorder } from '../../../sim/client/history-recorder.ts'
@@ -211,7 +211,7 @@ export class VisitorClient {
         else this.#finish(id, 'failed', `no answer from ${server}`)
       },
     })
-    const options = { consistency, atLeast: asSeq(0) }
+    const options = { consistency, atLeast: asVersion(0) }
     const message = { type: 'read', call, chain, command: request.command as ReadCommand, options } as const
     this.#connectionTo(server).send({ type: 'client', messages: [message] } satisfies MessageBatch)
   }

@@ -150,7 +150,7 @@ const evaluationContext = (
   tag: LogicalTimestampTag,
 ): EvaluationContext => ({
   newest: () => registerToVersionedValue(register),
-  seq: versionOfTag(tag),
+  version: versionOfTag(tag),
   wallMs: asMillis(0), // registers never expire, so the time does not matter
   limits,
   keepsResult: false,

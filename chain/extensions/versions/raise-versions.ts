@@ -3,10 +3,10 @@ import type { ReplicaOutbox } from '../../events.ts'
 import { isServingHead, type Replica } from '../../state.ts'
 import { appendAtHead, newestVersionOfKey } from '../../write-path.ts'
 import { isDrainingWrites } from '../leaving/leaving.ts'
-import { ownedKeyFilter } from './slot-owner.ts'
-import { decodeStoredSlotMoveState, SLOT_MOVE_STATE_KEY } from './slot-records.ts'
-import { appendSlotMoveState } from './slot-target.ts'
-import { shiftAbove, versionOfLastEntry } from './version-shift.ts'
+import { ownedKeyFilter } from '../slots/slot-owner.ts'
+import { decodeStoredSlotMoveState, SLOT_MOVE_STATE_KEY } from '../slots/slot-records.ts'
+import { appendSlotMoveState } from '../slots/slot-target.ts'
+import { shiftAbove, versionOfLastEntry } from './versions.ts'
 
 /**
  * Raises the head's versions above the floor of its configuration, if they are below it. So a version that a
