@@ -1,6 +1,6 @@
 /** The page of metrics for Prometheus. Numbers are only computed when the page is read. */
 
-import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom-client'
+import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from '@prometheus-io/client'
 import { type CumulativeLatencyHistogram, LATENCY_BUCKET_BOUNDS_MS } from '../../protocol/status.ts'
 import { connectionCountsByListener } from '../../transport/connection-counts.ts'
 import { listReachedLimits } from '../../transport/reached-limits.ts'
@@ -110,7 +110,7 @@ export class PrometheusMetricsPage<View> {
   readonly #registry = new Registry()
   readonly #families: readonly MetricFamily<View>[]
   readonly #readView: () => View
-  readonly #countersAndGauges = new Map<string, Counter | Gauge>()
+  readonly #countersAndGauges = new Map<string, Counter<string> | Gauge<string>>()
   readonly #histograms = new Map<string, CollectedHistogram>()
 
   #collectsDefaultMetrics = false
@@ -164,7 +164,7 @@ export class PrometheusMetricsPage<View> {
  * A Prometheus histogram that does not count observations itself. It prints the counts of our own latency
  * histograms, which are put into `times`.
  */
-class CollectedHistogram extends Histogram {
+class CollectedHistogram extends Histogram<string> {
   times: readonly (readonly [Labels, CumulativeLatencyHistogram])[] = []
   readonly #name: string
   readonly #help: string
@@ -175,7 +175,7 @@ class CollectedHistogram extends Histogram {
     this.#help = options.help
   }
 
-  override async get(): ReturnType<Histogram['get']> {
+  override async get(): ReturnType<Histogram<string>['get']> {
     const values = this.times.flatMap(([labels, times]) => this.#valuesOf(labels, times))
     return {
       name: this.#name,
@@ -191,7 +191,7 @@ class CollectedHistogram extends Histogram {
    * The library calls this method to print a histogram. The inherited method would print the library's own
    * counts, which are zero.
    */
-  getForPromString(): ReturnType<Histogram['get']> {
+  getForPromString(): ReturnType<Histogram<string>['get']> {
     return this.get()
   }
 
