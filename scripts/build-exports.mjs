@@ -25,10 +25,7 @@ function buildCode(format, extension) {
     input: Object.fromEntries(entries.map((entry) => [entry, join(SOURCES, `${entry}.ts`)])),
     platform: 'node',
     external: (specifier) => !specifier.startsWith('.') && !isAbsolute(specifier),
-    plugins: [
-      { name: 'plain-exports', renderChunk: withPlainExports },
-      format === 'cjs' && { name: 'required-packages', renderChunk: withRequiredPackages },
-    ],
+    transform: { define: { 'import.meta.isCommonJs': String(format === 'cjs') } },
     experimental: { attachDebugInfo: 'none' },
     output: {
       format,
@@ -44,26 +41,6 @@ function buildCode(format, extension) {
       },
     },
   })
-}
-
-/**
- * Turns the getters by which a shared CommonJS file exports its names into plain assignments. The getters take
- * kilobytes, and only a variable that changes would need one.
- */
-function withPlainExports(code) {
-  const getter =
-    /Object\.defineProperty\(exports, ['"](\w+)['"], \{\s*enumerable: true,\s*get: function\s*\(\) \{\s*return (\w+);\s*\}\s*\}\)/g
-  return code.replace(getter, (whole, name, local) =>
-    new RegExp(`\\blet ${local}\\b`).test(code) ? whole : `exports.${name} = ${local}`,
-  )
-}
-
-/**
- * Loads optional packages with `require`, because Jest refuses `import()`. Rolldown's own option would move
- * the call into a callback, where an application's bundler no longer sees the `try` block around it.
- */
-function withRequiredPackages(code) {
-  return code.replace(/await import\((?=['"][^.])/g, 'require(')
 }
 
 function buildTypes() {

@@ -12,6 +12,13 @@ import { nodeTimers } from './node-timers.ts'
 
 type NatsLibrary = typeof import('nats')
 
+declare global {
+  interface ImportMeta {
+    /** Set by scripts/build-exports.mjs. */
+    readonly isCommonJs?: boolean
+  }
+}
+
 interface NatsConnectOptions {
   /** A URL for `parseNatsUrl`. */
   readonly url: string
@@ -67,7 +74,8 @@ export async function connectNats(options: NatsConnectOptions): Promise<NatsConn
  */
 async function loadNatsLibrary(): Promise<NatsLibrary> {
   try {
-    return await import('nats')
+    // Jest refuses `import()` in CommonJS.
+    return import.meta.isCommonJs ? require('nats') : await import('nats')
   } catch (cause) {
     const [why] = messageOf(cause).split('\n')
     const advice = 'run "npm install nats", and if your bundler cannot include it, mark it as external'
