@@ -66,8 +66,6 @@ export interface DevStore {
   stop(): Promise<void>
 }
 
-type Stop = () => Promise<void>
-
 const COORDINATOR = 'coordinator-1'
 /** This file exists until the store has been ready for the first time. */
 const UNFINISHED_FILE = '.unfinished'
@@ -98,14 +96,12 @@ const POLL_EVERY_MS = 5
  * @throws if the directory holds something else or is in use, a port is taken, or a log is corrupt.
  */
 export async function startDevStore(options: DevStoreOptions): Promise<DevStore> {
-  const stops: Stop[] = []
-  const stop = async () => {
-    for (const stopPart of stops.splice(0).reverse()) await stopPart()
-  }
+  await using parts = new AsyncDisposableStack()
   try {
-    return { ...(await startParts(options, stops)), stop }
+    const store = await startParts(options, parts)
+    const running = parts.move()
+    return { ...store, stop: () => running.disposeAsync() }
   } catch (error) {
-    await stop()
     if (isCoordinatorError(error, 'NO_AUTH'))
       throw new Error(
         `the store in ${options.directory} has logins: give the --secret-file of its last start`,
@@ -115,10 +111,13 @@ export async function startDevStore(options: DevStoreOptions): Promise<DevStore>
   }
 }
 
-/** Starts the coordinator, the servers and the manager, and adds to `stops` a function that stops each. */
-async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit<DevStore, 'stop'>> {
+/** Starts the coordinator, the servers and the manager, and adds each to `parts`. */
+async function startParts(
+  options: DevStoreOptions,
+  parts: AsyncDisposableStack,
+): Promise<Omit<DevStore, 'stop'>> {
   const { directory, host = LOOPBACK_ADDRESS, ports = FREE_PORTS } = options
-  const highestServerNumber = claimDirectory(directory, stops)
+  const highestServerNumber = claimDirectory(directory, parts)
   const coordinator = await startCoordinatorProcess({
     ...commonPartOptions(options, COORDINATOR),
     members: [{ id: COORDINATOR, host, peerPort: 0, clientPort: ports.coordinator }],
@@ -127,11 +126,11 @@ async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit
     httpPort: 0,
     manager: null,
   })
-  stops.push(coordinator.stop)
+  parts.defer(coordinator.stop)
   const address = formatAddress({ host, port: coordinator.ports.client })
   const { sessionTimeoutMs } = NEW_STORE_OPTIONS
   const session = openSession({ ...coordinator.access, servers: address, sessionTimeoutMs })
-  stops.push(() => session.close())
+  parts.defer(() => session.close())
 
   const cluster = await createOrUpdateOptions(session, options.replicas)
   const replicas = Math.min(cluster.replicationFactor, LOCAL_STORE_REPLICAS_MAX)
@@ -140,7 +139,7 @@ async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit
   const serverCount = Math.max(replicas, highestServerNumber)
   const ids = Array.from({ length: serverCount }, (_, i) => asServerId(`n${i + 1}`))
   await Promise.all(ids.map((id) => deleteStaleRegistration(session, id)))
-  const servers = await startServers(options, { ids, coordinators: [address] }, stops)
+  const servers = await startServers(options, { ids, coordinators: [address] }, parts)
 
   // A new manager usually changes nothing for a session timeout, so that all servers can register and say
   // what they know (`mayZnodesBeStale`). Here we know all servers, so we wait for them and not for the time.
@@ -148,7 +147,7 @@ async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit
   const unfinished = join(directory, UNFINISHED_FILE)
   if (existsSync(unfinished)) await resumeFirstStart(session, servers)
   const manager = coordinator.manage({ options: cluster, limits: { graceMs: 0, quietMs: 0 } })
-  stops.push(() => manager.stop()) // it stops first, so that the chain keeps all its members
+  parts.defer(() => manager.stop()) // it stops first, so that the chain keeps all its members
   await untilReady(servers, { chainCount: cluster.chainCount, memberCount: replicas })
   rmSync(unfinished, { force: true })
   await session.close()
@@ -161,12 +160,12 @@ async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit
  *
  * @returns the highest number of a data server that has a directory in it, or 0.
  */
-function claimDirectory(directory: string, stops: Stop[]): number {
+function claimDirectory(directory: string, parts: AsyncDisposableStack): number {
   const isNew = !existsSync(directory)
   createDirectoryDurably(directory)
   const highestServerNumber = highestStoredServerNumber(directory)
   const lock = lockDirectory(directory)
-  stops.push(async () => lock.release())
+  parts.defer(() => lock.release())
   if (isNew) writeFileSync(join(directory, '.gitignore'), '*\n')
   if (!existsSync(join(directory, COORDINATOR))) writeFileSync(join(directory, UNFINISHED_FILE), '')
   return highestServerNumber
@@ -185,11 +184,11 @@ const commonPartOptions = (
   logger: logger.child({ part: id }),
 })
 
-/** Starts all data servers at once. If one fails, the others are still added to `stops`. */
+/** Starts all data servers at once. If one fails, the others are still added to `parts`. */
 async function startServers(
   options: DevStoreOptions,
   { ids, coordinators }: { readonly ids: readonly ServerId[]; readonly coordinators: readonly string[] },
-  stops: Stop[],
+  parts: AsyncDisposableStack,
 ): Promise<RunningDataServer[]> {
   const { host = LOOPBACK_ADDRESS, ports = FREE_PORTS } = options
   const starts = ids.map((id, i) => {
@@ -210,7 +209,7 @@ async function startServers(
     })
   })
   for (const start of await Promise.allSettled(starts))
-    if (start.status === 'fulfilled') stops.push(start.value.stop)
+    if (start.status === 'fulfilled') parts.defer(start.value.stop)
   return Promise.all(starts)
 }
 
