@@ -11,7 +11,7 @@ const INSERTIONS_PER_ENTRY_MIN = 4
  *
  * It avoids a memory problem of `Map`. A full `Map` moves to a new table, and the old table refers to the new
  * one. If one table survives a full garbage collection, all later tables stay in memory until the next full
- * collection, with most of the deleted entries (`findings/node-map-keeps-deleted.sh`). So this class
+ * collection, with most of the deleted entries (`test/third-party/node-map-keeps-deleted.sh`). So this class
  * regularly copies its entries to a new `Map`, to which no old table refers.
  */
 export class ShortLivedMap<Key, Value> {

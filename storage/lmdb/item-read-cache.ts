@@ -23,7 +23,7 @@ const slab = new SlabAllocator()
  * read often gets the memory that the others do not use.
  *
  * An item that was read without its value is cached at once, and serves only such reads. The library copies the
- * whole row in each lookup (findings/lmdb-lookup-copies-value.sh), and a deletion looks its key up four times.
+ * whole row in each lookup (test/third-party/lmdb-lookup-copies-value.sh), and a deletion looks its key up four times.
  */
 export class ItemReadCache {
   #young = new Map<Key, VersionedValue>()

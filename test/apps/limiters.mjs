@@ -42,7 +42,7 @@ const inject = async () => (await fastify.inject('/')).statusCode
 const errors = []
 const limiters = [1, 2].map(() => {
   const options = { id: 'jobs', maxConcurrent: 2, datastore: 'ioredis', clientOptions: rig.options, Redis }
-  // A busy machine can outlast the default of 10 s (findings/bottleneck-unknown-client.sh).
+  // A busy machine can outlast the default of 10 s (test/third-party/bottleneck-unknown-client.sh).
   const limiter = new Bottleneck({ ...options, clientTimeout: 600_000 })
   limiter.on('error', (error) => errors.push(error.message))
   return limiter

@@ -140,7 +140,7 @@ const WAITAOF_DEFINITION = {
     flags: [...settings(options), 'no Sentinel and no cluster, so there is no failover'],
     client:
       'RESP2; the writes of one iteration share a connection and one WAITAOF, and reads have a connection of their own; ' +
-      'a WAIT precedes each WAITAOF, because a pipelined WAITAOF alone takes up to a second (findings/redis-waitaof-second.sh)',
+      'a WAIT precedes each WAITAOF, because a pipelined WAITAOF alone takes up to a second (test/third-party/redis-waitaof-second.sh)',
   }),
   target: ({ leader }, { replicas }) => ({ kind: 'redis', endpoint: leader, wait: replicas - 1 }),
 } satisfies ThirdPartyStoreDefinition

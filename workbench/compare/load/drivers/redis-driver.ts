@@ -57,7 +57,7 @@ export class RedisDriver implements StoreProtocolDriver {
 
   /**
    * Appends one WAITAOF, which confirms all earlier writes of this connection. If it directly followed the
-   * writes, it would wait up to a second for the replicas' next report (findings/redis-waitaof-second.sh). So
+   * writes, it would wait up to a second for the replicas' next report (test/third-party/redis-waitaof-second.sh). So
    * WAIT comes first. When WAIT has returned, the replicas have synced, and WAITAOF asks them again.
    */
   onFlush(): void {
