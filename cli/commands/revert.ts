@@ -12,6 +12,7 @@ import { HiddenTimes } from '../history/hidden-times.ts'
 import { ChainLogReader } from '../history/log-reader.ts'
 import { type KeyToRevert, RevertPlan } from '../history/revert-plan.ts'
 import { flagOption, requiredStringOption } from '../options/option-kinds.ts'
+import { parseInstantMs } from '../options/parse-instant.ts'
 import { parseDurationMs, UsageError } from '../options/parse-values.ts'
 import { warnIfPattern } from '../options/prefix-argument.ts'
 import { escapeToOneLine } from '../output/bytes-as-text.ts'
@@ -83,11 +84,8 @@ export const revertCommand = defineCommand({
 
 function parseTime(text: string): number {
   if (/^[\d.]+[a-z]+$/.test(text)) return Date.now() - parseDurationMs(text, '--to')
-  // A time without a zone is refused, because the zone of this machine may not be the one that is meant.
-  const match = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/.exec(text)
-  const wallMs = match === null ? Number.NaN : Date.parse(text)
-  // `Date.parse` takes February 30 for a day in March.
-  if (Number.isNaN(wallMs) || !formatTime(Date.parse(match?.[1] ?? '')).startsWith(match?.[1] ?? ''))
+  const wallMs = parseInstantMs(text)
+  if (wallMs === null)
     throw new UsageError(
       `--to ${JSON.stringify(text)}: use a time with its zone, such as 2027-01-04T09:30:00Z, or 10m for ten minutes ago`,
     )

@@ -5,10 +5,12 @@
  * A hash is `{"key": "a", "type": "hash", "fields": {"name": "value"}}`, and `MEMBER_FIELDS` shows the other
  * types. A large collection has several records: those with `"more": true` add members to it.
  */
+
 import { isUtf8 } from 'node:buffer'
 import { COLLECTION_TYPES, type CollectionType } from '../../protocol/collections.ts'
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 import { bytesToJsonField, fromBase64 } from '../../runtime/json-records.ts'
+import { parseInstantMs } from '../options/parse-instant.ts'
 
 /** The fields that every record has. */
 interface KeyRecord {
@@ -186,31 +188,13 @@ function describeJsonType(value: unknown): string {
   return typeof value === 'object' ? 'an object' : `a ${typeof value}`
 }
 
-/**
- * Matches an ISO 8601 date and time with a time zone. A year after 9999 has a sign and six digits, as
- * `toISOString` writes it.
- */
-const ISO_TIME = /^(?:\d{4}|\+\d{6})-\d\d-\d\dT\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:?\d\d)$/
-
 function parseExpiry(given: unknown): Date | null {
   if (given === undefined || given === null) return null
-  const date = typeof given === 'string' ? parseIsoTime(given) : null
-  if (date !== null && date.getTime() > 0) return date
+  const wallMs = typeof given === 'string' ? parseInstantMs(given) : null
+  if (wallMs !== null && wallMs > 0) return new Date(wallMs)
   throw new InvalidRecordError(
     '"expiresAt" must be a time since 1970 in ISO 8601 with a time zone, such as "2030-01-31T12:00:00Z"',
   )
-}
-
-/**
- * Returns null unless the text is a valid time of the form `ISO_TIME`. `new Date` alone accepts too much: it
- * reads "10" as October 2001, a time without a zone as local time, and 30 February as a day in March.
- */
-function parseIsoTime(text: string): Date | null {
-  if (!ISO_TIME.test(text)) return null
-  const day = text.slice(0, text.indexOf('T'))
-  const doesDayExist = new Date(`${day}T00:00:00Z`).getUTCDate() === Number(day.slice(-2))
-  const date = new Date(text)
-  return doesDayExist && !Number.isNaN(date.getTime()) ? date : null
 }
 
 /** Returns a record as one line of JSON, without a line break. */
