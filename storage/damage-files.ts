@@ -21,7 +21,7 @@ import type { FileSystem, StorageEnvironment } from './files/storage-environment
 /** A server ends its own marks with this line. A mark without it was made by the operator. */
 export const OWN_MARK_SUFFIX = '\n(found by the server)'
 
-const MARKS_FOLDER = 'damaged'
+export const MARKS_FOLDER = 'damaged'
 const ASIDE_FOLDER = 'aside'
 const ENTRIES_FILE = 'entries.ndjson'
 /** Matches `<time>.log` and `<time>.<cause>.<chain>`, and captures the cause and the chain. */

@@ -8,7 +8,7 @@ import { createHash, type Hash } from 'node:crypto'
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { DamagedFilesError } from '../../storage/files/damaged-files-error.ts'
-import { syncPath } from '../../storage/files/directories.ts'
+import { namesIn, syncPath } from '../../storage/files/directories.ts'
 import { FormatError } from '../../storage/files/format-error.ts'
 import { createDirectoryDurably, nodeFiles } from '../../storage/files/node-storage.ts'
 import type { SnapshotMeta } from '../raft/entry.ts'
@@ -33,7 +33,7 @@ const HEADER_BYTES = CHECKSUM_OFFSET + CHECKSUM_BYTES
  * receiving.
  */
 const KEPT_SNAPSHOTS = 2
-/** Matches a name that `#pathOf` makes: the last index, padded to 16 digits, and then the last term. */
+/** Matches a name that `snapshotPath` makes: the last index, padded to 16 digits, and then the last term. */
 const FILE_NAME_PATTERN = /^(\d{16})-(\d+)\.snapshot$/
 const STAGED_FILE_NAME = 'incoming.tmp'
 
@@ -77,11 +77,9 @@ export class SnapshotFiles implements SnapshotStore {
     for (const name of fs.readdirSync(this.#directory)) {
       if (name.endsWith('.tmp')) fs.unlinkSync(join(this.#directory, name))
     }
-    const newest = this.#list()[0]
-    if (newest === undefined) return null
-    const payload = verifiedPayload(this.#pathOf(newest), fs.readFileSync(this.#pathOf(newest)), newest)
-    this.#newest = newest
-    return { meta: newest, payload }
+    const snapshot = readNewestSnapshot(this.#directory)
+    if (snapshot !== null) this.#newest = snapshot.meta
+    return snapshot
   }
 
   /**
@@ -136,7 +134,7 @@ export class SnapshotFiles implements SnapshotStore {
     fs.renameSync(temporaryPath, this.#pathOf(meta))
     syncPath(nodeFiles, this.#directory)
     if (meta.lastIndex > this.#newest.lastIndex) this.#newest = meta
-    for (const old of this.#list().slice(KEPT_SNAPSHOTS)) fs.unlinkSync(this.#pathOf(old))
+    for (const old of listSnapshots(this.#directory).slice(KEPT_SNAPSHOTS)) fs.unlinkSync(this.#pathOf(old))
   }
 
   /**
@@ -195,20 +193,34 @@ export class SnapshotFiles implements SnapshotStore {
     this.#closeStaged()
   }
 
-  #pathOf({ lastIndex, lastTerm }: SnapshotMeta): string {
-    return join(this.#directory, `${String(lastIndex).padStart(16, '0')}-${lastTerm}.snapshot`)
+  #pathOf(meta: SnapshotMeta): string {
+    return snapshotPath(this.#directory, meta)
   }
+}
 
-  /** Returns the snapshots on disk, newest first. */
-  #list(): SnapshotMeta[] {
-    const found: SnapshotMeta[] = []
-    for (const name of fs.readdirSync(this.#directory)) {
-      const match = FILE_NAME_PATTERN.exec(name)
-      if (match !== null)
-        found.push({ lastIndex: asLogIndex(Number(match[1])), lastTerm: asTerm(Number(match[2])) })
-    }
-    return found.sort((a, b) => b.lastIndex - a.lastIndex || b.lastTerm - a.lastTerm)
+/**
+ * Reads the newest snapshot in a directory, if there is one, and changes nothing.
+ * @throws {SnapshotCorruptError}, or {@link FormatError} if the snapshot has another release's format.
+ */
+export function readNewestSnapshot(directory: string): StoredSnapshot | null {
+  const [meta] = listSnapshots(directory)
+  if (meta === undefined) return null
+  const path = snapshotPath(directory, meta)
+  return { meta, payload: verifiedPayload(path, fs.readFileSync(path), meta) }
+}
+
+const snapshotPath = (directory: string, { lastIndex, lastTerm }: SnapshotMeta): string =>
+  join(directory, `${String(lastIndex).padStart(16, '0')}-${lastTerm}.snapshot`)
+
+/** Returns the snapshots on disk, newest first. */
+function listSnapshots(directory: string): SnapshotMeta[] {
+  const found: SnapshotMeta[] = []
+  for (const name of namesIn(nodeFiles, directory)) {
+    const match = FILE_NAME_PATTERN.exec(name)
+    if (match !== null)
+      found.push({ lastIndex: asLogIndex(Number(match[1])), lastTerm: asTerm(Number(match[2])) })
   }
+  return found.sort((a, b) => b.lastIndex - a.lastIndex || b.lastTerm - a.lastTerm)
 }
 
 /**

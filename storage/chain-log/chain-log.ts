@@ -3,8 +3,13 @@ import type { ReplicaRecord } from '../../chain/events.ts'
 import type { ChainId, LogPosition } from '../../protocol/ids.ts'
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import type { FsyncPolicy } from '../wal/wal.ts'
-import type { ChainRecordWriter, ChainWalRecord, CopyMark } from './chain-records.ts'
-import { estimateRecordBytes, type RecordLocation, UnflushedRecords } from './unflushed-records.ts'
+import {
+  type ChainRecordWriter,
+  type ChainWalRecord,
+  type CopyMark,
+  resolveCopyMarks,
+} from './chain-records.ts'
+import { estimateRecordBytes, UnflushedRecords } from './unflushed-records.ts'
 
 /** A chain is *lagging* if the others have appended this much more than it has (see `#isLagging`). */
 const LAG_BYTES = 64 * 1024 * 1024
@@ -278,27 +283,12 @@ export class ChainLog {
    * `abort`, so that later starts can tell it from the records that follow it.
    */
   recover(records: Iterable<ChainWalRecord>): Map<ChainId, ReplicaRecord[]> {
-    const located = new Map<ChainId, (RecordLocation & { readonly record: ReplicaRecord })[]>()
-    /** The index at which a chain's open copy begins. If the mark `begin` was trimmed, that is 0. */
-    const copyStarts = new Map<ChainId, number>()
-    for (const { chain, record, walPosition } of records) {
-      const chainRecords = located.get(chain) ?? []
-      located.set(chain, chainRecords)
-      if (record.type !== 'copy') {
-        chainRecords.push({ record, walPosition, atBytes: this.#bytes })
-        this.#bytes += estimateRecordBytes(record)
-      } else if (record.step === 'begin') copyStarts.set(chain, chainRecords.length)
-      else {
-        if (record.step === 'end') chainRecords.splice(0, copyStarts.get(chain) ?? 0)
-        else chainRecords.length = copyStarts.get(chain) ?? 0
-        copyStarts.delete(chain)
-      }
-    }
-
-    for (const [chain, copyStart] of copyStarts) {
-      located.get(chain)?.splice(copyStart)
-      this.#appendCopyMark(chain, 'abort')
-    }
+    const { byChain: located, cutOff } = resolveCopyMarks(records, (record, walPosition) => {
+      const atBytes = this.#bytes
+      this.#bytes += estimateRecordBytes(record)
+      return { record, walPosition, atBytes }
+    })
+    for (const chain of cutOff) this.#appendCopyMark(chain, 'abort')
 
     const byChain = new Map<ChainId, ReplicaRecord[]>()
     for (const [chain, chainRecords] of located) {

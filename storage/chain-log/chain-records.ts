@@ -141,6 +141,34 @@ export function* decodeWalRecord({
   yield { chain, record, walPosition }
 }
 
+/**
+ * Sorts the records of a log by chain, and obeys their copy marks. A copy that a crash has cut off is left
+ * out, and its chain is listed in `cutOff`.
+ *
+ * @param keep - makes what is kept of a record. It is called for each record, in the order of the log.
+ */
+export function resolveCopyMarks<Kept>(
+  records: Iterable<ChainWalRecord>,
+  keep: (record: ReplicaRecord, walPosition: number) => Kept,
+): { byChain: Map<ChainId, Kept[]>; cutOff: ChainId[] } {
+  const byChain = new Map<ChainId, Kept[]>()
+  /** The index at which a chain's open copy begins. If the mark `begin` was trimmed, that is 0. */
+  const copyStarts = new Map<ChainId, number>()
+  for (const { chain, record, walPosition } of records) {
+    const chainRecords = byChain.get(chain) ?? []
+    byChain.set(chain, chainRecords)
+    if (record.type !== 'copy') chainRecords.push(keep(record, walPosition))
+    else if (record.step === 'begin') copyStarts.set(chain, chainRecords.length)
+    else {
+      if (record.step === 'end') chainRecords.splice(0, copyStarts.get(chain) ?? 0)
+      else chainRecords.length = copyStarts.get(chain) ?? 0
+      copyStarts.delete(chain)
+    }
+  }
+  for (const [chain, copyStart] of copyStarts) byChain.get(chain)?.splice(copyStart)
+  return { byChain, cutOff: [...copyStarts.keys()] }
+}
+
 function decodeRecordContent(type: number, payload: Uint8Array): ReplicaRecord | CopyMark | null {
   switch (type) {
     case WAL_RECORD_TYPE.truncate:

@@ -75,28 +75,14 @@ export class OrderedTable {
 
   /** Yields all rows in byte order, beginning at the key `start`. */
   from(start: string, source = currentRows): Generator<StoredRow, void> {
-    return this.#rows({ keyPrefix: '', branch: '' }, start, source)
+    return readOrderedRows(this.#name, start, (isTail, first) =>
+      source(isTail ? this.#tails : this.#database, first),
+    )
   }
 
   /** Copies rows with short keys, as `CheckedDatabase.copyRows` describes. */
   copyRows(run: RowRunBuilder, range: RowsToCopy): void {
     this.#database.copyRows(run, range)
-  }
-
-  *#rows({ keyPrefix, branch }: Level, start: string, source: RowSource): Generator<StoredRow, void> {
-    const first = branch + (isLongKey(start) ? longKeyMarkerRowKey(start) : start)
-    for (const { key: rowKey, value } of source(branch === '' ? this.#database : this.#tails, first)) {
-      if (!rowKey.startsWith(branch)) return
-      const rest = rowKey.slice(branch.length)
-      if (!isLongKey(rest)) {
-        yield { key: keyPrefix + rest, value }
-        continue
-      }
-      // The row is a marker, so yield the long keys for which it stands.
-      const segment = rest.slice(0, KEY_SEGMENT_BYTES)
-      const below = { keyPrefix: keyPrefix + segment, branch: branchOfSegment(branch || this.#name, segment) }
-      yield* this.#rows(below, start.startsWith(segment) ? start.slice(KEY_SEGMENT_BYTES) : '', source)
-    }
   }
 
   /**
@@ -115,6 +101,36 @@ export class OrderedTable {
     const { rowKey, markers } = pathOf(name, key)
     for (const marker of markers) writes.updateMarker(marker)
     writes.remove('tails', rowKey)
+  }
+}
+
+/**
+ * Yields the rows of a table in the order of their whole keys, beginning at the key `start`.
+ * @param rowsFrom - yields the rows of the table's own sub-database, or those of `tails`.
+ */
+export function* readOrderedRows(
+  name: TableName,
+  start: string,
+  rowsFrom: (isTail: boolean, first: PhysicalKey) => Iterable<StoredRow>,
+  { keyPrefix, branch }: Level = { keyPrefix: '', branch: '' },
+): Generator<StoredRow, void> {
+  const first = branch + (isLongKey(start) ? longKeyMarkerRowKey(start) : start)
+  for (const { key: rowKey, value } of rowsFrom(branch !== '', first)) {
+    if (!rowKey.startsWith(branch)) return
+    const rest = rowKey.slice(branch.length)
+    if (!isLongKey(rest)) {
+      yield { key: keyPrefix + rest, value }
+      continue
+    }
+    // The row is a marker, so yield the long keys for which it stands.
+    const segment = rest.slice(0, KEY_SEGMENT_BYTES)
+    const below = { keyPrefix: keyPrefix + segment, branch: branchOfSegment(branch || name, segment) }
+    yield* readOrderedRows(
+      name,
+      start.startsWith(segment) ? start.slice(KEY_SEGMENT_BYTES) : '',
+      rowsFrom,
+      below,
+    )
   }
 }
 

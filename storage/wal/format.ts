@@ -75,12 +75,15 @@ export function encodeSegmentHeader(header: SegmentHeader): Uint8Array {
 /**
  * Reads and checks the header of a segment (one file of the log). A crash cannot leave a half-written header,
  * because the file gets its final name only when the header is durable.
+ *
+ * @param oldestVersion - the oldest format whose records the caller can read.
  */
 export function decodeSegmentHeader(
   file: string,
   bytes: Uint8Array,
   owner: string,
-): { header: SegmentHeader; headerBytes: number } {
+  oldestVersion = FORMAT_VERSION,
+): { header: SegmentHeader; headerBytes: number; version: number } {
   if (bytes.length < FIXED_HEADER_BYTES + CRC_BYTES)
     throw new WalCorruptError(file, 0, 'the header is incomplete')
   const view = viewOf(bytes)
@@ -89,7 +92,8 @@ export function decodeSegmentHeader(
   if (MAGIC.some((byte, i) => bytes[i] !== byte) || crc32(bytes.subarray(0, end)) !== readUint32(bytes, end))
     throw new WalCorruptError(file, 0, 'the checksum of the header does not match')
   const version = readUint32(bytes, HEADER_OFFSETS.version)
-  if (version !== FORMAT_VERSION) throw new FormatError(`log segment ${file}`, version, FORMAT_VERSION)
+  if (version < oldestVersion || version > FORMAT_VERSION)
+    throw new FormatError(`log segment ${file}`, version, FORMAT_VERSION)
   const header = {
     owner: new TextDecoder().decode(bytes.subarray(FIXED_HEADER_BYTES, end)),
     salt: readUint32(bytes, HEADER_OFFSETS.salt),
@@ -97,7 +101,7 @@ export function decodeSegmentHeader(
   }
   if (header.owner !== owner)
     throw new WalForeignError(file, `it belongs to "${header.owner}", not to "${owner}"`)
-  return { header, headerBytes: end + CRC_BYTES }
+  return { header, headerBytes: end + CRC_BYTES, version }
 }
 
 /**
