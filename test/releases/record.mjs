@@ -10,6 +10,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { contents, packRecording, writeKeys } from './contents.ts'
 
 const [checkout, name] = process.argv.slice(2)
 if (name === undefined) throw new Error('name a built checkout and its release')
@@ -19,53 +20,13 @@ const { NODE_PORT_OPTION_NAMES } = await import(built('server/node/node-director
 const { connect } = await import(built('client/index.js'))
 const { Client } = await import(built('client/client.js'))
 
-const YEAR_2200 = Date.UTC(2200, 0)
 const directory = mkdtempSync(join(tmpdir(), 'catenary-release-'))
 const entry = built('cli/main.js')
 const catenary = (...words) => execFileSync(process.execPath, [entry, ...words])
 
-/** The data that the test expects to find. Each character of a key or value is one byte. */
-const contents = { strings: {}, hashes: {}, collections: {}, znodes: {} }
-const bytes = (text) => Buffer.from(text, 'latin1')
-
-/** Maps each type to the command that adds members, and its arguments for the member with a number. */
-const ADDITIONS = {
-  set: ['SADD', (i) => [`m${i}`]],
-  zset: ['ZADD', (i) => [String(i / 4 - 2), `m${i}`]],
-  list: ['RPUSH', (i) => [`m${i}`]],
-}
-
-async function writeCollection(client, key, type, count, expiresAt) {
-  const [command, argumentsOf] = ADDITIONS[type]
-  const members = Array.from({ length: count }, (_, i) => argumentsOf(i))
-  const expiry = expiresAt === undefined ? [] : [['PEXPIREAT', String(expiresAt)]]
-  await Client.commandsOn(client, bytes(key)).write([[command, ...members.flat()], ...expiry], {})
-  const texts = members.map((member) => member.join(' '))
-  contents.collections[key] = { type, members: type === 'list' ? texts : texts.sort(), expiresAt }
-}
-
 /** Writes one round, and closes the client. `flags` tell a command where the cluster is. */
 async function write(round, client, flags) {
-  const put = async (key, value, expiresAt) => {
-    await client.put(bytes(key), bytes(value), expiresAt === undefined ? {} : { expiresAt })
-    contents.strings[key] = { value, expiresAt }
-  }
-  for (let i = 0; i < 8; i++) await put(`${round}/${i}`, `value ${i}`)
-  await put('overwritten', round)
-  await put(`${round}\0\xff`, '\0\xfe\xff')
-  await put(`${round}/expiring`, 'until 2200', YEAR_2200)
-  for (const end of ['a', 'b']) await put(`{long}${'k'.repeat(3000)}${round}${end}`, end, YEAR_2200)
-  await client.delete(`first/${round.length}`)
-  delete contents.strings[`first/${round.length}`]
-  for (const key of [`${round}/hash`, `${'h'.repeat(2500)}${round}`]) {
-    contents.hashes[key] = { name: 'Ada', born: '1815' }
-    await client.hash(key).set(contents.hashes[key])
-  }
-  for (const type of Object.keys(ADDITIONS)) {
-    await writeCollection(client, `${round}/${type}`, type, 200)
-    await writeCollection(client, `\0${round}/${type}`, type, 3, YEAR_2200)
-    await writeCollection(client, `${type.repeat(700)}${round}`, type, 2, YEAR_2200)
-  }
+  await writeKeys(round, client, Client)
   await client.close()
   catenary('znode', 'create', `/${round}`, `written in the ${round} round`, ...flags)
   contents.znodes[`/${round}`] = `written in the ${round} round`
@@ -115,9 +76,5 @@ async function recordNode() {
 await recordProcesses()
 await recordNode()
 writeFileSync(join(directory, 'contents.json'), JSON.stringify(contents))
-const archive = join(import.meta.dirname, `${name}.tar.gz`)
-const files = ['contents.json', 'all.backup', 'coordinator-1', 'n1', 'node']
-// A lock has the name of this machine.
-execFileSync('tar', ['-czf', archive, '--owner=0', '--group=0', '--exclude=lock', '-C', directory, ...files])
+packRecording(name, directory, ['all.backup', 'coordinator-1', 'n1', 'node'])
 rmSync(directory, { recursive: true })
-console.log(`wrote ${archive}`)
