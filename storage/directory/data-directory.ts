@@ -37,7 +37,7 @@ export function openDataDirectory(options: {
   const { path, kind, id, logger } = options
   const file = join(path, IDENTITY_FILE)
   const release = packageVersion()
-  if (fs.existsSync(file)) checkDirectoryFormat({ path, release }, readText(file))
+  checkFormatOfPart(path, path)
   const lock = createAndLock(path)
   try {
     const { freeBytes, reserveBytes } = diskSpaceAt(path)
@@ -59,6 +59,16 @@ export function openDataDirectory(options: {
     lock.release()
     throw error
   }
+}
+
+/**
+ * Checks the format of a data directory, if `path` is one.
+ * @param wholePath - the directory that the error names: `path` itself, or the store that it is a part of.
+ */
+export function checkFormatOfPart(path: string, wholePath: string): void {
+  const file = join(path, IDENTITY_FILE)
+  if (fs.existsSync(file))
+    checkDirectoryFormat({ path: wholePath, release: packageVersion() }, readText(file))
 }
 
 function createAndLock(path: string): DirectoryLock {

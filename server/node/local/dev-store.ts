@@ -18,6 +18,7 @@ import {
 } from '../../../coordinator/manager-process/cluster-znode.ts'
 import { startCoordinatorProcess } from '../../../coordinator/process/coordinator-process.ts'
 import { formatAddress, isWildcardHost } from '../../../protocol/address.ts'
+import { protocolVersionOf } from '../../../protocol/chain-config.ts'
 import type { ClusterOptions } from '../../../protocol/cluster.ts'
 import { asChainId, asServerId, type ServerId } from '../../../protocol/ids.ts'
 import type { ChainResetOrder } from '../../../protocol/orders.ts'
@@ -30,6 +31,7 @@ import {
 import { packageVersion } from '../../../runtime/package-version.ts'
 import type { ClusterSecret } from '../../../runtime/security/secret.ts'
 import type { TlsFilePaths } from '../../../runtime/security/tls.ts'
+import { checkFormatOfPart } from '../../../storage/directory/data-directory.ts'
 import { LOCK_HOLDER_FILE, lockDirectory } from '../../../storage/directory/directory-lock.ts'
 import { createDirectoryDurably } from '../../../storage/files/node-storage.ts'
 import { areAllChainsFullyReplicated, areAllChainsServing } from '../cluster/chain-state.ts'
@@ -164,6 +166,7 @@ function claimDirectory(directory: string, parts: AsyncDisposableStack): number 
   const isNew = !existsSync(directory)
   createDirectoryDurably(directory)
   const highestServerNumber = highestStoredServerNumber(directory)
+  for (const name of readdirSync(directory)) checkFormatOfPart(join(directory, name), directory)
   const lock = lockDirectory(directory)
   parts.defer(() => lock.release())
   if (isNew) writeFileSync(join(directory, '.gitignore'), '*\n')
@@ -249,25 +252,32 @@ function highestStoredServerNumber(directory: string): number {
   return Math.max(0, ...names.map((name) => Number(/^n(\d)$/.exec(name)?.[1] ?? 0)))
 }
 
-/** Writes the options of a new store, or changes the number of replicas of an existing one. */
+/**
+ * Writes the options of a new store, or changes the number of replicas of an existing one. It also finishes
+ * an upgrade, because all parts run this release.
+ */
 async function createOrUpdateOptions(
   session: CoordinatorClient,
   replicas: number | undefined,
 ): Promise<ClusterOptions> {
   const found = await readClusterOptions(session, () => {})
+  const protocolVersion = SUPPORTED_PROTOCOL_VERSIONS.newest
   if (found === null) {
     const options = {
       ...NEW_STORE_OPTIONS,
       clusterId: randomUUID(),
       replicationFactor: replicas ?? 1,
-      protocolVersion: SUPPORTED_PROTOCOL_VERSIONS.newest,
+      protocolVersion,
     }
     await createClusterZnode(session, options)
     return options
   }
-  if (found.options !== null && (replicas === undefined || replicas === found.options.replicationFactor))
-    return found.options
+  if (found.options !== null && (replicas === undefined || replicas === found.options.replicationFactor)) {
+    const isFinished = protocolVersionOf(found.options) >= protocolVersion
+    return isFinished ? found.options : changeClusterOptions(session, () => ({ protocolVersion }))
+  }
   return changeClusterOptions(session, (current) => ({
+    protocolVersion,
     replicationFactor: replicas ?? current.replicationFactor,
     chainReplicas: {}, // no chain keeps a length of its own
   }))
