@@ -1,9 +1,16 @@
 /** Writes the results of a run as JSON, and reads them again. */
 import * as v from 'valibot'
-import { countSchema, parseJsonOrThrow, recordSchema, type Schema } from '../../protocol/json.ts'
+import {
+  countSchema,
+  parseJsonOrThrow,
+  parseJsonWithSchema,
+  recordSchema,
+  type Schema,
+} from '../../protocol/json.ts'
 import { type ExperimentDescription, parseExperimentDescription } from './description/description.ts'
 import { ExperimentError } from './description/experiment-error.ts'
 import { type ExperimentResults, RESULTS_FORMAT_VERSION } from './results.ts'
+import { convertResultsOfVersion1, resultsOfVersion1Schema } from './results-version-1.ts'
 
 /** Returns JSON with one line for each slice. Non-integer numbers in a slice keep five significant digits. */
 export function serializeResults({ slices, ...rest }: ExperimentResults): string {
@@ -14,7 +21,7 @@ export function serializeResults({ slices, ...rest }: ExperimentResults): string
   return `{\n${fields.join(',\n')},\n"slices": [\n${lines.join(',\n')}\n]\n}\n`
 }
 
-/** The oldest format that can still be read, and the defaults with which its files were measured. */
+/** Version 2 differs from today's only in the defaults with which its files were measured. */
 const OLD_FORMAT_VERSION = 2
 const OLD_FORMAT_DEFAULTS: ExperimentDescription = {
   protocols: ['craq', 'raft-lease', 'abd'],
@@ -38,7 +45,7 @@ const machine = { cpu: string(), cores: countSchema, node: string(), fdatasyncUs
 const resultsSchema = looseObject({
   version: v.picklist(
     [OLD_FORMAT_VERSION, RESULTS_FORMAT_VERSION],
-    `version ${OLD_FORMAT_VERSION} or ${RESULTS_FORMAT_VERSION} of the results`,
+    `version 1 to ${RESULTS_FORMAT_VERSION} of the results`,
   ),
   description: v.pipe(v.unknown(), v.transform(parseExperimentDescription)),
   command: string(),
@@ -74,12 +81,16 @@ const resultsSchema = looseObject({
   ),
 })
 
-/** @throws {ExperimentError} the text is not what `serializeResults` writes. */
+/** @throws {ExperimentError} the text is not what any release has saved as results. */
 export function parseResults(text: string): ExperimentResults {
+  const refuse = (problem: string) =>
+    new ExperimentError(`these are not the results of a comparison: ${problem}`)
+  if (parseJsonWithSchema(v.object({ version: v.literal(1) }), text) !== null)
+    return convertResultsOfVersion1(parseJsonOrThrow(resultsOfVersion1Schema, text, refuse))
   const { version, description, ...rest } = parseJsonOrThrow(
     resultsSchema as Schema<unknown>,
     text,
-    (problem) => new ExperimentError(`these are not the results of a comparison: ${problem}`),
+    refuse,
   ) as Omit<ExperimentResults, 'version'> & { readonly version: number }
   // A file has only the settings that were given, so it needs the defaults with which it was measured.
   const defaults: ExperimentDescription = version === OLD_FORMAT_VERSION ? OLD_FORMAT_DEFAULTS : {}

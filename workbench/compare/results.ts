@@ -2,6 +2,7 @@
  * Everything that one run of an experiment has measured, and under which conditions. This is the JSON file
  * that `catenary compare` writes. Tables and charts are made from it and from nothing else.
  */
+import type { Contender } from './description/contenders.ts'
 import type { ExperimentDescription } from './description/description.ts'
 
 export const RESULTS_FORMAT_VERSION = 3
@@ -9,6 +10,8 @@ export const RESULTS_FORMAT_VERSION = 3
 export interface ExperimentResults {
   readonly version: typeof RESULTS_FORMAT_VERSION
   readonly description: ExperimentDescription
+  /** Replaces the description's `protocols` in results that were converted from version 1. */
+  readonly contenders?: readonly Contender[]
   /** The command line that repeats the run. */
   readonly command: string
   /** When the run began, in ISO 8601 format. */

@@ -422,7 +422,83 @@ describe('a report', () => {
   })
 
   test('refuses a file of another version', () => {
-    expect(() => parseResults('{"version":1}')).toThrow('version 2 or 3 of the results')
+    expect(() => parseResults('{"version":4}')).toThrow('version 1 to 3 of the results')
+    expect(() => parseResults('{"version":1}')).toThrow('these are not the results of a comparison')
+  })
+
+  test('reads a file of version 1, with a table for each load and a column for each way of reading', () => {
+    const latencies = { count: 320, meanUs: 500, p50Us: 400, p99Us: 2000, maxUs: 3000 }
+    const point = (system, variant, level, rates, more = {}) => ({
+      system,
+      variant,
+      level,
+      experiment: 'read-ratio',
+      workload: {
+        name: 'reads',
+        shares: { read: 1 },
+        keys: { type: 'uniform' },
+        recordCount: 10_000,
+        valueBytes: 100,
+      },
+      loop: { type: 'closed', outstanding: 64 },
+      x: null,
+      runs: rates.map((perSecond) => ({
+        load: {
+          seconds: 1,
+          perSecond,
+          errors: 0,
+          all: latencies,
+          byType: { read: latencies },
+          clientCpuSeconds: 0.1,
+        },
+      })),
+      ...more,
+    })
+    const system = (id, title, kind) => ({
+      id,
+      title,
+      kind,
+      version: '1',
+      replicas: 3,
+      durability: 'synced',
+      flags: [],
+      client: '',
+    })
+    const saved = {
+      version: 1,
+      began: '2026-12-01T12:00:00Z',
+      ended: null,
+      command: 'catenary compare',
+      commit: 'f5eb53a',
+      machine: { cpu: 'x', cores: 2, memoryGiB: 8, kernel: '', node: '20', fileSystem: '', fdatasyncUs: 200 },
+      systems: [system('catenary-craq', 'CRAQ', 'catenary'), system('bare-read', 'Bare', 'yardstick')],
+      points: [
+        point('catenary-craq', 'any replica', 'linearizable', [900, 1000, 1100]),
+        point('bare-read', 'one process', 'none', [5000]),
+        point('catenary-craq', 'any replica', 'linearizable', [700], { experiment: 'chain-length', x: 5 }),
+      ],
+      problems: [{ system: 'etcd', what: 'not installed' }],
+    }
+    const { tables, remarks } = reportOf(parseResults(JSON.stringify(saved)))
+    expect(tables.slice(1)).toMatchObject([
+      {
+        title: expect.stringContaining('read-ratio, reads: 3 replicas, only reads, 10,000 uniform keys'),
+        head: ['', 'CRAQ, any replica', 'Bare, one process (may be stale)', 'control'],
+        rows: [
+          ['throughput', '1,000/s ±10%', '5,000/s', 'none'],
+          ['p99 of reads', '2.00 ms', '2.00 ms', 'none'],
+        ],
+      },
+      {
+        title: expect.stringContaining('5 replicas'),
+        rows: [['throughput', '700/s', 'none', 'none'], expect.anything()],
+      },
+    ])
+    expect(remarks).toContain('Not measured: etcd: not installed')
+    // A run that has measured nothing has saved its reasons.
+    expect(reportOf(parseResults(JSON.stringify({ ...saved, points: [] }))).remarks).toContain(
+      'Not measured: etcd: not installed',
+    )
   })
 
   test('reads a file of version 2 with the protocols and the placement that it was measured with', () => {

@@ -146,8 +146,14 @@ const DELAYS_PER_SLICE = 25
 /** The default time for which a measurement goes on after the last fault. */
 const AFTER_FAULT_MS = 6000
 
-/** @throws {ExperimentError} a setting is invalid, or two settings contradict each other. */
-export function buildExperiment(description: ExperimentDescription): Experiment {
+/**
+ * @param ownContenders - replace the description's `protocols`.
+ * @throws {ExperimentError} a setting is invalid, or two settings contradict each other.
+ */
+export function buildExperiment(
+  description: ExperimentDescription,
+  ownContenders?: readonly Contender[],
+): Experiment {
   const isSimulated = description.simulate === true
   if (description.costs !== undefined && !isSimulated)
     throw new ExperimentError('costs: only simulated machines have costs; add --simulate')
@@ -158,7 +164,7 @@ export function buildExperiment(description: ExperimentDescription): Experiment 
   const points = cases.flatMap((one) => one.points)
   if (points.length > POINTS_MAX)
     throw new ExperimentError(`the experiment has ${points.length} points; the limit is ${POINTS_MAX}`)
-  const contenders = findContenders(description.protocols ?? DEFAULT_PROTOCOLS)
+  const contenders = ownContenders ?? findContenders(description.protocols ?? DEFAULT_PROTOCOLS)
   for (const contender of contenders) checkContenderCanRun(contender, points, isSimulated)
   const systemCount = contenders.length + 1 // with the control
   return {

@@ -86,7 +86,7 @@ export class ResultsAnalysis {
   /** @throws {ExperimentError} the description in the results is invalid. */
   constructor(results: ExperimentResults) {
     this.results = results
-    this.experiment = buildExperiment(results.description)
+    this.experiment = buildExperiment(results.description, results.contenders)
     const measured = new Set(results.slices.map(({ contender }) => contender))
     this.contenders = this.experiment.contenders.filter(({ name }) => measured.has(name))
   }
