@@ -1,6 +1,7 @@
 /** Says how far a rolling upgrade has come, for `catenary health` and `catenary upgrade finish`. */
 
 import { protocolVersionOf, toServerIds } from '../../protocol/chain-config.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import type { CollectedClusterState } from './cluster-state.ts'
 import { coordinatorLabel } from './coordinator-problems.ts'
 
@@ -52,6 +53,9 @@ export function assessUpgrade({
 export function describeUnfinishedUpgrade(cluster: CollectedClusterState): string[] {
   const { newest, older } = assessUpgrade(cluster)
   if (cluster.metadata === undefined || newest <= protocolVersionOf(cluster.metadata.options)) return []
+  const { oldest } = SUPPORTED_PROTOCOL_VERSIONS
+  if (protocolVersionOf(cluster.metadata.options) < oldest && newest >= oldest)
+    return ['The upgrade is not finished, but no node can go back. Run `catenary upgrade finish`.']
   const next =
     older.length === 0 ? 'When the new release has proved itself' : `Upgrade ${older.join(', ')}. Then`
   return [

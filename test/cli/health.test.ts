@@ -410,6 +410,8 @@ test('an unfinished protocol upgrade is not a problem, but the report names the 
     /proved itself.*upgrade finish.*\nall is well$/,
   )
   expect(report({ server: 10, coordinator: 10, cluster: 10 })).not.toContain('upgrade')
+  // This build has started on the directories of a release with which it cannot work.
+  expect(report({ server: 12, coordinator: 12, cluster: 9 })).toMatch(/no node can go back.*upgrade finish/)
 })
 
 test('an unfinished restore is one problem, which names the options that finish it', () => {
