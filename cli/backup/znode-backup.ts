@@ -49,7 +49,7 @@ export async function readZnodesForBackup(client: CoordinatorClient): Promise<Zn
   return { blocks: splitIntoBlocks(znodes), count: znodes.length, refused }
 }
 
-function splitIntoBlocks(znodes: readonly SavedZnode[]): SavedZnode[][] {
+export function splitIntoBlocks(znodes: readonly SavedZnode[]): SavedZnode[][] {
   const blocks: SavedZnode[][] = []
   let blockBytes = 0
   for (const znode of znodes) {

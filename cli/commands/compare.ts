@@ -11,14 +11,17 @@ import { defineCommand } from '../command.ts'
 import { clusterTargetOptions } from '../connection/options.ts'
 import { resolveClusterTarget, toConnectOptions } from '../connection/target.ts'
 import { ADVANCED_OPTION_GROUP, CONNECTION_OPTION_GROUP, inHelpGroup } from '../options/option-groups.ts'
-import { flagOption, numberOption, stringOption, stringOptionWithDefault } from '../options/option-kinds.ts'
+import {
+  flagOption,
+  numberOption,
+  repeatableOption,
+  stringOption,
+  stringOptionWithDefault,
+} from '../options/option-kinds.ts'
 import { splitCommaList } from '../options/shared-options.ts'
 import { optionsOnCommandLine, refuseOptionsExcept, refuseOptionsIfGiven } from '../options/unused-options.ts'
 
 const DEFAULT_EXPERIMENT = 'chain-or-quorum'
-
-/** An option that may be given several times. */
-const repeatableOption = (describe: string) => ({ ...stringOption(describe), array: true, nargs: 1 }) as const
 
 /** The options that say what is measured. Without any, the default experiment runs. */
 const CONDITION_OPTIONS = {

@@ -10,6 +10,10 @@ export const flagOptionDefaultOn = (describe: string) =>
 /** A string option. It is `undefined` if it is not given. */
 export const stringOption = (describe: string) => ({ type: 'string', requiresArg: true, describe }) as const
 
+/** A string option that may be given several times. It is `undefined` if it is not given. */
+export const repeatableOption = (describe: string) =>
+  ({ ...stringOption(describe), array: true, nargs: 1 }) as const
+
 /** A string option with a default. */
 export const stringOptionWithDefault = (value: string, describe: string) =>
   ({ type: 'string', requiresArg: true, default: value, describe }) as const

@@ -1,54 +1,46 @@
-/** Opens the directories and backups of earlier releases. test/releases/record.mjs has recorded them. */
-import { execFileSync } from 'node:child_process'
-import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+/** Opens the directories and backups of earlier releases, and compares every key. */
+import { readFileSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, describe, expect, test } from 'vitest'
+import { pino } from 'pino'
+import { describe, expect, test } from 'vitest'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { coordinator } from '../../client/coordinator/client.ts'
 import { type Client, connect } from '../../client/index.ts'
+import { readClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
+import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
+import { startDevStore } from '../../server/node/local/dev-store.ts'
 import { type LocalCluster, prepareLocalCluster } from '../../server/node/local/local-cluster.ts'
 import { NODE_PORT_OPTION_NAMES } from '../../server/node/node-directory.ts'
 import { findFreePorts } from '../../server/node/process/free-ports.ts'
 import { withTemporarySession } from '../../server/node/sessions.ts'
+import { DIRECTORY_FORMAT_VERSION } from '../../storage/directory/directory-format.ts'
 import { catenary } from '../cli/run-catenary.ts'
 import { builtEntry, checkLogs, until, withCluster } from '../support/cluster.ts'
-import { clientOf, move, node, REDUNDANT, root, sessionAt, tokenOf, useNodes } from '../support/nodes.ts'
+import {
+  addressOf,
+  clientOf,
+  closeAfterTest,
+  command,
+  move,
+  node,
+  REDUNDANT,
+  root,
+  sessionAt,
+  tokenOf,
+  useNodes,
+} from '../support/nodes.ts'
+import { type Contents, filesIn, RELEASES, THREE_NODES, unpack } from '../support/recordings.ts'
 
-/** The data of a recorded cluster. Each character of a key or value is one byte. */
-interface Contents {
-  readonly strings: Record<string, { value: string; expiresAt?: number }>
-  readonly hashes: Record<string, Record<string, string>>
-  /** The sets, sorted sets and lists. A member of a sorted set is its score, a space, and its name. */
-  readonly collections: Record<string, { type: string; members: string[]; expiresAt?: number }>
-  readonly znodes: Record<string, string>
-}
-
-const FOLDER = join(import.meta.dirname, '..', 'releases')
-const RELEASES = readdirSync(FOLDER).flatMap((file) => /^(.*)\.tar\.gz$/.exec(file)?.[1] ?? [])
-/**
- * The recordings whose directories this build refuses. A release must start on the directories of the one
- * just before it (CHANGELOG.md), so the newest release may never be added here.
- */
-const REFUSED = ['0.1.0', '0.2.0', '0.2.0-8099c27b']
+/** The recordings of formats 1 to 3, on which this build does not start. Never add a later one. */
+const REFUSED = RELEASES.filter((release) => /^0\.[12]\./.test(release))
 const READABLE = RELEASES.filter((release) => !REFUSED.includes(release))
 /** The cluster that record.mjs runs. */
 const SHAPE = { coordinators: 1, servers: 1, chains: 2, replication: 1, sessionTimeoutMs: 1000 }
-const REFUSAL = /has format \d+\b.*Nothing was changed\..*catenary backup.*catenary restore/s
-
-const scratch = mkdtempSync(join(tmpdir(), 'catenary-releases-'))
-afterAll(() => rmSync(scratch, { recursive: true }))
-
-function unpack(release: string): { directory: string; contents: Contents } {
-  const directory = mkdtempSync(join(scratch, release))
-  execFileSync('tar', ['-xzf', join(FOLDER, `${release}.tar.gz`), '-C', directory])
-  const contents = JSON.parse(readFileSync(join(directory, 'contents.json'), 'utf8'))
-  expect(Object.keys(contents.strings), `the strings of ${release}`).not.toEqual([])
-  // The oldest recordings have no collections.
-  return { directory, contents: { collections: {}, ...contents } }
-}
+const refusalOf = (directory: string) =>
+  `Nothing was changed. Run \`catenary backup take all.backup --directory ${directory}\``
+const logger = pino({ level: 'silent' })
 
 /**
  * Runs a test with this version's processes on the directories of a release. The processes are not started
@@ -63,12 +55,26 @@ async function withDirectories(
   await run(cluster, contents).finally(() => cluster.kill())
 }
 
-/** Returns the path and the content of every file below a directory. */
-const filesIn = (directory: string) =>
-  readdirSync(directory, { recursive: true, withFileTypes: true })
-    .filter((file) => file.isFile())
-    .map((file) => join(file.parentPath, file.name))
-    .map((path) => [path, readFileSync(path, 'base64')])
+/** Runs `catenary dev` in this process. */
+async function withDevStore(options, run) {
+  const { host, ports, stop } = await startDevStore({ ...options, logger })
+  const servers = [`${host}:${ports.native}`]
+  const coordinatorAddress = `${host}:${ports.coordinator}`
+  const [client, tree] = [await connect({ servers }), coordinator({ servers: coordinatorAddress })]
+  try {
+    await run({
+      client,
+      tree,
+      env: { CATENARY_SERVERS: servers[0], CATENARY_COORDINATOR: coordinatorAddress },
+    })
+  } finally {
+    await Promise.all([client.close(), tree.close()])
+    await stop()
+  }
+}
+
+const backUp = (file: string, directories: readonly string[]) =>
+  catenary(['backup', 'take', file, ...directories.flatMap((directory) => ['--directory', directory])])
 
 const text = (bytes: Uint8Array) => Buffer.from(bytes).toString('latin1')
 
@@ -123,17 +129,62 @@ test.each(READABLE)('the directories of %s are read correctly', (release) =>
   }),
 )
 
+test('`catenary dev` starts on the oldest format, and finishes its upgrade', async () => {
+  const { directory, contents } = unpack('0.3.0')
+  await withDevStore({ directory }, async ({ client, tree }) => {
+    expect(await readContents(client, tree)).toEqual(contents)
+    expect((await readClusterOptions(tree))?.options?.protocolVersion).toBe(
+      SUPPORTED_PROTOCOL_VERSIONS.newest,
+    )
+  })
+})
+
 describe('catenary node', () => {
   useNodes()
+
+  /** Gives nodes free ports, because other programs may use the recorded ones. */
+  async function moveToFreePorts(names: readonly string[]): Promise<void> {
+    const free = await findFreePorts(names.length * NODE_PORT_OPTION_NAMES.length)
+    const ports = names.map(() =>
+      Object.fromEntries(NODE_PORT_OPTION_NAMES.map((name) => [name, free.pop()])),
+    )
+    const nodes = ports.map((one, i) => `n${i + 1}=127.0.0.1:${one['peer-port']}:${one['coordinator-port']}`)
+    for (const moved of names.map((name, i) => move(name, { ...ports[i], nodes: nodes.join() })))
+      expect(await moved.status, moved.output).toBe(0)
+  }
+
+  test.each(THREE_NODES)('starts on %s, with its users, and finishes the upgrade', async (recording) => {
+    const names = ['a', 'b', 'c']
+    const { directory, users, inFlight, expectContents } = unpack(recording)
+    expect(inFlight, 'the nodes were killed under load').not.toEqual({})
+    for (const name of names) renameSync(join(directory, name), join(root, name))
+    await moveToFreePorts(names)
+    for (const run of names.map((name) => node(name))) await run.says(REDUNDANT)
+    const client = await clientOf(names)
+    expectContents(await withTemporarySession(sessionAt('a'), (tree) => readContents(client, tree)))
+
+    expect(Object.keys(users)).toEqual(['first', 'second'])
+    for (const [user, password] of Object.entries(users)) {
+      const own = await connect({ servers: names.map(addressOf), user, password, tls: {} })
+      closeAfterTest(own)
+      expect((await own.get(`${user}/0`))?.text()).toBe('value 0')
+      await expect(own.get('overwritten')).rejects.toMatchObject({ code: 'FORBIDDEN' })
+    }
+
+    for (const name of names)
+      for (const file of ['node.json', 'server/identity.json', 'coordinator/identity.json'])
+        expect(JSON.parse(readFileSync(join(root, name, file), 'utf8')).format).toBe(DIRECTORY_FORMAT_VERSION)
+    await client.put('before the upgrade is finished', 'written')
+    for (const words of ['upgrade finish', 'scrub'])
+      expect(await command(words, names), words).toMatchObject({ status: 0 })
+    expect((await client.get('before the upgrade is finished'))?.text()).toBe('written')
+  })
 
   test.each(READABLE)('starts on the directory of %s, and new nodes join it', async (release) => {
     const { directory, contents } = unpack(release)
     // The helpers of nodes.ts call a node after its directory, and expect the first one in `a`.
     renameSync(join(directory, 'node'), join(root, 'a'))
-    // Move the node to free ports, because other programs may use the recorded ones.
-    const free = await findFreePorts(NODE_PORT_OPTION_NAMES.length)
-    const moved = move('a', Object.fromEntries(NODE_PORT_OPTION_NAMES.map((name, i) => [name, free[i] ?? 0])))
-    expect(await moved.status, moved.output).toBe(0)
+    await moveToFreePorts(['a'])
     const first = node('a')
     await first.says('is ready')
     const client = await clientOf(['a'])
@@ -154,33 +205,78 @@ test.each(REFUSED)('the directories of %s are refused and left untouched', (rele
     for (const process of cluster.processes) {
       await until(`${process.name} has ended`, () => !process.isRunning)
       expect(await process.exited).toBe(1)
-      expect(process.output).toMatch(REFUSAL)
+      expect(process.output).toContain(refusalOf(cluster.dataDirectory(process.name)))
     }
     // The offline recovery of a coordinator must refuse the directory, too.
     const ownFlags = ['--id', 'coordinator-1', '--data', cluster.dataDirectory('coordinator-1')]
     const recovery = await catenary(['coordinator', 'recover', '--force-new-cluster', ...ownFlags])
-    expect(recovery.stderr).toMatch(REFUSAL)
+    expect(recovery.stderr).toContain(refusalOf(cluster.dataDirectory('coordinator-1')))
+    // `catenary dev` names its whole folder.
+    const { directory } = cluster.options
+    await expect(startDevStore({ directory, logger })).rejects.toThrow(refusalOf(directory))
     expect(files()).toEqual(before)
   }),
 )
 
-test('the backup of every release is restored', () =>
+test('the backup of every release is restored, and so is a backup that is taken from its directories', () =>
   withCluster({ ...SHAPE, chains: 1 }, async ({ cluster, connect, coordinator }) => {
     const [client, tree] = [await connect(), coordinator()]
     const env = {
       CATENARY_SERVERS: cluster.clientServers.join(','),
       CATENARY_COORDINATOR: cluster.coordinatorAddresses.join(','),
     }
-    for (const release of RELEASES) {
-      const { directory, contents } = unpack(release)
-      const ended = await catenary(['restore', join(directory, 'all.backup')], { env })
-      expect(ended.status, ended.stderr).toBe(0)
-      expect(await contentsOf(cluster), release).toEqual(contents)
-      // Empty the cluster for the next restore.
-      for await (const { keyBytes } of client.scan()) await client.delete(keyBytes)
-      for (const path of Object.keys(contents.znodes)) await tree.delete(path)
+    for (const recording of [...RELEASES, ...THREE_NODES]) {
+      const { directory, contents, expectContents } = unpack(recording)
+      const hasNodes = THREE_NODES.includes(recording)
+      const taken = join(cluster.options.directory, 'taken.backup')
+      const before = filesIn(directory)
+      const parts = hasNodes ? ['a', 'b', 'c'] : ['.']
+      const ended = await backUp(
+        taken,
+        parts.map((part) => join(directory, part)),
+      )
+      expect(ended, recording).toMatchObject({ status: 0, stderr: '' })
+      expect(filesIn(directory)).toEqual(before)
+
+      for (const file of hasNodes ? [taken] : [taken, join(directory, 'all.backup')]) {
+        const restored = await catenary(['restore', file], { env })
+        expect(restored.status, restored.stderr).toBe(0)
+        expectContents(await readContents(client, tree))
+        // Empty the cluster for the next restore.
+        const items = await Array.fromAsync(client.scan())
+        await Promise.all(items.map(({ keyBytes }) => client.delete(keyBytes)))
+        for (const path of Object.keys(contents.znodes)) await tree.delete(path)
+      }
+      if (hasNodes) expect(await tree.getChildren(CLUSTER_ZNODE_PATHS.users)).toContain('second')
+      rmSync(taken)
     }
   }))
+
+test('a backup from directories takes a last member, and not one that has left its chain', async () => {
+  const scratch = unpack('0.1.0').directory
+  const [directory, file] = [join(scratch, 'dev'), join(scratch, 'taken.backup')]
+  await withDevStore({ directory, replicas: 2 }, ({ client }) => client.put('key', 'old'))
+  let member = ''
+  await withDevStore({ directory, replicas: 1 }, async ({ client, tree }) => {
+    const members = async () =>
+      JSON.parse(text((await tree.getData(`${CLUSTER_ZNODE_PATHS.chains}/c0`)).data)).members
+    await expect.poll(members).toHaveLength(1)
+    await client.put('key', 'new')
+    member = (await members())[0].server
+  })
+
+  const former = join(directory, member === 'n1' ? 'n2' : 'n1')
+  const refused = await backUp(file, [former, join(directory, 'coordinator-1')])
+  expect(refused).toMatchObject({
+    status: 1,
+    stderr: expect.stringMatching(/may be missing|no complete copy/),
+  })
+  expect(await backUp(file, [former, directory])).toMatchObject({ status: 0 })
+  await withDevStore({ directory: join(scratch, 'restored') }, async ({ client, env }) => {
+    expect(await catenary(['restore', file], { env })).toMatchObject({ status: 0 })
+    expect((await client.get('key'))?.text()).toBe('new')
+  })
+})
 
 test('restore --tree brings back none of the orders that the old cluster had', () =>
   withCluster({ ...SHAPE, chains: 1 }, async ({ cluster, coordinator }) => {

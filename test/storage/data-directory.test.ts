@@ -168,7 +168,9 @@ describe('identity', () => {
       for (let format = 1; format < READABLE_DIRECTORY_FORMATS[0]; format++) {
         fs.writeFileSync(join(path, identityFile), JSON.stringify({ format }))
         const before = state()
-        expect(open).toThrow(new RegExp(`has format ${format},.*catenary backup.*catenary restore`))
+        // Formats 4 and 5 were never released.
+        const how = format <= 3 ? `take all.backup --directory ${path}\`` : 'take all.backup`'
+        expect(open).toThrow(new RegExp(`has format ${format},.*catenary backup ${how}.*catenary restore`))
         expect(state()).toEqual(before)
       }
     },

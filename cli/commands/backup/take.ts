@@ -29,7 +29,12 @@ import {
 } from '../../connection/discover-cluster.ts'
 import { type ClusterTarget, resolveClusterTarget } from '../../connection/target.ts'
 import { znodeCommandOptions } from '../../coordinators/znodes.ts'
-import { flagOption, numberOption, requiredStringOption } from '../../options/option-kinds.ts'
+import {
+  flagOption,
+  numberOption,
+  repeatableOption,
+  requiredStringOption,
+} from '../../options/option-kinds.ts'
 import { UsageError } from '../../options/parse-values.ts'
 import { isStandardOutput } from '../../output/output-file.ts'
 import { exitWithSignalStatus, printToStderr, printToStdout, waitForInterrupt } from '../../output/print.ts'
@@ -48,6 +53,9 @@ const options = {
     ),
     requiresArg: true,
   },
+  directory: repeatableOption(
+    'Read this data directory of a stopped cluster of any release, and ask no server. Repeat it for each directory',
+  ),
   'allow-stale': flagOption(
     'If no member of a chain can confirm that it has all writes, save the newest copy that is left',
   ),
@@ -64,7 +72,7 @@ type Arguments = InferredOptionTypes<typeof options & typeof positionals>
 export const takeBackupCommand = defineCommand({
   command: 'take <path>',
   aliases: ['$0'],
-  describe: 'Back up a running cluster into one file',
+  describe: 'Back up a cluster into one file',
   positionals,
   options,
   examples: {
@@ -74,6 +82,8 @@ export const takeBackupCommand = defineCommand({
     '$0 backup take - | gzip > monday.gz': 'needs room for the whole backup in TMPDIR',
     '$0 backup take last.backup --allow-stale --secret-file data/cluster.secret':
       'saves what the last node has',
+    '$0 backup take all.backup --directory data1 --directory data2 --directory data3':
+      'reads three stopped nodes, and changes none of their files',
   },
   epilogue: [
     'Each chain is copied as a snapshot that has every write acknowledged before. Different chains are copied at different moments. Data servers are',
@@ -85,6 +95,7 @@ export const takeBackupCommand = defineCommand({
   ].join(' '),
   handler: async (args) => {
     checkKeepOption(args)
+    if (args.directory !== undefined) return backUpStoppedCluster(args, args.directory)
     const target = resolveClusterTarget(args)
     const backup = await backUp(args, await discoverCluster(target))
     reportResult(args, backup)
@@ -96,8 +107,20 @@ export const takeBackupCommand = defineCommand({
   },
 })
 
-function checkKeepOption({ keep, path }: Arguments): void {
+async function backUpStoppedCluster(args: Arguments, directories: readonly string[]): Promise<void> {
+  const { backUpDirectories } = await import('../../backup/directories/back-up-directories.ts')
+  const backup = await backUpDirectories(resolveBackupPath(args.path, new Date()), {
+    directories,
+    allowsStale: args['allow-stale'],
+    warn: (text) => printToStderr(`catenary: ${text}`),
+  })
+  reportResult(args, backup)
+}
+
+function checkKeepOption({ keep, path, directory }: Arguments): void {
   if (keep === undefined) return
+  // The new file has today's date, but may hold older data than those that it would displace.
+  if (directory !== undefined) throw new UsageError('--keep cannot be combined with --directory')
   if (!Number.isSafeInteger(keep) || keep < 1)
     throw new UsageError('--keep needs a whole number of at least 1')
   if (!namesDirectory(path)) throw new UsageError(`--keep needs a directory, and ${path} is not one`)

@@ -177,6 +177,8 @@ export const encodeJsonBlock = (
   data: BackupHeader | readonly SavedZnode[] | BackupChainHeader | BackupChainTrailer | BackupTrailer,
 ): Buffer => encodeBlock(type, Buffer.from(JSON.stringify(data)))
 
+export const payloadOfBlock = (bytes: Buffer): Buffer => bytes.subarray(BLOCK_HEADER_BYTES, -CHECKSUM_BYTES)
+
 export interface ItemBlock {
   readonly bytes: Buffer
   readonly itemCount: number
@@ -365,5 +367,5 @@ function decodeBlock(bytes: Buffer, at: number): BackupBlock {
   const type = BLOCK_TYPES[bytes.readUInt8(BLOCK_TYPE_OFFSET)]
   if (crc32(bytes.subarray(0, end)) !== bytes.readUInt32LE(end) || type === undefined)
     throw new BackupDamagedError(`the checksum of the block at byte ${at} is wrong: it is damaged`)
-  return { type, payload: bytes.subarray(BLOCK_HEADER_BYTES, end), bytes }
+  return { type, payload: payloadOfBlock(bytes), bytes }
 }
