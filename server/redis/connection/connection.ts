@@ -154,7 +154,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     })
     socket.on('data', (chunk: Buffer) => this.#onData(chunk))
     socket.on('drain', () => this.queue.wake())
-    socket.on('timeout', () => this.giveUp('it reads no replies, or has been half-closed for too long'))
+    socket.on('timeout', () => this.#onTimeout())
     socket.on('end', () => this.#onHalfClose())
     socket.on('close', () => this.#onSocketClose())
     this.#expectLogin()
@@ -272,6 +272,13 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     // and there may be no reply to send. So set a timeout.
     this.#socket.setTimeout(REDIS_LISTENER_LIMITS.deadlockMs)
     this.queue.wake()
+  }
+
+  /** Closes a silent connection, unless its requests only wait for this server, as in an overload. */
+  #onTimeout(): void {
+    const waitsForServer = this.#hasRequests && !this.#isEnding && this.#socket.writableLength === 0
+    if (waitsForServer) this.#socket.setTimeout(REDIS_LISTENER_LIMITS.deadlockMs)
+    else this.giveUp('it reads no replies, or has been half-closed for too long')
   }
 
   /** Handles the socket's `close` event. A write that the client sent just before it is still executed. */

@@ -1,5 +1,5 @@
 /** A proxy retries the writes whose client would not learn of a refusal. n1 is the head, and n3 the tail. */
-import { connect } from 'node:net'
+import { connect, Socket } from 'node:net'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { SLOT_COUNT } from '../../../protocol/slots.ts'
 import { tryAgainFailure } from '../../../server/data/clients/local-calls.ts'
@@ -50,4 +50,20 @@ describe.each(['n1', 'n3'])('at %s', (id) => {
     refuse()
     expect(await (await cluster.connect(id)).ask('SET', 'k', 'a')).toMatch(/^-TRYAGAIN /)
   })
+})
+
+test('a half-closed connection outlasts its timeout while its writes wait for the server', async () => {
+  const { cluster, refuse, reader } = await start()
+  const setTimeout = vi.spyOn(Socket.prototype, 'setTimeout')
+  onTestFinished(() => setTimeout.mockRestore())
+  connect(cluster.node('n1').listeners.proxy.port, '127.0.0.1').resume().end(`SET k 0\r\nPING\r\n${APPENDS}`)
+  const accepted = await vi.waitUntil(
+    () => setTimeout.mock.contexts.find((socket) => socket.readableEnded),
+    WAIT_OPTIONS,
+  )
+  accepted.emit('timeout')
+  await reader.ask('PING')
+  await reader.ask('PING')
+  refuse()
+  await expect.poll(() => reader.ask('GET', 'k'), WAIT_OPTIONS).toBe('$4\r\n0abc\r\n')
 })
