@@ -123,7 +123,7 @@ function takeAllRequests(): void {
 
 test('the waiting requests of a user are limited over all connections, and are dropped when these close', async () => {
   const chain = asChainId('c0')
-  const after = replicaIn(solo.server, chain)?.log.commit ?? null
+  const after = { stamp: 0, version: replicaIn(solo.server, chain).log.commit.seq }
   const [prefix, waitMs] = [asKey('public/'), asMillis(60_000)]
   const command = { type: 'changes', prefix, after, limit: 1, waitMs } as const
   const waiting = () => replicaIn(solo.server, chain)?.changefeed.requests.count
