@@ -253,8 +253,6 @@ function dispatchWrite(state: ClientState, request: PendingRequest, out: ClientO
   const route = chain === null ? null : state.routing.route(chain)
   if (route === null || session === null || chain === null)
     return backOffBeforeRetry(state, request, { requestsMap: true }, out)
-  if (request.sessionId !== null && request.sessionId === session.abandonedId)
-    return onSessionExpired(state, request, out)
 
   // 1. Give up a number that has become too low. If an attempt with that number may have been applied, a new
   //    number could apply the write twice. Then only ask the chain what became of that attempt.

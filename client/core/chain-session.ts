@@ -24,8 +24,6 @@ export class ChainSession<Request> {
    * expired.
    */
   id: SessionId | null = null
-  /** The id of the session that `abandon` has given up. No write is sent under it again. */
-  abandonedId: SessionId | null = null
   /**
    * False if our user may not write to this chain. Read-only transactions are then sent without a session.
    */
@@ -63,17 +61,10 @@ export class ChainSession<Request> {
 
   open(id: SessionId): void {
     this.id = id
-    if (id === this.abandonedId) this.abandonedId = null
     this.mayOpen = true
     this.#nextNumber = 1
     this.#answeredBelow = 1
     this.#answered.clear()
-  }
-
-  /** Gives up the open session, because a restored chain of 0.5.0 may give its id to another client. */
-  abandon(): void {
-    this.abandonedId = this.id ?? this.abandonedId
-    this.id = null
   }
 
   get hasRoom(): boolean {

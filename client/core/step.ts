@@ -373,17 +373,13 @@ function noteSeen({ session }: PendingRequest, result: ServerResult): void {
 
 /**
  * Adopts a map. Requests that wait for a newer configuration of their chain are sent at once, and so are
- * those that wait for a server which has lost its role. A reset of the cluster ends sessions and delegations.
+ * those that wait for a server which has lost its role. A reset of the cluster ends delegations.
  */
 function onMap(state: ClientState, map: ClusterMap, out: ClientOutbox): void {
   const { hasMap: hadMap, resetCount } = state.routing
   const reconfigured = new Set<ChainId | null>(mergeClusterMap(state, map, out))
-  if (hadMap && state.routing.resetCount > resetCount) {
-    // The cluster was moved, recovered or restored. Sessions and delegations from before that are no longer
-    // valid.
-    for (const session of state.sessions.values()) session.abandon()
-    distrustDelegations(state, out)
-  }
+  // The cluster was moved, recovered or restored. Delegations from before that are no longer valid.
+  if (hadMap && state.routing.resetCount > resetCount) distrustDelegations(state, out)
   if (reconfigured.size === 0) return
   for (const chain of reconfigured) state.outages.onNewConfig(chain, state.nowMs)
   // End all these attempts before any is repeated. A write then waits until the one before it was resent.

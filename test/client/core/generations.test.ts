@@ -41,15 +41,15 @@ test('a client of the older generation switches to the newer one, and does not s
   expect(epochOf(driver)).toBe(NEWER_EPOCH)
 })
 
-test('a session of the older generation is not used in the newer one, where another client may have its id', () => {
+test('an unanswered write is repeated in the newer generation, which says if it has lost the session', () => {
   const driver = Driver.inSession(olderMap)
   const unanswered = driver.put()
-  driver.take() // the write is sent, and gets no answer
+  const first = driver.takeOne()
   announce(driver, newerMap)
+  const repeated = driver.takeOne()
+  expect(repeated).toMatchObject({ to: 'n3', message: { identity: first.message.identity } })
+  driver.fails(repeated, 'SESSION_EXPIRED')
   expect(driver.errors.get(unanswered)).toMatchObject({ code: 'SESSION_EXPIRED', outcome: 'indefinite' })
-  // The next write opens a new session.
-  driver.put()
-  expect(driver.takeRequests()).toMatchObject([{ message: { command: { type: 'open-session' } } }])
 })
 
 test('a write in flight is answered as usual if the newer generation has the same head', () => {
