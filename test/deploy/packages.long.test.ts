@@ -59,7 +59,7 @@ describe.each(PACKAGES)('the tarball of %s', (name) => {
   test('passes publint', () => run(['npx', '--no', '--', 'publint', '--strict', tarballOf(name)]))
 
   test('passes attw, which checks that its types can be resolved', () =>
-    run(['npx', '--no', '--', 'attw', tarballOf(name)]))
+    run(['npx', '--no', '--', 'attw', '--profile', 'node16', tarballOf(name)]))
 
   test('has its README and licence, and no tests, source maps or hidden files', async () => {
     const files = await run(['tar', '-tzf', tarballOf(name)])
