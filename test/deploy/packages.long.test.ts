@@ -14,7 +14,7 @@ const ROOT = join(import.meta.dirname, '../..')
 const TOOLS = [
   'jest@30',
   'ts-jest@29',
-  'typescript@5',
+  'typescript@6', // ts-jest supports no later one
   '@types/jest@30',
   '@types/node@26',
   '@opentelemetry/api@1',
@@ -202,7 +202,12 @@ test('a failover under fake timers', async () => {
 
 test.each([
   { file: 'plain.test.js', imports: REQUIRES, nodeFlags: [], jestFlags: [] },
-  { file: 'typed.test.ts', imports: IMPORTS, nodeFlags: [], jestFlags: ['--preset=ts-jest'] },
+  {
+    file: 'typed.test.ts',
+    imports: `/// <reference types="jest" />\n/// <reference types="node" />${IMPORTS}`,
+    nodeFlags: [],
+    jestFlags: ['--preset=ts-jest'],
+  },
   {
     file: 'module.test.mjs',
     imports: `import { jest } from '@jest/globals'${IMPORTS}`,
