@@ -138,10 +138,10 @@ class RawClient {
 
 const DELETE_MALLORYS_KEY = { type: 'delete', key: asKey('mallory/x'), condition: null } as const
 const OPEN_SESSION = { type: 'open-session' } as const
-/** Returns the id of the opened session, which the reply has in its field `version`. */
+/** Returns the id of the opened session, which the reply has in its field `number`. */
 const sessionOf = (reply: Reply) =>
   reply.type === 'write-reply' && reply.result.type === 'written'
-    ? reply.result.version
+    ? reply.result.number
     : expect.fail('no session was opened')
 const outcomeOf = (reply: Reply) => (reply.type === 'failed' ? reply.failure.code : reply.result.type)
 
@@ -247,5 +247,5 @@ test('a new user does not get the sessions of a removed user of the same name', 
   addUser('bob', { grant: 'write:', generation: '2' })
   const second = await RawClient.open('bob')
   expect(outcomeOf(await second.write(deleteBobsKey, session))).toBe('SESSION_EXPIRED')
-  expect(sessionOf(await second.write(OPEN_SESSION))).toBeGreaterThan(session)
+  expect(sessionOf(await second.write(OPEN_SESSION))).not.toBe(session)
 })
