@@ -19,8 +19,8 @@ test.each<[string, Partial<MoveScope>]>([
   ['a member of either chain crashes', { writes: 0, crashes: 1 }],
   ['the manager cancels the move at any moment', { ...ONE_MEMBER_EACH, writes: 0, cancels: 1 }],
   ['a cut between the chains stalls the move', { ...ONE_MEMBER_EACH, writes: 0, cuts: 1 }],
-  // This case once found a bug. A head restarted, and then accepted a page of moved keys that answered a
-  // request from before its restart.
+  // A head that has restarted must not accept a page of moved keys that answers a request from before its
+  // restart.
   [
     'a chain has a power cut, and a request is repeated',
     { ...ONE_MEMBER_EACH, writes: 0, powerCuts: 1, hasty: 1 },

@@ -65,10 +65,7 @@ function logWith(...records: readonly [ChainId, Parameters<ChainLog['append']>[1
   return { wal, log }
 }
 
-/**
- * The simulator found this bug with seed 64: the last serving member restarted, and had no record that it had
- * ever been a member.
- */
+// Otherwise the last serving member could restart without a record that it has ever been a member.
 test('the record of a replica’s membership stays in the log until its own store has it', () => {
   const { wal, log } = logWith([A, entry(1)], [B, { type: 'member', epoch: asEpoch(4) }], [A, entry(2)])
   const memberRecordPosition = 2

@@ -11,7 +11,7 @@ import { LABEL_BYTES, type Rows, VALUE_LABEL } from './rows.ts'
 import { type Step, type StepContext, unlessSmall } from './step.ts'
 
 const HEALTHY_WITHIN_SECONDS = 10
-/** Release 0.3.0 read its stores after every second death. */
+/** Several kills in a row show whether a start reads the stores only after some of them. */
 const KILLS = 3
 const FLIP_ATTEMPTS = 10
 const HEAL_MS = 60_000

@@ -142,7 +142,7 @@ export const FAST_CLIENT_STORIES = {
     assert.equal(message.type === 'write' && message.command.type, 'settle')
   },
 
-  // With seed 670001136, the client sent the write itself again, although the head still held the first try.
+  // The client must not send the write itself again, because the head may still hold the first try.
   async 'a refused `settle` command is repeated, although request numbers have become free'() {
     const driver = Driver.inSession(MAP, 100, { limits: { sessionWindowMax: 16 }, mayLoseMessages: false })
     const sent = Array.from({ length: 15 }, (_, i) => {

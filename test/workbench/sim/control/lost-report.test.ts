@@ -4,8 +4,8 @@ import { ControlWorld } from './control-world.ts'
 /** The znode in which n3 reports that it has caught up. */
 const REPORT_PATH = '/catenary/chains/c0/synced/n3'
 
-// The simulator found this bug with seed 2700003263: a joining server had caught up, but its report to the
-// coordinators was lost, so the chain waited for ever.
+// A joining server has caught up, but its report to the coordinators is lost. Without a second report, the
+// chain would wait for ever.
 test('a server repeats its reports to coordinators that come back with an old copy', async () => {
   const world = new ControlWorld(1)
   const manager = world.startManager('manager-1')

@@ -81,7 +81,6 @@ test('a member that dies during its rebuild still knows of its damage, and begin
   await bench.check()
 })
 
-// The simulator found this case with seed 760002637.
 test('a rebuild begins again if the new store is damaged, too', async () => {
   const bench = await Bench.begin({ shape: { servers: 3 } })
   const victim = await damageMember(bench, 'tail')
