@@ -251,8 +251,8 @@ export class View<Value> {
    *
    * A mirror slows writers down. A write of the prefix waits one or two round trips for the farthest mirror
    * that is being read. If a mirror has died or is frozen, such writes wait once, for up to a second. A
-   * failover of the head takes up to a second longer. With thousands of mirrors, each write takes up to
-   * 2 s, and those two waits up to 3 s. So the user needs the grant `read+cache`, or the right
+   * failover of the head takes up to a second longer. With thousands of mirrors, each write takes
+   * seconds, and those two waits up to 3 s. So the user needs the grant `read+cache`, or the right
    * to write.
    *
    * @throws {StoreError} `FORBIDDEN`: the user lacks the grant. `TIMEOUT`: the copy was not complete in time.

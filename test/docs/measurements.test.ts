@@ -51,6 +51,22 @@ test.each(['MEASUREMENTS.md', 'OTHER-STORES.md'])('the tables and charts of %s a
     expectFile(`${FOLDER}/results/${file}`, buildComparisonReport(resultsOf(name), name).files[file])
 })
 
+test.each(['MEASUREMENTS.md', 'MAP.md', 'OTHER-STORES.md'])(
+  '%s names the build, the runtime and the machine of its real processes',
+  (page) => {
+    const text = read(`${FOLDER}/${page}`)
+    const names = Array.from(text.matchAll(RESULT_FILE), ([, , name = '']) => name)
+    const measured = new Set(names.filter((name) => !name.startsWith('simulated/')))
+    expect(measured.size).toBeGreaterThan(0)
+    for (const name of measured) {
+      const { commit, machine } = resultsOf(name)
+      expect(text, name).toContain(
+        `commit ${commit.slice(0, 8)}, Node.js ${machine.node.slice(1)}, ${machine.cores} cores of ${machine.cpu}`,
+      )
+    }
+  },
+)
+
 /** A table has a column for each figure that the experiment shows. */
 function tableOf(name: string, kind: 'figures' | 'ratios'): string {
   const analysis = new ResultsAnalysis(resultsOf(name))
