@@ -98,7 +98,7 @@ export class ScanClient extends SimRedisClient {
       if (isReadOnly(await this.askUntilAccepted(address, ['flushall'], isReadOnly)))
         return this.flushAll(SIM_REDIS_RETRY_DELAY_MS)
     // A slot move that was ordered during the faults may have carried keys to a master that was already
-    // flushed (docs/using/REDIS-MODES.md). Only a proxy promises to miss no key.
+    // flushed (docs/using/REDIS.md). Only a proxy promises to miss no key.
     if (addresses.length > 1 && slotsNow() !== slotsBefore) return this.flushAll(SIM_REDIS_RETRY_DELAY_MS)
     this.#checkFlushed('FLUSHALL', { sinceUs, keyOf: asKey, covers: () => true })
     this.waitsFor = null
