@@ -21,7 +21,7 @@ export interface Answered {
   readonly theirs: string
 }
 
-/** The differences that docs/using/REDIS-DIFFERENCES.md lists. Each key is a phrase from its entry in that list. */
+/** The differences that docs/using/REDIS-COMMANDS.md lists. Each key is a phrase from its entry in that list. */
 export const DIFFERENCES: Readonly<Record<string, (answered: Answered) => boolean>> = {
   '`INCRBYFLOAT` and `HINCRBYFLOAT` calculate': ({ request, ours, theirs }) => {
     if (!request[0]?.endsWith('INCRBYFLOAT')) return false
