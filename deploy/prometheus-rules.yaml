@@ -102,7 +102,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: More than 1 % of the requests at the {{ $labels.listener }} port fail
-          action: Run catenary health. catenary top names the clients and their load; see docs/operating/TOP.md.
+          action: Run catenary health. catenary top names the clients and their load; see docs/operating/MONITORING.md.
       - alert: CatenaryClientLatency
         expr: >-
           sum by (listener) (rate(catenary_client_request_seconds_bucket{le="0.5"}[2m]))
@@ -111,7 +111,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: More than 1 % of the requests at the {{ $labels.listener }} port take over half a second
-          action: catenary top shows the slow requests, the busiest clients and the hottest keys; see docs/operating/TOP.md.
+          action: catenary top shows the slow requests, the busiest clients and the hottest keys; see docs/operating/MONITORING.md.
       - alert: CatenaryCoordinatorErrors
         expr: >-
           sum(rate(catenary_coordinator_errors_total{code=~"SystemError|ConnectionLoss|OperationTimeout|RequestTimeout|SessionExpired|QuotaExceeded|ThrottledOp"}[2m]))

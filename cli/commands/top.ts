@@ -33,7 +33,7 @@ export const topCommand = defineCommand({
     'It needs an admin, and shows no values. Rates are estimated from samples of two seconds.',
     'dirty: the share of the reads of a key that had to ask the tail.  share: the part of its requests that its busiest client sent.',
     'late: how often a mirror or cache took longer than `catenary settings --late-after`.  paused: the time until it may answer reads again.',
-    'Processes that do not answer are listed. If no data server answers, the exit status is 1. See docs/operating/TOP.md.',
+    'Processes that do not answer are listed. If no data server answers, the exit status is 1. See docs/operating/MONITORING.md.',
   ].join('\n'),
   handler: async (args) => {
     if (args.json || !process.stdout.isTTY) return printOnce(args)

@@ -16,6 +16,7 @@ export const HOSTS = [1, 2, 3, 4, 5].map((number) => `10.0.0.${number}`)
 /** The pages that tell an operator what to type. */
 export const RUNBOOKS = [
   'docs/operating/OPERATIONS.md',
+  'docs/operating/MONITORING.md',
   'docs/operating/BACKUP.md',
   'docs/operating/UPGRADING.md',
   'docs/operating/SETTINGS.md',

@@ -1,5 +1,5 @@
 /**
- * The record of what the clients of one data server do (docs/operating/TOP.md). `catenary top`, `SLOWLOG` and
+ * The record of what the clients of one data server do (docs/operating/MONITORING.md). `catenary top`, `SLOWLOG` and
  * the metrics of clients all read it. A request is recorded by the listener that its caller is connected to,
  * and not again by a server to which it is forwarded.
  *
