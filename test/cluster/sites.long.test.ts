@@ -163,7 +163,7 @@ test(
       })
       const [head, middle] = await membersOf(cluster)
       expect({ head, middle }).toEqual({ head: 'n2', middle: 'n1' })
-      // The runbook docs/operating/SITES.md changes the placement to b:2,a:1.
+      // The runbook docs/operating/LARGE-CLUSTERS.md changes the placement to b:2,a:1.
       await runCommands(...commandsBelow('**Move the heads to another site**'))
       await expectChainSites('bba')
     }),

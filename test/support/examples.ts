@@ -26,7 +26,6 @@ export const RUNBOOKS = [
   'docs/operating/OUTAGES.md',
   'docs/operating/LARGE-CLUSTERS.md',
   'docs/operating/KUBERNETES.md',
-  'docs/operating/SITES.md',
   'docs/operating/SEPARATE-PROCESSES.md',
 ]
 
