@@ -40,9 +40,14 @@ function expectFile(path: string, text: string | undefined): void {
   expect(read(path), path).toBe(text)
 }
 
-test.each(['MEASUREMENTS.md', 'OTHER-STORES.md'])('the tables and charts of %s are computed', (page) => {
+// The other sections of PERFORMANCE are from benchmarks, which save no results.
+test.each([
+  ['MEASUREMENTS.md', /.*/s],
+  ['PERFORMANCE.md', /\n## Beside other stores\n.*?\n## /s],
+])('the tables and charts of %s are computed', (page, computedPart) => {
   const text = read(`${FOLDER}/${page}`)
-  expect(text.replace(TABLE, ''), 'a table that is not computed').not.toContain('| --- |')
+  const computed = computedPart.exec(text)?.[0] ?? expect.fail(`${page} lacks ${computedPart}`)
+  expect(computed.replace(TABLE, ''), 'a table that is not computed').not.toContain('| --- |')
   expectFile(
     `${FOLDER}/${page}`,
     text.replace(TABLE, (_, comment, kind, name) => `${comment}${tableOf(name, kind)}\n`),
@@ -51,7 +56,7 @@ test.each(['MEASUREMENTS.md', 'OTHER-STORES.md'])('the tables and charts of %s a
     expectFile(`${FOLDER}/results/${file}`, buildComparisonReport(resultsOf(name), name).files[file])
 })
 
-test.each(['MEASUREMENTS.md', 'MAP.md', 'OTHER-STORES.md'])(
+test.each(['MEASUREMENTS.md', 'MAP.md', 'PERFORMANCE.md'])(
   '%s names the build, the runtime and the machine of its real processes',
   (page) => {
     const text = read(`${FOLDER}/${page}`)
