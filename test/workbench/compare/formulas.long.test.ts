@@ -1,5 +1,5 @@
 /**
- * Checks the formulas of throughput in docs/comparing/FORMULAS.md against the real protocols on simulated
+ * Checks the formulas of throughput in docs/comparing/MAP.md against the real protocols on simulated
  * links. A formula is an upper limit. `reads` is a percentage, and `outstanding` counts the requests that all
  * clients together keep in flight.
  */

@@ -1,5 +1,5 @@
 /**
- * Tests the formulas of docs/comparing/FORMULAS.md against values that are worked out by hand. In the
+ * Tests the formulas of docs/comparing/MAP.md against values that are worked out by hand. In the
  * settings, `delay` is the one-way delay of every link in ms, `reads` is a percentage, `rate` counts requests
  * a second, and `records` counts keys. There are three replicas by default.
  */

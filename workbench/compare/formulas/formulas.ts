@@ -1,5 +1,5 @@
 /**
- * The predictions of the textbook formulas for a point. docs/comparing/FORMULAS.md derives them. They count
+ * The predictions of the textbook formulas for a point. docs/comparing/MAP.md derives them. They count
  * only the delays on the path of a request, and the values that the replicas must send. No constant in them
  * comes from a measurement. So they are limits that a system can approach, and the gap between a limit and
  * a measurement is the cost of everything else.
