@@ -1,6 +1,6 @@
 /**
  * The *record* that the head adds to an entry which writes keys of the prefixes in the setting `history`: when,
- * by whom, and what the entry replaces (docs/internals/key-history.md). It exists only in the log.
+ * by whom, and what the entry replaces (docs/internals/extensions.md). It exists only in the log.
  */
 import { CodecError, FieldReader } from './codec/field-reader.ts'
 import { FieldWriter } from './codec/field-writer.ts'

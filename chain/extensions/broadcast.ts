@@ -1,5 +1,5 @@
 /**
- * Delivers the messages that Redis clients publish in one order at all servers (docs/internals/pubsub.md).
+ * Delivers the messages that Redis clients publish in one order at all servers (docs/internals/extensions.md).
  * It is chain replication of a short log in memory, along the members of the first chain.
  *
  * 1. A server submits a batch to the head, which gives it the next seq.

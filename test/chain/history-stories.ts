@@ -1,4 +1,4 @@
-/** Stories of the records that a head adds to its entries (docs/internals/key-history.md). */
+/** Stories of the records that a head adds to its entries (docs/internals/extensions.md). */
 import assert from 'node:assert/strict'
 import type { ChainLimits } from '../../chain/limits.ts'
 import { DamagedRowError } from '../../chain/store/clean-store.ts'

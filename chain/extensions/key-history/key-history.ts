@@ -1,6 +1,6 @@
 /**
  * Adds records to the head's entries, from which an admin can see and undo changes
- * (docs/internals/key-history.md). Nothing but the changefeed reads them, so they change no other behaviour.
+ * (docs/internals/extensions.md). Nothing but the changefeed reads them, so they change no other behaviour.
  */
 import { isCollectionRoot, isReservedKey } from '../../../protocol/collections.ts'
 import type { VersionedValue } from '../../../protocol/commands.ts'

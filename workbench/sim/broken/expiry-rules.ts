@@ -1,4 +1,4 @@
-/** The rules of expiry (docs/internals/expiry.md), and how to disable each. */
+/** The rules of expiry (docs/internals/extensions.md), and how to disable each. */
 
 import type { Replica } from '../../../chain/state.ts'
 import { isExpired, type VersionedValue } from '../../../protocol/commands.ts'

@@ -16,11 +16,11 @@ import { RuleViolation } from './violation.ts'
 
 const NO_STORED_HINTS = {
   rule: 'a changefeed hint travels in the log, and is never stored',
-  page: 'docs/internals/collections.md',
+  page: 'docs/internals/extensions.md',
 }
 const NO_LEAKED_PARTS = {
   rule: 'each part of a collection belongs to a living root, or a tombstone or a trim record covers it',
-  page: 'docs/internals/collections.md',
+  page: 'docs/internals/extensions.md',
 }
 
 /**
