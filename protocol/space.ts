@@ -1,6 +1,6 @@
 /**
  * The reports that servers send to each other and to the manager about the room on their disks
- * (docs/internals/space.md).
+ * (docs/internals/storage.md).
  */
 import * as v from 'valibot'
 import type { ChainId, ServerId } from './ids.ts'

@@ -201,7 +201,7 @@ export function msWithoutScrub(
 /** Free disk space. A server with less than `reserveBytes` free accepts no further chain. */
 export const diskSpaceSchema = v.object({ freeBytes: number, reserveBytes: number })
 
-/** The room on a data server's disk, for the store that has the least (docs/internals/space.md). */
+/** The room on a data server's disk, for the store that has the least (docs/internals/storage.md). */
 export type SpaceStatus = SchemaOutput<typeof spaceStatusSchema>
 const spaceStatusSchema = v.object({
   level: v.picklist(SPACE_LEVELS),

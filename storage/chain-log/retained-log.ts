@@ -1,6 +1,6 @@
 /**
  * Keeps the segments that the log has dropped, and reads old entries from them and from the log itself
- * (docs/internals/server.md). No recovery depends on these files. So an error here never counts as a failed
+ * (docs/internals/storage.md). No recovery depends on these files. So an error here never counts as a failed
  * disk or a damaged replica. The entries are forgotten, and a replica that needs them copies a whole store.
  */
 import * as v from 'valibot'

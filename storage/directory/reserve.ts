@@ -1,6 +1,6 @@
 /**
  * A disk's reserve is the space that keys and values may not fill, so that the log and deletions still work on
- * a full disk (docs/internals/space.md). This file computes its size and its shares, and reads no disk.
+ * a full disk (docs/internals/storage.md). This file computes its size and its shares, and reads no disk.
  */
 
 const MIB = 1024 * 1024

@@ -4,7 +4,7 @@ import { RESERVE_BYTES_MAX, reserveBytesForDisk } from '../directory/reserve.ts'
 export interface DiskSpace {
   /** Bytes that this process may still write. It is 0 if the disk has too few inodes for new files. */
   readonly freeBytes: number
-  /** The part of the disk that keys and values may not fill (docs/internals/space.md). */
+  /** The part of the disk that keys and values may not fill (docs/internals/storage.md). */
   readonly reserveBytes: number
 }
 

@@ -11,7 +11,7 @@ import { readEnsembleAndRoster, serverIdForNode } from '../../server/node/roster
 import { withTemporarySession } from '../../server/node/sessions.ts'
 import { sessionOfNode } from '../support/node-session.ts'
 
-/** Counts the znodes that removed nodes and chains leave for ever (docs/internals/stored-data.md). */
+/** Counts the znodes that removed nodes and chains leave for ever (docs/internals/storage.md). */
 export async function countZnodesOfRemoved(directory: NodeDirectory): Promise<number> {
   const count = await withTemporarySession(sessionOfNode(directory), async (client) => {
     const { roster } = await readEnsembleAndRoster(client)

@@ -1,5 +1,5 @@
 /**
- * Keeps a chain from filling the disk of any member (docs/internals/space.md). Each ack carries the limits
+ * Keeps a chain from filling the disk of any member (docs/internals/storage.md). Each ack carries the limits
  * of its sender and of the members after it. So the ack that commits the writes which have filled a disk also
  * tells the head about that disk, before the head accepts many more writes.
  */

@@ -1,5 +1,5 @@
 /**
- * Decides which servers have enough disk space for a chain (docs/internals/space.md).
+ * Decides which servers have enough disk space for a chain (docs/internals/storage.md).
  *
  * Each disk has a *reserve*: free space that is kept for logs and deletions. A store's *room* is the number
  * of bytes by which it can grow before it reaches the reserve. The room is negative once the store uses a

@@ -1,5 +1,5 @@
 /**
- * Computes how much room a disk has for each store (docs/internals/space.md). It reads no file.
+ * Computes how much room a disk has for each store (docs/internals/storage.md). It reads no file.
  *
  * The *reserve* is the free space that the data must leave, so that the log and deletions still work. A
  * store's *room* is how much it may grow until only the reserve is free.

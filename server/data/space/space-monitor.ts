@@ -1,5 +1,5 @@
 /**
- * Watches the room on a server's disk, and tells the replicas and the manager (docs/internals/space.md).
+ * Watches the room on a server's disk, and tells the replicas and the manager (docs/internals/storage.md).
  * It measures at each tick, and also whenever the replicas have written a small part of the room.
  * `room.ts` defines the terms *room* and *reserve*.
  */

@@ -1,6 +1,6 @@
 /**
  * A disk keeps a *reserve* of free space. A store's *room* is how much it can grow before it reaches the
- * reserve (docs/internals/space.md).
+ * reserve (docs/internals/storage.md).
  */
 import { expect, test } from 'vitest'
 import { DiskRoom, type StoreSpaceUsage } from '../../../server/data/space/room.ts'

@@ -1,4 +1,4 @@
-/** The rules that keep disks from running full (docs/internals/space.md), and how to disable each. */
+/** The rules that keep disks from running full (docs/internals/storage.md), and how to disable each. */
 import type { BreakableRule } from './rule.ts'
 
 export const BREAKABLE_SPACE_RULES = {
