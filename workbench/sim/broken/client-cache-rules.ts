@@ -1,6 +1,6 @@
 /**
  * The rules of delegations, and how to disable each. A delegation lets a client answer reads of one key from
- * its cache for a limited time (docs/internals/delegations.md).
+ * its cache for a limited time (docs/internals/mirrors.md).
  */
 import type { BreakableRule } from './rule.ts'
 
