@@ -127,7 +127,7 @@ const SECTIONS = {
     [
       'transport',
       'WAITING_CONNECTIONS_MAX',
-      'connections of a port that [wait for TLS](../internals/admission.md); at most a sixteenth of `ulimit -n`',
+      'connections of a port that [wait for TLS](../internals/server.md#admission-of-connections); at most a sixteenth of `ulimit -n`',
     ],
     ['transport', 'FIRST_BYTE_TIMEOUT_MS', 'the time for the first byte at a port with TLS'],
     ['transport', 'handshakesMax', 'TLS handshakes that a process runs at a time'],

@@ -1,5 +1,5 @@
 /**
- * Decides when each waiting connection gets its TLS handshake (docs/internals/admission.md). All ports of a
+ * Decides when each waiting connection gets its TLS handshake (docs/internals/server.md). All ports of a
  * process share one queue, because they share one CPU. socket-server.ts has the sockets.
  */
 import { nextTick } from 'node:process'

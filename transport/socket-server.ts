@@ -1,4 +1,4 @@
-/** Accepts connections with or without TLS, for every listener (docs/internals/admission.md). */
+/** Accepts connections with or without TLS, for every listener (docs/internals/server.md). */
 
 import { Server, type Socket } from 'node:net'
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:tls'
