@@ -1,6 +1,6 @@
 /**
  * One end of a byte stream that passes through a link of a transport. With tunnels, a `catenary` command
- * reaches all processes of a cluster through a single forwarded port (docs/internals/wire.md).
+ * reaches all processes of a cluster through a single forwarded port (docs/internals/PROTOCOL.md).
  */
 import { Duplex } from 'node:stream'
 import { FrameError } from '../protocol/frame.ts'

@@ -115,7 +115,7 @@ export function nextChainConfigChange(chain: AssessedChain): ChainConfigChange |
 
 /**
  * Raises a chain's protocol version to the cluster's. The version is part of the configuration, because even
- * a member that joins later must be able to read every entry (docs/internals/wire.md). The members are
+ * a member that joins later must be able to read every entry (docs/internals/PROTOCOL.md). The members are
  * checked again, because one may have been downgraded while the operator's command was on its way.
  */
 function raiseProtocolVersion({ view, config }: AssessedChain): ChainConfigChange | null {
