@@ -56,7 +56,7 @@ A server that [the writes outrun](failover.md#a-joiner-that-lags) comes last, an
 Zones and the load of the servers decide further ties. They move a member only while [balancing](shards.md) is enabled.
 
 A spare *displaces* the joiner if it lacks over a tenth less, and helps the chain as much or belongs to the best chain. So a member that
-has restarted does not wait for a long copy. The displaced joiner keeps its partial copy, and [goes on with it](repair.md#interruptions) if the chain still needs it.
+has restarted does not wait for a long copy. The displaced joiner keeps its partial copy, and [goes on with it](damage.md#interruptions) if the chain still needs it.
 
 A server that keeps crashing must not starve that joiner. So a server that has displaced a joiner, and has joined once more since, is *held back*:
 it must run for ${seconds('holdBackMs')} before it goes ahead of others again. The time doubles with each further join, up to ${seconds('holdBackMaxMs')}. The count is forgotten after

@@ -1,6 +1,6 @@
 /**
  * Finds the rows in which two stores differ, so that a snapshot sends only those
- * (docs/internals/repair.md).
+ * (docs/internals/damage.md).
  *
  * The receiver describes a range of its rows by a *fingerprint* of eight bytes for each row. The sender
  * answers with its own rows in that range that match no fingerprint, and flags the matching ones as *kept*.

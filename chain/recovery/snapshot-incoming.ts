@@ -1,6 +1,6 @@
 /**
  * Receives a snapshot: the rows in which the sender's clean store differs from this one, in the order of
- * their keys (docs/internals/repair.md). New entries keep arriving at the same time, so the chain need not
+ * their keys (docs/internals/damage.md). New entries keep arriving at the same time, so the chain need not
  * stop its writes (docs/internals/PROTOCOL.md, trap 14).
  *
  * A page is stored at exactly the position at which it was read. So the rows up to the last page are always

@@ -1,6 +1,6 @@
 /**
  * A *run* holds items in the order of their keys, in one buffer. Joins, repairs, scrubs and backups read a
- * store in runs, so they need no object for a row (docs/internals/repair.md). Each item is:
+ * store in runs, so they need no object for a row (docs/internals/damage.md). Each item is:
  *
  *     key length (4) | row length (4) | constant byte | key | row (`row-layout.ts`)
  *

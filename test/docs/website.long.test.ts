@@ -118,7 +118,7 @@ test('the sidebar has a group for each reader, and every page of docs/', async (
   expect(urls.filter((url) => !sidebar.includes(`href="${BASE}/${url}"`))).toEqual([])
 })
 
-test.each(['chain', 'mirrors', 'repair'])('the diagram of %s is drawn, and fits a phone', async (name) => {
+test.each(['chain', 'mirrors', 'damage'])('the diagram of %s is drawn, and fits a phone', async (name) => {
   const page = await open(`docs/internals/${name}.html`, 390)
   await page.locator('.diagram svg').first().waitFor()
   expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(390)

@@ -1,4 +1,4 @@
-/** The rules of a snapshot that compares ranges (docs/internals/repair.md), and how to disable each. */
+/** The rules of a snapshot that compares ranges (docs/internals/damage.md), and how to disable each. */
 import type { Replica } from '../../../chain/state.ts'
 import type { BreakableRule } from './rule.ts'
 
