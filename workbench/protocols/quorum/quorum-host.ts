@@ -482,7 +482,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     this.#reads.failAll(this.#notServing())
   }
 
-  // Quorum leases (docs/internals/quorum-leases.md).
+  // Quorum leases (docs/internals/other-protocols.md).
 
   /** Asks the leader for a read lease, if this follower has readers. */
   #renewReadLease(raft: RaftNodeState): void {

@@ -1,6 +1,6 @@
 /**
  * The leader's side of quorum leases (Moraru et al. 2014; Hu et al. 2025): which follower gets a read lease,
- * and for how long commits must wait for it (docs/internals/quorum-leases.md).
+ * and for how long commits must wait for it (docs/internals/other-protocols.md).
  *
  * Departs: in both papers, each member of a majority grants a lease to the holder. Here only the leader
  * does, within its own lease, which rests on a majority. A lease covers all keys.

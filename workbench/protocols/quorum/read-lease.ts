@@ -1,6 +1,6 @@
 /**
  * A follower's side of quorum leases (Moraru et al. 2014; Hu et al. 2025). While a follower holds a read
- * lease, its log has every committed entry. docs/internals/quorum-leases.md shows why.
+ * lease, its log has every committed entry. docs/internals/other-protocols.md shows why.
  */
 import type { LogIndex, Term } from '../../../coordinator/raft/ids.ts'
 import type { RaftNodeState } from '../../../coordinator/raft/state.ts'

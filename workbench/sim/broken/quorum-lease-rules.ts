@@ -1,5 +1,5 @@
 /**
- * The rules of quorum leases (docs/internals/quorum-leases.md), and how to disable each. A *holder* is a
+ * The rules of quorum leases (docs/internals/other-protocols.md), and how to disable each. A *holder* is a
  * follower with a read lease. The *grantor* is the leader, or former leader, that granted it.
  */
 import { CLOCK_DRIFT_BOUND, QUORUM_TIMING } from '../../protocols/quorum/limits.ts'
