@@ -1,4 +1,4 @@
-/** The program that runs a cluster of nodes under faults, and checks it (docs/internals/TORTURE.md). */
+/** The program that runs a cluster of nodes under faults, and checks it (docs/internals/TESTING.md). */
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { requireIntegerInRange, requireNumberInRange } from '../../cli/options/number-ranges.ts'
