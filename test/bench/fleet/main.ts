@@ -21,6 +21,14 @@ const LOADED_PHASES = { restart, partition, overload, password }
 const PHASE_NAMES = ['idle', ...Object.keys(LOADED_PHASES)]
 
 const USAGE = `Usage: npm run bench fleet -- [OPTIONS]
+
+Checks that a load which the cluster carried before a fault is carried again after it. Three nodes with TLS
+and logins serve 1,000 clients: 560 native ones, 40 with a mirror, 200 of ioredis, and 200 of HTTP with
+keep-alive. One request in 47 is a write, and a request fails after 10 s. A node's CPU quota covers its data
+server and its coordinator, also while they start.
+
+It needs Linux, root, ip, nsenter, and a machine that does nothing else.
+
   --clients 1000   the number of clients
   --rate 50        the requests per second of all clients
   --quota PERCENT  each node's share of a core, instead of twice what the nodes use on average
@@ -28,7 +36,29 @@ const USAGE = `Usage: npm run bench fleet -- [OPTIONS]
   --long 60        the seconds of the overload, and the fewest in which the clients are replaced
   --patience 180   the seconds that a recovery may take
   --only A,B       run only these phases: ${PHASE_NAMES.join(', ')}
-  --build PATH     take the nodes from another checkout that has been built; \`base\` is the last release`
+  --build PATH     take the nodes from another checkout that has been built; \`base\` is the last release
+
+The phases:
+  idle       adds idle clients of each kind, and divides the growth of the data servers' memory and CPU time
+             by the new connections. The kernel's socket buffers are not counted, and with few clients the
+             noise is larger than the costs.
+  restart    kills all nodes and starts them again. The times count from the start of the processes.
+  partition  drops all packets between nodes, and between nodes and clients, for 10 s.
+  overload   makes every third request a write, measures the capacity with 200 requests in flight, and then
+             offers three times that rate, whether or not it is served.
+  password   runs "user passwd --keep-old", replaces one client after the other, and runs "--drop-old".
+             No request may fail.
+
+After each fault, it reports the seconds until the chain is whole, and until 90 % of the rate is served within
+2 s, also for each kind of client and for the writes. All that must last for --window. A chain that has lost
+no member counts as whole. Rates are averages over 5 s, so these times can be that much too long. Then every
+mirror must answer with a new write from its memory. The first phase that fails ends the run with status 1,
+and the nodes' logs are kept.
+
+The clients run in two processes, each with its own address, and derive SCRAM's key once in each process.
+An HTTP client has at most six connections, and its further requests wait in the client. Every progress line
+shows the clients' CPU use and the longest stall of their event loops. If they stall for a second or more,
+the clients are starved, and the times say little about the nodes.`
 
 const { values } = parseArgs({
   options: {

@@ -45,6 +45,14 @@ const STEPS: Readonly<Record<string, Step>> = {
 const SAMPLE_ROWS = 100
 
 const USAGE = `Usage: npm run bench large -- [OPTIONS]
+
+Loads three real nodes that have TLS, logins and little memory. It then measures joins, starts, absences,
+flipped bits, a compaction, a scrub, a backup and a restore beside clients, and checks the data after each
+step. It says whether each requirement of a large store holds, and ends with status 1 if one does not.
+
+It needs Linux, about eight times the store's size on the disk, and a machine that does nothing else. If it
+may not make control groups, it says that memory was not limited.
+
   --megabytes 1000     the size of the keys and values at each replica
   --keys N             the number of keys, instead of --megabytes
   --value-bytes 27000  the size of a value; a key has ${KEY_BYTES} bytes
@@ -57,7 +65,13 @@ const USAGE = `Usage: npm run bench large -- [OPTIONS]
   --directory PATH     keep the nodes there, or use those of an earlier run, with their rows
   --build PATH         measure another checkout that has been built
   --base PATH          compare the step join-pace with that checkout
-The steps: ${Object.keys(STEPS).join(', ')}`
+
+The steps: ${Object.keys(STEPS).join(', ')}
+
+Examples:
+  npm run bench large -- --megabytes 5000 --directory /var/tmp/large
+  npm run bench large -- --keys 10000000 --value-bytes 100
+  npm run bench large -- --only join-pace --base ../before`
 
 const { values } = parseArgs({
   options: {

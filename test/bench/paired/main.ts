@@ -1,6 +1,5 @@
 /**
- * Compares builds on a machine whose speed changes from one second to the next (docs/internals/TESTING.md, "The paired
- * benchmark").
+ * Compares builds on a machine whose speed changes from one second to the next.
  *
  * The clusters of all sides stay up and warm, and the load goes from one to the next in short slices. So the
  * slices of one round meet the same noise, and their ratio is steady. All clusters are started several
@@ -26,7 +25,14 @@ interface Plan {
   readonly sliceMs: number
 }
 
-const USAGE = `npm run bench paired -- [OPTIONS] SIDE...
+const USAGE = `Usage: npm run bench paired -- [OPTIONS] SIDE...
+
+On a shared machine, two runs of one build can differ by a third. So this benchmark keeps the nodes of several
+builds running, and moves the load from one to the next in short slices. It warms them up until their rates
+are level, and prints throughput, CPU time and latencies, each with its ratio to the first build. It needs Linux.
+
+The waiting builds take CPU time from the measured one. So take only ratios from such a run, and measure a
+build alone for its rates.
 
 A side is FOLDER[,node=PATH][,replicas=3][,chains=1][,durability=sync][,VARIABLE=VALUE]...
 Each side is compared with the first one. The folder \`base\` stands for a build of commit ${LAST_RELEASE_COMMIT}.
@@ -36,7 +42,11 @@ Each side is compared with the first one. The folder \`base\` stands for a build
   --rounds N        slices of each side, for each workload and start
   --slice-ms N      the length of a slice
   --control         runs the first side twice, to show what difference is only noise
-  --scaling         runs each side with one replica and with seven, with equal CPU for each server`
+  --scaling         runs each side with one replica and with seven, with equal CPU for each server
+
+Measure against \`base\`, which is the last release, and not against the last commit, so that small losses
+cannot add up:
+  npm run bench paired -- --control base .`
 
 const DEFAULTS = { workloads: 'writes,reads,mix,one-write,one-read', starts: '6', rounds: '16', ms: '300' }
 /** Servers under a CPU limit need longer slices, or the end of the last operations would weigh too much. */
@@ -52,8 +62,13 @@ function parsePlan(): Plan {
       'slice-ms': { type: 'string' },
       control: { type: 'boolean' },
       scaling: { type: 'boolean' },
+      help: { type: 'boolean' },
     },
   })
+  if (values.help) {
+    console.log(USAGE)
+    process.exit(0)
+  }
   const defaults = values.scaling ? SCALING_DEFAULTS : DEFAULTS
   const names = positionals.flatMap((name) =>
     values.scaling ? [`${name},replicas=1`, `${name},replicas=7`] : [name],
