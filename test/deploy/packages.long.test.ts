@@ -8,7 +8,7 @@ import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { packageVersion } from '../../runtime/package-version.ts'
 import { NODE_PORT_OPTION_NAMES } from '../../server/node/node-directory.ts'
-import { examplesOf, fileNameOf, promisedOutputOf } from '../support/examples.ts'
+import { exampleBelow, examplesOf, fileNameOf, promisedOutputOf } from '../support/examples.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const TOOLS = [
@@ -120,7 +120,7 @@ describe.each(NODE_VERSIONS)('on Node.js %s, in an empty project', (version) => 
     const examples = examplesOf('README.md').filter(
       ({ language, reasonNotRun }) => language === 'js' && reasonNotRun === null,
     )
-    expect(examples).toHaveLength(2)
+    expect(examples).toHaveLength(1)
     for (const example of examples) {
       writeFileSync(join(fullProject, fileNameOf(example)), example.code)
       expect(await run(['node', fileNameOf(example)], fullProject, withStore)).toBe(promisedOutputOf(example))
@@ -138,6 +138,12 @@ describe.each(NODE_VERSIONS)('on Node.js %s, in an empty project', (version) => 
     // Each entry point of the client package can also be loaded from CommonJS.
     const requires = ['', '/coordinator', '/recipes'].map((entry) => `require('catenary-client${entry}')`)
     expect(await run(['node', '-e', requires.join(';')], clientOnlyProject, env)).toBe('')
+  })
+
+  test('the test of DEVELOPING passes', async () => {
+    const example = exampleBelow('## In a test', 'docs/using/DEVELOPING.md')
+    writeFileSync(join(fullProject, fileNameOf(example)), example.code)
+    expect(await run(['node', fileNameOf(example)], fullProject, env)).toMatch(/ pass 1\b/)
   })
 
   test('a new node serves a put and a get at the URL that it prints', async () => {

@@ -1,5 +1,5 @@
 /**
- * The cluster of the README, with all defaults, except that it also takes Redis connections without TLS. Each
+ * The cluster of OPERATIONS.md, with all defaults, except that it also takes Redis connections without TLS. Each
  * node has its own network namespace, so this needs root. The calling file must call `useNodes`.
  */
 import { readFileSync, writeFileSync } from 'node:fs'

@@ -14,7 +14,7 @@ const PROGRAM = 'node dist/test/torture/main.js'
 
 const HELP = `${PROGRAM} [options]
 
-Runs README's three nodes and a spare under all kinds of faults, and checks the answers to their clients.
+Runs three nodes and a spare under all kinds of faults, and checks the answers to their clients.
 
   --minutes N      how long the faults last. Default: 2. From 30 on, the run also checks that nothing grows.
   --seed N         the seed of the faults. Default: a random one, which is printed.

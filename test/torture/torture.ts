@@ -1,5 +1,5 @@
 /**
- * The torture: README's cluster under faults, with clients whose history is checked (docs/internals/TESTING.md). It
+ * The torture: a cluster of nodes under faults, with clients whose history is checked (docs/internals/TESTING.md). It
  * begins on the last release, and is upgraded to this build. In the last two thirds of a long run, one node
  * is not restarted, and is measured after each round.
  */
