@@ -53,6 +53,9 @@ jobs:
           url="git+$GITHUB_SERVER_URL/$GITHUB_REPOSITORY.git"
           npm pkg set repository.type=git repository.url="$url" --workspaces --include-workspace-root
           npm pkg set repository.directory=client --workspace client
+      # npm shows this file outside the repository, and its package has no docs/.
+      - name: Point the links of the client's README at this tag
+        run: sed -i "s|](\.\./|]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/|g" client/README.md
       - run: mkdir tarballs && npm pack --workspaces --include-workspace-root --pack-destination tarballs
       - uses: actions/upload-artifact@v4
         with:
