@@ -78,13 +78,28 @@ async function open(path: string, width = 1440): Promise<Page> {
   return page
 }
 
+/** Returns the first result of the site's search. */
+async function search(page: Page, words: string) {
+  await page.getByRole('button', { name: 'Search' }).click()
+  await page.locator('#localsearch-input').fill(words)
+  return page.locator('#localsearch-list a.result').first()
+}
+
+test.each([
+  ['watch', 'docs/using/CHANGEFEED.html#watch-keys-the-changefeed'],
+  ['getting started', '#getting-started'],
+  ['console', 'docs/operating/MONITORING.html#the-console-a-real-store-in-the-browser'],
+  ['is Catenary for me', '#limits-is-catenary-for-me'],
+])('the first result for "%s" is %s', async (words, path) => {
+  const first = await search(await open('docs/'), words)
+  expect(await first.getAttribute('href')).toBe(`${BASE}/${path}`)
+})
+
 test.each(['TTL', 'counter', 'rate limit', 'lock', 'transaction', 'Docker', 'Python', 'undo'])(
   'the first result for "%s" is its section of the common tasks',
   async (word) => {
     const page = await open('')
-    await page.getByRole('button', { name: 'Search' }).click()
-    await page.locator('#localsearch-input').fill(word)
-    const first = page.locator('#localsearch-list a.result').first()
+    const first = await search(page, word)
     expect(await first.getAttribute('href')).toMatch(
       new RegExp(`^${BASE}/docs/using/TASKS.html#.*${word.replace(' ', '-')}`, 'i'),
     )
@@ -121,6 +136,11 @@ test('the sidebar has a group for each reader, and every page of docs/', async (
 test.each(['chain', 'mirrors', 'damage'])('the diagram of %s is drawn, and fits a phone', async (name) => {
   const page = await open(`docs/internals/${name}.html`, 390)
   await page.locator('.diagram svg').first().waitFor()
+  expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(390)
+})
+
+test('the page of the labs fits a phone', async () => {
+  const page = await open('docs/learning/labs/', 390)
   expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(390)
 })
 

@@ -83,5 +83,7 @@ function renderCode({ renderer: { rules } }) {
     tokens[i].info.trim() === 'mermaid'
       ? `<MermaidDiagram encoded="${encodeURIComponent(tokens[i].content)}" />`
       : fence(tokens, i, ...rest)
+  // The theme styles only fenced blocks, so an indented one would be wider than a phone.
+  rules.code_block = fence
   rules.code_inline = (...args) => inline(...args).replace('<code', '<code v-pre')
 }
