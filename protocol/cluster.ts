@@ -158,7 +158,7 @@ export const clusterOptionsSchema: Schema<ClusterOptions> = lenientObjectSchema(
   autoCompact: optionalIfValid(v.literal(false)),
   lateAfterMs: optionalIfValid(positiveCountSchema),
   history: optionalIfValid(v.pipe(v.array(v.string()), v.nonEmpty())),
-  plainRedis: optionalIfValid(v.boolean()), // false is kept too, because absent meant true up to 0.6.0
+  plainRedis: optionalIfValid(v.boolean()), // false is kept, too, so that a backup has the explicit choice
   openSentinel: optionalIfValid(v.literal(true)),
   splitMset: optionalIfValid(v.literal(true)),
   scriptWork: optionalIfValid(positiveCountSchema),

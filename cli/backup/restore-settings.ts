@@ -146,7 +146,7 @@ function planPorts(plan: DraftPlan, { options: old, hasNodes }: SavedSettings, t
     else plan.restore(name)
   }
 
-  // An absent value meant on up to 0.6.0, and means off since, so it changes nothing.
+  // A backup without this value does not say what its cluster's default was, so it changes nothing.
   if (old.plainRedis === false) planNodePort('plainRedis', 'plain-redis off', { needsTls: true })
   else if (old.plainRedis && !current.plainRedis && target.usesTls)
     planNodePort('plainRedis', 'plain-redis on', { opens: true })
