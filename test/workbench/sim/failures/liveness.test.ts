@@ -29,7 +29,7 @@ test('the check passes if the chain goes on without the faulty member', async ()
 test('the check fails if the chain waits for the faulty member, even with a paused follower', async () => {
   const pauseFollower = (): Fault[] => [{ type: 'pause', target: { role: 'follower' }, forMs }]
   // A viable member is one with which the chain could go on. Two of three coordinators are enough for that.
-  expect(await failureOf({ hasManager: false }, pauseFollower)).toMatch(/is a viable member of c0/)
+  expect(await failureOf({ hasManager: false }, pauseFollower)).toMatch(/c0 can go on with n1, n2/)
 })
 
 test.each<[string, (bench: Bench) => Fault[]]>([
