@@ -154,8 +154,7 @@ describe('answers that hold values', () => {
     const rawClient = await rawClientAtHead()
     const opened = await rawClient.ask(write({ type: 'open-session' }))
     if (opened.type !== 'write-reply' || opened.result.type !== 'written') throw new Error(opened.type)
-    // The id of a client session is the seq of the entry that has opened it.
-    const session = asSessionId(opened.result.version)
+    const session = asSessionId(opened.result.number ?? opened.result.version)
     const swap = {
       type: 'get-and-set',
       key: asKey('swapped'),
