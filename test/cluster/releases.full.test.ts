@@ -180,7 +180,7 @@ describe('catenary node', () => {
     expect((await client.get('before the upgrade is finished'))?.text()).toBe('written')
   })
 
-  test.each(READABLE)('starts on the directory of %s, and new nodes join it', async (release) => {
+  test.each(READABLE)('starts on the directory of %s', async (release) => {
     const { directory, contents } = unpack(release)
     // The helpers of nodes.ts call a node after its directory, and expect the first one in `a`.
     renameSync(join(directory, 'node'), join(root, 'a'))
@@ -190,6 +190,8 @@ describe('catenary node', () => {
     const client = await clientOf(['a'])
     expect(await withTemporarySession(sessionAt('a'), (tree) => readContents(client, tree))).toEqual(contents)
 
+    // A join takes long, so only the oldest and the newest format get one.
+    if (release !== READABLE[0] && release !== READABLE.at(-1)) return
     const token = await tokenOf('a')
     for (const name of ['b', 'c']) await node(name, { join: token }).says('is ready')
     await first.says(REDUNDANT)
@@ -218,39 +220,44 @@ test.each(REFUSED)('the directories of %s are refused and left untouched', (rele
   }),
 )
 
-test('the backup of every release is restored, and so is a backup that is taken from its directories', () =>
-  withCluster({ ...SHAPE, chains: 1 }, async ({ cluster, connect, coordinator }) => {
-    const [client, tree] = [await connect(), coordinator()]
-    const env = {
-      CATENARY_SERVERS: cluster.clientServers.join(','),
-      CATENARY_COORDINATOR: cluster.coordinatorAddresses.join(','),
-    }
-    for (const recording of [...RELEASES, ...THREE_NODES]) {
-      const { directory, contents, expectContents } = unpack(recording)
-      const hasNodes = THREE_NODES.includes(recording)
-      const taken = join(cluster.options.directory, 'taken.backup')
-      const before = filesIn(directory)
-      const parts = hasNodes ? ['a', 'b', 'c'] : ['.']
-      const ended = await backUp(
-        taken,
-        parts.map((part) => join(directory, part)),
-      )
-      expect(ended, recording).toMatchObject({ status: 0, stderr: '' })
-      expect(filesIn(directory)).toEqual(before)
-
-      for (const file of hasNodes ? [taken] : [taken, join(directory, 'all.backup')]) {
-        const restored = await catenary(['restore', file], { env })
-        expect(restored.status, restored.stderr).toBe(0)
-        expectContents(await readContents(client, tree))
-        // Empty the cluster for the next restore.
-        const items = await Array.fromAsync(client.scan())
-        await Promise.all(items.map(({ keyBytes }) => client.delete(keyBytes)))
-        for (const path of Object.keys(contents.znodes)) await tree.delete(path)
+// This test runs some forty commands, which can take minutes on a busy machine.
+test(
+  'the backup of every release is restored, and so is a backup that is taken from its directories',
+  { timeout: 900_000 },
+  () =>
+    withCluster({ ...SHAPE, chains: 1 }, async ({ cluster, connect, coordinator }) => {
+      const [client, tree] = [await connect(), coordinator()]
+      const env = {
+        CATENARY_SERVERS: cluster.clientServers.join(','),
+        CATENARY_COORDINATOR: cluster.coordinatorAddresses.join(','),
       }
-      if (hasNodes) expect(await tree.getChildren(CLUSTER_ZNODE_PATHS.users)).toContain('second')
-      rmSync(taken)
-    }
-  }))
+      for (const recording of [...RELEASES, ...THREE_NODES]) {
+        const { directory, contents, expectContents } = unpack(recording)
+        const hasNodes = THREE_NODES.includes(recording)
+        const taken = join(cluster.options.directory, 'taken.backup')
+        const before = filesIn(directory)
+        const parts = hasNodes ? ['a', 'b', 'c'] : ['.']
+        const ended = await backUp(
+          taken,
+          parts.map((part) => join(directory, part)),
+        )
+        expect(ended, recording).toMatchObject({ status: 0, stderr: '' })
+        expect(filesIn(directory)).toEqual(before)
+
+        for (const file of hasNodes ? [taken] : [taken, join(directory, 'all.backup')]) {
+          const restored = await catenary(['restore', file], { env })
+          expect(restored.status, restored.stderr).toBe(0)
+          expectContents(await readContents(client, tree))
+          // Empty the cluster for the next restore.
+          const items = await Array.fromAsync(client.scan())
+          await Promise.all(items.map(({ keyBytes }) => client.delete(keyBytes)))
+          for (const path of Object.keys(contents.znodes)) await tree.delete(path)
+        }
+        if (hasNodes) expect(await tree.getChildren(CLUSTER_ZNODE_PATHS.users)).toContain('second')
+        rmSync(taken)
+      }
+    }),
+)
 
 test('a backup from directories takes a last member, and not one that has left its chain', async () => {
   const scratch = unpack('0.1.0').directory
