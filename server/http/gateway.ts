@@ -2,6 +2,7 @@
 import type { Client, PutOptions, WriteOutcome } from '../../client/index.ts'
 import type { Principal } from '../../protocol/access.ts'
 import { StoreError } from '../../protocol/errors.ts'
+import { explainEndedCall, notServingError } from '../../runtime/ended-calls.ts'
 
 export interface KeyGateway {
   /** Call it when a request arrives. `principal` is set later, once the request has logged in. */
@@ -33,7 +34,7 @@ export function gatewayOverClient(connect: () => Promise<Client>): KeyGateway {
     open({ whyEnding }) {
       const client = async () => {
         const why = whyEnding()
-        if (why !== null) throw new StoreError('NOT_SERVING', why)
+        if (why !== null) throw notServingError(why)
         connecting ??= connect().catch((error: Error) => {
           connecting = null
           throw new StoreError('NOT_SERVING', error.message)
@@ -44,7 +45,7 @@ export function gatewayOverClient(connect: () => Promise<Client>): KeyGateway {
         client,
         write: async (key, value, options) =>
           value === null ? (await client()).delete(key, options) : (await client()).put(key, value, options),
-        explain: (error) => error,
+        explain: (error) => explainEndedCall(error, whyEnding),
       }
     },
     close: async () => (await connecting?.catch(() => null))?.close({ timeoutMs: 0 }),

@@ -32,6 +32,7 @@ import { SLOT_COUNT, slotOfKey } from '../../../protocol/slots.ts'
 import type { EventLoop } from '../../../protocol/timers.ts'
 import type { Transport, TransportEvents } from '../../../protocol/transport.ts'
 import { asError } from '../../../runtime/as-error.ts'
+import { explainEndedCall, notServingError } from '../../../runtime/ended-calls.ts'
 import type { DataServer } from '../data-server.ts'
 import { callMarkingErrorsFatal } from './fatal-errors.ts'
 import { LOCAL_REQUEST_DEADLINE_MS, tryAgainFailure } from './local-calls.ts'
@@ -239,11 +240,7 @@ export class Gateway {
 
   /** If this server has ended a request, returns an error that says why. Its caller has not given up. */
   explain(caller: Caller, error: StoreError): StoreError {
-    const { code, outcome } = error
-    const why = code === 'ABORTED' || code === 'CLOSED' ? caller.whyRefused() : null
-    if (why === null) return error
-    if (outcome === 'definite') return notServingError(why)
-    return new StoreError('CONNECTION_LOST', `${why}; the write may have happened`, { outcome })
+    return explainEndedCall(error, caller.whyRefused)
   }
 
   async close(): Promise<void> {
@@ -368,8 +365,6 @@ export class Gateway {
     this.server.onDown(engine.ownIdAt(this.server.id))
   }
 }
-
-const notServingError = (why: string) => new StoreError('NOT_SERVING', `${why}; ask another server`)
 
 /**
  * Converts the error of a forwarded request, which has already been retried. A `Failure` has no outcome of its
