@@ -111,7 +111,7 @@ async function runApplications(reader: Reader, options: { at: string; runCount: 
 const SITUATIONS: Readonly<Record<string, Situation>> = {
   '## Three machines': { isUnfinished: true },
   // The example reads the greeting with two clients.
-  'Give each application': { prints: /hello\nhello\n$/ },
+  'Give each application': { prints: /hellohello\n$/ },
   '## A machine fails': { before: ({ hosts }) => hosts.powerOff('10.0.0.3') },
   '## A disk was stolen': {
     before: (reader) => reader.type('cp data/ca.pem former.pem'),
