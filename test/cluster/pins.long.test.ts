@@ -61,8 +61,8 @@ async function checkImpostorLearnsNothing(urls: { admin: string; pinnedApp: stri
   const { host, ports } = directory(N1).state
   const impostor = await openImpostor({ host, port: ports.port })
   const getAsApp = `get k --user app --password-file ${directory(N1).passwordFile('app')}`
-  for (const command of ['health', getAsApp, `login ${urls.admin}`, `get k --url ${urls.admin}`].map(run))
-    await refused(command, 'This may be an impostor')
+  for (const command of ['health', getAsApp, `login ${urls.admin}`, `get k --url ${urls.admin}`])
+    await refused(run(command), 'This may be an impostor', command.startsWith('get') ? 4 : 1)
   const loginWithoutTls = `login ${urls.admin.replace('catenarys', 'catenary')}`
   await refused(run(loginWithoutTls), 'the profile pins a CA')
   await expect(connect(urls.pinnedApp)).rejects.toThrow('not signed by the pinned CA')

@@ -34,8 +34,10 @@ test(
               return chain?.config?.members.every((member) => member.server !== server) === true
             })
           }
-          await client.put('round', `${round}`)
+          // The head is a lone member, so this write ends only when a second one is back.
+          const written = client.put('round', `${round}`)
           faults.heal()
+          await written
           await until('all three serve', async () => {
             const [chain] = (await readClusterMetadata(tree)).chains
             return chain?.config?.members.filter(({ serving }) => serving).length === 3
