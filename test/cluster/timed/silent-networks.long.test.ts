@@ -57,13 +57,14 @@ const startIn = (network: NamespaceNetwork) =>
     (name) => network.site(name).launcher.join(' '),
   )
 
-function redisAt(network: NamespaceNetwork, name: string): Redis {
+/** @param servername - the name in the node's certificate, if it was not started with its address. */
+function redisAt(network: NamespaceNetwork, name: string, servername?: string): Redis {
   const redis = new Redis({
     host: network.site(name).host,
     port: directory(name).state.ports['redis-port'],
     username: 'admin',
     password: readTrimmedFile(directory('a').passwordFile('admin')) ?? '',
-    tls: caOf('a'),
+    tls: { ...caOf('a'), servername },
     maxRetriesPerRequest: null,
   })
   redis.on('error', () => {})
@@ -170,7 +171,7 @@ test('writes go on although a node has died and DNS lookups of its name hang', a
   // The survivors must also find each other anew, while they keep looking up the dead name.
   await network.forgetConnections()
   for (const name of ['b', 'c']) {
-    const redis = redisAt(network, name)
+    const redis = redisAt(network, name, `${name}.test`)
     await expect.poll(() => redis.set(name, 'v').catch(String), RECOVERY_TIMEOUT).toBe('OK')
   }
 })

@@ -292,7 +292,7 @@ export class World {
     const chain = this.chains.get(chainId)
     const config = chain && this.pick(chain.history.slice(-3))
     if (!chain || !config || config.epoch < chain.resetEpoch) return
-    if (awaitsSecondMember(config)) return
+    if (awaitsSecondMember(config) || config.lone !== undefined) return // neither takes a write
     if (hasNeverOwnedSlots(config)) return // the chain has no keys yet
     for (const { server: id, incarnation } of config.members) {
       const server = this.server(id)

@@ -177,7 +177,7 @@ test('a chain that was to be removed stays with its slots if their move is cance
 
 test.each([
   { hasManager: true, expectedFailure: undefined },
-  { hasManager: false, expectedFailure: expect.stringMatching(/is a viable member of c0/) },
+  { hasManager: false, expectedFailure: expect.stringMatching(/c0 can go on with n/) },
 ])(
   'the liveness check fails on a stalled handover only if no manager runs (hasManager: $hasManager)',
   async ({ hasManager, expectedFailure }) => {
