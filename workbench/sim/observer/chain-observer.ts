@@ -378,14 +378,15 @@ export class ChainInvariantObserver {
       if (mayLoseLoneEntries && !isOnlyCopyHarmed) this.#loseLoneEntries(chain, replica)
       return
     }
-    chain.log.forgetAbove(newestSharedSeq(chain.log, replica))
+    chain.log.forgetAbove(newestSharedSeq(chain, replica))
     chain.acknowledged.onReset()
     chain.isBeingReset = false
     if (followsReset) this.onReset(replica)
   }
 
-  #loseLoneEntries({ log, acknowledged, issued }: ObservedChain, replica: Replica): void {
-    const keptCount = newestSharedSeq(log, replica)
+  #loseLoneEntries(chain: ObservedChain, replica: Replica): void {
+    const { log, acknowledged, issued } = chain
+    const keptCount = newestSharedSeq(chain, replica)
     acknowledged.checkKept(keptCount, replica.self)
     const lost = log.forgetAbove(keptCount)
     issued.keepOnlyVersionsOfValues()
@@ -657,10 +658,13 @@ const holdsEntry = ({ log }: Replica, entry: LogPosition): boolean =>
  * Returns the seq of the newest committed entry that a replica has. That may be less than its last seq,
  * because it may have appended an empty entry at the seq of a lost one.
  */
-function newestSharedSeq(committed: CommittedLog, replica: Replica): number {
+function newestSharedSeq({ log: committed, seen }: ObservedChain, replica: Replica): number {
   for (let seq = Math.min(committed.last, replica.log.last); seq > 0; seq--) {
     const entry = committed.at(seq)
-    if (entry === null || holdsEntry(replica, entry)) return seq
+    if (entry === null) return seq
+    // The replica may have committed and trimmed a different entry in the step in which it began to serve.
+    const trimmed = seq < replica.log.base.seq ? seen.get(replica.self)?.receivedEntries.get(seq) : undefined
+    if (trimmed === undefined ? holdsEntry(replica, entry) : trimmed.epoch === entry.epoch) return seq
   }
   return 0
 }
