@@ -223,6 +223,7 @@ export function toManagerView(
       durability: 'sync',
       replication: 'craq',
       sessionTimeoutMs: 1000,
+      oneCopySuffices: true,
     },
     servers,
     chains,

@@ -13,6 +13,8 @@
  *   manager's fence and its wait (docs/internals/leases.md), which the simulator checks.
  * - Clients do not retry, and write without a session. A write is sent once, to a server that believes that
  *   it is the head.
+ *
+ * It keeps the papers' rule that one member is enough for a write. The simulator checks the lone member.
  */
 
 import type { ChainLimits } from '../../../chain/limits.ts'
