@@ -13,7 +13,7 @@ import { awaitUnlessAborted, onAbort } from './abort.ts'
 import { abortedStoreCallError, throwIfAborted } from './abortable-calls.ts'
 import { type Bytes, badArgumentError, parseKeyArgument, parseTimeoutOption } from './arguments.ts'
 import { COMMON_CALL_OPTION_FIELDS, checkOptionFields } from './option-fields.ts'
-import type { CallOptions, WriteOutcome } from './options.ts'
+import type { CallOptions, TransactionCompare, WriteOutcome } from './options.ts'
 import type { OptionsSchema } from './options-schema.ts'
 import type { StoredValue } from './stored-value.ts'
 import type { Watch } from './watch.ts'
@@ -306,6 +306,20 @@ export class Lock {
   get signal(): AbortSignal {
     this.#loseIfOverdue() // no timer has run yet if the process was frozen or busy until now
     return this.#ended.signal
+  }
+
+  /**
+   * A condition for `transaction`, so that a write happens only under this lock. It holds until somebody else
+   * can take the lock: until the key expires or is deleted. So it is safe even if this process is paused. The
+   * lock's key must be in the same chain as the written keys: give them a common `{tag}`.
+   *
+   * @example
+   * await using lock = await client.lock('lock:{report}')
+   * const write = [{ key: '{report}:latest', value: 'done' }]
+   * const { applied } = await client.transaction({ compare: [lock.condition], write })
+   */
+  get condition(): TransactionCompare {
+    return { key: Buffer.from(this.#context.key), ifValue: this.#id }
   }
 
   /**

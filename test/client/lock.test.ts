@@ -87,6 +87,26 @@ test('holders never overlap, and tokens grow, while the slot moves and the head 
   expect(await client.get('k')).toBeNull()
 })
 
+test('the condition outlasts renewals, and fails once somebody else can take the lock', async () => {
+  const { client, locks, store, advance } = await start()
+  const write = async ({ condition }) =>
+    (await client.transaction({ compare: [condition], write: [{ key: '{job}result', value: 'x' }] })).applied
+  const first = await locks.take('{job}lock', LONG)
+  advance(600_000)
+  await until(() => store.compareAndSet.mock.settledResults[1]?.type === 'fulfilled')
+  expect((await client.get('{job}lock'))?.version).toBeGreaterThan(first.token)
+  expect(await write(first)).toBe(true)
+
+  // The key expires, and the holder has not noticed.
+  await client.expire('{job}lock', { inMs: 1 })
+  await until(async () => !(await write(first)))
+  expect(first.signal.aborted).toBe(false)
+  const second = await client.lock('{job}lock', LONG)
+  expect([await write(first), await write(second)]).toEqual([false, true])
+  await second.release()
+  expect(await write(second)).toBe(false)
+})
+
 test('a renewal whose reply is lost costs neither the lock, nor its token, nor its release', async () => {
   const { client, locks, timers, advance, afterNextWrite } = await start()
   const lock = await locks.take('k', LONG)
