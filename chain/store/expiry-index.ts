@@ -1,6 +1,6 @@
 import { asKey, type Key, type Millis, NEVER_EXPIRES } from '../../protocol/ids.ts'
+import { SortedList } from '../../protocol/sorted-list.ts'
 import type { ExpiryIndexEntry } from './clean-store.ts'
-import { SortedList } from './sorted-list.ts'
 
 /** A position before all keys in the expiry index. `NEVER_EXPIRES` is 0, and so precedes every real time. */
 export const EXPIRY_INDEX_START: ExpiryIndexEntry = { key: asKey(''), at: NEVER_EXPIRES }

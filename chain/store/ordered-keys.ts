@@ -1,5 +1,5 @@
 import type { Key } from '../../protocol/ids.ts'
-import { SortedList } from './sorted-list.ts'
+import { SortedList } from '../../protocol/sorted-list.ts'
 
 /** Keys in byte order. New keys are sorted only at the next scan or deletion, so that a write is cheap. */
 export class OrderedKeys {

@@ -1,9 +1,9 @@
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import { type EntryHeader, openedSession } from '../../protocol/entry.ts'
 import { asSessionId, type SessionId } from '../../protocol/ids.ts'
+import { SortedList, takeFirstMatching } from '../../protocol/sorted-list.ts'
 import type { ClientSessionRecord, SessionQuotaUsage, SessionWriteResults } from './clean-store.ts'
 import { SessionResultBuffer } from './session-result-buffer.ts'
-import { SortedList, takeFirstMatching } from './sorted-list.ts'
 
 const NO_USAGE: SessionQuotaUsage = { count: 0, bytes: 0 }
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { OrderedKeys } from '../../chain/store/ordered-keys.ts'
-import { SortedList, takeFirstMatching } from '../../chain/store/sorted-list.ts'
 import { asKey, type Key } from '../../protocol/ids.ts'
+import { SortedList, takeFirstMatching } from '../../protocol/sorted-list.ts'
 import { Rng } from '../../workbench/sim/kernel/rng.ts'
 
 const keyAt = (number: number): Key => asKey(String(number).padStart(5, '0'))

@@ -7,10 +7,10 @@
 import type { Failure, VersionedValue } from '../../../protocol/commands.ts'
 import type { Entry } from '../../../protocol/entry.ts'
 import type { Key, RequestId, Version } from '../../../protocol/ids.ts'
+import { SortedList } from '../../../protocol/sorted-list.ts'
 import { newFailure } from '../../commands/validation.ts'
 import type { ChainLimits } from '../../limits.ts'
 import { type CleanStore, DamagedRowError, type StoredItem } from '../../store/clean-store.ts'
-import { SortedList } from '../../store/sorted-list.ts'
 import type { PausedProgram, ProgramPageOptions } from './programs.ts'
 
 /** The estimated memory of a kept value, in addition to its bytes and its key. */

@@ -11,8 +11,8 @@
 import type { ExactlyOnceWriteId } from '../../../protocol/client-messages.ts'
 import type { Epoch, Key, Millis, RequestId, SessionId } from '../../../protocol/ids.ts'
 import { commandBytes } from '../../../protocol/message-bytes.ts'
+import { SortedList } from '../../../protocol/sorted-list.ts'
 import type { ClientWrite } from '../../events.ts'
-import { SortedList } from '../../store/sorted-list.ts'
 
 /**
  * The reasons for which a write can wait, each with its kind. A write waits for the next `configuration`, for

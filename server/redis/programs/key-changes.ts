@@ -1,4 +1,3 @@
-import { SortedList } from '../../../chain/store/sorted-list.ts'
 import {
   changefeedHintKey,
   decodeCollectionPartKey,
@@ -7,6 +6,7 @@ import {
 } from '../../../protocol/collections.ts'
 import type { Mutation, VersionedValue } from '../../../protocol/commands.ts'
 import { asMillis, type Key } from '../../../protocol/ids.ts'
+import { SortedList } from '../../../protocol/sorted-list.ts'
 
 /** A key that one command has changed, and whether it existed before the command and exists after it. */
 export interface ChangedKey {
