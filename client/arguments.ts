@@ -74,11 +74,11 @@ export function parseKeyArgument(key: Bytes): Key {
   return asKey(bytes)
 }
 
-/** Returns a prefix as a byte string. Unlike a key, it may be empty. */
-export function parsePrefixArgument(prefix: Bytes): Key {
-  const bytes = toByteString(prefix, 'a prefix')
+/** Returns a prefix, or another bound of a range, as a byte string. Unlike a key, it may be empty. */
+export function parsePrefixArgument(prefix: Bytes, what = 'prefix'): Key {
+  const bytes = toByteString(prefix, `a ${what}`)
   if (bytes.length <= KEY_BYTES_MAX) return asKey(bytes)
-  throw new StoreError('TOO_LARGE', `the prefix has ${bytes.length} bytes; the limit is ${KEY_BYTES_MAX}`)
+  throw new StoreError('TOO_LARGE', `the ${what} has ${bytes.length} bytes; the limit is ${KEY_BYTES_MAX}`)
 }
 
 /** Returns a byte string, which has one character for each byte. ASCII text is one already. */
@@ -242,6 +242,12 @@ export function toWatchStartSeq(
 export function checkPageSize(pageSize: number): void {
   if (Number.isInteger(pageSize) && pageSize >= 1 && pageSize <= PAGE_SIZE_MAX) return
   throw badArgumentError(`pageSize ${pageSize}: use a whole number from 1 to ${PAGE_SIZE_MAX}`)
+}
+
+/** Returns the `limit` of a range of keys, which is `Infinity` by default. */
+export function parseRangeLimit(limit = Number.POSITIVE_INFINITY): number {
+  if (limit >= 0 && Math.floor(limit) === limit) return limit
+  throw badArgumentError(`limit ${limit}: use a whole number, 0 or more`)
 }
 
 export function parseIncrementAmount(by: number): number {

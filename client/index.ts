@@ -20,8 +20,10 @@ export type { Lock, LockOptions } from './lock.ts'
 export type {
   Mirror,
   MirrorChange,
+  MirrorEntry,
   MirrorEvents,
   MirrorOptions,
+  MirrorRange,
   MirrorReadOptions,
   MirrorValue,
 } from './mirror.ts'
@@ -33,6 +35,7 @@ export type {
   GetOptions,
   IncrementOptions,
   PutOptions,
+  RangeOptions,
   ScanOptions,
   ScriptOptions,
   ServerStatus,

@@ -1,49 +1,62 @@
 /**
  * Implements `view.mirror`: all keys of a view in the application's own memory. The core stores each key
- * under its *name*: the key without the prefix, as one character per byte. The application sees UTF-8 text.
- * A `wholeKey` includes the prefix. A *delegation* is the time for which the mirror may answer by itself.
+ * under its *name* (`mirror-names.ts`). A `wholeKey` includes the prefix. A *delegation* is the time for which
+ * the mirror may answer by itself.
  */
-import { isUtf8 } from 'node:buffer'
 import { EventEmitter } from 'node:events'
 import { decodeCollectionRoot } from '../protocol/collections.ts'
-import type { VersionedValue } from '../protocol/commands.ts'
 import { ERRORS, StoreError } from '../protocol/errors.ts'
-import { asKey, type Key, NEVER_EXPIRES } from '../protocol/ids.ts'
-import { KEY_BYTES_MAX } from '../protocol/limits.ts'
+import { type Key, NEVER_EXPIRES } from '../protocol/ids.ts'
 import { unsupportedFeatureMessage } from '../protocol/replication.ts'
-import { badArgumentError, parseKeyArgument, parsePrefixArgument } from './arguments.ts'
+import { takeFirstMatching } from '../protocol/sorted-list.ts'
+import { badArgumentError, parsePrefixArgument, parseRangeLimit } from './arguments.ts'
 import { type CacheStats, describeCacheRefusal } from './cache-stats.ts'
-import type { MirrorItem } from './core/mirrors/items.ts'
+import { ALL_KEYS, type KeyRange } from './core/key-range.ts'
+import { MirrorItem } from './core/mirrors/item.ts'
 import type { ClientMirror } from './core/state.ts'
 import { runTracedOperation } from './diagnostics.ts'
 import type { ClientEngine } from './engine.ts'
+import { MirrorLists } from './mirror-lists.ts'
+import { MirrorNames, nameToText } from './mirror-names.ts'
 import { countOpenMirror, type MirrorStatus, MirrorStatusTracker } from './mirror-status.ts'
 import type { OperationSubmitter } from './operation-submitter.ts'
 import { COMMON_CALL_OPTION_FIELDS, checkOptionFields } from './option-fields.ts'
-import type { CallOptions } from './options.ts'
+import type { CallOptions, RangeOptions } from './options.ts'
 import type { OptionsSchema } from './options-schema.ts'
 import { requireValues } from './results.ts'
 
-/** The options of `view.mirror`. `timeoutMs` and `signal` apply only until the copy is complete. */
+/**
+ * The options of `view.mirror`. `timeoutMs` and `signal` apply only until the copy is complete. Without
+ * `timeoutMs`, the call times out only if the copy has not grown within the client's timeout.
+ */
 export interface MirrorOptions extends CallOptions {
   /**
-   * The limit on the memory of the copy, which is estimated with all values decoded. The mirror warns at 80 %
+   * The limit on the memory of the copy, which is an estimate that allows for decoding all values. The mirror warns at 80 %
    * of it, and drops its copy beyond it. Default: 128 MiB.
    */
   readonly bytesMax?: number
 }
 
-/** The options of a mirror's `sync`, `get` and `entries`. */
+/** The options of a mirror's `sync`, `get`, `entries` and `atOrBefore`. */
 export interface MirrorReadOptions extends CallOptions {
   /**
    * Accepts an old answer in place of none. If the mirror is cut off, or the call times out, the call uses a
    * copy that was current at most this many milliseconds ago. In a known outage, the call does not wait: if
    * the copy is older, it throws at once. A refusal, such as `FORBIDDEN` or `UNAUTHENTICATED`, is always
-   * thrown. From an old copy, `get` and `entries` drop the keys that have expired by this machine's clock.
+   * thrown. From an old copy, all calls but `sync` drop the keys that have expired by this machine's clock.
    * Default: no old answer is accepted.
    */
   readonly ageMsMax?: number | undefined
 }
+
+/** A range of a mirror's keys. The bounds omit the view's prefix. */
+export interface MirrorRange extends RangeOptions<string> {
+  /** Returns the same range from its last key down, so `limit` keeps the greatest keys. Default: false. */
+  readonly reverse?: boolean | undefined
+}
+
+/** A key of a mirror, without the view's prefix, and its value. */
+export type MirrorEntry<Value> = readonly [key: string, value: MirrorValue<Value>]
 
 /** A value of a mirror. All callers share it, so it is read-only at every depth. */
 export type MirrorValue<Value> = Value extends
@@ -97,7 +110,12 @@ export interface MirrorEvents<Value> {
   close: [error: StoreError]
 }
 
-type MirrorEntries<Value> = readonly (readonly [key: string, value: MirrorValue<Value>])[]
+/** A `MirrorRange` that has been checked, with names for its bounds. */
+interface Selection {
+  readonly range: KeyRange
+  readonly limit: number
+  readonly isReversed: boolean
+}
 
 interface MirrorEnvironment<Value> {
   readonly engine: ClientEngine
@@ -114,12 +132,19 @@ const READ_OPTION_FIELDS: OptionsSchema<MirrorReadOptions> = {
   ...COMMON_CALL_OPTION_FIELDS,
   ageMsMax: ['number'],
 }
+const RANGE_FIELDS: OptionsSchema<MirrorRange> = {
+  prefix: ['string'],
+  start: ['string'],
+  after: ['string'],
+  end: ['string'],
+  limit: ['number'],
+  reverse: ['boolean'],
+}
+const ENTRIES_OPTION_FIELDS = { ...RANGE_FIELDS, ...READ_OPTION_FIELDS }
 const DEFAULT_BYTES_MAX = 128 * 1024 * 1024
-/** If more keys than this have changed, `entries` builds a new result instead of patching its last one. */
-const PATCHED_ENTRIES_MAX = 1_024
 const NO_OPTIONS = {}
+const EVERYTHING: Selection = { range: ALL_KEYS, limit: Number.POSITIVE_INFINITY, isReversed: false }
 const NOT_LOADED = { code: 'TIMEOUT', message: 'the first copy is not complete yet' } as const
-const ASCII = /^[\0-\x7f]+$/
 
 /**
  * All keys of a view in this process's memory. Reads are linearizable, like those of the client: a mirror
@@ -134,10 +159,10 @@ const ASCII = /^[\0-\x7f]+$/
  * - `FORBIDDEN`: its user has lost the grant.
  * - `DAMAGED`: no replica has a good copy of some key.
  *
- * Without a copy, `get` reads at the chain, and `sync`, `peek`, `keys` and `entries` throw that error.
+ * Without a copy, `get` reads at the chain, and all other reads throw that error.
  *
- * While the servers refuse the client's password, `sync`, `get` and `entries` throw `UNAUTHENTICATED`. The
- * mirror catches up when the password is valid again.
+ * While the servers refuse the client's password, `sync`, `get`, `entries` and `atOrBefore` throw
+ * `UNAUTHENTICATED`. The mirror catches up when the password is valid again.
  */
 export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   readonly #prefix: string
@@ -147,14 +172,8 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   #hits = 0
   #misses = 0
   readonly #tracker: MirrorStatusTracker
-  /** The last result of `keys`, and the names from which it was made. */
-  #lastKeys: { readonly names: readonly string[]; readonly texts: readonly string[] } | null = null
-  /** The last result of `entries`, its names, and the names that have changed since. */
-  #lastEntries: {
-    readonly entries: MirrorEntries<Value>
-    readonly names: readonly string[]
-    readonly changed: Set<string>
-  } | null = null
+  readonly #names: MirrorNames
+  readonly #lists = new MirrorLists((name) => this.#entryOf(name))
   /** The functions that emit the queued events, in order. */
   readonly #queuedEmits: (() => void)[] = []
   #isEmitting = false
@@ -168,14 +187,14 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   private constructor(prefix: string, bytesMax: number, environment: MirrorEnvironment<Value>) {
     super()
     this.#prefix = prefix
+    this.#names = new MirrorNames(prefix)
     this.#environment = environment
     this.#engine = environment.engine
     const handle = { prefix: parsePrefixArgument(prefix), bytesMax }
     const { loop } = environment.engine
     this.#state = environment.engine.openMirror(handle, {
       onChange: (wholeKey, item) => {
-        const changed = this.#lastEntries?.changed.add(this.#state.items.nameOf(wholeKey))
-        if (changed !== undefined && changed.size > PATCHED_ENTRIES_MAX) this.#lastEntries = null
+        this.#lists.onChange(this.#state.items.nameOf(wholeKey))
         if (this.#areListenersInStep) this.#enqueue(() => this.#emitChange(wholeKey, item))
       },
       onAdvance: () => this.#onAdvance(),
@@ -203,7 +222,7 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     const mirror = new Mirror(prefix, bytesMax, environment)
     try {
       await (engine.startFailure === null
-        ? mirror.#catchUp(callOptions)
+        ? mirror.#loadFirstCopy(callOptions)
         : mirror.#catchUpAtStart(callOptions))
     } catch (error) {
       if (!mirror.#mayOpenWithoutCopy(error)) {
@@ -227,7 +246,19 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     if (failure !== null)
       throw new StoreError(failure.code, `mirror: ${failure.message}`, { outcome: 'definite' })
     if (!engine.hasDelegations) throw noMirrorsError()
-    await this.#catchUp(left)
+    await this.#loadFirstCopy(left, options.timeoutMs === undefined)
+  }
+
+  /** Waits for the first copy. A large one may take longer than the default timeout, which is meant for one request. */
+  async #loadFirstCopy(options: CallOptions, mayGoOn = options.timeoutMs === undefined): Promise<void> {
+    for (let bytesBefore = 0; ; bytesBefore = this.#state.neededBytes) {
+      try {
+        return await this.#catchUp(options)
+      } catch (error) {
+        const hasTimedOut = error instanceof StoreError && error.code === 'TIMEOUT'
+        if (!(mayGoOn && hasTimedOut && this.#state.neededBytes > bytesBefore)) throw error
+      }
+    }
   }
 
   /**
@@ -259,8 +290,9 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
 
   /**
    * Waits until the copy has every write that was acknowledged before this call, and the listeners have run.
-   * Until your next `await`, `peek` and `keys` are then linearizable, and show one snapshot of each chain. It
-   * does not wait for a promise that a listener returns.
+   * Until your next `await`, the synchronous reads are then linearizable, and show one snapshot of each
+   * chain: `peek`, `peekAtOrBefore`, `peekEntries` and `keys`. It does not wait for a promise that a
+   * listener returns.
    *
    * It normally sends no message. It takes one or two round trips if the mirror has no delegation, or a key
    * is being written, is a collection, or may have expired.
@@ -371,62 +403,76 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
    * if ((await flags.get('new-checkout'))?.isOn) showNewCheckout()
    */
   async get(key: string, options: MirrorReadOptions = NO_OPTIONS): Promise<MirrorValue<Value> | null> {
-    const name = this.#nameOf(key)
+    const name = this.#names.ofKey(key)
     if (options !== NO_OPTIONS) checkReadOptions('get', options)
     const item = options.signal?.aborted ? undefined : this.#state.find(name, this.#engine.nowMs())
     if (item === undefined) return this.#getAfterMiss(key, name, options)
     this.#hits++
-    return item === null ? null : this.#valueOf(item)
+    return item === null ? null : this.#valueOf(name, item)
   }
 
   #getAfterMiss(key: string, name: string, options: MirrorReadOptions): Promise<MirrorValue<Value> | null> {
-    const { condition, handle } = this.#state
+    const { condition, items } = this.#state
     if (condition.type === 'closed') throw condition.error
     this.#misses++
-    const wholeKey = asKey(handle.prefix + name)
     return this.#readOrFallBack(options, {
-      atChain: () => this.#getAtChain(key, wholeKey, options),
+      atChain: () => this.#getAtChain(key, name, options),
       fromCopy: () => (this.#hasExpired(name) ? null : this.#valueByName(name)),
-      mayChainAnswer: () => !this.#engine.areReadsFailing(wholeKey),
+      mayChainAnswer: () => !this.#engine.areReadsFailing(items.keyOf(name)),
     })
   }
 
-  async #getAtChain(key: string, wholeKey: Key, options: CallOptions): Promise<MirrorValue<Value> | null> {
+  async #getAtChain(key: string, name: string, options: CallOptions): Promise<MirrorValue<Value> | null> {
+    const { handle, items } = this.#state
     const result = await runTracedOperation('get', this.#prefix + key, () =>
-      this.#environment.submitter.readMirror(this.#state.handle, { type: 'get', keys: [wholeKey] }, options),
+      this.#environment.submitter.readMirror(handle, { type: 'get', keys: [items.keyOf(name)] }, options),
     )
     const [found = null] = requireValues(result, 1).values
-    return found === null ? null : this.#decode(wholeKey, found)
+    // The copy answers if the key has become clean meanwhile.
+    if (found instanceof MirrorItem) return this.#valueOf(name, found)
+    // The codec gets a copy, because its result may be a view of the bytes, which other callers share.
+    return found === null ? null : this.#decode(name, new Uint8Array(found.value))
   }
 
   /**
-   * Reads all keys and values, linearizably, in the byte order of the keys. The keys of one chain are one
-   * snapshot. While some key is being written, that takes one or two round trips to the chain.
+   * Reads all keys and values, or those of a range, linearizably, in the byte order of the keys. The keys of
+   * one chain are one snapshot. While some key is being written, that takes one or two round trips to the chain.
    *
-   * @throws {StoreError} as `sync` does, and as `peek` does for any key, because a key that is left out
-   * would seem absent. To skip a bad value, use `sync`, `keys` and `peek` instead.
+   * @throws {StoreError} as `sync` does, and as `peek` does for any key of the result, because a key that is
+   * left out would seem absent. To skip a bad value, use `sync`, `keys` and `peek` instead.
    *
    * @example
    * const all = Object.fromEntries(await flags.entries())
+   *
+   * @example
+   * const lastOfMarch = await days.entries({ start: '2027-03', end: '2027-04', reverse: true, limit: 3 })
    */
   async entries(
-    options: MirrorReadOptions = NO_OPTIONS,
-  ): Promise<readonly (readonly [key: string, value: MirrorValue<Value>])[]> {
-    checkReadOptions('entries', options)
+    options: MirrorRange & MirrorReadOptions = NO_OPTIONS,
+  ): Promise<readonly MirrorEntry<Value>[]> {
+    checkReadOptions('entries', options, ENTRIES_OPTION_FIELDS)
+    const selection = this.#parseRange(options)
     const copy = this.#trySyncLocally(options) ? 'current' : await this.#syncAtChains(options)
-    this.#prepareToRead()
-    const { names, expiring } = this.#state.items
-    if (copy === 'old' && expiring.size > 0)
-      return Object.freeze(names.filter((name) => !this.#hasExpired(name)).map((name) => this.#entryOf(name)))
-    const old = this.#lastEntries
-    if (old?.changed.size === 0) return old.entries
-    const reusable = old?.names === names ? old : null
-    const entries = names.map((name, index) => {
-      const unchanged = reusable?.changed.has(name) === false ? reusable.entries[index] : undefined
-      return unchanged ?? this.#entryOf(name)
-    })
-    this.#lastEntries = { entries: Object.freeze(entries), names, changed: new Set() }
-    return entries
+    return this.#listEntries(selection, copy === 'old')
+  }
+
+  /**
+   * Reads the entry with the greatest key that is not greater than `key`, in byte order. Returns null if there
+   * is none. It is linearizable as `entries` is, and takes O(log n) steps.
+   *
+   * To look up ranges of numbers, store each under its first number, padded with zeros so that the keys sort.
+   *
+   * @throws {StoreError} as `entries` does.
+   *
+   * @example
+   * const [, range] = (await ranges.atOrBefore(String(address).padStart(10, '0'))) ?? []
+   * const country = range !== undefined && address <= range.to ? range.country : null
+   */
+  async atOrBefore(key: string, options: MirrorReadOptions = NO_OPTIONS): Promise<MirrorEntry<Value> | null> {
+    const name = this.#names.ofBound(key)
+    if (options !== NO_OPTIONS) checkReadOptions('atOrBefore', options)
+    const copy = this.#trySyncLocally(options) ? 'current' : await this.#syncAtChains(options)
+    return this.#entryAtOrBefore(name, copy === 'old')
   }
 
   /**
@@ -443,31 +489,74 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
    * if (flags.peek('new-checkout')?.isOn) showNewCheckout()
    */
   peek(key: string): MirrorValue<Value> | null {
-    const name = this.#nameOf(key)
+    const name = this.#names.ofKey(key)
     this.#prepareToRead()
     return this.#expiresByOwnClock && this.#hasExpired(name) ? null : this.#valueByName(name)
   }
 
+  /** Returns at once what `atOrBefore` finds in the copy. It is as current as `peek` is, and throws as it does. */
+  peekAtOrBefore(key: string): MirrorEntry<Value> | null {
+    return this.#entryAtOrBefore(this.#names.ofBound(key), this.#expiresByOwnClock)
+  }
+
+  /** Returns at once what `entries` finds in the copy. It is as current as `peek` is, and throws as it does. */
+  peekEntries(range: MirrorRange = NO_OPTIONS): readonly MirrorEntry<Value>[] {
+    checkOptionFields('peekEntries', range, RANGE_FIELDS)
+    return this.#listEntries(this.#parseRange(range), this.#expiresByOwnClock)
+  }
+
   /**
-   * Returns the copy's keys at once, in byte order. They are as current as `peek` is, and include the keys
-   * whose values cannot be decoded.
+   * Returns the copy's keys at once, all or those of a range, in byte order. They are as current as `peek` is,
+   * and include the keys whose values cannot be decoded.
    *
    * A key that is not UTF-8 is listed with an escape for each byte above 127: U+FFFD, and U+DC00 plus the
-   * byte. The mirror's `peek` and `get` accept that form, but the view and the client do not.
+   * byte. The mirror's methods accept that form, but the view and the client do not.
    *
    * @throws {StoreError} the reason why the mirror has no copy.
    */
-  keys(): readonly string[] {
+  keys(range: MirrorRange = NO_OPTIONS): readonly string[] {
+    if (range !== NO_OPTIONS) checkOptionFields('keys', range, RANGE_FIELDS)
+    const selection = this.#parseRange(range)
     this.#prepareToRead()
-    const { names, texts } = this.#listKeys()
-    return this.#expiresByOwnClock ? names.filter((name) => !this.#hasExpired(name)).map(nameToText) : texts
+    const names = this.#selectNames(selection, this.#expiresByOwnClock)
+    return names === 'all' ? this.#lists.keys(this.#state.items) : Object.freeze(names.map(nameToText))
   }
 
-  #listKeys(): { readonly names: readonly string[]; readonly texts: readonly string[] } {
-    const { names } = this.#state.items
-    if (this.#lastKeys?.names !== names)
-      this.#lastKeys = { names, texts: Object.freeze(names.map(nameToText)) }
-    return this.#lastKeys
+  #parseRange(range: MirrorRange): Selection {
+    const { prefix, start, after, end, limit, reverse = false } = range
+    if ((prefix ?? start ?? after ?? end ?? limit) === undefined && !reverse) return EVERYTHING
+    return { range: this.#names.ofRange(range), limit: parseRangeLimit(limit), isReversed: reverse }
+  }
+
+  /** @param dropsExpired - whether keys expire by this machine's clock. */
+  #selectNames(selection: Selection, dropsExpired: boolean): string[] | 'all' {
+    const { items } = this.#state
+    const mayDrop = dropsExpired && items.expiring.size > 0
+    if (selection === EVERYTHING && !mayDrop) return 'all'
+    const { range, limit, isReversed } = selection
+    return takeFirstMatching(
+      items.namesIn(range, isReversed),
+      limit,
+      (name) => !(mayDrop && this.#hasExpired(name)),
+    )
+  }
+
+  #listEntries(selection: Selection, dropsExpired: boolean): readonly MirrorEntry<Value>[] {
+    this.#prepareToRead()
+    const names = this.#selectNames(selection, dropsExpired)
+    if (names === 'all') return this.#lists.entries(this.#state.items)
+    return Object.freeze(names.map((name) => this.#entryOf(name)))
+  }
+
+  #entryAtOrBefore(name: string, dropsExpired: boolean): MirrorEntry<Value> | null {
+    this.#prepareToRead()
+    const { items } = this.#state
+    let found = items.nameAtOrBefore(name)
+    if (dropsExpired && found !== undefined && this.#hasExpired(found)) {
+      const earlier = items.namesIn({ start: '', end: found }, true)
+      found = takeFirstMatching(earlier, 1, (other) => !this.#hasExpired(other))[0]
+    }
+    return found === undefined ? null : this.#entryOf(found)
   }
 
   get #expiresByOwnClock(): boolean {
@@ -484,7 +573,7 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     return this.#tracker.status
   }
 
-  /** Tells how many calls of `sync`, `get` and `entries` sent no message, and why caching is refused. */
+  /** Tells how many calls of `sync`, `get`, `entries` and `atOrBefore` sent no message, and why caching is refused. */
   get stats(): CacheStats {
     const refusal = this.#engine.lockout !== null ? 'locked-out' : this.#state.refusal
     return { hits: this.#hits, misses: this.#misses, refusal: describeCacheRefusal(refusal) }
@@ -511,41 +600,23 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     if (!this.#state.hasCopy) throw this.#state.condition.error ?? this.#tracker.openingError
   }
 
-  /** Returns the name of a key that the application has given. */
-  #nameOf(key: string): string {
-    if (typeof key !== 'string') throw badArgumentError(`a key must be a string, not ${typeof key}`)
-    const { length } = this.#state.handle.prefix
-    if (length + key.length <= KEY_BYTES_MAX && ASCII.test(key)) return key
-    const name = unescapeName(key)
-    const wholeKey =
-      name === null ? this.#prefix + key : Buffer.from(this.#state.handle.prefix + name, 'latin1')
-    return parseKeyArgument(wholeKey).slice(length)
-  }
-
-  #textOf(wholeKey: Key): string {
-    return nameToText(this.#state.items.nameOf(wholeKey))
-  }
-
-  #entryOf(name: string): MirrorEntries<Value>[number] {
+  #entryOf(name: string): MirrorEntry<Value> {
     return Object.freeze([nameToText(name), this.#valueByName(name) as MirrorValue<Value>] as const)
   }
 
   #valueByName(name: string): MirrorValue<Value> | null {
     const item = this.#state.items.byName.get(name)
-    return item === undefined ? null : this.#valueOf(item)
+    return item === undefined ? null : this.#valueOf(name, item)
   }
 
-  #valueOf(item: MirrorItem): MirrorValue<Value> {
-    item.decoded ??= this.#decode(item.key, item)
+  #valueOf(name: string, item: MirrorItem): MirrorValue<Value> {
+    if (!item.isDecoded) item.keepDecoded(this.#decode(name, item.value))
     return item.decoded as MirrorValue<Value>
   }
 
-  #decode(wholeKey: Key, { value }: VersionedValue): MirrorValue<Value> {
-    const type = decodeCollectionRoot(value)?.type ?? null
-    // The codec gets a copy, because its result may be a view of the bytes, which the caller could modify.
-    return freezeDeeply(
-      this.#environment.decode(this.#prefix + this.#textOf(wholeKey), type, new Uint8Array(value)),
-    )
+  #decode(name: string, bytes: Uint8Array): MirrorValue<Value> {
+    const type = decodeCollectionRoot(bytes)?.type ?? null
+    return freezeDeeply(this.#environment.decode(this.#prefix + nameToText(name), type, bytes))
   }
 
   #onAdvance(): void {
@@ -553,11 +624,8 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     if (openingError !== null && this.#state.condition.type === 'opening') this.#followStart(openingError)
     const status = this.#tracker.update()
     if (status === null) return
-    if (!this.#state.hasCopy) {
-      this.#areListenersInStep = false
-      this.#lastKeys = null
-      this.#lastEntries = null
-    } else if (!this.#areListenersInStep) this.#enqueue(() => this.#emitReset())
+    if (!this.#state.hasCopy) this.#areListenersInStep = false
+    else if (!this.#areListenersInStep) this.#enqueue(() => this.#emitReset())
     this.#enqueue(() => this.emit('status', status))
     for (const notify of this.#outageWaiters) notify()
   }
@@ -604,14 +672,15 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
 
   #emitChange(wholeKey: Key, item: MirrorItem | null): void {
     if (!this.#areListenersInStep || this.listenerCount('change') === 0) return
+    const name = this.#state.items.nameOf(wholeKey)
     const change = {
-      key: this.#textOf(wholeKey),
+      key: nameToText(name),
       value: null as MirrorValue<Value> | null,
       deleted: item === null,
       error: null as StoreError | null,
     }
     try {
-      if (item !== null) change.value = this.#valueOf(item)
+      if (item !== null) change.value = this.#valueOf(name, item)
     } catch (error) {
       if (!(error instanceof StoreError)) throw error
       change.error = error
@@ -622,8 +691,8 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
 
 const noMirrorsError = () => badArgumentError(`mirror: ${unsupportedFeatureMessage('delegations')}`)
 
-function checkReadOptions(call: string, options: MirrorReadOptions): void {
-  checkOptionFields(call, options, READ_OPTION_FIELDS)
+function checkReadOptions(call: string, options: MirrorReadOptions, fields = READ_OPTION_FIELDS): void {
+  checkOptionFields(call, options, fields)
   const { ageMsMax = 0 } = options
   if (!(ageMsMax >= 0)) throw badArgumentError(`${call}: ageMsMax ${ageMsMax}: use 0 or a positive number`)
 }
@@ -631,25 +700,6 @@ function checkReadOptions(call: string, options: MirrorReadOptions): void {
 /** Whether an error says that the chain could not answer, and not that it has refused the caller. */
 const isOutage = (error: unknown): boolean =>
   error instanceof StoreError && ERRORS[error.code].retry !== 'never'
-
-/**
- * Returns the key that the application sees. In a name that is not UTF-8, each byte above 127 becomes U+FFFD
- * and the lone surrogate U+DC00 + byte. No UTF-8 decodes to that, so each name has a text of its own.
- */
-function nameToText(name: string): string {
-  if (ASCII.test(name)) return name
-  const bytes = Buffer.from(name, 'latin1')
-  if (isUtf8(bytes)) return bytes.toString()
-  return name.replace(/[\x80-\xff]/g, (byte) => String.fromCharCode(0xfffd, 0xdc00 + byte.charCodeAt(0)))
-}
-
-/** Returns the name that `nameToText` has escaped in this text, or null if it is an ordinary text. */
-function unescapeName(text: string): string | null {
-  const name = text.replace(/\ufffd[\udc80-\udcff]/g, (pair) =>
-    String.fromCharCode(pair.charCodeAt(1) - 0xdc00),
-  )
-  return name !== text && nameToText(name) === text ? name : null
-}
 
 /** Freezes a value and all objects in it. It uses no recursion, because JSON may be nested very deeply. */
 function freezeDeeply<Value>(value: Value): MirrorValue<Value> {

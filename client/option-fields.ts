@@ -67,7 +67,10 @@ export const DELETE_OPTION_FIELDS: OptionsSchema<DeleteOptions> = {
 export const SCAN_OPTION_FIELDS: OptionsSchema<ScanOptions> = {
   ...GET_OPTION_FIELDS,
   prefix: BYTES_KINDS,
+  start: BYTES_KINDS,
   after: BYTES_KINDS,
+  end: BYTES_KINDS,
+  limit: ['number'],
   pageSize: ['number'],
 }
 export const SCRIPT_OPTION_FIELDS: OptionsSchema<ScriptOptions> = {

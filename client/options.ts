@@ -47,11 +47,21 @@ export interface DeleteOptions extends CallOptions {
   readonly ifVersion?: number
 }
 
-export interface ScanOptions extends GetOptions {
+/** Selects a range of keys in byte order. A key must be within all bounds that are given. */
+export interface RangeOptions<Key = Bytes> {
   /** Returns only keys that begin with this prefix. Default: all keys. */
-  readonly prefix?: Bytes
+  readonly prefix?: Key | undefined
+  /** Returns only this key and greater ones. Default: from the first. */
+  readonly start?: Key | undefined
   /** Returns only keys that come after this one, so that a scan can go on later. Default: from the first. */
-  readonly after?: Bytes
+  readonly after?: Key | undefined
+  /** Returns only keys that come before this one. Default: up to the last. */
+  readonly end?: Key | undefined
+  /** Returns at most this many keys. Default: no limit. */
+  readonly limit?: number | undefined
+}
+
+export interface ScanOptions extends GetOptions, RangeOptions {
   /** Maximum number of items per request to a chain. Default: 256. */
   readonly pageSize?: number
 }

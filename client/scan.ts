@@ -1,7 +1,8 @@
 /** The scan over several chains, for the native client and for the Redis listener. */
 import type { ReadResult, VersionedValue } from '../protocol/commands.ts'
 import { StoreError } from '../protocol/errors.ts'
-import type { ChainId, Key } from '../protocol/ids.ts'
+import { asKey, type ChainId, type Key } from '../protocol/ids.ts'
+import { KEY_BYTES_MAX } from '../protocol/limits.ts'
 import type { Timers } from '../protocol/timers.ts'
 import { sleep } from './sleep.ts'
 
@@ -26,6 +27,18 @@ type Page = ReadResult & { type: 'page' }
  * key.
  */
 export const nextPageCursor = ({ keys, skippedTo }: Page): Key | null => keys.at(-1) ?? skippedTo ?? null
+
+/**
+ * Returns a key after which a scan can begin if it wants the keys from `start` on, or null for the first key.
+ * The exact predecessor would be 4 KiB long. So the scan must skip the keys between the two, which are rare:
+ * no text has the byte 255.
+ */
+export function cursorBefore(start: string): Key | null {
+  const lastByte = start.charCodeAt(start.length - 1)
+  const tail = lastByte > 0 ? String.fromCharCode(lastByte - 1) + '\xff'.repeat(16) : ''
+  const cursor = (start.slice(0, -1) + tail).slice(0, KEY_BYTES_MAX)
+  return cursor === '' ? null : asKey(cursor)
+}
 
 /** The scan of one chain. It holds one page at a time. */
 class ChainScan {

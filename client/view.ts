@@ -13,6 +13,7 @@ import type {
   DeleteOptions,
   GetOptions,
   PutOptions,
+  RangeOptions,
   ScanOptions,
   UpdateOptions,
   WatchOptions,
@@ -206,18 +207,18 @@ export class View<Value> {
   }
 
   /**
-   * Yields all entries in the byte order of their keys. `prefix` and `after` omit the view's prefix.
+   * Yields the entries in the byte order of their keys. `prefix`, `start`, `after` and `end` omit the view's prefix.
    *
    * @example
    * for await (const { key, value } of users.scan()) console.log(key, value.name)
    */
-  async *scan(
-    options: ScanOptions & { readonly prefix?: string; readonly after?: string } = {},
-  ): AsyncGenerator<Entry<Value>, void, void> {
+  async *scan(options: ScanOptions & RangeOptions<string> = {}): AsyncGenerator<Entry<Value>, void, void> {
     checkOptionFields('scan', options, SCAN_OPTION_FIELDS)
     const range = {
       prefix: this.#wholeKey(options.prefix ?? ''),
+      ...(options.start !== undefined && { start: this.#wholeKey(options.start) }),
       ...(options.after !== undefined && { after: this.#wholeKey(options.after) }),
+      ...(options.end !== undefined && { end: this.#wholeKey(options.end) }),
     }
     for await (const item of this.#store.scan({ ...options, ...range }))
       yield this.#entryOf(item.key.slice(this.prefix.length), item)

@@ -19,6 +19,7 @@ const PROGRAMS = {
     ],
     mirrors: ['mirrors.js', 'the reads of a mirror, and what mirrors, crowds of them and idle watches cost'],
     paired: ['paired/main.js', 'two builds, in alternating slices'],
+    ranges: ['--expose-gc ranges.js', 'the memory of a large mirror, and its lookups against redis-server'],
     redis: ['redis/main.js', 'Redis commands against redis-server'],
     screenshots: ['page-screenshots.js', 'makes the pictures in docs/learning/screenshots again'],
   },

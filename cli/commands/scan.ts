@@ -11,13 +11,13 @@ import { escapeToOneLine, quoteForMessage } from '../output/bytes-as-text.ts'
 import { BufferedLineWriter, printToStderr } from '../output/print.ts'
 import { readConsistencyOptions, storedItemToJson } from './get.ts'
 
-const PAGE_SIZE = 256
-
 export const scanCommand = defineCommand({
   command: 'scan [prefix]',
   describe: 'List keys and values in byte order, of all chains',
   positionals: keyPrefixOption,
   options: {
+    start: stringOption('Begin at this key, or at the next greater one; a whole key, with its prefix'),
+    end: stringOption('Stop before this key'),
     limit: stringOption('Stop after this number of keys'),
     'keys-only': flagOption('Print keys without values'),
     ...readConsistencyOptions,
@@ -26,6 +26,7 @@ export const scanCommand = defineCommand({
   },
   examples: {
     '$0 scan user: --limit 10': 'key, tab, value',
+    '$0 scan --start day:2027-03 --end day:2027-04': 'the keys of March',
     '$0 scan --keys-only | wc -l': 'how many keys there are',
     '$0 scan user: --json': 'one JSON object per line, with version and committed',
   },
@@ -33,11 +34,11 @@ export const scanCommand = defineCommand({
     'Each page of a chain is a snapshot, but the whole scan is not: it may or may not show writes made while it runs.',
   handler: async (args) => {
     refuseSecondPrefix(args.prefix)
-    const limit =
-      args.limit === undefined ? Number.POSITIVE_INFINITY : parseWholeNumber(args.limit, '--limit', 1)
     const scanOptions: ScanOptions = {
       prefix: args.prefix,
-      pageSize: Math.min(limit, PAGE_SIZE),
+      start: args.start,
+      end: args.end,
+      limit: args.limit === undefined ? undefined : parseWholeNumber(args.limit, '--limit', 1),
       consistency: parseConsistencyOption(args.consistency),
       readPolicy: args['read-policy'],
     }
@@ -47,7 +48,6 @@ export const scanCommand = defineCommand({
       for await (const item of client.scan(scanOptions)) {
         await lines.writeLine(itemLine(item, { json: args.json, keysOnly: args['keys-only'] }))
         count++
-        if (count >= limit) break
       }
       await lines.flush()
       const hint = count === 0 ? hintForRedisPrefix(args.prefix) : null

@@ -16,7 +16,8 @@ import type {
 import type { StoreError } from '../../protocol/errors.ts'
 import type { ChainId, Key, Millis, RequestId, ServerId } from '../../protocol/ids.ts'
 import type { Address } from '../../protocol/transport.ts'
-import type { MirrorItem, MirrorItems } from './mirrors/items.ts'
+import type { MirrorItem } from './mirrors/item.ts'
+import type { MirrorItems } from './mirrors/items.ts'
 import type { ReadPolicy } from './read-policy.ts'
 
 /**

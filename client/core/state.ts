@@ -26,7 +26,8 @@ import { HotKeys } from './hot-keys.ts'
 import { type LanePosition, Lanes } from './lanes.ts'
 import { type ClientLimits, checkClientLimits } from './limits.ts'
 import { LockPace } from './lock-pace.ts'
-import type { MirrorItem, MirrorItems } from './mirrors/items.ts'
+import type { MirrorItem } from './mirrors/item.ts'
+import type { MirrorItems } from './mirrors/items.ts'
 import { Outages } from './outages.ts'
 import type { RequestPhase } from './phases.ts'
 import { type CacheableRead, type CacheLimits, type DelegationExpiry, ReadCache } from './read-cache.ts'
@@ -113,6 +114,8 @@ export interface ClientMirror {
   readonly handle: MirrorHandle
   /** The newest known state of each key. The items stay while the keys are read again after a slot move. */
   readonly items: MirrorItems
+  /** The memory that counts against `bytesMax`. It grows while the first copy is being read. */
+  readonly neededBytes: number
   readonly condition: MirrorCondition
   /** Whether `items` has all keys. Otherwise a key that it lacks may exist. */
   readonly hasCopy: boolean

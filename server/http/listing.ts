@@ -1,5 +1,5 @@
 /**
- * `GET /kv`: one page of the keys that begin with a prefix. With `separators`, keys that are equal up to a
+ * `GET /kv`: one page of the keys of a prefix or a range. With `separators`, keys that are equal up to a
  * separator form a *group*, which is listed once, like a folder.
  */
 import { isAscii } from 'node:buffer'
@@ -13,6 +13,7 @@ import type { ETags } from './etags.ts'
 import { jsonWithValue, sendPieces } from './long-answer.ts'
 import { QueryParameters } from './request.ts'
 
+const PARAMETERS = ['prefix', 'start', 'after', 'end', 'limit', 'keysOnly', 'separators']
 const LIMIT = { default: 100, max: 1000 }
 /** A page ends when it has this many bytes, or has taken this long to read, even if `limit` allows more. */
 const PAGE_BYTES = 1024 * 1024
@@ -22,7 +23,9 @@ const SKIPPED_KEYS_MAX = 32
 
 interface ListingQuery {
   readonly prefix: Buffer
+  readonly start: Buffer | undefined
   readonly after: Buffer | undefined
+  readonly end: Buffer | undefined
   /** The first of these bytes after the prefix ends the name of a group. */
   readonly separators: Buffer
   readonly limit: number
@@ -35,10 +38,12 @@ interface KeyOrGroup {
 }
 
 export async function listKeys(call: KeyCall): Promise<void> {
-  const parameters = new QueryParameters(call.query, ['prefix', 'after', 'limit', 'keysOnly', 'separators'])
+  const parameters = new QueryParameters(call.query, PARAMETERS)
   const listing = {
     prefix: parameters.bytes('prefix') ?? Buffer.alloc(0),
+    start: parameters.bytes('start'),
     after: parameters.bytes('after'),
+    end: parameters.bytes('end'),
     separators: parameters.bytes('separators') ?? Buffer.alloc(0),
     limit: parameters.wholeNumber('limit', LIMIT.max) ?? LIMIT.default,
   }
@@ -82,7 +87,7 @@ async function* scanKeysAndGroups(
   listing: ListingQuery,
   signal: AbortSignal,
 ): AsyncGenerator<KeyOrGroup> {
-  const { prefix, separators, limit } = listing
+  const { prefix, start, end, separators, limit } = listing
   const pageSize = separators.length === 0 ? limit + 1 : 2 * SKIPPED_KEYS_MAX
   let group = listing.after === undefined ? null : groupOf(listing.after, listing)
   let needsNewScan = true
@@ -90,7 +95,8 @@ async function* scanKeysAndGroups(
     const after = group === null ? listing.after : lastKeyOf(group)
     let skipped = 0
     needsNewScan = false
-    for await (const item of client.scan({ prefix, pageSize, signal, ...(after?.length && { after }) })) {
+    const range = { prefix, start, end, after: after?.length ? after : undefined }
+    for await (const item of client.scan({ ...range, pageSize, signal })) {
       const key = Buffer.from(item.keyBytes)
       const name = groupOf(key, listing)
       if (name !== null && group?.equals(name)) {

@@ -7,6 +7,7 @@
  */
 import assert from 'node:assert/strict'
 import type { ChainLimits } from '../../chain/limits.ts'
+import { ALL_KEYS } from '../../client/core/key-range.ts'
 import { MISS_GAP_MS } from '../../client/core/mirrors/shared-misses.ts'
 import type { ClientMirror } from '../../client/core/state.ts'
 import { readClockAndDetectSuspend } from '../../client/core/step.ts'
@@ -44,7 +45,7 @@ export class MirrorWorld {
       if (result.type === 'mirrored')
         this.#listed.set(
           id,
-          result.items.names.map((name) => result.items.byName.get(name)?.value[0]),
+          Array.from(result.items.namesIn(ALL_KEYS), (name) => result.items.byName.get(name)?.value[0]),
         )
       complete(id, result)
     }
@@ -373,7 +374,7 @@ export const MIRROR_STORIES = {
     const head = new LoneHead()
     for (const key of ['f:k', 'f:other']) put(head, key, 1)
     head.commit()
-    const world = new MirrorWorld(head, 600)
+    const world = new MirrorWorld(head, 200)
     const countSnapshotsIn = (seconds: number) => {
       const { length } = head.replies
       for (let round = 0; round < 4 * seconds; round++) {
@@ -392,7 +393,7 @@ export const MIRROR_STORIES = {
     head.commit()
     assert.equal(countSnapshotsIn(31), 1)
     assert.ok(world.mirror.hasCopy)
-    assert.deepEqual(world.mirror.items.names, ['k'])
+    assert.deepEqual([...world.mirror.items.namesIn(ALL_KEYS)], ['k'])
   },
 
   async 'a mirror that is behind gets no delegation'() {

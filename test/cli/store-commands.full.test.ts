@@ -183,6 +183,7 @@ test('export does not replace an existing file', async () => {
 test('scan prints the keys of a prefix in order, up to its limit', async () => {
   for (const name of ['c', 'a', 'b']) await client.put(`scan:${name}`, name)
   expect((await run(['scan', 'scan:', '--limit', '2'])).stdout).toBe('scan:a\ta\nscan:b\tb\n')
+  expect((await run(['scan', '--start', 'scan:b', '--end', 'scan:c'])).stdout).toBe('scan:b\tb\n')
 })
 
 test('scan takes its prefix also as --prefix, but not in both ways at once', async () => {

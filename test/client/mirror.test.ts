@@ -216,8 +216,8 @@ test(
       keysAtLastReset = mirror.keys()
     })
 
-    // A value counts twice, as bytes and decoded. So this one brings the copy above 80 % of its limit.
-    await writer.view('large:').put('big', 'x'.repeat(3700))
+    // This value brings the copy above 80 % of its limit.
+    await writer.view('large:').put('big', 'x'.repeat(8000))
     await mirror.sync()
     expect(mirror.status).toMatchObject({ state: 'current', keys: 3, isNearLimit: true })
     expect(warn.mock.calls).toEqual([[expect.stringContaining('near the limit'), 'CatenaryWarning']])
@@ -277,6 +277,9 @@ test('in an outage, only a call with ageMsMax is answered from the old copy', LO
   expect(mirror.keys()).toEqual([])
   expect(await mirror.get('k', { ageMsMax: 3 * HOUR_MS })).toBeNull()
   expect(await mirror.entries({ ageMsMax: 3 * HOUR_MS })).toEqual([])
+  expect(await mirror.entries({ start: 'a', limit: 1, ageMsMax: 3 * HOUR_MS })).toEqual([])
+  expect(await mirror.atOrBefore('z', { ageMsMax: 3 * HOUR_MS })).toBeNull()
+  expect([mirror.peekAtOrBefore('z'), mirror.peekEntries()]).toEqual([null, []])
 
   // In an outage, a mirror expires keys by its own clock only if no `sync` has ever succeeded. This one is
   // the first to succeed, so the key is visible again.
@@ -297,6 +300,9 @@ test.each<[what: string, code: string, call: (mirror: Mirror<unknown>) => Promis
   ['an unknown option of a mirror', 'BAD_ARGUMENT', () => mirrorOf('a', { size: 1 } as MirrorOptions)],
   ['a negative ageMsMax', 'BAD_ARGUMENT', (mirror) => mirror.sync({ ageMsMax: -1 })],
   ['an ageMsMax of NaN', 'BAD_ARGUMENT', (mirror) => mirror.get('k', { ageMsMax: Number.NaN })],
+  ['a negative limit', 'BAD_ARGUMENT', (mirror) => mirror.entries({ limit: -1 })],
+  ['a number as a bound', 'BAD_ARGUMENT', (mirror) => mirror.entries({ start: 5 as never })],
+  ['a number to look up', 'BAD_ARGUMENT', (mirror) => mirror.atOrBefore(5 as never)],
   ['an empty key', 'BAD_ARGUMENT', (mirror) => mirror.get('')],
   ['a key that is a number', 'BAD_ARGUMENT', (mirror) => mirror.get(7 as never)],
   [

@@ -28,7 +28,8 @@ import { withJitter } from '../../../protocol/jitter.ts'
 import { rangesContainSlot, type SlotRange, slotOfKey } from '../../../protocol/slots.ts'
 import { delegatedUntilMs } from '../delegated-reads.ts'
 import type { PendingRequest } from '../state.ts'
-import { isSameItem, type MirrorItem, MirrorItems, newMirrorItem } from './items.ts'
+import { type MirrorItem, newMirrorItem } from './item.ts'
+import { MirrorItems } from './items.ts'
 import { beginOwnRead, cancelOwnRead, invalidatesMirror, type MirrorContext } from './own-reads.ts'
 
 /** The slots of a chain, and the number of the last move that has changed them. */
@@ -244,7 +245,7 @@ export class ChainCopy {
     if (snapshot === null) return
     for (const [i, key] of keys.entries()) {
       const found = values[i]
-      if (found !== undefined) snapshot.items.set(key, newMirrorItem(key, found))
+      if (found !== undefined) snapshot.items.set(snapshot.items.nameOf(key), newMirrorItem(found))
     }
     snapshot.after = skippedTo ?? keys.at(-1) ?? snapshot.after
     snapshot.hasMorePages = more
@@ -259,13 +260,14 @@ export class ChainCopy {
     for (const change of changes) {
       if (change.seq <= appliedSeq) continue
       this.#changedUpTo = Math.max(change.seq, this.#changedUpTo)
-      if (this.#snapshot !== null) this.#snapshot.items.set(change.key, itemOf(change))
+      const name = context.mirror.items.nameOf(change.key)
+      if (this.#snapshot !== null) this.#snapshot.items.set(name, itemOf(change))
       else {
         // Treat the key as dirty until the next delegation. The head commits a write without waiting for us
         // if it believes that our item has expired, or is a collection.
         // Mutant: mirror-catch-up-is-clean
-        this.#dirty.add(context.mirror.items.nameOf(change.key))
-        applyChange(context, change.key, itemOf(change))
+        this.#dirty.add(name)
+        applyChange(context, name, itemOf(change))
       }
     }
     if (next.version < appliedSeq) return
@@ -324,12 +326,10 @@ export class ChainCopy {
   /** Replaces the mirror's keys in this copy's slots by the snapshot. Only the differences are reported. */
   #install(context: MirrorContext, { items }: Snapshot): void {
     const { byName } = context.mirror.items
-    for (const [name, { key }] of byName)
-      if (!items.byName.has(name) && this.owns(key)) applyChange(context, key, null)
-    for (const [name, item] of items.byName) {
-      const old = byName.get(name)
-      if (old === undefined || !isSameItem(old, item)) applyChange(context, item.key, item)
-    }
+    for (const name of byName.keys())
+      if (!items.byName.has(name) && this.owns(items.keyOf(name))) applyChange(context, name, null)
+    for (const [name, item] of items.byName)
+      if (!byName.get(name)?.isSameWrite(item)) applyChange(context, name, item)
     this.#snapshot = null
   }
 
@@ -367,9 +367,9 @@ export class ChainCopy {
   }
 }
 
-function applyChange({ mirror, out }: MirrorContext, key: Key, item: MirrorItem | null): void {
-  if (mirror.items.set(key, item)) out.onMirrorChange?.(mirror.handle, key, item)
+function applyChange({ mirror, out }: MirrorContext, name: string, item: MirrorItem | null): void {
+  if (mirror.items.set(name, item)) out.onMirrorChange?.(mirror.handle, mirror.items.keyOf(name), item)
 }
 
-const itemOf = ({ key, value, seq, expiresAtWallMs }: ChangeRecord): MirrorItem | null =>
-  value === null ? null : newMirrorItem(key, { value, version: seq, expiresAtWallMs })
+const itemOf = ({ value, seq, expiresAtWallMs }: ChangeRecord): MirrorItem | null =>
+  value === null ? null : newMirrorItem({ value, version: seq, expiresAtWallMs })

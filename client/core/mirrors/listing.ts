@@ -110,9 +110,10 @@ function readCommitPoint(
 function readExpiredKeys(context: MirrorContext, copy: ChainCopy): PendingRequest[] {
   const { mirror, state } = context
   if (!mirror.items.mayAnyHaveExpired(copy, state.nowMs)) return []
-  const keys = [...mirror.items.expiring].flatMap((item) =>
-    copy.mayHaveExpired(item, state.nowMs) && copy.owns(item.key) ? item.key : [],
-  )
+  const keys = [...mirror.items.expiring].flatMap(([name, item]) => {
+    const key = mirror.items.keyOf(name)
+    return copy.mayHaveExpired(item, state.nowMs) && copy.owns(key) ? key : []
+  })
   return Array.from({ length: Math.ceil(keys.length / KEYS_PER_READ) }, (_, i) =>
     beginOwnRead(context, copy.layout.chain, {
       type: 'get',

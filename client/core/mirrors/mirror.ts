@@ -7,7 +7,7 @@
 import { lastSlotMoveNumber } from '../../../protocol/chain-config.ts'
 import type { CacheRefusal } from '../../../protocol/commands.ts'
 import { StoreError } from '../../../protocol/errors.ts'
-import { asKey, type ChainId, NEVER_EXPIRES, NO_VERSION } from '../../../protocol/ids.ts'
+import { type ChainId, NEVER_EXPIRES, NO_VERSION } from '../../../protocol/ids.ts'
 import { withJitter } from '../../../protocol/jitter.ts'
 import { SLOT_COUNT } from '../../../protocol/slots.ts'
 import { completeRequest, failRequest } from '../attempts.ts'
@@ -17,7 +17,8 @@ import type { RequestRouter } from '../routing.ts'
 import type { ClientMirror, ClientState, MirrorCondition, PendingRequest } from '../state.ts'
 import { ChainCopy, type ChainLayout } from './chain-copy.ts'
 import { MirrorFreshness } from './freshness.ts'
-import { type MirrorItem, MirrorItems } from './items.ts'
+import type { MirrorItem } from './item.ts'
+import { MirrorItems } from './items.ts'
 import { MirrorListing } from './listing.ts'
 import { isUnfinished, type MirrorContext } from './own-reads.ts'
 import { MISS_GAP_MS, SharedMisses } from './shared-misses.ts'
@@ -123,7 +124,7 @@ export class MirrorState implements ClientMirror {
       for (const chainCopy of this.#chainCopies) isCovered &&= chainCopy.covers(name, nowMs)
       if (isCovered) return item
     }
-    const key = asKey(this.handle.prefix + name)
+    const key = this.items.keyOf(name)
     const chainCopy = this.#chainCopies.find((candidate) => candidate.owns(key))
     if (chainCopy === undefined || !chainCopy.covers(name, nowMs)) return undefined
     return item === null || chainCopy.mayShow(item, nowMs) ? item : undefined
@@ -290,12 +291,15 @@ export class MirrorState implements ClientMirror {
     this.hasAllSlots = ranges.reduce((sum, [first, last]) => sum + last - first + 1, 0) === SLOT_COUNT
   }
 
-  /** Sets `error` to TOO_LARGE if the keys need more than `bytesMax`. */
-  #checkSize(): void {
+  get neededBytes(): number {
     const snapshotBytes = this.#chainCopies.reduce((sum, chainCopy) => sum + chainCopy.snapshotBytes, 0)
     // If the mirror has a copy, the snapshots will replace its items, so the two sizes do not add up.
-    const bytes = this.hasCopy ? Math.max(this.items.bytes, snapshotBytes) : this.items.bytes + snapshotBytes
-    if (bytes <= this.handle.bytesMax) return
+    return this.hasCopy ? Math.max(this.items.bytes, snapshotBytes) : this.items.bytes + snapshotBytes
+  }
+
+  /** Sets `error` to TOO_LARGE if the keys need more than `bytesMax`. */
+  #checkSize(): void {
+    if (this.neededBytes <= this.handle.bytesMax) return
     const message = `mirror ${JSON.stringify(this.handle.prefix)}: its keys need more than ${this.handle.bytesMax} bytes; raise bytesMax, or mirror a longer prefix`
     this.error ??= new StoreError('TOO_LARGE', message)
   }

@@ -1,6 +1,8 @@
 /** Tests the table in which a mirror (a client's copy of a prefix) keeps its keys, values and expiries. */
 import { expect, test } from 'vitest'
-import { MirrorItems, newMirrorItem } from '../../../client/core/mirrors/items.ts'
+import { ALL_KEYS } from '../../../client/core/key-range.ts'
+import { newMirrorItem } from '../../../client/core/mirrors/item.ts'
+import { MirrorItems } from '../../../client/core/mirrors/items.ts'
 import { asKey, asMillis, NO_SEQ } from '../../../protocol/ids.ts'
 
 /** The expiry time of a key that does not expire. */
@@ -8,10 +10,11 @@ const NEVER = 0
 
 function put(items: MirrorItems, name: string, { expiresAtMs = NEVER } = {}): void {
   const stored = { value: Buffer.from('[1,{}]'), version: NO_SEQ, expiresAtWallMs: asMillis(expiresAtMs) }
-  items.set(asKey(name), newMirrorItem(asKey(name), stored))
+  items.set(name, newMirrorItem(stored))
 }
 
-const remove = (items: MirrorItems, name: string) => items.set(asKey(name), null)
+const remove = (items: MirrorItems, name: string) => items.set(name, null)
+const namesOf = (items: MirrorItems) => [...items.namesIn(ALL_KEYS)]
 
 /** Returns a table for the empty prefix, in which the name of an item is its whole key. */
 function itemsNamed(...names: string[]): MirrorItems {
@@ -20,29 +23,62 @@ function itemsNamed(...names: string[]): MirrorItems {
   return items
 }
 
-test('the list of names is not built again if only a value changes', () => {
+test('the set of names keeps its id if only a value changes', () => {
   const items = itemsNamed('d', 'b', 'c')
-  const { names } = items
+  const { nameSetId } = items
   put(items, 'b')
-  expect(items.names).toBe(names)
+  expect(items.nameSetId).toBe(nameSetId)
+  remove(items, 'b')
+  expect(items.nameSetId).not.toBe(nameSetId)
+})
+
+test('ranges and lookups agree with a sorted array, while thousands of names come and go', () => {
+  const items = itemsNamed()
+  const nameOf = (n: number) => `a long name, number ${(n * 7919) % 3001}`
+  const check = () => {
+    const sorted = [...items.byName.keys()].sort()
+    for (let n = 0; n < 3001; n++)
+      expect(items.nameAtOrBefore(nameOf(n))).toBe(sorted.findLast((name) => name <= nameOf(n)))
+    for (let n = 0; n < 20; n++) {
+      const range = { start: n === 0 ? '' : nameOf(n), end: n === 1 ? 'z' : nameOf(n * n) }
+      const expected = sorted.filter((name) => name >= range.start && name < range.end)
+      expect([...items.namesIn(range)]).toEqual(expected)
+      expect([...items.namesIn(range, true)]).toEqual(expected.reverse())
+    }
+  }
+  check()
+  for (let n = 0; n < 2000; n++) put(items, nameOf(n))
+  check()
+  for (let n = 0; n < 2000; n++) if (n % 3 === 0 || nameOf(n).includes(' 1')) remove(items, nameOf(n))
+  check()
+})
+
+test('an item that has dropped its bytes still tells another value with its version from its own', () => {
+  const itemOf = (text: string) =>
+    newMirrorItem({ value: Buffer.from(text), version: NO_SEQ, expiresAtWallMs: asMillis(NEVER) })
+  const item = itemOf('"a"')
+  const compare = () => [item.isSameWrite(itemOf('"a"')), item.isSameWrite(itemOf('"b"'))]
+  expect(compare()).toEqual([true, false])
+  item.keepDecoded('a')
+  expect(compare()).toEqual([true, false])
 })
 
 test('the names stay sorted and unique while keys are added, removed and added again', () => {
   const items = itemsNamed('d', 'b', 'c')
-  expect(items.names).toEqual(['b', 'c', 'd'])
+  expect(namesOf(items)).toEqual(['b', 'c', 'd'])
   put(items, 'e')
   for (const name of ['b', 'c', 'e']) remove(items, name)
   for (const name of ['c', 'a']) put(items, name)
-  expect(items.names).toEqual(['a', 'c', 'd'])
+  expect(namesOf(items)).toEqual(['a', 'c', 'd'])
 })
 
 test('no name and no byte is left when all keys are removed', () => {
   const items = itemsNamed('a', 'b')
   put(items, 'a') // a replaced value must not count twice
-  expect(items.names).toEqual(['a', 'b'])
+  expect(namesOf(items)).toEqual(['a', 'b'])
   expect(items.bytes).toBeGreaterThan(0)
   for (const name of ['a', 'b']) remove(items, name)
-  expect(items.names).toEqual([])
+  expect(namesOf(items)).toEqual([])
   expect(items.bytes).toBe(0)
 })
 

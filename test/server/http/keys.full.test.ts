@@ -288,6 +288,9 @@ test('the pages of a listing have each key and each group once', async () => {
   expect(await namesAt('/kv?prefix=tree/&limit=7&after=a')).toEqual(
     keys.filter((key) => key.startsWith('tree/')).sort(),
   )
+  // The next pages keep the range, and a group is listed if the range has one of its keys.
+  const range = 'prefix=tree/&start=tree/a0&end=tree/z&limit=1'
+  expect(await namesAt(`/kv?${range}&separators=:`)).toEqual(['tree/a0', 'group tree/big:'])
   // Keys that have a separator after the prefix are merged into groups. The size of a page changes nothing.
   for (const limit of [1, 2, 100])
     expect(await namesAt(`/kv?prefix=tree/&separators=:/&limit=${limit}`)).toEqual([
