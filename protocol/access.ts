@@ -2,10 +2,12 @@
  * Access control: a user has roles on key prefixes, and the roles decide what the user may do. Authentication
  * is in `scram.ts`.
  */
+
 import type { ClientToServerMessage } from './client-messages.ts'
 import { keysOfCommand } from './command-keys.ts'
 import type { ChangefeedCommand, ReadCommand, WriteCommand } from './commands.ts'
 import { asKey, type Key } from './ids.ts'
+import type { AnyKey } from './key-bytes.ts'
 
 /**
  * Each role includes the ones before it. `admin` also covers the server itself: backups, settings, and other
@@ -78,7 +80,7 @@ export const sessionOwnerName = ({ member, name, generation = '' }: Principal): 
  * const ann = { name: 'ann', member: false, grants: [{ role: 'write', prefix: asKey('users/') }] }
  * hasRoleOnPrefix(ann, 'read', asKey('users/7')) // true
  */
-export function hasRoleOnPrefix({ grants }: Principal, role: Role, prefix: Key): boolean {
+export function hasRoleOnPrefix({ grants }: Principal, role: Role, prefix: AnyKey): boolean {
   // This function runs for every request, so it must not allocate.
   for (const grant of grants) {
     const hasRole = grant.role === role || ROLES.indexOf(grant.role) > ROLES.indexOf(role)

@@ -14,7 +14,9 @@
  * Watchers see each changed member, however it is stored. If the member is a part, they see the write of that
  * part. Otherwise the entry has a *hint*: a write that only the changefeed reads, and that no store keeps.
  */
+
 import { asKey, asVersion, type Key, type Version } from './ids.ts'
+import type { AnyKey } from './key-bytes.ts'
 
 /** The prefix of the store's internal keys. Keys that clients write never begin with it. */
 const RESERVED_PREFIX = '\0catenary\0'
@@ -75,8 +77,10 @@ export interface CollectionRoot {
   readonly isPacked?: boolean
 }
 
-export const isReservedKey = (key: Key): boolean =>
-  key.charCodeAt(0) === 0 && (key.startsWith(RESERVED_PREFIX) || key === RESERVED_KEYS_END)
+export const isReservedKey = (key: AnyKey): boolean =>
+  key.charCodeAt(0) === 0 &&
+  (key.startsWith(RESERVED_PREFIX) ||
+    (key.length === RESERVED_KEYS_END.length && key.startsWith(RESERVED_KEYS_END)))
 
 /** Whether a key may hold data of a collection. Every reserved key may, except those of the slot records. */
 export const mayBePartKey = (key: Key): boolean => isReservedKey(key) && !SLOT_RECORD_KEYS.includes(key)

@@ -26,7 +26,7 @@ export interface VersionedValue {
 }
 
 /** Whether a version has expired at the wall-clock time `wallMs`. */
-export const isExpired = (found: VersionedValue | null, wallMs: Millis): boolean =>
+export const isExpired = (found: Pick<VersionedValue, 'expiresAtWallMs'> | null, wallMs: Millis): boolean =>
   found !== null && found.expiresAtWallMs !== NEVER_EXPIRES && found.expiresAtWallMs <= wallMs
 
 /**

@@ -1,8 +1,10 @@
+import { copyRange } from './byte-ranges.ts'
+
 /**
  * The size of the buffers that many small values share. A stored value keeps its whole buffer from being
  * garbage collected, so the size is that of Node.js's own pool, and no more.
  */
-const SLAB_BYTES = 8192
+export const SLAB_BYTES = 8192
 /** A longer value gets a buffer of its own. */
 const SHARED_BYTES_MAX = SLAB_BYTES / 8
 
@@ -28,14 +30,12 @@ export class SlabAllocator {
     return new Uint8Array(this.#slab, this.#used - length, length)
   }
 
-  /** Copies a value of at most `SHARED_BYTES_MAX` bytes. At that size, a loop is faster than `set`. */
-  copySmall(source: DataView, at: number, length: number): Uint8Array {
+  copy(source: DataView, at: number, length: number): Uint8Array {
+    // The constructor does not first fill the new memory with zeros.
+    if (length > SHARED_BYTES_MAX)
+      return new Uint8Array(new Uint8Array(source.buffer, source.byteOffset + at, length))
     const value = this.allocate(length)
-    const view = this.#view
-    const start = this.#used - length
-    let i = 0
-    for (; i + 4 <= length; i += 4) view.setInt32(start + i, source.getInt32(at + i, true), true)
-    for (; i < length; i++) view.setUint8(start + i, source.getUint8(at + i))
+    copyRange(source, at, at + length, this.#view, this.#used - length)
     return value
   }
 }

@@ -1,4 +1,4 @@
-import type { Key } from './ids.ts'
+import type { AnyKey } from './key-bytes.ts'
 
 /**
  * Number of slots: the hash buckets into which keys are divided, and which are assigned to chains. As in
@@ -24,7 +24,7 @@ const CRC16 = Uint16Array.from({ length: 256 }, (_, byte) => {
  * @example
  * slotOfKey(asKey('{user:42}.name')) === slotOfKey(asKey('{user:42}.mail'))
  */
-export function slotOfKey(key: Key): number {
+export function slotOfKey(key: AnyKey): number {
   const open = key.indexOf('{')
   const close = open < 0 ? -1 : key.indexOf('}', open)
   const hasTag = close > open + 1

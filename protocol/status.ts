@@ -182,6 +182,8 @@ const hostedReplicaSchema = v.object({
   heldEpoch: number,
   /** Size of the changes that are not in the file of the store yet. */
   storeBacklogBytes: number,
+  /** The memory of the records in the store's table, and whether that has all keys. Absent without a table. */
+  table: optional(v.object({ bytes: number, isComplete: flag })),
   /** The store's file. It is absent on a simulated server. */
   file: optional(storeFileSchema),
   /** Null if the replica knows of no scrub yet. */

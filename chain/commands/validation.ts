@@ -1,4 +1,5 @@
 /** Validates the fields of commands. These checks do not depend on the stored data. */
+
 import {
   decodeCollectionPartKey,
   isChangefeedHintKey,
@@ -9,7 +10,8 @@ import {
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import type { Expiry, Failure, Mutation, ReadCommand, WriteCommand } from '../../protocol/commands.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
-import type { Key, Millis } from '../../protocol/ids.ts'
+import type { Millis } from '../../protocol/ids.ts'
+import type { AnyKey } from '../../protocol/key-bytes.ts'
 import {
   isValidMillis,
   MILLIS_MAX,
@@ -167,12 +169,12 @@ function validateKeys(command: WriteCommand | ReadCommand, limits: ChainLimits):
   return excess === null ? null : newFailure('TOO_LARGE', excess)
 }
 
-export const validateKey = (key: Key, bytesMax: number): Failure | null =>
+export const validateKey = (key: AnyKey, bytesMax: number): Failure | null =>
   isReservedKey(key)
     ? newFailure('BAD_ARGUMENT', 'keys that begin with "\\0catenary\\0" are reserved')
     : validateKeyLength(key, bytesMax)
 
-function validateKeyLength({ length }: Key, bytesMax: number): Failure | null {
+function validateKeyLength({ length }: AnyKey, bytesMax: number): Failure | null {
   if (length === 0) return newFailure('BAD_ARGUMENT', 'the key is empty; a key has at least one byte')
   return length > bytesMax
     ? newFailure('TOO_LARGE', overLimitMessage(`the key has ${length} bytes`, bytesMax))

@@ -1,6 +1,7 @@
+import { viewOf } from '../../protocol/byte-ranges.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
 import type { Key } from '../../protocol/ids.ts'
-import { type RowRun, viewOf } from '../../protocol/rows/row-run.ts'
+import type { RowRun } from '../../protocol/rows/row-run.ts'
 
 const float = new DataView(new ArrayBuffer(8))
 

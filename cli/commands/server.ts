@@ -20,7 +20,9 @@ import {
   clusterNameOption,
   coordinatorOptionWithLocalDefault,
   logLevelOption,
+  parseTableBytesMax,
   splitCommaList,
+  tableSizeOption,
   transportAndNatsOptions,
 } from '../options/shared-options.ts'
 import { parseServerTlsOptions, serverTlsOptions } from '../options/tls-options.ts'
@@ -71,6 +73,7 @@ export const serverCommand = defineCommand({
         5000,
         'Milliseconds after which changes are copied from memory to the store at the latest. They are in the log already, so a longer time loses nothing, but a restart takes longer',
       ),
+      ...tableSizeOption,
       'join-rate': numberOptionWithDefault(
         10,
         'Percent of its time that this server uses to copy data to a new member even if its clients could use all of it',
@@ -121,6 +124,7 @@ export const serverCommand = defineCommand({
         delegationMs: args['delegation-time'],
         groupCommitMs: args['group-commit-ms'],
         hasFastPath: args['fast-path'],
+        tableBytesMax: parseTableBytesMax(args),
         storeDelayMs: args['store-delay-ms'],
         coordinators: splitCommaList(args.coordinator),
         clusterName: args.cluster,

@@ -21,6 +21,7 @@ const RANGES: Readonly<Record<string, readonly [min: number, max: number]>> = {
   'group-commit-ms': [0, 50],
   'store-delay-ms': [100, 600_000],
   'join-rate': [1, 100],
+  'table-mib': [0, 16_384],
   cities: [1, Number.POSITIVE_INFINITY],
 }
 

@@ -12,7 +12,12 @@ import {
   inHelpGroup,
   NATS_OPTION_GROUP,
 } from './option-groups.ts'
-import { numberOptionWithDefault, stringOption, stringOptionWithDefault } from './option-kinds.ts'
+import {
+  numberOption,
+  numberOptionWithDefault,
+  stringOption,
+  stringOptionWithDefault,
+} from './option-kinds.ts'
 import { UsageError } from './parse-values.ts'
 import { checkPlacementFitsReplicaCount, parsePlacement } from './placement.ts'
 
@@ -86,6 +91,18 @@ export const outstandingOption = (defaultCount: number) =>
   inHelpGroup(ADVANCED_OPTION_GROUP, {
     outstanding: stringOptionWithDefault(`${defaultCount}`, 'Number of records that may wait for an answer'),
   })
+
+export const tableSizeOption = {
+  'table-mib': numberOption(
+    'Most MiB of memory for keys and values. Reads of other keys go to the disk. Default: a quarter of the memory',
+  ),
+} as const
+
+export const parseTableBytesMax = ({
+  'table-mib': mib,
+}: {
+  'table-mib': number | undefined
+}): number | undefined => (mib === undefined ? undefined : mib * 2 ** 20)
 
 export const logLevelOption = {
   'log-level': {

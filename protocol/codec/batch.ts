@@ -1,5 +1,6 @@
 import type { ClientToServerMessage, ServerToClientMessage } from '../client-messages.ts'
 import { readClientMessages, readServerToClientMessages } from './client-codec.ts'
+import { type ClientRequests, readClientRequests } from './encoded-gets.ts'
 import { CodecError, FieldReader, throwUnknownKind } from './field-reader.ts'
 import { PAYLOAD_KIND } from './payloads.ts'
 import { type PeerMessageWithChainId, readPeerMessages } from './peer-codec.ts'
@@ -9,8 +10,8 @@ import { type PeerMessageWithChainId, readPeerMessages } from './peer-codec.ts'
  * batches of clients and of other servers on the same port. The type `client` holds a client's requests,
  * `server` the replies to a client, and `chain` the messages between servers.
  */
-export type MessageBatch =
-  | (ClusterAddressed & { readonly type: 'client'; readonly messages: readonly ClientToServerMessage[] })
+export type MessageBatch<Request = ClientToServerMessage> =
+  | (ClusterAddressed & { readonly type: 'client'; readonly messages: readonly Request[] })
   | { readonly type: 'server'; readonly messages: readonly ServerToClientMessage[] }
   | (ClusterAddressed & { readonly type: 'chain'; readonly items: readonly PeerMessageWithChainId[] })
 
@@ -26,18 +27,18 @@ interface ClusterAddressed {
  * The batches that a data server accepts: requests of clients, and messages of other servers. Replies to
  * clients are excluded.
  */
-export type ClientOrPeerBatch = Exclude<MessageBatch, { readonly type: 'server' }>
+export type ClientOrPeerBatch = Exclude<MessageBatch<ClientRequests>, { readonly type: 'server' }>
 
 /**
  * Decodes a batch of messages that a data server has received. A batch of replies, which only a client should
  * get, is refused before it is decoded, because replies can contain cluster maps in JSON, which are expensive
- * to parse.
+ * to parse. Strong gets are checked, but stay encoded.
  *
  * @throws {CodecError} the payload is not for a data server.
  */
 export function decodeClientOrPeerBatch(payload: Uint8Array): ClientOrPeerBatch {
   if (payload[0] === PAYLOAD_KIND.server) throw new CodecError('got replies, expected requests')
-  return decodeMessageBatch(payload) as ClientOrPeerBatch
+  return decodeBatch(payload, readClientRequests) as ClientOrPeerBatch
 }
 
 /**
@@ -47,6 +48,13 @@ export function decodeClientOrPeerBatch(payload: Uint8Array): ClientOrPeerBatch 
  * @throws {CodecError} the payload names an unknown kind.
  */
 export function decodeMessageBatch(payload: Uint8Array): MessageBatch {
+  return decodeBatch(payload, readClientMessages)
+}
+
+function decodeBatch<Request>(
+  payload: Uint8Array,
+  readRequests: (reader: FieldReader) => Request[],
+): MessageBatch<Request> {
   const reader = new FieldReader(payload)
   // A payload may begin with the id of its cluster. The byte for its kind then follows that id.
   const first = reader.byte()
@@ -54,7 +62,7 @@ export function decodeMessageBatch(payload: Uint8Array): MessageBatch {
   const kind = cluster === undefined ? first : reader.byte()
   switch (kind) {
     case PAYLOAD_KIND.client:
-      return { type: 'client', cluster, messages: readClientMessages(reader) }
+      return { type: 'client', cluster, messages: readRequests(reader) }
     case PAYLOAD_KIND.server:
       if (cluster !== undefined) throw new CodecError('a batch of replies must not name a cluster')
       return { type: 'server', messages: readServerToClientMessages(reader) }

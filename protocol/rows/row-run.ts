@@ -6,6 +6,7 @@
  *
  * The row is the one in the store's file. So its checksums travel from the sender's file to the receiver's.
  */
+import { copyRange, viewOf } from '../byte-ranges.ts'
 import { CodecError, latin1 } from '../codec/field-reader.ts'
 import type { VersionedValue } from '../commands.ts'
 import { concatBytes } from '../concat-bytes.ts'
@@ -33,24 +34,6 @@ const ROW_LENGTH_OFFSET = 4
 const KEY_OFFSET = 9
 /** The size of an item in a run, apart from its key and its value. */
 const RUN_OVERHEAD_BYTES = KEY_OFFSET + VALUE_OFFSET
-/** Up to this length, a loop copies faster than `set`, which needs a view of the range. */
-const LOOP_COPY_BYTES_MAX = 256
-
-export const viewOf = (bytes: Uint8Array): DataView =>
-  new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-
-/** Copies the range from `from` to `end` to the offset `at` of the target. */
-export function copyRange(source: DataView, from: number, end: number, target: DataView, at: number): void {
-  const length = end - from
-  if (length > LOOP_COPY_BYTES_MAX) {
-    const bytes = new Uint8Array(source.buffer, source.byteOffset + from, length)
-    new Uint8Array(target.buffer, target.byteOffset + at, length).set(bytes)
-    return
-  }
-  let i = 0
-  for (; i + 4 <= length; i += 4) target.setInt32(at + i, source.getInt32(from + i, true), true)
-  for (; i < length; i++) target.setUint8(at + i, source.getUint8(from + i))
-}
 
 /** A run never changes. Its methods name an item by its index. */
 export class RowRun implements Iterable<Item> {

@@ -36,6 +36,7 @@ import { HostedReplicas } from './hosting/hosted-replicas.ts'
 import type { ReplicaHost } from './hosting/replica-host.ts'
 import { ReplicaLifecycle } from './hosting/replica-lifecycle.ts'
 import { ScrubDriver } from './hosting/scrub-driver.ts'
+import { TableKeeper } from './hosting/table-keeper.ts'
 import { ServerIterationDriver } from './iteration-driver.ts'
 import type { RegistrationState } from './membership/membership-options.ts'
 import { IncomingMessageDispatcher } from './network/incoming.ts'
@@ -337,8 +338,10 @@ export class DataServer {
       log,
       durability,
     }
+    const tables = new TableKeeper({ ...context, replicas, scheduler })
     const lifecycle = new ReplicaLifecycle({
       ...context,
+      tables,
       view,
       replicas,
       damage,
@@ -349,7 +352,7 @@ export class DataServer {
       makeHost: options.protocol.makeHost,
       forHosts: parts,
     })
-    const driver = new ServerIterationDriver({ ...parts, activity, lifecycle, interruptions })
+    const driver = new ServerIterationDriver({ ...parts, activity, lifecycle, interruptions, tables })
     return { lifecycle, driver }
   }
 

@@ -21,6 +21,7 @@ import type { HostedReplicas } from './hosting/hosted-replicas.ts'
 import type { ReplicaHost } from './hosting/replica-host.ts'
 import type { ReplicaLifecycle } from './hosting/replica-lifecycle.ts'
 import type { ScrubDriver } from './hosting/scrub-driver.ts'
+import type { TableKeeper } from './hosting/table-keeper.ts'
 import type { OutgoingMessageBatcher } from './network/outgoing.ts'
 import type { PeerRouter } from './network/peers.ts'
 import type { ClientWorkScheduler } from './scheduler.ts'
@@ -50,6 +51,7 @@ export interface DataServerForIteration extends ServerContext {
   readonly activity: Pick<ClientActivity, 'nowMs' | 'endIteration'>
   readonly native: Pick<NativeProtocolListener, 'activity' | 'times' | 'mapSubscribers' | 'endIteration'>
   readonly scrubs: ScrubDriver
+  readonly tables: Pick<TableKeeper, 'onTick' | 'close'>
   readonly log: Pick<ChainLog, 'write' | 'writeHints'>
   readonly durability: Pick<WalDurabilitySetting, 'policy'>
   readonly lifecycle: Pick<ReplicaLifecycle, 'remember' | 'remove' | 'confirmDurable'>
@@ -89,6 +91,7 @@ export class ServerIterationDriver {
     this.#performEffects()
     this.#isStopped = true
     this.#ticker?.cancel()
+    this.#server.tables.close()
   }
 
   /**
@@ -169,6 +172,7 @@ export class ServerIterationDriver {
     const stepMs = this.#tickMs // the interval that has just passed; this tick may change `#tickMs`
     this.#server.interruptions.onTick()
     log.writeHints()
+    this.#server.tables.onTick()
     for (const { store } of replicas.values()) store.catchUp()
     lifecycle.confirmDurable() // catches up if a slow store has delayed a confirmation
     scrubs.onTick(stepMs)

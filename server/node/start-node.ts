@@ -56,6 +56,8 @@ interface NodeOptions extends Omit<NodeSetupOptions, 'logger'>, CoordinatorChild
   readonly dataPath: string
   /** False if the Redis port serves clients of Redis Cluster. */
   readonly isRedisProxy: boolean
+  /** The most memory for the tables of the stores. Default: a quarter of what the process may use. */
+  readonly tableBytesMax?: number | undefined
   readonly zone: string
   readonly site: string | undefined
   /** Asks the caller to stop the node, because an operator has removed it. */
@@ -260,6 +262,7 @@ function startServer(
     },
     redisPort: ports['redis-port'],
     redisProxy: options.isRedisProxy,
+    tableBytesMax: options.tableBytesMax,
     zone: options.zone,
     site,
     sessionTimeoutMs: null,

@@ -1,5 +1,5 @@
 import type { ExpiryIndexEntry, ItemReadMode, StoredItem } from '../../chain/store/clean-store.ts'
-import { KEYS_ONLY_EMPTY_VALUE } from '../../chain/store/memory-store.ts'
+import { KEYS_ONLY_EMPTY_VALUE } from '../../chain/store/empty-value.ts'
 import { mayBeCollectionRoot } from '../../protocol/collections.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
 import { asKey, asMillis, asVersion, type Key, type Millis, type Version } from '../../protocol/ids.ts'
@@ -150,16 +150,6 @@ export function addItemRow(run: RowRunBuilder, { key, value }: StoredRow): void 
 
 const versionIn = (bytes: Buffer) => asVersion(viewOfRow(bytes).getFloat64(VERSION_OFFSET, true))
 const expiryIn = (bytes: Buffer) => asMillis(viewOfRow(bytes).getFloat64(EXPIRY_OFFSET, true))
-const valueIn = (bytes: Buffer) => copyOf(bytes, VALUE_OFFSET)
+const valueIn = (bytes: Buffer) => slab.copy(viewOfRow(bytes), VALUE_OFFSET, bytes.length - VALUE_OFFSET)
 
-const LOOP_COPY_BYTES_MAX = 256
 const slab = new SlabAllocator()
-
-function copyOf(bytes: Buffer, from: number): Uint8Array {
-  const length = bytes.length - from
-  // For a short value, a loop is faster than the native `copy`.
-  if (length <= LOOP_COPY_BYTES_MAX) return slab.copySmall(viewOfRow(bytes), from, length)
-  const copy = slab.allocate(length)
-  bytes.copy(copy, 0, from, bytes.length)
-  return copy
-}

@@ -3,15 +3,20 @@
  * test/mutants/stories.test.ts runs these stories, and the mutants of workbench/sim/broken/fast-path-rules.ts
  * must fail them.
  */
+
 import assert from 'node:assert/strict'
 import type { ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
 import { createReplica, type ReplicaOptions } from '../../chain/extensions/create-replica.ts'
-import { readAtOnce, readManyAtOnce, runAtOnce } from '../../chain/extensions/fast-path/fast-path.ts'
+import { readAtOnce, runAtOnce } from '../../chain/extensions/fast-path/fast-path.ts'
 import { SLOT_HANDOVER_KEY } from '../../chain/extensions/slots/slot-records.ts'
 import { step } from '../../chain/step.ts'
+import { ByteTable } from '../../chain/store/byte-table/byte-table.ts'
+import { TableMemory } from '../../chain/store/byte-table/table-memory.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
-import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
+import { NON_USER_SESSION_OWNER, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
+import { decodeClientOrPeerBatch } from '../../protocol/codec/batch.ts'
+import { decodeServerToClientBatch, encodeClientBatch } from '../../protocol/codec/client-codec.ts'
 import { STRONG_READ_OPTIONS } from '../../protocol/commands.ts'
 import {
   asChainId,
@@ -26,6 +31,9 @@ import {
 } from '../../protocol/ids.ts'
 import { KEY_COST_BYTES_MIN } from '../../protocol/limits.ts'
 import { ALL_SLOTS, slotOfKey, subtractRanges } from '../../protocol/slots.ts'
+import { ChainFastPath } from '../../server/data/chain-host/fast-path.ts'
+import { EncodedGetReplies } from '../../server/data/clients/encoded-get-replies.ts'
+import { ListenerTimes } from '../../server/data/clients/listener-times.ts'
 
 const [chain, incarnation, KEY] = [asChainId('c0'), asIncarnation(1), asKey('k')]
 const SLOT_OF_KEY = [[slotOfKey(KEY), slotOfKey(KEY)]] as const
@@ -56,6 +64,8 @@ class Head {
 
   constructor(fields: Partial<ChainConfig> = {}, options: Partial<ReplicaOptions> = {}) {
     const store = new MemoryStore()
+    store.table = new ByteTable(new TableMemory({ budgetBytes: 2 ** 20, seed: [1, 2] }))
+    store.clear()
     const expiresAtWallMs = asMillis(EXPIRES_AT_MS)
     store.putSnapshotItem({ key: KEY, value: Uint8Array.of(1), version: asSeq(0), expiresAtWallMs })
     this.replica = createReplica({ chain, self: asServerId('n1'), incarnation, store, ...options })
@@ -88,19 +98,41 @@ class Head {
   }
 
   /** Makes the same check for a list of keys, and returns their values. */
-  expectMany(outcome: 'answers' | 'does not answer', keys: readonly Key[]) {
+  expectMany(outcome: 'answers' | 'does not answer', keys: readonly Key[], { fitsFastPath = true } = {}) {
     this.#replies = []
     const command = { type: 'get', keys } as const
     this.run({ type: 'read', request: asRequestId(1), command, options: STRONG_READ_OPTIONS })
     const [reply] = this.#replies
     const usual = reply?.type === 'values' ? reply.values : undefined
     assert.equal(usual === undefined ? 'does not answer' : 'answers', outcome, 'on the usual path')
-    assert.deepEqual(
-      readManyAtOnce(this.replica, keys),
-      usual,
-      '`readManyAtOnce` differs from the usual path',
-    )
+    if (fitsFastPath)
+      assert.deepEqual(this.readEncoded(keys), usual, 'an encoded read differs from the usual path')
     return usual
+  }
+
+  /** Reads as the native listener does. Returns undefined if the read must take the usual path. */
+  readEncoded(keys: readonly Key[], principal = UNRESTRICTED_PRINCIPAL) {
+    const command = { type: 'get', keys } as const
+    const request = encodeClientBatch([
+      { type: 'read', call: 1, chain, command, options: STRONG_READ_OPTIONS },
+    ])
+    const fastPath = new ChainFastPath(this.replica, { keyCounters: new Set() })
+    let values: unknown
+    const encodedToClient = (_, payload) => {
+      values = decodeServerToClientBatch(payload)[0].result.values
+    }
+    const server = {
+      outgoing: { encodedToClient },
+      replicas: new Map([[chain, { fastPath }]]),
+      activity: { window: null },
+    }
+    const replies = new EncodedGetReplies(server, new ListenerTimes(), {
+      onFastReads() {},
+      onFastReadOfKeys() {},
+    })
+    const isAnswered = replies.answer('client', principal, decodeClientOrPeerBatch(request).messages[0])
+    assert.equal(isAnswered, values !== undefined)
+    return values
   }
 }
 
@@ -164,7 +196,8 @@ export const FAST_PATH_STORIES = {
 
     const [key, value] = [asKey('large'), new Uint8Array(limits.readBytesMax / 64)]
     store.putSnapshotItem({ key, value, version: asSeq(0), expiresAtWallMs: asMillis(0) })
-    head.expectMany('answers', new Array(64).fill(key))
+    head.expectMany('answers', [key])
+    head.expectMany('answers', new Array(64).fill(key), { fitsFastPath: false })
     head.expectMany('does not answer', [...new Array(64).fill(key), KEY])
   },
 
@@ -180,6 +213,39 @@ export const FAST_PATH_STORIES = {
     })
     head.expect('does not answer')
     head.expect('answers', asKey('clean'))
+    // This key becomes dirty after the first lookup of encoded keys.
+    const put = {
+      type: 'put',
+      key: asKey('clean'),
+      value: Uint8Array.of(2),
+      expiry: { type: 'keep' },
+      condition: null,
+    } as const
+    head.run({
+      type: 'write',
+      request: asRequestId(3),
+      owner: NON_USER_SESSION_OWNER,
+      identity: null,
+      command: put,
+    })
+    head.expect('does not answer', asKey('clean'))
+  },
+
+  async 'the fast path needs a grant for each key'() {
+    const head = new Head()
+    const user = { name: 'ann', member: false, grants: [{ role: 'read', prefix: asKey('kk') }] } as const
+    assert.deepEqual(head.readEncoded([asKey('kk'), asKey('kk2')], user), [null, null])
+    assert.equal(head.readEncoded([KEY], user), undefined)
+    assert.equal(head.readEncoded([asKey('kk'), KEY], user), undefined)
+  },
+
+  async 'the fast path reads a key that the table lacks, and one whose slot comes from its tag'() {
+    const moved = { number: 1, with: asChainId('c1') }
+    const head = new Head({ slots: SLOT_OF_KEY, moved })
+    head.expectMany('answers', [asKey('a{k}b')])
+    head.expectMany('does not answer', [asKey('a{}k')])
+    head.replica.store.unguarded.table?.forgetAll()
+    assert.equal(head.readEncoded([KEY, asKey('{k}')])[0].value[0], 1)
   },
 
   async 'the fast path shows no key that is past its time'() {

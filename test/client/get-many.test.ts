@@ -25,7 +25,7 @@ afterAll(async () => {
 })
 
 test('a strong getMany of clean keys takes the server’s fast path; an eventual one does not', async () => {
-  const fastPath = vi.spyOn(ChainFastPath.prototype, 'readMany')
+  const fastPath = vi.spyOn(ChainFastPath.prototype, 'find')
   const slowPath = vi.spyOn(PendingCalls.prototype, 'add')
   const values = await client.getMany([...KEYS, 'absent'], { timeoutMs: 60_000 })
   expect(values.map((value) => value?.text() ?? null)).toEqual([...KEYS, null])

@@ -3,8 +3,10 @@
  * fail when a safety rule is removed (see tell-story.ts), so it must pass with the correct code. This file
  * checks that for the tables below. Other tables of stories have test files in their own folders.
  */
+
 import { test } from 'vitest'
 import { BROADCAST_STORIES } from '../chain/broadcast-stories.ts'
+import { BYTE_TABLE_STORIES } from '../chain/byte-table-stories.ts'
 import { CACHE_STORIES } from '../chain/cache-stories.ts'
 import { CROWD_STORIES } from '../chain/crowd-stories.ts'
 import { FAST_PATH_STORIES } from '../chain/fast-path-stories.ts'
@@ -18,6 +20,7 @@ import { LEADER_STORIES } from '../workbench/sim/leader-stories.ts'
 
 const STORIES = [
   FAST_PATH_STORIES,
+  BYTE_TABLE_STORIES,
   FAST_CLIENT_STORIES,
   SHORT_READ_STORIES,
   CACHE_STORIES,

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { BROADCAST_STORIES } from '../chain/broadcast-stories.ts'
+import { BYTE_TABLE_STORIES } from '../chain/byte-table-stories.ts'
 import { CACHE_STORIES } from '../chain/cache-stories.ts'
 import { CROWD_STORIES } from '../chain/crowd-stories.ts'
 import { DAMAGE_STORIES } from '../chain/damage-stories.ts'
@@ -78,6 +79,7 @@ const stories = [
   ABD_STORIES,
   HERMES_STORIES,
   FAST_PATH_STORIES,
+  BYTE_TABLE_STORIES,
   FAST_CLIENT_STORIES,
   SHORT_READ_STORIES,
   CACHE_STORIES,

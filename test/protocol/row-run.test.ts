@@ -1,10 +1,11 @@
 import { crc32 } from 'node:zlib'
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { viewOf } from '../../protocol/byte-ranges.ts'
 import { CodecError } from '../../protocol/codec/field-reader.ts'
 import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import { crcChangeAfter, crcOfRange } from '../../protocol/rows/crc32.ts'
-import { RowRun, viewOf } from '../../protocol/rows/row-run.ts'
+import { RowRun } from '../../protocol/rows/row-run.ts'
 
 const item = (key: string, valueBytes: number, { version = 7, expiresAtWallMs = 9 } = {}) => ({
   key: asKey(key),

@@ -265,7 +265,6 @@ test('a read without the value skips a long string, but finds a flip in the mark
   const sound = openLmdbStore({ path })
   sound.apply({ ...emptyEntry(asEpoch(1), asSeq(1)), writes })
   await sound.flush()
-  // The read cache keeps this item, but must not answer a read of the value with it.
   for (let i = 0; i < 3; i++)
     expect(asText(sound.get(textKey, 'without-value'))).toEqual({ value: '', version: 1, expiresAtWallMs })
   expect(sound.get(textKey)?.value).toHaveLength(text.length)

@@ -164,23 +164,6 @@ test('a value that was read from the file shares no buffer with the values of re
   expect(bufferOfStoredValue).not.toBe(after)
 })
 
-test('an item is cached from its second read until it is written, in another buffer than uncached values', async () => {
-  const store = start()
-  const key = asKey('read often')
-  store.apply(entry(1, key, Uint8Array.of(1)))
-  await store.flush()
-  const fileReads = vi.spyOn(CheckedDatabase.prototype, 'get')
-  const [first, , third, fourth] = Array.from({ length: 4 }, () => store.get(key))
-  // The third and the fourth read come from the cache.
-  expect(fileReads).toHaveBeenCalledTimes(2)
-  expect(third).toEqual(first)
-  expect(fourth).toBe(third)
-  expect(third?.value.buffer).not.toBe(first?.value.buffer)
-  store.apply(entry(2, key, Uint8Array.of(2)))
-  await store.flush()
-  expect(store.get(key)?.value).toEqual(Uint8Array.of(2))
-})
-
 test('after many absent keys, the store first checks for absence, until it finds a row again', async () => {
   // LMDB encodes the key once for each search.
   const searches = vi.spyOn(PHYSICAL_KEY_ENCODER, 'writeKey')

@@ -6,6 +6,7 @@
 import { randomBytes } from 'node:crypto'
 import { toRandomSessionId } from '../../chain/extensions/sessions/opening.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
+import { TableMemory } from '../../chain/store/byte-table/table-memory.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import {
@@ -163,7 +164,8 @@ export function environmentWithoutDisk(
     },
     storedChains: () => [],
     deleteStore: () => {},
-    openStore: (): DurableStore => new VolatileStore(),
+    tableMemory: new TableMemory({ budgetBytes: 2 ** 26, seed: [1, 2] }),
+    openStore: (_chain, { table }): DurableStore => Object.assign(new VolatileStore(), { table }),
     resources: () => ({ residentBytes: 0, uptimeMs: 0 }),
   }
 }

@@ -110,6 +110,8 @@ export interface SimClusterShape {
   readonly rests: boolean
   /** Whether clean reads take the fast paths of servers and clients, as real ones do. */
   readonly hasFastPath: boolean
+  /** The budget of each server's tables, which holds all keys or only a few. Default: stores have no table. */
+  readonly tableBytes?: number | undefined
   /** When the clients listen for early answers. Real clients use `if-sooner`. */
   readonly listens: NonNullable<EarlyAnswerOptions['listens']>
   /** Whether scrubs run all the time. If not, the first one begins after minutes, as in production. */

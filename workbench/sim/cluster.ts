@@ -381,6 +381,7 @@ export class SimCluster extends SimWorld {
       extend: this.#options.extend,
       trustsClients: hasCachesOrMirrors(this.shape) && this.shape.trustedCaches,
       sharedUser: this.shape.sharedUser,
+      tableBytes: this.shape.tableBytes,
       hasSmallCopies: () => this.#hasSmallCopies,
       ...(this.groupObserver === null ? {} : { batchDelayMs: GROUP_FLUSH_DELAY_MS }),
       ...(makeHost === undefined ? {} : { makeHost }),

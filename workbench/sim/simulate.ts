@@ -232,6 +232,7 @@ function drawShape(rng: Rng, options: SimulationOptions): SimClusterShape {
     iterationUs: rng.pick([0, 0, 0, 20, 200]),
     pace: rng.pick([1, 2, 2]),
     hasFastPath: rng.fork('fast path').chance(0.85),
+    tableBytes: rng.fork('table').pick([0, 512, 2_048, 65_536, 65_536]),
     listens: rng.fork('early answers').pick(['if-sooner', 'if-sooner', 'always'] as const),
     scrubsOften: rng.fork('scrubs').chance(SCRUB_SHARE),
     ...drawReplication(rng, servers, options),

@@ -93,7 +93,7 @@ export function repairRows(replica: Replica, out: ReplicaOutbox): void {
     if (isEarly) continue
     const mayAsk = replica.rowRequest === null && replica.nowMs >= damagedRow.pausedUntil
     if (reply === null && !mayAsk) continue
-    // The store can read the row if an entry has replaced it, or if it still has an undamaged copy in memory.
+    // The store can read the row if an entry has replaced it, or if its table has an undamaged copy.
     // Here null means that the row was deleted, and undefined that it is still damaged.
     const copy = takeReply(replica, row, damagedRow) ?? orIfDamaged(() => readRow(store, row), undefined)
     if (copy !== undefined) finishRepair(replica, row, copy, out)

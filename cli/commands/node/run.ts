@@ -9,7 +9,12 @@ import { defineCommand } from '../../command.ts'
 import { ADVANCED_OPTION_GROUP, inHelpGroup, TLS_OPTION_GROUP } from '../../options/option-groups.ts'
 import { flagOptionDefaultOn, stringOption, stringOptionWithDefault } from '../../options/option-kinds.ts'
 import { UsageError } from '../../options/parse-values.ts'
-import { logLevelOption, splitCommaList } from '../../options/shared-options.ts'
+import {
+  logLevelOption,
+  parseTableBytesMax,
+  splitCommaList,
+  tableSizeOption,
+} from '../../options/shared-options.ts'
 import { parseServerTlsOptions, serverTlsOptions } from '../../options/tls-options.ts'
 import { refuseOptionsIfGiven } from '../../options/unused-options.ts'
 import { createPrettyLogStream } from '../../output/pretty-log.ts'
@@ -33,6 +38,7 @@ const options = {
   zone: stringOptionWithDefault('', 'Failure domain: a chain is spread over zones'),
   site: stringOption('Data centre or region: a chain keeps the members of one site next to each other'),
   ...inHelpGroup(ADVANCED_OPTION_GROUP, {
+    ...tableSizeOption,
     'former-secret-file': stringOption(
       'After cluster.secret in --data was replaced: file with the previous secret',
     ),
@@ -85,6 +91,7 @@ export const runNodeCommand = defineCommand({
         peers,
         tokenFile,
         isRedisProxy: args['redis-proxy'],
+        tableBytesMax: parseTableBytesMax(args),
         zone: args.zone,
         site: args.site,
         tls,

@@ -4,6 +4,7 @@ import type { ClientToServerMessage } from '../../../protocol/client-messages.ts
 import { keysOfCommand } from '../../../protocol/command-keys.ts'
 import type { ReadCommand, WriteCommand } from '../../../protocol/commands.ts'
 import type { ErrorCode } from '../../../protocol/errors.ts'
+import type { Key } from '../../../protocol/ids.ts'
 import type { PeerOrigin } from '../../../protocol/transport.ts'
 import type { ClientActivity } from './activity.ts'
 import type { Caller } from './caller.ts'
@@ -51,12 +52,23 @@ export class NativeActivity {
     if (caller !== null) window.countRequest(caller, message.type === 'write' ? 'write' : 'read', keys)
   }
 
-  /** Records a read on the fast path. A read of several keys is timed by itself, because it can be slow. */
-  onFastRead(client: string, command: ReadCommand & { type: 'get' }): void {
+  /** Records reads of one key each on the fast path. */
+  onFastReads(client: string, count: number): void {
+    if (count > 0 && this.#recordedCallerOf(client) !== null) this.#activity.native.onFastReads(count)
+  }
+
+  /**
+   * Counts the keys of a read on the fast path. A read of several keys is timed by itself, because it can be
+   * slow.
+   *
+   * @param keys - all keys of the read if a window is open, and otherwise at least the first.
+   */
+  onFastReadOfKeys(client: string, keys: readonly Key[], keyCount: number): void {
     const caller = this.#recordedCallerOf(client)
     if (caller === null) return
-    if (command.keys.length === 1) this.#activity.native.onFastReads(1)
-    else this.onAnswered({ caller, command, beganMs: this.#activity.inputBeganMs })
+    this.#activity.window?.countRequest(caller, 'read', keys)
+    if (keyCount > 1)
+      this.onAnswered({ caller, command: { type: 'get', keys }, beganMs: this.#activity.inputBeganMs })
   }
 
   /** Returns what `onAnswered` needs later, or null if the request is not recorded here. */

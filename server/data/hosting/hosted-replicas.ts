@@ -183,6 +183,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
       heldEpoch: hosted.held?.epoch ?? 0,
       storeBacklogBytes: hosted.store.overlayBytes,
       ...(hosted.store.file !== undefined && { file: storeFileStatus(hosted.store.file) }),
+      ...(hosted.store.tableStatus !== undefined && { table: hosted.store.tableStatus }),
       scrub: scrubStatus(hosted.store),
       adoptedConfigurations: hosted.configurationCount ?? 0,
     }))

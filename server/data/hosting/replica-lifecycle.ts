@@ -16,6 +16,7 @@ import type { DamageTracker } from './damage-tracker.ts'
 import type { DataServerForHost, ReplicaHostFactory } from './host-options.ts'
 import { type HostedReplicas, logIfEntryUndecodable } from './hosted-replicas.ts'
 import type { ReplicaHost } from './replica-host.ts'
+import type { TableKeeper } from './table-keeper.ts'
 
 export interface DataServerForLifecycle extends ServerContext {
   readonly view: ClusterView
@@ -25,6 +26,7 @@ export interface DataServerForLifecycle extends ServerContext {
   readonly configs: Pick<ChainConfigReceiver, 'store'>
   readonly work: Pick<WorkSigns, 'advance'>
   readonly log: ChainLog
+  readonly tables: Pick<TableKeeper, 'createTable'>
   readonly makeHost: ReplicaHostFactory
   readonly forHosts: DataServerForHost
 }
@@ -187,11 +189,18 @@ export class ReplicaLifecycle {
   #open(chain: ChainId): ReplicaHost {
     const server = this.#server
     const { limits = {}, programRunner = noOpProgramRunner } = server.options
+    const table = server.tables.createTable()
     const store = server.environment.openStore(chain, {
+      table,
       onFlushed: (applied, memberEpoch) => this.#onStoreFlushed(chain, applied, memberEpoch),
       onFailure: (error) => server.failStorage(error),
       onWork: server.work.advance,
-      onDamage: (reason, where) => server.damage.onStoreDamage(chain, reason, where),
+      onDamage: (reason, where) => {
+        // The table keeps a sound copy of a damaged value, because the repair that follows may have no other.
+        // After any other damage, reads must meet the file as it is.
+        if ((where?.row ?? null) === null) table?.forgetAll()
+        server.damage.onStoreDamage(chain, reason, where)
+      },
     })
     for (const row of store.meta.damagedRows ?? [])
       server.damage.onStoreDamage(chain, 'a row does not match its checksum', { key: null, row })

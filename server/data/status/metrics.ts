@@ -300,6 +300,16 @@ const REPLICAS: readonly MetricFamily<ServerMetricsSource>[] = [
     'Changes that are not in the file of the store yet',
     (replica) => replica.storeBacklogBytes,
   ),
+  gaugeOfEach(
+    'catenary_table_bytes',
+    'Memory of the keys and values in the table',
+    ({ table }) => table?.bytes,
+  ),
+  gaugeOfEach(
+    'catenary_table_complete',
+    '1 if the table in memory has every key of the store',
+    ({ table }) => table && Number(table.isComplete),
+  ),
   gaugeOfEach('catenary_store_file_bytes', 'Size of the file of the store', (replica) => replica.file?.bytes),
   gaugeOfEach(
     'catenary_store_free_ratio',

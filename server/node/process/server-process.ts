@@ -114,6 +114,8 @@ interface ServerProcessOptions {
    * The longest time for which a change waits in memory before it goes to the store. Default: the store's.
    */
   readonly storeDelayMs?: number
+  /** The most memory for the tables of the stores. Default: a quarter of what the process may use. */
+  readonly tableBytesMax?: number | undefined
   readonly coordinators: readonly string[]
   /** Provides the coordinators' addresses if these can change. Default: the fixed list `coordinators`. */
   readonly coordinatorSource?: CoordinatorSource
@@ -327,6 +329,7 @@ function openServer(
     fsync: FSYNC_BY_DURABILITY[cluster.durability],
     ...(options.storeDelayMs !== undefined && { store: { batchDelayMs: options.storeDelayMs } }),
     protocol,
+    tableBytesMax: options.tableBytesMax,
     hasFastPath: options.hasFastPath ?? true,
     limits: {
       ...(options.joinRate !== undefined && { copyShare: options.joinRate }),

@@ -100,10 +100,9 @@ export function findPermissionRefusal(
     return hasRoleOnPrefix(principal, 'write', flushedPrefix) ? null : refusedCommand(name)
   }
   if (command.flags.includes('pubsub')) return findChannelRefusal(principal, command, args)
-  const keys = extractCommandKeys(command, args)
-  if (keys.length === 0) return null
   const role: Role = command.flags.includes('write') ? 'write' : 'read'
-  const key = keys.find((each) => !hasRoleOnPrefix(principal, role, each))
+  if (hasRoleOnPrefix(principal, role, ALL_KEYS_PREFIX)) return null
+  const key = extractCommandKeys(command, args).find((each) => !hasRoleOnPrefix(principal, role, each))
   if (key === undefined) return null
   // If the user has this role on no key at all, the error names the command instead of the key.
   return hasRoleOnAnyKey(principal, role) ? refusedKey(key) : refusedCommand(name)

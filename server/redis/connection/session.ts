@@ -2,6 +2,7 @@
 
 import type { Principal } from '../../../protocol/access.ts'
 import type { ChainId, Key, Version } from '../../../protocol/ids.ts'
+import type { AnyKey } from '../../../protocol/key-bytes.ts'
 import type { ProgramSideEffects, WatchedKeyVersions } from '../../../protocol/programs.ts'
 import type { WorkQueue } from '../../data/scheduler.ts'
 import type { RedisAuthenticator } from '../access/authenticator.ts'
@@ -181,7 +182,7 @@ export interface RedisListenerServices {
   readonly onBug: (error: unknown) => void
   wallMs(): number
   /** Returns the chain of a key, or null if `routeFor` would refuse a read of that key. */
-  chainForRead(client: { readOnly: boolean }, key: Key): ChainId | null
+  chainForRead(client: { readOnly: boolean }, key: AnyKey): ChainId | null
   /** The client whose replies are being written, if any. `refuse` counts its error for this client. */
   replyingTo: RedisClientState | null
   /** Writes an error reply, and counts it. */

@@ -5,6 +5,7 @@
 
 import { describeActor, type Principal, sessionOwnerName } from '../../../protocol/access.ts'
 import type { ChainId, Key, ServerId } from '../../../protocol/ids.ts'
+import type { AnyKey } from '../../../protocol/key-bytes.ts'
 import { SLOT_COUNT } from '../../../protocol/slots.ts'
 import { BufferMemoryLimit } from '../../../transport/buffer-memory-limit.ts'
 import { connectionCountsOf } from '../../../transport/connection-counts.ts'
@@ -395,7 +396,7 @@ export class RedisListenerCore implements RedisConnectionServices {
   }
 
   /** Returns the chain of a key, or null if `routeFor` would refuse a read of that key. */
-  chainForRead(client: { readOnly: boolean }, key: Key): ChainId | null {
+  chainForRead(client: { readOnly: boolean }, key: AnyKey): ChainId | null {
     const route = this.topology.routeOfKey(key)
     if (route === null) return null
     return route.isWriter || this.proxies || this.#readsAsReplica(client, route) ? route.chain : null

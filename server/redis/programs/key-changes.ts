@@ -49,7 +49,8 @@ export class PendingKeyChanges {
 
   /** Returns the new item of a key, null if it was deleted, or undefined if it is unchanged. */
   item(key: Key): VersionedValue | null | undefined {
-    return this.#byKey.get(key)?.item
+    // A lookup hashes the key's string, even in an empty map.
+    return this.#byKey.size === 0 ? undefined : this.#byKey.get(key)?.item
   }
 
   /** Stores or deletes an item, and shows that to watchers. */

@@ -5,6 +5,7 @@
 import type { ChainConfig, Member } from '../../../protocol/chain-config.ts'
 import type { ClusterMap } from '../../../protocol/cluster.ts'
 import type { ChainId, Key, ServerId } from '../../../protocol/ids.ts'
+import type { AnyKey } from '../../../protocol/key-bytes.ts'
 import {
   countSlots,
   rangesContainSlot,
@@ -122,7 +123,7 @@ export class RedisClusterTopology {
   }
 
   /** Finds the chain that has a key, or returns null. With only one chain, it need not hash the key. */
-  routeOfKey(key: Key): RedisChainRoute | null {
+  routeOfKey(key: AnyKey): RedisChainRoute | null {
     this.#refresh()
     if (this.#onlyRoute !== null) return this.#onlyRoute
     const slot = slotOfKey(key)

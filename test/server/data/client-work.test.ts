@@ -6,7 +6,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { UNRESTRICTED_PRINCIPAL } from '../../../protocol/access.ts'
 import type { ClientToServerMessage, ServerToClientMessage } from '../../../protocol/client-messages.ts'
-import { encodeClientPayloads } from '../../../protocol/codec/client-codec.ts'
+import { decodeServerToClientBatch, encodeClientPayloads } from '../../../protocol/codec/client-codec.ts'
 import { STRONG_READ_OPTIONS } from '../../../protocol/commands.ts'
 import { asChainId, asEpoch, asIncarnation, asKey, asServerId } from '../../../protocol/ids.ts'
 import { ALL_SLOTS } from '../../../protocol/slots.ts'
@@ -73,7 +73,9 @@ async function startServer() {
   server.listen(
     {
       toClient: (to, messages) => {
-        for (const { type } of messages) replies.push({ to, type })
+        for (const one of messages)
+          for (const { type } of one instanceof Uint8Array ? decodeServerToClientBatch(one) : [one])
+            replies.push({ to, type })
         return true
       },
       setPaused: (client, isPaused) => linkEvents.push(`${client} ${isPaused ? 'paused' : 'resumed'}`),

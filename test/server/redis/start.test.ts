@@ -31,7 +31,7 @@ test('the Redis listener opens only when the chains of all slots are known', asy
     view,
     updateTime: noop,
     read: noop,
-    fastPath: { readAtOnce: () => undefined, runAtOnce: () => false },
+    fastPath: { findAtOnce: () => undefined, readAtOnce: () => undefined, runAtOnce: () => false },
     changes: noop,
     peers: NO_PEERS,
     cutOff: null,

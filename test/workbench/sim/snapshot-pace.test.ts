@@ -4,7 +4,7 @@
  * the pause by itself.
  */
 import { expect, test } from 'vitest'
-import { asChainId, asKey } from '../../../protocol/ids.ts'
+import { asChainId } from '../../../protocol/ids.ts'
 import { SimCluster } from '../../../workbench/sim/cluster.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 
@@ -41,7 +41,7 @@ test('a pause of a snapshot ends on time, although most requests are reads on th
   for (let ms = 0; ms < OBSERVED_MS; ms++) {
     await cluster.runForSeconds(0.001)
     sender.server?.tellTime()
-    for (const key of ['a', 'b', 'c']) sender.server?.hosted(chain)?.fastPath?.read(asKey(key))
+    for (let i = 0; i < 3; i++) sender.server?.hosted(chain)?.fastPath?.onAnswered()
     const { isBusy = false, unconfirmed = [], nextPage = 0 } = snapshot() ?? {}
     if (isBusy && unconfirmed.length === 0)
       pauseMsByPage.set(nextPage, (pauseMsByPage.get(nextPage) ?? 0) + 1)

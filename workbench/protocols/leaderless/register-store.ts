@@ -3,6 +3,7 @@
  * store once the log has synced it. So the store holds only synced writes, and the others are in memory. The
  * members have no common log: each one numbers its own records.
  */
+import { readItem } from '../../../chain/store/byte-table/table-reads.ts'
 import type { CleanStore } from '../../../chain/store/clean-store.ts'
 import { FieldReader } from '../../../protocol/codec/field-reader.ts'
 import { beginPayload } from '../../../protocol/codec/field-writer.ts'
@@ -106,7 +107,7 @@ export class RegisterStore {
 
   /** Returns the newest register that a power cut cannot take back. */
   synced(key: Key): TaggedRegister {
-    const stored = this.#lastClearRecord > this.#durable ? null : this.#store.get(key)
+    const stored = this.#lastClearRecord > this.#durable ? null : readItem(this.#store, key)
     return stored === null ? UNWRITTEN_REGISTER : decodeStoredRegister(stored.value)
   }
 

@@ -19,6 +19,7 @@ import {
 import { scanVisibleKeys } from '../../../chain/extensions/scans/visible-keys.ts'
 import type { ChainLimits } from '../../../chain/limits.ts'
 import { orIfDamaged } from '../../../chain/recovery/damage.ts'
+import { readItem } from '../../../chain/store/byte-table/table-reads.ts'
 import type { LogIndex, ReadIndexRequestId } from '../../../coordinator/raft/ids.ts'
 import type { RaftLog } from '../../../coordinator/raft/log.ts'
 import type { RaftNodeState } from '../../../coordinator/raft/state.ts'
@@ -278,7 +279,7 @@ export class QuorumReadHandler {
     const values: (VersionedValue | null)[] = []
     let bytes = 0
     for (const key of command.keys) {
-      const value = store.get(key)
+      const value = readItem(store, key)
       values.push(value)
       bytes += value?.value.length ?? 0
       if (bytes > this.#limits.readBytesMax) {

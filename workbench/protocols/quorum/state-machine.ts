@@ -25,6 +25,7 @@ import { openSession } from '../../../chain/extensions/sessions/opening.ts'
 import { sessionOwnerQuota } from '../../../chain/extensions/sessions/quotas.ts'
 import { validateEarlierWritesExecuted } from '../../../chain/extensions/sessions/write-order.ts'
 import type { ChainLimits } from '../../../chain/limits.ts'
+import { readItem } from '../../../chain/store/byte-table/table-reads.ts'
 import type { CleanStore, StoredItem } from '../../../chain/store/clean-store.ts'
 import type { ExactlyOnceWriteId } from '../../../protocol/client-messages.ts'
 import { isReservedKey, TRIM_RECORD_KEY_PREFIX } from '../../../protocol/collections.ts'
@@ -80,7 +81,7 @@ export function raftCommandToStoreEntry(
     case 'write':
       return evaluateWrite(store, at, command, rules)
     case 'expire': {
-      const isDue = (key: Key) => isExpired(store.get(key), command.wallMs)
+      const isDue = (key: Key) => isExpired(readItem(store, key), command.wallMs)
       const writes = withCollectionTombstones(store, command.keys.filter(isDue).map(deletionOf))
       return { entry: { ...emptyEntry(at), writes }, answer: null }
     }
@@ -112,7 +113,7 @@ const emptyEntry = ({ epoch, seq }: LogPosition): Entry => ({
 function withCollectionTombstones(store: CleanStore, writes: readonly KeyWrite[]): readonly KeyWrite[] {
   // If the store has no parts of collections, no write has to delete any. That saves a read of each key.
   if (!store.hasParts && !writes.some(({ key }) => isReservedKey(key))) return writes
-  const tombstones = tombstonesForDeletedCollections(writes, (key) => store.get(key))
+  const tombstones = tombstonesForDeletedCollections(writes, (key) => readItem(store, key))
   return tombstones.length === 0 ? writes : [...writes, ...tombstones]
 }
 
@@ -127,7 +128,7 @@ function trimCleanupWrites(
   const [record] = store.scan({ prefix: TRIM_RECORD_KEY_PREFIX, after: null, limit: 1 })
   if (record === undefined) return []
   const view: TrimCleanupStoreView = {
-    newest: (key) => store.get(key),
+    newest: (key) => readItem(store, key),
     newestFrom: (options) => store.scan({ bytesMax: limits.pageBytesMax, ...options }),
     version: entryVersion(at),
   }
@@ -195,7 +196,7 @@ class CommittedContext implements EvaluationContext, ProgramStoreView {
   }
 
   newest(key: Key): VersionedValue | null {
-    const newest = this.#store.get(key)
+    const newest = readItem(this.#store, key)
     if (!isExpired(newest, this.wallMs)) return newest
     this.expired ??= new Set()
     this.expired.add(key)

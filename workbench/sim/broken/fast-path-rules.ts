@@ -43,6 +43,18 @@ export const BREAKABLE_FAST_PATH_RULES = {
     rule: 'the fast path does not read an expired key',
     mutant: { change: 'remove', noticed: { story: 'the fast path shows no key that is past' } },
   },
+  'table-read-of-expired-key': {
+    rule: 'the fast path does not copy the record of an expired key',
+    mutant: { change: 'remove', noticed: { story: 'the fast path shows no key that is past' } },
+  },
+  'dirty-key-without-mark': {
+    rule: 'a key that is still bytes is found among the dirty keys',
+    mutant: { change: 'remove', noticed: { story: 'the fast path shows no dirty key' } },
+  },
+  'native-get-without-grant': {
+    rule: 'a native get on the fast path needs the right to read its keys',
+    mutant: { change: 'remove', noticed: { story: 'the fast path needs a grant' } },
+  },
   'fast-read-of-unchecked-list': {
     rule: 'the fast path reads a list of keys only if it may read each of them',
     mutant: { change: 'remove', noticed: { story: 'the fast path shows no dirty key' } },

@@ -22,6 +22,7 @@ import { BREAKABLE_SLOT_MOVE_RULES, SLOT_MOVE_RULES_FOR_MUTANTS } from './slot-r
 import { BREAKABLE_SNAPSHOT_RULES } from './snapshot-rules.ts'
 import { BREAKABLE_SPACE_RULES } from './space-rules.ts'
 import { BREAKABLE_MACHINE_SUSPEND_RULES } from './suspension-rules.ts'
+import { BREAKABLE_TABLE_RULES } from './table-rules.ts'
 import { BREAKABLE_ZNODE_RULES } from './znode-rules.ts'
 
 /** Every rule that can be disabled, by name. */
@@ -53,6 +54,7 @@ export const ALL_BREAKABLE_RULES = {
   ...BREAKABLE_ABD_RULES,
   ...BREAKABLE_ZNODE_RULES,
   ...BREAKABLE_FAST_PATH_RULES,
+  ...BREAKABLE_TABLE_RULES,
   ...BREAKABLE_EARLY_ANSWER_RULES,
 }
 

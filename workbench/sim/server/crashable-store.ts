@@ -45,12 +45,13 @@ export class CrashableStore extends DamageableStore {
 
   /**
    * Deletes an item or gives it an older version and another value, as a lost write of the disk would. No
-   * checksum shows that, and `rowCount` stays as it is. A crash undoes it.
+   * checksum shows that, and `rowCount` stays as it is. A crash undoes it. The table keeps the right item.
    */
   tamperWithRow(key: Key, how: 'missing' | 'stale'): void {
-    const { meta } = this
+    const { meta, table } = this
     const item = super.get(key)
     if (item === null) return
+    this.table = undefined
     this.wasTamperedWith = true
     // Delete the row with an entry that bypasses the disk's copy, and then restore the applied position.
     const writes = [{ ...item, key, value: null }]
@@ -58,6 +59,7 @@ export class CrashableStore extends DamageableStore {
     if (how === 'missing') this.#lostRowCount++
     else super.putSnapshotItem({ ...item, key, value: STALE_VALUE, version: asVersion(item.version - 1) })
     super.setMeta(meta)
+    this.table = table
   }
 
   override get rowCount(): number {

@@ -1,12 +1,17 @@
 import type { ReplicaRecord } from '../../../chain/events.ts'
 import type { Replica } from '../../../chain/state.ts'
+import { TableMemory } from '../../../chain/store/byte-table/table-memory.ts'
 import { CLUSTER_MEMBER_PRINCIPAL, type Principal, sessionOwnerName } from '../../../protocol/access.ts'
 import { findMember } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import type { ClientToServerMessage, ServerToClientMessage } from '../../../protocol/client-messages.ts'
 import type { Durability } from '../../../protocol/cluster.ts'
 import { decodeMessageBatch, type MessageBatch } from '../../../protocol/codec/batch.ts'
-import { encodeServerToClientBatch } from '../../../protocol/codec/client-codec.ts'
+import {
+  decodeServerToClientBatch,
+  encodeClientPayloads,
+  encodeServerToClientBatch,
+} from '../../../protocol/codec/client-codec.ts'
 import { encodePeerPayloads, type PeerMessageWithChainId } from '../../../protocol/codec/peer-codec.ts'
 import type { Entry } from '../../../protocol/entry.ts'
 import { FrameError } from '../../../protocol/frame.ts'
@@ -62,6 +67,8 @@ export const DEFAULT_SIM_CLUSTER_ID = 'simulated'
 const STOP_MS = 200
 /** The simulated network finds a listener by its name, so the ports in a registration mean nothing. */
 const UNUSED_PORT = 1
+/** Tables are tiny, so that a few keys make them grow, compact and evict, and a fill takes many steps. */
+const TABLE_GEOMETRY = { segmentBytes: 256, chunkBytes: 1024 }
 const EMPTY_STORE_META = { applied: { epoch: 0, seq: 0 }, receivingSnapshot: false } as const
 
 interface SimDataServerOptions {
@@ -105,6 +112,8 @@ interface SimDataServerOptions {
   readonly batchDelayMs?: number
   /** Tells whether a store's batch ends after a few rows of a snapshot. Default: always. */
   readonly hasSmallCopies?: () => boolean
+  /** The budget of the stores' tables. Default: they have none. */
+  readonly tableBytes?: number | undefined
   /** Whether messages travel as encoded bytes, and not as objects. Default: false. */
   readonly codec?: boolean
   /** If true, clients count as having the cluster's secret. Default: false, so they are ordinary users. */
@@ -464,6 +473,7 @@ export class SimDataServer {
           return writer.append(chain, record)
         },
       }),
+      tableMemory: this.#createTableMemory(),
       storedChains: () => this.stores.keys(),
       openStore: (chain, callbacks) => {
         let store = this.stores.get(chain)
@@ -484,6 +494,18 @@ export class SimDataServer {
       cpuMs: () => process.cpuMs(),
       resources: () => ({ residentBytes: 0, uptimeMs: Math.round(process.nowMs()) }),
     }
+  }
+
+  #createTableMemory(): TableMemory | undefined {
+    const { tableBytes } = this.#options
+    if (tableBytes === undefined) return undefined
+    const rng = this.process.rng.fork(`table ${this.process.incarnation}`)
+    const drawWord = () => (rng.next() * 2 ** 32) | 0
+    return new TableMemory({
+      budgetBytes: tableBytes,
+      seed: [drawWord(), drawWord()],
+      geometry: TABLE_GEOMETRY,
+    })
   }
 
   // Handling incoming messages.
@@ -543,7 +565,16 @@ export class SimDataServer {
         this.#listens.set(`${from} ${request.call}`, { ...request, user: sessionOwnerName(principal) })
       if (request.type === 'write') this.#chainsOfWrites.set(`${from} ${request.call}`, request.chain)
       const namedCluster = from === client ? cluster : undefined
-      server.incoming.onBatch(from, { type: 'client', cluster: namedCluster, messages: [request] }, principal)
+      // The fast path takes only encoded reads.
+      if (request.type === 'read' && request.command.type === 'get' && server.options.hasFastPath !== false)
+        for (const payload of encodeClientPayloads([request], namedCluster))
+          server.incoming.onPayload(from, payload, principal)
+      else
+        server.incoming.onBatch(
+          from,
+          { type: 'client', cluster: namedCluster, messages: [request] },
+          principal,
+        )
     }
     const intrude = () => {
       if (forged !== null) deliver(INTRUDER_USER_NAME, forged, createSimUserPrincipal(INTRUDER_USER_NAME))
@@ -583,7 +614,10 @@ export class SimDataServer {
         this.#checkVersionReplies(to, items)
         sendToPeer(to, items)
       },
-      toClient: (to, messages) => {
+      toClient: (to, replies) => {
+        const messages = replies.flatMap((reply) =>
+          reply instanceof Uint8Array ? decodeServerToClientBatch(reply) : reply,
+        )
         this.#reportAnswersToWrites(to, messages)
         transport.sendToClient(to, codec ? encodeServerToClientBatch(messages) : { type: 'server', messages })
         return true

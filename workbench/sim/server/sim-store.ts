@@ -47,6 +47,7 @@ export class SimStore extends CrashableStore implements DurableStore {
   begin(callbacks: DurableStoreCallbacks & { onApply(entry: Entry): void }): this {
     this.onDamage = callbacks.onDamage
     this.checkAtOpen()
+    this.table = callbacks.table
     this.#callbacks = callbacks
     this.onApply = callbacks.onApply
     this.#isWriting = false
@@ -64,6 +65,7 @@ export class SimStore extends CrashableStore implements DurableStore {
   }
 
   #crash(): void {
+    this.table = undefined
     const kept = this.#disk.drawSurvivorCount(this.sealed.length)
     const firstLost = this.sealed[kept]?.number ?? this.sealCount + 1
     // If no batch of the new file survives, the store is empty: `startOver` has dropped the old file.
