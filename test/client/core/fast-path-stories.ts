@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import type { ClientStateMachineEvent } from '../../../client/core/events.ts'
-import { FastPath, type FastPathOutbox } from '../../../client/core/fast-path.ts'
+import { FastPath, type FastPathOutbox, strongGetMessage } from '../../../client/core/fast-path.ts'
 import { CLIENT_TICK_MS } from '../../../client/core/limits.ts'
 import { asKey, asMillis, asRequestId, asSeq, type RequestId } from '../../../protocol/ids.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
@@ -17,6 +17,7 @@ const READ = asRequestId(1000)
 /** Lets all further events of the driver pass through a fast path. */
 function addFastPath(driver: Driver): FastPath<RequestId> {
   const out: FastPathOutbox<RequestId> = Object.assign(driver, {
+    sendGet: (server, call, chain, key) => driver.send(server, strongGetMessage(call, chain, key)),
     completeFastRead: (id: RequestId) => driver.complete(id, { type: 'status', json: '' }),
     register: (id: RequestId) => id,
   })

@@ -10,7 +10,7 @@ import type {
   OperationResult,
   SubmittedOperation,
 } from '../../../client/core/events.ts'
-import { FastPath, type FastPathOutbox } from '../../../client/core/fast-path.ts'
+import { FastPath, type FastPathOutbox, strongGetMessage } from '../../../client/core/fast-path.ts'
 import { type ClientLimits, DEFAULT_CLIENT_LIMITS } from '../../../client/core/limits.ts'
 import { type ClientState, createClientState } from '../../../client/core/state.ts'
 import { readClockAndDetectSuspend } from '../../../client/core/step.ts'
@@ -26,6 +26,7 @@ import {
   type Key,
   NO_VERSION,
   type RequestId,
+  type ServerId,
   type Version,
 } from '../../../protocol/ids.ts'
 import { splitClientBatch } from '../../../protocol/message-bytes.ts'
@@ -289,6 +290,10 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
     if (batch !== undefined) batch.push(message)
     else this.#batches.set(to, [message])
     this.process.atIterationEnd(this.#endIteration)
+  }
+
+  sendGet(server: ServerId, call: number, chain: ChainId, key: Key): void {
+    this.send(server, strongGetMessage(call, chain, key))
   }
 
   // These do nothing. The name of a simulated process is its address, so a bootstrap connection stays in use.
