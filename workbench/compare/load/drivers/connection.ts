@@ -17,6 +17,11 @@ export const INCOMPLETE = -1
 const RECONNECT_MS = 100
 const TICK_MS = 1000
 /**
+ * If a batch of answers causes as many new requests, either the driver or the server would always be idle. So
+ * the first half of them is sent at once, if it has at least this many. Catenary's client does the same.
+ */
+const EARLY_SEND_REQUESTS = 32
+/**
  * Timeouts for an operation or a handshake, in ticks of `TICK_MS`. A caller that measures failures sends new
  * operations after an error (`retries`), so it must learn of the error soon.
  */
@@ -41,6 +46,8 @@ export interface StoreProtocolDriver {
    * instead.
    */
   cancel?(operationId: number): void
+  /** Whether the first half of a batch may leave before the iteration ends (`EARLY_SEND_REQUESTS`). */
+  readonly sendsEarly?: boolean
   /** Called before the requests of one event-loop iteration are sent. */
   onFlush?(): void
   /** Called once a second, to keep the connection alive. */
@@ -104,6 +111,7 @@ export class ThirdPartyStoreConnection implements DriverConnection {
   #tick = 0
   #dialledTick = 0
   #isFlushScheduled = false
+  #unsentCount = 0
 
   /** @param endpoint - the server's address, as `host:port`. */
   constructor(
@@ -138,6 +146,10 @@ export class ThirdPartyStoreConnection implements DriverConnection {
     this.#pending.set(operationId, { operation, done, beganTick: this.#tick })
     this.#driver?.request(operationId, operation)
     this.flushSoon()
+    const count = ++this.#unsentCount
+    // The other half is still pending, because each answer causes its request before the next is parsed.
+    const isHalf = count >= EARLY_SEND_REQUESTS && count === Math.floor(this.#pending.size / 2)
+    if (isHalf && this.#driver?.sendsEarly) this.#send()
   }
 
   close(): void {
@@ -176,9 +188,14 @@ export class ThirdPartyStoreConnection implements DriverConnection {
     this.#isFlushScheduled = true
     setImmediate(() => {
       this.#isFlushScheduled = false
-      this.#driver?.onFlush?.()
-      if (this.out.length > 0) this.#socket?.write(this.out.take())
+      this.#send()
     })
+  }
+
+  #send(): void {
+    this.#unsentCount = 0
+    this.#driver?.onFlush?.()
+    if (this.out.length > 0) this.#socket?.write(this.out.take())
   }
 
   #dial(): Socket {

@@ -41,6 +41,11 @@ export class RedisDriver implements StoreProtocolDriver {
     this.#requiredReplicas = requiredReplicas
   }
 
+  /** With WAITAOF, a second batch would only wait behind the first. */
+  get sendsEarly(): boolean {
+    return this.#requiredReplicas === 0
+  }
+
   begin(): void {
     this.#connection.out.text(encodeCommand(this.#greeting))
   }
