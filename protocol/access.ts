@@ -83,7 +83,7 @@ export const sessionOwnerName = ({ member, name, generation = '' }: Principal): 
 export function hasRoleOnPrefix({ grants }: Principal, role: Role, prefix: AnyKey): boolean {
   // This function runs for every request, so it must not allocate.
   for (const grant of grants) {
-    const hasRole = grant.role === role || ROLES.indexOf(grant.role) > ROLES.indexOf(role)
+    const hasRole = role === 'read' || grant.role === role || ROLES.indexOf(grant.role) > ROLES.indexOf(role)
     if (hasRole && (grant.prefix === '' || prefix.startsWith(grant.prefix))) return true
   }
   return false

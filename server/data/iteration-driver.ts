@@ -117,7 +117,7 @@ export class ServerIterationDriver {
     for (const { store } of hosts) store.endIteration()
     for (const { chain, config } of hosts) if (config?.removed) lifecycle.remove(chain)
     peers.deliverLocalMessages()
-    if (this.#isResting && hosts.some(({ isIdle }) => !isIdle)) this.#wake()
+    if (this.#isResting() && hosts.some(({ isIdle }) => !isIdle)) this.#wake()
     if (hosts.some(this.#needsShorterTicks)) this.#tickEvery(this.#usualTickMs)
   }
 
@@ -165,7 +165,7 @@ export class ServerIterationDriver {
   }
 
   readonly #needsShorterTicks = ({ tickMsMax }: ReplicaHost): boolean =>
-    tickMsMax !== undefined && tickMsMax < this.#tickMs && !this.#isResting
+    tickMsMax !== undefined && tickMsMax < this.#tickMs && !this.#isResting()
 
   readonly #onTick = (): void => {
     const { options, log, replicas, lifecycle, health, scrubs } = this.#server
@@ -189,7 +189,7 @@ export class ServerIterationDriver {
     this.#server.peers.onTick(stepMs)
   }
 
-  get #isResting(): boolean {
+  #isResting(): boolean {
     return this.#idleTicks >= IDLE_TICKS
   }
 

@@ -210,15 +210,15 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   }
 
   get hasLeft(): boolean {
-    return this.#closed || (this.#isHalfClosed && !this.#hasRequests)
+    return this.#closed || (this.#isHalfClosed && !this.#hasRequests())
   }
 
   get isUnheard(): boolean {
-    return this.#isSilent || this.#isHalfClosed || this.queue.isAbandoned
+    return this.#isSilent() || this.#isHalfClosed || this.queue.isAbandoned
   }
 
   /** Whether some request, or a part of a split request, has arrived and has not begun yet. */
-  get #hasRequests(): boolean {
+  #hasRequests(): boolean {
     return this.#waitingRequest !== null || this.#reader.pendingBytes > 0 || this.pipeline.isSplitting
   }
 
@@ -276,7 +276,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
 
   /** Closes a silent connection, unless its requests only wait for this server, as in an overload. */
   #onTimeout(): void {
-    const waitsForServer = this.#hasRequests && !this.#isEnding && this.#socket.writableLength === 0
+    const waitsForServer = this.#hasRequests() && !this.#isEnding && this.#socket.writableLength === 0
     if (waitsForServer) this.#socket.setTimeout(REDIS_LISTENER_LIMITS.deadlockMs)
     else this.giveUp('it reads no replies, or has been half-closed for too long')
   }
@@ -289,7 +289,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
 
   /** Closes the connection, unless requests wait behind an unfinished write. Those must still be executed. */
   #closeUnlessWriting(): void {
-    if (!(this.#hasRequests && this.pipeline.isWriting)) this.#release()
+    if (!(this.#hasRequests() && this.pipeline.isWriting)) this.#release()
   }
 
   /** Marks the connection as closed, drops its requests, and removes it from the listener. */
@@ -375,7 +375,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       // No further read can join the open batch now. If there is one, the next pass of this loop sends it.
       if (this.pipeline.closeReadBatch()) continue
       if (step === 'no-request') this.#endIfDone(reply)
-      else if (!this.#isIdle) this.#overdue.beginAwaitingOutcome()
+      else if (!this.#isIdle()) this.#overdue.beginAwaitingOutcome()
       return
     }
   }
@@ -439,7 +439,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     if (this.#replyMode !== 'skip-current' || this.#waitingRequest !== null) return true
     this.pipeline.closeReadBatch()
     if (this.pipeline.canAdvance) return true
-    if (!this.#isIdle) return false
+    if (!this.#isIdle()) return false
     reply.rewind(0)
     this.#replyMode = 'all'
     return true
@@ -452,13 +452,13 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   setReplyMode(mode: 'all' | 'none' | 'skip-next'): void {
     if (mode === 'skip-next' && this.#replyMode === 'none') return
     const { reply } = this.listener
-    if (mode === 'all') reply.rewind(this.#isSilent ? 0 : reply.length)
+    if (mode === 'all') reply.rewind(this.#isSilent() ? 0 : reply.length)
     else this.#flush(reply)
     this.#replyMode = mode
   }
 
   /** Whether CLIENT REPLY suppresses the current reply. */
-  get #isSilent(): boolean {
+  #isSilent(): boolean {
     return this.#replyMode === 'none' || this.#replyMode === 'skip-current'
   }
 
@@ -480,7 +480,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
    * parsed, it first reports that error to the client and to the listener.
    */
   #endIfDone(reply: ReplyWriter): void {
-    if (!this.#isIdle) return
+    if (!this.#isIdle()) return
     if (this.#protocolError !== null) {
       this.listener.statistics.protocolErrors++
       this.listener.refuse(reply, `ERR Protocol error: ${this.#protocolError}`)
@@ -490,7 +490,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   }
 
   /** Whether no request is being executed. */
-  get #isIdle(): boolean {
+  #isIdle(): boolean {
     return this.pipeline.isEmpty && !this.#hasAsyncCommand
   }
 
@@ -528,9 +528,9 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       if (command.serve === undefined) this.noteUseOfData()
       if (command.expandScriptHash !== undefined && this.#waitsForScript(args)) return false
       // A command with `serve` is dispatched repeatedly until the connection is idle. Audit it only once.
-      if (command.serve !== undefined && this.#isIdle) this.listener.audit(this, command, args)
+      if (command.serve !== undefined && this.#isIdle()) this.listener.audit(this, command, args)
       if (this.multi.isOpen && !MultiState.isNeverQueued(command))
-        return this.#isIdle && this.#queueForExec(command, args, reply)
+        return this.#isIdle() && this.#queueForExec(command, args, reply)
       const isTaken =
         command.serve === undefined
           ? this.#addToPipeline(command, args, reply)
@@ -558,7 +558,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
 
   /** @returns false if the refusal has to wait for earlier requests. */
   #refuseAsOverdue(command: SessionCommand, args: RespRequestArguments, reply: ReplyWriter): boolean {
-    if (!this.#isIdle) return false
+    if (!this.#isIdle()) return false
     // Later requests must not overtake the retry of a write, a message or a transaction (`refused-writes.ts`).
     if (this.multi.isOpen || !command.flags.includes('readonly')) this.#overdue.includeAllInput()
     return this.#refuseRequest(args, command, ERR_OVERDUE, reply)
@@ -576,7 +576,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     error: string,
     reply: ReplyWriter,
   ): boolean {
-    if (!this.#isIdle) {
+    if (!this.#isIdle()) {
       // The error must follow the replies to earlier requests. MOVED can be queued behind pending writes.
       // With any other error, the request waits and is dispatched again later.
       const isQueued = hasRespErrorCode(error, 'MOVED') && this.pipeline.queueRefusal(error)
@@ -601,7 +601,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     if (this.#hasAskedForScript || !this.listener.proxies) return false
     const hash = args.lower(1)
     if (!mayFindScriptElsewhere(this.listener, hash)) return false
-    if (!this.#isIdle) return true
+    if (!this.#isIdle()) return true
     this.#hasAskedForScript = true
     // The fetch writes no reply. When it ends, the EVALSHA is dispatched again.
     this.#awaitAsyncCommand(fetchScript(this.listener, hash).then(() => () => {}))
@@ -629,7 +629,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     if (message !== undefined) return this.pipeline.addMessage(() => message(this.listener, args))
     const absent = this.multi.watched.size === 0 ? null : watchedKeysThatWereAbsent(this, command, args)
     if (absent === null || absent.length === 0) return this.pipeline.add(command, args, reply)
-    if (!this.#isIdle) return false
+    if (!this.#isIdle()) return false
     submitReadWithAbsentKeyCheck(this, { command, args: args.keep() }, absent)
     return true
   }
@@ -660,10 +660,10 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     args: RespRequestArguments,
     reply: ReplyWriter,
   ): boolean {
-    if (!this.#isIdle) return false
+    if (!this.#isIdle()) return false
     // A client that has switched replies off still gets push messages, which include subscription
     // confirmations.
-    if (this.#isSilent && name.endsWith('subscribe')) {
+    if (this.#isSilent() && name.endsWith('subscribe')) {
       this.sendMessage((message) => {
         const task = serve(this, args.keep(), message, true)
         if (task instanceof Promise)
@@ -708,7 +708,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   /** Empties the reply buffer: sends its content now, adds it to the next burst, or drops it if silent. */
   #flush(reply: ReplyWriter): void {
     if (reply.length === 0) return
-    if (this.#isSilent) return reply.reset(false)
+    if (this.#isSilent()) return reply.reset(false)
     if (!this.#closed && !this.#socket.destroyed) {
       this.listener.statistics.outputBytes += reply.length
       this.sendBurst()
@@ -765,7 +765,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     }
     const isOutputBackedUp = this.#socket.writableLength > REDIS_LISTENER_LIMITS.outputPauseBytes
     const isBlocked =
-      this.#waitingRequest !== null || !this.#isIdle || this.#awaitsScheduler || isOutputBackedUp
+      this.#waitingRequest !== null || !this.#isIdle() || this.#awaitsScheduler || isOutputBackedUp
     const bytesMax = isOutputBackedUp
       ? REDIS_LISTENER_LIMITS.pipelineBytesMax
       : REDIS_LISTENER_LIMITS.inputPauseBytes
@@ -783,7 +783,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     if (this.#closed || this.#isEnding) return
     // Earlier replies may still be in the shared reply buffer. Append the message there, so that it does not
     // overtake them.
-    if (this.#isWorking && !this.#isSilent) return write(this.listener.reply)
+    if (this.#isWorking && !this.#isSilent()) return write(this.listener.reply)
     if (this.#burstMessages === null) this.sendBurst()
     const reply = this.#burstMessages ?? new ReplyWriter(MESSAGE_BUFFER_INITIAL_BYTES)
     const replyStart = reply.length

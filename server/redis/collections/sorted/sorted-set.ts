@@ -256,13 +256,13 @@ export class SortedSet {
    * @param old - what `score` returns for the member.
    */
   set(name: string, score: number, old: number | null): void {
-    const wasPacked = this.#isPacked
+    const wasPacked = this.#isPacked()
     this.#recordScore(name, score, old === null ? 'added' : 'changed')
     this.#spendOnDescent(name)
     if (old !== null) this.#tree.remove({ name, score: old })
     this.#tree.insert({ name, score: withoutNegativeZero(score) })
     // After the first split, every member needs a score part. Watchers have seen these members already.
-    if (wasPacked && !this.#isPacked)
+    if (wasPacked && !this.#isPacked())
       for (const each of this.inOrder())
         this.#keyspace.putPartSilently(this.#scorePartKey(each.name), encodeScore(each.score))
   }
@@ -383,7 +383,7 @@ export class SortedSet {
       born: this.#root.born,
       counts,
       body: top.memory.subarray(0, top.byteLength),
-      isPacked: this.#isPacked,
+      isPacked: this.#isPacked(),
     }
   }
 
@@ -394,7 +394,7 @@ export class SortedSet {
   #recordScore(name: string, score: number, change: 'added' | 'changed'): void {
     const part = this.#scorePartKey(name)
     const existed = change === 'changed'
-    if (this.#isPacked) this.#keyspace.showChange(part, encodeScore(score), existed)
+    if (this.#isPacked()) this.#keyspace.showChange(part, encodeScore(score), existed)
     else this.#keyspace.putPart(part, encodeScore(score))
     if (existed) return
     this.size++
@@ -404,7 +404,7 @@ export class SortedSet {
   /** Deletes a member's score part, or tells watchers if the set is packed. It also lowers `size`. */
   #recordRemoval(name: string): void {
     const part = this.#scorePartKey(name)
-    if (this.#isPacked) this.#keyspace.showChange(part, null, true)
+    if (this.#isPacked()) this.#keyspace.showChange(part, null, true)
     else this.#keyspace.deletePart(part)
     this.#deletedCount++
     this.size--
@@ -429,7 +429,7 @@ export class SortedSet {
     return this.#hasStale
   }
 
-  get #isPacked(): boolean {
+  #isPacked(): boolean {
     return this.#tree.lastId === 0
   }
 
