@@ -1,3 +1,4 @@
+import { TABLE_VALUE_BYTES_MAX } from '../../../chain/store/byte-table/table-record.ts'
 import { hasRoleOnPrefix, type Principal } from '../../../protocol/access.ts'
 import { writeVersionedValue } from '../../../protocol/codec/command-fields.ts'
 import type { EncodedGets } from '../../../protocol/codec/encoded-gets.ts'
@@ -18,6 +19,7 @@ import { type ListenerTimes, STRONG_GET } from './listener-times.ts'
  * check its time slice. A key from the table is one unit of work.
  */
 const STEP = { replyBytes: 256 * 1024, units: 1024, unitsPerMiss: 64 }
+const EXPECTED_GROWTH = 1.25
 /** A list with a larger reply takes the usual path. */
 const LIST_REPLY_BYTES_MAX = 1024 * 1024
 
@@ -34,8 +36,8 @@ export class EncodedGetReplies {
   readonly #activity: NativeActivity
   readonly #to = new FieldWriter()
   #units = 0
-  /** The size of the last step's replies. The next step's are likely to be as large. */
-  #lastBytes = 0
+  /** The likely size of the next step's replies, which saves copying them while they grow. */
+  #expectedBytes = 0
 
   constructor(server: DataServerForEncodedGets, times: ListenerTimes, activity: NativeActivity) {
     this.#server = server
@@ -49,7 +51,7 @@ export class EncodedGetReplies {
    */
   answer(client: string, principal: Principal, gets: EncodedGets): boolean {
     const to = this.#to
-    to.begin(this.#lastBytes)
+    to.begin(this.#expectedBytes)
     to.byte(PAYLOAD_KIND.server)
     this.#units = 0
     let chain: ChainId | undefined
@@ -72,7 +74,7 @@ export class EncodedGetReplies {
       else if (gets.keyCount === 1) singleCount++
     }
     this.#activity.onFastReads(client, singleCount)
-    this.#lastBytes = to.length
+    this.#expectedBytes = Math.min(STEP.replyBytes, EXPECTED_GROWTH * to.length) + TABLE_VALUE_BYTES_MAX
     const replies = to.end()
     if (replies.length > 1) this.#server.outgoing.encodedToClient(client, replies)
     return isAnswered
