@@ -1,6 +1,7 @@
 /** Up to this length, a loop copies faster than `set`, which needs a view of each range. */
 const LOOP_COPY_BYTES_MAX = 256
-const WORD_BYTES = 8
+/** One round of that loop copies four integers. Larger ones would be BigInts, which cold code allocates. */
+const ROUND_BYTES = 16
 
 export const viewOf = (bytes: Uint8Array): DataView =>
   new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
@@ -11,13 +12,17 @@ export function copyRange(source: DataView, from: number, end: number, target: D
   if (length > LOOP_COPY_BYTES_MAX) {
     const bytes = new Uint8Array(source.buffer, source.byteOffset + from, length)
     new Uint8Array(target.buffer, target.byteOffset + at, length).set(bytes)
-  } else if (length < WORD_BYTES) {
-    for (let i = 0; i < length; i++) target.setUint8(at + i, source.getUint8(from + i))
-  } else {
-    // Optimized code creates no BigInt here. The last word may cover bytes that were copied already.
-    const last = length - WORD_BYTES
-    for (let i = 0; i < last; i += WORD_BYTES)
-      target.setBigInt64(at + i, source.getBigInt64(from + i, true), true)
-    target.setBigInt64(at + last, source.getBigInt64(from + last, true), true)
-  }
+  } else if (length < ROUND_BYTES) {
+    let i = 0
+    for (; i + 4 <= length; i += 4) target.setInt32(at + i, source.getInt32(from + i, true), true)
+    for (; i < length; i++) target.setUint8(at + i, source.getUint8(from + i))
+  } else
+    for (let done = 0; done < length; done += ROUND_BYTES) {
+      // The last round may copy some bytes again.
+      const i = Math.min(done, length - ROUND_BYTES)
+      target.setInt32(at + i, source.getInt32(from + i, true), true)
+      target.setInt32(at + i + 4, source.getInt32(from + i + 4, true), true)
+      target.setInt32(at + i + 8, source.getInt32(from + i + 8, true), true)
+      target.setInt32(at + i + 12, source.getInt32(from + i + 12, true), true)
+    }
 }

@@ -36,7 +36,7 @@ const POLL_EVERY_MS = 50
 const BALANCE = 'balance=1000'
 /**
  * The value in which a bit flips is padded to this size. LMDB then gives it pages of its own, which other
- * writes do not move, and no server keeps it in its cache.
+ * writes do not move, and no server keeps it in its table.
  */
 const BALANCE_BYTES = 32 * 1024
 

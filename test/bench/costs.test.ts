@@ -22,10 +22,10 @@ const STEADY_FLAGS = [
  * number only for a feature that is worth it.
  */
 const MEASURED: Record<string, Costs> = {
-  '64 writes': { bytes: 1_110_100, socketWrites: 8, logWrites: 6, clockReads: 125, wakeUps: 13 },
-  '64 reads': { bytes: 226_100, socketWrites: 3, logWrites: 0, clockReads: 25, wakeUps: 3 },
-  'one read': { bytes: 18_535, socketWrites: 2, logWrites: 0, clockReads: 13, wakeUps: 3 },
-  '16 GETs': { bytes: 11_395, socketWrites: 1, logWrites: 0, clockReads: 13, wakeUps: 1 },
+  '64 writes': { bytes: 1_184_160, socketWrites: 8, logWrites: 6, clockReads: 125, wakeUps: 13 },
+  '64 reads': { bytes: 129_060, socketWrites: 3, logWrites: 0, clockReads: 22, wakeUps: 3 },
+  'one read': { bytes: 17_210, socketWrites: 2, logWrites: 0, clockReads: 13, wakeUps: 3 },
+  '16 GETs': { bytes: 12_000, socketWrites: 1, logWrites: 0, clockReads: 13, wakeUps: 1 },
   'one GET': { bytes: 7_305, socketWrites: 1, logWrites: 0, clockReads: 13, wakeUps: 1 },
 }
 

@@ -54,7 +54,8 @@ async function flipBit(cluster: LocalCluster, name: string, position: Position):
 test(
   'a flipped bit is never served, used or saved, and its member stays in the chain',
   () =>
-    withCluster({ redis: 'proxy' }, async ({ cluster, connect }) => {
+    // Without a table, each request reads the file.
+    withCluster({ redis: 'proxy', env: { CATENARY_TABLE_MIB: '0' } }, async ({ cluster, connect }) => {
       const client = await connect()
       for (const [key, value] of Object.entries(VALUES)) await client.put(key, value)
       const repairsByServer = new Map<string, number>()
@@ -104,6 +105,24 @@ test(
         expect(await redis.ask('MGET', 'head', 'middle', 'tail')).toContain(allValues)
         redis.close()
       }
+    }),
+  STORY_TIMEOUT_MS,
+)
+
+test(
+  'the only server answers from its table beside a flipped bit, and mends its file when a scrub finds it',
+  () =>
+    withCluster({ servers: 1, replication: 1 }, async ({ cluster, connect }) => {
+      const client = await connect()
+      await client.put('head', VALUES.head)
+      await flipBit(cluster, 'n1', 'head')
+      expect((await client.get('head'))?.text()).toBe(VALUES.head)
+      const scrub = [builtEntry(), 'scrub', '--coordinator', cluster.coordinatorAddresses.join(',')]
+      await expect(promisify(execFile)(process.execPath, scrub)).rejects.toMatchObject({ code: 1 })
+      await untilRepaired(cluster, 'n1', { repairs: 1 })
+      await cluster.process('n1').stop()
+      cluster.process('n1').start()
+      expect((await client.get('head'))?.text()).toBe(VALUES.head)
     }),
   STORY_TIMEOUT_MS,
 )

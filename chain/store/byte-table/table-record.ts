@@ -5,7 +5,7 @@
  *     key length (2) | value length (2) | reply length (2) | flags (1) | key | reply
  */
 
-import { copyRange } from '../../../protocol/byte-ranges.ts'
+import { copyRange, viewOf } from '../../../protocol/byte-ranges.ts'
 import type { WriteInPlace } from '../../../protocol/codec/entry-batch.ts'
 import { isCollectionRoot } from '../../../protocol/collections.ts'
 import type { VersionedValue } from '../../../protocol/commands.ts'
@@ -19,8 +19,6 @@ export const TABLE_VALUE_BYTES_MAX = 16 * 1024
 const FIELD = { keyLength: 0, valueLength: 2, replyLength: 4, flags: 6, key: 7 } as const
 const FLAG = { dead: 1, withoutValue: 2, expires: 4, root: 8 } as const
 const MILLIS_BYTES = 8
-/** Up to this length, a loop copies faster than `set`, which needs a view of the range. */
-const LOOP_COPY_BYTES_MAX = 24
 
 /** An item whose value is a range of `bytes`. */
 export type ItemInPlace = Omit<WriteInPlace, 'key'> & { readonly bytes: Uint8Array }
@@ -29,6 +27,8 @@ export type ItemInPlace = Omit<WriteInPlace, 'key'> & { readonly bytes: Uint8Arr
 export class TableRecord {
   #chunk: KeyBytes
   #at = 0
+  /** The bytes from which the last value came. The values of a batch share them, and so need one view. */
+  #source: { readonly bytes: Uint8Array; readonly view: DataView } | null = null
 
   constructor(chunk: KeyBytes) {
     this.#chunk = chunk
@@ -124,15 +124,14 @@ export class TableRecord {
 
   /** Writes an item, for which there must be `recordBytes` of room. */
   write(key: KeyBytes, item: ItemInPlace, version: Version): void {
-    const { view, bytes: memory } = this.#chunk
+    const { view } = this
     const { bytes, from, to, expiresAtWallMs } = item
     const length = keptValueLength(item)
     const expires = expiresAtWallMs !== NEVER_EXPIRES
     const replyAt = this.#at + FIELD.key + key.length
     copyRange(key.view, key.at, key.at + key.length, view, this.#at + FIELD.key)
     let at = writeCount(view, replyAt, length + 1)
-    if (length > LOOP_COPY_BYTES_MAX) memory.set(bytes.subarray(from, to), at)
-    else for (let i = 0; i < length; i++) memory[at + i] = bytes[from + i] as number
+    if (length > 0) copyRange(this.#viewOfSource(bytes), from, from + length, view, at)
     at = writeCount(view, at + length, version)
     view.setUint8(at++, Number(expires))
     if (expires) view.setFloat64(at, expiresAtWallMs)
@@ -142,6 +141,11 @@ export class TableRecord {
     const root = isCollectionRoot(bytes, from, to) ? FLAG.root : 0
     const withoutValue = length < to - from ? FLAG.withoutValue : 0
     view.setUint8(this.#at + FIELD.flags, root | withoutValue | (expires ? FLAG.expires : 0))
+  }
+
+  #viewOfSource(bytes: Uint8Array): DataView {
+    if (this.#source?.bytes !== bytes) this.#source = { bytes, view: viewOf(bytes) }
+    return this.#source.view
   }
 
   #field(offset: number): number {

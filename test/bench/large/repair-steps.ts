@@ -1,6 +1,8 @@
 /** A member restarts, is away, or has a flipped bit. */
+
 import { open, stat } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { TABLE_VALUE_BYTES_MAX } from '../../../chain/store/byte-table/table-record.ts'
 import { formatDecimalBytes } from '../../../runtime/number-text.ts'
 import { readFileOrEmpty } from '../../../workbench/compare/process-cpu.ts'
 import { measure } from './measure.ts'
@@ -139,7 +141,7 @@ async function flipBit({ storeFile }: MeasuredNode, rows: Rows, spared: readonly
   }
 }
 
-/** Flips a bit in another row at each victim, reads those rows, and waits until all are repaired. */
+/** Flips a bit in another row at each victim, reads or scrubs those rows, and waits until all are repaired. */
 async function measureFlips(cluster: MeasuredCluster, victims: readonly MeasuredNode[], healMs?: number) {
   const { rows } = cluster
   const damage = () => Promise.all(victims.map(async (node) => (await node.status())?.damage))
@@ -156,7 +158,12 @@ async function measureFlips(cluster: MeasuredCluster, victims: readonly Measured
         await read()
         await sleep(100)
         await read()
-        const found = (await damage()).map((now, i) => (now?.found ?? 0) > (before[i]?.found ?? 0))
+        const areFound = async () =>
+          (await damage()).map((now, i) => (now?.found ?? 0) > (before[i]?.found ?? 0))
+        // A row that is in the table is not read from the file. A scrub that finds it ends with status 1.
+        const isInTable = rows.rowBytes <= TABLE_VALUE_BYTES_MAX && !(await areFound()).every(Boolean)
+        if (isInTable) await cluster.command(['scrub']).catch(() => {})
+        const found = await areFound()
         isEachFound = found.every(Boolean)
         const isRepaired = async () =>
           (await damage()).every((now, i) => !found[i] || (now?.repairs ?? 0) > (before[i]?.repairs ?? 0))

@@ -118,6 +118,7 @@ describe('pipelines', () => {
     await wire.ask('MSET', 'a', '1', 'b', '2')
     const failure = { type: 'failure', code: 'CROSS_CHAIN', message: 'moved' } as const
     // Turn the fast path off, so that the reads reach the store.
+    vi.spyOn(solo.server.local, 'findAtOnce').mockReturnValue(undefined)
     vi.spyOn(solo.server.local, 'readAtOnce').mockReturnValue(undefined)
     const storeSpy = vi.spyOn(ServerRedisStore.prototype, 'read')
     storeSpy.mockImplementationOnce((_chain, _command, done) => done(failure))
