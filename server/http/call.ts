@@ -22,6 +22,8 @@ export interface KeyCall extends Pick<KeyCaller, 'client' | 'write'> {
   readonly query: string
   /** Reads at this server's own replica. It is undefined in a process without replicas. */
   readonly readLocally: LocalReader | undefined
+  /** See `KeyApiOptions.confirmsStreams`. */
+  readonly confirmsStream: boolean
   /**
    * Waits while the server is busy with other clients. Call it before the request has any effect.
    * @throws {StoreError} `OVERLOADED`: the request has waited too long.

@@ -2,6 +2,7 @@
  * `GET /changes`: the changes of a prefix as server-sent events. The id of an event holds the position in
  * each chain, so a stream can resume at any server.
  */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { badArgumentError, parsePrefixArgument } from '../../client/arguments.ts'
 import type { Change, Watch } from '../../client/index.ts'
 import { isSeenField } from '../../client/saved-positions.ts'
@@ -29,6 +30,8 @@ interface StreamOptions {
 
 /** A quiet stream sends an event id this often, so proxies keep it open and its position stays recent. */
 const HEARTBEAT_MS = 5_000
+/** How often the chains must confirm a stream, and how long that may take. */
+const CONFIRMATION = { everyMs: 2_000, timeoutMs: 3_000 }
 /** The event id after `POSITION_LOST`. A browser reconnects with it, gets the status 410, and gives up. */
 const LOST_ID = 'lost'
 /** The cluster and a position in each chain, such as `5f1c09ab,c0:17,c1:4`. */
@@ -49,16 +52,31 @@ export async function streamChanges(call: KeyCall): Promise<void> {
 
   // A watch waits without a limit while a chain is down. This scan fails instead, and tells the caller.
   await client.scan({ prefix, pageSize: 1, signal }).next()
-  const watch = client.watch(prefix, { signal, ...(fromSeq !== null && { fromSeq }) })
+  const ending = new AbortController()
+  const watchSignal = AbortSignal.any([signal, ending.signal])
+  const watch = client.watch(prefix, { signal: watchSignal, ...(fromSeq !== null && { fromSeq }) })
+  if (call.confirmsStream) confirmUntilAborted(watch, watchSignal).catch((error) => ending.abort(error))
   try {
     await watch.ready()
     writeHead(response, 200, EVENT_STREAM_HEADERS)
     await sendEvents(call, watch, { cluster, keysOnly, demandRead })
-  } catch (error) {
+  } catch (caught) {
+    const error = ending.signal.reason instanceof StoreError ? ending.signal.reason : caught
     if (!response.headersSent || !(error instanceof StoreError)) throw error
     endFailedStream(call, error)
   } finally {
+    ending.abort()
     watch.close()
+  }
+}
+
+/** Rejects as soon as the chains do not confirm in time that the watch has delivered all their changes. */
+async function confirmUntilAborted(watch: Watch, signal: AbortSignal): Promise<never> {
+  const { everyMs, timeoutMs } = CONFIRMATION
+  for (;;) {
+    await sleep(everyMs, undefined, { signal })
+    if ((await orNullAfter(watch.caughtUp(), timeoutMs)) === null)
+      throw new StoreError('TIMEOUT', `the cluster has not confirmed this stream in ${timeoutMs} ms`)
   }
 }
 

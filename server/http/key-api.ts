@@ -30,6 +30,11 @@ export interface KeyApiOptions {
   readonly readLocally?: LocalReader
   /** See `KeyCall.awaitTurn`. Default: no request waits. */
   readonly awaitTurn?: KeyCall['awaitTurn']
+  /**
+   * Whether a stream of changes ends when the chains stop confirming it. A server needs no such reads, because
+   * it knows when it is cut off. Default: false.
+   */
+  readonly confirmsStreams?: boolean
   /** Handlers of further paths, for GET. */
   readonly routes?: Handlers
   /** Called with an exception that is not a `StoreError`. Only its request fails. */
@@ -137,6 +142,7 @@ export class KeyApi implements KeyRoutes {
       response,
       query: target.query,
       readLocally: this.#options.readLocally,
+      confirmsStream: this.#options.confirmsStreams ?? false,
       // Turns need not be in order. So a write whose caller has hung up could overtake that caller's next one.
       awaitTurn: () =>
         this.#options.awaitTurn?.()?.then(() => {
