@@ -3,7 +3,7 @@
 import { formatAddress } from '../protocol/address.ts'
 import type { ServerToClientMessage } from '../protocol/client-messages.ts'
 import { parseJsonWithSchema } from '../protocol/json.ts'
-import { ticketReplyCaSchema, userTicketSchema } from '../protocol/ticket.ts'
+import { ticketReplyCaSchema, ticketReplyGrantsSchema, userTicketSchema } from '../protocol/ticket.ts'
 import { nodeTimers } from '../transport/node-timers.ts'
 import { toBootstrapPeer } from './bootstrap-peers.ts'
 import { addressesOf, type ConnectOptions, createTransportOpener } from './connect.ts'
@@ -67,6 +67,7 @@ function readAnswer(
     return {
       ticket: parseJsonWithSchema(userTicketSchema, json),
       ca: parseJsonWithSchema(ticketReplyCaSchema, json)?.ca,
+      grantedPrefixes: parseJsonWithSchema(ticketReplyGrantsSchema, json)?.grants.map(({ prefix }) => prefix),
     }
   const { status, error } = toServerStatus(server.address, { type: 'status', json })
   if (status === null) return { error: error.message }

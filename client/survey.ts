@@ -40,6 +40,8 @@ export interface SurveyedServer {
   ticket: UserTicket | null
   /** The CA that the server has named with the ticket. */
   ca?: string | undefined
+  /** The prefixes of the login's grants, if the server has named them with the ticket. */
+  grantedPrefixes?: readonly string[] | undefined
 }
 
 export interface SurveyOptions {

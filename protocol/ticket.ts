@@ -25,6 +25,9 @@ export const userTicketSchema = v.object({
  */
 export const ticketReplyCaSchema = v.object({ ca: v.string() })
 
+/** The field `grants` that a data server sends along with a ticket. A prefix has one character for each byte. */
+export const ticketReplyGrantsSchema = v.object({ grants: v.array(v.object({ prefix: v.string() })) })
+
 /**
  * A coordinator's verdict on a login with a ticket.
  * - `admin`: the ticket is valid, and its user is an admin. Only this verdict accepts the login.
