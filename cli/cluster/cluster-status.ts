@@ -97,6 +97,10 @@ export const formatChainStatusLine = ({ chain, epoch, members, joining, wanted }
     ? `${chain}: these servers do not know its members yet`
     : `${chain}, epoch ${epoch}: ${formatChainMembers(members, joining)}${memberCountText(members, wanted)}`
 
+/** Whether a chain has no members yet, or more or fewer than it should have. */
+export const hasUnwantedLength = ({ epoch, members, wanted }: ReportedChain): boolean =>
+  epoch === 0 || memberCountText(members, wanted) !== ''
+
 /** Describes how the number of members differs from the wanted number. Empty if they are equal. */
 function memberCountText(members: ReportedChain['members'], wanted: number | null): string {
   const serving = members.filter((member) => member.serving && !member.leaving).length

@@ -5,11 +5,10 @@ import type {
   ClientListenerAddresses,
   ClusterStatusPollerOptions,
 } from '../../workbench/console/status-poller.ts'
-import { findReachableHttpAddresses } from '../cluster/http-addresses.ts'
 import { defineCommand } from '../command.ts'
 import { coordinatorConnectionOptions } from '../connection/connect-coordinators.ts'
 import { connectStore } from '../connection/connect-store.ts'
-import { discoverCluster, type HttpCredentials, toHttpCredentials } from '../connection/discover-cluster.ts'
+import { type HttpCredentials, toHttpCredentials } from '../connection/discover-cluster.ts'
 import { connectionSettingsFromUrl } from '../connection/settings.ts'
 import { type ClusterTarget, nativePortCredentials, resolveClusterTarget } from '../connection/target.ts'
 import { stringOption } from '../options/option-kinds.ts'
@@ -20,6 +19,7 @@ import { printToStderr, printToStdout } from '../output/print.ts'
 import { labBoardCommand } from './lab/board.ts'
 import { gradeCommand } from './lab/grade.ts'
 import { createLiveReports } from './lab/live-reports.ts'
+import { ClusterProcessFinder } from './lab/process-finder.ts'
 import { labPortOption, serveLabPageUntilInterrupt } from './lab/serve.ts'
 
 const options = {
@@ -76,22 +76,17 @@ async function serve(args: Arguments): Promise<void> {
 
 /** Shows a cluster whose processes are found through one of its data servers. */
 async function serveForCluster(port: number | undefined, given: ClusterTarget): Promise<void> {
-  const target = await discoverCluster(given)
-  const watch = statusPollerOptions(
-    target,
-    toHttpCredentials(target),
-    await findReachableHttpAddresses(target),
-  )
+  const finder = await ClusterProcessFinder.start(given)
   const targetAt = ({ servers }: ClientListenerAddresses) => ({
     ...given,
-    servers: servers.length > 0 ? servers : target.servers,
-    likelyCoordinators: target.coordinators,
+    servers: servers.length > 0 ? servers : finder.target.servers,
+    likelyCoordinators: finder.target.coordinators,
   })
   await serveLabPageUntilInterrupt({
     port,
-    watch,
+    watch: { ...statusPollerOptions(finder.target, toHttpCredentials(finder.target), []), finder },
     ...createLiveReports(targetAt),
-    keys: { connect: () => connectStore(given) },
+    keys: { connect: () => connectStore({ ...given, servers: finder.target.servers }) },
   })
 }
 

@@ -85,16 +85,17 @@ export class ChainLogReader {
    * Yields the events up to the present commit point, and shows its progress. The first call begins with the
    * oldest entry, and a later one where the last has ended.
    *
+   * @param signal - ends the reading early, after a whole page.
    * @throws {StoreError} `FORBIDDEN` unless the user is an admin.
    */
-  async *read(): AsyncGenerator<LogEvent, void> {
+  async *read(signal?: AbortSignal): AsyncGenerator<LogEvent, void> {
     let page = this.#after === null ? await this.#readFirstPage() : await this.#readPage(this.#after)
     const startSeq = page.next.version
     const endSeq = (await this.#readPage(null)).next.version
     for (let reportedAtMs = performance.now(); ; page = await this.#readPage(page.next)) {
       yield* eventsOfPage(page)
       this.#after = page.next
-      if (page.next.version >= endSeq) return
+      if (page.next.version >= endSeq || signal?.aborted) return
       if (performance.now() - reportedAtMs < PROGRESS_EVERY_MS) continue
       reportedAtMs = performance.now()
       const percent = Math.floor((100 * (page.next.version - startSeq)) / (endSeq - startSeq))

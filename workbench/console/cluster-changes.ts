@@ -15,8 +15,14 @@ export function describeClusterChanges(
   before: LiveClusterSnapshot | null,
   after: LiveClusterSnapshot,
 ): LiveStoryLine[] {
-  const lines = before === null ? describeFirstSnapshot(after) : describeDifferences(before, after)
-  return lines.map((line) => ({ atMs: after.atMs, ...line }))
+  return describe(before, after).map((line) => ({ atMs: after.atMs, ...line }))
+}
+
+function describe(before: LiveClusterSnapshot | null, after: LiveClusterSnapshot): Line[] {
+  if (after.isLoginRefused) return before?.isLoginRefused ? [] : [bad('the cluster refuses the login')]
+  return before === null || before.isLoginRefused
+    ? describeFirstSnapshot(after)
+    : describeDifferences(before, after)
 }
 
 function describeFirstSnapshot({ chains, coordinators, servers, unidentified }: LiveClusterSnapshot): Line[] {

@@ -5,6 +5,8 @@ import type { TlsOptions } from '../../transport/tls-options.ts'
 export type StatusFetchResult =
   | { readonly type: 'answered'; readonly text: string }
   | { readonly type: 'failed'; readonly error: string }
+  /** The process does not accept the login that was sent. */
+  | { readonly type: 'refused'; readonly error: string }
   /** There was no answer in time. The process may only be busy. */
   | { readonly type: 'timed-out'; readonly error: string }
 
@@ -36,7 +38,7 @@ export function fetchStatusText({
 }: StatusFetchOptions): Promise<StatusFetchResult> {
   return new Promise((resolve) => {
     let text = ''
-    const fail = (error: string, type: 'failed' | 'timed-out' = 'failed') => {
+    const fail = (error: string, type: 'failed' | 'refused' | 'timed-out' = 'failed') => {
       clearTimeout(timer)
       request.destroy()
       resolve({ type, error })
@@ -44,7 +46,8 @@ export function fetchStatusText({
     const { hostname, port } = new URL(`http://${address}`)
     const host = hostname.replace(/^\[|\]$/g, '')
     const request = httpGet({ host, port: Number(port), path, authorization, tls }, (response) => {
-      if (response.statusCode === 401) return fail(LOGIN_REQUIRED_MESSAGE)
+      if (response.statusCode === 401)
+        return authorization === null ? fail(LOGIN_REQUIRED_MESSAGE) : fail('it refuses the login', 'refused')
       if (response.statusCode !== 200) return fail(`it answers with HTTP status ${response.statusCode}`)
       response.setEncoding('utf8')
       response.on('data', (part: string) => {

@@ -5,23 +5,20 @@
 import { randomBytes, timingSafeEqual } from 'node:crypto'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { crashOnBug } from '../../client/crash-on-bug.ts'
-import type { Client } from '../../client/index.ts'
+import type { Client, ServerStatus } from '../../client/index.ts'
 import { type Principal, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import { asError } from '../../runtime/as-error.ts'
 import { type HttpListener, openGuardedHttpServer, PLAIN_TEXT } from '../../runtime/http/guard.ts'
-import { type KeyCall, sendJson } from '../../server/http/call.ts'
-import { gatewayOverClient } from '../../server/http/gateway.ts'
-import { KeyApi } from '../../server/http/key-api.ts'
+import type { KeyApi } from '../../server/http/key-api.ts'
 import { builtPageDirectory, readPageFileResponse } from '../learn/page/serve/page-files.ts'
-import { sendFirstMembers } from './collection-members.ts'
-import type { LiveActivity, LiveHealthReport, LiveStoryLine, LiveStreamEvent } from './snapshot.ts'
+import { type LiveHealthReport, type LiveStreamEvent, LOGIN_REFUSED_MESSAGE } from './snapshot.ts'
 import {
   type ClientListenerAddresses,
   ClusterStatusPoller,
   type ClusterStatusPollerOptions,
 } from './status-poller.ts'
+import { createStoreApi, type StoreReports } from './store-api.ts'
 
 /** Controls for the cluster processes that the page's web server has started itself. */
 interface Controls {
@@ -32,7 +29,8 @@ interface Controls {
   restart(name: string): Promise<void>
 }
 
-export interface LabServerOptions {
+/** The `StoreReports` need `keys`, because the same secret protects them. */
+export interface LabServerOptions extends StoreReports {
   /** The port to listen on. 0 picks a free port. */
   readonly port: number
   /** The cluster to poll. Without it, only the teaching page is served. */
@@ -40,11 +38,8 @@ export interface LabServerOptions {
   readonly controls?: Controls
   /** Runs the checks of `catenary health`. It is called only while a viewer has the health page open. */
   readonly health?: (addresses: ClientListenerAddresses) => Promise<LiveHealthReport>
-  /**
-   * Reads the clients and the mirrors of `catenary top`, and rejects if the command's user is not an admin.
-   * It needs `keys`, because the same secret protects both.
-   */
-  readonly activity?: (addresses: ClientListenerAddresses) => Promise<LiveActivity>
+  /** Returns what `catenary status` says about the problems of these servers. */
+  readonly remarks?: (servers: readonly ServerStatus[]) => readonly string[]
   /** Lets the page read and write keys, with the grants of the client that `connect` opens. */
   readonly keys?: {
     readonly connect: (addresses: ClientListenerAddresses) => Promise<Client>
@@ -69,6 +64,8 @@ const HOST = '127.0.0.1'
 const POLL_INTERVAL_MS = 500
 /** While no browser has the page open, the interval for polling the cluster is multiplied by this factor. */
 const IDLE_POLL_FACTOR = 2
+/** The time between two polls while the login is refused. Each refusal costs a server a password check. */
+const REFUSED_POLL_INTERVAL_MS = 3_000
 /** How long a browser waits before it opens a broken event stream again. */
 const STREAM_RETRY_MS = 1000
 const CONTROL_REQUEST_CHARACTERS_MAX = 1024
@@ -99,8 +96,6 @@ class LabServer implements RunningLabServer {
   #polling: Promise<void> = Promise.resolve()
   /** The health check in progress. All viewers share it. */
   #health: Promise<LiveHealthReport> | null = null
-  /** The read of the activity in progress. All viewers share it. */
-  #activity: Promise<LiveActivity> | null = null
 
   constructor(options: LabServerOptions) {
     this.#options = options
@@ -109,16 +104,7 @@ class LabServer implements RunningLabServer {
     this.#poller = poller
     this.#keysSecret = keys === undefined || keys.areOpen ? null : randomBytes(16).toString('hex')
     this.#keyApi =
-      keys === undefined || poller === null
-        ? null
-        : new KeyApi({
-            gateway: gatewayOverClient(() => keys.connect(poller.clientAddresses)),
-            routes: {
-              '/live/members': sendFirstMembers,
-              '/live/activity': (call) => this.#sendActivity(call, poller),
-            },
-            onFault: crashOnBug,
-          })
+      keys === undefined || poller === null ? null : createStoreApi(keys.connect, poller, options)
   }
 
   async open(): Promise<void> {
@@ -173,24 +159,29 @@ class LabServer implements RunningLabServer {
     const { signal } = this.#closing
     const everyMs = this.#options.everyMs ?? POLL_INTERVAL_MS
     while (!signal.aborted) {
-      const { story } = await poller.poll()
-      for (const viewer of this.#viewers) this.#sendEvent(viewer, story)
+      const result = await poller.poll()
+      for (const viewer of this.#viewers) this.#sendEvent(viewer, result)
+      if (this.#viewers.size > 0) poller.searchIfDue()
       const pauseMs = this.#viewers.size === 0 ? everyMs * IDLE_POLL_FACTOR : everyMs
-      await sleep(pauseMs, undefined, { signal }).catch(() => {})
+      await sleep(result.snapshot.isLoginRefused ? REFUSED_POLL_INTERVAL_MS : pauseMs, undefined, {
+        signal,
+      }).catch(() => {})
     }
   }
 
-  #sendEvent(viewer: ServerResponse, story: readonly LiveStoryLine[]): void {
+  #sendEvent(viewer: ServerResponse, { story, samples }: Pick<LiveStreamEvent, 'story' | 'samples'>): void {
     if (viewer.writableLength > UNSENT_BYTES_MAX) {
       viewer.destroy()
       return
     }
     const snapshot = this.#poller?.last ?? null
     if (snapshot === null) return
-    const { controls } = this.#options
+    const { controls, remarks } = this.#options
     const event: LiveStreamEvent = {
       snapshot,
       story,
+      samples,
+      remarks: remarks?.(this.#poller?.serverStatuses ?? []) ?? [],
       controls:
         controls === undefined
           ? null
@@ -226,22 +217,12 @@ class LabServer implements RunningLabServer {
     const { health } = this.#options
     if (health === undefined || this.#poller === null)
       return void response.writeHead(404, PLAIN_TEXT).end('no cluster is connected\n')
+    if (this.#poller.last?.isLoginRefused)
+      return void response.writeHead(502, PLAIN_TEXT).end(`${LOGIN_REFUSED_MESSAGE}.\n`)
     this.#health ??= health(this.#poller.clientAddresses).finally(() => {
       this.#health = null
     })
     await sendResult(response, this.#health)
-  }
-
-  async #sendActivity({ response }: KeyCall, { clientAddresses }: ClusterStatusPoller): Promise<void> {
-    const { activity } = this.#options
-    if (activity === undefined) throw new StoreError('NOT_SERVING', 'this page cannot ask for the clients')
-    this.#activity ??= activity(clientAddresses).finally(() => {
-      this.#activity = null
-    })
-    const result = await this.#activity.catch((error: Error) => {
-      throw error instanceof StoreError ? error : new StoreError('NOT_SERVING', error.message)
-    })
-    sendJson(response, 200, result)
   }
 
   async #askStudent(request: IncomingMessage, response: ServerResponse): Promise<void> {
@@ -265,7 +246,7 @@ class LabServer implements RunningLabServer {
     this.#viewers.add(response)
     response.on('close', () => this.#viewers.delete(response))
     response.write(`retry: ${STREAM_RETRY_MS}\n\n`)
-    this.#sendEvent(response, this.#poller?.story ?? [])
+    this.#sendEvent(response, this.#poller ?? { story: [], samples: [] })
   }
 
   async #killOrRestart(request: IncomingMessage, response: ServerResponse): Promise<void> {

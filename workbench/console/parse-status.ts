@@ -17,6 +17,8 @@ import type {
 /** The status of a server: its replicas, and its view of all chains. */
 export interface ParsedServerStatus {
   readonly type: 'server'
+  /** The whole status, as the server has sent it. */
+  readonly status: DataServerStatus
   readonly server: Omit<LiveServerStatus, 'rates'>
   readonly chains: readonly LiveChainConfig[]
   /** The address of the server's client port, or null if it has none (with the nats transport). */
@@ -60,6 +62,7 @@ export function toParsedServerStatus(status: DataServerStatus, address: string):
   } = status
   return {
     type: 'server',
+    status,
     server: {
       name: status.server,
       address,

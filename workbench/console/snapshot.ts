@@ -90,16 +90,34 @@ export interface LiveCoordinatorStatus extends LiveProcess, Omit<CoordinatorStat
   readonly role: CoordinatorStatus['role'] | 'silent'
 }
 
+export interface UnidentifiedProcess extends LiveProcess {
+  /** Set if other processes have named this one, and it is down. Otherwise its kind or its state is unknown. */
+  readonly kind?: 'server' | 'coordinator'
+}
+
 export interface LiveClusterSnapshot {
   /** Milliseconds since 1970, by the clock of the process that polls the cluster. */
   readonly atMs: number
   readonly servers: readonly LiveServerStatus[]
   readonly coordinators: readonly LiveCoordinatorStatus[]
-  /** Addresses that have never answered. It is unknown whether they are servers or coordinators. */
-  readonly unidentified: readonly LiveProcess[]
+  /** The processes that have never answered. */
+  readonly unidentified: readonly UnidentifiedProcess[]
   readonly chains: readonly LiveChainConfig[]
   readonly rates: LiveRatesAndLatencies | null
+  /** True if the cluster refuses the command's login. The state of its processes is then unknown. */
+  readonly isLoginRefused?: boolean
 }
+
+/** What the page says, on every tab, when the cluster refuses the command's login. */
+export const LOGIN_REFUSED_MESSAGE =
+  'the login is no longer valid: its password or the secret has changed, or its user was removed. ' +
+  'End `catenary lab` with Ctrl-C, and start it again with a valid login'
+
+/** The rates and latencies of one poll. */
+export type LiveSample = Pick<LiveClusterSnapshot, 'atMs' | 'rates'>
+
+/** The number of samples that a chart shows: five minutes at two polls per second. */
+export const SAMPLES_MAX = 600
 
 /** One line of the story, which lists the changes of the cluster in words. */
 export interface LiveStoryLine {
@@ -113,6 +131,10 @@ export interface LiveStreamEvent {
   readonly snapshot: LiveClusterSnapshot
   /** The new lines of the story. The first event carries all lines that are still kept. */
   readonly story: readonly LiveStoryLine[]
+  /** The new samples for the charts. The first event carries all samples that are still kept. */
+  readonly samples: readonly LiveSample[]
+  /** What `catenary status` says about missing members, silent servers and other problems. */
+  readonly remarks: readonly string[]
   readonly controls: LiveProcessControls | null
 }
 
@@ -142,4 +164,20 @@ export interface LiveActivity {
   readonly unanswered: readonly string[]
   /** `isCut` is set if a table has reached its limit of rows, so that some may be missing. */
   readonly tables: readonly (LiveTable & { readonly title: string; readonly isCut: boolean })[]
+}
+
+/** The answer of `/live/history`: what `catenary history` says about one key. */
+export interface LiveKeyHistory {
+  /** The newest changes, newest first. The time and the user are null for a change that has no record. */
+  readonly changes: readonly {
+    readonly version: number
+    readonly atMs: number | null
+    readonly user: string | null
+    readonly before: string
+    readonly after: string
+  }[]
+  /** The number of the key's changes in the log. */
+  readonly count: number
+  /** Says how far back the records are complete. */
+  readonly coverage: string
 }

@@ -15,6 +15,7 @@ import { type Client, connect } from '../../../client/index.ts'
 import { type DevStore, startDevStore } from '../../../server/node/local/dev-store.ts'
 import { type RunningLabServer, startLabServer } from '../../../workbench/console/lab-server.ts'
 import { startBrowser } from '../../support/browser.ts'
+import { openLivePage } from './open-page.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'catenary-page-'))
 let store: DevStore
@@ -44,23 +45,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true })
 })
 
-/**
- * Opens the page, and fails the test if a script on it throws. `card` is the panel that shows one key.
- * `press` clicks a button, and `choose` clicks a key or a prefix in the list of keys.
- */
-async function openPage(url = lab.url) {
-  const page = await browser.newPage()
-  page.setDefaultTimeout(60_000)
-  const errors: string[] = []
-  page.on('pageerror', (error) => errors.push(error.message))
-  onTestFinished(() => page.close().then(() => expect(errors).toEqual([])))
-  await page.goto(url)
-  const card = page.getByRole('region', { name: /^(new )?key$/ })
-  const press = (name: string) => page.getByRole('button', { name, exact: true }).click()
-  const choose = (name: string) =>
-    page.getByRole('region', { name: 'keys' }).getByText(name, { exact: true }).click()
-  return { page, card, press, choose }
-}
+const openPage = (url = lab.url) => openLivePage(browser, url)
 
 /** Returns the address that opens a key. It keeps the secret, which is in the fragment of `lab.url`. */
 const keyUrl = (name: string) => lab.url.replace('#', `#keys&key=${name}&`)
@@ -177,6 +162,7 @@ test('the cluster tab lists a mirror with the name of its client', async () => {
   const row = page.getByRole('row', { name: /^mirrored: .*shop-7$/ })
   // A mirror leaves the list when nobody reads it.
   await expect.poll(() => mirror.sync().then(() => row.count())).toBe(1)
+  expect(await page.getByRole('list', { name: 'status' }).count(), 'problems of a healthy store').toBe(0)
 })
 
 test('keys come in pages of 100, and creating a key that exists is refused', async () => {
@@ -193,10 +179,142 @@ test('keys come in pages of 100, and creating a key that exists is refused', asy
   await card.getByText('this key exists').waitFor()
 })
 
+/** Runs a Redis command on one key. */
+const redis = (command: string, key: string, ...args: string[]) =>
+  client.script(`redis.call('${command}', KEYS[1], unpack(ARGV))`, { keys: [key], args })
+
+test('the page of keys is in the address, survives other tabs, and gives way when it becomes empty', async () => {
+  await Promise.all(Array.from({ length: 101 }, (_, i) => client.put(`paged:${100 + i}`, 'v')))
+  const { page, card, list, press, choose, visit } = await openPage()
+  await page.getByLabel('prefix').pressSequentially('paged:')
+  await list.getByText('paged:199').waitFor()
+  await press('Next')
+  await choose('paged:200')
+  await visit('Cluster')
+  await page.reload()
+  await visit('Keys')
+  await card.getByText('1 byte').waitFor()
+  expect(new URL(page.url()).hash).toBe('#keys&after=paged:199&key=paged:200')
+  expect(await page.getByLabel('prefix').inputValue()).toBe('paged:')
+  await expect.poll(() => list.getByRole('listitem').count()).toBe(1)
+
+  await press('Delete')
+  await press('Delete for good')
+  await expect.poll(() => list.getByRole('listitem').count()).toBe(100)
+  expect(new URL(page.url()).hash).toBe('#keys&key=paged:200')
+})
+
+test('a collection that loses a member has changed, and is deleted only with its last one', async () => {
+  await redis('RPUSH', 'jobs:queue', 'a', 'b', 'c')
+  const { card, changes, state, photograph } = await openPage(keyUrl('jobs:queue'))
+  const words = () => changes.getByRole('listitem').locator('.hint').allTextContents()
+  await expect.poll(state).toBe('live')
+  await redis('LPOP', 'jobs:queue')
+  await card.getByText('2 items').waitFor()
+  await expect.poll(words).toEqual(['changed'])
+  await photograph('changed')
+  await redis('LPOP', 'jobs:queue', '2')
+  await expect.poll(async () => (await words())[0]).toBe('deleted')
+})
+
+test('a sorted set is in the order of its scores, and long members are cut between characters', async () => {
+  // With more than 128 members, the set is stored in the order of their hashes.
+  await redis('ZADD', 'shown:rank', ...Array.from({ length: 300 }, (_, i) => [`${299 - i}`, `m${i}`]).flat())
+  await client
+    .hash('shown:text')
+    .set({ a: 'あ'.repeat(210), ['い'.repeat(210)]: 'short', b: `x${'😀'.repeat(200)}` })
+  const { card, choose, photograph } = await openPage(keyUrl('shown:rank'))
+  await card.getByText('the 100 with the lowest scores').waitFor()
+  expect(await card.locator('td').allTextContents()).toEqual(Array.from({ length: 100 }, (_, i) => `${i}`))
+  expect(await card.locator('th').first().textContent()).toBe('m299')
+  await photograph('sorted-set')
+
+  await choose('shown:text')
+  // The page shows 500 bytes of each. These characters have three bytes, and an emoji has four.
+  await expect
+    .poll(() => card.locator('th, td').allTextContents())
+    .toEqual(['a', `${'あ'.repeat(166)}…`, 'b', `x${'😀'.repeat(124)}…`, `${'い'.repeat(166)}…`, 'short'])
+  await photograph('japanese')
+})
+
+test('long keys that differ only at their end can be told apart on a phone', async () => {
+  for (const length of [90, 4000])
+    for (const end of ['1', '2', '2 ']) await client.put(`long:${'k'.repeat(length)}${end}`, '')
+  const { page, list, choose, photograph } = await openPage()
+  await choose('long:')
+  await page.setViewportSize({ width: 390, height: 800 })
+  const names = list.locator('code')
+  await expect.poll(async () => new Set(await names.allTextContents()).size).toBe(6)
+  const hiddenWidths = await page.evaluate(
+    `[document.documentElement, ...document.querySelectorAll('.keys-page code')].map((one) => one.scrollWidth - one.clientWidth)`,
+  )
+  expect(hiddenWidths).toEqual(Array(7).fill(0))
+  await photograph('long-keys')
+})
+
+test('an edit can create a deleted key again, but never replaces a collection', async () => {
+  await client.put('gone:key', 'old')
+  const { card, press, type, photograph } = await openPage(keyUrl('gone:key'))
+  await press('Edit')
+  await type('mine')
+  await client.delete('gone:key')
+  await card.getByText('was deleted since').waitFor()
+  await photograph('deleted')
+  await card.getByText('create it again').click()
+  await press('Create')
+  await expect.poll(() => storedText('gone:key')).toBe('mine')
+
+  // The user agrees to create the key again, but another client is faster.
+  await press('Edit')
+  await type('mine again')
+  await client.delete('gone:key')
+  await card.getByText('create it again').click()
+  await client.hash('gone:key').set({ field: 'theirs' })
+  await card.getByText('It now holds a hash').waitFor()
+  expect(await card.getByText('Go on').count()).toBe(0)
+  await press('Create')
+  await card.getByText('Nothing was written').waitFor()
+  await photograph('collection')
+  expect(String(await client.hash('gone:key').get('field'))).toBe('theirs')
+})
+
+test('a save works beside five other tabs, and a hidden tab gives up its stream', async () => {
+  await client.put('tabs:key', 'old')
+  // The tabs of one context share the browser's six connections. In this browser, all of them are visible.
+  const context = await browser.newContext()
+  onTestFinished(() => context.close())
+  const others = []
+  for (let i = 0; i < 5; i++) {
+    const other = await openLivePage(context, lab.url.replace('#', '#cluster&'))
+    await other.page.getByText(i < 4 ? 'What happened' : 'This window is not live').waitFor()
+    others.push(other.page)
+  }
+  const { page, card, press, type, state, photograph } = await openLivePage(context, keyUrl('tabs:key'))
+  await page.getByText('This window is not live').waitFor()
+  await photograph('crowded')
+  await press('Edit')
+  await type('saved')
+  await press('Save')
+  await card.locator('pre').getByText('saved').waitFor()
+
+  // If the hidden tabs kept their streams, the streams of this page and one more would take the last connections.
+  for (const other of others)
+    await other.evaluate(`Object.defineProperty(document, 'hidden', { value: true })
+      document.dispatchEvent(new Event('visibilitychange'))`)
+  await expect.poll(state).toBe('live')
+  await (await openLivePage(context, lab.url)).changes.getByText('live', { exact: true }).waitFor()
+  await page.bringToFront()
+  await press('Edit')
+  await type('saved again')
+  await press('Save')
+  await expect.poll(() => storedText('tabs:key')).toBe('saved again')
+})
+
 test('keys and clients need the secret of the address, which the page removes from its URL', async () => {
   const secret = lab.url.split('secret=')[1] ?? expect.fail(lab.url)
   const urlWithoutSecret = `http://127.0.0.1:${lab.port}`
-  for (const path of ['/kv', '/kv/team', '/changes', '/live/activity', '/live/members?key=team&type=hash'])
+  const livePaths = ['activity', 'grants', 'history?key=team', 'members?key=team&type=hash']
+  for (const path of ['/kv', '/kv/team', '/changes', ...livePaths.map((name) => `/live/${name}`)])
     expect((await fetch(urlWithoutSecret + path)).status, path).toBe(403)
   expect(await (await fetch(urlWithoutSecret)).text()).not.toContain(secret)
 
@@ -204,7 +322,7 @@ test('keys and clients need the secret of the address, which the page removes fr
   await client.put('linked', 'the linked value')
   const link = `${urlWithoutSecret}/#keys&key=linked`
   const { page, card } = await openPage(link)
-  await card.getByText('open the whole address').waitFor()
+  await page.getByRole('alert').getByText('open the whole address').first().waitFor()
   await page.goto(lab.url)
   await card.getByText('the linked value').waitFor()
   expect(page.url()).toBe(link)

@@ -9,9 +9,12 @@ const open = (fragment: string) => parseFragment(new URL(fragment, 'http://127.0
 test.each(['user:1', 'a#b?c/d', '100%41', ' a+b ', 'a&secret=b', '..', fromText('größe/鍵'), '\xff\0\r\n'])(
   'a route to the key %j survives the address bar',
   (name) => {
-    // The second argument is the prefix whose keys are listed beside the key.
-    for (const route of [routeToKey(name), routeToKey(name, ''), routeToKey(name, name)])
-      expect(open(formatRoute(route))).toEqual({ route, secret: null })
+    // The second argument is the list of keys beside which the key opens.
+    const firstPage = routeToTab('keys')
+    const thirdPage = { ...firstPage, prefix: name, pageEnds: [name, `${name}&`] }
+    for (const route of [routeToKey(name), routeToKey(name, firstPage), routeToKey(name, thirdPage)])
+      for (const tab of ['keys', 'health'] as const)
+        expect(open(formatRoute({ ...route, tab }))).toEqual({ route: { ...route, tab }, secret: null })
   },
 )
 
@@ -19,6 +22,7 @@ test('an address may be typed without escapes', () => {
   expect(open('#keys&key=größe/50% off')?.route).toEqual({
     tab: 'keys',
     prefix: fromText('größe/'),
+    pageEnds: [],
     panel: { type: 'key', name: fromText('größe/50% off') },
   })
 })

@@ -68,20 +68,35 @@ export function liveSnapshotToClusterView(
       .filter((server) => !inDrawnChain.has(server)),
   )
   const asked = new Set(snapshot.servers.map(({ name }) => name))
+  const downFromStart = (wanted: 'server' | 'coordinator') =>
+    snapshot.unidentified.filter(({ kind }) => kind === wanted).map(({ name }) => name)
+  const withoutStatus = new Set([...inDrawnChain, ...downFromStart('server')])
   return {
     servers: [
       ...snapshot.servers
         .filter(({ name }) => !onlyInOtherChains.has(name))
         .map((each) => serverView(each, leaseTiming)),
-      ...[...inDrawnChain].filter((name) => !asked.has(name)).map(unknownServer),
-    ],
-    coordinators: snapshot.coordinators.map(coordinatorView),
+      ...[...withoutStatus]
+        .filter((name) => !asked.has(name) && !onlyInOtherChains.has(name))
+        .map(unknownServer),
+    ].sort(byName),
+    coordinators: [
+      ...snapshot.coordinators.map(coordinatorView),
+      ...downFromStart('coordinator').map((name) => ({
+        ...processView(name, false),
+        manages: false,
+        raft: null,
+      })),
+    ].sort(byName),
     clients: [],
     configs,
     links: [],
     messages: [],
   }
 }
+
+const byName = (a: ProcessView, b: ProcessView): number =>
+  a.name.localeCompare(b.name, 'en', { numeric: true })
 
 const processView = (name: string, answers: boolean): ProcessView => ({
   name,
@@ -162,7 +177,9 @@ function coordinatorView(coordinator: LiveCoordinatorStatus): CoordinatorView {
 
 /** Returns the reason why there is no status from a process, or null if the process answers. */
 export function missingStatusReason(snapshot: LiveClusterSnapshot, name: string): string | null {
-  const process = [...snapshot.servers, ...snapshot.coordinators].find((each) => each.name === name)
+  const process = [...snapshot.servers, ...snapshot.coordinators, ...snapshot.unidentified].find(
+    (each) => each.name === name,
+  )
   if (process === undefined) return NOT_ASKED
   return process.answers ? null : (process.error ?? 'no answer')
 }

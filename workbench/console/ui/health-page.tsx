@@ -1,7 +1,10 @@
 /** Shows the results of `catenary health`, and refreshes them regularly. */
 import type { LiveHealthReport } from '../snapshot.ts'
+import { withTimeout } from './request.ts'
 import { Table } from './table.tsx'
 import { usePolled } from './use-polled.ts'
+import { WithCode } from './with-code.tsx'
+import { formatTimeOfDay } from './words.ts'
 
 const REFRESH_MS = 3_000
 
@@ -11,10 +14,10 @@ export function HealthPage() {
   if ('error' in health)
     return (
       <p class="notice" role="alert">
-        The health of the cluster is unknown: {health.error}
+        The health of the cluster is unknown: <WithCode text={health.error} />
       </p>
     )
-  const { problems, head, rows, command } = health
+  const { problems, head, rows, command, atMs } = health
   const problemsNeed = problems.length === 1 ? 'One problem needs' : `${problems.length} problems need`
   return (
     <section class="live-health" aria-label="health">
@@ -22,26 +25,25 @@ export function HealthPage() {
         <h3>{problems.length === 0 ? 'All is well.' : `${problemsNeed} an operator.`}</h3>
         <ul>
           {problems.map((problem) => (
-            <li key={problem}>{withCodeSpans(problem)}</li>
+            <li key={problem}>
+              <WithCode text={problem} />
+            </li>
           ))}
         </ul>
       </div>
       <Table head={head} rows={rows} />
       <p class="hint">
-        This page repeats <code>{command}</code> every few seconds.
+        This page repeats <code>{command}</code> every few seconds. This result is from{' '}
+        {formatTimeOfDay(atMs)}.
       </p>
     </section>
   )
 }
 
-/** Renders the parts between backticks as code. */
-const withCodeSpans = (text: string) =>
-  text.split('`').map((part, i) => (i % 2 === 0 ? part : <code key={part}>{part}</code>))
-
-async function fetchHealth(): Promise<LiveHealthReport> {
-  const response = await fetch('/live/health').catch(() => {
+async function fetchHealth(): Promise<LiveHealthReport & { readonly atMs: number }> {
+  const response = await fetch('/live/health', { signal: withTimeout() }).catch(() => {
     throw new Error('the server of this page does not answer.')
   })
   if (!response.ok) throw new Error(await response.text())
-  return response.json()
+  return { ...(await response.json()), atMs: Date.now() }
 }

@@ -1,16 +1,13 @@
 import { useEffect, useState } from 'preact/hooks'
-import type {
-  LiveClusterSnapshot,
-  LiveProcessControls,
-  LiveRatesAndLatencies,
-  LiveStoryLine,
-  LiveStreamEvent,
+import {
+  type LiveClusterSnapshot,
+  type LiveProcessControls,
+  type LiveSample,
+  type LiveStoryLine,
+  type LiveStreamEvent,
+  SAMPLES_MAX,
 } from '../snapshot.ts'
-
-export interface RatesAndLatenciesSample {
-  readonly atMs: number
-  readonly rates: LiveRatesAndLatencies | null
-}
+import { watchForSilence } from './silence.ts'
 
 export interface LiveStreamState {
   /** Whether the page's web server has stopped answering. */
@@ -27,13 +24,12 @@ export interface LiveStreamState {
   readonly leaseLengthMs: number
   /** The lines that say what has happened in the cluster, oldest first. */
   readonly story: readonly LiveStoryLine[]
-  readonly samples: readonly RatesAndLatenciesSample[]
+  readonly samples: readonly LiveSample[]
+  readonly remarks: readonly string[]
   readonly controls: LiveProcessControls | null
 }
 
 const STORY_LINES_MAX = 500
-/** The number of samples that a chart keeps: five minutes at two polls per second. */
-const SAMPLES_MAX = 600
 
 /** The number of earlier snapshots that are kept: two seconds at two polls per second. */
 const EARLIER_SNAPSHOTS_MAX = 4
@@ -46,6 +42,7 @@ const INITIAL_STATE: LiveStreamState = {
   leaseLengthMs: 1, // any real lease is longer, and replaces this
   story: [],
   samples: [],
+  remarks: [],
   controls: null,
 }
 
@@ -55,35 +52,44 @@ export function useLiveStream(isEnabled: boolean): LiveStreamState {
   useEffect(() => {
     if (!isEnabled) return
     const source = new EventSource('/live/events')
+    const onLost = () => setState((old) => ({ ...old, isDisconnected: true }))
+    const silence = watchForSilence(onLost)
     let isNewConnection = true
     source.onopen = () => {
       isNewConnection = true
     }
     source.onmessage = ({ data }: MessageEvent<string>) => {
+      silence.heard()
       const event = JSON.parse(data) as LiveStreamEvent
       const isFirstEvent = isNewConnection
       isNewConnection = false
       setState((old) => applyEvent(old, event, isFirstEvent))
     }
-    source.onerror = () => setState((old) => ({ ...old, isDisconnected: true }))
-    return () => source.close()
+    source.onerror = onLost
+    return () => {
+      silence.stop()
+      source.close()
+    }
   }, [isEnabled])
   return state
 }
 
-/** @param isFirstEvent - true for the first event of a connection, which carries the whole story. */
+/** @param isFirstEvent - true for the first event of a connection, which carries the whole story and all samples. */
 function applyEvent(old: LiveStreamState, event: LiveStreamEvent, isFirstEvent: boolean): LiveStreamState {
-  const { snapshot, story, controls } = event
+  const { snapshot, story, samples, remarks, controls } = event
   return {
     isDisconnected: false,
     snapshot,
     arrivedAtMs: Date.now(),
     earlierSnapshots:
-      old.snapshot === null ? [] : [...old.earlierSnapshots, old.snapshot].slice(-EARLIER_SNAPSHOTS_MAX),
+      old.snapshot === null || isFirstEvent
+        ? []
+        : [...old.earlierSnapshots, old.snapshot].slice(-EARLIER_SNAPSHOTS_MAX),
     leaseLengthMs: Math.max(old.leaseLengthMs, ...snapshot.servers.map(({ leaseMs }) => leaseMs)),
     controls,
+    remarks,
     story: isFirstEvent ? story : [...old.story, ...story].slice(-STORY_LINES_MAX),
-    samples: [...old.samples, { atMs: snapshot.atMs, rates: snapshot.rates }].slice(-SAMPLES_MAX),
+    samples: isFirstEvent ? samples : [...old.samples, ...samples].slice(-SAMPLES_MAX),
   }
 }
 

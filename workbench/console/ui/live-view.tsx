@@ -4,24 +4,35 @@ import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { ALL_LAYERS, clusterPicture, type Layers } from '../../learn/page/drawing/cluster-picture.ts'
 import { ChainSelector } from '../../learn/page/ui/figure/chain-selector.tsx'
 import { Figure } from '../../learn/page/ui/figure/figure.tsx'
-import type {
-  LiveChainConfig,
-  LiveClusterSnapshot,
-  LiveRatesAndLatencies,
-  LiveStoryLine,
+import {
+  type LiveChainConfig,
+  type LiveClusterSnapshot,
+  type LiveRatesAndLatencies,
+  type LiveSample,
+  type LiveStoryLine,
+  LOGIN_REFUSED_MESSAGE,
 } from '../snapshot.ts'
 import { ActivityView } from './activity-view.tsx'
 import { TimeSeriesChart } from './chart.tsx'
 import { liveSnapshotToClusterView } from './cluster-view.ts'
 import { type LiveFacts, processControl, withLiveFacts } from './live-picture.ts'
-import { killOrRestartProcess, type LiveStreamState, type RatesAndLatenciesSample } from './live-stream.ts'
+import { killOrRestartProcess, type LiveStreamState } from './live-stream.ts'
 import { SlotMapView } from './slot-map.tsx'
-import { counted, formatTimeOfDay } from './words.ts'
+import { WithCode } from './with-code.tsx'
+import { counted, formatTimeOfDay, toSentence } from './words.ts'
 
 export function LiveView({ state }: { readonly state: LiveStreamState }) {
   const [isDetailed, setIsDetailed] = useState(false)
-  const { isDisconnected, snapshot, story, samples } = state
+  const { isDisconnected, snapshot, story, samples, remarks } = state
   if (snapshot === null && !isDisconnected) return <p class="loading">The cluster is being asked…</p>
+  if (snapshot?.isLoginRefused && !isDisconnected)
+    return (
+      <p class="notice" role="alert">
+        <WithCode text={toSentence(LOGIN_REFUSED_MESSAGE)} />
+      </p>
+    )
+  const isAllSilent =
+    snapshot && ![...snapshot.servers, ...snapshot.coordinators].some(({ answers }) => answers)
   return (
     <>
       {isDisconnected && (
@@ -29,7 +40,21 @@ export function LiveView({ state }: { readonly state: LiveStreamState }) {
           The server of this page does not answer, so the picture may be out of date.
         </p>
       )}
+      {isAllSilent && !isDisconnected && (
+        <p class="notice" role="alert">
+          No process answers. The cluster is down, or this machine is cut off from it.
+        </p>
+      )}
       {snapshot !== null && <LiveFigure state={state} snapshot={snapshot} isDetailed={isDetailed} />}
+      {remarks.length > 0 && (
+        <ul class="notice live-remarks" aria-label="status">
+          {remarks.map((remark) => (
+            <li key={remark}>
+              <WithCode text={remark} />
+            </li>
+          ))}
+        </ul>
+      )}
       <div class="pills">
         <button type="button" aria-pressed={isDetailed} onClick={() => setIsDetailed(!isDetailed)}>
           Details
@@ -94,7 +119,7 @@ function LiveFigure({
       <ChainSelector configs={view.configs} chosen={chosen} onChoose={setChosen} />
       <Figure picture={withLiveFacts(picture, facts)} label="The processes of the cluster" />
       {isDetailed && chain !== null && <ChainSummary chain={chain} />}
-      {snapshot.unidentified.length > 0 && <UnidentifiedProcesses facts={facts} />}
+      <UnidentifiedProcesses facts={facts} />
     </>
   )
 }
@@ -109,11 +134,13 @@ function ChainSummary({ chain: { chain, epoch, joining, members } }: { readonly 
   )
 }
 
-/** Lists the processes that have never answered. Their kind is unknown, so the figure cannot draw them. */
+/** Lists the processes that have never answered, and that the figure cannot draw. */
 function UnidentifiedProcesses({ facts }: { readonly facts: LiveFacts }) {
+  const processes = facts.snapshot.unidentified.filter(({ kind }) => kind === undefined)
+  if (processes.length === 0) return null
   return (
     <ul class="live-unidentified" aria-label="processes that have not answered yet">
-      {facts.snapshot.unidentified.map(({ name, address, error }) => {
+      {processes.map(({ name, address, error }) => {
         const control = processControl(name, facts)
         return (
           <li key={address}>
@@ -135,7 +162,7 @@ function UnidentifiedProcesses({ facts }: { readonly facts: LiveFacts }) {
   )
 }
 
-function Charts({ samples }: { readonly samples: readonly RatesAndLatenciesSample[] }) {
+function Charts({ samples }: { readonly samples: readonly LiveSample[] }) {
   const { times, rates, latencies } = useMemo(() => {
     const line = (label: string, metric: keyof LiveRatesAndLatencies) => ({
       label,

@@ -1,6 +1,5 @@
 /** The page of a running store: its keys, its cluster and its health. The course is a page of its own. */
 import { render } from 'preact'
-import { useState } from 'preact/hooks'
 import '../../learn/page/drawing/drawing.css'
 import '../../learn/page/ui/style/base.css'
 import '../../learn/page/ui/style/figure.css'
@@ -15,24 +14,29 @@ import { formatRoute, parseFragment, type Route, routeToTab, TABS } from './rout
 import './live.css'
 import { useLiveStream } from './live-stream.ts'
 import { LiveView } from './live-view.tsx'
+import { useStreamSlot } from './stream-slot.ts'
 
 function LivePage({ route }: { readonly route: Route }) {
   const { tab } = route
-  // A browser has few connections to one server, so the event stream is opened only when it is needed.
-  const [hasSeenCluster, setHasSeenCluster] = useState(false)
-  if (tab === 'cluster' && !hasSeenCluster) setHasSeenCluster(true)
-  const cluster = useLiveStream(hasSeenCluster)
+  const slot = useStreamSlot(tab !== 'health')
+  const cluster = useLiveStream(tab === 'cluster' && slot === 'held')
   return (
     <>
       <header class="top-bar">
         <Logo href="#keys" title="The keys of this store" />
-        <Tabs label="pages" tabs={TABS} chosen={tab} onChoose={(next) => navigate(routeToTab(next))} />
+        <Tabs label="pages" tabs={TABS} chosen={tab} onChoose={(next) => navigate({ ...route, tab: next })} />
         <span class="spring" />
         <a href="/course">Course</a>
       </header>
       <main class="page live">
-        {tab === 'keys' && <KeysView route={route} navigate={navigate} />}
-        {tab === 'cluster' && <LiveView state={cluster} />}
+        {slot === 'crowded' && (
+          <p class="notice" role="alert">
+            This window is not live, because the browser has too few connections. Close or hide another window
+            of this page.
+          </p>
+        )}
+        {tab === 'keys' && <KeysView route={route} navigate={navigate} mayStream={slot === 'held'} />}
+        {tab === 'cluster' && slot !== 'crowded' && <LiveView state={cluster} />}
         {tab === 'health' && <HealthPage />}
       </main>
     </>
@@ -44,7 +48,8 @@ let shownRoute = routeToTab('keys')
 
 function show(route: Route): void {
   shownRoute = route
-  document.title = route.panel?.type === 'key' ? `${toLine(route.panel.name)} – ${TITLE}` : TITLE
+  const { tab, panel } = route
+  document.title = tab === 'keys' && panel?.type === 'key' ? `${toLine(panel.name)} – ${TITLE}` : TITLE
   render(<LivePage route={route} />, document.getElementById('app') ?? document.body)
 }
 

@@ -2,10 +2,11 @@
  * Calls the HTTP API (docs/using/HTTP.md) of the page's web server, which logs in to the store itself. Names
  * and values are strings with one character for each byte (see bytes.ts).
  */
-import { getJson, requestOrThrow } from '../request.ts'
+import type { LiveKeyHistory } from '../../snapshot.ts'
+import { getJson, isForbidden, requestOrThrow } from '../request.ts'
 import { SEPARATORS } from '../route.ts'
 import { counted } from '../words.ts'
-import { fromJsonField, percentEncodeBytes, toUint8Array } from './bytes.ts'
+import { fromJsonField, percentEncodeBytes, toLine, toUint8Array } from './bytes.ts'
 import { isJsonText } from './value-text.ts'
 
 type Json = Readonly<Record<string, unknown>>
@@ -30,8 +31,8 @@ export interface KeyContent extends StoredKey {
   readonly value: string | null
   /** Whether the whole value is valid JSON. */
   readonly isJson: boolean
-  /** The first members of a collection, with their values cut short. */
-  readonly members: readonly { readonly field: string; readonly value: string; readonly isCut: boolean }[]
+  /** The first members of a collection, as lines of text. A long name or value ends in `…`. */
+  readonly members: readonly { readonly field: string; readonly value: string }[]
 }
 
 export interface KeyChange {
@@ -39,6 +40,7 @@ export interface KeyChange {
   /** The member that has changed, if the key is a collection. */
   readonly field: string | null
   readonly seq: number
+  /** Whether the whole key was deleted, and not only a member. */
   readonly deleted: boolean
 }
 
@@ -56,31 +58,59 @@ const toStoredKey = (item: Json): StoredKey => ({
   ...(typeof item['expiresAt'] === 'string' && { expiresAt: item['expiresAt'] }),
 })
 
+export interface KeyPage {
+  readonly entries: readonly ListEntry[]
+  readonly hasMore: boolean
+  /** True if the user may not read the whole prefix. The entries are then the prefixes of the user's grants. */
+  readonly isGrants: boolean
+}
+
 /** Reads one page of the keys and groups of a prefix. `after` is the last name of the previous page. */
-export async function listKeys(prefix: string, after: string | null) {
+export async function listKeys(prefix: string, after: string | null, signal: AbortSignal): Promise<KeyPage> {
   const from = after === null ? '' : `&after=${percentEncodeBytes(after)}`
   const url = `/kv?keysOnly&separators=${percentEncodeBytes(SEPARATORS)}&prefix=${percentEncodeBytes(prefix)}${from}`
-  const { items, next }: { items: Json[]; next: string | null } = await getJson(url)
-  const entries = items.map((item): ListEntry => {
-    const name = fromJsonField(item, 'prefix')
-    return name === null ? toStoredKey(item) : { name, type: 'group' }
-  })
-  return { entries, hasMore: next !== null }
+  try {
+    const { items, next }: { items: Json[]; next: string | null } = await getJson(url, signal)
+    const entries = items.map((item): ListEntry => {
+      const name = fromJsonField(item, 'prefix')
+      return name === null ? toStoredKey(item) : { name, type: 'group' }
+    })
+    return { entries, hasMore: next !== null, isGrants: false }
+  } catch (error) {
+    const granted: string[] | null = isForbidden(error)
+      ? (await getJson('/live/grants', signal)).prefixes
+      : null
+    if (granted === null || granted.some((one) => prefix.startsWith(one))) throw error
+    const widest = granted.filter((one) => !granted.some((other) => other !== one && one.startsWith(other)))
+    const entries = [...new Set(widest)].sort().map((name) => ({ name, type: 'group' as const }))
+    return { entries, hasMore: false, isGrants: true }
+  }
+}
+
+/** Returns null if the cluster does not record the key, or the user may not see its history. */
+export async function readHistory(name: string, signal: AbortSignal): Promise<LiveKeyHistory | null> {
+  try {
+    return (await getJson(`/live/history?key=${percentEncodeBytes(name)}`, signal)).history
+  } catch (error) {
+    if (isForbidden(error)) return null
+    throw error
+  }
 }
 
 /** Reads a key, or returns null if it is absent. It uses a listing, which also gives the type and size. */
-export async function readKey(name: string): Promise<KeyContent | null> {
-  const [item]: Json[] = (await getJson(`/kv?limit=1&prefix=${percentEncodeBytes(name)}`)).items
+export async function readKey(name: string, signal: AbortSignal): Promise<KeyContent | null> {
+  const [item]: Json[] = (await getJson(`/kv?limit=1&prefix=${percentEncodeBytes(name)}`, signal)).items
   if (item === undefined || fromJsonField(item, 'key') !== name) return null
   const key = toStoredKey(item)
   const isJson = typeof item['value'] === 'string' && isJsonText(item['value'])
   if (key.type === 'string') return { ...key, value: fromJsonField(item, 'value'), isJson, members: [] }
-  const found: Json[] = await getJson(`/live/members?type=${key.type}&key=${percentEncodeBytes(name)}`)
-  const members = found.map((member) => ({
-    field: fromJsonField(member, 'field') ?? '',
-    value: fromJsonField(member, 'value') ?? '',
-    isCut: member['isCut'] === true,
-  }))
+  const found: Json[] = await getJson(
+    `/live/members?type=${key.type}&key=${percentEncodeBytes(name)}`,
+    signal,
+  )
+  const line = (member: Json, part: string) =>
+    toLine(fromJsonField(member, part) ?? '') + (member[`${part}IsCut`] === true ? '…' : '')
+  const members = found.map((member) => ({ field: line(member, 'field'), value: line(member, 'value') }))
   return { ...key, value: null, isJson, members }
 }
 
@@ -133,11 +163,11 @@ function parseChangeEvent(event: string): KeyChange | null {
   const dataLine = lines.find((line) => line.startsWith(EVENT_DATA_PREFIX))
   if (dataLine === undefined || lines.some((line) => line.startsWith(EVENT_NAME_PREFIX))) return null
   const json: Json = JSON.parse(dataLine.slice(EVENT_DATA_PREFIX.length))
-  const key = fromJsonField(json, 'key') ?? ''
+  const field = fromJsonField(json, 'field')
   return {
-    key,
-    field: fromJsonField(json, 'field'),
+    key: fromJsonField(json, 'key') ?? '',
+    field,
     seq: Number(json['seq']),
-    deleted: json['deleted'] === true,
+    deleted: json['deleted'] === true && field === null,
   }
 }

@@ -21,7 +21,8 @@ export const SHOWN_BYTES_MAX = 120_000
 export function fromJsonField(json: Readonly<Record<string, unknown>>, name: string): string | null {
   const text = json[name]
   const base64 = json[`${name}Base64`]
-  if (typeof text === 'string') return fromText(text.slice(0, SHOWN_BYTES_MAX))
+  // The cut must not leave the first half of a surrogate pair.
+  if (typeof text === 'string') return fromText(text.slice(0, SHOWN_BYTES_MAX).replace(/\p{Surrogate}$/u, ''))
   return typeof base64 === 'string' ? atob(base64.slice(0, (SHOWN_BYTES_MAX / 3) * 4)) : null
 }
 
@@ -44,6 +45,18 @@ const escaped = (bytes: string): string => Array.from(bytes, (char) => `\\x${hex
 export const toLine = (bytes: string): string =>
   toText(bytes)?.replace(/[\p{Cc}\p{Cf}]/gu, (char) => escaped(fromText(char))) ??
   bytes.replace(/[^ -~]/g, escaped)
+
+/** A longer name is shown without its middle. Its end stays, because that is where most keys differ. */
+const LABEL_LENGTHS = { start: 40, end: 80 }
+
+/** Formats a name for a list. A space at its end would be invisible, so it is escaped. */
+export function toLabel(name: string): string {
+  const { start, end } = LABEL_LENGTHS
+  const chars = [...toLine(name).replace(/\s+$/, (spaces) => escaped(fromText(spaces)))]
+  return (chars.length > start + end ? chars.toSpliced(start, chars.length - start - end, '…') : chars).join(
+    '',
+  )
+}
 
 export const percentEncodeBytes = (bytes: string): string => percentEncode(toUint8Array(bytes))
 

@@ -1,5 +1,6 @@
 /** Shows one key, and changes it. Each change is conditional on the version that the user has seen. */
 import { useMemo, useState } from 'preact/hooks'
+import { formatDateAndTime } from '../words.ts'
 import { describeSize, type KeyContent, writeKey } from './api.ts'
 import { SHOWN_BYTES_MAX, toHex, toLine } from './bytes.ts'
 import { Card, Editor, SaveButtons, useWrite } from './key-form.tsx'
@@ -27,7 +28,8 @@ export function KeyDetail({ name, content, error, onWritten }: KeyDetailProps) {
     if (await write(attempt, conflict)) setDraft(null)
     onWritten()
   }
-  const isOutdated = draft !== null && !isBusy && content !== undefined && draft.etag !== content?.etag
+  const isOutdated =
+    draft !== null && !isBusy && content !== undefined && draft.etag !== (content?.etag ?? null)
   return (
     <Card label="key" problem={error ?? problem}>
       <h2>
@@ -36,30 +38,17 @@ export function KeyDetail({ name, content, error, onWritten }: KeyDetailProps) {
       {content === null && <p class="hint">This key does not exist.</p>}
       {content && <Facts content={content} />}
       {content && (draft?.type !== 'edit' || isOutdated) && <Content content={content} />}
-      {isOutdated && (
-        <p class="notice" role="status">
-          This key has changed since you began with version {draft.version}.{' '}
-          {content && (
-            <button
-              type="button"
-              class="link"
-              onClick={() => setDraft({ ...draft, version: content.version, etag: content.etag })}
-            >
-              Go on from version {content.version}
-            </button>
-          )}
-        </p>
-      )}
+      {isOutdated && <OutdatedDraft draft={draft} content={content} onGoOn={setDraft} />}
       {draft === null && content && <Actions content={content} onBegin={setDraft} />}
       {draft?.type === 'edit' && (
         <>
           <Editor text={draft.text} onInput={(text) => setDraft({ ...draft, text })} />
           {draft.original.note !== null && <p class="hint">{draft.original.note}</p>}
           <SaveButtons
-            label="Save"
+            label={draft.etag === null ? 'Create' : 'Save'}
             isDisabled={isBusy || content === undefined}
             text={draft.text}
-            findJsonProblem={() => (content?.isJson ? whyNotJson(draft.text) : null)}
+            findJsonProblem={() => ((content?.isJson ?? draft.wasJson) ? whyNotJson(draft.text) : null)}
             onSave={() => void apply(draft)}
             onCancel={() => setDraft(null)}
           />
@@ -79,6 +68,33 @@ export function KeyDetail({ name, content, error, onWritten }: KeyDetailProps) {
   )
 }
 
+interface OutdatedDraftProps {
+  readonly draft: Draft
+  readonly content: KeyContent | null
+  onGoOn(draft: Draft): void
+}
+
+/** Says what has happened to the key since the user began, and offers to go on from there if that is safe. */
+function OutdatedDraft({ draft, content, onGoOn }: OutdatedDraftProps) {
+  const link = (text: string, seen: Partial<SeenVersion>) => (
+    <button type="button" class="link" onClick={() => onGoOn({ ...draft, ...seen })}>
+      {text}
+    </button>
+  )
+  const isEdit = draft.type === 'edit'
+  return (
+    <p class="notice" role="status">
+      This key {content === null ? 'was deleted' : 'has changed'} since you began with version {draft.version}
+      .{' '}
+      {content === null
+        ? isEdit && link('Go on, and create it again without an expiry', { etag: null })
+        : isEdit && content.type !== 'string'
+          ? `It now holds a ${content.type}, which an edit cannot replace.`
+          : link(`Go on from version ${content.version}`, { version: content.version, etag: content.etag })}
+    </p>
+  )
+}
+
 /** Holds the draft of a key. An edit that has changed the text is also kept while the key is not shown. */
 function useDraft(name: string): [Draft | null, (draft: Draft | null) => void] {
   const [draft, setDraft] = useState<Draft | null>(unsaved.editsByKey.get(name) ?? null)
@@ -91,10 +107,10 @@ function useDraft(name: string): [Draft | null, (draft: Draft | null) => void] {
 }
 
 function Actions({ content, onBegin }: { readonly content: KeyContent; onBegin(draft: Draft): void }) {
-  const { value, version, etag, size } = content
+  const { value, version, etag, size, isJson } = content
   const edit = (bytes: string) => {
     const original = toEditableValue(bytes)
-    onBegin({ type: 'edit', version, etag, original, text: original.text })
+    onBegin({ type: 'edit', version, etag, original, wasJson: isJson, text: original.text })
   }
   return (
     <p class="keys-tools">
@@ -117,7 +133,7 @@ function Facts({ content }: { readonly content: KeyContent }) {
     type: isJson ? `${type}, JSON` : type,
     size: describeSize(content),
     version,
-    expires: expiresAt === undefined ? 'never' : new Date(expiresAt).toLocaleString('en-GB'),
+    expires: expiresAt === undefined ? 'never' : formatDateAndTime(expiresAt),
   }
   return (
     <dl>
@@ -149,6 +165,11 @@ function Value({ value, isJson, size }: KeyContent & { readonly value: string })
   )
 }
 
+function describeSelection(type: string, count: number): string {
+  if (type === 'zset') return `the ${count} with the lowest scores`
+  return type === 'list' ? `the first ${count}` : `${count} of them, chosen in no order`
+}
+
 const Members = ({ members, size, type }: KeyContent) => (
   <>
     <div class="keys-value">
@@ -156,15 +177,16 @@ const Members = ({ members, size, type }: KeyContent) => (
         <tbody>
           {members.map((member, i) => (
             <tr key={i}>
-              <th>{type === 'list' ? i : toLine(member.field)}</th>
-              <td>{`${toLine(member.value)}${member.isCut ? '…' : ''}`}</td>
+              <th>{type === 'list' ? i : member.field}</th>
+              <td>{member.value}</td>
             </tr>
           ))}
         </tbody>
       </table>
     </div>
     <p class="hint">
-      {members.length < size && `These are the first ${members.length}. `}A Redis client can change them.
+      {members.length < size && `These are ${describeSelection(type, members.length)}. `}A Redis client can
+      change them.
     </p>
   </>
 )

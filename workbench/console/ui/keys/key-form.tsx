@@ -1,6 +1,7 @@
 /** The parts that the forms for an existing key and for a new key share. */
 import type { ComponentChildren } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
+import { WithCode } from '../with-code.tsx'
 
 const EDITOR_ROWS = { min: 8, max: 20 }
 
@@ -40,7 +41,7 @@ export function Card(props: {
       {props.children}
       {props.problem !== null && (
         <p class="notice" role="alert">
-          {props.problem}
+          <WithCode text={props.problem} />
         </p>
       )}
     </section>

@@ -1,38 +1,48 @@
 /** Browses the keys by prefix. Only one page of them is in the browser at a time. */
-import { useMemo, useState } from 'preact/hooks'
+import { useEffect } from 'preact/hooks'
 import { parentOf, type Route, routeToKey } from '../route.ts'
-import { describeSize, isGroup, type KeyChange, type ListEntry, listKeys, readKey } from './api.ts'
-import { fromText, toLine, toText } from './bytes.ts'
+import { WithCode } from '../with-code.tsx'
+import { describeSize, isGroup, type KeyChange, type KeyPage, type ListEntry } from './api.ts'
+import { fromText, toLabel, toLine, toText } from './bytes.ts'
 import { KeyDetail } from './key-detail.tsx'
+import { KeyHistory } from './key-history.tsx'
 import { NewKey } from './new-key.tsx'
 import { unsaved } from './unsaved.ts'
-import { useChanges, useFresh } from './use-fresh.ts'
+import type { StreamState } from './use-fresh.ts'
+import { useLiveKeys } from './use-live-keys.ts'
 
 interface KeysViewProps {
   readonly route: Route
   navigate(route: Route, options?: { readonly replace: boolean }): void
 }
 
-const CHANGES_SHOWN = 8
-
-export function KeysView({ route, navigate }: KeysViewProps) {
-  const { prefix, panel } = route
+export function KeysView({ route, navigate, mayStream }: KeysViewProps & { readonly mayStream: boolean }) {
+  const { prefix, pageEnds, panel } = route
   const openKey = panel?.type === 'key' ? panel.name : null
-  const paging = usePaging(prefix)
-  const { page, content, changes, isLive, refresh } = useLiveKeys({ prefix, after: paging.after, openKey })
-  const chooseKey = (key: string) => navigate(routeToKey(key, prefix))
+  const after = pageEnds.at(-1) ?? null
+  const { page, content, history, changes, state, refresh } = useLiveKeys({
+    prefix,
+    after,
+    openKey,
+    mayStream,
+  })
+  const chooseKey = (key: string) => navigate(routeToKey(key, route))
   const routeToPrefix = (next: string) => ({
     ...route,
     prefix: next,
+    pageEnds: [],
     panel: openKey?.startsWith(next) ? panel : null,
   })
   const browse = (next: string) => navigate(routeToPrefix(next))
   const onCreated = (key: string) => {
-    navigate(routeToKey(key, prefix), { replace: true })
+    navigate(routeToKey(key, route), { replace: true })
     refresh()
   }
+  // The card shows its own error only if it says more than that of the list.
+  const keyError = content.error === page.error ? undefined : content.error
+  const isOld = state === 'lost' && (page.value?.isGrants === false || Boolean(content.value))
   return (
-    <div class="keys">
+    <div class={`keys ${isOld ? 'is-old' : ''}`}>
       <div class="keys-tools">
         <button type="button" disabled={prefix === ''} onClick={() => browse(parentOf(prefix))}>
           Up
@@ -52,12 +62,17 @@ export function KeysView({ route, navigate }: KeysViewProps) {
           New key
         </button>
       </div>
+      {(isOld || page.error !== undefined) && (
+        <p class="notice keys-problem" role="alert">
+          {isOld && <b>What you see may be out of date. </b>}
+          <WithCode text={page.error ?? (keyError === undefined ? 'The cluster does not confirm it.' : '')} />
+        </p>
+      )}
       <UnsavedNotice route={route} navigate={navigate} />
       <KeyList
-        prefix={prefix}
-        page={page}
-        paging={paging}
-        openKey={openKey}
+        route={route}
+        navigate={navigate}
+        page={page.value}
         onChoose={(entry) => (isGroup(entry) ? browse(entry.name) : chooseKey(entry.name))}
       />
       <div class="keys-side">
@@ -66,7 +81,7 @@ export function KeysView({ route, navigate }: KeysViewProps) {
             key={openKey}
             name={openKey}
             content={content.value}
-            error={content.error}
+            error={keyError}
             onWritten={refresh}
           />
         ) : (
@@ -78,30 +93,39 @@ export function KeysView({ route, navigate }: KeysViewProps) {
             />
           )
         )}
-        <Changes changes={changes} isLive={isLive} onChoose={chooseKey} />
+        <KeyHistory history={history.value} error={state === 'lost' ? undefined : history.error} />
+        {state !== null && <Changes changes={changes} state={state} onChoose={chooseKey} />}
       </div>
     </div>
   )
 }
 
-interface KeyListProps {
-  readonly prefix: string
-  readonly page: ReturnType<typeof useLiveKeys>['page']
-  readonly paging: ReturnType<typeof usePaging>
-  readonly openKey: string | null
+interface KeyListProps extends KeysViewProps {
+  /** Undefined while the page is being read. */
+  readonly page: KeyPage | undefined
   onChoose(entry: ListEntry): void
 }
 
-function KeyList({ prefix, page, paging, openKey, onChoose }: KeyListProps) {
-  const { entries = [], hasMore = false } = page.value ?? {}
+function KeyList({ route, navigate, page, onChoose }: KeyListProps) {
+  const { prefix, pageEnds, panel } = route
+  const { entries = [], hasMore = false, isGrants = false } = page ?? {}
+  const isFirstPage = pageEnds.length === 0
+  const isEmpty = page !== undefined && entries.length === 0
+  const previousPage = { ...route, pageEnds: pageEnds.slice(0, -1) }
+  const nextPage = { ...route, pageEnds: [...pageEnds, entries.at(-1)?.name ?? ''] }
+  useEffect(() => {
+    // `navigate` renders at once, which an effect must not do.
+    if (isEmpty && !isFirstPage) queueMicrotask(() => navigate(previousPage, { replace: true }))
+  }, [page])
+  const openKey = panel?.type === 'key' ? panel.name : null
   return (
     <section class="keys-page" aria-label="keys">
-      {page.error !== undefined && (
-        <p class="notice" role="alert">
-          {page.error}
+      {isGrants && (
+        <p class="hint">
+          {isEmpty ? 'Your user may read no keys.' : 'Your user may read only these prefixes:'}
         </p>
       )}
-      {page.value !== undefined && entries.length === 0 && (
+      {isEmpty && isFirstPage && !isGrants && (
         <p class="hint">{prefix === '' ? 'The store is empty.' : 'No key begins with this prefix.'}</p>
       )}
       <ul>
@@ -111,12 +135,12 @@ function KeyList({ prefix, page, paging, openKey, onChoose }: KeyListProps) {
           </li>
         ))}
       </ul>
-      {(hasMore || paging.after !== null) && (
+      {(hasMore || !isFirstPage) && (
         <p class="keys-tools">
-          <button type="button" disabled={paging.after === null} onClick={paging.goBack}>
+          <button type="button" disabled={isFirstPage} onClick={() => navigate(previousPage)}>
             Previous
           </button>
-          <button type="button" disabled={!hasMore} onClick={() => paging.goPast(entries.at(-1)?.name ?? '')}>
+          <button type="button" disabled={!hasMore} onClick={() => navigate(nextPage)}>
             Next
           </button>
         </p>
@@ -125,58 +149,12 @@ function KeyList({ prefix, page, paging, openKey, onChoose }: KeyListProps) {
   )
 }
 
-/** Remembers the key after which each page of a prefix begins, up to the page that is shown. */
-function usePaging(prefix: string) {
-  const [paging, setPaging] = useState({ prefix, starts: [] as readonly string[] })
-  const starts = paging.prefix === prefix ? paging.starts : []
-  return {
-    after: starts.at(-1) ?? null,
-    goBack: () => setPaging({ prefix, starts: starts.slice(0, -1) }),
-    goPast: (key: string) => setPaging({ prefix, starts: [...starts, key] }),
-  }
-}
-
-interface ShownKeys {
-  readonly prefix: string
-  /** The key after which the page begins, or null for the first page. */
-  readonly after: string | null
-  /** The name of the key that is open. */
-  readonly openKey: string | null
-}
-
-/** Reads a page of keys and the open key, and reads them again when a change affects them. */
-function useLiveKeys({ prefix, after, openKey }: ShownKeys) {
-  const [page, relist] = useFresh(JSON.stringify([prefix, after]), () => listKeys(prefix, after))
-  const [content, reread] = useFresh(openKey ?? '', async () => (openKey === null ? null : readKey(openKey)))
-  const recent = useMemo(() => ({ changes: [] as readonly KeyChange[] }), [prefix])
-  // Here `useFresh` only limits how often the list of changes is redrawn.
-  const [{ value: changes = [] }, showChanges] = useFresh(prefix, async () => recent.changes)
-  const { entries = [], hasMore = false } = page.value ?? {}
-  const affectsPage = ({ key, deleted }: KeyChange) => {
-    // Inside a listed group, only a deletion can change the page: it may remove the group.
-    if (entries.some((entry) => isGroup(entry) && key.startsWith(entry.name))) return deleted
-    return key > (after ?? '') && (!hasMore || key <= (entries.at(-1)?.name ?? ''))
-  }
-  const isLive = useChanges(prefix, (arrived) => {
-    // Null means that changes may have been missed.
-    if (arrived === null || arrived.some(affectsPage)) relist()
-    if (arrived === null || arrived.some(({ key }) => key === openKey)) reread()
-    recent.changes = [...recent.changes, ...(arrived ?? [])].slice(-CHANGES_SHOWN)
-    showChanges()
-  })
-  const refresh = () => {
-    relist()
-    reread()
-  }
-  return { page, content, changes, isLive, refresh }
-}
-
 /** Links to the unsaved changes that are not on the screen. */
 function UnsavedNotice({ route, navigate }: KeysViewProps) {
   const { panel } = route
   const links = [...unsaved.editsByKey.keys()]
     .filter((name) => panel?.type !== 'key' || name !== panel.name)
-    .map((name) => ({ text: toLine(name), target: routeToKey(name, route.prefix) }))
+    .map((name) => ({ text: toLabel(name), target: routeToKey(name, route) }))
   if (unsaved.newKey !== null && panel?.type !== 'new-key')
     links.push({ text: 'a new key', target: { ...route, panel: { type: 'new-key' } } })
   if (links.length === 0) return null
@@ -196,7 +174,7 @@ function EntryButton(props: { readonly entry: ListEntry; readonly isOpen: boolea
   const { entry, isOpen, onPress } = props
   return (
     <button type="button" aria-current={isOpen} onClick={onPress}>
-      <code class={isGroup(entry) ? 'group' : ''}>{toLine(entry.name)}</code>
+      <code class={isGroup(entry) ? 'group' : ''}>{toLabel(entry.name)}</code>
       {isGroup(entry) ? (
         <span class="hint">›</span>
       ) : (
@@ -211,18 +189,20 @@ function EntryButton(props: { readonly entry: ListEntry; readonly isOpen: boolea
   )
 }
 
+const STATE_WORDS = { connecting: 'connecting…', live: 'live', lost: 'not connected' }
+
 function Changes(props: {
   readonly changes: readonly KeyChange[]
-  readonly isLive: boolean
+  readonly state: StreamState
   onChoose(key: string): void
 }) {
-  const { changes, isLive, onChoose } = props
+  const { changes, state, onChoose } = props
   return (
     <section class="keys-changes" aria-label="changes">
       <h3>
         Changes
-        <span class={`live-status ${isLive ? '' : 'lost'}`} role="status">
-          {isLive ? 'live' : 'not connected'}
+        <span class={`live-status ${state}`} role="status">
+          {STATE_WORDS[state]}
         </span>
       </h3>
       {changes.length === 0 && <p class="hint">The writes of all clients to these keys appear here.</p>}
@@ -230,9 +210,9 @@ function Changes(props: {
         {changes.toReversed().map(({ key, field, seq, deleted }) => (
           <li key={JSON.stringify([seq, key, field])} class="arrives">
             <button type="button" class="link" onClick={() => onChoose(key)}>
-              <code>{toLine(field ? `${key} ${field}` : key)}</code>
+              <code>{field ? `${toLabel(key)} ${toLabel(field)}` : toLabel(key)}</code>
             </button>
-            <span class="hint">{deleted ? 'deleted' : `version ${seq}`}</span>
+            <span class="hint">{deleted ? 'deleted' : field === null ? `version ${seq}` : 'changed'}</span>
           </li>
         ))}
       </ol>

@@ -7,12 +7,14 @@ import type { EditableValue } from './value-text.ts'
 /** The version of a key that the user has seen, and on which a change is conditional. */
 export interface SeenVersion {
   readonly version: number
-  readonly etag: string
+  /** Null if the user has seen that the key was deleted. It must then still be absent. */
+  readonly etag: string | null
 }
 
 export interface Edit extends SeenVersion {
   readonly type: 'edit'
   readonly original: EditableValue
+  readonly wasJson: boolean
   readonly text: string
 }
 

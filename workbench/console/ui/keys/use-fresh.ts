@@ -1,6 +1,6 @@
 /** Keeps what the page shows of the keys up to date, at a cost that does not grow with the rate of writes. */
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { useIsVisible } from '../use-polled.ts'
+import { watchForSilence } from '../silence.ts'
 import { followChanges, type KeyChange } from './api.ts'
 
 /** The shortest pause between two reads of the same thing. */
@@ -10,7 +10,7 @@ const RETRY_MS = 1000
 
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
 
-interface ReadState<Value> {
+export interface ReadState<Value> {
   /** Undefined until the first answer. */
   readonly value?: Value
   readonly error?: string
@@ -20,26 +20,30 @@ interface ReadState<Value> {
  * Reads something, and reads it again after each call of the returned function. One read runs at a time.
  * A read that fails is retried.
  *
- * @param id - names what is read. When it changes, the old value is dropped.
+ * @param id - names what is read. When it changes, the old value is dropped, and its read is aborted.
  */
-export function useFresh<Value>(id: string, read: () => Promise<Value>): [ReadState<Value>, () => void] {
+export function useFresh<Value>(
+  id: string,
+  read: (signal: AbortSignal) => Promise<Value>,
+): [ReadState<Value>, () => void] {
   const [state, setState] = useState<ReadState<Value> & { readonly id: string }>({ id })
   const reread = useRef(() => {})
   useEffect(() => {
     let needsRead = false
     let isReading = false
-    let isCancelled = false
+    const controller = new AbortController()
+    const { signal } = controller
     reread.current = async () => {
       needsRead = true
       if (isReading) return
       isReading = true
-      while (needsRead && !isCancelled) {
+      while (needsRead && !signal.aborted) {
         needsRead = false
-        const result = await read().then(
+        const result = await read(signal).then(
           (value) => ({ value }),
           ({ message }: Error) => ({ error: message }),
         )
-        if (isCancelled) return
+        if (signal.aborted) return
         // An error keeps the old value, so that an edit in progress stays.
         setState((old) => ({ ...(old.id === id && 'value' in old && { value: old.value }), ...result, id }))
         needsRead ||= 'error' in result
@@ -48,49 +52,64 @@ export function useFresh<Value>(id: string, read: () => Promise<Value>): [ReadSt
       isReading = false
     }
     reread.current()
-    return () => {
-      isCancelled = true
-    }
+    return () => controller.abort()
   }, [id])
   return [state.id === id ? state : {}, () => reread.current()]
 }
 
+/** `lost` means that the cluster, or the page's web server, has stopped confirming the stream. */
+export type StreamState = 'connecting' | 'live' | 'lost'
+
 /**
- * Follows the changes of a prefix while the page is visible, and reconnects when the stream ends.
+ * Follows the changes of a prefix, and reconnects when the stream ends. The web server ends a stream that the
+ * cluster does not confirm.
  *
+ * @param prefix - null closes the stream.
  * @param onChanges - gets null when changes may have been missed, so that everything must be read again.
- * @returns whether the stream of changes is connected.
  */
 export function useChanges(
-  prefix: string,
+  prefix: string | null,
   onChanges: (changes: readonly KeyChange[] | null) => void,
-): boolean {
-  const [isLive, setIsLive] = useState(false)
-  const isVisible = useIsVisible()
+): StreamState {
+  const [state, setState] = useState<StreamState>('connecting')
   const latestOnChanges = useRef(onChanges)
   latestOnChanges.current = onChanges
   useEffect(() => {
+    if (prefix === null) return
     const controller = new AbortController()
     const follow = async () => {
+      const attempt = new AbortController()
+      const silence = watchForSilence(() => attempt.abort())
       let isFirst = true
-      for await (const changes of followChanges(prefix, controller.signal)) {
-        if (isFirst) latestOnChanges.current(null)
-        isFirst = false
-        setIsLive(true)
-        if (changes.length > 0) latestOnChanges.current(changes)
+      try {
+        for await (const changes of followChanges(
+          prefix,
+          AbortSignal.any([controller.signal, attempt.signal]),
+        )) {
+          silence.heard()
+          if (isFirst) latestOnChanges.current(null)
+          isFirst = false
+          setState('live')
+          if (changes.length > 0) latestOnChanges.current(changes)
+        }
+      } finally {
+        silence.stop()
       }
     }
     const keepFollowing = async () => {
       while (!controller.signal.aborted) {
         await follow().catch(() => {}) // the list of keys is read again below, and shows the error
         if (controller.signal.aborted) return
-        setIsLive(false)
+        setState('lost')
         latestOnChanges.current(null)
         await sleep(RETRY_MS)
       }
     }
-    if (isVisible) void keepFollowing()
-    return () => controller.abort()
-  }, [prefix, isVisible])
-  return isLive
+    void keepFollowing()
+    return () => {
+      controller.abort()
+      setState('connecting')
+    }
+  }, [prefix])
+  return state
 }
