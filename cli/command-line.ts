@@ -2,6 +2,7 @@ import yargs from 'yargs'
 import { packageVersion } from '../runtime/package-version.ts'
 import { setPrivateUmask } from '../storage/files/private-files.ts'
 import type { Command } from './command.ts'
+import { readConfigFile } from './options/config-file.ts'
 import { escapeDashArguments, unescapeDashArguments } from './options/dash-arguments.ts'
 import { deleteServiceLinkVariables, ignoreUnrelatedEnvVariables } from './options/env-variables.ts'
 import { addNatsOptionsToTransportUrl, refuseUnusedNatsOptions } from './options/nats-options.ts'
@@ -69,6 +70,7 @@ function createParser(given: readonly string[], commands: Command[]) {
     .config(
       'config',
       'A JSON file with any of the options; flags and environment variables (CATENARY_...) override it',
+      readConfigFile,
     )
     .check(refuseRepeatedOptions as never, true)
     .check(validateNumericOptions as never, true)

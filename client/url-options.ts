@@ -1,5 +1,6 @@
 /** Combines a store's URL with the options that were given beside it. */
 import { readFileSync } from 'node:fs'
+import { decodeUserText } from '../protocol/user-text.ts'
 import type { TlsOptions, TlsSource } from '../transport/tls-options.ts'
 import { badArgumentError } from './arguments.ts'
 import { DEFAULT_STORE_URL, parseStoreUrl, type StoreUrl, type UrlTlsOptions } from './url.ts'
@@ -33,7 +34,7 @@ export function mergeUrlOptions<Options extends Partial<Target>>(
 export function readTlsFiles({ servername, fingerprint, ...paths }: UrlTlsOptions): TlsOptions {
   const files = Object.entries(paths).map(([name, path]) => {
     try {
-      return [name, readFileSync(path)]
+      return [name, decodeUserText(readFileSync(path))]
     } catch (error) {
       throw badArgumentError(
         `the file of the URL’s option ${name} cannot be read: ${(error as Error).message}`,

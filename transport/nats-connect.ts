@@ -5,6 +5,7 @@ import { isIP } from 'node:net'
 import { checkServerIdentity, type PeerCertificate } from 'node:tls'
 import type { Authenticator, ConnectionOptions, NatsConnection } from 'nats'
 import { StoreError } from '../protocol/errors.ts'
+import { decodeUserText } from '../protocol/user-text.ts'
 import { silenceLimitMs } from './link-silence.ts'
 import { redialWhenSilent } from './nats-silence.ts'
 import { type ParsedNatsUrl, parseNatsUrl } from './nats-url.ts'
@@ -161,7 +162,7 @@ function authenticatorFromFile(
 
 function readCredentialsFile(path: string): Uint8Array {
   try {
-    return readFileSync(path)
+    return Buffer.from(decodeUserText(readFileSync(path)))
   } catch (cause) {
     const why = messageOf(cause)
     throw new StoreError('BAD_ARGUMENT', `credentials for NATS cannot be read (${why})`, { cause })

@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { basename } from 'node:path'
 import { buffer as bytesOf } from 'node:stream/consumers'
+import { decodeUserText } from '../../protocol/user-text.ts'
 import { checkLinearizability } from '../../workbench/sim/checker/check.ts'
 import { HistoryError, type ParsedHistory } from '../../workbench/sim/checker/formats/history.ts'
 import type { JepsenNilReadMeaning } from '../../workbench/sim/checker/formats/jepsen.ts'
@@ -79,7 +80,7 @@ async function checkFile(
 
 /** Decodes all bytes at once, because only then does a text that is too long fail with an error code. */
 async function readFileOrStdin(file: string): Promise<string> {
-  return (await (file === '-' ? bytesOf(process.stdin) : readFile(file))).toString()
+  return decodeUserText(await (file === '-' ? bytesOf(process.stdin) : readFile(file)))
 }
 
 function checkHistory(history: ParsedHistory, options: CheckFilesOptions): LinearizabilityVerdict {

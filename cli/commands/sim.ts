@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import type { InferredOptionTypes } from 'yargs'
 import { REPLICATION_PROTOCOL_NAMES } from '../../protocol/replication.ts'
+import { decodeUserText } from '../../protocol/user-text.ts'
 import {
   ALL_FAULT_KINDS,
   parseFaultKinds,
@@ -132,7 +133,7 @@ function parseRunOptions(args: SimArguments): SimCommandOptions['options'] {
 }
 
 const readPlan = (path: string) =>
-  withUsageError(() => planFromJson(readFileSync(path, 'utf8')), `--plan ${path}: `)
+  withUsageError(() => planFromJson(decodeUserText(readFileSync(path))), `--plan ${path}: `)
 
 /** Refuses `--redis` in a run in which the answers to Redis clients could not be checked. */
 function refuseUncheckableRedis({

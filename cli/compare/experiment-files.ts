@@ -1,6 +1,7 @@
 /** Finds and reads the files of experiments: the user's own, and those that come with Catenary. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { basename, join, sep } from 'node:path'
+import { decodeUserText } from '../../protocol/user-text.ts'
 import { resolvePackageFilePath } from '../../runtime/package-file.ts'
 import {
   type ExperimentDescription,
@@ -40,7 +41,7 @@ export function readExperiment(nameOrPath: string): ExperimentDescription {
     )
   let data: unknown
   try {
-    data = JSON.parse(readFileSync(path, 'utf8'))
+    data = JSON.parse(decodeUserText(readFileSync(path)))
   } catch (error) {
     throw new ExperimentError(`it cannot be read as JSON: ${(error as Error).message}`)
   }

@@ -5,6 +5,7 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { cpus } from 'node:os'
 import { join, resolve } from 'node:path'
+import { decodeUserText } from '../../protocol/user-text.ts'
 import { CONTENDERS } from '../../workbench/compare/description/contenders.ts'
 import {
   type ExperimentDescription,
@@ -297,7 +298,7 @@ export async function regenerateReports(paths: readonly string[], out: string): 
   mkdirSync(out, { recursive: true })
   for (const path of paths)
     await withUsageError(path, () =>
-      printAndSaveReport(parseResults(readFileSync(path, 'utf8')), {
+      printAndSaveReport(parseResults(decodeUserText(readFileSync(path))), {
         name: experimentOutputFilePrefix(path),
         out,
       }),

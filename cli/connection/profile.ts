@@ -8,6 +8,7 @@ import * as v from 'valibot'
 import { parseStoreUrl } from '../../client/url.ts'
 import { parseJsonWithSchema, type SchemaOutput } from '../../protocol/json.ts'
 import { userTicketSchema } from '../../protocol/ticket.ts'
+import { decodeUserText } from '../../protocol/user-text.ts'
 
 export type LoginProfile = SchemaOutput<typeof profileSchema>
 const profileSchema = v.object({
@@ -41,7 +42,7 @@ export function readProfile(): LoginProfile | null {
   const path = profilePath()
   let json: string
   try {
-    json = readFileSync(path, 'utf8')
+    json = decodeUserText(readFileSync(path))
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
     if (code === 'ENOENT' || code === 'ENOTDIR') return null

@@ -8,6 +8,7 @@
 
 import { readFileSync } from 'node:fs'
 import { DEFAULT_STORE_URL, parseStoreUrl, type StoreUrl } from '../../client/url.ts'
+import { decodeUserText } from '../../protocol/user-text.ts'
 import { readFileNamedByOption, UsageError } from '../options/parse-values.ts'
 import { withoutLineEnd } from '../options/read-password.ts'
 import { clusterNameOption, splitCommaList } from '../options/shared-options.ts'
@@ -192,7 +193,9 @@ function chooseLogin(
 
 const STDIN = 0
 const readPassword = (file: string) =>
-  withoutLineEnd(file === '-' ? readFileSync(STDIN, 'utf8') : readFileNamedByOption('--password-file', file))
+  withoutLineEnd(
+    file === '-' ? decodeUserText(readFileSync(STDIN)) : readFileNamedByOption('--password-file', file),
+  )
 
 const contradiction = (args: ClusterTargetArguments, name: OptionName, { origin }: Source) =>
   new UsageError(`${originOf(args, name)} contradicts the URL from ${origin}: give one of them`)

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { type ConsistencyOption, StoreError } from '../../client/index.ts'
 import { MILLIS_MAX } from '../../protocol/limits.ts'
+import { decodeUserText } from '../../protocol/user-text.ts'
 
 /** An invalid command line. The exit status is 2, and the message says how to correct it. */
 export class UsageError extends Error {
@@ -68,7 +69,7 @@ export function parseConsistencyOption(text: string): ConsistencyOption {
  */
 export function readFileNamedByOption(option: string, path: string): string {
   try {
-    return readFileSync(path, 'utf8')
+    return decodeUserText(readFileSync(path))
   } catch (error) {
     throw new UsageError(`${option} ${path} cannot be read: ${(error as Error).message}`)
   }

@@ -3,7 +3,8 @@
  * of the machine can see a command line.
  */
 
-import { text } from 'node:stream/consumers'
+import { buffer } from 'node:stream/consumers'
+import { decodeUserText } from '../../protocol/user-text.ts'
 import { readFileNamedByOption, UsageError } from './parse-values.ts'
 
 export const passwordFileOption = {
@@ -27,9 +28,16 @@ export async function readNewPassword(options: {
 }): Promise<string> {
   const { user, file } = options
   if (file === null) return requireValidPassword(await askTwice(user), 'the password')
-  if (file === '-') return requireValidPassword(withoutLineEnd(await text(process.stdin)), 'standard input')
-  const content = readFileNamedByOption('--password-file', file)
-  return requireValidPassword(withoutLineEnd(content), `--password-file ${file}`)
+  const source = file === '-' ? 'standard input' : `--password-file ${file}`
+  const content =
+    file === '-'
+      ? decodeUserText(await buffer(process.stdin))
+      : readFileNamedByOption('--password-file', file)
+  const password = requireValidPassword(withoutLineEnd(content), source)
+  // On Windows, `echo secret > file` writes the space, too.
+  if (password !== password.trim())
+    throw new UsageError(`${source} has a space before or after the password: remove it`)
+  return password
 }
 
 function requireValidPassword(password: string, source: string): string {
@@ -43,8 +51,8 @@ function requireValidPassword(password: string, source: string): string {
   return password
 }
 
-/** Removes the one line break with which an editor or `echo` ends a file. */
-export const withoutLineEnd = (content: string): string => content.replace(/\r?\n$/, '')
+/** Removes the line breaks with which an editor or `echo` ends a file. */
+export const withoutLineEnd = (content: string): string => content.replace(/[\r\n]+$/, '')
 
 /**
  * Asks for a user's password on the terminal.

@@ -8,6 +8,7 @@ import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import type { TLSSocket, Server as TlsServer, TlsOptions as TlsServerOptions } from 'node:tls'
 import { formatRemoteAddress } from '../../protocol/address.ts'
+import { decodeUserText } from '../../protocol/user-text.ts'
 import { isClusterMemberCertificate, MEMBER_CERTIFICATE_OU } from '../../transport/certificates.ts'
 import { cachedTlsContext } from '../../transport/dial-socket.ts'
 import { inboundTlsFailureText } from '../../transport/tls-mistakes.ts'
@@ -279,7 +280,7 @@ function loadPemFiles({ cert, key, ca, mutual }: TlsFilePaths): TlsOptions {
 
 function readPemFile(option: string, path: string): string {
   try {
-    return readFileSync(path, 'utf8')
+    return decodeUserText(readFileSync(path))
   } catch (error) {
     throw new Error(`${option} ${path} cannot be read: ${asError(error).message}`, { cause: error })
   }

@@ -8,6 +8,7 @@ import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync } f
 import { join, resolve } from 'node:path'
 import * as v from 'valibot'
 import { parseJsonOrThrow, portSchema, positiveCountSchema, type SchemaOutput } from '../../protocol/json.ts'
+import { decodeUserText, NotUtf8Error } from '../../protocol/user-text.ts'
 import { asError } from '../../runtime/as-error.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
 import { formatSecretFileText, parseSecretFileText, readSecretFile } from '../../runtime/security/secret.ts'
@@ -356,5 +357,15 @@ export function readTrimmedFile(file: string): string | null {
     return existsSync(file) ? readFileSync(file, 'utf8').trim() : null
   } catch (cause) {
     throw new Error(`${file} cannot be read: ${asError(cause).message}`, { cause })
+  }
+}
+
+/** Works like `readTrimmedFile`, for a password or a token that a user may have saved. */
+export function readTrimmedUserFile(file: string): string | null {
+  if (!existsSync(file)) return null
+  try {
+    return decodeUserText(readFileSync(file)).trim()
+  } catch (cause) {
+    throw cause instanceof NotUtf8Error ? new Error(`${file} is ${cause.message}`, { cause }) : cause
   }
 }

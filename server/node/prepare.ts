@@ -44,6 +44,7 @@ import {
   type PersistedNodeState,
   readSecretTextIn,
   readTrimmedFile,
+  readTrimmedUserFile,
 } from './node-directory.ts'
 import { askFirstPeerToFound, type Peers } from './peers.ts'
 import { findFreePorts } from './process/free-ports.ts'
@@ -263,7 +264,7 @@ async function awaitPeers(
 /** Returns null if the token's file does not exist yet. */
 function readJoinToken(join: NonNullable<NodeSetupOptions['join']>): JoinToken | null {
   if ('token' in join) return parseJoinToken(join.token, '--join')
-  const text = readTrimmedFile(join.file)
+  const text = readTrimmedUserFile(join.file)
   return text === null ? null : parseJoinToken(text, `--join-file ${join.file}`)
 }
 

@@ -28,7 +28,7 @@ import { CoordinatorChildProcess, type CoordinatorChildProcessOptions } from './
 import { EnsembleReconciler } from './ensemble-reconciler.ts'
 import { JOIN_HTTP_PATH } from './join-messages.ts'
 import { joinRequestRoute } from './join-route.ts'
-import { FIRST_USERS, NodeDirectory, readTrimmedFile } from './node-directory.ts'
+import { FIRST_USERS, NodeDirectory, readTrimmedUserFile } from './node-directory.ts'
 import { openNodeTls } from './node-tls.ts'
 import {
   type NodeSetupOptions,
@@ -367,7 +367,7 @@ async function finishMove(client: CoordinatorClient, directory: NodeDirectory): 
 async function finishFounding(client: CoordinatorClient, directory: NodeDirectory): Promise<void> {
   const users = await Promise.all(
     FIRST_USERS.map(async ({ name, role }) => {
-      const password = readTrimmedFile(directory.passwordFile(name))
+      const password = readTrimmedUserFile(directory.passwordFile(name))
       if (password === null)
         throw new Error(`${directory.passwordFile(name)} is missing: write a new password into that file`)
       const record = await newPasswordRecord(password)

@@ -4,6 +4,7 @@ import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { stripTypeScriptTypes } from 'node:module'
 import { basename, dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { decodeUserText } from '../../../protocol/user-text.ts'
 import { NotGradableError } from './contract.ts'
 
 const NODE_COMMAND = [
@@ -45,6 +46,6 @@ function compileGo(path: string, directory: string): string {
 /** Writes the file without its types into `directory`, and returns the path of that script. */
 function compileTypeScript(path: string, directory: string): string {
   const script = join(directory, `${basename(path).replace(/\.[mc]?ts$/, '')}.mjs`)
-  writeFileSync(script, stripTypeScriptTypes(readFileSync(path, 'utf8')))
+  writeFileSync(script, stripTypeScriptTypes(decodeUserText(readFileSync(path))))
   return script
 }

@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { unreachable } from '../../../../protocol/invariants.ts'
+import { decodeUserText } from '../../../../protocol/user-text.ts'
 import type { LoadOperationCallback, LoadTarget, ThirdPartyLoadTargetSpec } from '../target.ts'
 import { type DriverConnection, type StoreProtocolDriver, ThirdPartyStoreConnection } from './connection.ts'
 import { EtcdDriver } from './etcd-driver.ts'
@@ -42,7 +43,7 @@ export async function openThirdPartyLoadTarget(
   options: { readonly retries: boolean },
 ): Promise<LoadTarget> {
   const { via, caFile } = spec.kind === 'redis' ? spec : {}
-  const ca = caFile === undefined ? undefined : readFileSync(caFile, 'utf8')
+  const ca = caFile === undefined ? undefined : decodeUserText(readFileSync(caFile))
   const { all, chooseReader, chooseWriter } = openConnections(
     spec,
     (endpoint, createDriver) =>
