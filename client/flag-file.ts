@@ -1,13 +1,18 @@
 /** Implements `loadFlags`, which stores a file of flagd as one key for each flag. */
 import { isDeepStrictEqual } from 'node:util'
+import type { Key } from '../protocol/ids.ts'
+import { isBytes } from '../protocol/is-bytes.ts'
+import { decodeUserText } from '../protocol/user-text.ts'
 import { badArgumentError, parseKeyArgument, parseValueArgument } from './arguments.ts'
 import type { Client } from './client.ts'
 import { isJsonObject, whyInvalidFlag, whyUnloadableFlag } from './flags.ts'
 import { stringifyWithoutLoss } from './lossless-json.ts'
 import { checkOptionFields } from './option-fields.ts'
 import type { OptionsSchema } from './options-schema.ts'
-import type { StoredValue } from './stored-value.ts'
-import { checkNotCollection, messageOfThrownValue } from './value-formats.ts'
+import { applyReplacement } from './replace.ts'
+import { planReplacement, type WantedValue } from './replace-plan.ts'
+import type { ScanItem, StoredValue } from './stored-value.ts'
+import { checkNotCollection, messageOfThrownValue, parseJsonBytes } from './value-formats.ts'
 
 /** The options of `loadFlags`. */
 export interface LoadFlagsOptions {
@@ -24,12 +29,12 @@ export interface LoadFlagsResult {
   readonly written: readonly string[]
   /** The flags that the file no longer has. */
   readonly deleted: readonly string[]
+  /** True if all flags changed in one step. */
+  readonly atomic: boolean
 }
 
 const OPTION_FIELDS: OptionsSchema<LoadFlagsOptions> = { strict: ['boolean'] }
 const FILE_FIELDS = ['flags', '$evaluators', 'metadata', '$schema']
-/** A write waits for the mirrors of its key, so writes overlap. They are bounded, so that none times out. */
-const CONCURRENT_WRITES_MAX = 64
 
 /**
  * Makes the flags under a prefix equal to those of a flagd file. It puts the file's `$evaluators` and metadata
@@ -37,22 +42,22 @@ const CONCURRENT_WRITES_MAX = 64
  * deletes the flags that the file does not have. It deletes no other value: a flag is a JSON object with
  * `variants` and the `state` `ENABLED` or `DISABLED`.
  *
- * It is **not atomic**. Readers may see old and new flags together, and an error may leave a part undone. It
- * is safe to call it again. Do not load two files under one prefix.
+ * It writes as `view.replace` does, but may delete any number of flags. So it is atomic if the flags are in one
+ * chain, and it is safe to call it again. Do not load two files under one prefix.
  *
  * @param prefix - must not be empty. End it with a separator: `flags` also covers `flags-staging/`.
- * @param file - the file's JSON text, or the object that you have parsed, for example from YAML.
+ * @param file - the file's bytes or JSON text, or the object that you have parsed, for example from YAML.
  * @throws {StoreError} `BAD_ARGUMENT`: the file is invalid; the message names each invalid flag. `TOO_LARGE`:
  * a name or a flag is too long. `WRONG_TYPE`: a flag's key holds a collection. In these cases nothing was
- * written. Other errors are those of `scan`, `put` and `update`.
+ * written. `CONFLICT`: somebody else has changed a flag meanwhile.
  *
  * @example
- * const { written, deleted } = await loadFlags(client, 'flags/', await readFile('flags.json', 'utf8'))
+ * const { written, deleted } = await loadFlags(client, 'flags/', await readFile('flags.json'))
  */
 export async function loadFlags(
   client: Client,
   prefix: string,
-  file: string | object,
+  file: string | Uint8Array | object,
   options: LoadFlagsOptions = {},
 ): Promise<LoadFlagsResult> {
   if (typeof client?.view !== 'function')
@@ -60,36 +65,33 @@ export async function loadFlags(
   if (typeof prefix !== 'string' || prefix === '')
     throw badArgumentError("loadFlags: give a prefix that is not empty, such as 'flags/'")
   checkOptionFields('loadFlags', options, OPTION_FIELDS)
-  const toWrite = parseFlagFile(file, options.strict ?? true)
-  for (const [name, text] of toWrite) {
-    parseKeyArgument(prefix + name)
-    parseValueArgument(text)
-  }
+  const rows = new Map<Key, WantedValue>()
+  for (const [name, text] of parseFlagFile(file, options.strict ?? true))
+    rows.set(parseKeyArgument(prefix + name), { value: parseValueArgument(text), expiresAt: null })
 
-  const gone: string[] = []
-  for await (const stored of client.scan({ prefix, consistency: 'strong' })) {
-    const name = stored.key.slice(prefix.length)
-    const [text, flag] = [toWrite.get(name), toFlag(stored)]
-    if (text !== undefined) {
-      checkNotCollection(stored.key, stored.type)
-      if (stored.expiresAt === null && isDeepStrictEqual(flag, JSON.parse(text))) toWrite.delete(name)
-    } else if (flag !== null) gone.push(name)
+  const mayDelete = (stored: StoredValue) => toFlag(stored) !== null
+  const plan = await planReplacement(client, { prefix, rows, isSame: isSameFlag, mayDelete }, {})
+  const { changes, atomic } = await applyReplacement(client, plan, {})
+  const namesOf = (part: typeof changes) => part.map(({ key }) => key.toString().slice(prefix.length)).sort()
+  return {
+    written: namesOf(changes.filter(({ value }) => value !== null)),
+    deleted: namesOf(changes.filter(({ value }) => value === null)),
+    atomic,
   }
+}
 
-  // Writes come first, so that a renamed flag always exists under one of its names.
-  await mapInBatches([...toWrite], ([name, text]) => client.put(prefix + name, text))
-  // An update looks at the value again, because the key may hold something else by now.
-  const remaining = await mapInBatches(gone, (name) =>
-    client.update(prefix + name, (stored) => (stored !== null && toFlag(stored) !== null ? null : undefined)),
-  )
-  return { written: [...toWrite.keys()], deleted: gone.filter((_, index) => remaining[index] === null) }
+/** Whether a key holds this flag, with its fields in any order. */
+function isSameFlag(stored: ScanItem, wanted: Uint8Array): boolean {
+  checkNotCollection(stored.key, stored.type)
+  return isDeepStrictEqual(toFlag(stored), parseJsonBytes(wanted))
 }
 
 /** Returns the JSON text to store for each flag of a file, by the flag's name. */
 function parseFlagFile(file: string | object, isStrict: boolean): Map<string, string> {
   let parsed: unknown
   try {
-    parsed = JSON.parse(typeof file === 'string' ? file : stringifyWithoutLoss(file))
+    const isSaved = typeof file === 'string' || isBytes(file)
+    parsed = JSON.parse(isSaved ? decodeUserText(Buffer.from(file)) : stringifyWithoutLoss(file))
   } catch (error) {
     throw badArgumentError(`loadFlags: the file is not JSON: ${messageOfThrownValue(error)}`)
   }
@@ -139,15 +141,4 @@ function toFlag(stored: StoredValue): object | null {
   } catch {
     return null // it is a collection, or not JSON
   }
-}
-
-/** Runs the writes in batches. If one fails, it waits for its batch, so that none is under way afterwards. */
-async function mapInBatches<Item, Result>(items: readonly Item[], write: (item: Item) => Promise<Result>) {
-  const results: Result[] = []
-  for (let start = 0; start < items.length; start += CONCURRENT_WRITES_MAX) {
-    const batch = items.slice(start, start + CONCURRENT_WRITES_MAX).map(write)
-    await Promise.allSettled(batch)
-    results.push(...(await Promise.all(batch)))
-  }
-  return results
 }

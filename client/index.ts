@@ -48,8 +48,10 @@ export type {
   WriteOutcome,
 } from './options.ts'
 export type { ScriptValue } from './redis-replies.ts'
+export type { ReplaceOptions, ReplaceResult } from './replace.ts'
 export type { ScanItem, StoredValue, ValueType } from './stored-value.ts'
 export type { Updater } from './update.ts'
 export type { FieldValue } from './value-formats.ts'
 export type { Codec, Entry, View, ViewChange, ViewOptions } from './view.ts'
 export type { Change, Watch } from './watch.ts'
+export type { Row, Rows } from './write-batches.ts'

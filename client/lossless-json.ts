@@ -37,6 +37,17 @@ function describeIfLost(part: unknown, holder: object): string | null {
 /** Only a number with an exponent or with more than 15 digits can be rounded. */
 const MAY_BE_ROUNDED = /[\d.]{16}|\d[eE]/
 
+/** TypeScript does not know this function yet. */
+const { rawJSON } = JSON as JSON & { rawJSON(text: string): object }
+
+/** Works like `JSON.parse`, but a number that it would round becomes raw JSON, which `JSON.stringify` keeps. */
+export function parseWithoutLoss(json: string): unknown {
+  if (!MAY_BE_ROUNDED.test(json)) return JSON.parse(json)
+  return JSON.parse(json, (_key, value: unknown, { source = '' }: { source?: string } = {}) =>
+    typeof value === 'number' && MAY_BE_ROUNDED.test(source) ? rawJSON(source) : value,
+  )
+}
+
 /**
  * Checks an update of JSON for numbers that parsing has rounded, such as 64-bit ids. The update may drop or
  * replace such a number. It may not write it back, or anything that seems to be computed from it.

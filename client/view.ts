@@ -3,13 +3,15 @@
 import { isDeepStrictEqual } from 'node:util'
 import { StoreError } from '../protocol/errors.ts'
 import { isBytes } from '../protocol/is-bytes.ts'
-import { badArgumentError } from './arguments.ts'
+import { badArgumentError, type ExpiryOptions } from './arguments.ts'
+import { putMany } from './bulk-writes.ts'
 import type { ClientEngine } from './engine.ts'
 import { stringifyWithoutLoss, whyNumberWouldChange } from './lossless-json.ts'
 import { Mirror, type MirrorOptions } from './mirror.ts'
 import type { OperationSubmitter } from './operation-submitter.ts'
 import { checkOptionFields, SCAN_OPTION_FIELDS } from './option-fields.ts'
 import type {
+  CallOptions,
   DeleteOptions,
   GetOptions,
   PutOptions,
@@ -20,7 +22,8 @@ import type {
   WriteOutcome,
 } from './options.ts'
 import type { OptionsSchema } from './options-schema.ts'
-import type { ScanItem, StoredValue } from './stored-value.ts'
+import { type ReplaceOptions, type ReplaceResult, replaceRows } from './replace.ts'
+import type { StoredValue } from './stored-value.ts'
 import type { Updater } from './update.ts'
 import {
   asBuffer,
@@ -30,6 +33,7 @@ import {
   parseJsonBytes,
 } from './value-formats.ts'
 import type { Change, Watch } from './watch.ts'
+import type { BulkStore, Rows } from './write-batches.ts'
 
 /**
  * Converts values to bytes and back. Both functions are synchronous, and may throw to refuse a value. The
@@ -67,7 +71,7 @@ export type ViewChange<Value> = Pick<Change, 'key' | 'chain' | 'seq' | 'epoch' |
   ({ readonly deleted: false; readonly value: Value } | { readonly deleted: true; readonly value: null })
 
 /** The calls of the client that a view is built on. */
-interface Store {
+interface Store extends BulkStore {
   get(key: string, options?: GetOptions): Promise<StoredValue | null>
   getMany(keys: readonly string[], options?: GetOptions): Promise<(StoredValue | null)[]>
   put(key: string, value: Uint8Array, options?: PutOptions): Promise<WriteOutcome>
@@ -77,7 +81,6 @@ interface Store {
     updater: Updater<StoredValue, Uint8Array>,
     options?: UpdateOptions,
   ): Promise<StoredValue | null>
-  scan(options: ScanOptions): AsyncIterable<ScanItem>
 }
 
 type StartWatch = <Item>(
@@ -161,6 +164,35 @@ export class View<Value> {
   async put(key: string, value: Value, options?: PutOptions): Promise<WriteOutcome<Entry<Value>>> {
     const wholeKey = this.#wholeKey(key)
     return this.#outcomeOf(key, await this.#store.put(wholeKey, this.#encode(wholeKey, value), options))
+  }
+
+  /** Stores any number of values, as `client.putMany` does. Returns their number. */
+  putMany(rows: Rows<string, Value>, options: CallOptions & ExpiryOptions = {}): Promise<number> {
+    return putMany(this.#store, rows, options, (key, value) => this.#encodeRow(key, value))
+  }
+
+  /**
+   * Makes this view equal to `rows`. It writes what is new or different, and deletes the other keys with the
+   * prefix. It reads all rows into memory first, and changes nothing if one is invalid.
+   *
+   * A difference of up to 16,384 keys and 8 MiB in one chain is one transaction, so a mirror shows no mixture
+   * after `sync`. A larger one is written in batches, with the deletions last, and may be repeated after a
+   * failure. Keys that are created meanwhile stay. Two replacements at once can leave a mixture: take a lock,
+   * and give its condition as `compare`.
+   *
+   * @throws {StoreError} `CONFLICT`: a key has changed since it was compared, or a condition does not hold.
+   * `TOO_LARGE`: it would delete more keys than `deleteMax`. `TOO_LARGE`, `CROSS_CHAIN`: `atomic` cannot be
+   * met. `BAD_ARGUMENT`: the prefix is empty, or two rows have the same key. If the outcome is definite,
+   * nothing was changed.
+   *
+   * @example
+   * await using lock = await client.lock('lock:{price}')
+   * const rows = new Map([['007', { cents: 250 }]])
+   * const { atomic } = await client.view('{price}:').replace(rows, { compare: [lock.condition] })
+   */
+  replace(rows: Rows<string, Value>, options: ReplaceOptions = {}): Promise<ReplaceResult> {
+    const { prefix } = this
+    return replaceRows(this.#store, { prefix, rows }, options, (key, value) => this.#encodeRow(key, value))
   }
 
   /** Deletes a key. With `ifVersion`, deletes it only if it has that version. */
@@ -287,6 +319,11 @@ export class View<Value> {
   #decode(wholeKey: string, type: string | null, bytes: Uint8Array): Value {
     checkNotCollection(wholeKey, type)
     return decodeValueOrThrow(wholeKey, () => this.#codec.decode(asBuffer(bytes)))
+  }
+
+  #encodeRow(key: string, value: Value): [string, Buffer] {
+    const wholeKey = this.#wholeKey(key)
+    return [wholeKey, this.#encode(wholeKey, value)]
   }
 
   /** Returns a copy of the codec's bytes, because a codec may use its buffer again before they are sent. */

@@ -67,6 +67,8 @@ export const ERRORS = {
   BAD_REPLY: { outcome: 'indefinite', retry: 'never' },
   /** A lock of `client.lock` is lost, or may be. This is the reason of its `signal`; no server sends it. */
   LOCK_LOST: { outcome: 'definite', retry: 'never' },
+  /** `replace` has stopped, because a key has changed or a condition does not hold. No server sends this. */
+  CONFLICT: { outcome: 'definite', retry: 'never' },
 } as const satisfies Record<string, { outcome: 'definite' | 'indefinite'; retry: string }>
 
 /** The code of a `StoreError`, such as `TIMEOUT`. docs/using/ERRORS.md explains each code. */

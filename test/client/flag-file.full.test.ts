@@ -60,23 +60,23 @@ test('only changed flags are written, and only flags are deleted', async () => {
   const flags = { same: FLAG, changed: flagIf(IS_PRO), expiring: FLAG, garbled: FLAG, new: FLAG }
   const text = JSON.stringify({ flags })
   const written = ['changed', 'expiring', 'garbled', 'new']
-  expect(await loadFlags(client, 'diff/', text)).toEqual({ written, deleted: ['gone'] })
+  expect(await loadFlags(client, 'diff/', text)).toEqual({ written, deleted: ['gone'], atomic: false })
   expect(await view.getMany(Object.keys(flags))).toEqual(Object.values(flags))
   expect(await view.getEntry('same')).toEqual(same)
   expect(await namesUnder('diff/')).toEqual([...Object.keys(flags), 'hash', 'product', 'text'].sort())
   expect(await client.get('diff-other')).not.toBeNull()
-  expect(await loadFlags(client, 'diff/', text)).toEqual({ written: [], deleted: [] })
+  expect(await loadFlags(client, 'diff/', text)).toEqual({ written: [], deleted: [], atomic: true })
 })
 
 test('a key that stops being a flag during the load is not deleted', async () => {
   await client.view('race/').put('old', FLAG)
-  const put = client.put.bind(client)
-  const spy = vi.spyOn(client, 'put').mockImplementationOnce(async (...args) => {
-    await put('race/old', 'a note')
-    return put(...args)
+  const transaction = client.transaction.bind(client)
+  const spy = vi.spyOn(client, 'transaction').mockImplementationOnce(async (...args) => {
+    await client.put('race/old', 'a note')
+    return transaction(...args)
   })
   onTestFinished(() => spy.mockRestore())
-  expect(await loadFlags(client, 'race/', { flags: { new: FLAG } })).toEqual({
+  expect(await loadFlags(client, 'race/', { flags: { new: FLAG } })).toMatchObject({
     written: ['new'],
     deleted: [],
   })
@@ -86,11 +86,29 @@ test('a key that stops being a flag during the load is not deleted', async () =>
 test('a load that has failed deletes nothing, and the next one does the rest', async () => {
   await client.view('again/').put('old', FLAG)
   const flags = Object.fromEntries(Array.from({ length: 150 }, (_, n) => [`f${n}`, FLAG]))
-  const spy = vi.spyOn(client, 'put').mockRejectedValueOnce(new Error('an outage'))
+  const spy = vi.spyOn(client, 'transaction').mockRejectedValueOnce(new Error('an outage'))
   onTestFinished(() => spy.mockRestore())
   await expect(loadFlags(client, 'again/', { flags })).rejects.toThrow('an outage')
   expect(await loadFlags(client, 'again/', { flags })).toMatchObject({ deleted: ['old'] })
   expect(await namesUnder('again/')).toEqual(Object.keys(flags).sort())
+})
+
+test('several instances may load the same file at once', async () => {
+  const flags = Object.fromEntries(Array.from({ length: 30 }, (_, n) => [`f${n}`, FLAG]))
+  await client.view('deploy/').put('old', FLAG)
+  const results = await Promise.all([1, 2, 3].map(() => loadFlags(client, 'deploy/', { flags })))
+  expect(results.flatMap(({ written }) => written).sort()).toEqual(Object.keys(flags).sort())
+  expect(await namesUnder('deploy/')).toEqual(Object.keys(flags).sort())
+  expect((await loadFlags(client, 'deploy/', { flags: {} })).deleted).toHaveLength(30)
+})
+
+test('a byte-order mark is dropped, and UTF-16 is named', async () => {
+  const text = `\uFEFF${JSON.stringify({ flags: { zoë: FLAG } })}\r\n`
+  expect(await loadFlags(client, 'text/', text)).toMatchObject({ written: ['zoë'] })
+  expect(await loadFlags(client, 'bytes/', Buffer.from(text))).toMatchObject({ written: ['zoë'] })
+  const utf16 = Buffer.from(text, 'utf16le')
+  for (const file of [utf16, utf16.toString()])
+    await expect(loadFlags(client, 'utf16/', file)).rejects.toThrow('UTF-16')
 })
 
 test('one error names all invalid flags, and nothing is written', async () => {
