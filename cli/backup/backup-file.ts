@@ -21,7 +21,7 @@ import {
   readBlocks,
   savedZnodesSchema,
 } from '../../server/data/backup/format.ts'
-import { openImportInput } from '../records/input.ts'
+import { openImportInput } from '../files/input.ts'
 import { spoolToTempFile } from '../records/temp-file.ts'
 
 const READ_CHUNK_BYTES = 512 * 1024

@@ -86,14 +86,13 @@ export const FOREIGN_WORDS: readonly ForeignWords[] = [
     typed: [
       'flushall',
       'flushdb',
-      'delete --prefix',
       'delete --recurse',
       'delete --recursive',
       'delete -r',
       'rm -r',
       'kv delete --recurse',
     ],
-    hint: "`catenary scan PREFIX --keys-only | tr '\\n' '\\0' | xargs -0 catenary delete --` deletes the keys of a prefix.",
+    hint: '`catenary delete --prefix PREFIX` deletes the keys of a prefix.',
   },
   {
     typed: ['kv'],
@@ -110,7 +109,7 @@ export const FOREIGN_WORDS: readonly ForeignWords[] = [
   { typed: ['kv export'], hint: '`catenary export FILE --prefix PREFIX` writes keys as JSON lines.' },
   {
     typed: ['kv import', '--pipe'],
-    hint: '`catenary import FILE` reads JSON lines, or an RDB file of Redis.',
+    hint: '`catenary import FILE` reads CSV, JSON, JSON lines, or an RDB file of Redis.',
   },
 
   // Operating a cluster

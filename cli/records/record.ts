@@ -1,14 +1,23 @@
 /**
- * One record of `import` and `export`: `{"key": "a", "value": "b"}`. Bytes that are not UTF-8 are in
- * `keyBase64` and `valueBase64`. `expiresAt` is an ISO 8601 time with a time zone.
+ * One record of `import` and `export`: `{"key": "a", "value": "b"}`. A value that is not a string is stored
+ * as JSON. Bytes that are not UTF-8 are in `keyBase64` and `valueBase64`.
+ * `expiresAt` is an ISO 8601 time with a time zone.
  *
  * A hash is `{"key": "a", "type": "hash", "fields": {"name": "value"}}`, and `MEMBER_FIELDS` shows the other
  * types. A large collection has several records: those with `"more": true` add members to it.
  */
 
 import { isUtf8 } from 'node:buffer'
-import { COLLECTION_TYPES, type CollectionType } from '../../protocol/collections.ts'
+import { parseWithoutLoss } from '../../client/lossless-json.ts'
+import {
+  COLLECTION_TYPES,
+  type CollectionType,
+  isCollectionRoot,
+  isReservedKey,
+} from '../../protocol/collections.ts'
+import { asKey } from '../../protocol/ids.ts'
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
+import { decodeUserText } from '../../protocol/user-text.ts'
 import { bytesToJsonField, fromBase64 } from '../../runtime/json-records.ts'
 import { parseInstantMs } from '../options/parse-instant.ts'
 
@@ -68,16 +77,65 @@ export class IncompleteExportError extends InvalidRecordError {}
 
 /** @throws {InvalidRecordError} if the bytes are not a valid record. */
 export function parseImportRecord(bytes: Buffer): ImportExportRecord {
-  if (!isUtf8(bytes))
-    throw new InvalidRecordError('not UTF-8; give such keys and values as keyBase64 and valueBase64')
-  const line = bytes.toString('utf8')
+  const line = decodeLine(bytes)
   if (line === INCOMPLETE_EXPORT_LINE)
     throw new IncompleteExportError('the export that wrote this input has failed, so keys are missing')
-  const data = parseObject(line)
+  return recordFromJson(parseJsonLine(line))
+}
+
+export function decodeLine(bytes: Buffer): string {
+  try {
+    return decodeUserText(bytes)
+  } catch (error) {
+    throw new InvalidRecordError(`${(error as Error).message}, with other bytes as keyBase64 and valueBase64`)
+  }
+}
+
+export function parseJsonLine(line: string): unknown {
+  try {
+    return parseWithoutLoss(line)
+  } catch (error) {
+    throw new InvalidRecordError(`not JSON: ${(error as Error).message}`)
+  }
+}
+
+/** Whether parsed JSON is an object. A number that `parseWithoutLoss` has kept has no prototype. */
+export const isPlainObject = (json: unknown): json is Record<string, unknown> =>
+  json instanceof Object && !Array.isArray(json)
+
+/** Whether an object is meant as a record, and not as a list of keys with their values. */
+export const isOwnRecord = (json: Record<string, unknown>): boolean =>
+  ('key' in json || 'keyBase64' in json) && RECORD_MARKS.some((name) => name in json)
+const RECORD_MARKS = ['value', 'valueBase64', 'type']
+
+/** Returns what is stored for a JSON value: a string as it is, and anything else as JSON. */
+export const jsonToText = (json: unknown): string => (typeof json === 'string' ? json : JSON.stringify(json))
+
+/** @throws {InvalidRecordError} if the store would refuse a record, so that the check of a file finds it. */
+export function checkStorable(record: ImportExportRecord): void {
+  const { key } = record
+  checkLength('key', key, KEY_BYTES_MAX)
+  if (key[0] === 0 && isReservedKey(asKey(key.toString('latin1'))))
+    throw new InvalidRecordError('the key is reserved for the store itself')
+  if (!('value' in record)) return
+  checkLength('value', record.value, VALUE_BYTES_MAX)
+  if (isCollectionRoot(record.value))
+    throw new InvalidRecordError('the value begins with bytes that are reserved for collections')
+}
+
+function checkLength(name: string, { length }: Buffer, bytesMax: number): void {
+  if (length > bytesMax)
+    throw new InvalidRecordError(`the ${name} has ${length} bytes; the limit is ${bytesMax}`)
+}
+
+/** @throws {InvalidRecordError} if parsed JSON is not a valid record. */
+export function recordFromJson(data: unknown): ImportExportRecord {
+  if (!isPlainObject(data))
+    throw new InvalidRecordError('not a JSON object such as {"key": "a", "value": "b"}')
   const unknownField = Object.keys(data).find((name) => !FIELD_NAMES.has(name))
   if (unknownField !== undefined)
     throw new InvalidRecordError(
-      `unknown field "${unknownField}"; the fields are ${[...FIELD_NAMES].join(', ')}`,
+      `unknown field "${unknownField}"; the fields are ${[...FIELD_NAMES].join(', ')}. For plain objects, give --key`,
     )
   const key = parseBytes(data, 'key', KEY_BYTES_MAX)
   if (key.length === 0) throw new InvalidRecordError('the key is empty')
@@ -149,18 +207,6 @@ const FIELD_NAMES = new Set([
   ...MEMBER_FIELD_NAMES,
 ])
 
-function parseObject(text: string): Record<string, unknown> {
-  let data: unknown
-  try {
-    data = JSON.parse(text)
-  } catch (error) {
-    throw new InvalidRecordError(`not JSON: ${(error as Error).message}`)
-  }
-  if (typeof data === 'object' && data !== null && !Array.isArray(data))
-    return data as Record<string, unknown>
-  throw new InvalidRecordError('not a JSON object such as {"key": "a", "value": "b"}')
-}
-
 /** Reads the key or the value, from the field `name` or from its base64 form. Exactly one must be given. */
 function parseBytes(data: Record<string, unknown>, name: 'key' | 'value', bytesMax: number): Buffer {
   const text = data[name]
@@ -169,7 +215,8 @@ function parseBytes(data: Record<string, unknown>, name: 'key' | 'value', bytesM
     throw new InvalidRecordError(`has both "${name}" and "${name}Base64"`)
   if (text === undefined && base64 === undefined)
     throw new InvalidRecordError(`has neither "${name}" nor "${name}Base64"`)
-  const given = text === undefined ? base64 : text
+  // A value may be any JSON but null, which could also mean that the key is absent.
+  const given = text === undefined ? base64 : name === 'value' && text !== null ? jsonToText(text) : text
   if (typeof given !== 'string') {
     throw new InvalidRecordError(
       `"${text === undefined ? `${name}Base64` : name}" must be a string, not ${describeJsonType(given)}`,
@@ -177,8 +224,7 @@ function parseBytes(data: Record<string, unknown>, name: 'key' | 'value', bytesM
   }
   const bytes = text === undefined ? fromBase64(given) : Buffer.from(given, 'utf8')
   if (bytes === null) throw new InvalidRecordError(`"${name}Base64" is not base64`)
-  if (bytes.length > bytesMax)
-    throw new InvalidRecordError(`the ${name} has ${bytes.length} bytes; the limit is ${bytesMax}`)
+  checkLength(name, bytes, bytesMax)
   return bytes
 }
 

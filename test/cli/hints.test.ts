@@ -45,12 +45,10 @@ const withArguments = (entry: string): string =>
 test('every command, option and page that a hint names exists', async () => {
   expect(await whyRefused('get KEY --no-such-option')).toMatch(/Unknown argument/)
   for (const { hint } of FOREIGN_WORDS) {
-    // A hint quotes its commands in backticks. One may also stand in a pipe, or after `xargs -0`.
-    const commandLines = [...hint.matchAll(/(?:`|xargs -0 )catenary ([^`|]+?) ?(?=[`|])/g)]
+    // A hint quotes its commands in backticks. One may also stand in a pipe.
+    const commandLines = [...hint.matchAll(/`catenary ([^`|]+?) ?(?=[`|])/g)]
     expect(commandLines, hint).not.toEqual([])
-    // xargs adds the keys after `--`.
-    for (const [, line = ''] of commandLines)
-      expect.soft(await whyRefused(line.replace(/--$/, '-- KEY')), line).toBeNull()
+    for (const [, line = ''] of commandLines) expect.soft(await whyRefused(line), line).toBeNull()
     for (const [, name = ''] of hint.matchAll(/`redis-cli (\w+)/g))
       expect(REDIS_COMMANDS_BY_NAME.has(name), name).toBe(true)
     for (const [page] of hint.matchAll(/docs\/\S+\.md/g))
@@ -72,7 +70,7 @@ test.each<[line: string, expected: RegExp]>([
   ['keys user:*', /^catenary has no command "keys".\n`catenary scan PREFIX --keys-only`[^\n]*$/],
   ['set k v EX 10', /^catenary put does not take EX.\n.*--expires-in 10s/],
   ['put k v --ttl=10', /^catenary put does not take --ttl.\n.*--expires-in 10s/],
-  ['del --prefix user:', /xargs -0 catenary delete/],
+  ['del --recursive user:', /catenary delete --prefix PREFIX/],
   ['kv get -recurse user/', /^[^\n]*\n`catenary scan PREFIX`[^\n]*$/],
   ['snapshot restore x.db', /^[^\n]*\n`catenary restore FILE`[^\n]*$/],
   ['--endpoints db1:2379 member list', /no command "member".*node list.*--url/s],

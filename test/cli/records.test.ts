@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { readNumberedLines } from '../../cli/files/numbered-lines.ts'
 import { type ImportDestination, RecordImporter } from '../../cli/records/importer.ts'
-import { readNumberedLines } from '../../cli/records/numbered-lines.ts'
 import { type ImportExportRecord, parseImportRecord, recordToJsonLine } from '../../cli/records/record.ts'
 import type { WriteOutcome } from '../../client/index.ts'
 import type { Mutation } from '../../protocol/commands.ts'
@@ -14,8 +14,9 @@ async function* chunks(...texts: string[]): AsyncGenerator<Buffer, void, void> {
 /** Reads the lines of a stream with these chunks. The text of a line that is too long is null. */
 async function readLines(texts: readonly string[], { lineBytesMax = 10 } = {}) {
   const found: { number: number; text: string | null }[] = []
-  for await (const { number, bytes } of readNumberedLines(chunks(...texts), lineBytesMax))
-    found.push({ number, text: bytes === null ? null : bytes.toString() })
+  for await (const lines of readNumberedLines(chunks(...texts), lineBytesMax))
+    for (const { number, bytes } of lines)
+      found.push({ number, text: bytes === null ? null : bytes.toString() })
   return found
 }
 
@@ -63,9 +64,9 @@ describe('records', () => {
     ['{"key":"a"}', /neither "value" nor "valueBase64"/],
     ['{"value":"a"}', /neither "key" nor "keyBase64"/],
     ['{"key":"","value":"a"}', /key is empty/],
-    ['{"key":"a","value":1}', /"value" must be a string, not a number/],
+    ['{"key":1,"value":"a"}', /"key" must be a string, not a number/],
     ['{"key":"a","value":null}', /"value" must be a string, not null/],
-    ['{"key":"a","value":{}}', /"value" must be a string, not an object/],
+    ['{"key":"a","valueBase64":{}}', /"valueBase64" must be a string, not an object/],
     ['{"key":"a","value":"b","valueBase64":"AA=="}', /both/],
     ['{"key":"a","valueBase64":"A"}', /not base64/],
     ['{"key":"a","value":"b","ttl":3}', /unknown field "ttl"/],

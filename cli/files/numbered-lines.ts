@@ -1,4 +1,4 @@
-/** Splits a stream into lines. It buffers only one line at a time. */
+/** Splits a stream into lines. */
 
 export interface NumberedLine {
   /** The line number, counted from 1. */
@@ -7,18 +7,27 @@ export interface NumberedLine {
   readonly bytes: Buffer | null
 }
 
+/** A file cannot be read from this line on. */
+export class LineError extends Error {
+  readonly line: number
+
+  constructor(line: number, message: string) {
+    super(message)
+    this.line = line
+  }
+}
+
 const LINE_FEED = 0x0a
 const CARRIAGE_RETURN = 0x0d
 
 /**
- * Yields the lines of a stream. A line ends with LF or CR LF, or with the end of the stream.
- * @param onBytes - called with the size of each chunk, after the lines that end in it were yielded.
+ * Yields the lines that end in each chunk of a stream. A line ends with LF or CR LF, or with the end of the
+ * stream. `decodeUserText` turns it into text.
  */
 export async function* readNumberedLines(
   stream: AsyncIterable<Buffer>,
   lineBytesMax: number,
-  onBytes: (count: number) => void = () => {},
-): AsyncGenerator<NumberedLine, void, void> {
+): AsyncGenerator<NumberedLine[], void, void> {
   let number = 1
   let parts: Buffer[] = []
   let lineBytes = 0
@@ -38,14 +47,15 @@ export async function* readNumberedLines(
     return line
   }
   for await (const chunk of stream) {
+    const lines: NumberedLine[] = []
     let from = 0
     for (let end = chunk.indexOf(LINE_FEED); end >= 0; end = chunk.indexOf(LINE_FEED, from)) {
       addPart(chunk.subarray(from, end))
       from = end + 1
-      yield takeLine()
+      lines.push(takeLine())
     }
     if (from < chunk.length) addPart(chunk.subarray(from))
-    onBytes(chunk.length)
+    yield lines
   }
-  if (lineBytes > 0) yield takeLine()
+  if (lineBytes > 0) yield [takeLine()]
 }

@@ -20,31 +20,40 @@ export interface ImportInputStream {
 
 /** Opens a file, or standard input if `path` is `-`, and reads at least `peekBytes` bytes into `first`. */
 export async function openImportInput(path: string, peekBytes: number): Promise<ImportInputStream> {
+  const start = async (stream: Readable) => ({
+    ...(await peek(stream, (bytes) => bytes >= peekBytes)),
+    close: () => void stream.destroy(),
+  })
   // /dev/stdin cannot be opened if it is a socket, as in a process that Node.js or sshd has started.
   if (path === '-' || path === '/dev/stdin')
-    return { name: 'standard input', file: null, ...(await peek(process.stdin, peekBytes)) }
+    return { name: 'standard input', file: null, ...(await start(process.stdin)) }
   const fd = openSync(path, 'r')
   const stat = fstatSync(fd)
   if (stat.isDirectory()) throw new Error(`${path} is a directory; name a file`)
   const file = stat.isFile() ? { fd, bytes: stat.size } : null
-  return { name: path, file, ...(await peek(createReadStream(path, { fd, autoClose: false }), peekBytes)) }
+  return { name: path, file, ...(await start(createReadStream(path, { fd, autoClose: false }))) }
 }
 
-/** Reads at least `peekBytes` bytes of a stream, and keeps them, so that `chunks` still yields all of it. */
-async function peek(
-  stream: Readable,
-  peekBytes: number,
-): Promise<Pick<ImportInputStream, 'first' | 'chunks' | 'close'>> {
-  const rest: AsyncIterableIterator<Buffer> = stream[Symbol.asyncIterator]()
-  let first = Buffer.alloc(0)
-  while (first.length < peekBytes) {
+/**
+ * Reads the beginning of a stream, and keeps it, so that `chunks` still yields all of it.
+ * @param isEnough - gets the number of bytes so far, and the latest chunk.
+ */
+export async function peek(
+  stream: AsyncIterable<Buffer>,
+  isEnough: (bytes: number, chunk: Buffer) => boolean,
+): Promise<Pick<ImportInputStream, 'first' | 'chunks'>> {
+  const rest = stream[Symbol.asyncIterator]()
+  const parts: Buffer[] = []
+  for (let bytes = 0; ;) {
     const next = await rest.next()
     if (next.done === true) break
-    first = Buffer.concat([first, next.value])
+    parts.push(next.value)
+    bytes += next.value.length
+    if (isEnough(bytes, next.value)) break
   }
   async function* chunks(): AsyncGenerator<Buffer, void> {
-    yield first
-    yield* rest
+    yield* parts.splice(0)
+    yield* { [Symbol.asyncIterator]: () => rest }
   }
-  return { first, chunks: chunks(), close: () => stream.destroy() }
+  return { first: Buffer.concat(parts), chunks: chunks() }
 }
