@@ -82,7 +82,7 @@ export function parsePrefixArgument(prefix: Bytes, what = 'prefix'): Key {
 }
 
 /** Returns a byte string, which has one character for each byte. ASCII text is one already. */
-function toByteString(given: Bytes, argumentName: string): string {
+export function toByteString(given: Bytes, argumentName: string): string {
   if (typeof given === 'string')
     return ASCII.test(given) ? given : Buffer.from(given, 'utf8').toString('latin1')
   if (isBytes(given)) return Buffer.from(given.buffer, given.byteOffset, given.byteLength).toString('latin1')

@@ -1,18 +1,17 @@
 /** Implements `loadFlags`, which stores a file of flagd as one key for each flag. */
 import { isDeepStrictEqual } from 'node:util'
-import type { Key } from '../protocol/ids.ts'
 import { isBytes } from '../protocol/is-bytes.ts'
 import { decodeUserText } from '../protocol/user-text.ts'
-import { badArgumentError, parseKeyArgument, parseValueArgument } from './arguments.ts'
+import { type Bytes, badArgumentError, parseKeyArgument, parseValueArgument } from './arguments.ts'
 import type { Client } from './client.ts'
 import { isJsonObject, whyInvalidFlag, whyUnloadableFlag } from './flags.ts'
 import { stringifyWithoutLoss } from './lossless-json.ts'
 import { checkOptionFields } from './option-fields.ts'
 import type { OptionsSchema } from './options-schema.ts'
 import { applyReplacement } from './replace.ts'
-import { planReplacement, type WantedValue } from './replace-plan.ts'
+import { planReplacement, type WantedRow } from './replace-plan.ts'
 import type { ScanItem, StoredValue } from './stored-value.ts'
-import { checkNotCollection, messageOfThrownValue, parseJsonBytes } from './value-formats.ts'
+import { checkNotCollection, messageOfThrownValue } from './value-formats.ts'
 
 /** The options of `loadFlags`. */
 export interface LoadFlagsOptions {
@@ -65,9 +64,9 @@ export async function loadFlags(
   if (typeof prefix !== 'string' || prefix === '')
     throw badArgumentError("loadFlags: give a prefix that is not empty, such as 'flags/'")
   checkOptionFields('loadFlags', options, OPTION_FIELDS)
-  const rows = new Map<Key, WantedValue>()
+  const rows: WantedRow[] = []
   for (const [name, text] of parseFlagFile(file, options.strict ?? true))
-    rows.set(parseKeyArgument(prefix + name), { value: parseValueArgument(text), expiresAt: null })
+    rows.push({ name: parseKeyArgument(prefix + name), value: parseValueArgument(text), expiresAt: null })
 
   const mayDelete = (stored: StoredValue) => toFlag(stored) !== null
   const plan = await planReplacement(client, { prefix, rows, isSame: isSameFlag, mayDelete }, {})
@@ -81,9 +80,9 @@ export async function loadFlags(
 }
 
 /** Whether a key holds this flag, with its fields in any order. */
-function isSameFlag(stored: ScanItem, wanted: Uint8Array): boolean {
+function isSameFlag(stored: ScanItem, wanted: Bytes): boolean {
   checkNotCollection(stored.key, stored.type)
-  return isDeepStrictEqual(toFlag(stored), parseJsonBytes(wanted))
+  return isDeepStrictEqual(toFlag(stored), JSON.parse(Buffer.from(wanted).toString()))
 }
 
 /** Returns the JSON text to store for each flag of a file, by the flag's name. */

@@ -1,23 +1,25 @@
 /** Compares the keys under a prefix with the rows that should be there. `replace.ts` writes the difference. */
 import { asKey, type Key } from '../protocol/ids.ts'
-import { badArgumentError, parseKeyArgument } from './arguments.ts'
+import { type Bytes, badArgumentError, parseKeyArgument, parseValueArgument } from './arguments.ts'
 import type { CallOptions, TransactionCompare } from './options.ts'
 import type { ScanItem } from './stored-value.ts'
 import { BULK_PAGE_SIZE, type BulkStore, exactKeyOf } from './write-batches.ts'
 
 /** What a key should hold. */
-export interface WantedValue {
-  readonly value: Uint8Array
+export interface WantedRow {
+  /** The whole key, with one character for each byte. */
+  readonly name: Key
+  readonly value: Bytes
   readonly expiresAt: Date | number | null
 }
 
 /** What a prefix should hold. */
 export interface Replacement {
   readonly prefix: string
-  /** The values by their whole keys, which have one character for each byte. */
-  readonly rows: ReadonlyMap<Key, WantedValue>
+  /** The rows in any order. If several have the same key, the last one wins. */
+  readonly rows: readonly WantedRow[]
   /** Whether a stored value can stay in place of the wanted one. Default: if it has the same bytes. */
-  readonly isSame?: (stored: ScanItem, wanted: Uint8Array) => boolean
+  readonly isSame?: (stored: ScanItem, wanted: Bytes) => boolean
   /** Whether a key without a row is deleted. Default: always. */
   readonly mayDelete?: (stored: ScanItem) => boolean
 }
@@ -39,6 +41,7 @@ export interface ReplacementPlan {
   readonly deletions: readonly PlannedChange[]
   /** How many keys the prefix had. */
   readonly storedCount: number
+  readonly rowCount: number
 }
 
 export function checkReplacedPrefix(prefix: string): void {
@@ -51,28 +54,27 @@ export async function planReplacement(
   replacement: Replacement,
   { compare = [], ...options }: CallOptions & { readonly compare?: readonly TransactionCompare[] },
 ): Promise<ReplacementPlan> {
-  const { prefix, rows } = replacement
+  const { prefix } = replacement
   checkReplacedPrefix(prefix)
   const guards = new Set(compare.map((condition) => parseKeyArgument(condition?.key)))
   const puts: PlannedChange[] = []
   const deletions: PlannedChange[] = []
-  const found: Key[] = []
+  // The sort is stable, and the scan has the same order.
+  const rows = replacement.rows.toSorted(byKey).filter(({ name }, i, all) => name !== all[i + 1]?.name)
+  let next = 0
   let storedCount = 0
   for await (const stored of store.scan({ ...options, prefix, pageSize: BULK_PAGE_SIZE })) {
     const name = parseKeyArgument(exactKeyOf(stored))
-    const wanted = rows.get(name)
+    for (let row = rows[next]; row !== undefined && row.name < name; row = rows[++next])
+      puts.push(toChange(row.name, row, null))
+    const wanted = rows[next]?.name === name ? rows[next++] : undefined
     if (wanted === undefined && guards.has(name)) continue
     storedCount++
-    if (wanted !== undefined) found.push(name)
     if (needsChange(replacement, wanted, stored))
       (wanted === undefined ? deletions : puts).push(toChange(name, wanted, stored.version))
   }
-  if (found.length < rows.size) {
-    const existing = new Set(found)
-    for (const [name, wanted] of rows) if (!existing.has(name)) puts.push(toChange(name, wanted, null))
-    puts.sort((a, b) => (a.name < b.name ? -1 : 1))
-  }
-  return { replacement, puts, deletions, storedCount }
+  for (const row of rows.slice(next)) puts.push(toChange(row.name, row, null))
+  return { replacement, puts, deletions, storedCount, rowCount: rows.length }
 }
 
 /**
@@ -97,8 +99,12 @@ export async function compareAgain(
     if (name > last) break
     if (current.has(name)) current.set(name, stored)
   }
-  const needed = changes.filter(({ name }) =>
-    needsChange(replacement, replacement.rows.get(name), current.get(name) ?? null),
+  const needed = changes.filter(({ name, value, expiresAt }) =>
+    needsChange(
+      replacement,
+      value === null ? undefined : { name, value, expiresAt },
+      current.get(name) ?? null,
+    ),
   )
   return {
     needed,
@@ -108,7 +114,7 @@ export async function compareAgain(
 
 function needsChange(
   { isSame = hasSameBytes, mayDelete }: Replacement,
-  wanted: WantedValue | undefined,
+  wanted: WantedRow | undefined,
   stored: ScanItem | null,
 ): boolean {
   if (stored === null) return wanted !== undefined
@@ -116,13 +122,18 @@ function needsChange(
   return !isSame(stored, wanted.value) || Number(stored.expiresAt) !== Number(wanted.expiresAt)
 }
 
-const hasSameBytes = (stored: ScanItem, wanted: Uint8Array): boolean =>
-  stored.type === 'string' && Buffer.compare(stored.value, wanted) === 0
+function hasSameBytes(stored: ScanItem, wanted: Bytes): boolean {
+  if (stored.type !== 'string') return false
+  return Buffer.compare(stored.value, parseValueArgument(wanted)) === 0
+}
 
-const toChange = (name: Key, wanted: WantedValue | undefined, version: number | null): PlannedChange => ({
+export const byKey = (a: { name: Key }, b: { name: Key }): number =>
+  a.name > b.name ? 1 : a.name < b.name ? -1 : 0
+
+const toChange = (name: Key, wanted: WantedRow | undefined, version: number | null): PlannedChange => ({
   name,
   key: Buffer.from(name, 'latin1'),
-  value: wanted?.value ?? null,
+  value: wanted === undefined ? null : parseValueArgument(wanted.value),
   expiresAt: wanted?.expiresAt ?? null,
   version,
 })

@@ -7,12 +7,13 @@ import { COMMON_CALL_OPTION_FIELDS, checkOptionFields } from './option-fields.ts
 import type { CallOptions, TransactionCompare, TransactionWrite } from './options.ts'
 import { type OptionsSchema, whyGuardIsUndefined } from './options-schema.ts'
 import {
+  byKey,
   checkReplacedPrefix,
   compareAgain,
   type PlannedChange,
   planReplacement,
   type ReplacementPlan,
-  type WantedValue,
+  type WantedRow,
 } from './replace-plan.ts'
 import {
   type BulkStore,
@@ -71,12 +72,14 @@ export async function replaceRows<Value>(
   if (deleteMax !== undefined && !(deleteMax >= 0))
     throw badArgumentError(`replace: deleteMax ${deleteMax}: use a number from 0 on, or Infinity`)
 
-  const rows = new Map<Key, WantedValue>()
+  const rows: WantedRow[] = []
+  const names = new Set<Key>()
   for await (const row of given) {
     const [key, value] = encode(...toPair('replace', row))
     const name = parseKeyArgument(key)
-    if (rows.has(name)) throw badArgumentError(`replace: two rows have the key ${JSON.stringify(key)}`)
-    rows.set(name, { value: parseValueArgument(value), expiresAt: null })
+    if (names.has(name)) throw badArgumentError(`replace: two rows have the key ${JSON.stringify(key)}`)
+    names.add(name)
+    rows.push({ name, value: parseValueArgument(value), expiresAt: null })
   }
   const plan = await planReplacement(store, { prefix, rows }, common)
   checkDeletions(plan, { deleteMax, optionName: 'deleteMax' })
@@ -146,7 +149,7 @@ export async function applyReplacement(
   }
   const obstacle = whyNotAtomic(store, plan, compare)
   if (obstacle === null) {
-    await write([...plan.puts, ...plan.deletions].sort((a, b) => (a.name < b.name ? -1 : 1)))
+    await write([...plan.puts, ...plan.deletions].sort(byKey))
     return { changes, atomic: true }
   }
   if (atomic) throw atomicRefusal(obstacle)
@@ -160,9 +163,9 @@ export async function applyReplacement(
   return { changes, atomic: false }
 }
 
-export function summarize({ replacement }: ReplacementPlan, { changes, atomic }: Applied): ReplaceResult {
+export function summarize({ rowCount }: ReplacementPlan, { changes, atomic }: Applied): ReplaceResult {
   const written = changes.filter(({ value }) => value !== null).length
-  return { written, deleted: changes.length - written, unchanged: replacement.rows.size - written, atomic }
+  return { written, deleted: changes.length - written, unchanged: rowCount - written, atomic }
 }
 
 /**

@@ -7,6 +7,7 @@ import { exitWithSignalStatus, printToStderr, waitForInterrupt } from '../output
 import { createImportDestination, RecordImporter } from './importer.ts'
 import { ProgressIndicator } from './progress.ts'
 import { type NumberedRecord, type RecordSource, readRecords } from './read-records.ts'
+import { withBuffers } from './record.ts'
 import { beforeStoring, RecordFilter } from './record-filter.ts'
 
 export interface FileImport {
@@ -21,7 +22,7 @@ type Batches = Iterable<NumberedRecord[]> | AsyncIterable<NumberedRecord[]>
 
 /** The check keeps the records while they take about this much memory. A larger file is parsed twice. */
 const KEPT_BYTES_MAX = 256 * 1024 * 1024
-/** About what the objects of one record take. */
+/** About what the objects of a record with buffers take. */
 const RECORD_COST_BYTES = 320
 
 export async function importFile(target: ClusterTargetArguments, run: FileImport): Promise<void> {
@@ -93,7 +94,7 @@ async function storeRecords(
         if (importer.error !== null || signal !== null) return
         importer.advanceTo(item.line)
         const record = filter.take(item)
-        if (record !== null) await importer.put(item.line, record)
+        if (record !== null) await importer.put(item.line, withBuffers(record))
       }
       progress.addBytes(batch.length)
       progress.setRecordCount(importer.stored)

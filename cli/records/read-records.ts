@@ -1,5 +1,10 @@
 /** Reads the records of a file in any format of text that `import` takes. */
+
+import { toByteString } from '../../client/arguments.ts'
 import { parseWithoutLoss } from '../../client/lossless-json.ts'
+import { isReservedKey } from '../../protocol/collections.ts'
+import { asKey } from '../../protocol/ids.ts'
+import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 import { readText } from '../files/csv-rows.ts'
 import { parseEnvFile } from '../files/env-file.ts'
 import { LineError, readNumberedLines } from '../files/numbered-lines.ts'
@@ -19,6 +24,8 @@ import {
   parseJsonLine,
   RECORD_BYTES_MAX,
   recordFromJson,
+  type TextRecord,
+  withBuffers,
 } from './record.ts'
 import {
   createCellMapper,
@@ -27,6 +34,7 @@ import {
   neededColumns,
   type RowMapping,
 } from './row-mapping.ts'
+import { SeenKeys } from './seen-keys.ts'
 
 export interface RecordSource {
   /** Names the input in messages. */
@@ -44,7 +52,7 @@ export interface RecordSource {
 /** What a line holds. In a JSON array or object, `line` counts the items. Null stands for an earlier line. */
 export interface NumberedRecord {
   readonly line: number
-  readonly record: ImportExportRecord | InvalidRecordError | null
+  readonly record: ImportExportRecord | TextRecord | InvalidRecordError | null
 }
 
 /** The keys of a table are kept in memory, to find duplicates. */
@@ -162,8 +170,8 @@ function refuse(problem: string): never {
 class RecordBuilder {
   readonly #source: RecordSource
   readonly #prefixBytes: Buffer
-  /** The line of each key so far. Only rows must be unique; in the other formats, the last line wins. */
-  readonly #lines = new Map<string, number>()
+  /** Only rows must be unique; in the other formats, the last line wins. */
+  readonly #seen = new SeenKeys()
 
   constructor(source: RecordSource) {
     this.#source = source
@@ -174,33 +182,36 @@ class RecordBuilder {
     if (line < this.#source.fromLine) return { line, record: null }
     try {
       const parsed = parse()
-      const record = 'key' in parsed ? this.#withPrefix(parsed) : this.#fromText(line, parsed)
-      checkStorable(record)
-      return { line, record }
+      return { line, record: 'key' in parsed ? this.#fromRecord(parsed) : this.#fromText(line, parsed) }
     } catch (error) {
       if (error instanceof InvalidRecordError) return { line, record: error }
       throw error
     }
   }
 
-  #withPrefix(record: ImportExportRecord): ImportExportRecord {
-    if (this.#prefixBytes.length === 0) return record
-    return { ...record, key: Buffer.concat([this.#prefixBytes, record.key]) }
+  #fromRecord(parsed: ImportExportRecord): ImportExportRecord {
+    const prefix = this.#prefixBytes
+    const record = prefix.length === 0 ? parsed : { ...parsed, key: Buffer.concat([prefix, parsed.key]) }
+    checkStorable(record)
+    return record
   }
 
-  #fromText(line: number, [key, value]: KeyAndValue): ImportExportRecord {
+  #fromText(line: number, [key, value]: KeyAndValue): TextRecord {
     const { prefix, mapping, format } = this.#source
     if (key === '') refuse('the key is empty')
+    const name = asKey(toByteString(prefix + key, 'a key'))
+    const record = { name, value, expiresAt: null }
+    // A character takes up to three bytes.
+    if (name.length > KEY_BYTES_MAX || 3 * value.length > VALUE_BYTES_MAX || isReservedKey(name))
+      checkStorable(withBuffers(record))
     if (mapping !== null) {
-      const earlier = this.#lines.get(key)
-      if (earlier !== undefined)
+      const earlier = this.#seen.add(name, line)
+      if (earlier !== null)
         refuse(
           `duplicate key ${quoteForMessage(key)}: ${format === 'json' ? 'item' : 'line'} ${earlier} has it, too`,
         )
-      if (this.#lines.size === ROWS_MAX)
-        throw new LineError(line, `a table may have ${ROWS_MAX} rows. Split it`)
-      this.#lines.set(key, line)
+      if (this.#seen.size > ROWS_MAX) throw new LineError(line, `a table may have ${ROWS_MAX} rows. Split it`)
     }
-    return { key: Buffer.from(prefix + key), value: Buffer.from(value), expiresAt: null }
+    return record
   }
 }

@@ -1,7 +1,12 @@
 import { printToStderr } from '../output/print.ts'
 import { ExpiredKeys } from './expired-keys.ts'
 import { type NumberedRecord, placeOf, type RecordSource } from './read-records.ts'
-import { type ImportExportRecord, IncompleteExportError, InvalidRecordError } from './record.ts'
+import {
+  type ImportExportRecord,
+  IncompleteExportError,
+  InvalidRecordError,
+  type TextRecord,
+} from './record.ts'
 
 /** Decides which lines of one pass over a file are stored, and counts the others. */
 export class RecordFilter {
@@ -18,7 +23,7 @@ export class RecordFilter {
   }
 
   /** Returns the record to store, or null. @throws if the line is invalid, and may not be skipped. */
-  take({ line, record }: NumberedRecord): ImportExportRecord | null {
+  take({ line, record }: NumberedRecord): ImportExportRecord | TextRecord | null {
     if (record === null) this.#hasEarlierLines = true
     else if (record instanceof InvalidRecordError) {
       const problem = `${placeOf(this.#source, line)}: ${record.message}`
@@ -28,7 +33,7 @@ export class RecordFilter {
       this.#invalidCount++
     } else {
       this.#validCount++
-      if (!this.#expired.hasExpired(record)) return record
+      if ('name' in record || !this.#expired.hasExpired(record)) return record
     }
     return null
   }

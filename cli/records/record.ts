@@ -15,7 +15,7 @@ import {
   isCollectionRoot,
   isReservedKey,
 } from '../../protocol/collections.ts'
-import { asKey } from '../../protocol/ids.ts'
+import { asKey, type Key } from '../../protocol/ids.ts'
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 import { decodeUserText } from '../../protocol/user-text.ts'
 import { bytesToJsonField, fromBase64 } from '../../runtime/json-records.ts'
@@ -47,6 +47,19 @@ export interface CollectionRecord extends KeyRecord {
 }
 
 export type ImportExportRecord = ValueRecord | CollectionRecord
+
+/** A row of a table or a document. While a file is checked, strings cost far less time and memory than buffers. */
+export interface TextRecord {
+  /** The key, with one character for each byte. */
+  readonly name: Key
+  readonly value: string
+  readonly expiresAt: null
+}
+
+export const withBuffers = (record: ImportExportRecord | TextRecord): ImportExportRecord =>
+  'name' in record
+    ? { key: Buffer.from(record.name, 'latin1'), value: Buffer.from(record.value), expiresAt: null }
+    : record
 
 /**
  * Longest record: the largest value, key and field name, with each byte escaped as `\u00xx`, plus room for

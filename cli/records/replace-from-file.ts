@@ -8,8 +8,8 @@ import {
   summarize,
   whyNotAtomic,
 } from '../../client/replace.ts'
-import { planReplacement, type Replacement, type WantedValue } from '../../client/replace-plan.ts'
-import { asKey, type Key } from '../../protocol/ids.ts'
+import { planReplacement, type Replacement, type WantedRow } from '../../client/replace-plan.ts'
+import { asKey } from '../../protocol/ids.ts'
 import { withStoreClient } from '../connection/connect-store.ts'
 import type { ClusterTargetArguments } from '../connection/options.ts'
 import type { DataFile } from '../files/data-file.ts'
@@ -36,11 +36,8 @@ export async function replaceFromFile(target: ClusterTargetArguments, run: FileR
   printToStderr(filter.describe(summary))
 }
 
-async function readRows(
-  { file, source }: FileReplacement,
-  filter: RecordFilter,
-): Promise<Map<Key, WantedValue>> {
-  const rows = new Map<Key, WantedValue>()
+async function readRows({ file, source }: FileReplacement, filter: RecordFilter): Promise<WantedRow[]> {
+  const rows: WantedRow[] = []
   for await (const batch of readRecords(file.chunks, source))
     for (const item of batch) {
       const record = filter.take(item)
@@ -49,7 +46,11 @@ async function readRows(
         throw new Error(
           `${placeOf(source, item.line)}: --replace stores only plain values, and this is a ${record.type}`,
         )
-      rows.set(asKey(record.key.toString('latin1')), record)
+      rows.push(
+        'name' in record
+          ? record
+          : { name: asKey(record.key.toString('latin1')), value: record.value, expiresAt: record.expiresAt },
+      )
     }
   filter.requireValidLine()
   return rows

@@ -67,11 +67,10 @@ export function createCellMapper(
   const keyCells = key.map((column) => ({ column, index: findColumn(columns, column.name) }))
   const valueIndex = value === null ? null : findColumn(columns, value)
   // Text is joined, because an object would reorder a column named `2030`, and lose one named `__proto__`.
-  const labels = columns.map((name, i) => `${i === 0 ? '{' : ','}${JSON.stringify(name)}:`)
+  const parts = [...columns.flatMap((name, i) => [`${i === 0 ? '{' : ','}${JSON.stringify(name)}:`, '']), '}']
   const toJson = (cells: readonly string[]) => {
-    let json = ''
-    for (let i = 0; i < labels.length; i++) json += labels[i] + JSON.stringify(cells[i])
-    return `${json}}`
+    for (let i = 0; i < columns.length; i++) parts[2 * i + 1] = JSON.stringify(cells[i])
+    return parts.join('')
   }
   return (cells) => [
     keyCells.map(({ column, index }) => toKeyPart(column, cells[index] ?? '')).join(':'),

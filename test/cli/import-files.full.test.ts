@@ -6,7 +6,7 @@ import { gzipSync } from 'node:zlib'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Client, connect } from '../../client/index.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
-import { catenary } from './run-catenary.ts'
+import { catenary, startCatenary } from './run-catenary.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'catenary-import-'))
 let solo: SoloServer
@@ -64,6 +64,20 @@ test('--replace makes a prefix equal to a file, but a cut-off file deletes nothi
     status: 0,
   })
   expect(await valuesOf('price:')).toEqual(['2', '2'])
+})
+
+test('--replace takes our own JSON lines from a pipe, where the last line of a key wins', async () => {
+  await client.put('own:gone', '1')
+  const lines = [
+    { key: 'b', value: 'first' },
+    { key: 'a', value: { n: 1 }, expiresAt: '2999-01-01T00:00:00Z' },
+    { key: 'b', value: 'last' },
+  ]
+  const input = lines.map((line) => JSON.stringify(line)).join('\n')
+  const { ended } = startCatenary(['import', '-', '--prefix', 'own:', '--replace', '--url', url], { input })
+  expect(await ended).toMatchObject(ending(0, '2 written, 1 deleted, 0 unchanged'))
+  expect(await valuesOf('own:')).toEqual(['{"n":1}', 'last'])
+  expect((await client.get('own:a'))?.expiresAt).toEqual(new Date('2999-01-01T00:00:00Z'))
 })
 
 test.each([

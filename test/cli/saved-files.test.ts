@@ -9,6 +9,7 @@ import { readConfigFile } from '../../cli/options/config-file.ts'
 import { readNewPassword } from '../../cli/options/read-password.ts'
 import { detectFormat } from '../../cli/records/file-format.ts'
 import { readRecords } from '../../cli/records/read-records.ts'
+import { withBuffers } from '../../cli/records/record.ts'
 import { RecordFilter } from '../../cli/records/record-filter.ts'
 import { parseRowMapping } from '../../cli/records/row-mapping.ts'
 
@@ -38,7 +39,7 @@ async function read(content: Content, { key, value, columns, name, chunkBytes = 
   const filter = new RecordFilter(source, 'fail')
   const stored: Record<string, string> = {}
   for await (const batch of readRecords(cut(file.chunks, chunkBytes), source))
-    for (const record of batch.map((item) => filter.take(item)))
+    for (const record of batch.map((item) => filter.take(item)).map((taken) => taken && withBuffers(taken)))
       if (record !== null && 'value' in record) stored[record.key.toString()] = record.value.toString()
   filter.requireValidLine()
   return stored
@@ -89,6 +90,7 @@ describe('a table', () => {
     [`${CLEAN}c,"open,1\nd,x,2\n`, /^f:4: a quote is not closed/],
     [`${CLEAN}c,"a"b",1\n`, /^f:4: a quote/],
     [`${CLEAN}Total,,1.50\n`, /^f:4: .*totals/],
+    [`${CLEAN}${'ë'.repeat(2049)},a,1`, /^f:4: the key has 4098 bytes/],
     ['id,name\n1,a\n', /^f:1: there is no column "sku" among "id", "name"/],
     ['sku,a,a\n1,2,3\n', /^f:1: two columns are named "a"/],
     ['sku,name\n', /no records/],
