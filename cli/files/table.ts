@@ -2,6 +2,7 @@
 import { quoteForMessage } from '../output/bytes-as-text.ts'
 import { CsvParser, type CsvRow, readText } from './csv-rows.ts'
 import { LineError } from './numbered-lines.ts'
+import { formatCount } from '../../runtime/number-text.ts'
 
 export interface TableOptions {
   /** The columns that the caller needs. The header is the row that has them all, in any case. */
@@ -126,7 +127,7 @@ function fitRows(rows: readonly CsvRow[], { columns, headerLine }: Layout): CsvR
     if (line <= headerLine || isHeader(cells)) continue
     let { problem } = row
     if (problem === null && !fits(cells, columns))
-      problem = `the row has ${cells.length} cells, but the table has ${columns.length} columns`
+      problem = `the row has ${formatCount(cells.length, 'cell')}, but the table has ${columns.length} columns`
     else if (problem === null && headerLine > 0 && isRowOfTotals(cells))
       problem =
         'this seems to be a row of totals. Delete it, or name the columns with --columns if it is data'

@@ -35,6 +35,7 @@ import {
   type RowMapping,
 } from './row-mapping.ts'
 import { SeenKeys } from './seen-keys.ts'
+import { escapeLine } from '../../protocol/escape-text.ts'
 
 export interface RecordSource {
   /** Names the input in messages. */
@@ -151,7 +152,7 @@ function* readJson(text: string, { name, mapping }: RecordSource, builder: Recor
   try {
     json = parseWithoutLoss(text)
   } catch (cause) {
-    throw new Error(`${name} is not JSON: ${(cause as Error).message}`, { cause })
+    throw new Error(`${name} is not JSON: ${escapeLine((cause as Error).message)}`, { cause })
   }
   let line = 1
   if (mapping === null && isPlainObject(json) && !isOwnRecord(json))

@@ -1,4 +1,4 @@
-/** Checks the examples in client/README.md and TASKS.md, and the table of expiries, against a real server. */
+/** Checks the examples in client/README.md, TASKS.md and DATA-SETS.md, and the table of expiries, against a real server. */
 import { readFileSync } from 'node:fs'
 import { format } from 'node:util'
 import * as msgpackr from 'msgpackr'
@@ -30,7 +30,7 @@ async function runExamples(code: string): Promise<string[]> {
   return printed
 }
 
-test.each(['client/README.md', 'docs/using/TASKS.md'])(
+test.each(['client/README.md', 'docs/using/TASKS.md', 'docs/using/DATA-SETS.md'])(
   'the examples of %s print what their comments say',
   async (page) => {
     const solo = await startSoloServer({ native: { cluster: 'catenary', onProtocolError: () => {} } })
