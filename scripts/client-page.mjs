@@ -32,7 +32,7 @@ const PAGES = [
     file: 'views.md',
     title: 'Views, hashes and locks',
     entry: '.',
-    names: /^(View|Codec|Entry|Hash|Field|Lock)/,
+    names: /^(View|Codec|Entry|Replace|Row|Hash|Field|Lock)/,
   },
   { file: 'mirrors.md', title: 'Watches and mirrors', entry: '.', names: /^(Watch|Change|Mirror)/ },
   { file: 'errors.md', title: 'Errors and events', entry: '.', names: /error|events?$|^OperationMessage$/i },

@@ -1,8 +1,9 @@
 /** Reads a table in CSV or TSV as people save it: with any usual separator, and with a title above its header. */
+
+import { formatCount } from '../../runtime/number-text.ts'
 import { quoteForMessage } from '../output/bytes-as-text.ts'
 import { CsvParser, type CsvRow, readText } from './csv-rows.ts'
 import { LineError } from './numbered-lines.ts'
-import { formatCount } from '../../runtime/number-text.ts'
 
 export interface TableOptions {
   /** The columns that the caller needs. The header is the row that has them all, in any case. */

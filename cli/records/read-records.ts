@@ -3,6 +3,7 @@
 import { toByteString } from '../../client/arguments.ts'
 import { parseWithoutLoss } from '../../client/lossless-json.ts'
 import { isReservedKey } from '../../protocol/collections.ts'
+import { escapeLine } from '../../protocol/escape-text.ts'
 import { asKey } from '../../protocol/ids.ts'
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 import { readText } from '../files/csv-rows.ts'
@@ -35,7 +36,6 @@ import {
   type RowMapping,
 } from './row-mapping.ts'
 import { SeenKeys } from './seen-keys.ts'
-import { escapeLine } from '../../protocol/escape-text.ts'
 
 export interface RecordSource {
   /** Names the input in messages. */
