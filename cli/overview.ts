@@ -23,7 +23,7 @@ const TASKS = [
     task: 'Copy data',
     rows: [
       [['backup', 'restore'], 'Back up everything into one file; restore it'],
-      [['export', 'import'], 'Write JSON lines; read CSV and JSON; move from or to Redis'],
+      [['export', 'import'], 'Move data as JSON or CSV, or from or to Redis'],
     ],
   },
   {
