@@ -124,6 +124,8 @@ const SECTIONS = {
     ['server/data', 'afterOverwritesMs', 'the first wait if overwrites have freed the space'],
   ],
   'New connections': [
+    ['transport', 'BACKLOG', 'connections of a port that wait in the kernel'],
+    ['transport', 'backlogMin', 'the same at a port that accepts them very slowly'],
     [
       'transport',
       'WAITING_CONNECTIONS_MAX',

@@ -2,7 +2,9 @@ import { isIP, type Server } from 'node:net'
 import { formatAddress } from '../protocol/address.ts'
 import type { Address } from '../protocol/transport.ts'
 import { BACKLOG } from './accept-queue.ts'
+import { BacklogLimiter } from './backlog-limiter.ts'
 import { lookUpName } from './name-lookup.ts'
+import { nodeEventLoop } from './node-timers.ts'
 
 /**
  * Starts to listen. Port 0 selects a free port.
@@ -23,10 +25,19 @@ export async function listen(
     server.listen({ ...address, ...(found && { host: found.address }), backlog: BACKLOG }, () => {
       server.off('error', reject)
       server.on('error', onError)
+      server.on('connection', new BacklogLimiter(nodeEventLoop, (length) => setBacklog(server, length)).onAccepted)
       const bound = server.address()
       if (bound === null || typeof bound === 'string')
         reject(new Error(`${formatAddress(address)} is not a tcp port`))
       else resolve({ host: bound.address, port: bound.port })
     })
   })
+}
+
+/**
+ * Changes the length of a listening server's accept queue, with a second `listen(2)`. The connections in the
+ * queue stay. Node.js has no public call for this. A server that has been closed has no handle.
+ */
+function setBacklog(server: Server & { _handle?: { listen(backlog: number): number } | null }, length: number): void {
+  server._handle?.listen(length)
 }
