@@ -90,7 +90,8 @@ class ChainScan {
 }
 
 /**
- * Merges the scans of all chains in byte order of the keys. It only reads pages that are needed.
+ * Merges the scans of all chains in byte order of the keys. It yields the items until the next page is needed
+ * as one array, and only reads pages that are needed.
  *
  * @param from - the scan begins after this key, or at the first key if this is null.
  */
@@ -98,19 +99,22 @@ async function* mergeScans(
   chains: readonly ChainId[],
   readPage: ScanPageReader,
   from: Key | null = null,
-): AsyncGenerator<RawChainScanItem, void, void> {
+): AsyncGenerator<RawChainScanItem[], void, void> {
   const scans = chains.map((chain) => new ChainScan(chain, readPage, from))
   await Promise.all(scans.map((scan) => scan.fill()))
-  for (;;) {
+  for (let items: RawChainScanItem[] = []; ;) {
     let first: ChainScan | null = null
     for (const scan of scans) {
       const lowestKey: Key | null = first?.key ?? null
       if (scan.key !== null && (lowestKey === null || scan.key < lowestKey)) first = scan
     }
     const taken = first?.take() ?? null
-    if (first === null || taken === null) return
-    yield taken
-    if (first.needsPage) await first.fill()
+    if (first === null || taken === null) return yield items
+    items.push(taken)
+    if (!first.needsPage) continue
+    yield items
+    items = []
+    await first.fill()
   }
 }
 
@@ -129,6 +133,8 @@ export interface ClusterMapForScans {
  * The chain refuses the request if there was a later move. The scan then continues with the newer cluster
  * map, after the last key that it has returned.
  *
+ * It yields the items in arrays, because a step of an asynchronous generator costs more than reading a key.
+ *
  * @param options.from - the scan begins after this key. Default: at the first key.
  * @param options.retryTimeoutMs - the scan fails if its requests are refused for this long.
  */
@@ -136,7 +142,7 @@ export async function* scanAllChains(
   map: ClusterMapForScans,
   readPage: (chain: ChainId, after: Key | null, lastMove: number) => Promise<ReadResult>,
   options: { readonly timers: Timers; readonly retryTimeoutMs: number; readonly from?: Key | null },
-): AsyncGenerator<RawChainScanItem, void, void> {
+): AsyncGenerator<readonly RawChainScanItem[], void, void> {
   const { timers, retryTimeoutMs } = options
   let after = options.from ?? null
   let refusedSinceMs: number | null = null
@@ -145,10 +151,10 @@ export async function* scanAllChains(
     const moves = new Map(chains.map((chain) => [chain, map.lastMoveOf(chain)]))
     const read: ScanPageReader = (chain, cursor) => readPage(chain, cursor, moves.get(chain) ?? 0)
     try {
-      for await (const item of mergeScans(chains, read, after)) {
-        after = item.key
+      for await (const items of mergeScans(chains, read, after)) {
+        after = items.at(-1)?.key ?? after
         refusedSinceMs = null
-        yield item
+        yield items
       }
       return
     } catch (error) {

@@ -161,6 +161,8 @@ export type ReadCommand =
        * scan returns the keys that this chain has now.
        */
       readonly lastMove?: number
+      /** Allows the server to leave all values empty, so that it need not read them. An older one sends them. */
+      readonly keysOnly?: true
       /** Set only inside a replica, for the scan that finds where a watch begins. It is never sent. */
       readonly beginsWatch?: { readonly seen: readonly FeedPosition[] }
     }

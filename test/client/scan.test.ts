@@ -37,10 +37,10 @@ test('a scan yields each key once while keys move to a chain that it has read al
   }
   const map = { chains: [C0, C1], lastMoveOf: () => moveKnownToClient, endOf: () => null }
   const yielded: Key[] = []
-  for await (const { key } of scanAllChains(map, readPage, { timers: nodeTimers, retryTimeoutMs: 1_000 })) {
-    yielded.push(key)
+  for await (const items of scanAllChains(map, readPage, { timers: nodeTimers, retryTimeoutMs: 1_000 })) {
+    yielded.push(...items.map(({ key }) => key))
     // At k04 the scan has passed all keys of c0. Then the keys from k10 on move to c0.
-    if (key !== 'k04') continue
+    if (!items.some(({ key }) => key === 'k04')) continue
     keysByChain.set(C0, [...keysBetween('k00', 'k02'), ...keysBetween('k10', 'k19')])
     keysByChain.set(C1, keysBetween('k03', 'k09'))
     lastMove = 1

@@ -56,6 +56,16 @@ const numberedRun = (number: number) =>
     })),
   )
 
+test('a scan of keys ends early if it has had to copy too many values from the file', async () => {
+  const written = start()
+  for (const [i, key] of ['a', 'b', 'c'].entries()) written.apply(entry(i + 1, key, new Uint8Array(20_000)))
+  await written.close()
+  const store = start()
+  const range = { prefix: asKey(''), after: null, limit: 100, keysOnly: true }
+  expect(store.scan({ ...range, leftOutBytesMax: 30_000 }).map(({ key }) => key)).toEqual(['a', 'b'])
+  expect(store.scan(range).map(({ key }) => key)).toEqual(['a', 'b', 'c'])
+})
+
 test('long runs have the items of a scan, also beside changes in memory and in a snapshot', async () => {
   // The keys with these endings are long, or just not, or follow the end of a prefix.
   const endings = [

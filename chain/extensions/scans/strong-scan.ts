@@ -17,7 +17,7 @@ import { SCAN_SKIPPED_KEYS_MAX, scanVisibleKeys } from './visible-keys.ts'
 export function answerScan(
   replica: Replica,
   read: CleanStoreRead,
-  { prefix, after, limit }: Extract<ReadCommand, { type: 'scan' }>,
+  { prefix, after, limit, keysOnly }: Extract<ReadCommand, { type: 'scan' }>,
   at: Version,
   out: ReplicaOutbox,
 ): void {
@@ -28,6 +28,8 @@ export function answerScan(
     after,
     limit,
     bytesMax: replica.limits.pageBytesMax,
+    keysOnly: keysOnly === true,
+    leftOutBytesMax: replica.limits.pageBytesMax,
     isOwn: ownedKeyFilter(replica),
     skippedMax: SCAN_SKIPPED_KEYS_MAX,
   })

@@ -9,6 +9,7 @@ export interface PageOptions {
   limit: number
   bytesMax: number
   keysOnly?: boolean
+  leftOutBytesMax?: number
 }
 
 interface Page {

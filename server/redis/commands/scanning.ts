@@ -105,11 +105,12 @@ async function listKeys(session: RedisSession, args: RespRequestArguments): Prom
 async function findResumePosition(
   session: RedisSession,
   start: ScanPosition,
-  resumeKeyHash: number,
+  { resumeKeyHash, prefix }: { readonly resumeKeyHash: number; readonly prefix: string },
 ): Promise<ScanPosition | null> {
   let { after } = start
   for await (const { key } of scanKeysOfSelectedDatabase(session, {
     ...start,
+    prefix,
     hasCursor: true,
     count: after === null ? KEYS_PER_SCAN_PAGE : RESUME_SEARCH_PAGE_KEYS,
   })) {
@@ -126,7 +127,7 @@ async function findResumePosition(
  */
 async function resolveCursor(
   session: RedisSession,
-  cursor: string,
+  { cursor, prefix }: { readonly cursor: string; readonly prefix: string },
   cursors: ScanCursorTable,
 ): Promise<ScanPosition> {
   const visibleSlots = slotsVisibleToSession(session)
@@ -148,16 +149,16 @@ async function resolveCursor(
     )
   }
   const start = { slots: mergeRanges(matchingSlots.flat()), after: null }
-  const resumeKeyHash = resumeKeyHashInCursor(cursor)
+  const wanted = { resumeKeyHash: resumeKeyHashInCursor(cursor), prefix }
   if (last) {
     const nearLast = await findResumePosition(
       session,
       { ...start, after: last.position.after },
-      resumeKeyHash,
+      wanted,
     )
     if (nearLast !== null) return nearLast
   }
-  return (await findResumePosition(session, start, resumeKeyHash)) ?? start
+  return (await findResumePosition(session, start, wanted)) ?? start
 }
 
 async function scan(session: RedisSession, args: RespRequestArguments): Promise<AsyncReply> {
@@ -166,12 +167,14 @@ async function scan(session: RedisSession, args: RespRequestArguments): Promise<
   const cursor = readScanCursor(args)
   const { pattern, count, type } = readScanOptions(args)
   const cursors = listener.cursorsOf(principal)
-  const position = await resolveCursor(session, cursor, cursors)
+  // Keys are in order, so only those that begin like the pattern are read, and count towards COUNT.
+  const prefix = globLiteralPrefix(pattern ?? '')
+  const position = await resolveCursor(session, { cursor, prefix }, cursors)
   const names: string[] = []
   let { after } = position
   let left = Math.min(count, KEYS_PER_SCAN_PAGE)
   // Read one key more than the page holds: the next cursor points to it.
-  const range = { ...position, count: left + 1, hasCursor: true }
+  const range = { ...position, prefix, count: left + 1, hasCursor: true, withValues: type !== null }
   for await (const { key, value } of scanKeysOfSelectedDatabase(session, range)) {
     if (left === 0) return scanPageReply(cursors.add(cursor, { slots: position.slots, after }, key), names)
     left--

@@ -47,6 +47,8 @@ export interface KeyScanRange {
    * with the same cursor cannot succeed.
    */
   readonly hasCursor?: boolean
+  /** Whether the caller needs the values. Otherwise they may be empty. Default: false. */
+  readonly withValues?: boolean
 }
 
 /** The default for the number of keys that a scan reads at a time. */
@@ -127,19 +129,21 @@ export async function* scanKeysOfAllDatabases(
   const prefix = asKey(range.prefix ?? '')
   const share = Math.ceil((SHARE_MARGIN * count) / Math.max(1, chainsForSlots(listener, range).length))
   const limit = Math.min(count, Math.max(PAGE_KEYS_MIN, share))
+  const command = { type: 'scan', prefix, limit, ...(!range.withValues && { keysOnly: true }) } as const
   const scan = scanAllChains(
     createLiveClusterMapForScan(listener.store, () =>
       chainsForSlots(listener, range).map(({ chain }) => chain),
     ),
-    (chain, after, lastMove) => readPage(listener, chain, { type: 'scan', prefix, after, limit, lastMove }),
+    (chain, after, lastMove) => readPage(listener, chain, { ...command, after, lastMove }),
     { timers: listener.environment.timers, retryTimeoutMs: SCAN_RETRY_TIMEOUT_MS, from },
   )
   try {
-    for await (const item of scan) {
-      if (queue.isOver) await queue.pause()
-      if (session.closed) return
-      if (slots === ALL_SLOTS || rangesContainSlot(slots, slotOfKey(item.key))) yield item
-    }
+    for await (const items of scan)
+      for (const item of items) {
+        if (queue.isOver) await queue.pause()
+        if (session.closed) return
+        if (slots === ALL_SLOTS || rangesContainSlot(slots, slotOfKey(item.key))) yield item
+      }
   } catch (error) {
     throw readErrorToReplyError(listener, error)
   }

@@ -201,13 +201,10 @@ export const clientMessage: Arbitrary<ClientToServerMessage> = one<ClientToServe
     type: kind('read'),
     call,
     chain,
-    command: fc.record({
-      type: kind('scan'),
-      prefix: key,
-      after: orNull(key),
-      limit: count,
-      lastMove: count,
-    }),
+    command: fc.record(
+      { type: kind('scan'), prefix: key, after: orNull(key), limit: count, lastMove: count, keysOnly: fc.constant(true as const) },
+      { requiredKeys: ['type', 'prefix', 'after', 'limit', 'lastMove'] },
+    ),
     options,
   }),
   fc.record({

@@ -137,6 +137,39 @@ test('split requests get no error while slots move', async () => {
   await moves
 })
 
+test('SCAN reads only the keys that begin like its pattern, also if each page is asked of another server', async () => {
+  for (const prefix of ['a', 'm', 'z']) await fill(prefix, 25)
+  const wires = [wire, await cluster.connect('n2'), await cluster.connect('n3')]
+  const pages: string[][] = []
+  let cursor = '0'
+  for (const each of wires) {
+    const [next = '', ...keys] = wordsOf(await each.ask('SCAN', cursor, 'MATCH', 'm*'))
+    pages.push(keys)
+    cursor = next
+  }
+  expect(cursor).toBe('0')
+  expect(pages.flat()).toEqual(Array.from({ length: 25 }, (_, i) => `m${i}`).sort())
+})
+
+test('a listing of keys gets no values from the chains, unless it filters by type', async () => {
+  await wire.ask('SET', 'a', 'value')
+  await wire.ask('SADD', 'b', 'member')
+  const { store } = cluster.node('n1').listeners.proxy
+  const read = store.read.bind(store)
+  let valueBytes = 0
+  vi.spyOn(store, 'read').mockImplementation((chain, command, done) =>
+    read(chain, command, (result) => {
+      if (result.type === 'page') for (const { value } of result.values) valueBytes += value.length
+      done(result)
+    }),
+  )
+  expect(wordsOf(await wire.ask('KEYS', '*'))).toEqual(['a', 'b'])
+  expect(wordsOf(await wire.ask('SCAN', '0'))).toEqual(['0', 'a', 'b'])
+  expect(valueBytes).toBe(0)
+  expect(wordsOf(await wire.ask('SCAN', '0', 'TYPE', 'set'))).toEqual(['0', 'b'])
+  expect(valueBytes).toBeGreaterThan(0)
+})
+
 /** Runs `DELETE_MATCHING_SCRIPT` with these KEYS. @returns the number of deleted keys, or an error. */
 const deleteMatching = (pattern: string, keys: readonly string[] = []) =>
   wire.ask('EVAL', DELETE_MATCHING_SCRIPT, `${keys.length}`, ...keys, pattern)
