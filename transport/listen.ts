@@ -25,7 +25,10 @@ export async function listen(
     server.listen({ ...address, ...(found && { host: found.address }), backlog: BACKLOG }, () => {
       server.off('error', reject)
       server.on('error', onError)
-      server.on('connection', new BacklogLimiter(nodeEventLoop, (length) => setBacklog(server, length)).onAccepted)
+      server.on(
+        'connection',
+        new BacklogLimiter(nodeEventLoop, (length) => setBacklog(server, length)).onAccepted,
+      )
       const bound = server.address()
       if (bound === null || typeof bound === 'string')
         reject(new Error(`${formatAddress(address)} is not a tcp port`))
@@ -38,6 +41,9 @@ export async function listen(
  * Changes the length of a listening server's accept queue, with a second `listen(2)`. The connections in the
  * queue stay. Node.js has no public call for this. A server that has been closed has no handle.
  */
-function setBacklog(server: Server & { _handle?: { listen(backlog: number): number } | null }, length: number): void {
+function setBacklog(
+  server: Server & { _handle?: { listen(backlog: number): number } | null },
+  length: number,
+): void {
   server._handle?.listen(length)
 }

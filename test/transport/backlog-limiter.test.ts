@@ -66,7 +66,8 @@ test.runIf(process.platform === 'linux')(
     })
     onTestFinished(() => void server.close())
     const address = await listen(server, { host: '127.0.0.1', port: 0 }, () => {})
-    const dial = (count: number) => Array.from({ length: count }, () => connect(address).on('error', () => {}))
+    const dial = (count: number) =>
+      Array.from({ length: count }, () => connect(address).on('error', () => {}))
     const emptyQueue = async () => {
       for (let before = -1; before < acceptedCount; await setImmediate()) before = acceptedCount
       await setImmediate() // the port may notice it later in that iteration than we do

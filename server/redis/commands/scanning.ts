@@ -151,11 +151,7 @@ async function resolveCursor(
   const start = { slots: mergeRanges(matchingSlots.flat()), after: null }
   const wanted = { resumeKeyHash: resumeKeyHashInCursor(cursor), prefix }
   if (last) {
-    const nearLast = await findResumePosition(
-      session,
-      { ...start, after: last.position.after },
-      wanted,
-    )
+    const nearLast = await findResumePosition(session, { ...start, after: last.position.after }, wanted)
     if (nearLast !== null) return nearLast
   }
   return (await findResumePosition(session, start, wanted)) ?? start

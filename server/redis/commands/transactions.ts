@@ -21,6 +21,7 @@ import type {
   AsyncReply,
   ExecutedBatchResult,
   RedisSession,
+  RedisTransaction,
   SessionCommand,
   SessionCommandHandler,
 } from '../connection/session.ts'
@@ -138,6 +139,13 @@ export function submitReadWithAbsentKeyCheck(
   })
 }
 
+/** Implements MULTI. It need not wait for the writes in flight, because its reply does. */
+export function beginTransaction({ multi, pipeline }: RedisSession, reply: ReplyWriter): void {
+  if (multi.isOpen) throw new ReplyError('ERR MULTI calls can not be nested')
+  multi.isOpen = true
+  pipeline.addStatus('OK', reply)
+}
+
 /**
  * Implements EXEC. A queued command cannot wait, so EXEC first does the waiting for two kinds of commands:
  * - A subscription waits until it can receive its messages (`untilSubscribable`), as it does outside MULTI.
@@ -163,9 +171,43 @@ const execWhenReady: SessionCommandHandler = (session) => {
 function exec(session: RedisSession): void {
   const { multi } = session
   if (!multi.isOpen) throw new ReplyError('ERR EXEC without MULTI')
-  const { requests, hasQueueError } = multi
-  const watched = new Map(multi.watched)
-  multi.clear()
+  try {
+    session.pipeline.addTransaction(buildTransaction(session))
+  } finally {
+    multi.clear()
+  }
+}
+
+/**
+ * Implements an EXEC that arrives while earlier writes are in flight. Without this, the clients that share one
+ * connection would together get one transaction for each round trip of the chain.
+ *
+ * @returns false if it has to wait for those writes.
+ * @throws {ReplyError} it would be refused. The transaction is still open then.
+ */
+export function execBehindWrites(session: RedisSession): boolean {
+  if (!mayPipeline(session) || !session.pipeline.addTransactionBehindWrites(buildTransaction(session)))
+    return false
+  session.multi.clear()
+  return true
+}
+
+/**
+ * Whether the open transaction is small, and concerns only keys. Any other command runs when the transaction
+ * is answered, and could change the meaning of the requests that were taken meanwhile.
+ */
+const mayPipeline = ({ multi, tracking }: RedisSession): boolean =>
+  tracking === null &&
+  multi.watched.size === 0 &&
+  multi.queuedBytes <= REDIS_LISTENER_LIMITS.pipelinedTransactionBytesMax &&
+  multi.requests.every(isOnKeys)
+
+const isOnKeys = ({ command }: RedisRequest<SessionCommand>): boolean =>
+  command.serve === undefined && command.message === undefined
+
+/** @throws {ReplyError} the open transaction may not run. */
+function buildTransaction(session: RedisSession): RedisTransaction {
+  const { requests, hasQueueError, watched } = session.multi
   if (hasQueueError) throw new ReplyError(ERR_EXEC_ABORT)
   recheckPermissions(session, requests)
   // Cache the scripts of queued SCRIPT LOAD commands now. EXEC runs the commands on keys before any SCRIPT
@@ -173,15 +215,16 @@ function exec(session: RedisSession): void {
   for (const { command, args } of requests)
     if (command.serve !== undefined) command.cacheScript?.(args, session.listener.programServices.scripts)
   const { messages, refusals } = encodeQueuedMessages(session, requests)
-  session.pipeline.addTransaction({
+  return {
     operation: 'exec',
-    requests: requests.filter(({ command }) => command.serve === undefined && command.message === undefined),
-    watched,
+    requests: requests.filter(isOnKeys),
+    watched: new Map(watched),
+    isPipelined: mayPipeline(session),
     isTracked: isNextReadCachedByClient(session) || requests.some(mayBeginTracking),
     messages,
     writeReply: (result, reply, receivers) =>
       writeExecReply(session, { requests, refusals, result, receivers }, reply),
-  })
+  }
 }
 
 /** Encodes the messages of the queued PUBLISH commands. A refusal fails only that command. */
@@ -303,11 +346,7 @@ export const TRANSACTION_COMMANDS: readonly SessionCommand[] = [
     name: 'multi',
     arity: 1,
     summary: 'Begins a transaction.',
-    serve: ({ multi }, _, reply) => {
-      if (multi.isOpen) throw new ReplyError('ERR MULTI calls can not be nested')
-      multi.isOpen = true
-      reply.ok()
-    },
+    serve: (session, _, reply) => beginTransaction(session, reply),
   },
   {
     ...BASE,

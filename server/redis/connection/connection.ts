@@ -11,7 +11,12 @@ import { adviceIfPeerUsesTls } from '../../../transport/tls-mistakes.ts'
 import { callMarkingErrorsFatal } from '../../data/clients/fatal-errors.ts'
 import type { WorkQueue } from '../../data/scheduler.ts'
 import { extractCommandKeys, isWriteCommand, type RedisCommand } from '../command.ts'
-import { submitReadWithAbsentKeyCheck, watchedKeysThatWereAbsent } from '../commands/transactions.ts'
+import {
+  beginTransaction,
+  execBehindWrites,
+  submitReadWithAbsentKeyCheck,
+  watchedKeysThatWereAbsent,
+} from '../commands/transactions.ts'
 import { databaseKeyPrefix } from '../keys/databases.ts'
 import type { ClientSocket } from '../listener/environment.ts'
 import type { ReplyBursts } from '../listener/reply-bursts.ts'
@@ -530,11 +535,13 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       // A command with `serve` is dispatched repeatedly until the connection is idle. Audit it only once.
       if (command.serve !== undefined && this.#isIdle()) this.listener.audit(this, command, args)
       if (this.multi.isOpen && !MultiState.isNeverQueued(command))
-        return this.#isIdle() && this.#queueForExec(command, args, reply)
+        return (
+          (this.#isIdle() || this.pipeline.endsWithPipelinedWrite) && this.#queueForExec(command, args, reply)
+        )
       const isTaken =
         command.serve === undefined
           ? this.#addToPipeline(command, args, reply)
-          : this.#serve(command.name, command.serve, args, reply)
+          : this.#serve(command.name, command.serve, args, reply) || this.#serveBehindWrites(command, reply)
       if (!isTaken) return false
       if (this.lastCommand !== command.name) this.lastCommand = command.name
       this.#onRequestTaken(command)
@@ -578,8 +585,9 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   ): boolean {
     if (!this.#isIdle()) {
       // The error must follow the replies to earlier requests. MOVED can be queued behind pending writes.
-      // With any other error, the request waits and is dispatched again later.
-      const isQueued = hasRespErrorCode(error, 'MOVED') && this.pipeline.queueRefusal(error)
+      // With any other error, or one that must abort a transaction, the request waits and is dispatched again.
+      const isQueued =
+        !this.multi.isOpen && hasRespErrorCode(error, 'MOVED') && this.pipeline.queueRefusal(error)
       if (!isQueued) return false
     } else if (isHttpRequest(args)) {
       this.listener.onProtocolError(
@@ -645,7 +653,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     if (keys.length > 0) this.listener.routeFor(this, command, keys)
     this.multi.queue({ command, args: args.keep() })
     this.#hasAskedForScript = false
-    reply.simple('QUEUED')
+    this.pipeline.addStatus('QUEUED', reply)
     return true
   }
 
@@ -680,6 +688,19 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       reply.rewind(replyStart)
       throw this.listener.programServices.errorFor(error)
     }
+    return true
+  }
+
+  /**
+   * Executes MULTI or EXEC while earlier writes are in flight.
+   * @returns false if it is another command, or has to wait for those writes.
+   */
+  #serveBehindWrites({ name }: SessionCommand, reply: ReplyWriter): boolean {
+    if (!this.pipeline.endsWithPipelinedWrite) return false
+    if (name === 'exec') return this.multi.isOpen && execBehindWrites(this)
+    if (name !== 'multi') return false
+    beginTransaction(this, reply)
+    recordEndedRequest(this, { operation: name, beganMs: this.listener.store.activity.inputBeganMs })
     return true
   }
 

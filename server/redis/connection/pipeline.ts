@@ -5,7 +5,7 @@
  *
  * Requests are executed in order, but share the chain's round trips. Consecutive reads form one batch, and so
  * see one snapshot. Consecutive writes are in flight together, and reads of small values may be between
- * them. Consecutive published messages are in flight together, too.
+ * them. A small transaction on keys counts as such a write. Consecutive published messages are in flight together, too.
  */
 
 import type {
@@ -73,6 +73,8 @@ interface Batch extends RequestGroup {
   reservation: ReplyMemoryReservation | null
   /** The error replies for the refused requests that directly follow this batch. */
   refusals: string[] | null
+  /** The replies to MULTI and to its queued commands, if they follow this batch and its refusals. */
+  statuses: string[] | null
 }
 
 /** The `operation` of a transaction that only publishes one message. */
@@ -152,6 +154,12 @@ export class CommandPipeline {
     // Mutant: short-read-overtakes
     if (!this.isEmpty) return false
     return this.#refusedWrites.isEmpty
+  }
+
+  /** Whether the newest request is at the head, and further writes may be in flight together with it. */
+  get endsWithPipelinedWrite(): boolean {
+    const last = this.#batches.at(-1)
+    return last !== undefined && this.#split === null && isPipelinedWrite(last)
   }
 
   /** Whether `advance` has a batch to send or a reply to write. */
@@ -253,15 +261,31 @@ export class CommandPipeline {
    * @throws {ReplyError} see `add`.
    */
   addTransaction(transaction: RedisTransaction): void {
-    const { watched, isTracked } = transaction
-    const requests = transaction.requests.map(({ command, args }) => ({
-      command,
-      args,
-      keys: extractCommandKeys(command, args),
-    }))
-    const keys = [...new Set([...requests.flatMap((request) => request.keys), ...watched.keys()])]
-    checkKeySizes(keys)
-    this.#startAlone({ requests, keys, watched, isTracked }, transaction)
+    this.#startAlone(groupOfTransaction(transaction), transaction)
+  }
+
+  /**
+   * Adds a transaction behind the writes in flight (`endsWithPipelinedWrite`).
+   *
+   * @returns false if it has to wait for them.
+   * @throws {ReplyError} see `add`.
+   */
+  addTransactionBehindWrites(transaction: RedisTransaction): boolean {
+    const write = transaction.requests.find(({ command }) => isWriteCommand(command))?.command
+    const group = groupOfTransaction(transaction)
+    if (write === undefined || group.keys.length === 0) return false
+    const { chain } = this.#route(write, group.keys)
+    if (!this.#mayGoToHead(chain)) return false
+    this.#readsSinceWrite = 0
+    return this.#start(createBatch(group, chain, 'head', transaction))
+  }
+
+  /** Writes a status reply: now if no request is under way, and otherwise after the newest one's reply. */
+  addStatus(text: string, reply: ReplyWriter): void {
+    const last = this.#batches.at(-1)
+    if (last === undefined) return reply.simple(text)
+    last.statuses ??= []
+    last.statuses.push(text)
   }
 
   /**
@@ -303,8 +327,8 @@ export class CommandPipeline {
     if (!first.isSent) this.#send(first)
     if (this.#split !== null)
       return first.outcome !== null && this.#endPart(this.#split, first, first.outcome, reply)
-    // While the oldest batch is in flight, further requests may follow only a plain write or a message.
-    if (first.outcome === null) return first.isAtHead ? first.transaction === null : isMessage(first)
+    // While the oldest batch is in flight, further requests may follow only a write or a message.
+    if (first.outcome === null) return isPipelinedWrite(first) || isMessage(first)
     if (shouldRetrySeparately(first, first.outcome)) {
       first.reservation?.release()
       const { requests, chain, isTracked } = first
@@ -579,7 +603,7 @@ export class CommandPipeline {
     this.#onOutcome()
   }
 
-  /** Writes the replies of a batch together with their invalidations, and the refusals that follow it. */
+  /** Writes the replies of a batch together with their invalidations, and the replies that wait behind it. */
   // Mutant: multi-untracked
   #writeRepliesAndInvalidations(batch: Batch, outcome: BatchOutcome, reply: ReplyWriter): void {
     const session = this.#session
@@ -587,6 +611,7 @@ export class CommandPipeline {
     this.#writeReplies(batch, outcome, reply)
     if (session.tracking !== null) trackAfterReply(session, batch, outcome)
     if (batch.refusals !== null) for (const text of batch.refusals) this.#listener.refuse(reply, text)
+    if (batch.statuses !== null) for (const text of batch.statuses) reply.simple(text)
   }
 
   /** Writes the replies of a batch. After reads, it also frees their memory and sizes the next batch. */
@@ -667,8 +692,24 @@ function createBatch(
     receivers: NONE,
     reservation: null,
     refusals: null,
+    statuses: null,
   }
 }
+
+/** @throws {ReplyError} a key is too long, or all keys together are. */
+function groupOfTransaction({ requests: queued, watched, isTracked }: RedisTransaction): RequestGroup {
+  const requests = queued.map(({ command, args }) => ({
+    command,
+    args,
+    keys: extractCommandKeys(command, args),
+  }))
+  const keys = [...new Set([...requests.flatMap((request) => request.keys), ...watched.keys()])]
+  checkKeySizes(keys)
+  return { requests, keys, watched, isTracked }
+}
+
+const isPipelinedWrite = ({ isAtHead, transaction }: Batch): boolean =>
+  isAtHead && (transaction === null || transaction.isPipelined === true)
 
 const writeReceiverCount: RedisTransaction['writeReply'] = (_, reply, [count = 0]) => reply.integer(count)
 

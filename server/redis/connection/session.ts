@@ -88,6 +88,8 @@ export interface RedisTransaction {
   readonly watched: WatchedKeyVersions
   /** True if the client may cache what these commands read. */
   readonly isTracked: boolean
+  /** True if it may be in flight together with other writes. Default: false. */
+  readonly isPipelined?: boolean
   /** The messages to publish after the commands have been executed. Default: none. */
   readonly messages?: readonly Uint8Array[]
   /**
@@ -116,7 +118,11 @@ export interface RedisSession extends RedisClientState {
   /** The bytes of replies that the socket holds, because the client has not read them. */
   readonly heldBytes: number
   readonly multi: MultiState<SessionCommand>
-  readonly pipeline: { addTransaction(transaction: RedisTransaction): void }
+  readonly pipeline: {
+    addTransaction(transaction: RedisTransaction): void
+    addTransactionBehindWrites(transaction: RedisTransaction): boolean
+    addStatus(text: string, reply: ReplyWriter): void
+  }
   readonly listener: RedisListenerServices
   /** Gives this connection its share of the server's time. */
   readonly queue: WorkQueue

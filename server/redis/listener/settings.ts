@@ -79,6 +79,8 @@ export const REDIS_LISTENER_LIMITS = {
   firstReadKeysMax: 16,
   /** If the replies to one batch of reads exceed this size, the connection's next batch gets fewer keys. */
   readBatchBytesTarget: 256 * 1024,
+  /** A larger transaction runs alone, because its commands stay in memory until it is answered. */
+  pipelinedTransactionBytesMax: 64 * 1024,
   /** The maximum size of the commands in one transaction. Its scripts together have the same limit. */
   queuedBytesMax: 16 * 1024 * 1024,
   /** The maximum number of commands in one transaction. */

@@ -202,7 +202,14 @@ export const clientMessage: Arbitrary<ClientToServerMessage> = one<ClientToServe
     call,
     chain,
     command: fc.record(
-      { type: kind('scan'), prefix: key, after: orNull(key), limit: count, lastMove: count, keysOnly: fc.constant(true as const) },
+      {
+        type: kind('scan'),
+        prefix: key,
+        after: orNull(key),
+        limit: count,
+        lastMove: count,
+        keysOnly: fc.constant(true as const),
+      },
       { requiredKeys: ['type', 'prefix', 'after', 'limit', 'lastMove'] },
     ),
     options,

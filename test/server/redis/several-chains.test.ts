@@ -91,6 +91,52 @@ test('a split MSET gets TRYAGAIN if its first part fails, and UNCERTAIN if a lat
   expect(await other.ask('MGET', 'a', 'b')).toBe('*2\r\n$-1\r\n$1\r\n2\r\n')
 })
 
+/** Sends inline commands in one packet. */
+const sendAll = (...commands: string[]) =>
+  wire.send(Buffer.concat(commands.map((command) => encodeRequest(command.split(' ')))))
+
+/** Reads so many replies, and returns them without their framing. */
+async function readReplies(count: number): Promise<string[]> {
+  const replies: string[] = []
+  while (replies.length < count) replies.push(wordsOf(await wire.reply()).join(' '))
+  return replies
+}
+
+test('pipelined transactions are in flight together, and are answered in order', async () => {
+  const tail = await cluster.connect('n2')
+  const release = cluster.holdAcks('n1')
+  const transaction = ['MULTI', 'INCR b', 'GET b', 'EXEC']
+  sendAll('SET b 0', ...transaction, ...transaction, 'INCR b')
+  await expect.poll(() => tail.ask('GET', 'b'), WAIT_OPTIONS).toBe('$1\r\n3\r\n')
+  release()
+  const begun = ['+OK', '+QUEUED', '+QUEUED']
+  expect(await readReplies(10)).toEqual(['+OK', ...begun, ':1 1', ...begun, ':2 2', ':3'])
+})
+
+test.each([
+  ['an unknown command', ['NOPE'], [/^-ERR unknown/, /^-EXECABORT/], '2'],
+  ['a key of another chain', ['INCR a'], [/QUEUED/, /^-CROSSSLOT/], '2'],
+  ['a second MULTI', ['MULTI'], [/nested/, /^:2$/], '3'],
+  ['DISCARD', ['DISCARD'], [/OK/, /EXEC without MULTI/], '2'],
+  ['a command about the connection', ['ECHO hello'], [/QUEUED/, /^:2 hello$/], '3'],
+])('a transaction with %s behind a write ends as it would alone', async (_, commands, replies, last) => {
+  sendAll('SET b 1', 'MULTI', 'INCR b', ...commands, 'EXEC', 'INCR b')
+  const expected = [
+    '+OK',
+    '+OK',
+    '+QUEUED',
+    ...replies.map((reply) => expect.stringMatching(reply)),
+    `:${last}`,
+  ]
+  expect(await readReplies(expected.length)).toEqual(expected)
+})
+
+test('a transaction behind a write still checks its watched keys', async () => {
+  await wire.ask('WATCH', 'b')
+  sendAll('SET b 1', 'MULTI', 'INCR b', 'EXEC', 'INCR b')
+  expect(await readReplies(5)).toEqual(['+OK', '+OK', '+QUEUED', '', ':2'])
+})
+
 test('all parts of a split write happen, although its client hangs up at once', async () => {
   for (const key of ['a', 'b']) await wire.ask('SET', key, 'v')
   // The part with `b` waits for its ack. The client hangs up before the part with `a` is sent.
@@ -138,6 +184,7 @@ test('split requests get no error while slots move', async () => {
 })
 
 test('SCAN reads only the keys that begin like its pattern, also if each page is asked of another server', async () => {
+  configure({ splitMset: true })
   for (const prefix of ['a', 'm', 'z']) await fill(prefix, 25)
   const wires = [wire, await cluster.connect('n2'), await cluster.connect('n3')]
   const pages: string[][] = []
