@@ -16,6 +16,9 @@ export type ScriptValue =
   | ReadonlySet<ScriptValue>
 
 const CRLF = '\r\n'
+const CARRIAGE_RETURN = 13
+const MINUS = 45
+const DIGIT_ZERO = 48
 
 /** An error reply. */
 export class RedisErrorReply {
@@ -50,6 +53,13 @@ export function parseRedisReply<Bulk>(reply: Uint8Array, toBulk: (bytes: Buffer)
     at = end + CRLF.length
     return text
   }
+  const readLength = (): number => {
+    let length = 0
+    for (let byte = bytes[at]; byte !== undefined && byte !== CARRIAGE_RETURN; byte = bytes[++at])
+      length = 10 * length + byte - DIGIT_ZERO
+    at += CRLF.length
+    return length
+  }
   const readBulk = (length: number): Buffer => {
     const from = at
     at += length + CRLF.length
@@ -59,12 +69,12 @@ export function parseRedisReply<Bulk>(reply: Uint8Array, toBulk: (bytes: Buffer)
 
   function readValue(): unknown {
     const type = String.fromCharCode(bytes[at++] ?? 0)
+    // A long reply consists of strings, so their lengths are read without making a text of each.
+    if (type === '$' && bytes[at] !== MINUS) return toBulk(readBulk(readLength()))
     const header = readLine()
     switch (type) {
       case '+': // simple string
         return toBulk(Buffer.from(header))
-      case '$': // bulk string
-        return header === '-1' ? null : toBulk(readBulk(Number(header)))
       case '=': // verbatim string: skip its three-letter format and the colon
         return toBulk(readBulk(Number(header)).subarray(4))
       case ':': // integer
@@ -84,7 +94,7 @@ export function parseRedisReply<Bulk>(reply: Uint8Array, toBulk: (bytes: Buffer)
         return new RedisErrorReply(header)
       case '!': // bulk error
         return new RedisErrorReply(readBulk(Number(header)).toString('utf8'))
-      default: // `_`, which is null
+      default: // `_` and `$-1`, which are null
         return null
     }
   }

@@ -119,7 +119,7 @@ export class ScanItem extends StoredValue {
 
   /** The key as raw bytes, for keys that are not valid UTF-8. */
   get keyBytes(): Uint8Array {
-    return Uint8Array.from(this.#keyBytes, (byte) => byte.charCodeAt(0))
+    return new Uint8Array(Buffer.from(this.#keyBytes, 'latin1'))
   }
 
   /** Describes the item for `JSON.stringify`, with its key. */

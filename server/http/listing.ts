@@ -55,7 +55,6 @@ export async function listKeys(call: KeyCall): Promise<void> {
   const page: KeyOrGroup[] = []
   const untilMs = performance.now() + PAGE_MS
   let bytes = 0
-  let lastName = ''
   let hasMore = false
   for await (const keyOrGroup of scanKeysAndGroups(client, listing, call.signal())) {
     const isPageFull = page.length === listing.limit || bytes >= PAGE_BYTES
@@ -65,11 +64,11 @@ export async function listKeys(call: KeyCall): Promise<void> {
     call.hold(size)
     page.push(keyOrGroup)
     bytes += size
-    lastName = percentEncode(keyOrGroup.name)
   }
   // The grant may have been revoked during the scan.
   call.demand('read', parsePrefixArgument(listing.prefix))
-  const next = hasMore ? nextPageUrl(call.query, lastName) : null
+  const last = page.at(-1)
+  const next = hasMore && last !== undefined ? nextPageUrl(call.query, percentEncode(last.name)) : null
   writeHead(call.response, 200, { 'content-type': 'application/json' })
   await sendPieces(call, pageToJson(page, next, keysOnly, call.etags(client)))
   call.response.end()
@@ -114,7 +113,7 @@ async function* scanKeysAndGroups(
 
 /** Returns the key up to and including the first separator after the prefix, or null if there is none. */
 function groupOf(key: Buffer, { prefix, separators }: ListingQuery): Buffer | null {
-  if (!prefix.equals(key.subarray(0, prefix.length))) return null
+  if (separators.length === 0 || !prefix.equals(key.subarray(0, prefix.length))) return null
   const end = key.findIndex((byte, i) => i >= prefix.length && separators.includes(byte))
   return end < 0 ? null : key.subarray(0, end + 1)
 }

@@ -6,6 +6,7 @@ import { isUtf8 } from 'node:buffer'
 import { once } from 'node:events'
 import { StringDecoder } from 'node:string_decoder'
 import { setImmediate } from 'node:timers/promises'
+import { bytesToJsonField } from '../../runtime/json-records.ts'
 import type { KeyCall } from './call.ts'
 
 const PIECE_BYTES = 64 * 1024
@@ -13,6 +14,8 @@ const PIECE_BYTES = 64 * 1024
 /** Yields the JSON of `fields`, with `value` or `valueBase64` added. `fields` must not be empty. */
 export function* jsonWithValue(fields: object, value: Uint8Array | null): Generator<string> {
   if (value === null) return yield JSON.stringify(fields)
+  if (value.length <= PIECE_BYTES)
+    return yield JSON.stringify({ ...fields, ...bytesToJsonField('value', value) })
   const isText = isUtf8(value)
   yield `${JSON.stringify(fields).slice(0, -1)},"${isText ? 'value' : 'valueBase64'}":"`
   const decoder = new StringDecoder(isText ? 'utf8' : 'base64')
