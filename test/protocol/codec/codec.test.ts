@@ -321,7 +321,9 @@ describe('malformed payloads', () => {
       fc.property(clientMessage, (message) => {
         const payload = encodeClientBatch([message])
         const isOpening = message.type === 'write' && message.command.type === 'open-session'
-        expectPrefixesRefused(payload, isOpening ? [payload.length - 3] : []) // `ACCEPTS_RANDOM_ID`
+        const isKeysOnly = message.type === 'read' && 'keysOnly' in message.command
+        // These end with `ACCEPTS_RANDOM_ID` or `KEYS_ONLY`.
+        expectPrefixesRefused(payload, isOpening || isKeysOnly ? [payload.length - 3] : [])
       }),
       fewerRuns,
     )
