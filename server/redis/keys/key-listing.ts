@@ -129,7 +129,12 @@ export async function* scanKeysOfAllDatabases(
   const prefix = asKey(range.prefix ?? '')
   const share = Math.ceil((SHARE_MARGIN * count) / Math.max(1, chainsForSlots(listener, range).length))
   const limit = Math.min(count, Math.max(PAGE_KEYS_MIN, share))
-  const command = { type: 'scan', prefix, limit, ...(!range.withValues && { keysOnly: true }) } as const
+  const command = {
+    type: 'scan',
+    prefix,
+    limit,
+    ...(!range.withValues && { keysOnly: true as const }),
+  } as const
   const scan = scanAllChains(
     createLiveClusterMapForScan(listener.store, () =>
       chainsForSlots(listener, range).map(({ chain }) => chain),
