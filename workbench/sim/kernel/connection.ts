@@ -3,9 +3,11 @@ import type {
   InFlightMessageAction,
   InFlightMessageView,
   NetworkWatcher,
+  RandomDrawPurpose,
 } from './in-flight-message.ts'
 import type { NetworkTimingModel, TransmissionCostModel } from './network-model.ts'
 import type { SimProcess } from './process.ts'
+import type { Rng } from './rng.ts'
 import type { VirtualTimeScheduler } from './scheduler.ts'
 
 /** The share of crashes after which the reset cannot overtake the messages that the process has sent. */
@@ -62,9 +64,9 @@ interface ConnectionNetwork {
   readonly costModel: TransmissionCostModel | null
   delivered: number
   isCut(a: string, b: string): boolean
-  latencyUs(a: string, b: string): number
-  drawBreakAfterUs(): number
-  chance(probability: number): boolean
+  latencyUs(a: string, b: string, purpose: RandomDrawPurpose): number
+  drawBreakAfterUs(a: string, b: string): number
+  chooseRng(a: string, b: string, purpose: RandomDrawPurpose): Rng
   nextMessageId(): number
   remove(connection: SimConnection): void
 }
@@ -175,14 +177,14 @@ export class SimConnection {
       this.#scheduler.after(this.#network.model.dialTimeoutUs, () => this.break('no answer'))
       return
     }
-    this.#scheduler.after(this.#network.latencyUs(this.#near.process.name, this.#to), () => {
+    this.#scheduler.after(this.#network.latencyUs(this.#near.process.name, this.#to, 'dial'), () => {
       if (!this.#broken) this.#onDialArrived(findListener(), diallerName)
     })
   }
 
   #onDialArrived(listener: SimListener | null, diallerName: string): void {
     const far = listener === null ? null : this.#offerTo(listener, diallerName)
-    const returnUs = this.#network.latencyUs(this.#to, this.#near.process.name)
+    const returnUs = this.#network.latencyUs(this.#to, this.#near.process.name, 'accept')
     if (far === null) {
       this.#scheduler.after(returnUs, () => this.break('refused'))
       return
@@ -258,7 +260,7 @@ export class SimConnection {
    */
   #startCutTimeout(): void {
     const cut = ++this.#cutNumber
-    this.#scheduler.after(this.#network.drawBreakAfterUs(), () => {
+    this.#scheduler.after(this.#network.drawBreakAfterUs(this.#near.process.name, this.#to), () => {
       if (this.#cutNumber === cut && this.#isCut()) this.break('timed out')
     })
   }
@@ -310,7 +312,8 @@ export class SimConnection {
   }
 
   #scheduleArrival(from: End, to: End, inFlight: InFlightMessage): void {
-    const arrivalUs = this.#scheduler.nowUs + this.#network.latencyUs(from.process.name, to.process.name)
+    const latencyUs = this.#network.latencyUs(from.process.name, to.process.name, inFlight.id)
+    const arrivalUs = this.#scheduler.nowUs + latencyUs
     to.lastArrivalUs = Math.max(to.lastArrivalUs + 1, arrivalUs)
     to.incoming.push(inFlight)
     inFlight.dueUs = to.lastArrivalUs
@@ -496,7 +499,8 @@ export class SimConnection {
   #onProcessCrash(end: End): void {
     if (end.closed) return
     end.closed = true
-    const afterSentMessages = this.#network.chance(ORDERLY_RESET_SHARE)
+    const rng = this.#network.chooseRng(this.#near.process.name, this.#to, 'crash')
+    const afterSentMessages = rng.chance(ORDERLY_RESET_SHARE)
     this.#notifyPeerOfClose(end, 'reset', { afterSentMessages })
   }
 
@@ -523,9 +527,9 @@ export class SimConnection {
     }
     if (this.#network.isCut(from, to)) this.#startCutTimeout()
     else if (afterSentMessages) {
-      const arrivalUs = this.#scheduler.nowUs + this.#network.latencyUs(from, to)
+      const arrivalUs = this.#scheduler.nowUs + this.#network.latencyUs(from, to, 'close')
       this.#scheduler.at(Math.max(other.lastArrivalUs + 1, arrivalUs), finish)
-    } else this.#scheduler.after(this.#network.latencyUs(from, to), finish)
+    } else this.#scheduler.after(this.#network.latencyUs(from, to, 'close'), finish)
   }
 
   /** Ends the connection, and tells each end that has not closed it. */

@@ -58,6 +58,9 @@ export interface InFlightMessageView {
 export type InFlightMessageAction =
   { readonly type: 'drop' | 'deliver' | 'hold' | 'break' } | { readonly type: 'delay'; readonly byUs: number }
 
+/** What a random number of a link is for: the message with this id, or an event of a connection. */
+export type RandomDrawPurpose = number | 'dial' | 'accept' | 'close' | 'cut' | 'crash'
+
 /** Observes every message of a network. */
 export interface NetworkWatcher {
   sent(inFlight: InFlightMessageView): void

@@ -5,7 +5,12 @@ import {
   type SimConnectionEndpoint,
   type SimListener,
 } from './connection.ts'
-import type { InFlightMessageAction, InFlightMessageView, NetworkWatcher } from './in-flight-message.ts'
+import type {
+  InFlightMessageAction,
+  InFlightMessageView,
+  NetworkWatcher,
+  RandomDrawPurpose,
+} from './in-flight-message.ts'
 import { LAN_TIMING_MODEL, type NetworkTimingModel, type TransmissionCostModel } from './network-model.ts'
 import type { SimProcess } from './process.ts'
 import type { Rng } from './rng.ts'
@@ -40,6 +45,8 @@ export class Network {
   watcher: NetworkWatcher | null = null
   /** If null, messages cost nothing but their latency. */
   costModel: TransmissionCostModel | null = null
+  /** Chooses the generator for a draw on the link from `a` to `b`. By default, all links share one. */
+  chooseRng: (a: string, b: string, purpose: RandomDrawPurpose) => Rng = () => this.#rng
   #lastMessageId = 0
 
   constructor(scheduler: VirtualTimeScheduler, rng: Rng, model: NetworkTimingModel = LAN_TIMING_MODEL) {
@@ -180,14 +187,14 @@ export class Network {
   }
 
   /** Draws the latency of one message from `a` to `b`. */
-  latencyUs(a: string, b: string): number {
-    return this.#localLatencyUs(a, b) + (this.model.distanceUs?.(a, b) ?? 0)
+  latencyUs(a: string, b: string, purpose: RandomDrawPurpose): number {
+    return this.#localLatencyUs(a, b, this.chooseRng(a, b, purpose)) + (this.model.distanceUs?.(a, b) ?? 0)
   }
 
-  #localLatencyUs(a: string, b: string): number {
+  #localLatencyUs(a: string, b: string, rng: Rng): number {
     const [from, to] = this.model.latencyUs
-    let us = from + this.#rng.fraction() * (to - from)
-    if (this.#rng.chance(this.model.slowShare)) us *= 1 + (SLOW_MESSAGE_FACTOR_MAX - 1) * this.#rng.fraction()
+    let us = from + rng.fraction() * (to - from)
+    if (rng.chance(this.model.slowShare)) us *= 1 + (SLOW_MESSAGE_FACTOR_MAX - 1) * rng.fraction()
     const extraUs = this.#extraUs.size === 0 ? 0 : (this.#extraUs.get(linkKey(a, b)) ?? 0)
     if (this.#slowFactors.size === 0) return us + extraUs
     // Limit the latency of a slowed link. A message in flight keeps its arrival time when the link becomes
@@ -196,13 +203,9 @@ export class Network {
   }
 
   /** Draws how long a cut or a silence must last before an end closes the connection. */
-  drawBreakAfterUs(): number {
+  drawBreakAfterUs(a: string, b: string): number {
     const [from, to] = this.model.breakAfterUs
-    return this.#rng.scale(from, to)
-  }
-
-  chance(probability: number): boolean {
-    return this.#rng.chance(probability)
+    return this.chooseRng(a, b, 'cut').scale(from, to)
   }
 
   nextMessageId(): number {
