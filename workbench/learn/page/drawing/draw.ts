@@ -123,7 +123,7 @@ function drawMachine<Node>(h: MakeElement<Node>, box: Box, isRound: boolean): No
       : [h('circle', { class: 'timer', ...timerRing, 'stroke-dasharray': `${timer.toFixed(3)} 1` })]),
     ...content.map((item) => drawItem(h, item)),
     // The buttons have their own group, so that each keeps the keyboard's focus when a row comes or goes.
-    h('g', { key: 'buttons' }, ...buttons.map((item) => drawItem(h, item))),
+    h('g', { key: 'buttons', class: 'item-buttons' }, ...buttons.map((item) => drawItem(h, item))),
   )
 }
 
