@@ -101,12 +101,13 @@ function evenRequests(
 }
 
 /** Describes the result of a run in two sentences. */
-export function describeGain({ dirtyShare, gain }: GainRun): string {
+export function describeGain({ dirtyShare, gain, craq, chain }: GainRun): string {
   const factor = gain.toFixed(1)
-  const outcome =
-    Number(factor) > 1
-      ? `On average, CRAQ reads ${factor} times as fast as the plain chain.`
-      : 'CRAQ reads no faster than the plain chain.'
+  // The figure shows whole milliseconds, and the sentence must agree with them.
+  const extraMs = Math.round(craq.meanReadMs) - Math.round(chain.meanReadMs)
+  const comparison =
+    extraMs === 0 ? 'as fast as' : `${Math.abs(extraMs)} ms ${extraMs > 0 ? 'slower' : 'faster'} than`
+  const outcome = `On average, CRAQ reads ${Number(factor) > 1 ? `${factor} times as fast as` : comparison} the plain chain.`
   return `${Math.round(100 * dirtyShare)} % of CRAQ’s reads find a dirty value, and ask the tail. ${outcome}`
 }
 

@@ -40,7 +40,7 @@ export const stopsForCustomRace = (conditions: RaceConditions): readonly RaceSto
   stop(0, 'This race runs under your own conditions. Which protocol will win?'),
   stop(
     raceDurationMs(conditions),
-    'This is the result under your own conditions. Green marks the best times.',
+    'This is the result under your own conditions. The best times are framed, unless all are close.',
   ),
 ]
 

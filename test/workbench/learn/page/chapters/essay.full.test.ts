@@ -95,7 +95,7 @@ describe('the figure with a slider for the write rate', () => {
     expect(partlyDirtyShares).toEqual([...new Set(partlyDirtyShares)])
     const captions = runs.map(describeGain)
     expect(captions[0]).toMatch(/^0 % .* 4\.\d times as fast/)
-    expect(captions.at(-1)).toMatch(/^100 % .* no faster/)
+    expect(captions.at(-1)).toMatch(/^100 % .* \d+ ms slower/)
   })
 
   test('every request is answered, and the plain chain’s reads take one round trip to the tail', () => {
