@@ -104,6 +104,7 @@ const PORTABLE = [
   'workbench/learn/page/race',
   'workbench/learn/page/raft-board',
   'workbench/learn/page/slideshow',
+  'workbench/learn/page/what-if',
   'workbench/learn/page/znode-slideshow',
   'test/explore/chain',
   'test/explore/move',

@@ -104,7 +104,7 @@ test('after a click has opened a scenario, Space does not repeat that click and 
 
 test('the banner of a deliberate bug does not stay in the next chapter', async () => {
   const page = await goTo('7/old-clean')
-  expect(await page.locator('.mutant').textContent()).toContain('Deliberate bug')
+  expect(await page.locator('.mutant').textContent()).toBe('Deliberate bug: Answer with the old clean value')
   await page.getByRole('link', { name: 'Contents' }).click()
   await page.getByRole('link', { name: 'Who decides?' }).click()
   await waitForAddress(page, '#8')
@@ -119,12 +119,15 @@ test('a share link has no file path, opens in its chapter, and plays the remaini
   await press(page, 'Step', 'Share')
   const link = await page.getByLabel('link to this run').inputValue()
   await press(page, 'close')
-  expect.soft(link).toMatch(/^#run=/)
+  expect.soft(link).toMatch(/^#7\/old-clean\/2\?at=/)
 
   const sharedPage = await open({ hash: link.slice(link.indexOf('#')) })
   expect.soft(await sharedPage.locator('.chapter-title').textContent()).toMatch(/^7\. /)
-  expect(await sharedPage.evaluate('window.catenary.player.scheduledActionCount')).toBe(ACTIONS_AFTER_STOP_2)
-  await sharedPage.getByRole('group', { name: 'Answer the old clean value' }).waitFor()
+  expect(await sharedPage.evaluate('window.catenary.player.nowMs')).toBe(
+    await page.evaluate('window.catenary.player.nowMs'),
+  )
+  await sharedPage.getByRole('group', { name: 'Answer with the old clean value' }).waitFor()
+  await leaveGuidedRun(sharedPage)
   await sharedPage.evaluate('window.catenary.player.setSpeed(100); window.catenary.player.play()')
   await sharedPage.getByText('✕ Not linearizable').waitFor()
   // Playback must pause at a violation, even in a run that has no stops.
@@ -140,7 +143,9 @@ test('Share keeps the rest of the script after the visitor has left the guided r
   // Go to the last stop, where no action is left, so that only the link can bring the actions back.
   await goTo('7/old-clean/6')
   await goTo(link.slice(link.indexOf('#') + 1))
-  expect(await page.evaluate('window.catenary.player.scheduledActionCount')).toBe(ACTIONS_AFTER_STOP_2)
+  expect(await page.evaluate('window.catenary.player.board.scheduledActions.length')).toBe(
+    ACTIONS_AFTER_STOP_2,
+  )
 })
 
 test('an embedded scenario opens at its stop, has no toolbars, and does not lead to the next scenario', async () => {

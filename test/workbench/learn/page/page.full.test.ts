@@ -6,8 +6,11 @@
 import type { Page } from 'playwright-core'
 import { describe, expect, test } from 'vitest'
 import { Board } from '../../../../workbench/learn/page/board/board.ts'
+import { recordToBoardRun } from '../../../../workbench/learn/page/board/board-run.ts'
+import { parseRunRecord } from '../../../../workbench/learn/page/board/run-record.ts'
 import { CHAPTERS } from '../../../../workbench/learn/page/chapters/chapters.ts'
 import { encodeRunTraceForUrl } from '../../../../workbench/learn/page/slideshow/trace.ts'
+import { initialRun } from '../../../../workbench/learn/page/touch/initial-run.ts'
 import { act, hashOf, pagesFromDisk, press, ready, step } from './open-page.ts'
 
 const { open, goTo } = pagesFromDisk()
@@ -152,11 +155,11 @@ describe('controls', () => {
     await page.locator('input[name=servers]').fill('5')
     await page.locator('input[name=replicationFactor]').fill('5')
     await page.locator('input[name=clients]').fill('6')
-    await page.getByLabel('rule that is left out').selectOption('dirty-reads')
     expect(await page.evaluate(FIND_UNNAMED_CONTROLS)).toEqual([])
     await press(page, 'Start')
     await page.waitForSelector('[data-node=n5]')
-    expect(await page.getByLabel('leave out a rule').inputValue()).toBe('Answer with the dirty value')
+    await page.getByLabel('leave out a rule').selectOption('Answer with the dirty value')
+    await page.locator('.comparison[aria-busy=false]').waitFor()
     expect(await page.evaluate<number>('document.documentElement.scrollWidth')).toBeLessThanOrEqual(width)
 
     // Even with six writes in flight, no label is covered.
@@ -226,9 +229,10 @@ describe('a share link', () => {
     const link = await page.getByLabel('link to this run').inputValue()
     const traceHash = await hashOf(page)
 
-    const recording = Board.fromLink(link.replace('#run=', ''))
-    if ('error' in recording) throw new Error(recording.error)
-    const { options, actions, untilMs } = recording
+    const { options, actions, untilMs } = recordToBoardRun(
+      parseRunRecord(link.replace('#board?', '')),
+      initialRun(),
+    )
     const board = await Board.open(options, actions, { untilMs })
     expect(board.hash).toBe(traceHash)
 
@@ -238,16 +242,17 @@ describe('a share link', () => {
   })
 
   test('that is broken shows a message and a usable run', async () => {
-    const page = await goTo('#run=nonsense')
+    const page = await goTo('#run=1.W3t9LFtdLDBd')
     const dismissExplanation = async (hasText: string) => {
       await page.getByRole('alert').filter({ hasText }).waitFor()
       await page.getByRole('button', { name: 'All right' }).click()
     }
-    const noFormatVersion = 'is of another version of the page, or was cut'
-    await dismissExplanation(noFormatVersion)
+    await dismissExplanation('is of an older version of the page')
     for (const { hash, explanation } of [
-      { hash: '#run=', explanation: noFormatVersion },
-      { hash: `#run=${'A'.repeat(5000)}`, explanation: noFormatVersion },
+      { hash: '#board?do=W1sw', explanation: 'its actions are damaged' },
+      { hash: '#12/live?at=soon', explanation: '“at” must be a number' },
+      { hash: '#12/your-logs?S1=x', explanation: 'The run of this link cannot be shown' },
+      { hash: '#7/ask?without=nothing', explanation: 'its rule must be one of' },
       { hash: '#99', explanation: 'There is no such chapter' },
       { hash: '#7/nothing', explanation: 'Chapter 7 has no such slide' },
       { hash: '#trace=1.x', explanation: 'This link to a run is damaged' },

@@ -3,9 +3,13 @@ import { unreachable } from '../../../../protocol/invariants.ts'
 import {
   type ClientOperation,
   DEFAULT_MESSAGE_DELAY_MS,
+  type MessageName,
   type VisitorAction,
   type ZnodeOperation,
 } from './action.ts'
+
+export const formatMessageName = ({ from, to, kind, ordinal }: MessageName): string =>
+  `${kind} #${ordinal} from ${from} to ${to}`
 
 export function describeClientOperation(operation: ClientOperation): string {
   const { type, key } = operation
@@ -58,7 +62,7 @@ export function describeVisitorAction(action: VisitorAction): string {
     case 'slow-link':
       return `slow ${action.from} to ${action.to}: ${action.factor} times`
     case 'message':
-      return `${action.do} message ${action.id}${action.do === 'delay' ? ` by ${action.byMs ?? DEFAULT_MESSAGE_DELAY_MS} ms` : ''}`
+      return `${action.do} ${formatMessageName(action.message)}${action.do === 'delay' ? ` by ${action.byMs ?? DEFAULT_MESSAGE_DELAY_MS} ms` : ''}`
     case 'blackout':
       return 'power cut of everything'
     case 'heal-all':

@@ -11,9 +11,6 @@ import {
   stringMatchingSchema,
 } from './field-schemas.ts'
 
-/** The highest event number or message number that an action may name. */
-export const EVENT_OR_MESSAGE_NUMBER_MAX = 1e9
-
 export const DEFAULT_MESSAGE_DELAY_MS = 100
 
 /** The name of any simulated process: a server, a coordinator or a client. */
@@ -62,6 +59,18 @@ const ZNODE_OPERATION = v.variant('type', [
   variant('sync', { path }),
 ])
 
+/** A client's session at the coordinators, and the operator, send messages under names of their own. */
+const messageEnd = stringMatchingSchema(/^[\w.-]{1,40}$/, 'must name a process')
+
+/** Names a message in a way that stays valid if other messages are added to the run, or are missing. */
+const MESSAGE_NAME = v.strictObject({
+  from: messageEnd,
+  to: messageEnd,
+  kind: stringMatchingSchema(/^[\w -]{1,60}$/, 'must be a kind of message, as append'),
+  /** Counts the messages of this kind on this link, from 1. */
+  ordinal: integerInRangeSchema(1, 1e9),
+})
+
 const LINK = { from: node, to: node }
 
 const ACTION = v.variant('type', [
@@ -90,7 +99,7 @@ const ACTION = v.variant('type', [
   /** Multiplies the latency of a link by `factor`. */
   variant('slow-link', { ...LINK, factor: numberInRangeSchema(1, 1_000) }),
   variant('message', {
-    id: integerInRangeSchema(1, EVENT_OR_MESSAGE_NUMBER_MAX),
+    message: MESSAGE_NAME,
     /**
      * Links are FIFO. So `deliver` also delivers the earlier messages of the link, and `hold` and `delay`
      * also block the later ones.
@@ -110,6 +119,7 @@ const ACTION = v.variant('type', [
 
 export type ClientOperation = SchemaOutput<typeof CLIENT_OPERATION>
 export type ZnodeOperation = SchemaOutput<typeof ZNODE_OPERATION>
+export type MessageName = SchemaOutput<typeof MESSAGE_NAME>
 export type VisitorAction = SchemaOutput<typeof ACTION>
 export type ReadConsistency = NonNullable<Extract<ClientOperation, { type: 'get' }>['consistency']>
 
@@ -118,12 +128,7 @@ export const validateVisitorAction = (action: unknown): string | null =>
   describeFirstSchemaError(ACTION, action)
 
 export interface TimedVisitorAction {
-  /** Virtual ms since the run began. */
+  /** Virtual ms since the run began. The action comes after all events up to this time. */
   readonly atMs: number
-  /**
-   * The number of simulator events that run before the action. If it is omitted, as in handwritten scenarios,
-   * the action runs after all events up to `atMs`.
-   */
-  readonly after?: number
   readonly action: VisitorAction
 }

@@ -21,7 +21,6 @@ export class SpaceTimeArrowLog {
   readonly #indexById = new Map<number, number>()
 
   sent({ id, from, to }: InFlightMessageView, description: MessageDescription, sentMs: number): void {
-    if (description.routine) return
     if (this.#arrows.length >= ARROWS_MAX) this.#dropOldest()
     const { plane, tone, kind, label, routine } = description
     this.#indexById.set(id, this.#droppedCount + this.#arrows.length)

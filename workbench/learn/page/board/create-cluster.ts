@@ -24,9 +24,11 @@ const SPARES_MAX = 3
 /** A cut link stays open for one or two seconds, as with TCP. Then both ends close it. */
 const BREAK_AFTER_US = [1_000_000, 2_000_000] as const
 
+/** @param hasBooted - the rule is left out only after the boot, so that runs with and without it begin alike. */
 export function createVisitorSimCluster(
   options: BoardOptions,
   onFailure: (failure: SimulationFailure) => void,
+  hasBooted: () => boolean,
 ): SimCluster {
   const broken: BreakableRule | null = options.mutant === null ? null : PAGE_RULES[options.mutant]
   const tailReadsOnly = options.replication === 'chain'
@@ -36,30 +38,32 @@ export function createVisitorSimCluster(
     rng: new Rng(options.seed).fork('page'),
     onFailure,
     oneCopySuffices: true,
-    ...(broken?.replica === undefined ? {} : { makeHost: brokenHosts(broken.replica, tailReadsOnly) }),
+    ...(broken?.replica === undefined
+      ? {}
+      : { makeHost: brokenHosts(broken.replica, tailReadsOnly, hasBooted) }),
   })
 }
 
 /** Creates replica hosts in which the given rule is switched off. */
 const brokenHosts =
-  (broken: BrokenReplicaBehaviour, tailReadsOnly: boolean): SimReplicaHostFactory =>
+  (broken: BrokenReplicaBehaviour, tailReadsOnly: boolean, isActive: () => boolean): SimReplicaHostFactory =>
   () =>
   (options) =>
-    new BrokenHost({ ...options, tailReadsOnly }, broken)
+    new BrokenHost({ ...options, tailReadsOnly }, () => (isActive() ? broken : {}))
 
 class BrokenHost extends ChainHost {
-  readonly #broken: BrokenReplicaBehaviour
+  readonly #broken: () => BrokenReplicaBehaviour
 
   constructor(
     options: ReplicaHostOptions & { readonly tailReadsOnly?: boolean },
-    broken: BrokenReplicaBehaviour,
+    broken: () => BrokenReplicaBehaviour,
   ) {
     super(options)
     this.#broken = broken
   }
 
   protected override stepCore(event: ReplicaEvent): void {
-    stepWithBrokenRule(this.#broken, this.replica, event, this)
+    stepWithBrokenRule(this.#broken(), this.replica, event, this)
   }
 }
 

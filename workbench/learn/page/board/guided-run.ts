@@ -54,12 +54,9 @@ export async function recordGuidedRun(
   { options, actions, fromMs, untilMs, stops }: GuidedRunScript,
   yieldToBrowser: YieldToBrowser | null = null,
 ): Promise<GuidedRun> {
-  const earlierActions = actions.filter(({ atMs }) => atMs <= fromMs)
-  // `recordNext` removes each action from this list when it performs it.
-  const pendingActions = actions.slice(earlierActions.length)
-  const board = await Board.open(options, earlierActions, {
+  const board = await Board.open(options, actions, {
     untilMs: fromMs,
-    isGuided: true,
+    skipsCoordinatorEvents: true,
     yieldToBrowser,
   })
   const recordedStops: RecordedStop[] = []
@@ -70,7 +67,7 @@ export async function recordGuidedRun(
     const previousStopMs = recordedStops.at(-1)?.atMs
     while (board.view.atMs === previousStopMs || !stop.when(board.view, board.verdict)) {
       if (board.view.atMs >= untilMs) throw new Error(`The run never reaches this stop: ${stop.sentence}`)
-      if (await board.recordNext(pendingActions, POLL_MS)) eventsMs.add(board.view.atMs)
+      if (await board.step({ atMostMs: POLL_MS })) eventsMs.add(board.view.atMs)
       await yieldToBrowser?.()
     }
     recordedStops.push({ ...stop, atMs: board.view.atMs, view: board.view, verdict: board.verdict })

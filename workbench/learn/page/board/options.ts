@@ -2,7 +2,7 @@
 import * as v from 'valibot'
 import type { SchemaOutput } from '../../../../protocol/json.ts'
 import { integerInRangeSchema, numberInRangeSchema } from './field-schemas.ts'
-import { type DemonstratedMutantName, isDemonstratedMutantName } from './mutants.ts'
+import { DEMONSTRATED_MUTANT_NAMES } from './mutants.ts'
 
 export const BOARD_OPTIONS_SCHEMA = v.strictObject({
   /** The seed of all random numbers. */
@@ -35,9 +35,7 @@ export const BOARD_OPTIONS_SCHEMA = v.strictObject({
   /** A coordinator takes a snapshot after this many entries. */
   snapshotEntries: integerInRangeSchema(20, 100_000),
   /** The protocol rule that is switched off. */
-  mutant: v.nullable(
-    v.custom<DemonstratedMutantName>(isDemonstratedMutantName, 'is not a rule that can be left out'),
-  ),
+  mutant: v.nullable(v.picklist(DEMONSTRATED_MUTANT_NAMES, 'is not a rule that can be left out')),
 })
 
 export type BoardOptions = SchemaOutput<typeof BOARD_OPTIONS_SCHEMA>

@@ -8,6 +8,7 @@ import type { InFlightMessageAction } from '../../../sim/kernel/in-flight-messag
 import type { SimProcess } from '../../../sim/kernel/process.ts'
 import { DEFAULT_MESSAGE_DELAY_MS, type VisitorAction } from './action.ts'
 import { describeVisitorAction } from './action-text.ts'
+import type { NamedMessages } from './named-messages.ts'
 import type { VisitorClient } from './visitor-client.ts'
 import type { VisitorCoordinatorSession } from './visitor-session.ts'
 
@@ -15,6 +16,7 @@ import type { VisitorCoordinatorSession } from './visitor-session.ts'
 interface ActionTarget {
   readonly cluster: SimCluster
   readonly visitorClients: ReadonlyMap<string, VisitorClient>
+  readonly messages: NamedMessages
   readonly session: VisitorCoordinatorSession
   /** Starts a client, or restarts it as a new incarnation. */
   startClient(name: string): void
@@ -65,7 +67,7 @@ export function performVisitorAction(target: ActionTarget, action: VisitorAction
       cluster.network.healAll()
       return null
     case 'message':
-      return changeMessage(cluster, action)
+      return changeMessage(target, action)
     case 'drain':
     case 'undrain': {
       if (!cluster.servers.some(({ name }) => name === action.node))
@@ -185,20 +187,16 @@ function setIsolated(cluster: SimCluster, node: string, isIsolated: boolean): nu
 }
 
 function changeMessage(
-  cluster: SimCluster,
+  target: ActionTarget,
   action: Extract<VisitorAction, { type: 'message' }>,
 ): string | null {
+  const inFlight = target.messages.findInFlight(action.message)
+  if (inFlight === undefined) return 'that message is not on its way'
   const messageAction: InFlightMessageAction =
     action.do === 'delay'
       ? { type: 'delay', byUs: (action.byMs ?? DEFAULT_MESSAGE_DELAY_MS) * 1000 }
       : { type: action.do }
   // A byte stream such as TCP cannot skip a message, so dropping one breaks the connection.
-  if (messageAction.type === 'drop' && isOnByteStream(cluster, action.id))
-    return cluster.network.applyManualAction(action.id, { type: 'break' })
-  return cluster.network.applyManualAction(action.id, messageAction)
+  const breaks = messageAction.type === 'drop' && inFlight.listener === COORDINATOR_CLIENT_LISTENER_NAME
+  return target.cluster.network.applyManualAction(inFlight.id, breaks ? { type: 'break' } : messageAction)
 }
-
-const isOnByteStream = ({ network }: SimCluster, id: number): boolean =>
-  network
-    .messagesInFlight()
-    .some((inFlight) => inFlight.id === id && inFlight.listener === COORDINATOR_CLIENT_LISTENER_NAME)

@@ -9,15 +9,16 @@ import type { InFlightMessageView } from '../../../sim/kernel/in-flight-message.
 import { SimProcess } from '../../../sim/kernel/process.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
 import type { SimulationFailure } from '../../../sim/result.ts'
-import type { VisitorAction } from './action.ts'
+import type { TimedVisitorAction, VisitorAction } from './action.ts'
 import { describeVisitorAction } from './action-text.ts'
 import { SpaceTimeArrowLog } from './arrow-log.ts'
 import { findHandlerCaption, TIMER_AND_DISK_HANDLER_CAPTIONS } from './captions.ts'
 import { IncrementalHistoryChecker } from './checker.ts'
 import { createVisitorSimCluster } from './create-cluster.ts'
 import { type ChangedProcessAndCause, TimelineMarkDetector } from './mark-detector.ts'
-import { MessageDescriber, type MessageDescription } from './message-descriptions.ts'
+import type { MessageDescription } from './message-descriptions.ts'
 import { PAGE_RULES } from './mutants.ts'
+import { type NamedMessage, NamedMessages } from './named-messages.ts'
 import type { BoardOptions } from './options.ts'
 import { performVisitorAction } from './perform-action.ts'
 import {
@@ -50,14 +51,13 @@ const MARKS_MAX = 5_000
 const MARKS_DROPPED_AT_ONCE = MARKS_MAX / 4
 /** Only the first violations are kept. Later ones mostly follow from them. */
 const VIOLATIONS_MAX = 50
-/** At this many descriptions, those of messages that are no longer in flight are deleted. */
-const DESCRIPTIONS_MAX = 20_000
 /** Linearizability is checked after every answer up to this count, and then once per this many answers. */
 const ANSWERS_PER_CHECK = 50
 
 /**
  * One simulated run, which only moves forward in time. It is deterministic: the same options, and the same
- * actions between the same events, give the same run on every machine.
+ * actions at the same times, give the same run on every machine. It never stops between two events of the
+ * same microsecond, so a time names exactly one of its moments.
  */
 export class SimulationRun {
   readonly options: BoardOptions
@@ -69,14 +69,19 @@ export class SimulationRun {
   readonly visitorClients = new Map<string, VisitorClient>()
   readonly session: VisitorCoordinatorSession
   readonly checker: IncrementalHistoryChecker
-  /** Descriptions of the messages in flight, by message id. */
-  readonly descriptions = new Map<number, MessageDescription>()
+  readonly messages: NamedMessages
   /** The virtual time at which the cluster was formed. The page displays it as 0. */
   startUs = 0
   /** The number of simulator events up to `startUs`. */
   startEventCount = 0
-  /** The number of actions that the visitor has performed. */
-  actions = 0
+  /** The actions up to the present, including those that were skipped. */
+  readonly actions: TimedVisitorAction[] = []
+  /** The actions that are performed when the run reaches their time, earliest first. */
+  readonly scheduledActions: TimedVisitorAction[] = []
+  /** Counts the events that change the picture. Routine messages and skipped events do not count. */
+  visibleChangeCount = 0
+  /** Is told of each message after the boot, except routine ones. */
+  onMessageSent: ((message: NamedMessage) => void) | null = null
   /**
    * The number of client operations that have ended. The visitor's operations count at once. Those of the
    * workload are added only when the history is checked, so the number may lag by `ANSWERS_PER_CHECK`.
@@ -86,12 +91,12 @@ export class SimulationRun {
   caption: HandlerCaptionView | null = null
   /** If true, stepping does not stop at events of the coordinators, and no caption describes them. */
   skipsCoordinatorEvents = false
+  /** Is set by an event that adds a mark, changes the caption or ends an operation. Stepping resets it. */
+  hasSeenSignificantEvent = false
   readonly #yieldToBrowser: YieldToBrowser | null
-  readonly #describer = new MessageDescriber()
   readonly #markDetector: TimelineMarkDetector
   #weakReadCount = 0
   #hasBooted = false
-  #sawSignificantEvent = false
   /** The message that the current event has delivered, if any. */
   #handled: HandledMessage | null = null
   #isHistoryViolated = false
@@ -99,7 +104,13 @@ export class SimulationRun {
   constructor(options: BoardOptions, yieldToBrowser: YieldToBrowser | null) {
     this.options = options
     this.#yieldToBrowser = yieldToBrowser
-    this.cluster = createVisitorSimCluster(options, (failure) => this.#onFailure(failure))
+    this.cluster = createVisitorSimCluster(
+      options,
+      (failure) => this.#onFailure(failure),
+      () => this.#hasBooted,
+    )
+    this.messages = new NamedMessages(this.cluster.network, new Rng(options.seed).fork('delays'))
+    this.cluster.network.chooseRng = (from, to, purpose) => this.messages.rngFor(from, to, purpose)
     this.checker = new IncrementalHistoryChecker(this.cluster.history.events)
     this.#markDetector = new TimelineMarkDetector(this.cluster, (kind, text) => this.mark(kind, text))
     this.cluster.network.watcher = {
@@ -107,7 +118,8 @@ export class SimulationRun {
       handles: (inFlight) => this.#onMessageDelivered(inFlight),
       lost: (id) => {
         this.arrows.lost(id, this.atMs)
-        this.descriptions.delete(id)
+        this.messages.forget(id)
+        this.visibleChangeCount++
       },
     }
     for (const client of this.cluster.clients)
@@ -161,8 +173,10 @@ export class SimulationRun {
   /**
    * Runs until every chain is formed and the clients know the chains' members. With extreme options this may
    * not finish in time. The page then shows the unfinished cluster, so that the visitor can see why.
+   *
+   * @param actions - are scheduled, to be performed at their times.
    */
-  async boot(): Promise<void> {
+  async boot(actions: readonly TimedVisitorAction[]): Promise<void> {
     const { cluster } = this
     const { scheduler } = cluster
     cluster.boot()
@@ -175,6 +189,7 @@ export class SimulationRun {
     this.startEventCount = scheduler.count
     this.#hasBooted = true
     this.marks = []
+    this.scheduledActions.push(...actions)
   }
 
   startClient(name: string): void {
@@ -185,60 +200,67 @@ export class SimulationRun {
     visitorClient.begin()
   }
 
+  /** Converts a time of the page to one of the simulator. */
+  toSimulatorUs(atMs: number): number {
+    return this.startUs + Math.round(atMs * 1000)
+  }
+
   /**
-   * Runs up to `untilUs`, or stops early if `stop` returns true after an event.
+   * Runs up to `untilUs`, and performs the actions that become due. It stops early if `stop` returns true
+   * after a microsecond in which something has happened.
    * @returns whether it stopped early.
    */
   async advance(untilUs: number, stop: () => boolean = () => false): Promise<boolean> {
     const { scheduler } = this.cluster
+    const dueUs = () => this.toSimulatorUs(this.scheduledActions[0]?.atMs ?? Infinity)
     if (scheduler.hasPromises) await scheduler.runPromises()
-    while (scheduler.step(untilUs)) {
+    for (;;) {
+      const limitUs = Math.min(untilUs, dueUs())
+      if (scheduler.step(limitUs)) await this.#finishMicrosecond()
+      else {
+        await scheduler.runUntil(limitUs)
+        if (dueUs() > untilUs) return false
+      }
+      while (dueUs() <= scheduler.nowUs)
+        for (const due of this.scheduledActions.splice(0, 1)) await this.#performOrSkip(due)
+      if (stop()) return true
+    }
+  }
+
+  /** Completes the event or action that has just run, and runs the other events of the same microsecond. */
+  async #finishMicrosecond(): Promise<void> {
+    const { scheduler } = this.cluster
+    do {
       if (scheduler.hasPromises) await scheduler.runPromises()
       this.#afterEvent()
-      if (stop()) return true
       if (this.#yieldToBrowser !== null && scheduler.count % EVENTS_PER_YIELD === 0)
         await this.#yieldToBrowser()
-    }
-    await scheduler.runUntil(untilUs)
-    return false
+    } while (scheduler.step(scheduler.nowUs))
   }
 
-  /**
-   * Runs to the next significant event, such as one that adds a mark, changes the caption or ends an
-   * operation of the visitor. With `stopsAtAnyEvent`, it runs only one event.
-   * @returns whether it stopped at an event within `atMostUs`.
-   */
-  async step(stopsAtAnyEvent: boolean, atMostUs: number): Promise<boolean> {
-    const { scheduler } = this.cluster
-    this.#sawSignificantEvent = false
-    const from = this.events
-    return this.advance(
-      scheduler.nowUs + atMostUs,
-      () => this.#sawSignificantEvent || (stopsAtAnyEvent && this.events > from),
-    )
+  /** Performs an action now. @returns why it cannot be done, or null. A refused action is not recorded. */
+  act(action: VisitorAction): Promise<string | null> {
+    return this.#perform({ atMs: this.atMs, action })
   }
 
-  /**
-   * Advances the clock to `untilUs` without running any event. This lets an action happen between two events
-   * that have the same time.
-   */
-  async advanceClock(untilUs: number): Promise<void> {
-    const { scheduler } = this.cluster
-    if (scheduler.hasPromises) await scheduler.runPromises()
-    scheduler.pass(untilUs)
-  }
-
-  /** @returns why the action cannot be done, or null. */
-  act(action: VisitorAction): string | null {
+  async #perform(timed: TimedVisitorAction): Promise<string | null> {
     const { cluster } = this
-    const refusal = performVisitorAction(this, action)
+    const refusal = performVisitorAction(this, timed.action)
     if (refusal !== null) return refusal
-    this.actions++
-    const text = describeVisitorAction(action)
+    this.actions.push(timed)
+    const text = describeVisitorAction(timed.action)
     cluster.trace.add(cluster.scheduler.nowUs, 'visitor', text)
     this.mark('action', text)
-    this.#afterEvent()
+    await this.#finishMicrosecond()
     return null
+  }
+
+  /** An action that does not apply stays a part of the run, because it may apply again under other rules. */
+  async #performOrSkip(timed: TimedVisitorAction): Promise<void> {
+    const refusal = await this.#perform(timed)
+    if (refusal === null) return
+    this.actions.push(timed)
+    this.mark('skipped', `${describeVisitorAction(timed.action)}: ${refusal}`)
   }
 
   // The state that the page displays.
@@ -246,7 +268,8 @@ export class SimulationRun {
   /** Adds a mark to the timeline. This makes the current event significant. */
   mark(kind: TimelineMarkKind, text: string): void {
     if (!this.#hasBooted) return
-    this.#sawSignificantEvent = true
+    this.hasSeenSignificantEvent = true
+    this.visibleChangeCount++
     const kept = this.marks.length >= MARKS_MAX ? this.marks.slice(MARKS_DROPPED_AT_ONCE) : this.marks
     this.marks = [...kept, { atMs: this.atMs, kind, text }]
   }
@@ -280,23 +303,25 @@ export class SimulationRun {
       this.caption = captionOf(handled)
     else if (changed !== null) this.caption = captionOfChange(changed)
     else return
-    this.#sawSignificantEvent = true
+    this.hasSeenSignificantEvent = true
+    this.visibleChangeCount++
   }
 
   #onMessageSent(inFlight: InFlightMessageView): void {
-    const description = this.#describer.describe(inFlight)
-    if (this.descriptions.size >= DESCRIPTIONS_MAX) this.#forgetLostMessages()
-    this.descriptions.set(inFlight.id, description)
+    const description = this.messages.describe(inFlight)
     // Stepping must stop at this message even if a skipped event of the coordinators has caused it.
     if (this.skipsCoordinatorEvents && !description.routine && !isCoordinatorMessage(description))
-      this.#sawSignificantEvent = true
-    if (this.#hasBooted) this.arrows.sent(inFlight, description, this.atMs)
+      this.hasSeenSignificantEvent = true
+    if (!this.#hasBooted || description.routine) return
+    if (!this.skipsCoordinatorEvents || !isCoordinatorMessage(description)) this.visibleChangeCount++
+    this.arrows.sent(inFlight, description, this.atMs)
+    this.onMessageSent?.(description)
   }
 
   /** Records the delivery, and returns the payload that the receiver gets. */
   #onMessageDelivered(inFlight: InFlightMessageView): unknown {
-    const description = this.descriptions.get(inFlight.id) ?? this.#describer.describe(inFlight)
-    this.descriptions.delete(inFlight.id)
+    const description = this.messages.describe(inFlight)
+    this.messages.forget(inFlight.id)
     this.arrows.received(inFlight.id, this.atMs)
     this.#handled = { inFlight, description }
     return inFlight.listener === RAFT_PEER_LISTENER_NAME ? this.#applyRaftMutant(inFlight) : inFlight.payload
@@ -311,25 +336,18 @@ export class SimulationRun {
     const broken: BreakableRule | null = mutant === null ? null : PAGE_RULES[mutant]
     const raft = this.cluster.coordinators.find(({ name }) => name === to)?.member?.raft
     const hears = broken?.raft?.hears
-    if (hears === undefined || raft === undefined) return payload
+    if (!this.#hasBooted || hears === undefined || raft === undefined) return payload
     const { messages, ...rest } = payload as CoordinatorMessageBatch
     const asReceived = (one: CoordinatorMessage) =>
       one.type === 'raft' ? { ...one, message: hears(raft, one.message) } : one
     return { ...rest, messages: messages.map(asReceived) }
   }
 
-  /**
-   * Deletes the descriptions of messages that were lost in a crash. The network does not report these losses.
-   */
-  #forgetLostMessages(): void {
-    const inFlightIds = new Set(this.cluster.network.messagesInFlight().map(({ id }) => id))
-    for (const id of this.descriptions.keys()) if (!inFlightIds.has(id)) this.descriptions.delete(id)
-  }
-
   /** Counts an operation of the visitor that has ended. Only one that has succeeded can start a check. */
   #onAnswer(hasSucceeded: boolean): void {
     this.answers++
-    this.#sawSignificantEvent = true
+    this.visibleChangeCount++
+    this.hasSeenSignificantEvent = true
     if (hasSucceeded && (this.answers < ANSWERS_PER_CHECK || this.answers % ANSWERS_PER_CHECK === 0))
       this.#checkHistory()
   }

@@ -4,7 +4,7 @@
  */
 
 import { type BoardOptions, DEFAULT_BOARD_OPTIONS } from './options.ts'
-import type { RunRecording } from './share-link.ts'
+import type { RunRecording } from './validate.ts'
 import type { SimulationCheckerVerdict } from './view.ts'
 
 export const SCENARIO_TEXT_HEADER = 'catenary scenario 1'
@@ -24,10 +24,7 @@ export function serializeScenario(
   return [
     SCENARIO_TEXT_HEADER,
     ...changedOptions.map(([name, value]) => `option ${name} ${JSON.stringify(value)}`),
-    ...actions.map(({ atMs, after, action }) => {
-      const count = after === undefined ? '' : ` after ${after}`
-      return `at ${atMs}${count} ${JSON.stringify(action)}`
-    }),
+    ...actions.map(({ atMs, action }) => `at ${atMs} ${JSON.stringify(action)}`),
     `until ${untilMs}`,
     `expect conclusion ${observed.verdict.conclusion}`,
     `expect violations ${violations.length === 0 ? 'none' : violations.join(' ')}`,

@@ -3,8 +3,8 @@
 import * as v from 'valibot'
 import { nonArrayObjectSchema } from '../../../../protocol/json.ts'
 import { isLeaderless } from '../../../../protocol/replication.ts'
-import { EVENT_OR_MESSAGE_NUMBER_MAX, type TimedVisitorAction, validateVisitorAction } from './action.ts'
-import { describeFirstSchemaError, integerInRangeSchema, numberInRangeSchema } from './field-schemas.ts'
+import { type TimedVisitorAction, validateVisitorAction } from './action.ts'
+import { describeFirstSchemaError, numberInRangeSchema } from './field-schemas.ts'
 import { BOARD_OPTIONS_SCHEMA, type BoardOptions, DEFAULT_BOARD_OPTIONS } from './options.ts'
 
 export interface ValidationFailure {
@@ -52,29 +52,39 @@ export function parseTimedVisitorActions(input: unknown): readonly TimedVisitorA
   if (input.length > VISITOR_ACTIONS_PER_RUN_MAX)
     return { error: `${input.length} actions are too many: at most ${VISITOR_ACTIONS_PER_RUN_MAX}` }
   let lastMs = 0
-  let lastEventCount = 0
   for (const [i, timed] of input.entries()) {
-    const problem = validateTimedAction(timed, lastMs, lastEventCount)
+    const problem = validateTimedAction(timed, lastMs)
     if (problem !== null) return { error: `action ${i + 1}: ${problem}` }
     lastMs = (timed as TimedVisitorAction).atMs
-    lastEventCount = (timed as TimedVisitorAction).after ?? lastEventCount
   }
   return input as readonly TimedVisitorAction[]
 }
 
-function validateTimedAction(timed: unknown, lastMs: number, lastEventCount: number): string | null {
+function validateTimedAction(timed: unknown, lastMs: number): string | null {
   if (!v.is(nonArrayObjectSchema, timed)) return 'must be a record'
-  const { atMs, after, action }: { atMs?: unknown; after?: unknown; action?: unknown } = timed
+  const { atMs, action }: { atMs?: unknown; action?: unknown } = timed
   const problem = describeFirstSchemaError(numberInRangeSchema(lastMs, RUN_DURATION_MS_MAX), atMs)
-  if (problem !== null) return `its time ${problem}`
-  const countProblem = describeFirstSchemaError(
-    v.optional(integerInRangeSchema(lastEventCount, EVENT_OR_MESSAGE_NUMBER_MAX)),
-    after,
-  )
-  return countProblem === null ? validateVisitorAction(action) : `its count of events ${countProblem}`
+  return problem === null ? validateVisitorAction(action) : `its time ${problem}`
 }
 
-export function validateRunEndTime(untilMs: unknown): string | null {
+/** Everything that is needed to replay a run. */
+export interface RunRecording {
+  readonly options: BoardOptions
+  readonly actions: readonly TimedVisitorAction[]
+  /** Virtual time that the run had reached. */
+  readonly untilMs: number
+}
+
+/** Checks the content of an address or a scenario after it was parsed. */
+export function parseRunRecording(
+  givenOptions: unknown,
+  givenActions: unknown,
+  untilMs: number,
+): RunRecording | ValidationFailure {
+  const options = parseBoardOptions(givenOptions)
+  if (isValidationFailure(options)) return options
+  const actions = parseTimedVisitorActions(givenActions)
+  if (isValidationFailure(actions)) return actions
   const problem = describeFirstSchemaError(numberInRangeSchema(0, RUN_DURATION_MS_MAX), untilMs)
-  return problem === null ? null : `the length of the run ${problem}`
+  return problem === null ? { options, actions, untilMs } : { error: `the length of the run ${problem}` }
 }

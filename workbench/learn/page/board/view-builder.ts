@@ -41,7 +41,8 @@ export class SimulatedClusterViewBuilder {
   build(): SimulatedClusterView {
     const run = this.#run
     const previous = this.#view
-    const { atMs, events, actions: actionCount } = run
+    const { atMs, events } = run
+    const actionCount = run.actions.length
     if (
       previous !== null &&
       previous.atMs === atMs &&
@@ -127,33 +128,34 @@ export class SimulatedClusterViewBuilder {
   }
 
   #oldestNonRoutine(messagesInFlight: readonly InFlightMessageView[]): InFlightMessageView[] {
-    const nonRoutine = messagesInFlight.filter(({ id }) => this.#run.descriptions.get(id)?.routine !== true)
+    const nonRoutine = messagesInFlight.filter((inFlight) => !this.#run.messages.describe(inFlight).routine)
     return nonRoutine.slice(0, MESSAGES_SHOWN_MAX)
   }
 
   /** Only a message's time of arrival and its `held` can change, so the rest of its view is built once. */
   #buildMessageView(inFlight: InFlightMessageView): MessageView {
-    const { startUs, descriptions } = this.#run
+    const { startUs } = this.#run
     const held = inFlight.held === 'user' ? 'visitor' : inFlight.held
     const dueMs = inFlight.dueUs === null ? null : (inFlight.dueUs - startUs) / 1000
     const cached = this.#messageViewsById.get(inFlight.id)
     if (cached !== undefined)
       return cached.dueMs === dueMs && cached.held === held ? cached : { ...cached, dueMs, held }
-    const description = descriptions.get(inFlight.id)
+    const { name, plane, label, kind, tone, sign, routine } = this.#run.messages.describe(inFlight)
     return {
       id: inFlight.id,
       from: inFlight.from,
       to: inFlight.to,
-      plane: description?.plane ?? 'chain',
-      label: description?.label ?? 'message',
-      kind: description?.kind ?? 'message',
-      tone: description?.tone ?? 'other',
-      sign: description?.sign ?? '',
+      name,
+      plane,
+      label,
+      kind,
+      tone,
+      sign,
       fields: buildMessageFieldViews(inFlight),
       sentMs: (inFlight.sentUs - startUs) / 1000,
       dueMs,
       held,
-      routine: description?.routine ?? false,
+      routine,
     }
   }
 }

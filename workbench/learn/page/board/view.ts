@@ -3,6 +3,7 @@
  * objects as in the previous view.
  */
 import type { MessageLook, Tone } from '../drawing/picture.ts'
+import type { MessageName } from './action.ts'
 
 /**
  * The state of the whole simulated cluster at one moment, as the page displays it. Times are in virtual
@@ -207,8 +208,9 @@ export interface ClientOperationView {
 }
 
 export interface MessageView extends MessageLook {
-  /** The id by which actions refer to this message. It is the same in every replay. */
   readonly id: number
+  /** The name by which actions refer to this message. */
+  readonly name: MessageName
   readonly from: string
   readonly to: string
   /** The protocol: between replicas, between client and server, between coordinators, or ZooKeeper's. */
@@ -318,6 +320,7 @@ export interface SpaceTimeArrowView {
 
 export type TimelineMarkKind =
   | 'action'
+  | 'skipped'
   | 'reconfiguration'
   | 'election'
   | 'dirty-read'

@@ -1,3 +1,4 @@
+import { ruleTitle } from '../board/rules.ts'
 import { SCENARIO_START_MS, timedGetAction, timedLinkSlowdownAction, timedPutAction } from './actions.ts'
 import type { Chapter } from './chapter.ts'
 import { createBoardScenario } from './create-scenario.ts'
@@ -43,7 +44,7 @@ export const READS_AT_THE_TAIL_CHAPTER: Chapter = {
   scenarios: [
     createBoardScenario({
       id: 'newest',
-      title: 'Read anywhere, newest value',
+      title: ruleTitle('dirty-reads'),
       watch: ['The dirty version at the head.', 'The two reads, and the verdict of the checker.'],
       outcome: 'The first read returns B, and the later one returns A. This is not linearizable.',
       options: { mutant: 'dirty-reads' },

@@ -1,3 +1,4 @@
+import { ruleTitle } from '../board/rules.ts'
 import { SCENARIO_START_MS, timedGetAction, timedLinkSlowdownAction, timedPutAction } from './actions.ts'
 import type { Chapter } from './chapter.ts'
 import { createBoardScenario } from './create-scenario.ts'
@@ -65,7 +66,7 @@ export const OLD_CLEAN_VALUE_CHAPTER: Chapter = {
   scenarios: [
     createBoardScenario({
       id: 'old-clean',
-      title: 'Answer the old clean value',
+      title: ruleTitle('old-clean-value'),
       watch: ['At the head, A is clean and B is dirty.', 'The order of the two reads.'],
       outcome: 'The first read returns B, and the later one returns A. This is not linearizable.',
       options: { mutant: 'old-clean-value' },

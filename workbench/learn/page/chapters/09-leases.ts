@@ -1,3 +1,4 @@
+import { ruleTitle } from '../board/rules.ts'
 import {
   COORDINATOR_NAMES,
   SCENARIO_START_MS,
@@ -65,7 +66,7 @@ export const LEASES_CHAPTER: Chapter = {
   scenarios: [
     createBoardScenario({
       id: 'no-lease',
-      title: 'No lease',
+      title: ruleTitle('no-lease-check'),
       watch: ['The new epoch, which n2 does not know.', 'The read at n2.'],
       outcome: 'n2 answers A, although B was acknowledged before. This is not linearizable.',
       options: { mutant: 'no-lease-check' },

@@ -1,3 +1,4 @@
+import { ruleTitle } from '../board/rules.ts'
 import {
   COORDINATOR_NAMES,
   SCENARIO_START_MS,
@@ -43,7 +44,7 @@ const ACTIONS = [
 ]
 
 /** This seed lets the manager make n3 a member just after the links of n1 and n2 have become slow. */
-const SEED = 1
+const SEED = 3
 
 /** Both scenarios of this chapter have these stops. */
 const SHARED_STOPS = [
@@ -83,7 +84,7 @@ export const JOINING_A_CHAIN_CHAPTER: Chapter = {
   scenarios: [
     createBoardScenario({
       id: 'no-handoff',
-      title: 'No handoff',
+      title: ruleTitle('no-handoff'),
       watch: [
         'Which epochs do n1, n2 and n3 know when the write is acknowledged?',
         'What does n3 have when it answers?',

@@ -1,3 +1,4 @@
+import { ruleTitle } from '../board/rules.ts'
 import type { StopCondition } from '../board/stop.ts'
 import {
   COORDINATOR_NAMES,
@@ -109,12 +110,12 @@ export const POWER_CUTS_CHAPTER: Chapter = {
     }),
     createBoardScenario({
       id: 'before-disk',
-      title: 'Acknowledge before the disk',
+      title: ruleTitle('ack-before-durable'),
       watch: [
         'Where are the marks last, durable and commit when the client gets its answer?',
         'What does the observer report, and when?',
       ],
-      outcome: 'The observer reports a broken rule, AckAfterDurable, although no server has failed.',
+      outcome: 'The observer reports a broken invariant, AckAfterDurable, although no server has failed.',
       options: { fsyncMs: 500, exactlyOnce: false, mutant: 'ack-before-durable' },
       actions: [timedPutAction(0, 'client-1', 'x', 'A')],
       fromMs: SCENARIO_START_MS - 100,

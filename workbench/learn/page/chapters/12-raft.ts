@@ -1,3 +1,4 @@
+import { ruleTitle } from '../board/rules.ts'
 import { simulateElectionPerCandidate } from '../raft-board/elections.ts'
 import { LiveRaftCluster } from '../raft-board/live-raft-cluster.ts'
 import {
@@ -85,7 +86,7 @@ export const RAFT_CHAPTER: Chapter = {
     }),
     createSlideshowScenario({
       id: 'longest',
-      title: 'The longest log wins',
+      title: ruleTitle('longest-log'),
       outcome:
         'S1 is elected without the committed entry. S3 stops instead of deleting it (LeaderCompleteness).',
       frames: () => longestLogMustNotWinSlideshow({ longestLogWins: true }),

@@ -1,3 +1,4 @@
+import { ruleTitle } from '../board/rules.ts'
 import { writeBackSlideshow } from '../slideshow/write-back.ts'
 import type { OperationTimeBar } from './bars.ts'
 import type { Chapter, DraggableHistoryScenario } from './chapter.ts'
@@ -67,7 +68,7 @@ export const LINEARIZABILITY_CHAPTER: Chapter = {
     {
       ...createSlideshowScenario({
         id: 'no-write-back',
-        title: 'A quorum without write-back, and its stale read',
+        title: ruleTitle('no-write-back'),
         outcome: 'Not linearizable: Bob reads B, and then the older A.',
         frames: () => writeBackSlideshow({ writesBack: false }),
         watch: ['Which replicas have B when Bob first gets it?'],

@@ -21,7 +21,8 @@ const chainLengthScenario = (servers: number, id: string, title: string, outcome
     title,
     watch: ['The write travels down the chain, one step after another.'],
     outcome,
-    options: { servers, replicationFactor: servers },
+    // With this seed, the delays of the write's messages are near their mean.
+    options: { servers, replicationFactor: servers, seed: 3 },
     actions: [timedPutAction(-1500, 'client-1', 'x', 'A'), timedPutAction(0, 'client-1', 'x', 'B')],
     fromMs: SCENARIO_START_MS - 100,
     untilMs: SCENARIO_START_MS + 1000,

@@ -1,3 +1,4 @@
+import { ruleTitle } from '../board/rules.ts'
 import type { StopCondition } from '../board/stop.ts'
 import type { KeyView } from '../board/view.ts'
 import {
@@ -93,7 +94,7 @@ export const GROWING_THE_CLUSTER_CHAPTER: Chapter = {
   scenarios: [
     createBoardScenario({
       id: 'keeps-writing',
-      title: 'The old chain keeps writing',
+      title: ruleTitle('writes-after-giving-up'),
       watch: ['Which servers ever have x = B?'],
       outcome: 'The write of B is acknowledged, and a later read returns A. This is not linearizable.',
       options: { ...TWO_CHAINS, mutant: 'writes-after-giving-up' },

@@ -18,6 +18,27 @@ export type BarDragHandle = 'from' | 'whole' | 'to'
 export const TIME_AXIS_END = 24
 export const TIME_AXIS_STEP = 0.5
 const BAR_LENGTH_MIN = 3
+export const BARS_MAX = 9
+/** The values that the visitor can give to an operation. */
+export const BAR_VALUES = ['A', 'B', 'C', 'D']
+
+/** Writes a history for an address: `writer:write:A:0:6,R1:read:A:2:8`. */
+export const formatBars = (bars: readonly OperationTimeBar[]): string =>
+  bars.map(({ client, kind, value, from, to }) => [client, kind, value, from, to].join(':')).join(',')
+
+/** @throws {RangeError} the text is not from `formatBars`. The message is written for the visitor. */
+export function parseBars(text: string): OperationTimeBar[] {
+  const rows = text.split(',')
+  if (rows.length > BARS_MAX) throw new RangeError(`a history has at most ${BARS_MAX} operations`)
+  return rows.map((row, i) => {
+    const [, client, kind, value = '', ...times] =
+      /^([\w ]{1,12}):(read|write):(\w):([\d.]+):([\d.]+)$/.exec(row) ?? []
+    const [from = Number.NaN, to = Number.NaN] = times.map(Number)
+    if (client === undefined || !BAR_VALUES.includes(value) || !(from < to && to <= TIME_AXIS_END))
+      throw new RangeError(`operation ${i + 1} must look like R1:read:A:2:8, and end by ${TIME_AXIS_END}`)
+    return { client, kind: kind === 'read' ? 'read' : 'write', value, from, to }
+  })
+}
 
 /** Moves a bar or one of its ends, within the limits of the time axis and the minimum length of a bar. */
 export function dragOperationBar(bar: OperationTimeBar, handle: BarDragHandle, by: number): OperationTimeBar {

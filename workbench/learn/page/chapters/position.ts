@@ -15,10 +15,7 @@ export interface GuidePosition {
    * the last one.
    */
   readonly stop: number
-  /**
-   * The settings that the reader has changed in a race or on the map, such as `replicas=5`. They follow a
-   * `?` in the URL.
-   */
+  /** What the reader has changed on the slide, such as `replicas=5`. It follows a `?` in the URL. */
   readonly changes?: string
 }
 

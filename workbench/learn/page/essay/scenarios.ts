@@ -6,6 +6,7 @@
 import type { TimedVisitorAction } from '../board/action.ts'
 import type { GuidedRunScript } from '../board/guided-run.ts'
 import type { BoardOptions } from '../board/options.ts'
+import { ruleTitle } from '../board/rules.ts'
 import type { Stop, StopCondition } from '../board/stop.ts'
 import {
   SCENARIO_START_MS,
@@ -197,7 +198,7 @@ const STOPS_UNTIL_READ_AT_TAIL = [
 
 export const INCORRECT_READ_SCENARIOS = [
   essayScenario(
-    'The dirty value',
+    ruleTitle('dirty-reads'),
     [slowLink('n2', 'n3', 40), WRITE, read(70, 'n1'), read(150, 'n3')],
     [
       ...STOPS_UNTIL_B_IS_DIRTY,
@@ -217,7 +218,7 @@ export const INCORRECT_READ_SCENARIOS = [
     { mutant: 'dirty-reads' },
   ),
   essayScenario(
-    'The clean value',
+    ruleTitle('old-clean-value'),
     SLOW_ACK_ACTIONS,
     [
       ...STOPS_UNTIL_READ_AT_TAIL,
@@ -249,7 +250,8 @@ export const INCORRECT_READ_SCENARIOS = [
 ]
 
 function memberDeathScenario(role: string, server: string, repairSentence: string): EssayScenario {
-  const others = SERVERS.filter((other) => other !== server).join(' ')
+  const [head = '', tail = ''] = SERVERS.filter((other) => other !== server)
+  const others = `${head} ${tail}`
   return essayScenario(
     `Kill the ${role}`,
     [
@@ -267,7 +269,12 @@ function memberDeathScenario(role: string, server: string, repairSentence: strin
       createStop({
         sentence: `The coordinator removes it. ${repairSentence}`,
         highlights: ['coordinator-1'],
-        when: chainHasMembers(others),
+        // A box shows the role that its server knows, so the stop waits until both have heard of theirs.
+        when: allConditionsHold(
+          chainHasMembers(others),
+          replicasHaveFields(head, { role: 'head' }),
+          replicasHaveFields(tail, { role: 'tail' }),
+        ),
         claims: [operationHasState('put x=B', 'open')],
       }),
       createStop({
@@ -301,7 +308,7 @@ const STALE_MIDDLE_STOP = createStop({
 
 export const REMOVED_MEMBER_LEASE_SCENARIOS = [
   essayScenario(
-    'Without a lease',
+    ruleTitle('no-lease-check'),
     CUT_OFF_ACTIONS,
     [
       firstStop('The middle is about to lose all its links, except the one to the reader.'),

@@ -2,7 +2,7 @@
 import { quorumSize } from '../../../../coordinator/raft/state.ts'
 import { unreachable } from '../../../../protocol/invariants.ts'
 import type { SlideshowFrame } from '../slideshow/frame.ts'
-import type { LiveRaftSetup } from './live-setups.ts'
+import type { ChallengeProgress, LiveRaftSetup } from './live-setups.ts'
 import { entryCountText, type Narration, news } from './narration/facts.ts'
 import { RaftNarrator } from './narration/narrator.ts'
 import { ScriptedRaftCluster } from './scripted-raft-cluster.ts'
@@ -25,6 +25,8 @@ export interface LiveRaftStep extends Narration {
   readonly canAdvance: boolean
   /** Whether the setup has a challenge, and the reader has reached all its goals. */
   readonly isSolved: boolean
+  /** Why the reader's actions have not solved the challenge yet. Null before the first of them. */
+  readonly whyUnsolved: string | null
   /** The reason why the challenge can no longer be solved, or null. */
   readonly failure: string | null
 }
@@ -36,6 +38,8 @@ export class LiveRaftCluster {
   readonly #challenge: LiveRaftSetup['challenge']
   /** How many of the challenge's goals the reader has reached, in their order. */
   #reachedGoalCount = 0
+  #deposed: ChallengeProgress['deposed'] = null
+  #hasReaderActed = false
 
   constructor({ logs, preVotes = false, opening, prepare, challenge }: LiveRaftSetup) {
     // Each message carries only one entry, so that the reader can stop a leader between two entries.
@@ -49,7 +53,14 @@ export class LiveRaftCluster {
 
   /** Performs an action. The same actions from the same setup always give the same steps. */
   perform(action: LiveRaftAction): LiveRaftStep {
+    const cluster = this.#cluster
+    const leaders = cluster.leaders.map((server) => ({ server, term: cluster.raft(server).term }))
     this.#apply(action)
+    this.#hasReaderActed ||= action.type !== 'advance'
+    for (const { server, term } of leaders.filter(({ server }) => !cluster.leaders.includes(server))) {
+      const cause = cluster.raft(server).term > term ? 'higher-term' : 'no-majority'
+      this.#deposed = { server, cause: action.type === 'stop' ? 'stopped' : cause }
+    }
     this.#narrator.addDefeats(this.#cluster)
     while (this.#challenge?.goals[this.#reachedGoalCount]?.(this.#cluster)) this.#reachedGoalCount++
     return this.#currentStep(this.#narrator.takeNarration())
@@ -126,12 +137,15 @@ export class LiveRaftCluster {
   #currentStep(narration: Narration): LiveRaftStep {
     const cluster = this.#cluster
     const isSolved = this.#reachedGoalCount === this.#challenge?.goals.length
+    const progress = { reachedGoalCount: this.#reachedGoalCount, deposed: this.#deposed }
+    const hasTried = this.#hasReaderActed && !isSolved
     return {
       ...narration,
       frame: cluster.currentFrame(narration.sentences.join(' '), this.#ticksOfNextAdvance()),
       leader: cluster.leaders.toSorted((a, b) => cluster.raft(b).term - cluster.raft(a).term)[0] ?? null,
       canAdvance: cluster.runningServers.length > 0,
       isSolved,
+      whyUnsolved: hasTried ? (this.#challenge?.whyUnsolved(cluster, progress) ?? null) : null,
       failure: isSolved ? null : (this.#challenge?.whyFailed?.(cluster) ?? null),
     }
   }

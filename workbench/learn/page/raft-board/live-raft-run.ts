@@ -1,3 +1,5 @@
+import type { RunRecord } from '../board/run-record.ts'
+import { possibleActions } from './choices.ts'
 import { type LiveRaftAction, LiveRaftCluster, type LiveRaftStep } from './live-raft-cluster.ts'
 import type { LiveRaftSetup } from './live-setups.ts'
 
@@ -18,6 +20,37 @@ export class LiveRaftRun {
   constructor(setup: LiveRaftSetup) {
     this.#setup = setup
     this.#cluster = new LiveRaftCluster(setup)
+  }
+
+  /**
+   * Replays the run of an address. Time advances in every step that has no action of the reader.
+   * @throws {RangeError} the record is not a run of this setup. The message is written for the reader.
+   */
+  static fromRecord(setup: LiveRaftSetup, { actions, moment, end }: RunRecord): LiveRaftRun {
+    const run = new LiveRaftRun(setup)
+    const advanceTo = (stepIndex: number) => {
+      while (run.#stepIndex < stepIndex) run.perform({ type: 'advance' })
+    }
+    for (const [i, [stepIndex, given]] of actions.entries()) {
+      advanceTo(stepIndex)
+      const action = possibleActions(run.step.frame).find(
+        (each) => JSON.stringify(each) === JSON.stringify(given),
+      )
+      if (action === undefined || stepIndex !== run.#stepIndex)
+        throw new RangeError(`action ${i + 1} is not possible at step ${stepIndex}`)
+      run.perform(action)
+    }
+    advanceTo(Math.max(moment ?? 0, end ?? 0))
+    run.#stepIndex = Math.floor(moment ?? run.#stepIndex)
+    return run
+  }
+
+  toRecord(): Partial<RunRecord> {
+    if (this.#recorded.length === 0) return {}
+    const actions = this.#recorded.flatMap(({ action }, i) =>
+      action.type === 'advance' ? [] : [[i, action] as const],
+    )
+    return { actions, moment: this.#stepIndex, end: this.#recorded.length }
   }
 
   /** The index of the displayed step. The run begins at step 0. */

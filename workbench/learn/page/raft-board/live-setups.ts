@@ -23,8 +23,24 @@ interface RaftChallenge {
   readonly lesson: string
   /** The challenge is solved once each of these conditions has held, in this order. */
   readonly goals: readonly ((cluster: ScriptedRaftCluster) => boolean)[]
+  /** Says why the reader's actions have not solved it yet. */
+  readonly whyUnsolved: (cluster: ScriptedRaftCluster, progress: ChallengeProgress) => string
   /** Returns why the challenge can no longer be solved, or null. */
   readonly whyFailed?: (cluster: ScriptedRaftCluster) => string | null
+}
+
+export interface ChallengeProgress {
+  readonly reachedGoalCount: number
+  /** The last server that has stopped leading, and the cause. */
+  readonly deposed: { readonly server: string; readonly cause: DepositionCause } | null
+}
+
+export type DepositionCause = 'stopped' | 'higher-term' | 'no-majority'
+
+const DEPOSITIONS: Readonly<Record<DepositionCause, string>> = {
+  stopped: 'was stopped, and a server that restarts is a follower',
+  'higher-term': 'heard of a higher term, and stepped down',
+  'no-majority': 'stepped down, because it heard from no majority for too long',
 }
 
 function electS1(cluster: ScriptedRaftCluster): void {
@@ -54,6 +70,12 @@ export const TWO_LEADERS: LiveRaftSetup = {
     hint: 'Cut both links of S1. Let the timer of S2 run out, and step until it is elected.',
     lesson: 'Their terms differ, and the old leader has no majority, so it can commit nothing.',
     goals: [({ leaders }) => leaders.length > 1],
+    whyUnsolved: ({ leaders: [leader] }, { deposed }) => {
+      const past = deposed === null ? '' : `${deposed.server} ${DEPOSITIONS[deposed.cause]}. `
+      return leader === undefined
+        ? `${past}Nobody leads now.`
+        : `${past}Only ${leader} leads. Another server must win a term of which ${leader} hears nothing.`
+    },
   },
 }
 
@@ -81,6 +103,10 @@ export const LOST_MAJORITY_ENTRY: LiveRaftSetup = {
           (id) => hasCommittedIndex2(cluster, id) && !serversWithTerm2Entry(cluster).includes(id),
         ),
     ],
+    whyUnsolved: (cluster, { reachedGoalCount }) =>
+      reachedGoalCount === 0
+        ? `The entry of term 2 is on ${serversWithTerm2Entry(cluster).length} of the 5 disks, and a majority is 3.`
+        : 'A majority has had the entry of term 2, but no leader has committed another one in its place.',
     whyFailed: (cluster) => {
       const committer = FIGURE_8_SERVERS.find((id) => hasCommittedIndex2(cluster, id))
       if (committer === undefined) return null

@@ -68,7 +68,7 @@ export function App({ page }: { readonly page: PageStore }) {
     <PageStoreContext.Provider value={page}>
       {route.type === 'essay' ? (
         <ErrorBoundary>
-          <CraqIntroEssay />
+          <CraqIntroEssay route={route} />
         </ErrorBoundary>
       ) : (
         <>
@@ -115,12 +115,14 @@ function ErrorNotice() {
 function SlideContent() {
   const { scenario, quiz, chapter: chapterId } = usePageStore().state
   const chapter = findChapter(chapterId)
+  // Two chapters may have a scenario with the same id.
+  const key = `${chapterId}/${scenario?.id}`
   if (quiz !== null && chapter !== null) return <Quiz chapter={chapter} />
   if (scenario?.kind === 'slideshow' && scenario.live !== undefined)
-    return <LiveRaft key={scenario.id} setup={scenario.live} title={scenario.title} />
-  if (scenario?.kind === 'slideshow') return <SlideshowView key={scenario.id} scenario={scenario} />
-  if (scenario?.kind === 'race') return <RaceView key={scenario.id} scenario={scenario} />
-  if (scenario?.kind === 'history') return <DraggableHistoryView key={scenario.id} scenario={scenario} />
+    return <LiveRaft key={key} setup={scenario.live} title={scenario.title} />
+  if (scenario?.kind === 'slideshow') return <SlideshowView key={key} scenario={scenario} />
+  if (scenario?.kind === 'race') return <RaceView key={key} scenario={scenario} />
+  if (scenario?.kind === 'history') return <DraggableHistoryView key={key} scenario={scenario} />
   if (scenario?.kind === 'map') return <MapView />
   return <RunView />
 }

@@ -4,9 +4,15 @@ import { describe, expect, test } from 'vitest'
 import type { VisitorAction } from '../../../../../workbench/learn/page/board/action.ts'
 import { Board } from '../../../../../workbench/learn/page/board/board.ts'
 import {
+  boardRunToRecord,
+  createBoardRun,
+  recordToBoardRun,
+} from '../../../../../workbench/learn/page/board/board-run.ts'
+import {
   MESSAGE_HANDLER_CAPTIONS,
   TIMER_AND_DISK_HANDLER_CAPTIONS,
 } from '../../../../../workbench/learn/page/board/captions.ts'
+import { formatRunRecord, parseRunRecord } from '../../../../../workbench/learn/page/board/run-record.ts'
 import { remainingLeaseFraction } from '../../../../../workbench/learn/page/board/view.ts'
 import { runScenario, unmetExpectations } from './run-scenario.ts'
 
@@ -21,7 +27,8 @@ const get = (key: string, at: string): VisitorAction => ({
   op: { type: 'get', key, at },
 })
 
-const expectAccepted = (board: Board, action: VisitorAction) => expect(board.act(action)).toBeNull()
+const expectAccepted = async (board: Board, action: VisitorAction) =>
+  expect(await board.act(action)).toBeNull()
 
 /** Returns the answers that each client received, in order. */
 const clientAnswers = (board: Board) =>
@@ -39,18 +46,18 @@ function isDirtyAtN2(board: Board): boolean {
 /** Writes x = 5, crashes n2, and writes x = 6. After n2 was dropped, restarts it and reads x there. */
 async function runCrashAndRestart(): Promise<Board> {
   const board = await Board.open({ seed: 7 })
-  expectAccepted(board, put('x', '5'))
+  await expectAccepted(board, put('x', '5'))
   // A replay must also reproduce single steps, and a time that is not a whole millisecond.
   for (let i = 0; i < 12; i++) await board.step()
   await board.runFor(333.3)
-  expectAccepted(board, { type: 'crash', node: 'n2' })
-  expectAccepted(board, put('x', '6'))
+  await expectAccepted(board, { type: 'crash', node: 'n2' })
+  await expectAccepted(board, put('x', '6'))
   for (const change of ['n2 is marked as leaving', 'n2 is dropped'])
     expect(await board.runUntil('reconfiguration', 30_000), change).toBe(true)
 
-  expectAccepted(board, { type: 'restart', node: 'n2' })
+  await expectAccepted(board, { type: 'restart', node: 'n2' })
   await board.runFor(4000)
-  expectAccepted(board, get('x', 'n2'))
+  await expectAccepted(board, get('x', 'n2'))
   await board.runFor(500)
   return board
 }
@@ -71,7 +78,7 @@ describe('a run', () => {
   test('shows a write as dirty and then as clean, and keeps the unchanged parts of its view', async () => {
     const board = await Board.open({ seed: 1 })
     const before = board.view
-    expectAccepted(board, put('x', '5'))
+    await expectAccepted(board, put('x', '5'))
     let wasDirtyAtN2 = false
     for (let i = 0; i < 60 && isFirstOperationOpen(board); i++) {
       await board.step()
@@ -99,12 +106,15 @@ describe('a run', () => {
     expect(clientAnswers(board).at(-1)).toMatch(/^get x at n2: 6/)
     expect(board.verdict).toMatchObject({ conclusion: 'linearizable', violations: [] })
 
-    const parsedLink = Board.fromLink(board.toLink())
-    if ('error' in parsedLink) throw new Error(parsedLink.error)
-    const replayed = await Board.open(parsedLink.options, parsedLink.actions, { untilMs: parsedLink.untilMs })
+    const { options, actions, view } = board
+    const initial = createBoardRun({})
+    const query = formatRunRecord(
+      boardRunToRecord(createBoardRun({ options, actions, atMs: view.atMs }), initial),
+    )
+    const linked = recordToBoardRun(parseRunRecord(query), initial)
+    const replayed = await Board.open(linked.options, linked.actions, { untilMs: linked.untilMs })
     expect(replayed.hash).toBe(board.hash)
     expect(replayed.view).toEqual(board.view)
-    expect(replayed.toLink()).toBe(board.toLink())
 
     const { failures } = await runScenario(board.toScenario())
     expect(failures).toEqual([])
@@ -115,9 +125,9 @@ describe('a run', () => {
     expect(unmetExpectations(expected, observed)).toEqual(['violated invariants: none, not ReadUnderLease'])
   })
 
-  test('repeats the same events after a rewind', async () => {
+  test('shows its past as it was', async () => {
     const board = await runCrashAndRestart()
-    const { spanMs, marks } = board.timeline
+    const { marks } = board.timeline
     expect(marks.map(({ kind }) => kind)).toEqual(
       expect.arrayContaining(['action', 'crash', 'reconfiguration']),
     )
@@ -127,18 +137,12 @@ describe('a run', () => {
     board.seek(crashedAtMs + 1000)
     expect(board.isLive).toBe(false)
     expect(serverNamed(board, 'n2')?.state).toBe('crashed')
-    expect(board.act(put('x', '7'))).toMatch(/past/)
+    expect(await board.act(put('x', '7'))).toMatch(/past/)
 
-    // Resuming discards the later part of the run. The rest equals a run that was never rewound.
-    const { events, atMs } = board.view
-    await board.resume()
-    expect(board.isLive).toBe(true)
-    expect(board.view).toMatchObject({ events, atMs })
-    const neverRewound = await Board.open(board.options, board.actions, {
-      untilMs: board.view.atMs,
-    })
-    expect(neverRewound.hash).toBe(board.hash)
-    expect(board.timeline.spanMs).toBeLessThan(spanMs)
+    // A frame of the past equals a run that has stopped there, and whose later actions are still to come.
+    const stopped = await Board.open(board.options, board.actions, { untilMs: board.view.atMs })
+    expect(stopped.view).toEqual(board.view)
+    expect(stopped.scheduledActions.map(({ action }) => action.type)).toEqual(['restart', 'client'])
 
     // Time 0 is before the crash, and a time beyond the end selects the present.
     board.seek(0)
@@ -191,7 +195,10 @@ const VALID_ACTIONS: VisitorAction[] = [
 const REFUSED_ACTIONS: [VisitorAction, RegExp][] = [
   [{ type: 'crash', node: 'n9' }, /no n9/],
   [{ type: 'restart', node: 'n1' }, /is up/],
-  [{ type: 'message', id: 1, do: 'drop' }, /no longer/],
+  [
+    { type: 'message', message: { from: 'n1', to: 'n2', kind: 'append', ordinal: 99 }, do: 'drop' },
+    /not on its way/,
+  ],
   [{ type: 'slow', node: 'n1', costMs: -1 }, /costMs must be/],
   [{ type: 'cut', from: 'n1', to: 'n1', both: true }, /itself/],
   [put('x', '1', 'client-7'), /no client-7/],
@@ -203,7 +210,7 @@ describe('the actions of a visitor', () => {
     // Each valid action is recorded. The effects of some are checked too.
     const board = await Board.open({ seed: 2, servers: 4 })
     for (const action of VALID_ACTIONS) {
-      expectAccepted(board, action)
+      await expectAccepted(board, action)
       await board.runFor(40)
     }
     await board.runFor(3000)
@@ -218,11 +225,11 @@ describe('the actions of a visitor', () => {
     expect(clientAnswers(board)).toContain('cas x 9 to 2: no: it is 1')
 
     // A refused action is not recorded.
-    for (const [action, reason] of REFUSED_ACTIONS) expect(board.act(action)).toMatch(reason)
+    for (const [action, reason] of REFUSED_ACTIONS) expect(await board.act(action)).toMatch(reason)
     expect(board.actions).toHaveLength(VALID_ACTIONS.length)
 
     // The blackout comes last, because it stops every server.
-    expectAccepted(board, { type: 'blackout' })
+    await expectAccepted(board, { type: 'blackout' })
     expect(board.view.servers.every(({ state }) => state === 'crashed')).toBe(true)
     await board.runFor(100)
     expect(board.verdict.violations).toEqual([])
@@ -235,31 +242,31 @@ describe('the actions of a visitor', () => {
       board.view.messages.find((one) => one.to === to && one.kind === 'append' && !one.routine)
     const untilAppend = async (to: string) => {
       for (let i = 0; i < 100 && findAppend(to) === undefined; i++) await board.step({ everything: true })
-      return findAppend(to)?.id ?? expect.fail(`no append was sent to ${to}`)
+      return findAppend(to)?.name ?? expect.fail(`no append was sent to ${to}`)
     }
 
     // A held append keeps the write open until it is delivered.
-    expectAccepted(board, put('x', '1'))
-    const id = await untilAppend('n3')
-    expectAccepted(board, { type: 'message', id, do: 'hold' })
+    await expectAccepted(board, put('x', '1'))
+    const message = await untilAppend('n3')
+    await expectAccepted(board, { type: 'message', message, do: 'hold' })
     expect(findAppend('n3')).toMatchObject({ held: 'visitor', dueMs: null })
     await board.runFor(300)
     expect(isDirtyAtN2(board)).toBe(true)
     expect(isFirstOperationOpen(board)).toBe(true)
-    expectAccepted(board, get('x', 'n2'))
+    await expectAccepted(board, get('x', 'n2'))
     expect(await board.runUntil('dirty-read', 200)).toBe(true)
-    expectAccepted(board, { type: 'message', id, do: 'deliver' })
+    await expectAccepted(board, { type: 'message', message, do: 'deliver' })
     await board.runFor(500)
     expect(clientAnswers(board)[0]).toMatch(/^put x=1: version/)
 
     // The write survives a dropped append.
-    expectAccepted(board, put('x', '2'))
-    expectAccepted(board, { type: 'message', id: await untilAppend('n2'), do: 'drop' })
+    await expectAccepted(board, put('x', '2'))
+    await expectAccepted(board, { type: 'message', message: await untilAppend('n2'), do: 'drop' })
     expect(await board.runUntil('answer', 5000)).toBe(true)
 
     // A delayed append delays the answer.
-    expectAccepted(board, put('x', '3'))
-    expectAccepted(board, { type: 'message', id: await untilAppend('n2'), do: 'delay', byMs: 700 })
+    await expectAccepted(board, put('x', '3'))
+    await expectAccepted(board, { type: 'message', message: await untilAppend('n2'), do: 'delay', byMs: 700 })
     const { atMs } = board.view
     expect(await board.runUntil('answer', 5000)).toBe(true)
     expect(board.view.atMs - atMs).toBeGreaterThan(700)

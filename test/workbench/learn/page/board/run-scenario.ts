@@ -4,9 +4,10 @@ import {
   SCENARIO_TEXT_HEADER,
   violatedInvariantNames,
 } from '../../../../../workbench/learn/page/board/scenario-text.ts'
-import { parseRunRecording, type RunRecording } from '../../../../../workbench/learn/page/board/share-link.ts'
 import {
   isValidationFailure,
+  parseRunRecording,
+  type RunRecording,
   type ValidationFailure,
 } from '../../../../../workbench/learn/page/board/validate.ts'
 import type { SimulationCheckerVerdict } from '../../../../../workbench/learn/page/board/view.ts'
@@ -76,11 +77,10 @@ class Parser {
   }
 
   #action(line: string): string | null {
-    const match = /^at\s+([0-9.]+)(?:\s+after\s+([0-9]+))?\s+(\{.*\})$/.exec(line)
-    const action = match === null ? undefined : tryParseJson(match[3] ?? '')
+    const match = /^at\s+([0-9.]+)\s+(\{.*\})$/.exec(line)
+    const action = match === null ? undefined : tryParseJson(match[2] ?? '')
     if (match === null || action === undefined) return 'an action is “at 1200 {"type":"crash","node":"n1"}”'
-    const atMs = Number(match[1])
-    this.actions.push(match[2] === undefined ? { atMs, action } : { atMs, after: Number(match[2]), action })
+    this.actions.push({ atMs: Number(match[1]), action })
     return null
   }
 

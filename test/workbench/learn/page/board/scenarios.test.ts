@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { runScenario } from './run-scenario.ts'
 
 /**
- * Folder for scenarios exported from the teaching page. Remove the hash and the event counts from an exported
+ * Folder for scenarios exported from the teaching page. Remove the hash from an exported
  * file, so that it stays valid when the code changes.
  */
 const FOLDER = new URL('./scenarios/', import.meta.url)

@@ -7,6 +7,7 @@
  *   1 at S3 and S4; and 1, 3 at S5.
  */
 import { expect, test } from 'vitest'
+import { formatRunRecord, parseRunRecord } from '../../../../../workbench/learn/page/board/run-record.ts'
 import type { LiveRaftAction } from '../../../../../workbench/learn/page/raft-board/live-raft-cluster.ts'
 import { LIVE_STEPS_MAX, LiveRaftRun } from '../../../../../workbench/learn/page/raft-board/live-raft-run.ts'
 import {
@@ -28,7 +29,7 @@ function play(run: LiveRaftRun, script: string): string[] {
   return script.split(', ').flatMap((words) => {
     const [type, server, other] = words.split(' ')
     const index = run.step.frame.arrows.findIndex(({ from, to }) => from === server && to === other)
-    run.perform({ type, server, other, index } as LiveRaftAction)
+    run.perform((type === 'drop' ? { type, index } : { type, server, other }) as LiveRaftAction)
     return run.step.sentences
   })
 }
@@ -184,4 +185,34 @@ test('a run does not go on without servers, or beyond its limit', () => {
   for (let i = 0; i < LIVE_STEPS_MAX; i++) run.goForward()
   expect(run.stepIndex).toBe(LIVE_STEPS_MAX)
   expect(() => play(run, 'start S2')).toThrow('at most')
+})
+
+test('an address gives the same step, and the same steps after it', () => {
+  const run = new LiveRaftRun(FREE_PLAY)
+  play(run, 'stop S1, time-out S2, drop S2 S3, advance, cut S2 S4, advance, advance')
+  run.goBack()
+  const linked = LiveRaftRun.fromRecord(FREE_PLAY, parseRunRecord(formatRunRecord(run.toRecord())))
+  expect(linked.toRecord()).toMatchObject({ moment: 6, end: 7 })
+  expect(linked.step).toEqual(run.step)
+  for (const each of [run, linked]) each.goForward()
+  expect(linked.step).toEqual(run.step)
+})
+
+test('an address with an impossible action, or too many steps, is refused', () => {
+  const open = (query: string) => () => LiveRaftRun.fromRecord(TWO_LEADERS, parseRunRecord(query))
+  for (const action of [{ type: 'start', server: 'S1' }, { type: 'stop', server: 'S9' }, 7])
+    expect(open(formatRunRecord({ actions: [[0, action]] }))).toThrow('action 1 is not possible at step 0')
+  expect(open('at=99999999')).toThrow('at most')
+})
+
+test.each([
+  { script: 'advance', why: null },
+  { script: 'cut S1 S2', why: /^Only S1 leads/ },
+  { script: 'stop S1', why: /^S1 was stopped.* Nobody leads now/ },
+  { script: 'time-out S2, advance, advance', why: /^S1 heard of a higher term.* Only S2 leads/ },
+  { script: 'cut S1 S2, cut S1 S3, time-out S2, advance, advance', why: null },
+])('"Two leaders" says whether and why "$script" has failed', ({ script, why }) => {
+  const run = new LiveRaftRun(TWO_LEADERS)
+  play(run, script)
+  expect(run.step.whyUnsolved).toEqual(why && expect.stringMatching(why))
 })

@@ -1,6 +1,6 @@
 /** The front page: a title with an opening figure, and below them the essay "CRAQ in five minutes". */
 import type { ComponentChildren } from 'preact'
-import { useEffect, useLayoutEffect, useState } from 'preact/hooks'
+import { useEffect } from 'preact/hooks'
 import { GAIN_DELAYS_MS } from '../../essay/gain.ts'
 import { CRAQ_VERSUS_RAFT_LOADS, TAIL_BOTTLENECK_LOADS } from '../../essay/loads.ts'
 import {
@@ -14,15 +14,14 @@ import {
 import { openBoard } from '../guide/navigation.ts'
 import { useVisibility } from '../parts/animation.ts'
 import { memo } from '../parts/memo.tsx'
-import { usePageStore, useRedrawOnPageChange } from '../run/page-store.ts'
+import { ESSAY_URL_FRAGMENT, withBoardRun } from '../run/address.ts'
+import { type Route, usePageStore, useRedrawOnPageChange } from '../run/page-store.ts'
 import { TouchFigure } from '../touch/touch-figure.tsx'
 import { ChainFigure, OpeningFigure } from './chain-figure.tsx'
 import { GainFigure } from './gain-figure.tsx'
 import { LoadFigure } from './load-figure.tsx'
+import { useReadingPlace } from './reading-place.ts'
 import './essay.css'
-
-/** The id of the essay's first section. A URL with this fragment scrolls past the title to that section. */
-export const ESSAY_URL_FRAGMENT = 'five-minutes'
 
 /** Creates a component that shows a word in the colour that the figures use for the same thing. */
 const colouredWord = (tone: string) => (props: { readonly children: ComponentChildren }) => (
@@ -36,14 +35,23 @@ const Clean = colouredWord('clean')
 const Dirty = colouredWord('dirty')
 const Lease = colouredWord('lease')
 
-export const CraqIntroEssay = memo(() => {
-  useLayoutEffect(() => {
-    // The section did not exist yet when the browser looked for the URL's fragment, so scroll there now.
-    if (location.hash === `#${ESSAY_URL_FRAGMENT}`)
-      document.getElementById(ESSAY_URL_FRAGMENT)?.scrollIntoView()
-    // The view that replaces the essay must not inherit its scroll position.
-    return () => scrollTo(0, 0)
-  }, [])
+/** A link that takes the cluster of "Your turn" along, as the reader has left it. */
+function LinkWithRun(props: {
+  readonly place: Parameters<typeof withBoardRun>[1]
+  readonly class?: string
+  readonly children: ComponentChildren
+}) {
+  const page = usePageStore()
+  useRedrawOnPageChange(page)
+  return (
+    <a class={props.class} href={`#${withBoardRun(page, props.place)}`}>
+      {props.children}
+    </a>
+  )
+}
+
+export const CraqIntroEssay = memo(({ route }: { readonly route: Route }) => {
+  useReadingPlace(route)
   return (
     <div class="essay">
       <header class="first-screen">
@@ -58,12 +66,12 @@ export const CraqIntroEssay = memo(() => {
           , but one that is not sure <Query>asks the last one</Query> first.
         </p>
         <OpeningFigure />
-        <a class="begin" href={`#${ESSAY_URL_FRAGMENT}`}>
+        <LinkWithRun class="begin" place={ESSAY_URL_FRAGMENT}>
           CRAQ in five minutes
-        </a>
+        </LinkWithRun>
         <nav>
           <a href="#contents">The course</a>
-          <a href="#board">The board</a>
+          <LinkWithRun place="board">The board</LinkWithRun>
           <a href="#15/healthy">The race</a>
         </nav>
       </header>
@@ -249,11 +257,11 @@ const QuorumSection = () => (
 function YourTurnSection() {
   const page = usePageStore()
   const { element, isNearViewport } = useVisibility()
-  const [isStarted, setStarted] = useState(false)
   useRedrawOnPageChange(page)
+  const { board, loading } = page.player
   useEffect(() => {
-    if (isNearViewport && !isStarted) void openBoard(page).then(() => setStarted(true))
-  }, [isNearViewport])
+    if (isNearViewport && board === null && !loading) void openBoard(page)
+  }, [isNearViewport, board, loading])
   return (
     <section>
       <h2>Your turn</h2>
@@ -264,7 +272,7 @@ function YourTurnSection() {
         too.
       </p>
       <figure class="touchable" ref={element}>
-        {isStarted ? <TouchFigure isInColumn /> : <p class="loading">The servers start…</p>}
+        <TouchFigure isInColumn />
       </figure>
     </section>
   )
@@ -306,8 +314,8 @@ const NextStepsSection = () => (
         survives its own failures.
       </li>
       <li>
-        <a href="#board">The board</a> can show every message and every log of the chain above, and lets you
-        go back in time.
+        <LinkWithRun place="board">The board</LinkWithRun> can show every message and every log of the chain
+        above, and lets you go back in time.
       </li>
       <li>
         <a href="#labs">The labs</a> let you write a server of the chain yourself, in any language. A grader

@@ -50,7 +50,7 @@ export function MessageInspector(props: {
         {message.held !== null && `, ${HELD_REASONS[message.held]}`}
       </p>
       {isPinned ? (
-        <MessageActions id={message.id} />
+        <MessageActions name={message.name} />
       ) : (
         <p class="hint">Click it, or press Enter, to hold, delay or drop it.</p>
       )}
@@ -60,11 +60,11 @@ export function MessageInspector(props: {
 }
 
 /** Offers the actions for the message that the visitor has pinned, such as dropping it. */
-function MessageActions({ id }: Pick<MessageView, 'id'>) {
+function MessageActions({ name }: Pick<MessageView, 'name'>) {
   const page = usePageStore()
   const { player } = page
-  const act = (action: Omit<Extract<VisitorAction, { type: 'message' }>, 'type' | 'id'>) =>
-    void player.act({ type: 'message', id, ...action })
+  const act = (action: Omit<Extract<VisitorAction, { type: 'message' }>, 'type' | 'message'>) =>
+    void player.act({ type: 'message', message: name, ...action })
   return (
     <div class="choices">
       <button type="button" onClick={() => act({ do: 'deliver' })}>

@@ -1,11 +1,15 @@
-import { useMemo, useRef, useState } from 'preact/hooks'
+import { useMemo, useRef } from 'preact/hooks'
 import {
+  BAR_VALUES,
+  BARS_MAX,
   type BarDragHandle,
   checkBarsLinearizable,
   dragOperationBar,
+  formatBars,
   formatOperationBarLabel,
   type OperationBarsVerdict,
   type OperationTimeBar,
+  parseBars,
   TIME_AXIS_END,
   TIME_AXIS_STEP,
 } from '../../chapters/bars.ts'
@@ -13,18 +17,16 @@ import type { DraggableHistoryScenario } from '../../chapters/chapter.ts'
 import type { Tone } from '../../drawing/picture.ts'
 import { Select } from '../parts/select.tsx'
 import { usePageStore } from '../run/page-store.ts'
+import { useAddressedRun } from '../run/use-addressed-run.ts'
 import { ScenarioNotes } from './chapter-text.tsx'
 import { NarrationBar } from './narration-bar.tsx'
 import '../style/bars.css'
 
-const BARS_MAX = 9
 /** The initial value and times of an operation that the visitor adds. It lies near the end of the axis. */
 const NEW_BAR = { value: 'A', from: 17, to: 23 }
 /** A linearization point is drawn this far down its row, as a share of the row's height. */
 const POINT_OFFSET_IN_ROW = 0.82
 const AXIS_LABELS = [0, 4, 8, 12, 16, 20, TIME_AXIS_END]
-/** The values that the visitor can give to an operation. */
-const VALUES = ['A', 'B', 'C', 'D']
 /** The parts of a bar that can be dragged, each with the beginning of its label for screen readers. */
 const DRAG_HANDLES = [
   ['from', 'the call of '],
@@ -47,7 +49,10 @@ const percentOfAxis = (time: number) => `${(100 * time) / TIME_AXIS_END}%`
  * until the visitor asks or moves a bar.
  */
 export function DraggableHistoryView({ scenario }: { readonly scenario: DraggableHistoryScenario }) {
-  const [bars, setBars] = useState(scenario.bars)
+  const [bars, setBars] = useAddressedRun(
+    ({ setup }) => (setup['history'] === undefined ? scenario.bars : parseBars(setup['history'])),
+    (edited) => (edited === scenario.bars ? {} : { setup: { history: formatBars(edited) } }),
+  )
   const page = usePageStore()
   const showsVerdict = page.state.stopIndex >= VERDICT_STOP
   const revealVerdict = () => page.set({ stopIndex: VERDICT_STOP })
@@ -55,6 +60,10 @@ export function DraggableHistoryView({ scenario }: { readonly scenario: Draggabl
   const change = (next: readonly OperationTimeBar[]) => {
     setBars(next)
     if (!showsVerdict) revealVerdict()
+  }
+  const undo = () => {
+    page.keepRunInHistory()
+    setBars(scenario.bars)
   }
   const add = (kind: OperationTimeBar['kind']) => {
     // Each new operation gets its own client, with the first free name: R1, R2, … or W1, W2, …
@@ -86,7 +95,7 @@ export function DraggableHistoryView({ scenario }: { readonly scenario: Draggabl
                 Add a {kind}
               </button>
             ))}
-            <button type="button" disabled={bars === scenario.bars} onClick={() => setBars(scenario.bars)}>
+            <button type="button" disabled={bars === scenario.bars} onClick={undo}>
               Undo all changes
             </button>
           </p>
@@ -174,7 +183,7 @@ function BarRow({ bar, isCulprit, onChange, onRemove }: BarRowProps) {
           <Select
             name={`the value of ${name}`}
             value={bar.value}
-            options={VALUES}
+            options={BAR_VALUES}
             onChange={(value) => onChange({ ...bar, value })}
           />
         )}

@@ -1,5 +1,5 @@
 import type { Layout } from '../../drawing/layout.ts'
-import { haveSameEnds } from '../../drawing/picture.ts'
+import { messageChoices, serverChoices } from '../../raft-board/choices.ts'
 import type { LiveRaftAction } from '../../raft-board/live-raft-cluster.ts'
 import type { SlideshowFrame } from '../../slideshow/frame.ts'
 import { Popover } from '../figure/figure.tsx'
@@ -22,12 +22,6 @@ export const menuLabelOf = (subject: MenuSubject): string =>
   subject.type === 'server'
     ? `actions of ${subject.server}`
     : `messages from ${subject.from} to ${subject.to}`
-
-interface Choice {
-  readonly text: string
-  readonly detail?: string
-  readonly action: LiveRaftAction
-}
 
 interface LiveRaftMenuProps {
   readonly subject: MenuSubject
@@ -64,31 +58,5 @@ export function LiveRaftMenu({ subject, frame, layout, onChoose, onClose }: Live
         ))}
       </MenuPanel>
     </Popover>
-  )
-}
-
-function serverChoices(server: string, { nodes, links }: SlideshowFrame): Choice[] {
-  const { state, role } = nodes.find(({ id }) => id === server) ?? {}
-  if (state === 'down') return [{ text: `Start ${server}`, action: { type: 'start', server } }]
-  const isCut = (other: string) =>
-    links.some((link) => link.isCut && haveSameEnds(link, { from: server, to: other }))
-  const linkChoice = (other: string): Choice =>
-    isCut(other)
-      ? { text: `Heal the link to ${other}`, action: { type: 'heal', server, other } }
-      : { text: `Cut the link to ${other}`, action: { type: 'cut', server, other } }
-  return [
-    { text: `Stop ${server}`, action: { type: 'stop', server } },
-    role === 'leader'
-      ? { text: 'Submit a command here', action: { type: 'submit', server } }
-      : { text: 'Let its timer run out', action: { type: 'time-out', server } },
-    ...nodes.filter(({ id }) => id !== server).map(({ id }) => linkChoice(id)),
-  ]
-}
-
-function messageChoices(subject: MessagesSubject, { arrows }: SlideshowFrame): Choice[] {
-  return arrows.flatMap(({ from, to, label, fields }, index): Choice[] =>
-    from === subject.from && to === subject.to
-      ? [{ text: `Drop “${label}” to ${to}`, detail: fields.join(', '), action: { type: 'drop', index } }]
-      : [],
   )
 }

@@ -8,8 +8,10 @@ import { LIVE_STEPS_MAX, LiveRaftRun } from '../../raft-board/live-raft-run.ts'
 import type { LiveRaftSetup } from '../../raft-board/live-setups.ts'
 import { Figure } from '../figure/figure.tsx'
 import { prefersReducedMotion, useAnimationFrames } from '../parts/animation.ts'
-import { ChallengeTask } from '../parts/challenge-task.tsx'
+import { ChallengeTask, WhyUnsolved } from '../parts/challenge-task.tsx'
 import { Checkbox } from '../parts/checkbox.tsx'
+import { usePageStore } from '../run/page-store.ts'
+import { useAddressedRun } from '../run/use-addressed-run.ts'
 import { LiveRaftMenu, type MenuSubject, menuLabelOf } from './live-raft-menu.tsx'
 import { NarrationBar } from './narration-bar.tsx'
 
@@ -21,18 +23,27 @@ const PAUSED_PROGRESS = 0.4
 
 export function LiveRaft({ setup, title }: { readonly setup: LiveRaftSetup; readonly title: string }) {
   const { challenge } = setup
-  const [run, setRun] = useState(() => new LiveRaftRun(setup))
-  const [wantsToPlay, setWantsToPlay] = useState(challenge === undefined && !prefersReducedMotion())
+  const page = usePageStore()
+  const [{ run, showsNextIndex }, setState] = useAddressedRun(
+    (record) => ({ run: LiveRaftRun.fromRecord(setup, record), showsNextIndex: 'nextIndex' in record.setup }),
+    (state) => ({ ...state.run.toRecord(), setup: state.showsNextIndex ? { nextIndex: 'true' } : {} }),
+  )
+  const setRun = (next: LiveRaftRun) => setState({ run: next, showsNextIndex })
+  // The run that is playing. Only a new one plays by itself, so the run of an address stays at its moment.
+  const [playedRun, setPlayedRun] = useState(
+    challenge === undefined && !prefersReducedMotion() && page.state.changes === '' ? run : null,
+  )
+  const wantsToPlay = playedRun === run
   // `progress` is the part of the step's animation that has been played, from 0 to 1. It is wrapped in an
   // object because `run` changes in place: a new object redraws the figure even if `progress` stays the same.
   const [{ progress }, setAnimation] = useState({ progress: PAUSED_PROGRESS })
   const [menuSubject, setMenuSubject] = useState<MenuSubject | null>(null)
-  const [showsNextIndex, setShowsNextIndex] = useState(false)
   const { step, stepIndex, canGoForward, isFull } = run
   const { frame, leader } = step
   const isPlaying = wantsToPlay && canGoForward
-  const togglePlaying = () => setWantsToPlay(!isPlaying)
-  const showCurrentStep = () => {
+  const togglePlaying = () => setPlayedRun(isPlaying ? null : run)
+  const showCurrentStep = (shown = run) => {
+    setRun(shown)
     setMenuSubject(null)
     setAnimation({ progress: PAUSED_PROGRESS })
   }
@@ -42,19 +53,23 @@ export function LiveRaft({ setup, title }: { readonly setup: LiveRaftSetup; read
   }
   // The narration bar only ever asks for the previous or the next step.
   const go = (to: number) => {
-    setWantsToPlay(false)
+    setPlayedRun(null)
     if (to < stepIndex) run.goBack()
     else run.goForward()
     showCurrentStep()
   }
   const restart = () => {
-    setRun(new LiveRaftRun(setup))
-    showCurrentStep()
-    if (challenge !== undefined) setWantsToPlay(false)
+    const next = new LiveRaftRun(setup)
+    page.keepRunInHistory()
+    showCurrentStep(next)
+    setPlayedRun(wantsToPlay && challenge === undefined ? next : null)
   }
   useAnimationFrames(isPlaying && menuSubject === null, (realMs) => {
     const next = progress + realMs / (STEP_MS + CHARACTER_MS * frame.caption.length)
-    if (next >= 1) run.goForward()
+    if (next >= 1) {
+      run.goForward()
+      setRun(run)
+    }
     setAnimation({ progress: next >= 1 ? 0 : next })
   })
 
@@ -110,7 +125,11 @@ export function LiveRaft({ setup, title }: { readonly setup: LiveRaftSetup; read
         <button type="button" onClick={restart}>
           Start again
         </button>
-        <Checkbox text="Show nextIndex" on={showsNextIndex} onChange={setShowsNextIndex} />
+        <Checkbox
+          text="Show nextIndex"
+          on={showsNextIndex}
+          onChange={(on) => setState({ run, showsNextIndex: on })}
+        />
       </div>
       <NarrationBar
         isOpenEnded
@@ -119,6 +138,7 @@ export function LiveRaft({ setup, title }: { readonly setup: LiveRaftSetup; read
         onGo={go}
         onTogglePlaying={togglePlaying}
       >
+        <WhyUnsolved reason={step.failure === null ? step.whyUnsolved : null} />
         <span class="what-happened">
           {step.sentences.map((sentence) => (
             <span key={sentence}>{sentence} </span>

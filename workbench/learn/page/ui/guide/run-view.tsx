@@ -1,7 +1,7 @@
 /** The simulated cluster on the page: a guided run of a chapter, or a run that the visitor controls. */
 import { useMemo } from 'preact/hooks'
 import type { Board } from '../../board/board.ts'
-import { demonstrationOf } from '../../board/mutants.ts'
+import { missingRule, ruleTitle } from '../../board/rules.ts'
 import { highlightsCoordinators } from '../../board/stop.ts'
 import { layersOfChapter, picturesOfStops } from '../../drawing/chapter-layers.ts'
 import { ALL_LAYERS, areChainsDisjoint } from '../../drawing/cluster-picture.ts'
@@ -18,6 +18,8 @@ import { ZnodesAndSessionsPanel } from '../panels/znodes.tsx'
 import { Tabs } from '../parts/tabs.tsx'
 import { usePageStore } from '../run/page-store.ts'
 import { TouchFigure } from '../touch/touch-figure.tsx'
+import { RuleComparisonPanel } from '../what-if/rule-comparison.tsx'
+import { RuleMenu } from '../what-if/rule-menu.tsx'
 import { ScenarioNotes } from './chapter-text.tsx'
 import { DetailsButton, SimulationNarrationBar } from './narration-bar.tsx'
 import { findChapter } from './navigation.ts'
@@ -30,9 +32,11 @@ export function RunView() {
   const { board } = player
   const chapterNumber = findChapter(state.chapter)?.number
   const isGuided = state.scenario !== null && chapterNumber !== undefined
-  // While a run loads, the player still holds the previous one. Keep showing it only if neither is guided.
-  const isEnteringOrLeavingGuidedRun = player.loading && (isGuided || player.guidedRun !== null)
-  if (board === null || isEnteringOrLeavingGuidedRun)
+  // While a run loads, the player still holds the previous one. Keep showing it only if it has the same script.
+  const script = state.scenario?.kind === 'board' ? state.scenario.actions : null
+  const shownScript = player.run?.script ?? []
+  const isOtherSlide = script === null ? shownScript.length > 0 : shownScript !== script
+  if (board === null || (player.loading && isOtherSlide))
     return <p class="loading">{player.error === null ? 'The servers start…' : ''}</p>
   const { configs } = board.view
   return (
@@ -60,8 +64,8 @@ export function RunView() {
 
 function GuidedRunView({ board, chapterNumber }: { readonly board: Board; readonly chapterNumber: number }) {
   const { player, state } = usePageStore()
-  const { guidedRun, nowMs } = player
-  const { mutant } = board.options
+  const { guidedRun, nowMs, run } = player
+  const missing = missingRule(board.options)
   const layers = useMemo(() => {
     const chapterLayers = layersOfChapter(chapterNumber)
     // Even with details, the coordinators appear only in the chapters that speak of them.
@@ -77,9 +81,13 @@ function GuidedRunView({ board, chapterNumber }: { readonly board: Board; readon
   const showsCoordinatorMessages = state.routine || highlightsCoordinators(upcomingStop)
   return (
     <>
-      <p class="mutant" title={mutant === null ? undefined : demonstrationOf(mutant).tryThis}>
-        {mutant !== null && `Deliberate bug: ${demonstrationOf(mutant).bug}`}
-      </p>
+      {state.details && run !== null ? (
+        <p class="pills">
+          <RuleMenu run={run} />
+        </p>
+      ) : (
+        <p class="mutant">{missing !== null && `Deliberate bug: ${ruleTitle(missing)}`}</p>
+      )}
       <div class="scene" data-moves={player.playing}>
         <RunFigure
           label={state.scenario?.title ?? ''}
@@ -91,6 +99,7 @@ function GuidedRunView({ board, chapterNumber }: { readonly board: Board; readon
         />
       </div>
       <VerdictLine verdict={board.verdict} />
+      {run?.comparedRule && <RuleComparisonPanel run={run} rule={run.comparedRule} />}
       <SimulationNarrationBar />
     </>
   )

@@ -10,6 +10,7 @@ import { prefersReducedMotion, useAnimationFrames } from '../parts/animation.ts'
 import { StopSentence } from '../parts/stop-sentence.tsx'
 import { TextField } from '../parts/text-field.tsx'
 import { usePageStore } from '../run/page-store.ts'
+import { useAddressedRun } from '../run/use-addressed-run.ts'
 import { ScenarioNotes } from './chapter-text.tsx'
 import { NarrationBar } from './narration-bar.tsx'
 import { SlideshowSpaceTimeDiagram } from './slideshow-space-time.tsx'
@@ -23,6 +24,8 @@ const REST_MS_MIN = 2600
 
 const LOG_TEXT_CHARACTERS_MAX = 60
 
+type Logs = EditableRaftLogs['initial']
+
 interface FrameAnimation {
   readonly frameIndex: number
   /** The number of waves that have been played. Its fraction is the progress of the current wave. */
@@ -31,7 +34,18 @@ interface FrameAnimation {
 
 /** Displays a precomputed scenario frame by frame. Each frame is one stop of the narration bar. */
 export function SlideshowView({ scenario }: { readonly scenario: SlideshowScenario }) {
-  const [frames, setFrames] = useState<readonly SlideshowFrame[]>(() => scenario.frames())
+  const initialLogs = scenario.logs?.initial ?? {}
+  const [{ logs, frames }, setRun] = useAddressedRun(
+    ({ setup }) => {
+      const texts = Object.fromEntries(
+        Object.entries(initialLogs).map(([id, text]) => [id, setup[id] ?? text]),
+      )
+      return { logs: texts, frames: scenario.logs?.frames(texts) ?? scenario.frames() }
+    },
+    (run) => ({
+      setup: Object.fromEntries(Object.entries(run.logs).filter(([id, text]) => text !== initialLogs[id])),
+    }),
+  )
   const pictures = useMemo(() => frames.map((each) => framePicture(each)), [frames])
   const page = usePageStore()
   const [playing, setPlaying] = useState(false)
@@ -102,8 +116,9 @@ export function SlideshowView({ scenario }: { readonly scenario: SlideshowScenar
       {scenario.logs !== undefined && (
         <LogEditor
           logs={scenario.logs}
-          onFrames={(newFrames) => {
-            setFrames(newFrames)
+          shown={logs}
+          onChange={(run) => {
+            setRun(run)
             go(0)
           }}
         />
@@ -125,18 +140,23 @@ export function SlideshowView({ scenario }: { readonly scenario: SlideshowScenar
 /** Lets the visitor edit the logs. The frames are recomputed whenever the edited logs are valid in Raft. */
 function LogEditor(props: {
   readonly logs: EditableRaftLogs
-  readonly onFrames: (frames: readonly SlideshowFrame[]) => void
+  /** The logs of the frames that are shown. */
+  readonly shown: Logs
+  readonly onChange: (run: { logs: Logs; frames: readonly SlideshowFrame[] }) => void
 }) {
-  const { logs, onFrames } = props
-  const [texts, setTexts] = useState(logs.initial)
-  const [error, setError] = useState<string | null>(null)
-  const change = (changed: typeof texts) => {
-    setTexts(changed)
+  const { logs, shown, onChange } = props
+  // An edit that is not valid yet. It is dropped as soon as other logs are shown.
+  const [draft, setDraft] = useState<{ editedFrom: Logs; texts: Logs; error: string } | null>(null)
+  const { texts, error } = draft?.editedFrom === shown ? draft : { texts: shown, error: null }
+  const change = (changed: Logs) => {
     try {
-      onFrames(logs.frames(changed))
-      setError(null)
+      onChange({ logs: changed, frames: logs.frames(changed) })
     } catch (caught) {
-      setError(caught instanceof Error ? caught.message : String(caught))
+      setDraft({
+        editedFrom: shown,
+        texts: changed,
+        error: caught instanceof Error ? caught.message : String(caught),
+      })
     }
   }
   return (

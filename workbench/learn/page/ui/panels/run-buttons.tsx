@@ -16,11 +16,7 @@ export const RunButtons = memo(({ processes }: RunButtonsProps) => {
   return (
     <div class="composer">
       <ClusterFaultMenu names={processes.split(' ')} />
-      <button
-        type="button"
-        title="choose a seed and options, or leave out a rule"
-        onClick={() => page.set({ dialog: 'setup' })}
-      >
+      <button type="button" title="choose a seed and options" onClick={() => page.set({ dialog: 'setup' })}>
         New run
       </button>
       <button

@@ -1,10 +1,12 @@
 import { useState } from 'preact/hooks'
-import { DEMONSTRATED_MUTANT_NAMES, demonstrationOf } from '../../board/mutants.ts'
+import { createBoardRun } from '../../board/board-run.ts'
 import { type BoardOptions, DEFAULT_BOARD_OPTIONS } from '../../board/options.ts'
+import { leaveOutRule } from '../../board/rules.ts'
+import { openBoard } from '../guide/navigation.ts'
 import { Checkbox } from '../parts/checkbox.tsx'
 import { Dialog } from '../parts/dialog.tsx'
 import { Select } from '../parts/select.tsx'
-import { DEFAULT_CLIENT, usePageStore } from '../run/page-store.ts'
+import { usePageStore } from '../run/page-store.ts'
 
 type NumericOptionName = {
   [Name in keyof BoardOptions]: BoardOptions[Name] extends number ? Name : never
@@ -36,7 +38,6 @@ const REPLICATION_CHOICES: readonly (readonly [BoardOptions['replication'], stri
   ['craq', 'at any replica (CRAQ)'],
   ['chain', 'only at the tail (chain replication)'],
   ['abd', 'at a quorum (ABD)'],
-  ['abd-no-write-back', 'at a quorum, without write-back'],
 ]
 const DURABILITY_CHOICES: readonly (readonly [BoardOptions['durability'], string])[] = [
   ['sync', 'sync: a write waits for the disks'],
@@ -44,24 +45,17 @@ const DURABILITY_CHOICES: readonly (readonly [BoardOptions['durability'], string
   ['memory', 'memory: a write waits for no disk'],
 ]
 
-/** A dialog that starts a new run from a seed and options. It can also leave out a protocol rule. */
+/** A dialog that starts a new run from a seed and options. The run keeps all rules. */
 export function SetupDialog({ onClose }: { readonly onClose: () => void }) {
   const page = usePageStore()
-  const [options, setOptions] = useState<BoardOptions>(page.player.board?.options ?? DEFAULT_BOARD_OPTIONS)
+  const [options, setOptions] = useState(
+    leaveOutRule(page.player.board?.options ?? DEFAULT_BOARD_OPTIONS, null),
+  )
   const change = (part: Partial<BoardOptions>) => setOptions({ ...options, ...part })
-  const demonstration = options.mutant === null ? null : demonstrationOf(options.mutant)
   const start = (event: Event) => {
     event.preventDefault()
-    page.set({
-      dialog: null,
-      chapter: null,
-      scenario: null,
-      quiz: null,
-      pinned: null,
-      chain: null,
-      client: DEFAULT_CLIENT,
-    })
-    void page.player.load({ options })
+    page.set({ dialog: null })
+    void openBoard(page, createBoardRun({ options }))
   }
   return (
     <Dialog title="A new run" onClose={onClose}>
@@ -84,23 +78,6 @@ export function SetupDialog({ onClose }: { readonly onClose: () => void }) {
           ))}
         </div>
         <ProtocolAndClientFields options={options} change={change} />
-        <label class="what-if">
-          <span>Leave out a rule</span>
-          <Select
-            name="rule that is left out"
-            value={options.mutant ?? ''}
-            options={[
-              ['', 'no rule is left out'],
-              ...DEMONSTRATED_MUTANT_NAMES.map((name) => [name, demonstrationOf(name).rule] as const),
-            ]}
-            onChange={(name) => change({ mutant: name === '' ? null : name })}
-          />
-        </label>
-        {demonstration !== null && (
-          <p class="hint">
-            {demonstration.tryThis} <cite>{demonstration.paper}</cite>
-          </p>
-        )}
         <p class="dialog-buttons">
           <button type="button" onClick={() => setOptions(DEFAULT_BOARD_OPTIONS)}>
             Reset

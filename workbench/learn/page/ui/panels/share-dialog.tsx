@@ -1,7 +1,7 @@
 import { useRef, useState } from 'preact/hooks'
 import { Dialog } from '../parts/dialog.tsx'
+import { currentAddress } from '../run/address.ts'
 import { showsBoard, usePageStore } from '../run/page-store.ts'
-import { shareableUrlFragment } from '../run/url-sync.ts'
 
 /**
  * Copies a text, and returns whether that worked.
@@ -35,7 +35,7 @@ export function ShareDialog({ onClose }: { readonly onClose: () => void }) {
   const board = showsBoard(page.state) ? page.player.board : null
   // A `file:` URL would not work on another computer.
   const isFile = location.protocol === 'file:'
-  const link = `${isFile ? '' : location.href.replace(/#.*/, '')}#${shareableUrlFragment(page)}`
+  const link = `${isFile ? '' : location.href.replace(/#.*/, '')}#${currentAddress(page)}`
   const scenarioText = board?.toScenario() ?? ''
   const onCopy = async (text: string, area: HTMLTextAreaElement | null) => {
     setCopyStatus((await copyToClipboard(text, area)) ? 'copied' : 'press Ctrl+C to copy what is selected')

@@ -99,10 +99,9 @@ function TimeSlider({ timeline }: { readonly timeline: SimulationTimeline }) {
           min="0"
           step="any"
           aria-label="moment that is shown"
-          onInput={(event) => {
-            player.pause()
-            void player.seek(Number(event.currentTarget.value))
-          }}
+          onInput={(event) =>
+            void player.goTo(Math.min(event.currentTarget.valueAsNumber, player.timeline.spanMs))
+          }
         />
       </div>
     </div>

@@ -28,6 +28,12 @@ export const TopBar = memo(({ state }: { readonly state: PageState }) => {
       )}
       {position !== null && <SlideChoice position={position} />}
       <span class="spring" />
+      {/* A simulated cluster has this button among its details. */}
+      {position !== null && state.changes !== '' && (
+        <button type="button" class="quiet" onClick={() => page.set({ dialog: 'share' })}>
+          Share
+        </button>
+      )}
       <button
         type="button"
         class="quiet for-desks"

@@ -4,7 +4,7 @@ import { memo } from '../parts/memo.tsx'
 import { usePageStore } from '../run/page-store.ts'
 
 const VIOLATIONS_SHOWN_MAX = 3
-const HEADINGS = {
+export const VERDICT_HEADINGS = {
   linearizable: ['good', '✓ Linearizable so far'],
   'not-linearizable': ['bad', '✕ Not linearizable'],
   unknown: ['soft', '? Not decided'],
@@ -24,7 +24,7 @@ const culpritsOf = ({ verdict, clients }: VerdictProps) =>
 
 interface VerdictLineProps {
   readonly verdict: SimulationCheckerVerdict
-  /** If given, the line names the operations that contradict each other, and not the violated invariant. */
+  /** If given, the line names the operations that contradict each other, if any, and then no invariant. */
   readonly clients?: VerdictProps['clients']
   /** Maps a client's name to the word that stands for it, such as `reader`. */
   readonly titles?: Readonly<Record<string, string>>
@@ -32,18 +32,18 @@ interface VerdictLineProps {
 
 /** The checker's verdict in one line, with what went wrong. */
 export function VerdictLine({ verdict, clients, titles = {} }: VerdictLineProps) {
-  const [tone, heading] = HEADINGS[verdict.conclusion]
+  const [tone, heading] = VERDICT_HEADINGS[verdict.conclusion]
   const culpritTexts = culpritsOf({ verdict, clients: clients ?? [] }).map((operation) => {
     const title = titles[operation.client]
     const subject = title === undefined ? operation.client : `the ${title}`
     return `${subject} ${operationInWords(operation, { layers: { names: true } })}`
   })
-  const violatedInvariant = clients === undefined ? verdict.violations[0]?.invariant : null
+  const violatedInvariant = culpritTexts.length === 0 ? verdict.violations[0]?.invariant : null
   return (
     <p class={`verdict is-${tone}`} role="status">
       <b>{heading}</b>
       {culpritTexts.length > 0 && `: ${culpritTexts.join(', and later ')}.`}
-      {violatedInvariant && <span class="word is-bad"> ⚑ Broken rule: {violatedInvariant}</span>}
+      {violatedInvariant && <span class="word is-bad"> ⚑ Broken invariant: {violatedInvariant}</span>}
     </p>
   )
 }
@@ -77,7 +77,7 @@ export const VerdictDetails = memo((props: VerdictProps) => {
       {violations.slice(0, VIOLATIONS_SHOWN_MAX).map(({ atMs, invariant, text }) => (
         <p key={`${atMs} ${text}`} class="violation">
           <button type="button" onClick={() => void player.goTo(atMs)}>
-            ⚑ {invariant === null ? 'A bug' : `Broken rule: ${invariant}`}
+            ⚑ {invariant === null ? 'A bug' : `Broken invariant: ${invariant}`}
           </button>{' '}
           <span>{text}</span>
         </p>

@@ -25,3 +25,13 @@ export function ChallengeTask({ challenge, isSolved }: ChallengeTaskProps) {
     </p>
   )
 }
+
+/** Says why a try has not solved a challenge. Put it below the controls, which must not move when it appears. */
+export function WhyUnsolved({ reason }: { readonly reason: string | null }) {
+  if (reason === null) return null
+  return (
+    <span class="why-unsolved" role="status">
+      <b>Not yet.</b> {reason}
+    </span>
+  )
+}

@@ -1,4 +1,5 @@
 import { stopIndexAt } from '../../board/guided-run.ts'
+import { describeLinkError, formatRunRecord, parseRunRecord } from '../../board/run-record.ts'
 import type { ProtocolRaceScenario, RaceStop } from '../../chapters/chapter.ts'
 import { applyRaceSettingChanges, encodeRaceSettingChanges } from '../../race/changes.ts'
 import {
@@ -77,6 +78,8 @@ export class RacePlayer implements AnimationClock {
   #simulations: readonly SimulatedLane[] = []
   /** The encoded changes of the conditions with which `#simulations` were started. */
   #changes: string | null = null
+  /** The query of the address, as this player has last read or written it. */
+  #query: string | null = null
   #frameRequestId = 0
   #pace = PLAY_PACE
   #statisticsDueMs = 0
@@ -160,7 +163,7 @@ export class RacePlayer implements AnimationClock {
 
   /** Pauses, or plays up to the next stop. After the last stop, playback starts from the beginning. */
   toggle(): void {
-    if (this.playing) return this.goTo(this.#wantedMs)
+    if (this.playing) return this.goTo(Math.floor(this.#wantedMs))
     if (this.stopIndex === this.stops.length - 1) this.#wantedMs = this.stops[0]?.atMs ?? 0
     this.#play(PLAY_PACE)
   }
@@ -213,10 +216,18 @@ export class RacePlayer implements AnimationClock {
   #syncWithPageState(): void {
     const { scenario, changes, stopIndex } = this.#page.state
     // `#publish` changes the page's state, which calls this method. Nothing may happen then.
-    const isInSync = changes === this.#changes && stopIndex === this.stopIndex
+    const isInSync = changes === this.#query && stopIndex === this.stopIndex
     if (scenario !== this.#scenario || isInSync) return
-    if (changes !== this.#changes) this.#startSimulations(changes)
-    this.goTo((this.stops[stopIndex] ?? this.stops.at(-1))?.atMs ?? 0)
+    const from = this.#scenario.conditions
+    const settings = encodeRaceSettingChanges({ from, to: applyRaceSettingChanges(from, changes) })
+    if (settings !== this.#changes) this.#startSimulations(settings)
+    const stopMs = (this.stops[stopIndex] ?? this.stops.at(-1))?.atMs ?? 0
+    try {
+      this.goTo(Math.min(parseRunRecord(changes).moment ?? stopMs, raceDurationMs(this.conditions)))
+    } catch (error) {
+      this.goTo(stopMs)
+      this.#page.player.fail(describeLinkError(error))
+    }
   }
 
   #startSimulations(changes: string): void {
@@ -264,14 +275,16 @@ export class RacePlayer implements AnimationClock {
     })
   }
 
-  /** Chooses the lanes to show, writes the stop and the changes to the page's state, and redraws. */
+  /** Chooses the lanes to show, writes the stop, the changes and the moment to the page's state, and redraws. */
   #publish(): void {
     const { state } = this.#page
-    const changes = this.#changes ?? ''
+    const { setup } = parseRunRecord(this.#changes ?? '')
+    const changes = formatRunRecord({ setup, moment: this.isAtStop ? null : Math.floor(this.#wantedMs) })
     const { stopIndex } = this
     if (state.scenario !== this.#scenario) return
     if (!this.isBehind) this.shownLanes = this.#simulations
     else if (this.#stillsAtWantedTime.length > 0) this.shownLanes = this.#stillsAtWantedTime
+    this.#query = changes
     if (changes !== state.changes || stopIndex !== state.stopIndex) this.#page.set({ changes, stopIndex })
     this.#statisticsDueMs = performance.now() + STATISTICS_EVERY_MS
     this.#redraw()

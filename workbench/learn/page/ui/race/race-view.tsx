@@ -27,6 +27,10 @@ export function RaceView({ scenario }: { readonly scenario: ProtocolRaceScenario
   const cards = shownLanes.map((lane) => ({ lane, view: lane.viewAt(nowMs) }))
   const allStatistics = cards.map(({ view }) => view.figures)
   const highlights = isAtStop ? (stops[stopIndex]?.highlights ?? []) : []
+  const undo = () => {
+    page.keepRunInHistory()
+    page.set({ changes: '', stopIndex: 0 })
+  }
   return (
     <div class="race">
       <AnimationClockContext.Provider value={player}>
@@ -59,7 +63,7 @@ export function RaceView({ scenario }: { readonly scenario: ProtocolRaceScenario
         {/* The lanes begin to move before the next redraw of this view, so `isAtStop` alone would be late. */}
         <StopSentence isAtStop={isAtStop && !player.playing}>{stops[stopIndex]?.sentence} </StopSentence>
         {player.isChanged && (
-          <button type="button" class="link" onClick={() => page.set({ changes: '', stopIndex: 0 })}>
+          <button type="button" class="link" onClick={undo}>
             Undo all changes
           </button>
         )}

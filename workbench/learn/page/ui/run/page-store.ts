@@ -2,6 +2,7 @@ import { createContext } from 'preact'
 import { useContext, useLayoutEffect, useState } from 'preact/hooks'
 import type { ChapterScenario } from '../../chapters/chapter.ts'
 import type { PageDocument } from '../../documents.ts'
+import type { Challenge } from '../../touch/challenges.ts'
 import { type AnimationPainter, SimulationPlayer } from './simulation-player.ts'
 
 /** The route `board` covers every slide of the guide, too. `showsBoard` says whether a cluster is shown. */
@@ -32,10 +33,12 @@ export interface PageState {
    */
   readonly stopIndex: number
   /**
-   * The settings that the visitor has changed in a race or on the map, such as `replicas=5`
-   * (race/changes.ts, map/choice.ts).
+   * The query of the address, such as `replicas=5`: what the visitor has changed on the slide
+   * (board/run-record.ts, map/choice.ts). It is empty for a simulated cluster, whose run the player holds.
    */
   readonly changes: string
+  /** The challenge that the visitor has chosen on the board. */
+  readonly challenge: Challenge | null
   /** Whether the chapter's question or its answer is shown instead of a scenario. Null if neither is. */
   readonly quiz: 'question' | 'answer' | null
   /** The index of the quiz answer that the visitor has chosen, by the chapter's id. */
@@ -68,6 +71,7 @@ const INITIAL_STATE: PageState = {
   scenario: null,
   stopIndex: 0,
   changes: '',
+  challenge: null,
   quiz: null,
   predictions: {},
   revealed: new Set(),
@@ -93,6 +97,8 @@ export class PageStore {
     openNextSlide(): void
     readonly toggle: (() => void) | null
   } | null = null
+  /** Call this before a run is replaced, so that the browser's Back returns to it. `syncPageWithUrl` sets it. */
+  keepRunInHistory: () => void = () => {}
   readonly #listeners = new Set<() => void>()
 
   set(change: Partial<PageState>): void {

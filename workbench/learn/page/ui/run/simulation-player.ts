@@ -1,5 +1,6 @@
-import type { TimedVisitorAction, VisitorAction } from '../../board/action.ts'
+import type { VisitorAction } from '../../board/action.ts'
 import { Board, type JumpTargetEventKind } from '../../board/board.ts'
+import { allActions, type BoardRun, boardRunOfScript, switchRule } from '../../board/board-run.ts'
 import {
   advancePlaybackTime,
   type GuidedRun,
@@ -7,10 +8,11 @@ import {
   recordGuidedRun,
   stopIndexAt,
 } from '../../board/guided-run.ts'
-import type { BoardOptions } from '../../board/options.ts'
-import type { RunRecording } from '../../board/share-link.ts'
+import type { RuleName } from '../../board/rules.ts'
+import { RUN_DURATION_MS_MAX } from '../../board/validate.ts'
 import type { SimulatedClusterView, SimulationTimeline } from '../../board/view.ts'
 import { createPacer, type Pacer } from '../../touch/pacer.ts'
+import { hasOpenOperation } from '../../touch/situation.ts'
 import { FRAME_MAX_MS } from '../parts/animation.ts'
 
 /**
@@ -32,20 +34,9 @@ const PACED_REMAINDER_MS = 0.01
 const PAST_STEP_MS = 5
 /** A jump ignores the marks within this time, so that it does not find the displayed one again. */
 const SAME_MOMENT_MS = 0.001
-const ROUNDING_ERROR_MS = 1e-6
 /** A jump gives up after this much virtual time. It lets the browser draw after each chunk. */
 const JUMP_MAX_MS = 60_000
 const JUMP_CHUNK_MS = 500
-
-interface RunSetup {
-  readonly options: Partial<BoardOptions>
-  /** Actions that are replayed immediately when the run is loaded. */
-  readonly actions?: readonly TimedVisitorAction[]
-  /** The virtual time up to which the run is simulated when it is loaded. */
-  readonly untilMs?: number
-  /** Actions that are performed when playback reaches their time, so that the visitor sees them. */
-  readonly scheduledActions?: readonly TimedVisitorAction[]
-}
 
 const yieldToBrowser = () => new Promise<void>((resolve) => setTimeout(resolve))
 
@@ -83,8 +74,10 @@ export class SimulationPlayer {
   isPausedByVisitor = false
   /** Chooses the speed in place of `speed` after `playAtPace`. */
   #pacer: Pacer | null = null
-  /** The actions that are scheduled for later, earliest first. */
-  #scheduledActions: TimedVisitorAction[] = []
+  /** The run that `board` was opened with. */
+  #opened: BoardRun | null = null
+  /** The moment at which the pacer has last found that nothing more is due. */
+  #restedAtMs: number | null = null
   #queue: Promise<void> = Promise.resolve()
   #pendingLoadCount = 0
   /** The guided runs that were most recently displayed or prepared, oldest first. */
@@ -123,19 +116,13 @@ export class SimulationPlayer {
     return this.guidedRun?.stops[this.stopIndex]?.atMs === this.nowMs
   }
 
-  get scheduledActionCount(): number {
-    return this.#scheduledActions.length
-  }
-
-  /**
-   * The data for replaying this run: its options, the actions so far, and the actions that are still
-   * scheduled. The times of the scheduled actions are after `untilMs`.
-   */
-  get recording(): RunRecording | null {
-    const recording = this.board?.recording ?? null
-    if (recording === null) return null
-    const untilMs = this.guidedRun === null ? recording.untilMs : this.nowMs
-    return { ...recording, untilMs, actions: [...recording.actions, ...this.#scheduledActions] }
+  /** The run as data, with all that the visitor has done in it. Null if no run is loaded. */
+  get run(): BoardRun | null {
+    const { board, nowMs: atMs } = this
+    if (board === null || this.#opened === null) return null
+    const { script } = this.#opened
+    const actions = [...board.actions, ...board.scheduledActions].filter((each) => !script.includes(each))
+    return { ...this.#opened, actions, atMs, untilMs: board.timeline.spanMs }
   }
 
   onChange(listener: () => void): () => void {
@@ -149,14 +136,54 @@ export class SimulationPlayer {
     return () => this.#painters.delete(painter)
   }
 
-  /** Replaces the run with a new one that is not guided, and pauses at its end. */
-  load({ options, actions = [], untilMs = 0, scheduledActions = [] }: RunSetup): Promise<void> {
+  /** Replaces the run with one that is not guided, and pauses at its moment. */
+  load(run: BoardRun): Promise<void> {
+    this.#restedAtMs = null
+    return this.#load(() => this.#openPaused(run))
+  }
+
+  /** Replays the same actions up to the same moment, without this rule. With null, all rules are kept. */
+  switchRule(rule: RuleName | null): Promise<void> {
+    const { isPausedByVisitor } = this
+    const wasPaced = this.#pacer !== null && (this.playing || this.nowMs === this.#restedAtMs)
     return this.#load(async () => {
-      this.board = await Board.open(options, actions, { untilMs, yieldToBrowser })
-      this.guidedRun = null
-      this.#scheduledActions = [...scheduledActions].sort((a, b) => a.atMs - b.atMs)
-      this.nowMs = this.timeline.spanMs
+      const { run } = this
+      if (run === null) return
+      await this.#openPaused(switchRule(run, rule))
+      this.isPausedByVisitor ||= isPausedByVisitor
+      // Under other rules, an answer may take longer, so a run that plays by itself goes on.
+      if (wasPaced && !isPausedByVisitor) this.playAtPace()
     })
+  }
+
+  /** Forgets the run. */
+  close(): Promise<void> {
+    return this.#load(async () => {
+      this.board = null
+      this.guidedRun = null
+    })
+  }
+
+  /** A run that opens in the middle of something counts as paused, so that the visitor can go on with it. */
+  async #openPaused(run: BoardRun): Promise<void> {
+    const { isLive, view } = await this.#open(run)
+    this.isPausedByVisitor = !isLive || hasOpenOperation(view)
+  }
+
+  async #open(run: BoardRun): Promise<Board> {
+    const { options, script, atMs, untilMs } = run
+    // A chapter steps over the events of the coordinators.
+    const skipsCoordinatorEvents = script.length > 0
+    const board = await Board.open(options, allActions(run), {
+      untilMs,
+      yieldToBrowser,
+      skipsCoordinatorEvents,
+    })
+    this.board = board
+    this.#opened = run
+    this.guidedRun = null
+    this.#seek(board, atMs)
+    return board
   }
 
   /** Records a guided run in the background, so that it is ready when the visitor opens it. */
@@ -190,11 +217,12 @@ export class SimulationPlayer {
 
   /** Simulates and records a guided run, and displays one of its stops. */
   loadGuidedRun(runScript: GuidedRunScript, stopIndex: number): Promise<void> {
+    this.#restedAtMs = null
     return this.#load(async () => {
       if (!this.#guidedRunCache.has(runScript)) await yieldToBrowser()
       this.guidedRun = await this.#record(runScript)
       this.board = this.guidedRun.board
-      this.#scheduledActions = runScript.actions.filter(({ atMs }) => atMs > this.timeline.spanMs)
+      this.#opened = boardRunOfScript(runScript)
       this.speed = GUIDED_RUN_SPEED
       this.#seek(this.board, (this.guidedRun.stops[stopIndex] ?? this.guidedRun.stops.at(-1))?.atMs ?? 0)
     })
@@ -226,8 +254,9 @@ export class SimulationPlayer {
 
   /** Performs an action, and plays what follows from it. Holding a message does not end a visitor's pause. */
   async actAndPlay(action: VisitorAction): Promise<void> {
+    if (action.type !== 'message' || action.do !== 'hold') this.isPausedByVisitor = false
     await this.act(action)
-    if (!(this.isPausedByVisitor && action.type === 'message' && action.do === 'hold')) this.playAtPace()
+    if (!this.isPausedByVisitor) this.playAtPace()
   }
 
   /** Pauses until the visitor resumes the run or acts. */
@@ -270,11 +299,8 @@ export class SimulationPlayer {
     this.playing = false
     return this.#enqueueOnBoard(async (board) => {
       if (board.isLive) {
-        // Do not step past the next scheduled action, so that it happens at the same time as during playback.
-        const atMostMs = this.#msUntilNextAction()
-        if (atMostMs > 0) await board.step({ atMostMs })
+        await board.step()
         this.nowMs = this.timeline.spanMs
-        this.#performDueActions(board)
       } else
         this.#seek(
           board,
@@ -299,11 +325,10 @@ export class SimulationPlayer {
         return this.#seek(board, later.atMs)
       }
       if (!board.isLive) this.#seek(board, board.timeline.spanMs)
-      const endMs = this.timeline.spanMs + JUMP_MAX_MS
+      const endMs = Math.min(RUN_DURATION_MS_MAX, this.timeline.spanMs + JUMP_MAX_MS)
       while (!found && this.timeline.spanMs < endMs) {
-        found = await board.runUntil(target, Math.min(JUMP_CHUNK_MS, this.#msUntilNextAction()))
+        found = await board.runUntil(target, JUMP_CHUNK_MS)
         this.nowMs = this.timeline.spanMs
-        this.#performDueActions(board)
         this.#notify({ always: false })
         await yieldToBrowser()
       }
@@ -314,32 +339,31 @@ export class SimulationPlayer {
     return this.#enqueueOnBoard(async (board) => this.#seek(board, atMs))
   }
 
-  /** Jumps to the given moment and pauses there. */
+  /** Jumps to the given moment and pauses there. If the run has not reached it yet, it runs on first. */
   goTo(atMs: number): Promise<void> {
     this.playing = false
-    return this.seek(atMs)
+    return this.#enqueueOnBoard(async (board) => {
+      if (atMs > board.timeline.spanMs) {
+        board.seek(Infinity)
+        await board.runTo(atMs)
+      }
+      this.#seek(board, atMs)
+    })
   }
 
   /**
-   * Performs a visitor's action at the displayed moment, and discards the part of the run after that moment.
-   * In a guided run, the later scheduled actions still happen, but playback no longer pauses to
-   * explain them.
+   * Performs a visitor's action at the displayed moment, and discards the visitor's later actions. The later
+   * actions of a chapter's script still happen, but playback no longer pauses to explain them.
    */
   act(action: VisitorAction): Promise<void> {
-    return this.#enqueueOnBoard(async (board) => {
-      if (!board.isLive) {
-        const atMs = this.nowMs
-        const later = board.actions
-          .filter((each) => each.atMs > atMs)
-          .map(({ atMs, action }) => ({ atMs, action }))
-        this.#scheduledActions = this.guidedRun === null ? [] : [...later, ...this.#scheduledActions]
-        await board.resume()
-        this.nowMs = Math.max(atMs, this.timeline.spanMs)
-      }
-      this.guidedRun = null
-      // A cached run shares its board with this player, so the action makes the cached run wrong.
-      this.#guidedRunCache.clear()
-      this.error = board.act(action)
+    return this.#enqueueOnBoard(async (shown) => {
+      const { run, nowMs } = this
+      if (run === null) return
+      const actions = run.actions.filter(({ atMs }) => atMs <= nowMs)
+      // A run cannot go back, and the board of a guided run belongs to the cache. Both need a new board.
+      const canContinue = shown.isLive && this.guidedRun === null && actions.length === run.actions.length
+      const board = canContinue ? shown : await this.#open({ ...run, actions, untilMs: nowMs })
+      this.error = await board.act(action)
     })
   }
 
@@ -388,11 +412,10 @@ export class SimulationPlayer {
     const deadlineMs = performance.now() + BUDGET_MS
     let leftMs = virtualMs
     while (leftMs > 0 && this.playing) {
-      const chunkMs = Math.min(leftMs, CHUNK_MS, this.#msUntilNextAction())
-      const hasViolation = chunkMs > 0 && (await board.runUntil('violation', chunkMs))
+      const chunkMs = Math.min(leftMs, CHUNK_MS)
+      const hasViolation = await board.runUntil('violation', chunkMs)
       if (hasViolation && isNewViolation(board.timeline)) this.playing = false
       leftMs -= chunkMs
-      this.#performDueActions(board)
       if (performance.now() > deadlineMs) break
     }
     this.nowMs = this.timeline.spanMs
@@ -403,28 +426,18 @@ export class SimulationPlayer {
     let realMsLeft = realMs
     while (realMsLeft > PACED_REMAINDER_MS && this.playing && performance.now() <= deadlineMs) {
       const speed = pacer(board)
-      if (speed === 0) this.playing = false
-      else await board.runFor(Math.min(realMsLeft * speed, PACED_CHUNK_MS))
+      if (speed === 0) {
+        this.playing = false
+        this.#restedAtMs = this.timeline.spanMs
+      } else await board.runFor(Math.min(realMsLeft * speed, PACED_CHUNK_MS))
       realMsLeft -= PACED_CHUNK_MS / speed
     }
     this.nowMs = this.timeline.spanMs
   }
 
-  #msUntilNextAction(): number {
-    const next = this.#scheduledActions[0]
-    return next === undefined ? Infinity : Math.max(0, next.atMs - this.timeline.spanMs)
-  }
-
-  #performDueActions(board: Board): void {
-    for (let next = this.#scheduledActions[0]; next !== undefined; next = this.#scheduledActions[0]) {
-      if (next.atMs > board.timeline.spanMs + ROUNDING_ERROR_MS) return
-      this.#scheduledActions.shift()
-      board.act(next.action)
-    }
-  }
-
   #seek(board: Board, atMs: number): void {
-    this.nowMs = Math.max(0, Math.min(atMs, board.timeline.spanMs))
+    // The simulator counts whole microseconds.
+    this.nowMs = Math.round(1000 * Math.max(0, Math.min(atMs, board.timeline.spanMs))) / 1000
     board.seek(this.nowMs)
   }
 

@@ -2,7 +2,6 @@
  * The interactive figure at the end of the essay and on the board. It shows a simulated cluster that runs the
  * real code. The visitor can send requests, hold messages and crash servers.
  */
-import { useState } from 'preact/hooks'
 import { isLeaderless } from '../../../../../protocol/replication.ts'
 import type { VisitorAction } from '../../board/action.ts'
 import type { Board } from '../../board/board.ts'
@@ -11,16 +10,18 @@ import { ALL_LAYERS, type Layers } from '../../drawing/cluster-picture.ts'
 import type { Heights } from '../../drawing/layout.ts'
 import type { Control, Item, Machine, Message } from '../../drawing/picture.ts'
 import { CLIENT_TITLES, READING_CLIENT_NAME, WRITING_CLIENT_NAME } from '../../essay/scenarios.ts'
-import { CHALLENGES, type Challenge } from '../../touch/challenges.ts'
+import { CHALLENGES, checkChallenge } from '../../touch/challenges.ts'
+import { initialRun } from '../../touch/initial-run.ts'
 import { describeSituation, isCutOff, isVisitorHoldingMessage } from '../../touch/situation.ts'
-import { CHAIN_VARIANTS, initialRunOf, QUORUM_VARIANTS, type Variant } from '../../touch/variants.ts'
 import { isPhone } from '../figure/figure.tsx'
 import { RunFigure } from '../figure/run-figure.tsx'
+import { openBoard } from '../guide/navigation.ts'
 import { VerdictLine } from '../panels/verdict.tsx'
-import { ChallengeTask } from '../parts/challenge-task.tsx'
-import { Select } from '../parts/select.tsx'
+import { ChallengeTask, WhyUnsolved } from '../parts/challenge-task.tsx'
 import { usePageStore } from '../run/page-store.ts'
 import type { SimulationPlayer } from '../run/simulation-player.ts'
+import { RuleComparisonPanel } from '../what-if/rule-comparison.tsx'
+import { RuleMenu } from '../what-if/rule-menu.tsx'
 
 const CHAIN_LAYERS: Layers = { names: true, dirty: true, leases: true, coordinators: 'one' }
 const QUORUM_LAYERS: Layers = { names: true, versions: true }
@@ -38,47 +39,39 @@ const WRITTEN_VALUES = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ'
  * @param props.isDetailed - whether it shows all layers, the coordinators' messages and the clients' names.
  */
 export function TouchFigure({ isInColumn = false, isDetailed = false }) {
-  const { player, state } = usePageStore()
-  const [challenge, setChallenge] = useState<Challenge | null>(null)
-  const { board } = player
-  if (board === null || player.guidedRun !== null) return <p class="loading">The servers start…</p>
+  const page = usePageStore()
+  const { player, state } = page
+  const { board, run } = player
+  const { challenge } = state
+  if (board === null || run === null || run.script.length > 0)
+    return <p class="loading">The servers start…</p>
   const { options, view, verdict } = board
   // The page calls every protocol without a leader a quorum.
   const leaderless = isLeaderless(options.replication)
-  const start = (variant: Variant, newChallenge: Challenge | null = null) => {
-    setChallenge(newChallenge)
-    void player.load(initialRunOf(variant))
-  }
-  const variants: readonly Variant[] = Object.values(leaderless ? QUORUM_VARIANTS : CHAIN_VARIANTS)
-  const isRunning = ({ options: { mutant, replication } }: Variant) =>
-    mutant === options.mutant && replication === options.replication
-  const variant = variants.find(isRunning) ?? { title: 'Your own rules', options }
-  const activeChallenge = challenge !== null && isRunning(challenge.variant) ? challenge : null
+  const restart = () =>
+    void openBoard(page, { ...initialRun(options), comparedRule: run.comparedRule }, challenge)
+  const progress = challenge === null || player.loading ? null : checkChallenge(challenge, board)
+  const titles = isDetailed ? {} : CLIENT_TITLES
   const basicLayers = leaderless ? QUORUM_LAYERS : CHAIN_LAYERS
   return (
     <div class="touch" aria-busy={player.loading}>
       <div class="pills">
-        <button type="button" aria-pressed={!leaderless} onClick={() => start(CHAIN_VARIANTS.correct)}>
+        <button type="button" aria-pressed={!leaderless} onClick={() => void openBoard(page)}>
           Chain
         </button>
-        <button type="button" aria-pressed={leaderless} onClick={() => start(QUORUM_VARIANTS.correct)}>
+        <button
+          type="button"
+          aria-pressed={leaderless}
+          onClick={() => void openBoard(page, initialRun({ replication: 'abd' }))}
+        >
           Quorum
         </button>
-        <Select
-          name="leave out a rule"
-          value={variant.title}
-          options={[...new Set([...variants, variant].map(({ title }) => title))]}
-          onChange={(wanted) => start(variants.find(({ title }) => title === wanted) ?? variant)}
-        />
+        <RuleMenu run={run} />
       </div>
-      {activeChallenge !== null && (
-        <ChallengeTask
-          key={activeChallenge.title}
-          challenge={activeChallenge}
-          isSolved={!player.loading && activeChallenge.isSolved(view, verdict)}
-        />
+      {challenge !== null && (
+        <ChallengeTask key={challenge.id} challenge={challenge} isSolved={progress?.isSolved === true} />
       )}
-      <Toolbar board={board} onRestart={() => start(variant, activeChallenge)} />
+      <Toolbar board={board} onRestart={restart} />
       <div class="scene">
         <RunFigure
           label={leaderless ? 'A quorum that you can touch' : 'A chain that you can touch'}
@@ -92,16 +85,18 @@ export function TouchFigure({ isInColumn = false, isDetailed = false }) {
           messageControl={(message) => holdOrReleaseControl(message, player)}
         />
       </div>
-      <VerdictLine verdict={verdict} clients={view.clients} titles={isDetailed ? {} : CLIENT_TITLES} />
+      <VerdictLine verdict={verdict} clients={view.clients} titles={titles} />
+      <WhyUnsolved reason={progress?.whyUnsolved ?? null} />
       <Situation board={board} isDetailed={isDetailed} />
+      {run.comparedRule !== null && <RuleComparisonPanel run={run} rule={run.comparedRule} titles={titles} />}
       <div class="pills challenges">
         <span>Challenges</span>
         {CHALLENGES.map((each) => (
           <button
             key={each.title}
             type="button"
-            aria-pressed={each === activeChallenge}
-            onClick={() => start(each.variant, each)}
+            aria-pressed={each === challenge}
+            onClick={() => void openBoard(page, initialRun({ mutant: each.mutant }), each)}
           >
             {each.title}
           </button>
@@ -113,7 +108,9 @@ export function TouchFigure({ isInColumn = false, isDetailed = false }) {
 
 function Toolbar({ board, onRestart }: { readonly board: Board; readonly onRestart: () => void }) {
   const { player } = usePageStore()
-  const writes = board.actions.filter(({ action }) => action.type === 'client' && action.op.type === 'put')
+  const writes = board.actions.filter(
+    ({ atMs, action }) => atMs <= player.nowMs && action.type === 'client' && action.op.type === 'put',
+  )
   const value = WRITTEN_VALUES.charAt(writes.length % WRITTEN_VALUES.length)
   const write = { type: 'client', client: WRITING_CLIENT_NAME, op: { type: 'put', key: 'x', value } } as const
   const addServer = () =>
@@ -149,8 +146,8 @@ function Situation({ board, isDetailed }: { readonly board: Board; readonly isDe
   const { player, state } = usePageStore()
   const { view, options } = board
   const actOnHeldMessages = (verb: 'deliver' | 'drop') => {
-    for (const { id, held } of view.messages)
-      if (held === 'visitor') void player.actAndPlay({ type: 'message', id, do: verb })
+    for (const { name, held } of view.messages)
+      if (held === 'visitor') void player.actAndPlay({ type: 'message', message: name, do: verb })
   }
   const instructions = `Press a server to read there, or a message to ${isDetailed ? 'look into' : 'hold'} it.`
   // The essay has no notice above its figures, so an error takes the place of this text there.
@@ -205,5 +202,9 @@ function withServerControls(machine: Machine, view: SimulatedClusterView, player
 
 const holdOrReleaseControl = ({ id, hint, isHeld }: Message, player: SimulationPlayer): Control => ({
   label: `${isHeld ? 'let go' : 'hold'} ${hint}`,
-  press: () => void player.actAndPlay({ type: 'message', id: Number(id), do: isHeld ? 'deliver' : 'hold' }),
+  press: () => {
+    const message = player.view?.messages.find((each) => each.id === id)?.name
+    if (message !== undefined)
+      void player.actAndPlay({ type: 'message', message, do: isHeld ? 'deliver' : 'hold' })
+  },
 })
