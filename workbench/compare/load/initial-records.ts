@@ -28,13 +28,20 @@ export function insertInitialRecords(
   const inserter = async () => {
     while (next < workload.recordCount) await insert(target, generator.insertOf(next++))
   }
+  function* rows(): Generator<readonly [string, Uint8Array]> {
+    while (next < workload.recordCount) {
+      const insert = generator.insertOf(next++)
+      if ('value' in insert) yield [insert.key, insert.value]
+    }
+  }
   return new Promise((resolve, reject) => {
     const fail = (error: unknown) => {
       next = workload.recordCount // makes the other concurrent insert loops stop
       reject(error)
     }
     signal?.addEventListener('abort', () => fail(signal.reason), { once: true })
-    Promise.all(Array.from({ length: inFlight }, inserter)).then(() => resolve(), fail)
+    const inserted = target.putMany?.(rows()) ?? Promise.all(Array.from({ length: inFlight }, inserter))
+    inserted.then(() => resolve(), fail)
   })
 }
 

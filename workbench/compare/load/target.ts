@@ -29,6 +29,8 @@ export interface LoadTarget {
    * socket writes as the protocol allows. `done` is called exactly once, and never synchronously.
    */
   submit(operation: SingleRequestLoadOperation, done: LoadOperationCallback): void
+  /** Stores many records far faster than `submit` would. Absent if the store has no way to do that. */
+  readonly putMany?: (rows: Iterable<readonly [string, Uint8Array]>) => Promise<unknown>
   close(): Promise<void>
 }
 
@@ -46,6 +48,8 @@ export type LoadTargetSpec =
       readonly consistency: 'strong' | 'eventual'
       /** The text with which every key begins. Default: none. */
       readonly prefix?: string
+      /** Whether the records are loaded with transactions, which not every protocol has. Default: false. */
+      readonly loadsInBatches?: boolean
       /** The path prefix of this client's sockets at the relay. Default: the client dials directly. */
       readonly via?: string
     }

@@ -108,7 +108,8 @@ async function startNodes(options: SystemUnderTestOptions): Promise<RunningSyste
     coordinatorPids: () => cluster.nodes.flatMap(({ coordinatorPid }) => coordinatorPid ?? []),
     members: async () => servingMembersInOrder(await statuses()),
     replicaStatuses: async () => (await statuses()).flatMap((status) => status?.replicas ?? []),
-    target: (routing) => catenaryLoadTargetSpec({ connect: cluster.connectOptions }, routing),
+    target: (routing) =>
+      catenaryLoadTargetSpec({ connect: cluster.connectOptions, loadsInBatches: true }, routing),
     stop: () => cluster.kill(),
   }
 }
@@ -269,7 +270,7 @@ type CatenaryTargetSpec = Extract<LoadTargetSpec, { kind: 'catenary' }>
 
 /** Describes a load client. To use only one server, it names the zone that has that server's name. */
 export function catenaryLoadTargetSpec(
-  connection: Pick<CatenaryTargetSpec, 'connect' | 'via' | 'prefix'>,
+  connection: Pick<CatenaryTargetSpec, 'connect' | 'via' | 'prefix' | 'loadsInBatches'>,
   { members, near, seeksFastest, reading }: LoadClientRouting,
 ): LoadTargetSpec {
   const { readsAt = 'any', consistency = 'strong' } = reading ?? {}
