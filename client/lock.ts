@@ -1,6 +1,6 @@
 /**
- * Implements `client.lock`. A lock is a key with an expiry. Its value is a random id, which is new for each
- * attempt to take it.
+ * Implements `client.lock`. A lock is a key with an expiry. Its value, the *id*, is JSON with the holder's name
+ * and a random number, which is new for each attempt to take it.
  *
  * Renewals and the release compare that id, and not the version. After a renewal with an indefinite outcome,
  * the holder does not know the key's version, but it still knows the id. So a renewal is also safe to apply twice.
@@ -18,14 +18,22 @@ import type { OptionsSchema } from './options-schema.ts'
 import type { StoredValue } from './stored-value.ts'
 import type { Watch } from './watch.ts'
 
-/** The options of `client.lock`. */
+/** The options of `client.lock` and `client.tryLock`. */
 export interface LockOptions {
+  /**
+   * Tells others who holds the lock, in up to 256 characters. They read it as `(await client.get(key))?.json().name`,
+   * and the timeout of a waiter quotes it. Default: no name.
+   */
+  readonly name?: string | undefined
   /**
    * The key's time to live, from 100 ms to a day. Others wait this long for a holder that has died. A living
    * holder renews it, and keeps its lock through an outage of up to half this time. Default: 15,000.
    */
   readonly expiresInMs?: number
-  /** Gives up waiting after this many milliseconds. Default: it waits without a limit, also in an outage. */
+  /**
+   * Gives up waiting after this many milliseconds. Default: `lock` waits without a limit, also in an outage,
+   * and `tryLock` has the client's timeout.
+   */
   readonly timeoutMs?: number
   /** Ends the wait. It has no effect on a lock that the call has returned. */
   readonly signal?: AbortSignal | undefined
@@ -50,6 +58,7 @@ interface LockContext {
   /** Names the call in errors. */
   readonly name: string
   readonly key: Buffer
+  readonly holderName: string | undefined
   readonly expiresInMs: number
   /** Aborts when the client closes, and its earlier writes have ended. */
   readonly releasing: AbortSignal
@@ -58,7 +67,10 @@ interface LockContext {
 const LOCK_OPTION_FIELDS: OptionsSchema<LockOptions> = {
   ...COMMON_CALL_OPTION_FIELDS,
   expiresInMs: ['number'],
+  name: ['string'],
 }
+/** Every renewal, and every transaction with the lock's condition, sends the name. */
+const HOLDER_NAME_LENGTH_MAX = 256
 const EXPIRES_IN_MS_DEFAULT = 15_000
 const EXPIRES_IN_MS_MIN = 100
 const EXPIRES_IN_MS_MAX = 24 * 3_600_000
@@ -101,12 +113,35 @@ export class LockTaker {
     this.#releasing.abort()
   }
 
-  async take(key: Bytes, options: LockOptions): Promise<Lock> {
-    checkOptionFields('lock', options, LOCK_OPTION_FIELDS)
+  take(key: Bytes, options: LockOptions): Promise<Lock> {
+    return this.#withWaiter('lock', key, options, (waiter, parsedKey, cleanups) => {
+      const { timeoutMs } = options
+      if (timeoutMs !== undefined) {
+        const timer = this.#loop.timers.after(timeoutMs, () => waiter.timeOut(timeoutMs))
+        cleanups.push(() => timer.cancel())
+      }
+      return waiter.run(new Promise((wake) => cleanups.push(this.#enqueue(parsedKey, wake))))
+    })
+  }
+
+  tryToTake(key: Bytes, options: LockOptions): Promise<Lock | null> {
+    return this.#withWaiter('tryLock', key, options, (waiter) => waiter.runOnce(options.timeoutMs))
+  }
+
+  /** Checks the arguments of a call, and gives `run` a waiter that ends with the call's signal or the client. */
+  async #withWaiter<Result>(
+    call: string,
+    key: Bytes,
+    options: LockOptions,
+    run: (waiter: LockWaiter, key: Key, cleanups: (() => void)[]) => Promise<Result>,
+  ): Promise<Result> {
+    checkOptionFields(call, options, LOCK_OPTION_FIELDS)
     const parsedKey = parseKeyArgument(key)
     const keyBytes = Buffer.from(parsedKey, 'latin1')
-    const name = `lock ${JSON.stringify(keyBytes.toString())}`
-    const { expiresInMs = EXPIRES_IN_MS_DEFAULT, timeoutMs, signal } = options
+    const name = `${call} ${JSON.stringify(keyBytes.toString())}`
+    const { expiresInMs = EXPIRES_IN_MS_DEFAULT, timeoutMs, signal, name: holderName } = options
+    if (holderName !== undefined && holderName.length > HOLDER_NAME_LENGTH_MAX)
+      throw badArgumentError(`${name}: the name has more than ${HOLDER_NAME_LENGTH_MAX} characters`)
     if (!Number.isInteger(expiresInMs) || expiresInMs < EXPIRES_IN_MS_MIN || expiresInMs > EXPIRES_IN_MS_MAX)
       throw badArgumentError(
         `${name}: expiresInMs ${expiresInMs}: use a whole number from ${EXPIRES_IN_MS_MIN} to ${EXPIRES_IN_MS_MAX}`,
@@ -117,19 +152,14 @@ export class LockTaker {
     const closedError = () => new StoreError('CLOSED', `${name}: the client was closed`)
     if (closing.aborted) throw closedError()
 
-    const loop = this.#loop
-    const releasing = this.#releasing.signal
-    const waiter = new LockWaiter({ store: this.#store, loop, name, key: keyBytes, expiresInMs, releasing })
+    const waiter = new LockWaiter({ store: this.#store, loop: this.#loop, name, key: keyBytes, holderName, expiresInMs, releasing: this.#releasing.signal })
     const cleanups = [
       onAbort(signal, (aborted) => waiter.end(abortedStoreCallError(name, aborted))),
       onAbort(closing, () => waiter.end(closedError())),
     ]
-    const timer =
-      timeoutMs === undefined ? null : loop.timers.after(timeoutMs, () => waiter.timeOut(timeoutMs))
     try {
-      return await waiter.run(new Promise((wake) => cleanups.push(this.#enqueue(parsedKey, wake))))
+      return await run(waiter, parsedKey, cleanups)
     } finally {
-      timer?.cancel()
       for (const cleanup of cleanups) cleanup()
     }
   }
@@ -148,7 +178,7 @@ export class LockTaker {
   }
 }
 
-/** One call of `client.lock`, until it has the lock or gives up. */
+/** One call of `client.lock` or `client.tryLock`, until it has the lock or gives up. */
 class LockWaiter {
   readonly #context: LockContext
   readonly #ended = new AbortController()
@@ -193,16 +223,28 @@ class LockWaiter {
     }
   }
 
+  /** Makes one attempt. Returns null if the lock is held. */
+  async runOnce(timeoutMs: number | undefined): Promise<Lock | null> {
+    try {
+      return await this.#tryToTake(timeoutMs === undefined ? {} : { timeoutMs })
+    } catch (error) {
+      this.#ended.signal.throwIfAborted()
+      if (!isTemporary(error)) throw error
+      const { code, message, outcome } = error
+      throw new StoreError(code, `${this.#context.name}: ${message}`, { cause: error, outcome })
+    }
+  }
+
   /** Returns null if somebody else has the lock. */
-  async #tryToTake(): Promise<Lock | null> {
+  async #tryToTake(options: CallOptions = {}): Promise<Lock | null> {
     const context = this.#context
     const { store, name, key, expiresInMs } = context
     const { signal } = this.#ended
     signal.throwIfAborted()
     // The id is JSON, so that it does not break a view whose prefix covers the key.
-    const id = JSON.stringify(randomUUID())
+    const id = JSON.stringify({ name: context.holderName, id: randomUUID() })
     const sinceSentMs = startStopwatch(context.loop)
-    const put = store.compareAndSet(key, null, id, { expiresInMs, signal })
+    const put = store.compareAndSet(key, null, id, { ...options, expiresInMs, signal })
     this.#idsInDoubt.add(id)
     // Delete inside the abort, because a client that is closing waits for no later release.
     const stopListening = onAbort(signal, () => void deleteIfOwn(context, id))
@@ -227,7 +269,7 @@ class LockWaiter {
       )
     // An earlier attempt may have arrived after its deletion, or that deletion may have failed.
     if (this.#idsInDoubt.has(current.text())) void deleteIfOwn(context, current.text())
-    this.#obstacle = 'it is held'
+    this.#obstacle = `it is held${describeHolder(current)}`
     return null
   }
 
@@ -382,6 +424,16 @@ export class Lock {
     this.#timer?.cancel()
     this.#stopListening()
     this.#ended.abort(reason)
+  }
+}
+
+/** Returns ` by "NAME"`, or nothing if the holder has given no name. Any program may have written the value. */
+function describeHolder(value: StoredValue): string {
+  try {
+    const { name } = value.json<{ readonly name?: unknown }>()
+    return typeof name === 'string' ? ` by ${JSON.stringify(name.slice(0, HOLDER_NAME_LENGTH_MAX))}` : ''
+  } catch {
+    return ''
   }
 }
 

@@ -107,6 +107,26 @@ test('the condition outlasts renewals, and fails once somebody else can take the
   expect(await write(second)).toBe(false)
 })
 
+test('tryLock tells a held lock from an outage, and others can read the name of the holder', async () => {
+  const { client, locks, store, afterNextWrite } = await start()
+  const lock = await client.tryLock('k', { ...LONG, name: 'host "7"' })
+  expect(await client.tryLock('k')).toBeNull()
+  expect((await client.get('k'))?.json()).toMatchObject({ name: 'host "7"' })
+  await expect(client.lock('k', { timeoutMs: 1000 })).rejects.toThrow('it is held by "host \\"7\\""')
+  await lock?.release()
+
+  // The lock is taken, but the reply is lost. So the attempt fails, and frees the key.
+  void afterNextWrite(loseReply)
+  await expect(locks.tryToTake('k', LONG)).rejects.toMatchObject({ code: 'TIMEOUT', outcome: 'indefinite' })
+  await store.compareAndSet.mock.results.at(-1)?.value
+  expect((await client.tryLock('k', LONG))?.token).toBeGreaterThan(lock?.token ?? Infinity)
+  await client.put('other', 'no JSON', LONG)
+  expect(await client.tryLock('other')).toBeNull()
+  await expect(client.tryLock('k', { name: 'x'.repeat(257) })).rejects.toMatchObject({ code: 'BAD_ARGUMENT' })
+  await client.close()
+  await expect(client.tryLock('k')).rejects.toMatchObject({ code: 'CLOSED' })
+})
+
 test('a renewal whose reply is lost costs neither the lock, nor its token, nor its release', async () => {
   const { client, locks, timers, advance, afterNextWrite } = await start()
   const lock = await locks.take('k', LONG)
