@@ -50,6 +50,9 @@ export async function startInBackground(
   const signal = engine.closeSignal
   const options = { timeoutMs, signal, clusterId, refusals, leavesTransportOpen: true, unref: true }
 
+  // Warn when `connect` would have given up. A cluster that starts a moment after the client is no problem.
+  let warnAtMs = engine.loop.timers.nowMs() + timeoutMs - PAUSE_MS
+
   const searchUntilFound = async () => {
     for (;;) {
       const answers = await surveyAddresses(addresses, openForSurvey, options)
@@ -60,7 +63,12 @@ export async function startInBackground(
         void shared.takeOver(engine.events)
         return void engine.start(transport, timeoutMs, { maps })
       }
-      engine.delayStart(transport, maps instanceof StoreError ? maps : (refusals.atTimeout ?? timeout))
+      const failure = maps instanceof StoreError ? maps : (refusals.atTimeout ?? timeout)
+      engine.delayStart(transport, failure)
+      if (engine.loop.timers.nowMs() >= warnAtMs) {
+        warnAtMs = Number.POSITIVE_INFINITY
+        process.emitWarning(`connect: ${failure.message}; the client keeps trying`, 'CatenaryWarning')
+      }
       const pause = new Promise<void>((resolve) => {
         engine.loop.timers.after(withJitter(PAUSE_MS, Math.random()), resolve).unref?.()
       })

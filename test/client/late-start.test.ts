@@ -31,7 +31,7 @@ async function start(options: Partial<ConnectOptions> = {}) {
   const endOutage = () => {
     proxy.cut = false
   }
-  return { client, writer, endOutage }
+  return { client, writer, endOutage, warn, servers }
 }
 
 async function keysOf(items: AsyncIterable<{ key: string }>, count = Infinity): Promise<string> {
@@ -60,6 +60,16 @@ test('calls of every kind wait for the cluster, and writes keep their order', as
   await ready
   await writer.put('new', '1')
   expect(await keysOf(watch, 1)).toBe('new')
+})
+
+test('a client that finds no cluster warns once, with the address and the reason', async () => {
+  const { client, endOutage, warn, servers } = await start()
+  await expect(client.tryLock('lock', { timeoutMs: 700 })).rejects.toMatchObject({ code: 'TIMEOUT' })
+  await vi.waitUntil(() => warn.mock.calls.length > 0, { timeout: 60_000 })
+  endOutage()
+  await client.get('k:a')
+  const message = expect.stringMatching(new RegExp(`${servers[0]}.* has reported any chain`))
+  expect(warn.mock.calls).toEqual([[message, 'CatenaryWarning']])
 })
 
 test('an early transaction over two chains is refused, and writes nothing', async () => {
