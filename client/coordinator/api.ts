@@ -170,9 +170,10 @@ export interface CoordinatorClient {
    */
   create(path: string, data: ZnodeData, options?: CreateOptions & CallOptions): Promise<string>
   /**
-   * Creates the missing znodes of a path, as persistent znodes without data. Existing znodes are not changed.
+   * Creates the missing znodes of a path, without data. They are persistent, or containers with `container`.
+   * Existing znodes are not changed.
    */
-  ensurePath(path: string, options?: CallOptions): Promise<void>
+  ensurePath(path: string, options?: Pick<CreateOptions, 'container'> & CallOptions): Promise<void>
   /**
    * Deletes a znode without children.
    *

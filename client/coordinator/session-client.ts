@@ -158,18 +158,20 @@ class SessionClient implements CoordinatorClient {
     })
   }
 
-  async ensurePath(path: string, options: CallOptions = {}): Promise<void> {
-    checkCoordinatorOptionFields('ensurePath', options, ZNODE_CALL_OPTION_FIELDS)
+  async ensurePath(path: string, options: Pick<CreateOptions, 'container'> & CallOptions = {}): Promise<void> {
+    checkCoordinatorOptionFields('ensurePath', options, { ...ZNODE_CALL_OPTION_FIELDS, container: ['boolean'] })
+    const { signal } = options
     const names = path.split('/').filter((name) => name !== '')
-    for (const i of names.keys()) {
-      const subpath = `/${names.slice(0, i + 1).join('/')}`
+    for (let depth = 1; depth <= names.length; depth++) {
+      const subpath = `/${names.slice(0, depth).join('/')}`
       try {
         await this.create(subpath, null, options)
       } catch (error) {
         if (isCoordinatorError(error, 'NODE_EXISTS')) continue
+        // The parent was an empty container, and has just been deleted. Begin again at the top.
+        if (isCoordinatorError(error, 'NO_NODE') && depth > 1) depth = 0
         // The server checks permissions before existence, so NO_AUTH may be returned for a znode that exists.
-        if (!isCoordinatorError(error, 'NO_AUTH')) throw error
-        if ((await this.exists(subpath, options)) === null) throw error
+        else if (!isCoordinatorError(error, 'NO_AUTH') || (await this.exists(subpath, { signal })) === null) throw error
       }
     }
   }

@@ -8,7 +8,7 @@ import {
   type HoldOptions,
   precedingZnode,
 } from './held-znode.ts'
-import { createZnodeOnceAndUse, findOwnZnodeByData } from './own-znode.ts'
+import { createWithParents, createZnodeOnceAndUse, findOwnZnodeByData } from './own-znode.ts'
 import { waitUntilDeleted } from './retry-and-wait.ts'
 
 /**
@@ -17,7 +17,7 @@ import { waitUntilDeleted } from './retry-and-wait.ts'
  * client holds the lock *as the coordinator sees it*. A holder that was paused may not have noticed that it
  * lost the lock: give `token` to what the lock guards, and stop when `signal` aborts.
  *
- * @param path - a znode used only for this lock. It is created if it is missing.
+ * @param path - a znode used only for this lock. If it is missing, it is created as a container.
  * @throws {CoordinatorError} `SESSION_EXPIRED`, `CLOSED`, or the reason of `options.signal`. Nothing is held
  * then.
  *
@@ -39,7 +39,7 @@ export async function acquireLock(
  * everybody watches. It is here for comparison. Each release wakes up all waiters. The fastest one gets the
  * lock, whether or not it has waited longest.
  *
- * @param path - the lock's znode itself. Its parent must exist.
+ * @param path - the lock's znode itself. Missing parents are created as containers.
  */
 export async function acquireSimpleLock(
   client: CoordinatorClient,
@@ -68,7 +68,7 @@ export async function acquireSimpleLock(
 /** @returns null if another client holds the lock. */
 async function tryCreate(client: CoordinatorClient, path: string, id: string): Promise<string | null> {
   try {
-    return await client.create(path, id, { ephemeral: true })
+    return await createWithParents(client, path, id, { ephemeral: true })
   } catch (error) {
     if (isCoordinatorError(error, 'NODE_EXISTS')) return null
     throw error

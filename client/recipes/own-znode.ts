@@ -6,7 +6,7 @@
  * each such znode has a unique id, in its name or in its data, by which its creator finds it. Apache Curator
  * calls this *protection*.
  */
-import type { CoordinatorClient, ZnodeData } from '../coordinator/api.ts'
+import type { CoordinatorClient, CreateOptions, ZnodeData } from '../coordinator/api.ts'
 import { isCoordinatorError } from '../coordinator/errors.ts'
 import { retryOnConnectionLoss } from './retry-and-wait.ts'
 
@@ -116,16 +116,29 @@ export function sequentialZnodeCreator(
   const prefix = buildUniqueZnodePrefix(client, parent, label)
   return {
     find: () => findOwnZnodeByPrefix(client, parent, prefix),
-    async create() {
-      for (;;) {
-        try {
-          return await client.create(prefix, data, { ephemeral: true, sequential: true })
-        } catch (error) {
-          if (!isCoordinatorError(error, 'NO_NODE')) throw error
-          await client.ensurePath(parent)
-        }
-      }
-    },
+    create: () => createWithParents(client, prefix, data, { ephemeral: true, sequential: true }),
+  }
+}
+
+/**
+ * Creates a znode, and its missing parents as containers. The coordinators delete those once they are empty, so
+ * that the names of past locks do not pile up. That may happen between any two requests.
+ */
+export async function createWithParents(
+  client: CoordinatorClient,
+  path: string,
+  data: ZnodeData,
+  options: CreateOptions,
+): Promise<string> {
+  const parent = path.slice(0, path.lastIndexOf('/'))
+  for (;;) {
+    try {
+      return await client.create(path, data, options)
+    } catch (error) {
+      // If the root is missing, the client's chroot does not exist.
+      if (!isCoordinatorError(error, 'NO_NODE') || parent === '') throw error
+      await client.ensurePath(parent, { container: true })
+    }
   }
 }
 

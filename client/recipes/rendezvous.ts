@@ -1,6 +1,7 @@
 import type { CoordinatorClient, ZnodeData } from '../coordinator/api.ts'
 import { isCoordinatorError } from '../coordinator/errors.ts'
 import { checkCoordinatorOptionFields, ZNODE_CALL_OPTION_FIELDS } from '../coordinator/option-fields.ts'
+import { createWithParents } from './own-znode.ts'
 import {
   checkOptionsAndGetSignal,
   type RecipeOptions,
@@ -29,7 +30,7 @@ export async function openRendezvous(
   const { ephemeral = false, signal } = options
   await retryOnConnectionLoss(async () => {
     try {
-      await client.create(path, null, { ephemeral })
+      await createWithParents(client, path, null, { ephemeral })
     } catch (error) {
       if (!isCoordinatorError(error, 'NODE_EXISTS')) throw error
     }

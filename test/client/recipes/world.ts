@@ -85,9 +85,9 @@ export class World {
     this.ensemble = ensemble
   }
 
-  static async start(): Promise<World> {
+  static async start(options: { containerCheckMs?: number } = {}): Promise<World> {
     for (let tries = 1; ; tries++) {
-      const ensemble = await Ensemble.prepare(3, { zookeeperTickMs: TICK_MS })
+      const ensemble = await Ensemble.prepare(3, { zookeeperTickMs: TICK_MS, ...options })
       try {
         for (const number of ensemble.numbers) await ensemble.up(number)
         await ensemble.leader()
