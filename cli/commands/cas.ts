@@ -1,6 +1,7 @@
 import { defineCommand } from '../command.ts'
 import { jsonOption, withStoreClient } from '../connection/connect-store.ts'
 import { clusterTargetOptions } from '../connection/options.ts'
+import { expiryOptions, readExpiryOptions } from '../options/expiry-options.ts'
 import { requiredStringOption, stringOption } from '../options/option-kinds.ts'
 import { parseWholeNumber, UsageError } from '../options/parse-values.ts'
 import { printConditionalWriteResult } from './put.ts'
@@ -15,18 +16,21 @@ export const casCommand = defineCommand({
   },
   options: {
     version: stringOption('Expect this version instead of a value; then give only KEY and NEXT'),
+    ...expiryOptions,
     ...jsonOption,
     ...clusterTargetOptions,
   },
   examples: {
     '$0 cas light red green': 'sets green if the value is red',
     '$0 cas light green --version 17': 'sets green if the version is 17',
+    '$0 cas lock me me --expires-in 30s': 'renews a lock that is still mine',
     '$0 put light red --if-absent': 'use put if the key must be absent',
   },
   mayAnswerNo: true,
   handler: async (args) => {
     const { expected, next } = parseExpectedAndNext(args.expected, args.next, args.version)
-    const outcome = await withStoreClient(args, (client) => client.compareAndSet(args.key, expected, next))
+    const expiry = readExpiryOptions(args)
+    const outcome = await withStoreClient(args, (client) => client.compareAndSet(args.key, expected, next, expiry))
     printConditionalWriteResult('stored', args, outcome)
   },
 })

@@ -3,8 +3,9 @@ import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 import { defineCommand } from '../command.ts'
 import { jsonOption, withStoreClient } from '../connection/connect-store.ts'
 import { clusterTargetOptions } from '../connection/options.ts'
+import { expiryOptions, readExpiryOptions } from '../options/expiry-options.ts'
 import { flagOption, requiredStringOption, stringOption } from '../options/option-kinds.ts'
-import { parseDurationMs, parseWholeNumber, UsageError } from '../options/parse-values.ts'
+import { parseWholeNumber, UsageError } from '../options/parse-values.ts'
 import { quoteForMessage } from '../output/bytes-as-text.ts'
 import { printErrorAndSetExitCode, printJson, printToStdout } from '../output/print.ts'
 import { storedItemToJson } from './get.ts'
@@ -21,8 +22,7 @@ export const putCommand = defineCommand({
     'if-absent': flagOption('Only if the key has no value'),
     'if-present': flagOption('Only if the key has a value'),
     'if-version': stringOption('Only if this is the key’s version, as get --json shows it'),
-    'expires-in': stringOption('Time after which the key expires, for example 10s'),
-    'keep-expiry': flagOption('Keep the present expiry of the key'),
+    ...expiryOptions,
     ...jsonOption,
     ...clusterTargetOptions,
   },
@@ -36,18 +36,14 @@ export const putCommand = defineCommand({
   mayAnswerNo: true,
   handler: async (args) => {
     const ifVersion = args['if-version']
-    const expiresIn = args['expires-in']
     const conditions = [args['if-absent'], args['if-present'], ifVersion !== undefined].filter(Boolean)
     if (conditions.length > 1)
       throw new UsageError('use only one of --if-absent, --if-present and --if-version')
-    if (expiresIn !== undefined && args['keep-expiry'])
-      throw new UsageError('use --expires-in or --keep-expiry, not both')
     const putOptions: PutOptions = {
       ifAbsent: args['if-absent'],
       ifPresent: args['if-present'],
       ...(ifVersion === undefined ? {} : { ifVersion: parseWholeNumber(ifVersion, '--if-version', 0) }),
-      ...(expiresIn === undefined ? {} : { expiresInMs: parseDurationMs(expiresIn, '--expires-in') }),
-      keepExpiry: args['keep-expiry'],
+      ...readExpiryOptions(args),
     }
     const value = args.value === '-' ? await readValue(process.stdin) : args.value
     const outcome = await withStoreClient(args, (client) => client.put(args.key, value, putOptions))
