@@ -1,4 +1,4 @@
-import { parsePrefixArgument } from '../../client/arguments.ts'
+import { parseKeyArgument, parsePrefixArgument } from '../../client/arguments.ts'
 import type { Client } from '../../client/index.ts'
 import { CLOCK_OFFSET_MS_MAX } from '../../protocol/health.ts'
 import type { Key } from '../../protocol/ids.ts'
@@ -10,10 +10,9 @@ import { formatTime } from '../history/coverage.ts'
 import { bytesOfKey, describeAuthor, describeValue } from '../history/describe-change.ts'
 import { HiddenTimes } from '../history/hidden-times.ts'
 import { ChainLogReader } from '../history/log-reader.ts'
+import { parsePastTime } from '../history/past-time.ts'
 import { type KeyToRevert, RevertPlan } from '../history/revert-plan.ts'
 import { flagOption, requiredStringOption } from '../options/option-kinds.ts'
-import { parseInstantMs } from '../options/parse-instant.ts'
-import { parseDurationMs, UsageError } from '../options/parse-values.ts'
 import { warnIfPattern } from '../options/prefix-argument.ts'
 import { escapeToOneLine } from '../output/bytes-as-text.ts'
 import { confirmByTyping } from '../output/confirm.ts'
@@ -26,18 +25,21 @@ const SHOWN_VALUE_CHARS_MAX = 80
 
 export const revertCommand = defineCommand({
   command: 'revert <prefix>',
-  describe: 'Undo all changes of the keys with a prefix since some time',
-  positionals: { prefix: requiredStringOption('The beginning of the keys') },
+  describe: 'Undo all changes of a prefix, or of one key, since some time',
+  positionals: { prefix: requiredStringOption('The beginning of the keys, or with --key one whole key') },
   options: {
     to: requiredStringOption(
       'A time with its zone, as `catenary history` prints it, or a time ago, such as 10m',
     ),
+    key: flagOption('Revert only this key, and not the longer ones that begin with it'),
+    'dry-run': flagOption('Show the plan, and change nothing'),
     yes: flagOption('Do not ask before the plan is carried out'),
     ...clusterTargetOptions,
   },
   examples: {
     '$0 revert perm: --to 2027-01-04T09:30:00Z': 'shows its plan, and asks',
     '$0 revert flag: --to 10m': 'undoes the last ten minutes',
+    '$0 revert --key price:1 --to 10m --dry-run': 'the plan for price:1, without price:10',
   },
   epilogue: [
     'It needs an admin, and the records of `catenary settings --history` back to that time.',
@@ -46,14 +48,15 @@ export const revertCommand = defineCommand({
     'It leaves alone collections, and keys whose old value had an expiry or was not recorded. The exit status is then 1.',
   ].join('\n'),
   handler: async (args) => {
-    const prefix = parsePrefixArgument(args.prefix)
-    const toWallMs = parseTime(args.to)
+    const prefix = args.key ? parseKeyArgument(args.prefix) : parsePrefixArgument(args.prefix)
+    const toWallMs = parsePastTime(args.to, '--to')
     warnIfPattern(args.prefix)
     await withStoreClient(args, async (client) => {
       const readers = ChainLogReader.forEachChain(client, prefix)
       const plans: RevertPlan[] = []
       const clockLagMs = await measureClockLag(client)
-      for (const reader of readers) plans.push(await makePlan(reader, { prefix, toWallMs, clockLagMs }))
+      const goal = { prefix, isOneKey: args.key, toWallMs, clockLagMs }
+      for (const reader of readers) plans.push(await makePlan(reader, goal))
       const keys = plans.flatMap((plan) => plan.keysAt(Date.now())).sort((a, b) => (a.key < b.key ? -1 : 1))
       const revertible = keys.filter(({ obstacle }) => obstacle === null)
       await printPlan(keys)
@@ -67,6 +70,9 @@ export const revertCommand = defineCommand({
         printErrorAndSetExitCode(`${formatCount(leftCount, 'key')} cannot be reverted: see "leave" above`)
       if (revertible.length === 0) return
       printToStdout(`Changes to undo: ${describeAuthors(revertible)}`)
+      if (keys.length > 1 && keys[0]?.key === prefix)
+        printToStdout(`To revert only the key ${escapeToOneLine(bytesOfKey(prefix))}, add --key`)
+      if (args['dry-run']) return printToStdout('Nothing was changed, because of --dry-run')
       if (!args.yes) await confirmByTyping('yes', 'Type yes to revert them, or anything else to cancel: ')
 
       const changed = await revertKeys(client, revertible, await findKeysChangedSince(readers))
@@ -82,17 +88,6 @@ export const revertCommand = defineCommand({
   },
 })
 
-function parseTime(text: string): number {
-  if (/^[\d.]+[a-z]+$/.test(text)) return Date.now() - parseDurationMs(text, '--to')
-  const wallMs = parseInstantMs(text)
-  if (wallMs === null)
-    throw new UsageError(
-      `--to ${JSON.stringify(text)}: use a time with its zone, such as 2027-01-04T09:30:00Z, or 10m for ten minutes ago`,
-    )
-  if (wallMs > Date.now() + CLOCK_OFFSET_MS_MAX) throw new UsageError(`--to ${text} is in the future`)
-  return wallMs
-}
-
 /** Returns how far the slowest clock of a server may be behind the others and ours, or 0 if they seem to agree. */
 async function measureClockLag(client: Client): Promise<number> {
   const askedWallMs = Date.now()
@@ -107,9 +102,9 @@ async function measureClockLag(client: Client): Promise<number> {
 /** @throws if the chain's records do not reach back to that time. */
 async function makePlan(
   reader: ChainLogReader,
-  { prefix, toWallMs, clockLagMs }: { prefix: Key; toWallMs: number; clockLagMs: number },
+  { prefix, isOneKey, toWallMs, clockLagMs }: { prefix: Key; isOneKey: boolean; toWallMs: number; clockLagMs: number },
 ): Promise<RevertPlan> {
-  const plan = new RevertPlan(prefix, toWallMs, new HiddenTimes(reader.config, clockLagMs))
+  const plan = new RevertPlan(prefix, toWallMs, new HiddenTimes(reader.config, clockLagMs), { isOneKey })
   for await (const event of reader.read()) plan.add(event)
   const { gap } = plan
   if (gap === null) return plan

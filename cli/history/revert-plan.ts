@@ -24,13 +24,16 @@ export class RevertPlan {
   undone: { readonly latestWallMs: number } | null = null
   /** Whether a change stays that has exactly the wanted time. Its time may have been copied in order to undo it. */
   keepsChangeAtThatTime = false
+  readonly #onlyKey: Key | null
   readonly #toWallMs: number
   readonly #times: HiddenTimes
   readonly #keys = new Map<Key, KeyToRevert>()
   /** Whether a gap follows a change that is undone. Its times may be earlier if a head's clock was behind. */
   #hasLaterGap = false
 
-  constructor(prefix: Key, toWallMs: number, times: HiddenTimes) {
+  /** @param options.isOneKey - whether to leave out the keys that are longer than the prefix. */
+  constructor(prefix: Key, toWallMs: number, times: HiddenTimes, { isOneKey = false } = {}) {
+    this.#onlyKey = isOneKey ? prefix : null
     this.#times = times
     this.coverage = new Coverage(prefix)
     this.#toWallMs = toWallMs
@@ -44,13 +47,15 @@ export class RevertPlan {
     if (event.type !== 'change' || event.change.record === null) return
     const { change } = event
     const { atWallMs, author, replaced } = event.change.record
-    this.keepsChangeAtThatTime ||= this.undone === null && atWallMs === this.#toWallMs
+    const isWanted = this.#onlyKey === null || change.key === this.#onlyKey
+    this.keepsChangeAtThatTime ||= isWanted && this.undone === null && atWallMs === this.#toWallMs
     // The order of the log decides, because the clocks of two heads may differ.
     const { latestWallMs: reachedWallMs } = this.#times
     const isLater =
       reachedWallMs > this.#toWallMs || (reachedWallMs === this.#toWallMs && atWallMs < reachedWallMs)
     if (this.undone === null && !isLater) return
     this.undone = { latestWallMs: reachedWallMs }
+    if (!isWanted) return
     const { key } = change
     const target = heldAt(replaced, this.#toWallMs)
     const known = this.#keys.get(key) ?? {

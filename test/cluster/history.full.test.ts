@@ -137,6 +137,21 @@ test('a bad value with an expiry is undone, and a key that is left alone gives s
   expect([role?.text(), role?.expiresAt, lock?.text()]).toEqual(['good', null, 'bad'])
 })
 
+test('one key is reverted alone, after a dry run, and history selects by time and user', SLOW, async () => {
+  await bob.put('port:price:1', '10')
+  const good = await timeNow()
+  await bob.put('port:price:1', '1000')
+  await app.put('port:price:10', '20')
+  const values = async () => String(await app.getMany(['port:price:1', 'port:price:10']))
+  const found = await cluster.command('history', 'port:price:', '--prefix', '--since', good, '--by', 'bob')
+  expect(found.match(/\t.*/g)).toEqual(['\tbob\tport:price:1\t10\t1000'])
+  const plan = await cluster.command('revert', 'port:price:1', '--to', good, '--dry-run', '--yes')
+  expect(plan).toMatch(/2 keys to revert.*add --key/s)
+  expect(await values()).toBe('1000,20')
+  await cluster.command('revert', '--key', 'port:price:1', '--to', good, '--yes')
+  expect(await values()).toBe('10,20')
+})
+
 test(
   'the damage of a script is found and undone after the head has died, and that can be undone',
   SLOW,
