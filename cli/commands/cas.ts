@@ -30,7 +30,9 @@ export const casCommand = defineCommand({
   handler: async (args) => {
     const { expected, next } = parseExpectedAndNext(args.expected, args.next, args.version)
     const expiry = readExpiryOptions(args)
-    const outcome = await withStoreClient(args, (client) => client.compareAndSet(args.key, expected, next, expiry))
+    const outcome = await withStoreClient(args, (client) =>
+      client.compareAndSet(args.key, expected, next, expiry),
+    )
     printConditionalWriteResult('stored', args, outcome)
   },
 })
