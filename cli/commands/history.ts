@@ -18,7 +18,9 @@ export const historyCommand = defineCommand({
   positionals: { key: requiredStringOption('The key, or with --prefix the beginning of keys') },
   options: {
     prefix: flagOption('Show all keys that begin with the given text'),
-    since: stringOption('Show only changes from this time on: a time with its zone, or a time ago, such as 10m'),
+    since: stringOption(
+      'Show only changes from this time on: a time with its zone, or a time ago, such as 10m',
+    ),
     by: stringOption('Show only the changes of this user'),
     ...jsonOption,
     ...clusterTargetOptions,
