@@ -14,7 +14,10 @@ export const incrCommand = defineCommand({
     by: stringOptionWithDefault('1', 'Number to add; a negative one subtracts'),
   },
   options: {
-    'expires-in': stringOption('Time after which a new key expires; one that exists keeps its expiry'), ...jsonOption, ...clusterTargetOptions },
+    'expires-in': stringOption('Time after which a new key expires; one that exists keeps its expiry'),
+    ...jsonOption,
+    ...clusterTargetOptions,
+  },
   examples: {
     '$0 incr visits': 'adds 1, exactly once even if it has to retry',
     '$0 incr stock -5': 'takes 5 away',
