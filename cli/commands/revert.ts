@@ -102,7 +102,12 @@ async function measureClockLag(client: Client): Promise<number> {
 /** @throws if the chain's records do not reach back to that time. */
 async function makePlan(
   reader: ChainLogReader,
-  { prefix, isOneKey, toWallMs, clockLagMs }: { prefix: Key; isOneKey: boolean; toWallMs: number; clockLagMs: number },
+  {
+    prefix,
+    isOneKey,
+    toWallMs,
+    clockLagMs,
+  }: { prefix: Key; isOneKey: boolean; toWallMs: number; clockLagMs: number },
 ): Promise<RevertPlan> {
   const plan = new RevertPlan(prefix, toWallMs, new HiddenTimes(reader.config, clockLagMs), { isOneKey })
   for await (const event of reader.read()) plan.add(event)
