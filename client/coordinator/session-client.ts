@@ -158,8 +158,14 @@ class SessionClient implements CoordinatorClient {
     })
   }
 
-  async ensurePath(path: string, options: Pick<CreateOptions, 'container'> & CallOptions = {}): Promise<void> {
-    checkCoordinatorOptionFields('ensurePath', options, { ...ZNODE_CALL_OPTION_FIELDS, container: ['boolean'] })
+  async ensurePath(
+    path: string,
+    options: Pick<CreateOptions, 'container'> & CallOptions = {},
+  ): Promise<void> {
+    checkCoordinatorOptionFields('ensurePath', options, {
+      ...ZNODE_CALL_OPTION_FIELDS,
+      container: ['boolean'],
+    })
     const { signal } = options
     const names = path.split('/').filter((name) => name !== '')
     for (let depth = 1; depth <= names.length; depth++) {
@@ -171,7 +177,8 @@ class SessionClient implements CoordinatorClient {
         // The parent was an empty container, and has just been deleted. Begin again at the top.
         if (isCoordinatorError(error, 'NO_NODE') && depth > 1) depth = 0
         // The server checks permissions before existence, so NO_AUTH may be returned for a znode that exists.
-        else if (!isCoordinatorError(error, 'NO_AUTH') || (await this.exists(subpath, { signal })) === null) throw error
+        else if (!isCoordinatorError(error, 'NO_AUTH') || (await this.exists(subpath, { signal })) === null)
+          throw error
       }
     }
   }
