@@ -152,7 +152,15 @@ export class LockTaker {
     const closedError = () => new StoreError('CLOSED', `${name}: the client was closed`)
     if (closing.aborted) throw closedError()
 
-    const waiter = new LockWaiter({ store: this.#store, loop: this.#loop, name, key: keyBytes, holderName, expiresInMs, releasing: this.#releasing.signal })
+    const waiter = new LockWaiter({
+      store: this.#store,
+      loop: this.#loop,
+      name,
+      key: keyBytes,
+      holderName,
+      expiresInMs,
+      releasing: this.#releasing.signal,
+    })
     const cleanups = [
       onAbort(signal, (aborted) => waiter.end(abortedStoreCallError(name, aborted))),
       onAbort(closing, () => waiter.end(closedError())),
