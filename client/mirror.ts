@@ -551,12 +551,13 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   #entryAtOrBefore(name: string, dropsExpired: boolean): MirrorEntry<Value> | null {
     this.#prepareToRead()
     const { items } = this.#state
-    let found = items.nameAtOrBefore(name)
-    if (dropsExpired && found !== undefined && this.#hasExpired(found)) {
-      const earlier = items.namesIn({ start: '', end: found }, true)
-      found = takeFirstMatching(earlier, 1, (other) => !this.#hasExpired(other))[0]
-    }
-    return found === undefined ? null : this.#entryOf(found)
+    const found = items.atOrBefore(name)
+    if (found === undefined) return null
+    if (!dropsExpired || !this.#hasExpired(found.name))
+      return [nameToText(found.name), this.#valueOf(found.name, found.item)]
+    const before = items.namesIn({ start: '', end: found.name }, true)
+    const [unexpired] = takeFirstMatching(before, 1, (other) => !this.#hasExpired(other))
+    return unexpired === undefined ? null : this.#entryOf(unexpired)
   }
 
   get #expiresByOwnClock(): boolean {

@@ -25,9 +25,7 @@ export class SortedList<Item> {
     if (isFound) return
     if (this.#runs.length === 0) this.#runs.push(run)
     run.splice(index, 0, item)
-    // Both halves are copies, because an array that is only cut keeps its memory.
-    if (run.length > RUN_ITEMS_MAX)
-      this.#runs.splice(runIndex, 1, run.slice(0, RUN_ITEMS_MAX / 2), run.slice(RUN_ITEMS_MAX / 2))
+    if (run.length > RUN_ITEMS_MAX) this.#runs.splice(runIndex + 1, 0, run.splice(RUN_ITEMS_MAX / 2))
   }
 
   delete(item: Item): void {
@@ -56,22 +54,6 @@ export class SortedList<Item> {
       const run = this.#runs[runIndex] as Item[]
       while (index < run.length) yield run[index++] as Item
     }
-  }
-
-  /** Yields the items that are before `end`, from the last to the first. The list must not change meanwhile. */
-  *before(end: Item): Generator<Item, void> {
-    const found = this.#find(end)
-    for (let { runIndex, index } = found; runIndex >= 0; index = this.#runs[--runIndex]?.length ?? 0) {
-      const run = this.#runs[runIndex] as Item[]
-      while (index > 0) yield run[--index] as Item
-    }
-  }
-
-  /** Returns the last item that is not after this one. */
-  atOrBefore(item: Item): Item | undefined {
-    const { runIndex, run, index, isFound } = this.#find(item)
-    if (isFound) return run[index]
-    return index > 0 ? run[index - 1] : this.#runs[runIndex - 1]?.at(-1)
   }
 
   /** Returns where the item is, or where it would be added. For an empty list, `run` is a new array. */

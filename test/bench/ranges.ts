@@ -20,9 +20,10 @@ import { inSlices } from './slices.ts'
 const ROWS = Number(parseArgs({ options: { rows: { type: 'string', default: '400000' } } }).values.rows)
 const BATCH_ROWS = 5_000
 const RANGE_LENGTH = 9_973
-const SLICE_MS = 300
+const BATCH_KEYS = 256
+const SLICE_MS = 200
 const keyOf = (address: number) => String(address).padStart(10, '0')
-const randomAddress = () => Math.floor(Math.random() * ROWS * RANGE_LENGTH)
+const random = (end: number) => Math.floor(Math.random() * end)
 
 /** As a line of CSV, a row has about 60 bytes. */
 function rowOf(n: number): { key: string; value: string } {
@@ -32,18 +33,24 @@ function rowOf(n: number): { key: string; value: string } {
 }
 
 async function usedMiB(): Promise<number> {
-  await sleep(100)
-  globalThis.gc?.()
+  // Buffers are freed some time after the collection that has found them.
+  for (let round = 0; round < 3; round++) await sleep(100).then(() => globalThis.gc?.())
   const { heapUsed, arrayBuffers } = process.memoryUsage()
   return (heapUsed + arrayBuffers) / 2 ** 20
 }
 
-/** Returns the mean time of a call in microseconds, with the making of its key. */
-async function timeUs(call: () => Promise<unknown>): Promise<number> {
-  const beganMs = performance.now()
-  let count = 0
-  for (; count % 16 !== 0 || performance.now() < beganMs + SLICE_MS; count++) await call()
-  return ((performance.now() - beganMs) * 1000) / count
+/** Returns the mean time of a call in microseconds. Each call gets a new key of a random row. */
+async function timeUs(call: (key: string) => Promise<unknown>, offsetMax: number): Promise<number> {
+  let [totalMs, count] = [0, 0]
+  for (; totalMs < SLICE_MS; count += BATCH_KEYS) {
+    const keys = Array.from({ length: BATCH_KEYS }, () =>
+      keyOf(random(ROWS) * RANGE_LENGTH + random(offsetMax)),
+    )
+    const beganMs = performance.now()
+    for (const key of keys) await call(key)
+    totalMs += performance.now() - beganMs
+  }
+  return (totalMs * 1000) / count
 }
 
 await using cleanup = new AsyncDisposableStack()
@@ -76,12 +83,12 @@ console.log(
 )
 
 const lastOne = { BY: 'LEX', REV: true, LIMIT: { offset: 0, count: 1 } } as const
-const calls = {
-  get: () => mirror.get(keyOf(Math.floor(Math.random() * ROWS) * RANGE_LENGTH)),
-  atOrBefore: () => mirror.atOrBefore(keyOf(randomAddress())),
-  ZRANGE: () => redis.zRange('ip', `[${keyOf(randomAddress())}~`, '-', lastOne),
+const sides = {
+  get: () => timeUs((key) => mirror.get(key), 0),
+  atOrBefore: () => timeUs((key) => mirror.atOrBefore(key), RANGE_LENGTH),
+  ZRANGE: () => timeUs((key) => redis.zRange('ip', `[${key}~`, '-', lastOne), RANGE_LENGTH),
 }
 // The pause lets the mirror renew its lease, which a loop of resolved promises prevents.
-const slices = await inSlices(Object.values(calls), 12, (call) => sleep(50).then(() => timeUs(call)))
-for (const [i, name] of Object.keys(calls).entries())
+const slices = await inSlices(Object.values(sides), 12, (side) => sleep(50).then(side))
+for (const [i, name] of Object.keys(sides).entries())
   console.log(`${name} takes ${medianOrZero(slices[i] ?? []).toFixed(2)} µs`)

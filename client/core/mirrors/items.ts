@@ -1,16 +1,16 @@
 import { asKey, type Key, NEVER_EXPIRES } from '../../../protocol/ids.ts'
-import { SortedList } from '../../../protocol/sorted-list.ts'
 import type { KeyRange } from '../key-range.ts'
 import { stringBytes } from './heap-size.ts'
 import type { MirrorItem } from './item.ts'
+import { type NamedItem, NameIndex } from './name-index.ts'
 
 /** Compares a chain's wall-clock expiry time with the client's monotonic time. `ChainCopy` implements it. */
 interface ExpiryClock {
   mayHaveExpired(item: { readonly expiresAtWallMs: number }, nowMs: number): boolean
 }
 
-/** The memory of a name's entries in the table and in the sorted list. The table is between half full and full. */
-const INDEX_BYTES = 48
+/** The memory of a name's entries in the table and in the index. The table is between half full and full. */
+const INDEX_BYTES = 56
 
 /** The items of a prefix, by their *names*: their keys without the prefix. */
 export class MirrorItems {
@@ -25,7 +25,7 @@ export class MirrorItems {
   readonly #prefix: Key
   /** No item expires before this time. It is exact unless the item with that time has been replaced. */
   readonly #earliest = { expiresAtWallMs: Infinity, isExact: true }
-  readonly #sorted = new SortedList<string>((a, b) => a < b)
+  readonly #sorted = new NameIndex()
 
   constructor(prefix: Key) {
     this.#prefix = prefix
@@ -50,7 +50,7 @@ export class MirrorItems {
       this.#sorted.delete(name)
       return this.byName.delete(name)
     }
-    if (old === undefined) this.#sorted.add(name)
+    this.#sorted.set(name, item)
     this.byName.set(name, item)
     this.#add(name, item)
     return true
@@ -84,15 +84,12 @@ export class MirrorItems {
   }
 
   /** Yields the names of a range in byte order, or in reverse. No name may be added or deleted meanwhile. */
-  *namesIn({ start, end }: KeyRange, isReversed = false): Generator<string, void> {
-    for (const name of isReversed ? this.#sorted.before(end) : this.#sorted.from(start)) {
-      if (isReversed ? name < start : name >= end) return
-      yield name
-    }
+  namesIn(range: KeyRange, isReversed = false): Generator<string, void> {
+    return this.#sorted.namesIn(range, isReversed)
   }
 
-  /** Returns the greatest name that is not greater than this one. */
-  nameAtOrBefore(name: string): string | undefined {
+  /** Returns the item with the greatest name that is not greater than this one. */
+  atOrBefore(name: string): NamedItem | undefined {
     return this.#sorted.atOrBefore(name)
   }
 }

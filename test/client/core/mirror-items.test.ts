@@ -1,6 +1,6 @@
 /** Tests the table in which a mirror (a client's copy of a prefix) keeps its keys, values and expiries. */
 import { expect, test } from 'vitest'
-import { ALL_KEYS } from '../../../client/core/key-range.ts'
+import { ALL_KEYS, rangeWithin } from '../../../client/core/key-range.ts'
 import { newMirrorItem } from '../../../client/core/mirrors/item.ts'
 import { MirrorItems } from '../../../client/core/mirrors/items.ts'
 import { asKey, asMillis, NO_SEQ } from '../../../protocol/ids.ts'
@@ -32,24 +32,43 @@ test('the set of names keeps its id if only a value changes', () => {
   expect(items.nameSetId).not.toBe(nameSetId)
 })
 
-test('ranges and lookups agree with a sorted array, while thousands of names come and go', () => {
+test.each<[string, (n: number) => string]>([
+  ['numbers', (n) => `a long name, number ${(n * 7919) % 3001}`],
+  ['ascending', (n) => String(n * 7).padStart(5, '0')],
+  ['descending', (n) => String(9000 - n)],
+  [
+    'bytes with equal heads',
+    (n) => ((n * 7919) % 3001).toString(3).replaceAll('0', '\0').replaceAll('2', '\xff'),
+  ],
+])('ranges and lookups agree with a sorted array, while thousands of names come and go: %s', (_, nameOf) => {
   const items = itemsNamed()
-  const nameOf = (n: number) => `a long name, number ${(n * 7919) % 3001}`
   const check = () => {
     const sorted = [...items.byName.keys()].sort()
-    for (let n = 0; n < 3001; n++)
-      expect(items.nameAtOrBefore(nameOf(n))).toBe(sorted.findLast((name) => name <= nameOf(n)))
-    for (let n = 0; n < 20; n++) {
-      const range = { start: n === 0 ? '' : nameOf(n), end: n === 1 ? 'z' : nameOf(n * n) }
+    const isRight = (wanted: string) => {
+      const [found, name] = [items.atOrBefore(wanted), sorted.findLast((other) => other <= wanted)]
+      return found?.name === name && found?.item === (name && items.byName.get(name))
+    }
+    expect(Array.from({ length: 3001 }, (_, n) => nameOf(n)).filter((name) => !isRight(name))).toEqual([])
+    for (let n = 0; n < 40; n++) {
+      const ofPrefix = rangeWithin({
+        prefix: nameOf(n * 50).slice(0, n % 7),
+        start: null,
+        after: null,
+        end: null,
+      })
+      const range = n % 2 === 0 ? ofPrefix : { start: nameOf(n), end: nameOf(n * n) }
       const expected = sorted.filter((name) => name >= range.start && name < range.end)
-      expect([...items.namesIn(range)]).toEqual(expected)
-      expect([...items.namesIn(range, true)]).toEqual(expected.reverse())
+      expect([...items.namesIn(range)].join()).toBe(expected.join())
+      expect([...items.namesIn(range, true)].join()).toBe(expected.reverse().join())
     }
   }
   check()
   for (let n = 0; n < 2000; n++) put(items, nameOf(n))
   check()
-  for (let n = 0; n < 2000; n++) if (n % 3 === 0 || nameOf(n).includes(' 1')) remove(items, nameOf(n))
+  const middle = new Set(namesOf(items).slice(400, 1600))
+  for (let n = 0; n < 2000; n++) if (n % 3 === 0 || middle.has(nameOf(n))) remove(items, nameOf(n))
+  check()
+  for (let n = 0; n < 3001; n += 2) put(items, nameOf(n))
   check()
 })
 
