@@ -152,3 +152,17 @@ test('import restores a sorted set with a long key, which the store repeats for 
   expect(await run(['import', '-'], stdout)).toMatchObject({ status: 0 })
   expect(await client.script("return redis.call('ZCARD', KEYS[1])", { keys: [key] })).toBe(600)
 })
+
+// `incr --expires-in` sends Redis commands, which the fake servers of the other commands' tests cannot run.
+test('cas sets or keeps an expiry, and incr gives one only to a new key', async () => {
+  const expiryOf = async (key: string) => (await client.get(key))?.expiresAt
+  await client.put('lease', 'me')
+  await run(['cas', 'lease', 'me', 'me', '--expires-in', '1h'])
+  const expiry = await expiryOf('lease')
+  expect(expiry).toBeInstanceOf(Date)
+  expect((await run(['cas', 'lease', 'me', '1', '--keep-expiry'])).status).toBe(0)
+  expect((await run(['incr', 'lease', '--expires-in', '2h'])).stdout).toBe('2\n')
+  expect(await expiryOf('lease')).toEqual(expiry)
+  await run(['incr', 'hits', '--expires-in', '1h'])
+  expect(await expiryOf('hits')).toBeInstanceOf(Date)
+})

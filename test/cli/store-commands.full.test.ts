@@ -138,19 +138,6 @@ test('cas --version replaces the value of that version', async () => {
   expect((await client.get('owner'))?.text()).toBe('you')
 })
 
-test('cas sets or keeps an expiry, and incr gives one only to a new key', async () => {
-  const expiryOf = async (key: string) => (await client.get(key))?.expiresAt
-  await client.put('lease', 'me')
-  await run(['cas', 'lease', 'me', 'me', '--expires-in', '1h'])
-  const expiry = await expiryOf('lease')
-  expect(expiry).toBeInstanceOf(Date)
-  expect((await run(['cas', 'lease', 'me', '1', '--keep-expiry'])).status).toBe(0)
-  expect((await run(['incr', 'lease', '--expires-in', '2h'])).stdout).toBe('2\n')
-  expect(await expiryOf('lease')).toEqual(expiry)
-  await run(['incr', 'hits', '--expires-in', '1h'])
-  expect(await expiryOf('hits')).toBeInstanceOf(Date)
-})
-
 test('incr adds to a number, and refuses a value that is not a number', async () => {
   expect((await run(['incr', 'visits'])).stdout).toBe('1\n')
   expect((await run(['incr', 'visits', '-5'])).stdout).toBe('-4\n')
