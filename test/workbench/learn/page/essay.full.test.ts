@@ -76,9 +76,9 @@ test('playback waits at a question until the reader asks for the answer', async 
 
 test('"A is clean everywhere" is hidden before B is drawn, and the figure keeps its height', async () => {
   const page = await open({ hash: '#five-minutes', reducedMotion: false, ...PHONE })
-  const figure = figureWith(page, 'The clean value')
+  const figure = figureWith(page, 'Answer with the old clean value')
   await scrollToCentre(figure)
-  await figure.getByRole('button', { name: 'The clean value' }).click()
+  await figure.getByRole('button', { name: 'Answer with the old clean value' }).click()
   await figure.getByText('link back to the head').waitFor()
   const heightAtStop = (await figure.boundingBox())?.height
   await figure.locator('.value.is-dirty').first().waitFor()
@@ -112,7 +112,7 @@ test('the keyboard moves the slider, and more writes make more reads dirty and t
   const resultAfter = async (key: string) => {
     await figure.getByRole('slider', { name: 'Writes' }).press(key)
     const text = (await page.locator('figure.gain[aria-busy=false]').textContent()) ?? ''
-    const [craqMs = 0, chainMs = 0] = [...text.matchAll(/(\d+) ms/g)].map(([, ms]) => Number(ms))
+    const [craqMs = 0, chainMs = 0] = [...text.matchAll(/mean read: (\d+) ms/g)].map(([, ms]) => Number(ms))
     return { text, dirtyPercent: Number(/(\d+) %/.exec(text)?.[1]), gain: chainMs / craqMs }
   }
   await scrollToCentre(figure)
@@ -148,11 +148,11 @@ test('on a phone with reduced motion, nothing moves, and the keyboard steps to a
   expect(await isMoving(load)).toBe(false)
 
   // In this figure, a server answers with its old clean value. So A is read after B was written.
-  const figure = figureWith(page, 'The clean value')
+  const figure = figureWith(page, 'Answer with the old clean value')
   await scrollToCentre(figure)
   await figure.getByText('link to the tail').waitFor()
   expect(await isMoving(figure)).toBe(false)
-  await figure.getByRole('button', { name: 'The clean value' }).press('Space')
+  await figure.getByRole('button', { name: 'Answer with the old clean value' }).press('Space')
   await figure.getByText('link back to the head').waitFor()
   await figure.getByRole('button', { name: 'step 3' }).press('Enter')
   await figure.getByText('gone back in time').waitFor()
