@@ -28,19 +28,18 @@ export function insertInitialRecords(
   const inserter = async () => {
     while (next < workload.recordCount) await insert(target, generator.insertOf(next++))
   }
-  function* rows(): Generator<readonly [string, Uint8Array]> {
-    while (next < workload.recordCount) {
-      const insert = generator.insertOf(next++)
-      if ('value' in insert) yield [insert.key, insert.value]
-    }
-  }
+  /** Returns all records in the order of their keys, in which a store writes the fewest pages. */
+  const sortedRows = (): (readonly [string, Uint8Array])[] =>
+    Array.from({ length: workload.recordCount }, (_, record) => generator.insertOf(record))
+      .flatMap((insert) => ('value' in insert ? [[insert.key, insert.value] as const] : []))
+      .sort(([a], [b]) => (a < b ? -1 : 1))
   return new Promise((resolve, reject) => {
     const fail = (error: unknown) => {
       next = workload.recordCount // makes the other concurrent insert loops stop
       reject(error)
     }
     signal?.addEventListener('abort', () => fail(signal.reason), { once: true })
-    const inserted = target.putMany?.(rows()) ?? Promise.all(Array.from({ length: inFlight }, inserter))
+    const inserted = target.putMany?.(sortedRows()) ?? Promise.all(Array.from({ length: inFlight }, inserter))
     inserted.then(() => resolve(), fail)
   })
 }

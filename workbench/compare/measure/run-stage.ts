@@ -162,6 +162,8 @@ class StageRun {
     if (hasOnlyUpdates && contender.kind === 'catenary') return
     await deployment.setConditions(null) // delays and limits would only slow the filling down
     await side.generator.fill(deployment.clients(contender, point), workload)
+    // Under a CPU limit, that work would go on for minutes, and be measured instead of the requests.
+    if (side.points.some(({ cpuPercent }) => cpuPercent !== null)) await deployment.system.untilSettled?.()
     deployment.records = workload
   }
 

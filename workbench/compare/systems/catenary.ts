@@ -110,6 +110,10 @@ async function startNodes(options: SystemUnderTestOptions): Promise<RunningSyste
     replicaStatuses: async () => (await statuses()).flatMap((status) => status?.replicas ?? []),
     target: (routing) =>
       catenaryLoadTargetSpec({ connect: cluster.connectOptions, loadsInBatches: true }, routing),
+    untilSettled: () =>
+      cluster.until('the stores are written', async () =>
+        (await statuses()).every((status) => status?.replicas.every((one) => one.storeBacklogBytes === 0)),
+      ),
     stop: () => cluster.kill(),
   }
 }

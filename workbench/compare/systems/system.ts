@@ -56,6 +56,8 @@ export interface RunningSystemUnderTest {
   members(): Promise<readonly string[]>
   /** Returns the status of each replica that answers, if the system is Catenary. */
   replicaStatuses?(): Promise<readonly ReplicaStatus[]>
+  /** Waits until the system has finished the work that the loading of its records has left. */
+  untilSettled?(): Promise<void>
   /** Makes each sync of a server's log take this much longer. */
   setSyncDelay?(server: { readonly pid: number; readonly delayMs: number }): void
   /** Describes how one client reaches the system. */
