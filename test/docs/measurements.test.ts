@@ -116,75 +116,76 @@ function spread(figure: MedianAndRange | null, format: (value: number) => string
   return `${format(median)} (${format(min).replace(unit, '')} to ${format(max).replace(unit, '')})`
 }
 
-const stores = new ResultsAnalysis(resultsOf('other-stores'))
-const storeNamed = (name: string) => stores.contenders.find((one) => one.name === name) ?? expect.fail(name)
-const pointOf = (caseName: string) =>
-  stores.experiment.cases.find(({ name }) => name === caseName)?.points[0] ?? expect.fail(caseName)
-const rateOf = (store: string, caseName: string) =>
-  stores.figure(pointOf(caseName), storeNamed(store), 'throughput') ?? expect.fail(store)
-const inHundreds = (rate: number) => formatCount(100 * Math.round(rate / 100))
+/** Returns the figures and ratios of an experiment, by the names of its stores and cases. */
+function figuresOf(name: string) {
+  const analysis = new ResultsAnalysis(resultsOf(name))
+  const store = (wanted: string) => analysis.contenders.find((one) => one.name === wanted) ?? expect.fail(wanted)
+  const point = (caseName: string) =>
+    analysis.experiment.cases.find((one) => one.name === caseName)?.points[0] ?? expect.fail(caseName)
+  return {
+    caseNames: analysis.experiment.cases.map((one) => one.name),
+    rate: (caseName: string, storeName: string) =>
+      analysis.figure(point(caseName), store(storeName), 'throughput') ?? expect.fail(storeName),
+    ratio: (caseName: string, metric: MetricName, dividend: string, divisor: string) =>
+      analysis.ratio(point(caseName), metric, [store(dividend), store(divisor)])?.median.toFixed(1),
+  }
+}
+
+const stores = figuresOf('other-stores')
+const million = figuresOf('million-keys')
+const inThousands = (rate: number) => formatCount(1000 * Math.round(rate / 1000))
 
 const README_STORES = [
-  ['catenary', 'Catenary, with TLS', 'linearizable, at every replica'],
-  ['etcd', 'etcd', 'linearizable, confirmed by the leader'],
-  ['redis-waitaof-tls', 'Redis with WAITAOF and TLS', 'a failover can undo what was read'],
-  ['redis-waitaof', 'Redis with WAITAOF', 'the same, without TLS'],
+  ['catenary', 'Catenary', '#4d9bd1'],
+  ['redis-waitaof-tls', 'Redis', '#aab3bd'],
 ] as const
-const README_CASES = [
-  { caseName: '95 % reads', title: 'Requests a second, 95 % reads', left: 254 },
-  { caseName: 'Synced writes', title: 'Synced writes a second', left: 545 },
-]
 
 test('README quotes the medians and the ratios of the results', () => {
   const readme = read('README.md')
   for (const [store, title] of README_STORES) {
-    const rates = README_CASES.map(({ caseName }) => inHundreds(rateOf(store, caseName).median))
-    expect(readme).toContain(`${title}: ${rates.join(' and ')}.`)
+    const rates = million.caseNames.map((caseName) => inThousands(million.rate(caseName, store).median))
+    expect(readme).toContain(`${title}: ${rates.join('; ')}.`)
   }
-  const ratio = (caseName: string, metric: MetricName, dividend: string, divisor: string) =>
-    stores.ratio(pointOf(caseName), metric, [storeNamed(dividend), storeNamed(divisor)])?.median.toFixed(1)
+  const [shallow, deep, shared] = million.caseNames
+  const ours = (caseName: string) => million.ratio(caseName, 'throughput', 'catenary', 'redis-waitaof-tls')
+  expect(readme).toContain(`${ours(shallow)} to ${ours(deep)} times the reads`)
   expect(readme).toContain(
-    `Redis is [${ratio('Synced writes', 'throughput', 'redis-waitaof', 'catenary')} times as fast]`,
+    `it reads ${million.ratio(shared, 'throughput', 'redis-waitaof-tls', 'catenary')} times as fast`,
   )
   expect(readme).toContain(
-    `It takes ${ratio('One synced write at a time', 'write-median', 'catenary', 'etcd')} times as long as in etcd`,
+    `writes [${stores.ratio('Synced writes', 'throughput', 'redis-waitaof', 'catenary')} times as fast]`,
+  )
+  expect(readme).toContain(
+    `It takes ${stores.ratio('One synced write at a time', 'write-median', 'catenary', 'etcd')} times as long as in etcd`,
   )
 })
 
 test('the chart of README shows the medians and the ranges of the results', () => {
-  const highest = Math.max(...README_STORES.map(([store]) => rateOf(store, '95 % reads').max))
-  const pixelsOf = (rate: number) => (222 * rate) / highest
+  const rates = million.caseNames.flatMap((one) => README_STORES.map(([store]) => million.rate(one, store)))
+  const left = 310
+  const xOf = (rate: number) => left + (340 * rate) / Math.max(...rates.map(({ max }) => max))
   const bold = { fill: TEXT_COLOUR, 'font-weight': 'bold' }
-  const label = (y: number, title: string, remark: string) => [
-    svgText([12, y - 3], title, { ...bold, 'font-size': 14 }),
-    svgText([12, y + 13], remark),
-  ]
-  const rows = README_STORES.flatMap(([store, title, remark], row) => {
-    const y = 47 + 41 * row
-    const bars = README_CASES.flatMap(({ caseName, left }) => {
-      const { median, min, max } = rateOf(store, caseName)
-      const ends = [min, max].map((rate) => [left + pixelsOf(rate), y] as const)
+  const rows = million.caseNames.flatMap((caseName, group) => {
+    const top = 47 + 56 * group
+    const [title, remark] = caseName.split(', ')
+    const bars = README_STORES.flatMap(([store, name, fill], row) => {
+      const y = top + 22 * row
+      const { median, min, max } = million.rate(caseName, store)
+      const ends = [min, max].map((rate) => [xOf(rate), y] as const)
       return [
-        svgRect([left, y - 10], [left + pixelsOf(median), y + 10], {
-          fill: row === 0 ? '#4d9bd1' : '#aab3bd',
-        }),
+        svgText([left - 66, y + 4], name, { fill: TEXT_COLOUR }),
+        svgRect([left, y - 9], [xOf(median), y + 9], { fill }),
         svgLine(ends, TEXT_COLOUR, { 'stroke-width': 1.5 }),
-        svgText([left + pixelsOf(max) + 6, y + 4], inHundreds(median), { fill: TEXT_COLOUR }),
+        svgText([xOf(max) + 6, y + 4], inThousands(median), { fill: TEXT_COLOUR }),
       ]
     })
-    return [...label(y, title, remark), ...bars]
+    return [svgText([12, top + 6], title, { ...bold, 'font-size': 14 }), svgText([12, top + 23], remark), ...bars]
   })
   const parts = [
-    ...README_CASES.map(({ title, left }) => svgText([left, 20], title, bold)),
+    svgText([12, 20], 'Reads a second among a million keys, with three members and TLS', bold),
     ...rows,
-    svgRect([12, 196], [708, 197], { fill: GRID_COLOUR }),
-    svgText(
-      [12, 216],
-      'A bar is the median of all starts. Its line goes from the slowest start to the fastest.',
-    ),
+    svgRect([12, 202], [708, 203], { fill: GRID_COLOUR }),
+    svgText([12, 221], 'A bar is the median of all starts. Its line goes from the slowest start to the fastest.'),
   ]
-  expectFile(
-    `${FOLDER}/results/etcd-and-redis.svg`,
-    svgDocument('Catenary beside etcd and Redis', [720, 228], parts),
-  )
+  expectFile(`${FOLDER}/results/beside-redis.svg`, svgDocument('Catenary beside Redis', [720, 232], parts))
 })
