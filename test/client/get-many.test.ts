@@ -4,6 +4,7 @@ import { ClientEngine } from '../../client/engine.ts'
 import { type Client, connect } from '../../client/index.ts'
 import { ChainFastPath } from '../../server/data/chain-host/fast-path.ts'
 import { PendingCalls } from '../../server/data/clients/pending-calls.ts'
+import { TcpConnection } from '../../transport/tcp-connection.ts'
 import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
 const KEYS = Array.from({ length: 100 }, (_, i) => `key-${i}`)
@@ -40,6 +41,20 @@ test('if there is one chain, getMany does not look up the chain of each key', as
   const values = await client.getMany(KEYS)
   expect(values.map((value) => value?.text())).toEqual(KEYS)
   expect(chainOf).not.toHaveBeenCalled()
+})
+
+test('after a batch of answers, half of the next lists are sent at once, so the server has work meanwhile', async () => {
+  const readList = () => client.getMany(KEYS)
+  await Promise.all(Array.from({ length: 4 }, readList))
+  const flush = vi.spyOn(TcpConnection.prototype, 'flush')
+  const reads = []
+  const hasFlushed = []
+  for (let i = 0; i < 2; i++) {
+    reads.push(readList())
+    hasFlushed.push(flush.mock.calls.length > 0)
+  }
+  expect(hasFlushed).toEqual([false, true])
+  for (const values of await Promise.all(reads)) expect(values.map((value) => value?.text())).toEqual(KEYS)
 })
 
 test('getMany of no keys returns an empty list', async () => {
