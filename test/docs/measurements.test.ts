@@ -119,7 +119,8 @@ function spread(figure: MedianAndRange | null, format: (value: number) => string
 /** Returns the figures and ratios of an experiment, by the names of its stores and cases. */
 function figuresOf(name: string) {
   const analysis = new ResultsAnalysis(resultsOf(name))
-  const store = (wanted: string) => analysis.contenders.find((one) => one.name === wanted) ?? expect.fail(wanted)
+  const store = (wanted: string) =>
+    analysis.contenders.find((one) => one.name === wanted) ?? expect.fail(wanted)
   const point = (caseName: string) =>
     analysis.experiment.cases.find((one) => one.name === caseName)?.points[0] ?? expect.fail(caseName)
   return {
@@ -179,13 +180,20 @@ test('the chart of README shows the medians and the ranges of the results', () =
         svgText([xOf(max) + 6, y + 4], inThousands(median), { fill: TEXT_COLOUR }),
       ]
     })
-    return [svgText([12, top + 6], title, { ...bold, 'font-size': 14 }), svgText([12, top + 23], remark), ...bars]
+    return [
+      svgText([12, top + 6], title, { ...bold, 'font-size': 14 }),
+      svgText([12, top + 23], remark),
+      ...bars,
+    ]
   })
   const parts = [
     svgText([12, 20], 'Reads a second among a million keys, with three members and TLS', bold),
     ...rows,
     svgRect([12, 202], [708, 203], { fill: GRID_COLOUR }),
-    svgText([12, 221], 'A bar is the median of all starts. Its line goes from the slowest start to the fastest.'),
+    svgText(
+      [12, 221],
+      'A bar is the median of all starts. Its line goes from the slowest start to the fastest.',
+    ),
   ]
   expectFile(`${FOLDER}/results/beside-redis.svg`, svgDocument('Catenary beside Redis', [720, 232], parts))
 })
