@@ -75,7 +75,7 @@ interface RunningServer {
 async function startServer(
   name: string,
   clusterId: string,
-  { chains = 2, logger = SILENT, isAdmitted = true } = {},
+  { chains = 2, logger = SILENT, isAdmitted = true, tableBytesMax = 2 ** 26 } = {},
 ): Promise<RunningServer> {
   const data = openDataDirectory({ path: join(folder, name), kind: 'server', id: 'n1' })
   const incarnation = data.nextIncarnation()
@@ -95,6 +95,7 @@ async function startServer(
     onReport: () => {},
     onStorageFailed: () => {},
     programRunner: runProgram,
+    tableBytesMax,
   })
   const member = { server: id, incarnation, serving: true, leaving: false }
   const configs = splitSlotsEvenly(chains).map(
@@ -631,17 +632,32 @@ test('an old backup restores a hash without the leftover fields of a deleted has
   ])
 })
 
-test('a server with the only replica logs each damaged key that stops a backup, until all are replaced', async () => {
+/** Starts a server with one chain, and flips a bit of a hash and of a plain value in its file. */
+async function startDamagedServer(name: string, options: { logger?: Logger; tableBytesMax?: number } = {}) {
+  const running = await startServer(name, 'cluster-9', { chains: 1, ...options })
+  onTestFinished(running.close)
+  const fields = Array.from({ length: 300 }, (_, i) => [`field ${i}`, `value ${i}.`])
+  await running.client.hash('hash').set(Object.fromEntries(fields))
+  await running.client.put('plain', 'balance=1000')
+  await running.server.hosted(asChainId('c0'))?.store.flush()
+  for (const text of ['value 150.', 'balance=1000'])
+    expect(flipBitInStore(join(folder, name, 'chains', 'c0'), text, 0)).toBe(true)
+  return running
+}
+
+test('a backup finds damaged values that the table still has, and is taken from the repaired file', async () => {
+  const { server, metadata } = await startDamagedServer('repaired')
+  const { path, end } = await takeBackup(join(folder, 'repaired.backup'), async () => metadata)
+  expect(end.items).toBe(302)
+  for (const text of ['value 150.', 'balance=1000']) expect(readFileSync(path).includes(text)).toBe(true)
+  const file = server.hosted(asChainId('c0'))?.store
+  expect(Buffer.from(file?.get(asKey('plain'))?.value ?? []).toString()).toBe('balance=1000')
+})
+
+test('a server with the only copy logs each damaged key that stops a backup, until all are replaced', async () => {
   const lines: string[] = []
   const logger = pino({ level: 'error' }, { write: (line) => lines.push(JSON.parse(line).msg) })
-  const { server, client, metadata, close } = await startServer('damaged', 'cluster-9', { chains: 1, logger })
-  onTestFinished(close)
-  const fields = Array.from({ length: 300 }, (_, i) => [`field ${i}`, `value ${i}.`])
-  await client.hash('hash').set(Object.fromEntries(fields))
-  await client.put('plain', 'balance=1000')
-  await server.hosted(asChainId('c0'))?.store.flush()
-  for (const text of ['value 150.', 'balance=1000'])
-    expect(flipBitInStore(join(folder, 'damaged', 'chains', 'c0'), text, 0)).toBe(true)
+  const { server, client, metadata } = await startDamagedServer('damaged', { logger, tableBytesMax: 0 })
   const backUp = () => takeBackup(join(folder, 'healed.backup'), async () => metadata)
 
   await expect(backUp()).rejects.toThrow(/the data of c0 on n1 is damaged: .* "Damaged data"/)
