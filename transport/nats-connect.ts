@@ -125,7 +125,8 @@ function authenticatorOf(
       'BAD_ARGUMENT',
       'a NATS broker takes one kind of login: give creds, nkey, a token or a user, not several',
     )
-  if (creds !== undefined) return authenticatorFromFile(creds, (bytes) => nats.credsAuthenticator(bytes))
+  if (creds !== undefined)
+    return authenticatorFromFile(creds, (bytes) => nats.credsAuthenticator(withUnixLineEnds(bytes)))
   if (nkey !== undefined)
     return authenticatorFromFile(nkey, (bytes) => nats.nkeyAuthenticator(Buffer.from(trimmedText(bytes))))
   if (files.token !== undefined)
@@ -172,6 +173,10 @@ function readCredentialsFile(path: string): Uint8Array {
 const messageOf = (thrown: unknown): string => (thrown instanceof Error ? thrown.message : String(thrown))
 
 const trimmedText = (bytes: Uint8Array): string => Buffer.from(bytes).toString('utf8').trim()
+
+/** The library reads a creds file only if every line, even the last, ends with a line feed alone. */
+const withUnixLineEnds = (bytes: Uint8Array): Uint8Array =>
+  Buffer.from(`${trimmedText(bytes).replaceAll('\r\n', '\n')}\n`)
 
 /** Reads the TLS files now, so that an unreadable file is reported before any connection attempt. */
 function tlsOf({ servers, files: { ca, cert, key } = {} }: ParsedNatsUrl) {

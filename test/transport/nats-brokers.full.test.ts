@@ -96,6 +96,14 @@ describe('the login at a broker', () => {
       brokerConfig: operator.config,
       urlQuery: () => `creds=${writeTempFile('user.creds', operator.creds)}`,
     },
+    {
+      name: 'windows-credentials',
+      brokerConfig: operator.config,
+      urlQuery: () => {
+        const saved = `\uFEFF${operator.creds.trimEnd().replaceAll('\n', '\r\n')}`
+        return `creds=${writeTempFile('windows.creds', saved)}`
+      },
+    },
   ]
 
   test.each(logins)('works with the $name in a file, and a refusal shows no password', async (login) => {
