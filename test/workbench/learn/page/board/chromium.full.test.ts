@@ -33,24 +33,21 @@ async function bundle(): Promise<string> {
 test('a run has the same trace hash and the same view in Chromium as in Node', async () => {
   const inNode = await Board.open({ seed: 11, workload: true })
   await inNode.runFor(700)
-  expect(inNode.act({ type: 'crash', node: 'n3' }), 'the action is accepted').toBeNull()
+  expect(await inNode.act({ type: 'crash', node: 'n3' }), 'the action is accepted').toBeNull()
   await inNode.runFor(6_000)
 
-  // Chromium replays the run from its share link.
+  // Chromium replays the run from its setup and its actions, which are what an address holds.
+  const run = { options: inNode.options, actions: inNode.actions, untilMs: inNode.view.atMs }
   const source = await bundle()
   const browser = await startBrowser()
   try {
     const tab = await browser.newPage()
     await tab.addScriptTag({ content: source })
-    const inChromium = await tab.evaluate(async (link) => {
+    const inChromium = await tab.evaluate(async ({ options, actions, untilMs }) => {
       const BundledBoard = (globalThis as unknown as { page: Bundle }).page.Board
-      const recording = BundledBoard.fromLink(link)
-      if ('error' in recording) throw new Error(recording.error)
-      const board = await BundledBoard.open(recording.options, recording.actions, {
-        untilMs: recording.untilMs,
-      })
+      const board = await BundledBoard.open(options, actions, { untilMs })
       return { hash: board.hash, view: JSON.stringify(board.view) }
-    }, inNode.toLink())
+    }, run)
     expect(inChromium.hash).toBe(inNode.hash)
     expect(JSON.parse(inChromium.view)).toEqual(JSON.parse(JSON.stringify(inNode.view)))
   } finally {

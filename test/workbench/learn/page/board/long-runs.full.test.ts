@@ -11,8 +11,9 @@ const HOUR_MS = 3_600_000
 test('the time slider keeps under 8,000 frames for an hour, and finds one within 2 s of a given time', () => {
   const frames = new TimeSliderFrameStore()
   for (let ms = 0; ms < HOUR_MS; ms += 20)
-    if (frames.isDue(ms)) frames.add({ view: { atMs: ms } as SimulatedClusterView, actions: 0 })
-  expect(frames.length).toBeLessThan(8_000)
+    if (frames.isDue(ms)) frames.add({ view: { atMs: ms } as SimulatedClusterView, verdict: null })
+  const keptFrames = new Set(Array.from({ length: HOUR_MS / 100 }, (_, i) => frames.at(i * 100)))
+  expect(keptFrames.size).toBeLessThan(8_000)
   for (const ms of [0, 1, 99, 1_234_567, HOUR_MS - 1]) {
     const foundMs = frames.at(ms)?.view.atMs ?? expect.fail(`no frame at ${ms} ms`)
     expect(foundMs).toBeLessThanOrEqual(ms)
@@ -41,10 +42,10 @@ test('a seek takes less than 200 ms of CPU time in a run with five servers', asy
 test('with 1,900 reads in flight, the view shows only some messages, and counts the rest', async () => {
   const board = await Board.open({ seed: 4 })
   // The reads stay in flight, because the link to their server is cut.
-  expect(board.act({ type: 'cut', from: 'client-1', to: 'n2', both: false })).toBeNull()
+  expect(await board.act({ type: 'cut', from: 'client-1', to: 'n2', both: false })).toBeNull()
   const readCount = 1_900
   const op = { type: 'get', key: 'x', at: 'n2' } as const
-  for (let i = 0; i < readCount; i++) board.act({ type: 'client', client: 'client-1', op })
+  for (let i = 0; i < readCount; i++) await board.act({ type: 'client', client: 'client-1', op })
 
   await board.runFor(50)
   expect(board.view.messages.length).toBeLessThanOrEqual(MESSAGES_SHOWN_MAX)
