@@ -126,16 +126,18 @@ function authenticatorOf(
       'a NATS broker takes one kind of login: give creds, nkey, a token or a user, not several',
     )
   if (creds !== undefined)
-    return authenticatorFromFile(creds, (bytes) => nats.credsAuthenticator(withUnixLineEnds(bytes)))
+    return authenticatorFromFile(creds, (text) =>
+      nats.credsAuthenticator(Buffer.from(withUnixLineEnds(text))),
+    )
   if (nkey !== undefined)
-    return authenticatorFromFile(nkey, (bytes) => nats.nkeyAuthenticator(Buffer.from(trimmedText(bytes))))
+    return authenticatorFromFile(nkey, (text) => nats.nkeyAuthenticator(Buffer.from(text.trim())))
   if (files.token !== undefined)
-    return authenticatorFromFile(files.token, (bytes) => nats.tokenAuthenticator(trimmedText(bytes)))
+    return authenticatorFromFile(files.token, (text) => nats.tokenAuthenticator(text.trim()))
   if (token !== undefined) return { authenticator: nats.tokenAuthenticator(token) }
   if (user === undefined) return {}
   if (files.password !== undefined)
-    return authenticatorFromFile(files.password, (bytes) =>
-      nats.usernamePasswordAuthenticator(user, trimmedText(bytes)),
+    return authenticatorFromFile(files.password, (text) =>
+      nats.usernamePasswordAuthenticator(user, text.trim()),
     )
   return { authenticator: nats.usernamePasswordAuthenticator(user, password) }
 }
@@ -146,7 +148,7 @@ function authenticatorOf(
  */
 function authenticatorFromFile(
   path: string,
-  make: (bytes: Uint8Array) => Authenticator,
+  make: (text: string) => Authenticator,
 ): { authenticator: Authenticator } {
   let latest = readCredentialsFile(path)
   return {
@@ -161,9 +163,9 @@ function authenticatorFromFile(
   }
 }
 
-function readCredentialsFile(path: string): Uint8Array {
+function readCredentialsFile(path: string): string {
   try {
-    return Buffer.from(decodeUserText(readFileSync(path)))
+    return decodeUserText(readFileSync(path))
   } catch (cause) {
     const why = messageOf(cause)
     throw new StoreError('BAD_ARGUMENT', `credentials for NATS cannot be read (${why})`, { cause })
@@ -172,20 +174,16 @@ function readCredentialsFile(path: string): Uint8Array {
 
 const messageOf = (thrown: unknown): string => (thrown instanceof Error ? thrown.message : String(thrown))
 
-const trimmedText = (bytes: Uint8Array): string => Buffer.from(bytes).toString('utf8').trim()
-
 /** The library reads a creds file only if every line, even the last, ends with a line feed alone. */
-const withUnixLineEnds = (bytes: Uint8Array): Uint8Array =>
-  Buffer.from(`${trimmedText(bytes).replaceAll('\r\n', '\n')}\n`)
+const withUnixLineEnds = (text: string): string => `${text.trim().replaceAll('\r\n', '\n')}\n`
 
 /** Reads the TLS files now, so that an unreadable file is reported before any connection attempt. */
 function tlsOf({ servers, files: { ca, cert, key } = {} }: ParsedNatsUrl) {
-  const text = (path: string) => Buffer.from(readCredentialsFile(path)).toString('utf8')
   const hosts = servers.map((server) => server.replace(/:\d+$/, '').replace(/^\[|\]$/g, ''))
   return {
-    ...(ca === undefined ? {} : { ca: text(ca) }),
-    ...(cert === undefined ? {} : { cert: text(cert) }),
-    ...(key === undefined ? {} : { key: text(key) }),
+    ...(ca === undefined ? {} : { ca: readCredentialsFile(ca) }),
+    ...(cert === undefined ? {} : { cert: readCredentialsFile(cert) }),
+    ...(key === undefined ? {} : { key: readCredentialsFile(key) }),
     /**
      * If a broker is given by its IP address, the NATS library passes no host name to TLS. The broker's
      * certificate would then be checked against the name `localhost`. Check it against the brokers' IP
