@@ -9,7 +9,7 @@ export interface CsvRow {
   readonly line: number
   /** The cells, without the spaces that are outside their quotes. */
   readonly cells: string[]
-  /** What is wrong with the row, or null. */
+  /** The reason why the row is invalid, or null. */
   readonly problem: string | null
 }
 

@@ -50,7 +50,7 @@ export interface RecordSource {
   readonly onHeader?: (columns: readonly string[], line: number) => void
 }
 
-/** What a line holds. In a JSON array or object, `line` counts the items. Null stands for an earlier line. */
+/** A line's record. In a JSON array or object, `line` counts the items. Null stands for an earlier line. */
 export interface NumberedRecord {
   readonly line: number
   readonly record: ImportExportRecord | TextRecord | InvalidRecordError | null

@@ -70,7 +70,7 @@ async function replace(client: Client, replacement: Replacement, run: FileReplac
     const planned = summarize(plan, { changes: [...plan.puts, ...plan.deletions], atomic: obstacle === null })
     return `nothing was stored; it would be: ${formatCounts(planned)}; ${manner}`
   }
-  // As in any import, a write waits for a cluster that is slow or down.
+  // A write waits for a cluster that is slow or down, as in any import.
   const applied = await applyReplacement(client, plan, { atomic, compare, timeoutMs: TIMEOUT_MS_MAX })
   return `replaced: ${formatCounts(summarize(plan, applied))}; ${manner}`
 }

@@ -81,28 +81,28 @@ function compareWithMap(seed: number) {
     const subject = rng.pick(subjects)
     const { model, store, table } = subject
     const key = rng.pick(keys)
-    const dice = below(1000)
-    if (dice < 450) {
+    const roll = below(1000)
+    if (roll < 450) {
       const value = Uint8Array.from({ length: rng.pick([0, 3, 3, 20, 127, 128]) }, () => below(256))
       const expiresAtWallMs = asMillis(rng.pick([0, 0, 1.5, 2 ** 41]))
       const item = { ...itemOf(key, 1 + below(2 ** rng.pick([6, 14, 33, 52])), value), expiresAtWallMs }
       store.putSnapshotItem(item)
       model.set(key, item)
-    } else if (dice < 600) {
+    } else if (roll < 600) {
       store.deleteSnapshotItem(key)
       model.delete(key)
-    } else if (dice < 750) {
+    } else if (roll < 750) {
       const { key: _, ...wanted } = model.get(key) ?? { key }
       assert.deepEqual(readItem(store, key) ?? {}, wanted)
-    } else if (dice < 800)
+    } else if (roll < 800)
       assert.equal(readItem(store, key, 'without-value')?.version, model.get(key)?.version)
-    else if (dice < 950) {
+    else if (roll < 950) {
       subject.fill ??= new TableFill(table, store)
       if (!subject.fill.step({ limit: 1 + below(200), bytesMax: 10_000 })) subject.fill = null
-    } else if (dice < 990) memory.trim(below(4))
-    else if (dice < 994) memory.bytesMax = rng.pick([memory.budgetBytes, memory.bytes / 2])
-    else if (dice < 997) table.forget(key)
-    else if (dice < 999) table.forgetAll()
+    } else if (roll < 990) memory.trim(below(4))
+    else if (roll < 994) memory.bytesMax = rng.pick([memory.budgetBytes, memory.bytes / 2])
+    else if (roll < 997) table.forget(key)
+    else if (roll < 999) table.forgetAll()
     else {
       store.clear()
       model.clear()

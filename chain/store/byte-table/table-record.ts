@@ -13,7 +13,7 @@ import { asMillis, asVersion, type Millis, NEVER_EXPIRES, type Version } from '.
 import type { KeyBytes } from '../../../protocol/key-bytes.ts'
 import { RECORD_ALIGNMENT } from './table-memory.ts'
 
-/** Of a longer value, a record keeps only the header: the version and the expiry time. */
+/** The longest value that a record holds. A longer one leaves only its version and expiry time. */
 export const TABLE_VALUE_BYTES_MAX = 16 * 1024
 
 const FIELD = { keyLength: 0, valueLength: 2, replyLength: 4, flags: 6, key: 7 } as const

@@ -13,7 +13,7 @@ import { escapeToOneLine } from '../../output/bytes-as-text.ts'
 const CHANGES_MAX = 20
 const KEYS_MAX = 32
 
-/** What has been read about one key. */
+/** The state of reading one key's history. */
 interface Reading {
   readonly reader: ChainLogReader
   readonly coverage: Coverage

@@ -13,9 +13,9 @@ const TABLE_FIELD_BYTES = 48
 const SHARED_STRING_LENGTH_MAX = 10
 /** Strings up to this length, such as the codes of countries, are so few that they are nearly always shared. */
 const CODE_LENGTH_MAX = 3
-/** What a binary codec may need beyond twice the stored bytes, for example for a typed array. */
+/** The bytes that a binary codec may need beyond twice the stored bytes, for example for a typed array. */
 const BINARY_BYTES = 128
-/** From this byte on, UTF-8 begins a character that makes V8 use two bytes for each one of its string. */
+/** The lowest UTF-8 lead byte of a character that makes V8 store its whole string in two-byte units. */
 const WIDE_LEAD_BYTE = 0xc4
 const [QUOTE, BACKSLASH, COLON, COMMA, DOT, ZERO, NINE] = [0x22, 0x5c, 0x3a, 0x2c, 0x2e, 0x30, 0x39]
 const [OPEN_BRACE, CLOSE_BRACE, OPEN_BRACKET, CLOSE_BRACKET] = [0x7b, 0x7d, 0x5b, 0x5d]
