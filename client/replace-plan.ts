@@ -1,5 +1,5 @@
 /** Compares the keys under a prefix with the rows that should be there. `replace.ts` writes the difference. */
-import { asKey, type Key } from '../protocol/ids.ts'
+import type { Key } from '../protocol/ids.ts'
 import { type Bytes, badArgumentError, parseKeyArgument, parseValueArgument } from './arguments.ts'
 import type { CallOptions, TransactionCompare } from './options.ts'
 import type { ScanItem } from './stored-value.ts'
@@ -92,8 +92,7 @@ export async function compareAgain(
   const [first = '', last = ''] = [changes[0]?.name, changes.at(-1)?.name]
   const current = new Map<Key, ScanItem | null>(changes.map(({ name }) => [name, null]))
   // This is a scan, because `getMany` refuses collections, and limits the size of the values.
-  const before = asKey(first.slice(0, -1))
-  const range = { prefix: replacement.prefix, ...(before !== '' && { after: Buffer.from(before, 'latin1') }) }
+  const range = { prefix: replacement.prefix, start: Buffer.from(first, 'latin1') }
   for await (const stored of store.scan({ ...options, ...range, pageSize: BULK_PAGE_SIZE })) {
     const name = parseKeyArgument(exactKeyOf(stored))
     if (name > last) break
