@@ -43,7 +43,7 @@ test('the replies to many large transactions are split into payloads, too', () =
   )
   const payloads = encodeServerToClientPayloads(replies)
   expect(payloads.length).toBeGreaterThan(1)
-  expect(payloads.flatMap(decodeServerToClientBatch)).toEqual(replies)
+  expect(payloads.flatMap((payload) => decodeServerToClientBatch(payload))).toEqual(replies)
 })
 
 test('large replies get one buffer of the estimated size, and a wrong estimate changes no byte', () => {
@@ -88,7 +88,7 @@ test('replies with the largest values are split so that each payload fits into a
   const payloads = encodeServerToClientPayloads(replies)
   expect(replies.length * VALUE_BYTES_MAX).toBeGreaterThan(TRANSPORT_LIMITS.frameBytesMax)
   expect(Math.max(...payloads.map(({ length }) => length))).toBeLessThan(TRANSPORT_LIMITS.frameBytesMax)
-  expect(payloads.flatMap(decodeServerToClientBatch).map(({ call }) => call)).toEqual(
+  expect(payloads.flatMap((payload) => decodeServerToClientBatch(payload)).map(({ call }) => call)).toEqual(
     replies.map(({ call }) => call),
   )
 })
