@@ -55,20 +55,7 @@ export class CsvParser {
   /** Returns the rows that end in this piece of `readText`. @throws {LineError} if a row is too long. */
   push(text: string): CsvRow[] {
     const input = this.#rest + text
-    const rows: CsvRow[] = []
-    let from = 0
-    const step = ({ data: [cells = []], errors, meta }: Papa.ParseStepResult<string[][]>) => {
-      const source = input.slice(from, meta.cursor)
-      const line = this.#line
-      const hasQuotes = source.includes('"')
-      from = meta.cursor
-      this.#line += hasQuotes ? countLineFeeds(source) : 1
-      if (errors.length > 0) return void rows.push({ line, cells, problem: QUOTE_PROBLEM })
-      const trimmed = cells.some(hasOuterSpace) ? this.#trim(cells, hasQuotes ? source : null) : cells
-      if (trimmed.some((cell) => cell !== '')) rows.push({ line, cells: trimmed, problem: null })
-    }
-    new Papa.Parser({ delimiter: this.#separator, newline: '\n', step }).parse(input, 0, true)
-    this.#rest = input.slice(from)
+    const rows = input.includes('"') ? this.#parseWithQuotes(input) : this.#parsePlain(input)
     if (this.#rest.length > VALUE_BYTES_MAX)
       throw new LineError(
         this.#line,
@@ -82,6 +69,43 @@ export class CsvParser {
     const rows = this.push('\n')
     if (this.#rest !== '') throw new LineError(this.#line, QUOTE_PROBLEM)
     return rows
+  }
+
+  /** Without quotes, each line is a row. The parser then need not report each row's end, which is slow. */
+  #parsePlain(input: string): CsvRow[] {
+    const parser = new Papa.Parser({ delimiter: this.#separator, newline: '\n' })
+    const { data }: Papa.ParseResult<string[]> = parser.parse(input, 0, true)
+    const mayHaveSpaces = /[^\S\n]/.test(input)
+    const rows: CsvRow[] = []
+    for (const cells of data)
+      this.#addRow(rows, this.#line++, mayHaveSpaces ? this.#trim(cells, null) : cells)
+    this.#rest = input.slice(input.lastIndexOf('\n') + 1)
+    return rows
+  }
+
+  #parseWithQuotes(input: string): CsvRow[] {
+    const rows: CsvRow[] = []
+    let from = 0
+    const step = ({ data: [cells = []], errors, meta }: Papa.ParseStepResult<string[][]>) => {
+      const source = input.slice(from, meta.cursor)
+      const line = this.#line
+      const hasQuotes = source.includes('"')
+      from = meta.cursor
+      this.#line += hasQuotes ? countLineFeeds(source) : 1
+      if (errors.length > 0) return void rows.push({ line, cells, problem: QUOTE_PROBLEM })
+      this.#addRow(
+        rows,
+        line,
+        cells.some(hasOuterSpace) ? this.#trim(cells, hasQuotes ? source : null) : cells,
+      )
+    }
+    new Papa.Parser({ delimiter: this.#separator, newline: '\n', step }).parse(input, 0, true)
+    this.#rest = input.slice(from)
+    return rows
+  }
+
+  #addRow(rows: CsvRow[], line: number, cells: string[]): void {
+    if (cells.some((cell) => cell !== '')) rows.push({ line, cells, problem: null })
   }
 
   /** @param source - the text of the row if it has quotes. The parser takes `a, "b"` for cells without quotes. */

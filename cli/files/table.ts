@@ -10,6 +10,8 @@ export interface TableOptions {
   readonly needed: readonly string[]
   /** The names of all columns, for a file without a header. Null if the file has one. */
   readonly columns: readonly string[] | null
+  /** The advice in the error if no row can be the header, or fits `columns`. Default: it names `--columns`. */
+  readonly withoutHeader?: string
 }
 
 export interface Table {
@@ -50,7 +52,9 @@ export async function openTable(chunks: AsyncIterable<Buffer>, options: TableOpt
     rows: new CsvParser(separator).push(head).slice(0, HEAD_ROWS),
   }))
   const layout =
-    options.columns === null ? findHeader(samples, options.needed) : findSeparator(samples, options.columns)
+    options.columns === null
+      ? findHeader(samples, options)
+      : findSeparator(samples, options.columns, options.withoutHeader)
 
   async function* rows(): AsyncGenerator<CsvRow[], void, void> {
     const parser = new CsvParser(layout.separator)
@@ -76,7 +80,10 @@ interface Sample {
 }
 
 /** Takes the widest row that has the needed names, because a title may mention them, too. */
-function findHeader(samples: readonly Sample[], needed: readonly string[]): Layout {
+function findHeader(
+  samples: readonly Sample[],
+  { needed, withoutHeader = 'If the file has no header, give --columns' }: TableOptions,
+): Layout {
   const rows = samples
     .flatMap(({ separator, rows }) => rows.map((row) => ({ ...row, separator, width: widthOf(row.cells) })))
     .filter(({ problem }) => problem === null)
@@ -88,7 +95,7 @@ function findHeader(samples: readonly Sample[], needed: readonly string[]): Layo
     const missing = needed.filter((name) => findColumn(likely.cells, name) < 0)
     throw new LineError(
       likely.line,
-      `there is no column ${listOf(missing)} among ${listOf(likely.cells)}. If the file has no header, give --columns`,
+      `there is no column ${listOf(missing)} among ${listOf(likely.cells)}. ${withoutHeader}`,
     )
   }
   const names = header.cells.slice(0, header.width).map((name, i) => name || `column${i + 1}`)
@@ -102,13 +109,16 @@ function findHeader(samples: readonly Sample[], needed: readonly string[]): Layo
 }
 
 /** Takes the separator with which most rows have as many cells as there are columns. */
-function findSeparator(samples: readonly Sample[], columns: readonly string[]): Layout {
+function findSeparator(samples: readonly Sample[], columns: readonly string[], advice?: string): Layout {
   const [best, second] = samples
     .map(({ separator, rows }) => ({ separator, rows: rows.filter(({ cells }) => fits(cells, columns)) }))
     .sort((a, b) => b.rows.length - a.rows.length)
   const [row] = best?.rows ?? []
   if (best === undefined || row === undefined)
-    throw new LineError(1, `no row has the ${columns.length} cells that --columns names`)
+    throw new LineError(
+      1,
+      `no row has the ${columns.length} cells ${advice === undefined ? 'that --columns names' : `that are needed. ${advice}`}`,
+    )
   if (columns.length > 1 && second?.rows.length === best.rows.length) {
     const both = [best, second].map(({ separator }) => JSON.stringify(separator)).join(' or ')
     throw new LineError(row.line, `the separator may be ${both}. Name it in a first line such as sep=;`)
