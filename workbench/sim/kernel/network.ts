@@ -33,7 +33,7 @@ export class Network {
   readonly #listeners = new Map<string, SimListener>()
   readonly #cuts = new Set<string>()
   readonly #slowFactors = new Map<string, number>()
-  readonly #extraUs = new Map<string, number>()
+  readonly #delays = new Map<string, { readonly extraUs: number; readonly jitterUs: number }>()
   /** The processes whose names cannot be looked up, because DNS does not answer. */
   readonly deadNames = new Set<string>()
   /** The names whose addresses each incarnation of a process knows, as keys made by `lookupKey`. */
@@ -123,7 +123,7 @@ export class Network {
     }
     this.deadNames.clear()
     this.#slowFactors.clear()
-    this.#extraUs.clear()
+    this.#delays.clear()
   }
 
   /** Makes messages from `a` to `b` take this many times as long. A factor of 1 ends the fault. */
@@ -132,16 +132,16 @@ export class Network {
     else this.#slowFactors.set(linkKey(a, b), factor)
   }
 
-  /** Makes messages from `a` to `b` take this much longer. A delay of 0 ends the fault. */
-  delay(a: string, b: string, extraUs: number): void {
-    if (extraUs === 0) this.#extraUs.delete(linkKey(a, b))
-    else this.#extraUs.set(linkKey(a, b), extraUs)
+  /** Makes messages from `a` to `b` take this much longer, give or take `jitterUs`. A delay of 0 ends the fault. */
+  delay(a: string, b: string, extraUs: number, { jitterUs = 0 } = {}): void {
+    if (extraUs === 0) this.#delays.delete(linkKey(a, b))
+    else this.#delays.set(linkKey(a, b), { extraUs, jitterUs })
   }
 
   /** Whether messages between `a` and `b` arrive in both directions, and in the usual time. */
   isHealthy(a: string, b: string): boolean {
     if (this.deadNames.has(a) || this.deadNames.has(b)) return false
-    const faults = [this.#cuts, this.#slowFactors, this.#extraUs]
+    const faults = [this.#cuts, this.#slowFactors, this.#delays]
     return faults.every((links) => !links.has(linkKey(a, b)) && !links.has(linkKey(b, a)))
   }
 
@@ -195,7 +195,9 @@ export class Network {
     const [from, to] = this.model.latencyUs
     let us = from + rng.fraction() * (to - from)
     if (rng.chance(this.model.slowShare)) us *= 1 + (SLOW_MESSAGE_FACTOR_MAX - 1) * rng.fraction()
-    const extraUs = this.#extraUs.size === 0 ? 0 : (this.#extraUs.get(linkKey(a, b)) ?? 0)
+    const delay = this.#delays.size === 0 ? undefined : this.#delays.get(linkKey(a, b))
+    // A link without jitter draws no number, so that it shifts no other draw.
+    const extraUs = (delay?.extraUs ?? 0) + (delay?.jitterUs ? delay.jitterUs * (2 * rng.fraction() - 1) : 0)
     if (this.#slowFactors.size === 0) return us + extraUs
     // Limit the latency of a slowed link. A message in flight keeps its arrival time when the link becomes
     // fast again, so one very slow message would block all later ones long after the fault.
