@@ -1,6 +1,6 @@
 import { workloadReadFraction } from '../workload/workloads.ts'
 import type { Contender } from './contenders.ts'
-import type { MeasurementPoint } from './experiment.ts'
+import type { MeasurementPoint } from './measurement-point.ts'
 import {
   clientNameAtIndex,
   findLinkConditions,

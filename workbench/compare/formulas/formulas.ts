@@ -6,8 +6,8 @@
  */
 import { unreachable } from '../../../protocol/invariants.ts'
 import type { Contender } from '../description/contenders.ts'
-import type { MeasurementPoint } from '../description/experiment.ts'
 import { hasSlowDisk } from '../description/faults.ts'
+import type { MeasurementPoint } from '../description/measurement-point.ts'
 import type { MetricName } from '../description/metrics.ts'
 import { sitesOfClients, valuesPerSecondOfReplica } from '../description/network.ts'
 import { meanMs, meanRequestMs, percentileMs, readLatencies, writeLatencies } from './latencies.ts'

@@ -4,7 +4,7 @@
  */
 import { unreachable } from '../../../protocol/invariants.ts'
 import type { MembersServingStrongReads } from '../../../protocol/replication.ts'
-import type { MeasurementPoint } from '../description/experiment.ts'
+import type { MeasurementPoint } from '../description/measurement-point.ts'
 import {
   clientNameAtIndex,
   findLinkConditions,

@@ -3,7 +3,7 @@
  * latency by more than the choice of the protocol does. So each protocol gets the placement that suits it.
  */
 import { CONTENDERS, type Contender } from '../description/contenders.ts'
-import type { MeasurementPoint } from '../description/experiment.ts'
+import type { MeasurementPoint } from '../description/measurement-point.ts'
 import { replicaNameAtIndex, withReplicasInOrder } from '../description/network.ts'
 import { meanMs, meanRequestMs, replicaPositions, writeLatencies } from './latencies.ts'
 import { hasNoLeader, type ModelledProtocol, modelledProtocolOf } from './protocols.ts'

@@ -1,6 +1,6 @@
 /** The traits of each protocol that the formulas use. */
 import type { CatenaryContender, Contender } from '../description/contenders.ts'
-import type { MeasurementPoint } from '../description/experiment.ts'
+import type { MeasurementPoint } from '../description/measurement-point.ts'
 
 /** Who takes a write, and whose confirmation it needs. */
 type WritePath = 'chain' | 'leader and majority' | 'leader and all' | 'anyone and all' | 'anyone and majority'

@@ -1,5 +1,5 @@
 /** The most requests a second that the load and the links allow. */
-import type { MeasurementPoint } from '../description/experiment.ts'
+import type { MeasurementPoint } from '../description/measurement-point.ts'
 import { valuesPerSecondOfReplica } from '../description/network.ts'
 import { routeOfClient } from '../description/route.ts'
 import { workloadReadFraction } from '../workload/workloads.ts'

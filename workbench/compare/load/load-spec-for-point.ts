@@ -1,4 +1,4 @@
-import type { MeasurementPoint } from '../description/experiment.ts'
+import type { MeasurementPoint } from '../description/measurement-point.ts'
 import { sitesOfClients } from '../description/network.ts'
 import { workloadReadFraction } from '../workload/workloads.ts'
 import type { LoadSpec } from './load-spec.ts'

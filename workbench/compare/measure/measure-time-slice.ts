@@ -1,6 +1,6 @@
 import type { Contender } from '../description/contenders.ts'
-import type { MeasurementPoint } from '../description/experiment.ts'
 import type { ReplicaFault } from '../description/faults.ts'
+import type { MeasurementPoint } from '../description/measurement-point.ts'
 import { placeReplicas } from '../formulas/placement.ts'
 import { dirtyShareBetween } from '../load/dirty-share.ts'
 import type { LoadGenerator } from '../load/load-generator.ts'

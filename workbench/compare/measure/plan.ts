@@ -6,7 +6,8 @@
  * sessions and leases would expire.
  */
 import type { Contender } from '../description/contenders.ts'
-import type { Experiment, MeasurementPoint } from '../description/experiment.ts'
+import type { Experiment } from '../description/experiment.ts'
+import type { MeasurementPoint } from '../description/measurement-point.ts'
 import { hasNoDelaysOrLimits } from '../description/network.ts'
 
 /** A side is one contender, or the control. It has its own load generator and its own line in the results. */

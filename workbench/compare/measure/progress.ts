@@ -2,7 +2,8 @@
  * Estimates how much of a run's time has passed. Each step has an estimated duration. The estimates for the
  * steps to come are corrected by how long the steps of their kind have really taken.
  */
-import type { Experiment, MeasurementPoint } from '../description/experiment.ts'
+import type { Experiment } from '../description/experiment.ts'
+import type { MeasurementPoint } from '../description/measurement-point.ts'
 import { loadSpecForPoint } from '../load/load-spec-for-point.ts'
 import type { ResultsRecorder } from '../results.ts'
 import type { MeasurementStage } from './plan.ts'

@@ -3,7 +3,7 @@
  * compiles its code while it runs, and again when the load changes. Until it has finished, a request needs
  * several times as much CPU time.
  */
-import { isCpuBound, type MeasurementPoint } from '../description/experiment.ts'
+import { isCpuBound, type MeasurementPoint } from '../description/measurement-point.ts'
 import type { LoadSpec, OpenOrClosedLoop, WorkloadSpec } from '../load/load-spec.ts'
 import type { LoadOperationType } from '../load/target.ts'
 import { isClimbing } from '../statistics.ts'

@@ -7,13 +7,8 @@
  * samples count in that contender's figure, and its ratios show how large a difference chance makes.
  */
 import type { Contender } from '../description/contenders.ts'
-import {
-  buildExperiment,
-  type Experiment,
-  type ExperimentCase,
-  isCpuBound,
-  type MeasurementPoint,
-} from '../description/experiment.ts'
+import { buildExperiment, type Experiment, type ExperimentCase } from '../description/experiment.ts'
+import { isCpuBound, type MeasurementPoint } from '../description/measurement-point.ts'
 import type { MetricName } from '../description/metrics.ts'
 import type { ExperimentResults, TimeSliceResult } from '../results.ts'
 import { isClimbing, type MedianAndRange, medianAndRange, medianOrZero } from '../statistics.ts'

@@ -3,8 +3,9 @@ import { listOf } from '../../../runtime/list-text.ts'
 import { formatLatencyUs } from '../../../runtime/number-text.ts'
 import type { Contender } from '../description/contenders.ts'
 import { describeSimulatedHardwareCosts } from '../description/costs.ts'
-import type { ExperimentCase, MeasurementPoint } from '../description/experiment.ts'
+import type { ExperimentCase } from '../description/experiment.ts'
 import { describeReplicaFault } from '../description/faults.ts'
+import type { MeasurementPoint } from '../description/measurement-point.ts'
 import { hasNoDelaysOrLimits, replicaNameAtIndex } from '../description/network.ts'
 import {
   parseSweepParameterValues,

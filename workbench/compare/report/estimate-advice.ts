@@ -2,7 +2,8 @@
 
 import { listOf } from '../../../runtime/list-text.ts'
 import type { Contender } from '../description/contenders.ts'
-import type { ExperimentCase, MeasurementPoint } from '../description/experiment.ts'
+import type { ExperimentCase } from '../description/experiment.ts'
+import type { MeasurementPoint } from '../description/measurement-point.ts'
 import type { MetricName } from '../description/metrics.ts'
 import { predictMetricByFormula } from '../formulas/formulas.ts'
 import { axisOf, contenderInSentence } from './captions.ts'

@@ -6,7 +6,8 @@
  */
 import { CONTENDERS } from '../description/contenders.ts'
 import type { ExperimentCaseSettings } from '../description/description.ts'
-import { buildExperiment, type MeasurementPoint } from '../description/experiment.ts'
+import { buildExperiment } from '../description/experiment.ts'
+import type { MeasurementPoint } from '../description/measurement-point.ts'
 import type { MetricName } from '../description/metrics.ts'
 import type { PublishedWorkload } from '../description/published-workloads.ts'
 import { regionDelayMs } from '../description/regions.ts'

@@ -5,7 +5,7 @@ import {
   formatMicroseconds,
   formatRatePerSecond,
 } from '../../../runtime/number-text.ts'
-import type { MeasurementPoint } from '../description/experiment.ts'
+import type { MeasurementPoint } from '../description/measurement-point.ts'
 import type { MetricName } from '../description/metrics.ts'
 import { valuesPerSecondOfReplica } from '../description/network.ts'
 import type { LatencySummary, RequestStatistics, TimeSliceResult } from '../results.ts'

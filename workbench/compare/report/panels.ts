@@ -3,8 +3,9 @@
  * faults, and otherwise as bars.
  */
 import type { Contender } from '../description/contenders.ts'
-import type { ExperimentCase, MeasurementPoint } from '../description/experiment.ts'
+import type { ExperimentCase } from '../description/experiment.ts'
 import { describeReplicaFault } from '../description/faults.ts'
+import type { MeasurementPoint } from '../description/measurement-point.ts'
 import type { MetricName } from '../description/metrics.ts'
 import { predictMetricByFormula } from '../formulas/formulas.ts'
 import { medianAndRange } from '../statistics.ts'

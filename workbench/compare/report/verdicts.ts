@@ -2,7 +2,8 @@
 
 import { listOf } from '../../../runtime/list-text.ts'
 import type { Contender } from '../description/contenders.ts'
-import type { Experiment, ExperimentCase, MeasurementPoint } from '../description/experiment.ts'
+import type { Experiment, ExperimentCase } from '../description/experiment.ts'
+import type { MeasurementPoint } from '../description/measurement-point.ts'
 import type { MetricName } from '../description/metrics.ts'
 import { writesWaitForFaultyReplica } from '../formulas/protocols.ts'
 import { type Lead, ResultsAnalysis } from './analysis.ts'

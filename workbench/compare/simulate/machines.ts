@@ -8,7 +8,7 @@ import type { SimProcess } from '../../sim/kernel/process.ts'
 import type { VirtualTimeScheduler } from '../../sim/kernel/scheduler.ts'
 import { DATA_SERVER_LISTENER_NAME } from '../../sim/server/sim-data-server.ts'
 import type { SimulatedHardwareCosts } from '../description/costs.ts'
-import type { MeasurementPoint } from '../description/experiment.ts'
+import type { MeasurementPoint } from '../description/measurement-point.ts'
 import { findLinkConditions } from '../description/network.ts'
 import { type BandwidthLimitedLink, BandwidthLimitedLinks } from './bandwidth-limited-links.ts'
 

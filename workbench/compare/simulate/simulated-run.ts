@@ -2,7 +2,7 @@
 import { asRequestId } from '../../../protocol/ids.ts'
 import type { ReplicaStatus } from '../../../protocol/status.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
-import type { MeasurementPoint } from '../description/experiment.ts'
+import type { MeasurementPoint } from '../description/measurement-point.ts'
 import { type CatenaryLoadClient, createCatenaryOperationSender } from '../load/catenary-operations.ts'
 import { dirtyShareBetween } from '../load/dirty-share.ts'
 import type { LoadSpec } from '../load/load-spec.ts'

@@ -1,5 +1,5 @@
 /** Chooses how long a slice, one uninterrupted period of measurement, lasts in the simulator. */
-import type { MeasurementPoint } from '../description/experiment.ts'
+import type { MeasurementPoint } from '../description/measurement-point.ts'
 import type { LoadSpec } from '../load/load-spec.ts'
 import { workloadReadFraction } from '../workload/workloads.ts'
 

@@ -1,7 +1,7 @@
 /** The interface that a store must implement to take part in an experiment on real processes. */
 import type { ReplicaStatus } from '../../../protocol/status.ts'
 import type { CatenaryContender } from '../description/contenders.ts'
-import type { MeasurementPoint } from '../description/experiment.ts'
+import type { MeasurementPoint } from '../description/measurement-point.ts'
 import type { NetworkConditions } from '../description/network.ts'
 import type { LoadOperationType, LoadTargetSpec } from '../load/target.ts'
 import type { SystemDescription } from '../results.ts'
