@@ -10,14 +10,12 @@ import type { MetricName } from '../description/metrics.ts'
 import { predictMetricByFormula } from '../formulas/formulas.ts'
 import { medianAndRange } from '../statistics.ts'
 import type { ResultsAnalysis } from './analysis.ts'
+import { CENTRED_BASELINE, PLOT, PLOT_HEIGHT, renderAxes, tickText } from './axes.ts'
 import { axisOf, contenderLabel } from './captions.ts'
 import { METRIC_DEFINITIONS } from './metrics.ts'
-import { type AxisScale, parameterAxisScale, valueAxisScale } from './scale.ts'
+import { parameterAxisScale, valueAxisScale } from './scale.ts'
+import type { ChartSeries } from './sheet.ts'
 import {
-  DIM_TEXT_COLOUR,
-  GRID_COLOUR,
-  type SeriesStyle,
-  SVG_CHARACTER_WIDTH_PX,
   type SvgPoint,
   svgCross,
   svgLine,
@@ -32,7 +30,7 @@ export interface ChartPanel {
   readonly analysis: ResultsAnalysis
   readonly experimentCase: ExperimentCase
   readonly metric: MetricName
-  readonly series: readonly { readonly contender: Contender; readonly style: SeriesStyle }[]
+  readonly series: ChartSeries
 }
 
 export interface RenderedChartPanel {
@@ -43,11 +41,6 @@ export interface RenderedChartPanel {
 }
 
 // All lengths in this file are in pixels.
-const PLOT = { left: 54, top: 8, bottom: 228, marginRight: 16 }
-const HEIGHT = PLOT.bottom + 44
-/** A text looks vertically centred on a point if its baseline is this many pixels lower. */
-const CENTRED_BASELINE = 4
-const AXIS = { labelGap: 5, labelsBelow: 16, titleBelow: 33 }
 const SWEEP = { inset: 28, markerScaleStep: 0.16, warningRight: 10, warningAbove: 4 }
 const FAULT_LABEL = { headroom: 14, gap: 4, baseline: 8, lineHeight: 13 }
 const BAR = {
@@ -118,7 +111,7 @@ function horizontalAxisOf(panel: ChartPanel, width: number) {
       ...samplesOf(panel, contender).map(({ x }) => x),
       ...expectationsOf(panel, contender).map(([x]) => x),
     ])
-    const xText = (rate: number) => tickText('throughput', rate)
+    const xText = (rate: number) => tickText(METRIC_DEFINITIONS.throughput.text, rate)
     return { x: valueAxisScale(rates, [PLOT.left, right]), title: 'rate that was served', xText }
   }
   const { title, text: xText } = axisOf(experimentCase)
@@ -191,8 +184,8 @@ function renderSweep(panel: ChartPanel, width: number): RenderedChartPanel {
     .filter(({ point }) => analysis.controlHolds(point, metric) === false)
     .map((sample) => controlWarning([x.at(sample.x) + SWEEP.warningRight, PLOT.bottom - SWEEP.warningAbove]))
   if (warnings.length > 0) footnotes.add(FOOTNOTES.controlFails)
-  const axes = renderAxes({ x, y, width, metric, title, xText })
-  return { parts: [...axes, ...curves, ...warnings], height: HEIGHT, footnotes: [...footnotes] }
+  const axes = renderAxes({ x, y, width, title, xText, yText: METRIC_DEFINITIONS[metric].text })
+  return { parts: [...axes, ...curves, ...warnings], height: PLOT_HEIGHT, footnotes: [...footnotes] }
 }
 
 const controlWarning = (position: SvgPoint) =>
@@ -269,7 +262,14 @@ function renderTimeline(panel: ChartPanel, point: MeasurementPoint, width: numbe
   })
 
   const title = 'time at which a request was due'
-  const axes = renderAxes({ x, y, width, metric, title, xText: (seconds) => `${seconds} s` })
+  const axes = renderAxes({
+    x,
+    y,
+    width,
+    title,
+    xText: (seconds) => `${seconds} s`,
+    yText: METRIC_DEFINITIONS[metric].text,
+  })
   const hasErrors = series.some(({ contender }) =>
     timelineOf(panel, contender).some((sample) => sample.hasErrors),
   )
@@ -277,52 +277,8 @@ function renderTimeline(panel: ChartPanel, point: MeasurementPoint, width: numbe
     ...(y.isLogarithmic ? [FOOTNOTES.logarithmic] : []),
     ...(hasErrors ? [FOOTNOTES.failed] : []),
   ]
-  return { parts: [...axes, ...faults, ...curves], height: HEIGHT, footnotes }
+  return { parts: [...axes, ...faults, ...curves], height: PLOT_HEIGHT, footnotes }
 }
-
-function renderAxes(options: {
-  readonly x: AxisScale
-  readonly y: AxisScale
-  readonly width: number
-  readonly metric: MetricName
-  readonly title: string
-  xText(value: number): string
-}): string[] {
-  const { x, y, metric, title, xText } = options
-  const right = options.width - PLOT.marginRight
-  const horizontalLine = (yPx: number, colour: string) =>
-    svgLine(
-      [
-        [PLOT.left, yPx],
-        [right, yPx],
-      ],
-      colour,
-    )
-  const centred = { 'text-anchor': 'middle' }
-  // A label is left out if it would overlap the previous one.
-  let lastLabelRight = 0
-  const labels = x.ticks.flatMap((tick) => {
-    const halfWidth = (xText(tick).length * SVG_CHARACTER_WIDTH_PX) / 2
-    if (x.at(tick) - halfWidth < lastLabelRight) return []
-    lastLabelRight = x.at(tick) + halfWidth
-    return [svgText([x.at(tick), PLOT.bottom + AXIS.labelsBelow], xText(tick), centred)]
-  })
-  return [
-    ...y.ticks.flatMap((tick) => [
-      horizontalLine(y.at(tick), GRID_COLOUR),
-      svgText([PLOT.left - AXIS.labelGap, y.at(tick) + CENTRED_BASELINE], tickText(metric, tick), {
-        'text-anchor': 'end',
-      }),
-    ]),
-    horizontalLine(PLOT.bottom, DIM_TEXT_COLOUR),
-    ...labels,
-    svgText([(PLOT.left + right) / 2, PLOT.bottom + AXIS.titleBelow], title, centred),
-  ]
-}
-
-/** Formats the value of a tick without trailing zeros after the decimal point. */
-const tickText = (metric: MetricName, tick: number) =>
-  tick === 0 ? '0' : METRIC_DEFINITIONS[metric].text(tick).replace(/\.0+(?!\d)|(?<=\.[1-9])0+(?!\d)/, '')
 
 // Bars
 
