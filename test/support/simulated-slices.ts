@@ -4,9 +4,13 @@ import type { ResultsRecorder, TimeSliceResult } from '../../workbench/compare/r
 import { simulateExperiment } from '../../workbench/compare/simulate/simulate.ts'
 
 /** Simulates one start of a description. @throws {Error} something could not be measured. */
-export async function simulatedSlices(description: object, signal = new AbortController().signal) {
+export async function simulatedSlices(
+  description: object,
+  { signal = new AbortController().signal, inputs = {} } = {},
+) {
   const experiment = buildExperiment(
     parseExperimentDescription({ ...description, simulate: true, starts: 1 }),
+    inputs,
   )
   const slices: TimeSliceResult[] = []
   const recorder: ResultsRecorder = {

@@ -7,25 +7,25 @@ import {
   recordSchema,
   type Schema,
 } from '../../protocol/json.ts'
-import { type ExperimentDescription, parseExperimentDescription } from './description/description.ts'
+import { parseExperimentDescription } from './description/description.ts'
 import { ExperimentError } from './description/experiment-error.ts'
 import { type ExperimentResults, RESULTS_FORMAT_VERSION } from './results.ts'
+import { convertOldDescription } from './results-old-descriptions.ts'
 import { convertResultsOfVersion1, resultsOfVersion1Schema } from './results-version-1.ts'
 
 /** Returns JSON with one line for each slice. Non-integer numbers in a slice keep five significant digits. */
 export function serializeResults({ slices, ...rest }: ExperimentResults): string {
   const shorten = (_: string, value: unknown) =>
     typeof value === 'number' && !Number.isInteger(value) ? Number(value.toPrecision(5)) : value
-  const fields = Object.entries(rest).map(([name, value]) => `"${name}": ${JSON.stringify(value)}`)
+  const { inputs } = rest
+  // The requests of a trace are not kept. Its summary is all that a report needs.
+  const kept =
+    inputs?.trace === undefined
+      ? rest
+      : { ...rest, inputs: { ...inputs, trace: { summary: inputs.trace.summary } } }
+  const fields = Object.entries(kept).map(([name, value]) => `"${name}": ${JSON.stringify(value)}`)
   const lines = slices.map((slice) => JSON.stringify(slice, shorten))
   return `{\n${fields.join(',\n')},\n"slices": [\n${lines.join(',\n')}\n]\n}\n`
-}
-
-/** Version 2 differs from today's only in the defaults with which its files were measured. */
-const OLD_FORMAT_VERSION = 2
-const OLD_FORMAT_DEFAULTS: ExperimentDescription = {
-  protocols: ['craq', 'raft-lease', 'abd'],
-  placement: 'given',
 }
 
 const { array, boolean, looseObject, nullable, number, optional, string } = v
@@ -40,14 +40,32 @@ const latencies = nullable(
 )
 const requests = { errors: countSchema, all: latencies, reads: latencies, writes: latencies }
 const machine = { cpu: string(), cores: countSchema, node: string(), fdatasyncUs: number() }
+const counts = { reads: countSchema, writes: countSchema }
+const span = { ...counts, fromMs: number(), lengthMs: v.pipe(number(), v.gtValue(0)) }
+const traceSummary = looseObject({
+  ...span,
+  valueBytes: nullable(number()),
+  skew: nullable(number()),
+  hasClients: boolean(),
+  origins: array(looseObject({ ...counts, site: nullable(string()) })),
+  readsByGap: array(countSchema),
+  leftOut: array(v.tuple([string(), countSchema])),
+  window: nullable(looseObject({ ...span, keyCount: countSchema })),
+})
 
 /** Checks the fields that a report uses. */
 const resultsSchema = looseObject({
   version: v.picklist(
-    [OLD_FORMAT_VERSION, RESULTS_FORMAT_VERSION],
+    [2, 3, RESULTS_FORMAT_VERSION],
     `version 1 to ${RESULTS_FORMAT_VERSION} of the results`,
   ),
   description: v.pipe(v.unknown(), v.transform(parseExperimentDescription)),
+  inputs: optional(
+    looseObject({
+      trace: optional(looseObject({ summary: traceSummary })),
+      roundTrips: optional(array(v.tuple([string(), string(), number()]))),
+    }),
+  ),
   command: string(),
   began: string(),
   commit: string(),
@@ -66,6 +84,7 @@ const resultsSchema = looseObject({
       round: countSchema,
       perSecond: number(),
       ...requests,
+      percentilesUs: optional(looseObject({ reads: array(number()), writes: array(number()) })),
       sites: optional(recordSchema(looseObject(requests))),
       isCapped: optional(boolean()),
       isCold: optional(boolean()),
@@ -92,7 +111,7 @@ export function parseResults(text: string): ExperimentResults {
     text,
     refuse,
   ) as Omit<ExperimentResults, 'version'> & { readonly version: number }
-  // A file has only the settings that were given, so it needs the defaults with which it was measured.
-  const defaults: ExperimentDescription = version === OLD_FORMAT_VERSION ? OLD_FORMAT_DEFAULTS : {}
-  return { ...rest, version: RESULTS_FORMAT_VERSION, description: { ...defaults, ...description } }
+  const meaning =
+    version === RESULTS_FORMAT_VERSION ? { description } : convertOldDescription(description, version)
+  return { ...rest, version: RESULTS_FORMAT_VERSION, ...meaning }
 }

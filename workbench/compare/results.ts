@@ -4,12 +4,21 @@
  */
 import type { Contender } from './description/contenders.ts'
 import type { ExperimentDescription } from './description/description.ts'
+import type { ExperimentInputs } from './description/measurement-point.ts'
+import type { ByRequestKind } from './description/shares.ts'
 
-export const RESULTS_FORMAT_VERSION = 3
+export const RESULTS_FORMAT_VERSION = 4
+
+/** The percentiles of `TimeSliceResult.percentilesUs`. They are part of the format. */
+export const PERCENTILES = [
+  1, 10, 20, 30, 40, 50, 60, 70, 75, 80, 85, 90, 93, 95, 97, 98, 99, 99.5, 99.8, 99.9,
+]
 
 export interface ExperimentResults {
   readonly version: typeof RESULTS_FORMAT_VERSION
   readonly description: ExperimentDescription
+  /** The summary of the trace, and the table of round trips. Default: the experiment needs none. */
+  readonly inputs?: ExperimentInputs
   /** Replaces the description's `protocols` in results that were converted from version 1. */
   readonly contenders?: readonly Contender[]
   /** The command line that repeats the run. */
@@ -65,6 +74,8 @@ export interface TimeSliceResult {
   readonly all: LatencySummary | null
   readonly reads: LatencySummary | null
   readonly writes: LatencySummary | null
+  /** The latency at each of the `PERCENTILES`, as far as there are enough requests. Absent in old files. */
+  readonly percentilesUs?: ByRequestKind<readonly number[]>
   /** The requests of the clients at each site. Absent if no client has a site. */
   readonly sites?: Readonly<Record<string, RequestStatistics>>
   /** Set if the slice reached its time limit before it had enough reads and writes. */

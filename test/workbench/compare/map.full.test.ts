@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { buildExperiment } from '../../../workbench/compare/description/experiment.ts'
 import { PUBLISHED_WORKLOAD_NAMES } from '../../../workbench/compare/description/published-workloads.ts'
+import { REGION_NAMES } from '../../../workbench/compare/description/regions.ts'
 import { predictMetricByFormula } from '../../../workbench/compare/formulas/formulas.ts'
 import { KNOWN_ERROR_OF_ESTIMATE } from '../../../workbench/compare/report/estimate-advice.ts'
 import { PUBLISHED_CHARTS, PUBLISHED_MAP } from '../../../workbench/compare/report/map.ts'
@@ -10,6 +11,7 @@ import {
   bandOf,
   estimateMapCells,
   estimateMapDot,
+  estimateMapRow,
   MAP_RIVALS,
 } from '../../../workbench/compare/report/map-estimates.ts'
 import { catenary } from '../../cli/run-catenary.ts'
@@ -42,6 +44,27 @@ test.each(MAP_RIVALS)('no win of %s lies on a colour of CRAQ, or the reverse', (
   })
   expect(contradicted).toEqual([])
 })
+
+test.each(MAP_RIVALS)(
+  'against %s, the caches without reads agree with their colour for all regions',
+  (rival) => {
+    const choices = REGION_NAMES.flatMap((a, i) =>
+      REGION_NAMES.slice(i).flatMap((b, k) => REGION_NAMES.slice(i + k).map((c) => [a, b, c])),
+    )
+    expect(choices).toHaveLength(1330)
+    const contradicted = choices.filter((regions) =>
+      ['twitter-15', 'twitter-21'].some((workload) => {
+        const { x, y, winner } = estimateMapDot({ regions, rival }, { workload })
+        const centreOf = (share: number, count: number) =>
+          (Math.min(count - 1, Math.floor(share * count)) + 0.5) / count
+        const bandAtX = estimateMapRow({ regions, rival }, centreOf(y, PUBLISHED_MAP.rows))
+        const colour = bandOf(bandAtX(centreOf(x, PUBLISHED_MAP.columns))).winner
+        return winner !== 'tie' && colour !== 'tie' && winner !== colour
+      }),
+    )
+    expect(contradicted).toEqual([])
+  },
+)
 
 test.each([
   ['simulated/map-points.csv', 'in the simulator'],

@@ -294,7 +294,7 @@ describe('a figure', () => {
 describe('a report', () => {
   test('of a rising rate begins with the median and the p99 over the rate that was served', () => {
     // CRAQ serves 100 requests a second, whatever it is offered. Its line ends at the first overload.
-    const chart = reportOf(resultsOf({ rate: '100,400,800' }, { craq: [100] })).files['x.svg']
+    const chart = reportOf(resultsOf({ rate: [100, 400, 800] }, { craq: [100] })).files['x.svg']
     expect(textOf(chart)).toMatch(/median of reads.*p99 of reads.*median of writes.*p99 of writes/)
     expect(textOf(chart)).toContain('100/s rate that was served')
     // The first line is that of the legend. In each panel, both points lie at the same place.
@@ -361,7 +361,7 @@ describe('a report', () => {
   })
 
   test('marks a system that falls behind the offered rate', () => {
-    const { tables, files } = reportOf(resultsOf({ rate: '100,200', starts: 2 }, { craq: [100, 100] }))
+    const { tables, files } = reportOf(resultsOf({ rate: [100, 200], starts: 2 }, { craq: [100, 100] }))
     expect(tables[0]?.notes).toEqual(['At 200: CRAQ: overloaded at 100/s.'])
     // The row counts the reads and writes of both starts.
     expect(parseCsv(files['x.csv'])).toContainEqual({
@@ -422,7 +422,7 @@ describe('a report', () => {
   })
 
   test('refuses a file of another version', () => {
-    expect(() => parseResults('{"version":4}')).toThrow('version 1 to 3 of the results')
+    expect(() => parseResults('{"version":5}')).toThrow('version 1 to 4 of the results')
     expect(() => parseResults('{"version":1}')).toThrow('these are not the results of a comparison')
   })
 

@@ -149,7 +149,9 @@ test('reads avoid the leader only if writes fill its link', async () => {
 })
 
 test('an aborted simulation throws the reason', async () => {
-  await expect(simulatedSlices({ protocols: ['craq'] }, AbortSignal.abort('stop'))).rejects.toBe('stop')
+  await expect(simulatedSlices({ protocols: ['craq'] }, { signal: AbortSignal.abort('stop') })).rejects.toBe(
+    'stop',
+  )
 })
 
 test('an unknown or negative cost is refused', () => {

@@ -49,7 +49,9 @@ const SETTINGS = {
 
   outstanding: sweepValuesSchema,
   rate: sweepValuesSchema,
+  speed: sweepValuesSchema,
   clients: sweepValuesSchema,
+  shares: textListSchema,
   route: v.optional(v.picklist(REQUEST_ROUTING_POLICIES)),
 
   delay: sweepValuesSchema,
@@ -74,6 +76,12 @@ const EXPERIMENT_FIELDS = {
   /** Remarks that the report prints, such as the source of a paper's figure. */
   note: v.optional(v.string()),
   protocols: v.optional(v.array(v.string())),
+  /** The path of a recorded trace, which replaces the generated workload. */
+  trace: v.optional(v.string()),
+  /** The seconds of the trace that count, such as `60..90`. */
+  window: v.optional(v.string()),
+  /** The path of a table of round trips. */
+  latencies: v.optional(v.string()),
   ...SETTINGS,
   vary: v.optional(v.picklist(SWEEP_PARAMETER_NAMES)),
   cases: v.optional(
@@ -122,6 +130,7 @@ export const MUTUALLY_EXCLUSIVE_SETTINGS = [
   ['workload', 'ycsb'],
   ['keys', 'skew'],
   ['outstanding', 'rate'],
+  ['outstanding', 'shares'],
   ['regions', 'replicas'],
   ['regions', 'clients'],
   ['regions', 'site'],
@@ -132,7 +141,10 @@ export function overrideExperimentWithFlags(
   file: ExperimentDescription,
   flags: ExperimentDescription,
 ): ExperimentDescription {
-  const removed = flags.workload === undefined ? [] : SETTINGS_OF_WORKLOAD
+  const removed = [
+    ...(flags.workload === undefined ? [] : SETTINGS_OF_WORKLOAD),
+    ...(flags.trace === undefined ? [] : SETTINGS_OF_TRACE),
+  ]
   const cases = file.cases?.map((experimentCase) =>
     overrideExperimentSettings(without(experimentCase, removed), settingsIn(flags)),
   )
@@ -141,6 +153,20 @@ export function overrideExperimentWithFlags(
 
 /** The settings that a published workload sets or excludes. The flag `--workload` overrides them all. */
 const SETTINGS_OF_WORKLOAD = ['rate', 'outstanding', 'reads', 'values', 'skew', 'keys']
+
+/** The settings that a trace excludes. The flag `--trace` overrides them all. */
+export const SETTINGS_OF_TRACE = [
+  'workload',
+  'reads',
+  'ycsb',
+  'keys',
+  'skew',
+  'writeSkew',
+  'records',
+  'outstanding',
+  'rate',
+  'seconds',
+] as const
 
 /** Returns a copy without the named settings. Every setting is optional, so the copy is still a `Base`. */
 const without = <Base extends object>(base: Base, names: readonly string[]) =>

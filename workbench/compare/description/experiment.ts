@@ -4,14 +4,7 @@
  * run the same experiment.
  */
 import { REPLICATION_PROTOCOLS, supportsFeature } from '../../../protocol/replication.ts'
-import type { KeyDistributionSpec, WorkloadSpec } from '../load/load-spec.ts'
-import {
-  RECORD_COUNT_DEFAULT,
-  readWriteWorkload,
-  workloadReadFraction,
-  ycsbWorkload,
-} from '../workload/workloads.ts'
-import { ZIPFIAN_CONSTANT } from '../workload/zipfian.ts'
+import { workloadReadFraction } from '../workload/workloads.ts'
 import { CONTENDERS, type Contender } from './contenders.ts'
 import { type SimulatedHardwareCosts, withDefaultHardwareCosts } from './costs.ts'
 import {
@@ -19,17 +12,18 @@ import {
   type ExperimentDescription,
   MUTUALLY_EXCLUSIVE_SETTINGS,
   overrideExperimentSettings,
+  SETTINGS_OF_TRACE,
 } from './description.ts'
 import { ExperimentError } from './experiment-error.ts'
-import { hasSlowDisk, parseReplicaFaults, parseSlowDisks, type ReplicaFault } from './faults.ts'
-import { isCpuBound, type MeasurementPoint } from './measurement-point.ts'
-import type { MetricName } from './metrics.ts'
 import {
-  type NetworkConditions,
-  parseNetworkConditions,
-  replicaNameAtIndex,
-  valuesPerSecondOfReplica,
-} from './network.ts'
+  buildPoint,
+  type ExperimentInputs,
+  isCpuBound,
+  type MeasurementPoint,
+  PLACED_REPLICAS_MAX,
+} from './measurement-point.ts'
+import type { MetricName } from './metrics.ts'
+import { type RoundTripTable, sitesOfTable, valuesPerSecondOfReplica } from './network.ts'
 import {
   parseSweepParameterValues,
   SWEEP_PARAMETER_NAMES,
@@ -40,6 +34,7 @@ import { findPublishedWorkload } from './published-workloads.ts'
 
 export interface Experiment {
   readonly description: ExperimentDescription
+  readonly inputs: ExperimentInputs
   /**
    * A running copy of a contender is a *system*. The first contender has two systems. Its second one, the
    * *control*, shows how large the noise is.
@@ -76,25 +71,10 @@ const DEFAULTS = {
   starts: 3,
   simulatedStarts: 2,
   warmUpSeconds: 10,
-  replicas: 3,
-  outstanding: 64,
-  valueBytes: 100,
-  ycsbValueBytes: 1000,
-  readPercent: 95,
-  /** Requests a second. With `regions`, the default load is an open loop. */
+  /** Requests a second. With `regions` or `shares`, the default load is an open loop. */
   rateWithRegions: 1000,
 }
 const POINTS_MAX = 200
-/** The search for the best placement tries every order of a chain, and seven replicas have 5,040 orders. */
-const PLACED_REPLICAS_MAX = 7
-/** The largest total size of the values at one replica. */
-const DATA_BYTES_MAX = 16e9
-/** The default number of keys is lowered until all values together fit into this size. */
-const DEFAULT_DATA_BYTES = 10e6
-/** An open loop holds requests back while this many are in flight. That wait counts in their latency. */
-const OUTSTANDING_MAX = 1000
-/** The default length of a slice, unless faults or long delays need more. */
-const SLICE_MS = 400
 /**
  * Decides the default number of rounds. All points and systems of one start share `slicesPerStart` slices,
  * but a point gets at least one round and at most `roundsMax`.
@@ -106,23 +86,20 @@ const DEFAULT_BUDGET = { slicesPerStart: 40, roundsMax: 5 }
  * each of these points, a system is measured for at most about `msPerSystem` in one start.
  */
 const CPU_BOUND_BUDGET = { slicesPerStart: 400, msPerSystem: 8000 }
-/** By default, a slice lasts at least this many times the delay of the slowest link. */
-const DELAYS_PER_SLICE = 25
-/** The default time for which a measurement goes on after the last fault. */
-const AFTER_FAULT_MS = 6000
-
 /**
  * @param ownContenders - replace the description's `protocols`.
  * @throws {ExperimentError} a setting is invalid, or two settings contradict each other.
  */
 export function buildExperiment(
   description: ExperimentDescription,
+  inputs: ExperimentInputs = {},
   ownContenders?: readonly Contender[],
 ): Experiment {
   const isSimulated = description.simulate === true
   if (description.costs !== undefined && !isSimulated)
     throw new ExperimentError('costs: only simulated machines have costs; add --simulate')
-  const cases = buildCases(description)
+  checkTraceSettings(description)
+  const cases = buildCases(description, inputs)
   const { vary } = description
   if (vary !== undefined && !cases.some(({ varies }) => varies === vary))
     throw new ExperimentError(`vary: ${vary} has only one value; give it a list or a range`)
@@ -134,13 +111,17 @@ export function buildExperiment(
   const systemCount = contenders.length + 1 // with the control
   return {
     description,
+    inputs,
     contenders,
     cases,
     points,
     starts: description.starts ?? (isSimulated ? DEFAULTS.simulatedStarts : DEFAULTS.starts),
     roundsAt: (point) => {
       if (point.faults.length > 0) return 1
-      return description.rounds ?? (isSimulated ? 1 : defaultRounds(point, points, systemCount))
+      return (
+        description.rounds ??
+        (isSimulated || point.trace !== null ? 1 : defaultRounds(point, points, systemCount))
+      )
     },
     warmUpMs: (description.warmUp ?? DEFAULTS.warmUpSeconds) * 1000,
     seed: description.seed ?? 1,
@@ -189,19 +170,21 @@ function checkContenderCanRun(
 }
 
 /** Returns the cases. If two parameters vary, a case is split into one for each value of the second. */
-function buildCases(description: ExperimentDescription): ExperimentCase[] {
+function buildCases(description: ExperimentDescription, inputs: ExperimentInputs): ExperimentCase[] {
   checkExclusiveSettings(description)
   const cases = (description.cases ?? [{ name: '' }]).flatMap(({ name, ...changes }) => {
     checkExclusiveSettings(changes)
     const settings = withImpliedSettings(
       overrideExperimentSettings<ExperimentCaseSettings>(description, changes),
+      inputs,
     )
     checkExclusiveSettings(settings)
     const { varies, second } = findVaryingParameters(settings, description.vary)
-    if (second === null) return [buildCase(name, settings, varies)]
+    if (second === null) return [buildCase({ name, settings, varies }, inputs)]
     return parseSweepParameterValues(second, settings[second] ?? []).map((value) => {
       const phrase = SWEEP_PARAMETERS[second].phrase(value)
-      return buildCase(name === '' ? phrase : `${name}, ${phrase}`, { ...settings, [second]: value }, varies)
+      const fullName = name === '' ? phrase : `${name}, ${phrase}`
+      return buildCase({ name: fullName, settings: { ...settings, [second]: value }, varies }, inputs)
     })
   })
   const repeated = cases.find(({ name }, i) => cases.findIndex((other) => other.name === name) < i)
@@ -209,14 +192,46 @@ function buildCases(description: ExperimentDescription): ExperimentCase[] {
   return cases
 }
 
-/** Adds the settings that follow from a published workload or from regions. Given ones are kept. */
-function withImpliedSettings(settings: ExperimentCaseSettings): ExperimentCaseSettings {
+/** Adds the settings that follow from a published workload or from places. Given ones are kept. */
+function withImpliedSettings(
+  settings: ExperimentCaseSettings,
+  { roundTrips, trace }: ExperimentInputs,
+): ExperimentCaseSettings {
+  const regions = settings.regions ?? (settings.site === undefined ? regionsOfTable(roundTrips) : undefined)
+  // In a closed loop, the clients near the leader would send most of the requests.
+  const needsRate = trace === undefined && (regions ?? settings.shares) !== undefined
   const implied: ExperimentCaseSettings = {
-    // In a closed loop, the clients near the leader would send most of the requests.
-    ...(settings.regions !== undefined && { rate: DEFAULTS.rateWithRegions }),
+    ...(regions !== undefined && { regions }),
+    ...(needsRate && { rate: DEFAULTS.rateWithRegions }),
     ...(settings.workload !== undefined && findPublishedWorkload(settings.workload)),
   }
   return overrideExperimentSettings(implied, settings)
+}
+
+/** Returns all sites of a table. Each of them gets a replica, unless the settings choose some. */
+function regionsOfTable(table: RoundTripTable | undefined): string[] | undefined {
+  const sites = table && sitesOfTable(table)
+  if (sites !== undefined && sites.length > PLACED_REPLICAS_MAX)
+    throw new ExperimentError(
+      `latencies: the table has ${sites.length} sites; say which have a replica, as in --regions ${sites.slice(0, 3).join()}`,
+    )
+  return sites
+}
+
+/** @throws {ExperimentError} a setting needs a trace and has none, or describes what the trace decides. */
+export function checkTraceSettings(description: ExperimentDescription): void {
+  const isGiven = (name: keyof ExperimentCaseSettings) =>
+    [description, ...(description.cases ?? [])].some((settings) => settings[name] !== undefined)
+  if (description.trace === undefined) {
+    if (isGiven('speed') || description.window !== undefined)
+      throw new ExperimentError('speed and window apply to a trace; add --trace')
+    return
+  }
+  const excluded = SETTINGS_OF_TRACE.find(isGiven)
+  if (excluded !== undefined)
+    throw new ExperimentError(
+      `trace and ${excluded} exclude each other; --speed changes the rate of a trace, and --window its length`,
+    )
 }
 
 function checkExclusiveSettings(settings: ExperimentCaseSettings): void {
@@ -241,15 +256,14 @@ function findVaryingParameters(settings: ExperimentCaseSettings, chosen: SweepPa
 }
 
 function buildCase(
-  name: string,
-  settings: ExperimentCaseSettings,
-  varies: SweepParameterName | null,
+  { name, settings, varies }: Pick<ExperimentCase, 'name' | 'settings' | 'varies'>,
+  inputs: ExperimentInputs,
 ): ExperimentCase {
   const points =
     varies === null
-      ? [buildPoint(settings, null)]
+      ? [buildPoint(settings, null, inputs)]
       : parseSweepParameterValues(varies, settings[varies] ?? []).map((x) =>
-          buildPoint({ ...settings, [varies]: x }, x),
+          buildPoint({ ...settings, [varies]: x }, x, inputs),
         )
   const show = settings.show ?? defaultMetrics(points)
   if (
@@ -272,118 +286,8 @@ function defaultMetrics(points: readonly MeasurementPoint[]): MetricName[] {
   const hasWrites = readFractions.some((fraction) => fraction < 1)
   const metrics: MetricName[] = []
   if (hasReads && hasWrites) metrics.push('mean')
-  if (hasReads) metrics.push('read-mean', 'read-median', 'read-p99')
-  if (hasWrites) metrics.push('write-mean', 'write-p99')
+  if (hasReads) metrics.push('read-mean', 'read-median', 'read-p99', 'read-p99.9')
+  if (hasWrites) metrics.push('write-mean', 'write-p99', 'write-p99.9')
   if (hasReads && hasWrites) metrics.push('dirty-reads')
   return hasFaults ? metrics.filter((metric) => metric.endsWith('p99')) : metrics
-}
-
-function buildPoint(settings: ExperimentCaseSettings, x: number | null): MeasurementPoint {
-  const parameter = (name: SweepParameterName) => {
-    const given = settings[name]
-    return given === undefined ? null : (parseSweepParameterValues(name, given)[0] ?? null)
-  }
-  const { regions } = settings
-  const { min, max } = SWEEP_PARAMETERS.replicas
-  if (regions !== undefined && (regions.length < min || regions.length > max))
-    throw new ExperimentError(`regions: name ${min} to ${max} of them, one for each replica`)
-  const replicas = regions?.length ?? parameter('replicas') ?? DEFAULTS.replicas
-  const clients = regions?.length ?? parameter('clients') ?? (settings.route === 'own' ? replicas : 1)
-  const network = parseNetworkConditions({
-    replicas,
-    clients,
-    delayMs: parameter('delay') ?? 0,
-    megabits: parameter('bandwidth'),
-    regions: regions ?? [],
-    sites: settings.site ?? [],
-    links: settings.link ?? [],
-  })
-  const faults = parseReplicaFaults({
-    replicas,
-    kills: settings.kill ?? [],
-    slows: settings.slow ?? [],
-  })
-  const syncDelaysMs = parseSlowDisks(settings.disk ?? [], replicas)
-  if (hasSlowDisk({ syncDelaysMs }) && (settings.durability ?? 'durable') !== 'durable')
-    throw new ExperimentError('disk: only durable writes wait for the disk; leave durability out')
-  const perSecond = parameter('rate')
-  const outstanding = parameter('outstanding') ?? DEFAULTS.outstanding
-  if (perSecond === null && outstanding < clients)
-    throw new ExperimentError(`outstanding: each of the ${clients} clients needs at least one request`)
-  // The `delay` setting alone is the same on every link, so it makes no replica nearer than another.
-  const mayLinksDiffer = regions !== undefined || (settings.link ?? []).length > 0
-  const hasFarHosts = mayLinksDiffer && network.links.some(({ delayMs }) => delayMs > 0)
-  return {
-    x,
-    replicas,
-    chains: parameter('chains') ?? 1,
-    durability: settings.durability ?? 'durable',
-    cpuPercent: parameter('cpu'),
-    workload: buildWorkload(settings, parameter),
-    loop:
-      perSecond === null
-        ? { type: 'closed', outstanding }
-        : { type: 'open', perSecond, outstandingMax: OUTSTANDING_MAX },
-    clients,
-    route: settings.route ?? (hasFarHosts ? 'nearest' : 'spread'),
-    network,
-    placement: choosePlacement(settings, network, replicas),
-    syncDelaysMs,
-    faults,
-    sliceMs: chooseSliceMs(settings, network, faults),
-  }
-}
-
-/** If every replica has a site, the default is `best`: each protocol chooses the site of its head or leader. */
-function choosePlacement(settings: ExperimentCaseSettings, { sites }: NetworkConditions, replicas: number) {
-  const names = Array.from({ length: replicas }, (_, i) => replicaNameAtIndex(i))
-  const placement = settings.placement ?? (names.every((name) => name in sites) ? 'best' : 'given')
-  if (placement === 'best' && replicas > PLACED_REPLICAS_MAX)
-    throw new ExperimentError(
-      `placement: the best one is found for up to ${PLACED_REPLICAS_MAX} replicas; add --placement given`,
-    )
-  return placement
-}
-
-function buildWorkload(
-  settings: ExperimentCaseSettings,
-  parameter: (name: SweepParameterName) => number | null,
-): WorkloadSpec {
-  const valueBytes =
-    parameter('values') ?? (settings.ycsb === undefined ? DEFAULTS.valueBytes : DEFAULTS.ycsbValueBytes)
-  const recordCount =
-    parameter('records') ?? Math.min(RECORD_COUNT_DEFAULT, Math.ceil(DEFAULT_DATA_BYTES / valueBytes))
-  if (recordCount * valueBytes > DATA_BYTES_MAX)
-    throw new ExperimentError(`records and values make more than ${DATA_BYTES_MAX / 1e9} GB for each replica`)
-  const workload =
-    settings.ycsb === undefined
-      ? readWriteWorkload(parameter('reads') ?? DEFAULTS.readPercent, { valueBytes, recordCount })
-      : ycsbWorkload(settings.ycsb, { valueBytes, recordCount })
-  const skew = parameter('skew')
-  const writeSkew = parameter('writeSkew')
-  if (writeSkew !== null && skew === null)
-    throw new ExperimentError('writeSkew: it needs a skew of the reads; add --skew')
-  return {
-    ...workload,
-    ...(settings.keys !== undefined && { keys: namedDistribution(settings.keys) }),
-    ...(skew !== null && { keys: { type: 'skewed', skew } }),
-    ...(writeSkew !== null && { writtenKeys: { type: 'skewed', skew: writeSkew } }),
-  }
-}
-
-const namedDistribution = (type: NonNullable<ExperimentCaseSettings['keys']>): KeyDistributionSpec =>
-  type === 'uniform' ? { type } : { type, constant: ZIPFIAN_CONSTANT }
-
-function chooseSliceMs(
-  { seconds }: ExperimentCaseSettings,
-  { links }: NetworkConditions,
-  faults: readonly ReplicaFault[],
-): number {
-  const lastFaultMs = faults.at(-1)?.atMs ?? null
-  if (seconds === undefined && lastFaultMs !== null) return lastFaultMs + AFTER_FAULT_MS
-  if (seconds === undefined)
-    return Math.max(SLICE_MS, ...links.map(({ delayMs }) => DELAYS_PER_SLICE * delayMs))
-  if (lastFaultMs !== null && lastFaultMs >= seconds * 1000)
-    throw new ExperimentError(`seconds: the measurement ends before its fault at ${lastFaultMs / 1000} s`)
-  return seconds * 1000
 }

@@ -3,6 +3,7 @@
  * - `relative-throughput` is the throughput divided by the number of values that one replica can send in a
  *   second.
  * - `mean` is the mean time of a request. Reads and writes count with their shares in the workload.
+ * - A `p99.9` exists only if a slice has enough requests of that kind.
  * - `dirty-reads` is the share of the reads that a replica could not answer at once, because it had to hear
  *   from the tail, the primary or the leader.
  * - `cpu` is the CPU time of all replicas and coordinators together for one request.
@@ -15,9 +16,11 @@ export const METRIC_NAMES = [
   'read-mean',
   'read-median',
   'read-p99',
+  'read-p99.9',
   'write-mean',
   'write-median',
   'write-p99',
+  'write-p99.9',
   'dirty-reads',
   'cpu',
   'fixed-loop',

@@ -4,8 +4,19 @@
  * or the primary in every run. The coordinators are not hosts: their links are never delayed or limited.
  */
 import { ExperimentError } from './experiment-error.ts'
-import { parseSweepParameterValue } from './parameters.ts'
+import {
+  appliesToLink,
+  type HostGroups,
+  type LinkRule,
+  lowestLimit,
+  meanOfGiven,
+  mergeRepeatedPairs,
+  pairKey,
+  parseLinkRule,
+  parseSite,
+} from './link-rules.ts'
 import { regionDelayMs } from './regions.ts'
+import { sumOf } from './shares.ts'
 
 export interface NetworkConditions {
   /** The links that have a delay or a bandwidth limit, once for each direction. */
@@ -21,9 +32,14 @@ export interface LinkConditions {
   readonly to: string
   /** The time that the link adds to a message, one way. */
   readonly delayMs: number
+  /** The delay of a message varies evenly by up to this much, up and down. Default: 0. */
+  readonly jitterMs?: number
   /** The bandwidth in Mbit/s, or null if only the bandwidths of the hosts limit it. */
   readonly megabits: number | null
 }
+
+/** The round trips between the user's own sites. A pair may be listed in either direction, or in both. */
+export type RoundTripTable = readonly (readonly [from: string, to: string, ms: number])[]
 
 interface NetworkSettings {
   readonly replicas: number
@@ -32,8 +48,12 @@ interface NetworkSettings {
   readonly delayMs: number
   /** The bandwidth of every replica in Mbit/s, or null for no limit. */
   readonly megabits: number | null
-  /** The region of each replica, `n1` first. The client with the same number is there, too. Default: none. */
+  /** The region of each client. The replica with the same number, if any, is there too. Default: none. */
   readonly regions?: readonly string[]
+  /** Gives the distances between regions or sites. Default: regions are those of AWS, and sites have none. */
+  readonly roundTrips?: RoundTripTable | undefined
+  /** See `ExperimentInputs`. */
+  readonly addsRepeatedLinks?: boolean | undefined
   /** Texts such as `east=n1,n2,client1`. */
   readonly sites: readonly string[]
   /** Texts such as `n5=20ms`, `n1=100Mbit`, `n1-n2=5ms,10Mbit` or `east-west=40ms`. */
@@ -80,51 +100,132 @@ export const findLinkConditions = (
   }
 
 /**
- * Builds a network from its description. The delays that apply to one link add up, and the lowest bandwidth
- * counts.
+ * Builds a network from its description. The delays of different rules for one link add up, and the lowest
+ * bandwidth counts. A pair that is given twice takes the mean, and a pair of sites overrides their round trip.
  *
- * @throws {ExperimentError} a text is malformed, or names a host, site or region that does not exist.
+ * @throws {ExperimentError} a text is malformed, it names a host, site or region that does not exist, or the
+ * delay between two sites is missing.
  */
 export function parseNetworkConditions(settings: NetworkSettings): NetworkConditions {
   const replicas = Array.from({ length: settings.replicas }, (_, i) => replicaNameAtIndex(i))
   const clients = Array.from({ length: settings.clients }, (_, i) => clientNameAtIndex(i))
   const hosts = [...replicas, ...clients]
-  const builtInGroups = new Map<string, readonly string[]>([
-    ...hosts.map((host) => [host, [host]] as const),
-    ['last', replicas.slice(-1)],
-    ['clients', clients],
-  ])
-  const regions: Readonly<Record<string, string>> = Object.fromEntries(
-    (settings.regions ?? []).flatMap((region, i) => [
-      [replicaNameAtIndex(i), region],
-      [clientNameAtIndex(i), region],
-    ]),
-  )
-  const delayBetweenRegionsMs = (from?: string, to?: string) =>
-    from === undefined || to === undefined ? 0 : regionDelayMs({ from, to })
-  const { siteByHost, groups } = parseSites(settings.sites, builtInGroups)
-  const sites = { ...regions, ...siteByHost }
-  const rules = settings.links.map((text) => parseLinkRule(text, groups))
+  const { sites, groups } = placeHosts(settings, { replicas, clients })
+  const givenRules = settings.links.map((text) => parseLinkRule(text, groups))
+  const rules = settings.addsRepeatedLinks ? givenRules : mergeRepeatedPairs(givenRules)
 
   const bandwidths: Record<string, number> = {}
   for (const host of hosts) {
-    const hostLimits = rules.filter(({ host: limited }) => limited === host).map(({ megabits }) => megabits)
+    const hostLimits = rules.filter((rule) => soleHostOf(rule) === host).map(({ megabits }) => megabits)
     const megabits = lowestLimit([...hostLimits, replicas.includes(host) ? settings.megabits : null])
     if (megabits !== null) bandwidths[host] = megabits
   }
-  const links = hosts.flatMap((from) =>
-    hosts.flatMap((to): LinkConditions[] => {
-      if (from === to || (clients.includes(from) && clients.includes(to))) return []
-      const matchingRules = rules.filter((rule) => rule.appliesTo(from, to) || rule.appliesTo(to, from))
-      const baseDelayMs = settings.delayMs + delayBetweenRegionsMs(regions[from], regions[to])
-      const delayMs = matchingRules.reduce((sum, rule) => sum + rule.delayMs, baseDelayMs)
-      const linkLimits = matchingRules.filter(({ host }) => host === null).map((rule) => rule.megabits)
-      const megabits = lowestLimit(linkLimits)
-      return delayMs === 0 && megabits === null ? [] : [{ from, to, delayMs, megabits }]
-    }),
+  const paths = hosts.flatMap((from) =>
+    hosts
+      .filter((to) => to !== from && !(clients.includes(from) && clients.includes(to)))
+      .map((to) => ({ from, to, rules: rules.filter((rule) => appliesToLink(rule, [from, to])) })),
   )
+  const needsAllPairs =
+    !settings.addsRepeatedLinks &&
+    paths.some((path) => areApart(sites[path.from], sites[path.to]) && path.rules.some(hasDelay))
+  const links = paths.flatMap(({ from, to, rules }): LinkConditions[] => {
+    const distanceMs = delayBetweenSitesMs(settings, [sites[from], sites[to]], {
+      rules,
+      groups,
+      needsAllPairs,
+    })
+    const delayMs = settings.delayMs + distanceMs + sumOf(rules.map((rule) => rule.delayMs ?? 0))
+    const jitterMs = Math.min(delayMs, sumOf(rules.map((rule) => rule.jitterMs ?? 0)))
+    const megabits = lowestLimit(rules.map((rule) => (soleHostOf(rule) === null ? rule.megabits : null)))
+    return delayMs === 0 && megabits === null
+      ? []
+      : [{ from, to, delayMs, megabits, ...(jitterMs > 0 && { jitterMs }) }]
+  })
+  if (rules.some(({ jitterMs }) => jitterMs) && !hasJitter({ links }))
+    throw new ExperimentError('link: jitter needs a delay that is at least as long, as in n1-n2=5ms+-5ms')
   return { links, bandwidths, sites }
 }
+
+/** Returns the site of each host that has one, and the hosts that each name stands for. */
+function placeHosts(
+  settings: NetworkSettings,
+  { replicas, clients }: { readonly replicas: readonly string[]; readonly clients: readonly string[] },
+): { sites: Record<string, string>; groups: HostGroups } {
+  const groups = new Map<string, readonly string[]>([
+    ...[...replicas, ...clients].map((host) => [host, [host]] as const),
+    ['last', replicas.slice(-1)],
+    ['clients', clients],
+  ])
+  const sites: Record<string, string> = {}
+  const addSite = ({ site, hosts }: { site: string; hosts: string[] }) => {
+    if (groups.has(site)) throw new ExperimentError(`site: the name ${site} is in use already`)
+    for (const host of hosts) {
+      if (sites[host] !== undefined) throw new ExperimentError(`site: ${host} is in ${sites[host]} already`)
+      sites[host] = site
+    }
+    groups.set(site, hosts)
+  }
+  const { regions = [] } = settings
+  for (const site of new Set(regions))
+    addSite({
+      site,
+      hosts: [replicas, clients].flatMap((hosts) => hosts.filter((_, i) => regions[i] === site)),
+    })
+  for (const text of settings.sites) addSite(parseSite(text, groups))
+  return { sites, groups }
+}
+
+/**
+ * Returns the part of a link's delay that comes from a table of round trips.
+ *
+ * @param link.rules - the rules that apply to this link.
+ * @throws {ExperimentError} neither a table nor a rule has a delay, although other sites have one.
+ */
+function delayBetweenSitesMs(
+  { roundTrips, regions = [] }: NetworkSettings,
+  [from, to]: readonly [string | undefined, string | undefined],
+  link: { readonly rules: readonly LinkRule[]; readonly groups: HostGroups; readonly needsAllPairs: boolean },
+): number {
+  if (from === undefined || to === undefined) return 0
+  const delaying = link.rules.filter(hasDelay)
+  const pair = pairKey({ first: link.groups.get(from) ?? [], second: link.groups.get(to) ?? [] })
+  if (delaying.some((rule) => pairKey(rule) === pair)) return 0
+  if (roundTrips !== undefined) return delayInTableMs(roundTrips, { from, to })
+  if (regions.length > 0) return regionDelayMs({ from, to })
+  if (from === to || delaying.length > 0 || !link.needsAllPairs) return 0
+  throw new ExperimentError(
+    `link: the delay between ${from} and ${to} is missing; add it like --link ${from}-${to}=0ms`,
+  )
+}
+
+function delayInTableMs(table: RoundTripTable, { from, to }: { from: string; to: string }): number {
+  const known = sitesOfTable(table)
+  const unknown = [from, to].find((site) => !known.includes(site))
+  if (unknown !== undefined)
+    throw new ExperimentError(`latencies: "${unknown}" is not one of ${known.join(', ')}`)
+  const rows = table.filter(([a, b]) => (a === from && b === to) || (a === to && b === from))
+  const roundTripMs = meanOfGiven(rows.map(([, , ms]) => ms)) ?? (from === to ? 0 : null)
+  if (roundTripMs === null)
+    throw new ExperimentError(`latencies: the round trip between ${from} and ${to} is missing`)
+  return roundTripMs / 2
+}
+
+export const sitesOfTable = (table: RoundTripTable): string[] => [
+  ...new Set(table.flatMap(([from, to, _ms]) => [from, to])),
+]
+
+export const hasJitter = ({ links }: Pick<NetworkConditions, 'links'>): boolean =>
+  links.some(({ jitterMs }) => jitterMs !== undefined)
+
+export const longestRoundTripMs = ({ links }: NetworkConditions): number =>
+  2 * Math.max(0, ...links.map(({ delayMs }) => delayMs))
+
+const hasDelay = ({ delayMs }: LinkRule) => delayMs !== null
+const areApart = (one?: string, other?: string) => one !== undefined && other !== undefined && one !== other
+
+/** Returns the host of a rule such as `n1=100Mbit`, or else null. All links of that host share its bandwidth. */
+const soleHostOf = ({ first, second }: LinkRule) =>
+  second === null && first.length === 1 ? first.join() : null
 
 /** Returns the same network with other names for its replicas: `order[0]` becomes `n1`, and so on. */
 export function withReplicasInOrder(network: NetworkConditions, order: readonly string[]): NetworkConditions {
@@ -144,78 +245,3 @@ export const sitesOfClients = (point: {
   readonly network: NetworkConditions
 }): (string | null)[] =>
   Array.from({ length: point.clients }, (_, i) => point.network.sites[clientNameAtIndex(i)] ?? null)
-
-/** The hosts that each name in a `site` or `link` setting stands for. */
-type HostGroups = ReadonlyMap<string, readonly string[]>
-
-/** Returns the site of each host, and the built-in groups together with one group for each site. */
-function parseSites(
-  texts: readonly string[],
-  builtInGroups: HostGroups,
-): { siteByHost: Record<string, string>; groups: HostGroups } {
-  const groups = new Map(builtInGroups)
-  const siteByHost: Record<string, string> = {}
-  for (const text of texts) {
-    const [, site, list] = /^([a-z]\w*)=(.+)$/i.exec(text) ?? []
-    if (site === undefined || list === undefined)
-      throw new ExperimentError(`site: write "${text}" as NAME=HOSTS, such as east=n1,n2,client1`)
-    if (groups.has(site)) throw new ExperimentError(`site: the name ${site} is in use already`)
-    const members = list.split(',').flatMap((name) => findHostGroup(groups, { name, setting: 'site' }))
-    for (const host of members) {
-      if (siteByHost[host] !== undefined)
-        throw new ExperimentError(`site: ${host} is in ${siteByHost[host]} already`)
-      siteByHost[host] = site
-    }
-    groups.set(site, members)
-  }
-  return { siteByHost, groups }
-}
-
-/** One parsed value of the `link` setting. */
-interface LinkRule {
-  readonly delayMs: number
-  readonly megabits: number | null
-  /** The host of a text such as `n1=100Mbit`, or else null. All links of that host share `megabits`. */
-  readonly host: string | null
-  appliesTo(from: string, to: string): boolean
-}
-
-function parseLinkRule(text: string, groups: HostGroups): LinkRule {
-  const [, first, second, list] = /^(\w+)(?:-(\w+))?=(.+)$/.exec(text) ?? []
-  const amounts = list?.split(',') ?? []
-  const delay = amounts.find((amount) => /[mu]s$/i.test(amount))
-  const bandwidth = amounts.find((amount) => /bit$/i.test(amount))
-  const recognizedCount = [delay, bandwidth].filter((amount) => amount !== undefined).length
-  if (first === undefined || recognizedCount !== amounts.length)
-    throw new ExperimentError(
-      `link: write "${text}" like n5=20ms, n1=100Mbit, n1-n2=5ms,10Mbit or east-west=40ms`,
-    )
-  const firstHosts = findHostGroup(groups, { name: first, setting: 'link' })
-  const secondHosts = second === undefined ? null : findHostGroup(groups, { name: second, setting: 'link' })
-  const soleHost = firstHosts.length === 1 ? (firstHosts[0] ?? null) : null
-  if (secondHosts?.length === 1 && secondHosts[0] === soleHost)
-    throw new ExperimentError(`link: both ends of "${text}" are ${soleHost}`)
-  return {
-    delayMs: delay === undefined ? 0 : parseSweepParameterValue('delay', delay),
-    megabits: bandwidth === undefined ? null : parseSweepParameterValue('bandwidth', bandwidth),
-    host: secondHosts === null ? soleHost : null,
-    // A rule with only one end applies to all links that leave its hosts.
-    appliesTo: (from, to) =>
-      firstHosts.includes(from) &&
-      (secondHosts === null ? !firstHosts.includes(to) : secondHosts.includes(to)),
-  }
-}
-
-function findHostGroup(
-  groups: HostGroups,
-  { name, setting }: { name: string; setting: string },
-): readonly string[] {
-  const group = groups.get(name)
-  if (group !== undefined) return group
-  throw new ExperimentError(`${setting}: "${name}" is not one of ${[...groups.keys()].join(', ')}`)
-}
-
-function lowestLimit(limits: readonly (number | null)[]): number | null {
-  const given = limits.filter((limit) => limit !== null)
-  return given.length === 0 ? null : Math.min(...given)
-}

@@ -65,6 +65,15 @@ export const SWEEP_PARAMETERS = {
   },
   outstanding: countParameter('outstanding requests', 'outstanding request', 10_000),
   rate: countParameter('offered requests a second', 'offered request a second', 10_000_000),
+  speed: {
+    title: 'speed of the replay',
+    min: 0.01,
+    max: 1000,
+    isWhole: false,
+    units: { x: 1 },
+    text: (value) => `${value}×`,
+    phrase: (value) => `${value} times the recorded speed`,
+  },
   clients: countParameter('clients', 'client', 64),
   delay: {
     title: 'delay of every link, one way',
@@ -114,9 +123,10 @@ const POWERS_OF_TEN = Array.from({ length: 11 }, (_, i) => 10 ** (i - 3))
 /**
  * Returns the values of a parameter in ascending order, each once.
  *
- * @throws {ExperimentError} a value is not a number, has a wrong unit, or is out of bounds.
+ * @throws {ExperimentError} a value is not a number, has a wrong unit, is out of bounds, or is ambiguous.
  */
 export function parseSweepParameterValues(name: SweepParameterName, given: SweepParameterInput): number[] {
+  for (const item of [given].flat()) if (typeof item === 'string') refuseGroupedThousands(name, item)
   const items = [given].flat().flatMap((item) => String(item).split(','))
   if (items.length === 0) throw new ExperimentError(`${name}: the list is empty`)
   const values = items.flatMap((item) => {
@@ -127,6 +137,24 @@ export function parseSweepParameterValues(name: SweepParameterName, given: Sweep
     return divideRange(low, high).map((value) => (SWEEP_PARAMETERS[name].isWhole ? Math.round(value) : value))
   })
   return [...new Set(values)].sort((a, b) => a - b)
+}
+
+/** A comma separates the values of a list, so `12,500` would silently become 12 and 500. */
+function refuseGroupedThousands(name: SweepParameterName, text: string): void {
+  const { max, isWhole }: Parameter = SWEEP_PARAMETERS[name]
+  const refuse = (grouped: string, separator: string) => {
+    const list = `, or "${grouped.replaceAll(',', ', ')}" in quotes for a list`
+    const fix = `write ${grouped.replaceAll(separator, '')}${/,[1-9]/.test(grouped) ? list : ''}`
+    throw new ExperimentError(`${name}: "${grouped}" looks like grouped thousands; ${fix}`)
+  }
+  for (const end of text.trim().split('..')) {
+    if (isWhole && /^[1-9]\d{0,2}(\.\d{3})+$/.test(end)) refuse(end, '.')
+    // `--reads 50,100` is a list, because 50100 is out of bounds. No value of a list is written as `000`.
+    const grouped = /^[1-9]\d{0,2}(,\d{3})+(?![\d.,]| ?[km]$)/i.exec(end)?.[0]
+    const padded = /\d+(,\d{3})*,0\d\d(?!\d)/.exec(end)?.[0]
+    if (grouped !== undefined && Number(grouped.replaceAll(',', '')) <= max) refuse(grouped, ',')
+    if (padded !== undefined) refuse(padded, ',')
+  }
 }
 
 /** @throws {ExperimentError} the text is not a number, has a wrong unit, or is out of bounds. */

@@ -77,12 +77,14 @@ export const PUBLISHED_WORKLOAD_NAMES: readonly string[] = Object.keys(WORKLOADS
  * The source rounds to whole percents, so its 100 % means 99.5 to 100 %. We take the middle, because a cache
  * without any write would flatter the protocols with local reads.
  */
-const READ_PERCENT_MAX = 99.75
+export const READ_PERCENT_MAX = 99.75
+/** Its 0 % is rounded too. Without any read, no replica would hold a quorum lease, and writes would be faster. */
+export const READ_PERCENT_MIN = 100 - READ_PERCENT_MAX
 
 /** @throws {ExperimentError} there is no workload of this name. */
 export function findPublishedWorkload(name: string): PublishedWorkload {
   const workload = Object.hasOwn(WORKLOADS, name) ? WORKLOADS[name] : undefined
   if (workload === undefined)
     throw new ExperimentError(`workload: "${name}" is unknown; \`catenary compare --list\` names them`)
-  return { ...workload, reads: Math.min(workload.reads, READ_PERCENT_MAX) }
+  return { ...workload, reads: Math.max(READ_PERCENT_MIN, Math.min(workload.reads, READ_PERCENT_MAX)) }
 }

@@ -118,7 +118,7 @@ export function regionDelayMs({ from, to }: { readonly from: string; readonly to
   const unknown = [from, to].find((name) => !REGION_NAMES.includes(name))
   if (unknown !== undefined)
     throw new ExperimentError(
-      `regions: "${unknown}" is not one of ${REGION_NAMES.join(', ')}; --site and --link describe other places`,
+      `regions: "${unknown}" is not one of ${REGION_NAMES.join(', ')}; --latencies describes other places`,
     )
   return (ROUND_TRIPS_MS[from]?.[REGION_NAMES.indexOf(to)] ?? 0) / 2
 }

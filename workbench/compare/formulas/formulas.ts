@@ -10,9 +10,17 @@ import { hasSlowDisk } from '../description/faults.ts'
 import type { MeasurementPoint } from '../description/measurement-point.ts'
 import type { MetricName } from '../description/metrics.ts'
 import { sitesOfClients, valuesPerSecondOfReplica } from '../description/network.ts'
-import { meanMs, meanRequestMs, percentileMs, readLatencies, writeLatencies } from './latencies.ts'
+import type { RequestKind } from '../description/shares.ts'
+import {
+  type Latency,
+  meanMs,
+  meanRequestMs,
+  percentileMs,
+  readLatencies,
+  writeLatencies,
+} from './latencies.ts'
 import { placeReplicas } from './placement.ts'
-import { modelledProtocolOf } from './protocols.ts'
+import { type ModelledProtocol, modelledProtocolOf } from './protocols.ts'
 import { predictThroughput } from './throughput.ts'
 
 /**
@@ -27,18 +35,17 @@ export function predictMetricByFormula(
   metric: MetricName,
   site?: string,
 ): number | null {
-  const protocol = modelledProtocolOf(contender)
+  const protocol = protocolWithFormulas(contender, givenPoint)
+  if (protocol === null) return null
   // A link is shaped if it has a delay or a bandwidth limit of its own.
   const hasShapedLinks = givenPoint.network.links.length > 0
-  // With several chains, a replica has a different position in each. The formulas assume one position, so
-  // they do not apply if a link or a disk is slow.
-  const hasMixedPositions = givenPoint.chains > 1 && (hasShapedLinks || hasSlowDisk(givenPoint))
-  if (protocol === null || givenPoint.faults.length > 0 || hasMixedPositions) return null
 
   const point = placeReplicas(contender, givenPoint)
   const clients = sitesOfClients(point).flatMap((clientSite, client) =>
     site === undefined || site === clientSite ? client : [],
   )
+  const kind = metric.startsWith('write') ? 'writes' : 'reads'
+  if (clients.every((client) => point.clientShares[kind][client] === 0)) return null
   const reads = () => readLatencies(protocol, point, clients)
   const writes = () => writeLatencies(protocol, point, clients)
   // If nothing delays a request, the CPU decides its time, and the formulas know nothing about that.
@@ -71,10 +78,32 @@ export function predictMetricByFormula(
       return knowsDirtyReads
         ? reads().reduce((sum, { share, isDirty }) => sum + (isDirty ? share : 0), 0)
         : null
+    case 'read-p99.9':
+    case 'write-p99.9':
     case 'cpu':
     case 'fixed-loop':
       return null
     default:
       return unreachable(metric)
   }
+}
+
+/** Returns the times of all reads or of all writes, or null if no formula has their distribution. */
+export function predictLatencies(
+  contender: Contender,
+  point: MeasurementPoint,
+  kind: RequestKind,
+): Latency[] | null {
+  const protocol = protocolWithFormulas(contender, point)
+  const hasMean =
+    predictMetricByFormula(contender, point, kind === 'reads' ? 'read-mean' : 'write-mean') !== null
+  if (protocol === null || !hasMean) return null
+  return (kind === 'reads' ? readLatencies : writeLatencies)(protocol, placeReplicas(contender, point))
+}
+
+function protocolWithFormulas(contender: Contender, point: MeasurementPoint): ModelledProtocol | null {
+  // With several chains, a replica has a different position in each. The formulas assume one position, so
+  // they do not apply if a link or a disk is slow.
+  const hasMixedPositions = point.chains > 1 && (point.network.links.length > 0 || hasSlowDisk(point))
+  return point.faults.length > 0 || hasMixedPositions ? null : modelledProtocolOf(contender)
 }

@@ -12,10 +12,10 @@ import {
   valuesPerSecondOfReplica,
 } from '../description/network.ts'
 import { routeOfClient } from '../description/route.ts'
-import type { WorkloadSpec } from '../load/load-spec.ts'
+import { normalized, type RequestKind } from '../description/shares.ts'
 import { workloadReadFraction } from '../workload/workloads.ts'
 import { hasNoLeader, type ModelledProtocol, needsOnlyMajority } from './protocols.ts'
-import { createRecentWriteShare, type RecentWriteShare } from './recent-writes.ts'
+import { recentWriteShareAt } from './recent-writes.ts'
 
 /** A time that a share of the requests takes. The shares of a list add up to 1. */
 export interface Latency {
@@ -71,7 +71,7 @@ export function writeLatencies(
   // ABD first asks a majority for the newest timestamp, and then writes.
   const phases = writePath === 'anyone and majority' ? 2 : 1
   const at = hasNoLeader(writePath) ? 'any' : 'head'
-  return requestLatencies(protocol, point, { at, clients }, (replica, client) => {
+  return requestLatencies(protocol, point, { kind: 'writes', at, clients }, (replica, client) => {
     const travelMs =
       writePath === 'chain'
         ? chainTravelMs(point, clientNameAtIndex(client))
@@ -90,7 +90,10 @@ interface Confirmations {
 function confirmingReplicas(protocol: ModelledProtocol, point: MeasurementPoint): Confirmations {
   if (protocol.replication !== 'raft-quorum-leases')
     return needsOnlyMajority(protocol.writePath) ? majorityOf(point) : { count: point.replicas, required: [] }
-  const readingClients = workloadReadFraction(point.workload) > 0 ? clientIndexes(point) : []
+  const hasReads = workloadReadFraction(point.workload) > 0
+  const readingClients = clientIndexes(point).filter(
+    (client) => hasReads && point.clientShares.reads[client] !== 0,
+  )
   const leaseHolders = readingClients.flatMap((client) => routeOfClient(protocol, point, client).positions)
   return { ...majorityOf(point), required: [...new Set(leaseHolders)] }
 }
@@ -118,7 +121,7 @@ export function readLatencies(
   point: MeasurementPoint,
   clients = clientIndexes(point),
 ): Latency[] {
-  return requestLatencies(protocol, point, { at: protocol.readsAt, clients }, (replica) =>
+  return requestLatencies(protocol, point, { kind: 'reads', at: protocol.readsAt, clients }, (replica) =>
     protocol.consistency === 'strong' ? readWaits(protocol, point, replica) : NO_WAIT,
   )
 }
@@ -181,24 +184,10 @@ function dirtyReadWaits(point: MeasurementPoint, times: { dirtyMs: number; query
   return [{ ms: 0, share: 1 - shareWaitingOver(0) }, ...steps, longest]
 }
 
-/**
- * Caches `recentWriteShareAt`. The workload object identifies a point: all placements of the point share it,
- * and no other point does.
- */
-const recentWriteShares = new WeakMap<WorkloadSpec, RecentWriteShare>()
-
-function recentWriteShareAt({ workload, loop }: MeasurementPoint): RecentWriteShare {
-  const share =
-    recentWriteShares.get(workload) ??
-    createRecentWriteShare(workload, loop.type === 'open' ? loop.perSecond : 0)
-  recentWriteShares.set(workload, share)
-  return share
-}
-
 // Paths
 
 /**
- * Returns the times of the requests of some clients, which have equal shares.
+ * Returns the times of the requests of some clients. Each client counts with its share of that `kind`.
  *
  * @param at - the replicas that can take these requests.
  * @param waitsAt - returns the times from a request's arrival at a replica until its answer leaves.
@@ -206,12 +195,15 @@ function recentWriteShareAt({ workload, loop }: MeasurementPoint): RecentWriteSh
 function requestLatencies(
   protocol: ModelledProtocol,
   point: MeasurementPoint,
-  { at, clients }: { at: MembersServingStrongReads; clients: readonly number[] },
+  { kind, at, clients }: { kind: RequestKind; at: MembersServingStrongReads; clients: readonly number[] },
   waitsAt: (replica: number, client: number) => readonly Latency[],
 ): Latency[] {
   // One value passes between the client and the replica.
   const valueMs = transmissionMs(point)
-  return clients.flatMap((client) => {
+  const weights = normalized(clients.map((client) => point.clientShares[kind][client] ?? 0))
+  return clients.flatMap((client, i) => {
+    const weight = weights[i] ?? 0
+    if (weight === 0) return []
     const asked =
       at === 'any'
         ? routeOfClient(protocol, point, client).positions
@@ -220,7 +212,7 @@ function requestLatencies(
       const tripMs = 2 * delayMs(point, { from: clientNameAtIndex(client), to: replicaNameAtIndex(replica) })
       return waitsAt(replica, client).map(({ ms, share, isDirty = false }) => ({
         ms: tripMs + valueMs + ms,
-        share: share / asked.length / clients.length,
+        share: (weight * share) / asked.length,
         isDirty,
       }))
     })

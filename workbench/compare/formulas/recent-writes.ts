@@ -2,9 +2,13 @@
  * Computes how often a read asks for a key that was written a moment ago. That decides how many reads are
  * dirty. The share of writes alone does not: with a high skew, a few writes keep the popular keys dirty.
  *
- * Requests are independent (a Poisson process), and the keys have the same ranks for reads and for writes.
+ * Generated requests are independent (a Poisson process), and their keys have the same ranks for reads and
+ * for writes. A trace needs no such assumption, because its histogram has the answer.
  */
 import { unreachable } from '../../../protocol/invariants.ts'
+import type { MeasurementPoint } from '../description/measurement-point.ts'
+import { normalized, sumOf } from '../description/shares.ts'
+import { shareMeetingWrite } from '../description/trace.ts'
 import type { KeyDistributionSpec, WorkloadSpec } from '../load/load-spec.ts'
 import { SCRAMBLED_ZIPFIAN_ZETA } from '../workload/record-index-picker.ts'
 
@@ -21,6 +25,27 @@ interface KeyGroup {
 const GROUP_RANK_RATIO = 1.2
 /** Windows are rounded to multiples of this, so that the search for a placement can reuse their results. */
 const WINDOW_STEP_MS = 0.05
+
+/**
+ * Caches `recentWriteShareAt`. The workload object identifies a point: all placements of the point share it,
+ * and no other point does.
+ */
+const recentWriteShares = new WeakMap<WorkloadSpec, RecentWriteShare>()
+
+/** A closed loop has no given rate of writes, so none of its reads meets one. */
+export function recentWriteShareAt({ workload, loop, trace }: MeasurementPoint): RecentWriteShare {
+  const perSecond = loop.type === 'open' ? loop.perSecond : 0
+  if (trace !== null) {
+    // If writes come twice as often as they were recorded, a window holds the writes of one twice as long.
+    const { summary } = trace
+    const writesPerMs = (perSecond * (workload.shares.update ?? 0)) / 1000
+    const stretch = (writesPerMs * summary.lengthMs) / Math.max(1, summary.writes)
+    return (windowMs) => shareMeetingWrite(summary, stretch * windowMs)
+  }
+  const share = recentWriteShares.get(workload) ?? createRecentWriteShare(workload, perSecond)
+  recentWriteShares.set(workload, share)
+  return share
+}
 
 /** @param perSecond - the rate of all requests. */
 export function createRecentWriteShare(workload: WorkloadSpec, perSecond: number): RecentWriteShare {
@@ -71,17 +96,10 @@ function sharesOfGroups(distribution: KeyDistributionSpec, groups: readonly KeyG
       // YCSB draws from ten billion ranks. Its hash spreads the ranks beyond `recordCount` evenly over
       // all keys.
       const ownShares = weights(distribution.constant).map((weight) => weight / SCRAMBLED_ZIPFIAN_ZETA)
-      const spreadShare = 1 - sum(ownShares)
+      const spreadShare = 1 - sumOf(ownShares)
       return normalized(weights(0)).map((evenShare, i) => (ownShares[i] ?? 0) + spreadShare * evenShare)
     }
     default:
       return unreachable(distribution)
   }
-}
-
-const sum = (values: readonly number[]) => values.reduce((total, value) => total + value, 0)
-
-function normalized(weights: readonly number[]): number[] {
-  const total = sum(weights)
-  return weights.map((weight) => weight / total)
 }

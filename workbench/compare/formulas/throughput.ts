@@ -55,7 +55,10 @@ function valuesAtBusiestLink(protocol: ModelledProtocol, point: MeasurementPoint
   // requests than one of a busy replica, so at best they even out the load.
   const movableValues =
     (readsAt === 'any' ? readFraction : 0) + (isLeaderless ? writeFraction * (replicas - 1) : 0)
-  const routes = clientIndexes(point).map((client) => routeOfClient(protocol, point, client))
+  const { reads, writes } = point.clientShares
+  const routes = clientIndexes(point)
+    .filter((client) => reads[client] !== 0 || writes[client] !== 0)
+    .map((client) => routeOfClient(protocol, point, client))
   const isAsked = (replica: number) => routes.some((route) => route.positions.includes(replica))
   const fixedAtAsked = fixedValues.filter((_, replica) => isAsked(replica))
   const evenValues = fixedAtAsked.reduce((sum, values) => sum + values, movableValues) / fixedAtAsked.length

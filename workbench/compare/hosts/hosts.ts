@@ -67,9 +67,10 @@ export function checkExperimentFitsHosts(experiment: Experiment, hosts: readonly
   const { costs, cases, contenders, points } = experiment
   const isSimulated = costs !== null
   if (isSimulated) throw new ExperimentError('simulate: a simulation runs here; leave --host out')
-  const setting = LOCAL_ONLY_SETTINGS.find((name) =>
-    cases.some(({ settings }) => settings[name] !== undefined),
-  )
+  const setting =
+    experiment.description.latencies === undefined
+      ? LOCAL_ONLY_SETTINGS.find((name) => cases.some(({ settings }) => settings[name] !== undefined))
+      : 'latencies'
   if (setting !== undefined)
     throw new ExperimentError(
       `${setting}: with --host, the machines and links cannot be changed; leave this out`,

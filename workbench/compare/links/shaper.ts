@@ -12,6 +12,7 @@ interface Stream {
   readonly sink: Socket
   readonly flow: BandwidthLimitedFlow<Piece>
   delayMs: number
+  jitterMs: number
   /** The bandwidth of the flow while no other flow competes with it. */
   bytesPerMsMax: number
   /** The bytes that wait for bandwidth. */
@@ -75,6 +76,7 @@ export class TrafficShaper {
       sink,
       flow,
       delayMs: 0,
+      jitterMs: 0,
       bytesPerMsMax: 0,
       unsentBytes: 0,
       inFlight: [],
@@ -92,7 +94,9 @@ export class TrafficShaper {
   }
 
   #configure(stream: Stream): void {
-    stream.delayMs = findLinkConditions(this.#network, stream.flow.ends).delayMs
+    const { delayMs, jitterMs = 0 } = findLinkConditions(this.#network, stream.flow.ends)
+    stream.delayMs = delayMs
+    stream.jitterMs = jitterMs
     stream.bytesPerMsMax = this.#limiter.bytesPerMsMax(stream.flow)
   }
 
@@ -111,7 +115,9 @@ export class TrafficShaper {
   #onSent({ stream, data }: Piece, atMs: number): void {
     stream.unsentBytes -= data?.length ?? 0
     stream.inFlightBytes += data?.length ?? 0
-    stream.inFlight.push({ data, arrivalMs: atMs + stream.delayMs })
+    // As in TCP, a piece whose delay is shorter still waits for those before it.
+    const delayMs = stream.delayMs + stream.jitterMs * (2 * Math.random() - 1)
+    stream.inFlight.push({ data, arrivalMs: atMs + delayMs })
     this.#streamsInFlight.add(stream)
   }
 

@@ -2,9 +2,9 @@ import { fork } from 'node:child_process'
 import { NODEJS_MEMORY_FLAGS } from '../../../server/node/process/memory-flags.ts'
 import { buildOutputPath } from '../systems/built-files.ts'
 import type { LoadProcessReply, LoadProcessRequest } from './load-process.ts'
+import type { LoadRunnerOptions } from './load-runner.ts'
 import type { LoadSpec, WorkloadSpec } from './load-spec.ts'
 import type { LoadResult } from './run-load.ts'
-import type { LoadRunnerOptions } from './slice-load.ts'
 import type { LoadTargetSpec } from './target.ts'
 
 type SliceCallbacks = Pick<LoadRunnerOptions, 'onBegin' | 'onEnd'>

@@ -26,15 +26,16 @@ const START_GAP_MARGIN = 1.2
 
 /** Returns the load of one slice at a point. */
 export function loadSpecForPoint(point: MeasurementPoint, seed: number): LoadSpec {
-  const { workload, loop, network, replicas } = point
+  const { workload, loop, network, replicas, clientShares, trace } = point
   // No request crosses more links than a write in a chain: to the head, to the tail, and all the way back.
-  const delays = network.links.map(({ delayMs }) => delayMs).sort((a, b) => b - a)
+  const delays = network.links.map(({ delayMs, jitterMs = 0 }) => delayMs + jitterMs).sort((a, b) => b - a)
   const travelMs = delays.slice(0, 2 * replicas).reduce((sum, ms) => sum + ms, 0)
   const leadInMs = point.cpuPercent === null ? LEAD_IN_MS : QUOTA_LEAD_IN_MS
   const hasTimeline = point.faults.length > 0
   const sites = sitesOfClients(point)
   const fixedLengthLoad = { workload, loop, leadInMs, measureMs: point.sliceMs, seed, sites, hasTimeline }
-  const load = hasTimeline ? fixedLengthLoad : { ...fixedLengthLoad, enough: enoughRequestsAt(point) }
+  const load =
+    hasTimeline || trace !== null ? fixedLengthLoad : { ...fixedLengthLoad, enough: enoughRequestsAt(point) }
   // A closed loop without a timeline extends its lead-in by itself, until its first requests have ended.
   if (loop.type === 'closed' && hasTimeline) return { ...load, leadInMs: leadInMs + travelMs }
   if (loop.type === 'closed') {
@@ -46,7 +47,8 @@ export function loadSpecForPoint(point: MeasurementPoint, seed: number): LoadSpe
   // `outstandingMax` must cover the requests that are only travelling, or it would limit the rate.
   const travelling = Math.ceil((loop.perSecond * travelMs) / 1000)
   const outstandingMax = Math.min(OUTSTANDING_MAX, loop.outstandingMax + travelling)
-  return { ...load, loop: { ...loop, outstandingMax }, leadInMs: leadInMs + travelMs }
+  const requests = trace === null ? { clientShares } : { replay: trace }
+  return { ...load, ...requests, loop: { ...loop, outstandingMax }, leadInMs: leadInMs + travelMs }
 }
 
 function enoughRequestsAt({ workload, loop, sliceMs }: MeasurementPoint): NonNullable<LoadSpec['enough']> {

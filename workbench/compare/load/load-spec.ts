@@ -1,4 +1,6 @@
 /** The description of a load. It is plain data, because it is sent to the load generator's process. */
+import type { ClientShares } from '../description/shares.ts'
+import type { PointTrace } from '../description/trace.ts'
 import type { LoadOperationType } from './target.ts'
 
 export type KeyDistributionSpec =
@@ -52,6 +54,13 @@ export interface LoadSpec {
   readonly seed: number
   /** The site of each client, or null if it has none. Each site gets its own figures. Default: no sites. */
   readonly sites?: readonly (string | null)[]
+  /** Each client's part of an open loop. Default: equal parts. */
+  readonly clientShares?: ClientShares
+  /**
+   * Replaces the generated requests of an open loop. A replay has no lead-in. Its `leadInMs` is the time that
+   * the last requests get to end, after `measureMs`.
+   */
+  readonly replay?: PointTrace
   /** Whether the figures include a timeline. The measurement then begins exactly after `leadInMs`. */
   readonly hasTimeline: boolean
 }

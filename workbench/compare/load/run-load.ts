@@ -1,8 +1,9 @@
 /** Runs the load of one slice in this process, in real time. */
 
 import { PreciseTimer, preciseNowMs } from '../precise-timer.ts'
+import { createLoadRunner } from './create-load-runner.ts'
+import type { LoadRunner, LoadRunnerOptions } from './load-runner.ts'
 import type { LoadSpec } from './load-spec.ts'
-import { type LoadRunnerOptions, SliceLoadRunner } from './slice-load.ts'
 import type { SliceFigures } from './tally.ts'
 import type { LoadTarget } from './target.ts'
 
@@ -26,7 +27,7 @@ const SLEEP_MS_MIN = 0.1
  */
 let openLoopTimer: PreciseTimer | null = null
 /** The runner of the open loop that is under way. */
-let openLoop: SliceLoadRunner | null = null
+let openLoop: LoadRunner | null = null
 
 /** @param targets - one for each client. They are not closed afterwards. */
 export async function runLoad(
@@ -48,8 +49,8 @@ export async function runLoad(
   }
   let began = { atMs: 0, cpu: process.cpuUsage() }
   let cpuShare = 0
-  const drainedRunner = await new Promise<SliceLoadRunner>((resolve) => {
-    const runner: SliceLoadRunner = new SliceLoadRunner(
+  const drainedRunner = await new Promise<LoadRunner>((resolve) => {
+    const runner: LoadRunner = createLoadRunner(
       load,
       targets,
       { now: () => performance.now(), after },

@@ -6,6 +6,14 @@ import { Rng } from '../../sim/kernel/rng.ts'
 import { WorkloadOperationGenerator } from '../workload/operation-generator.ts'
 import { workloadReadFraction } from '../workload/workloads.ts'
 import { OpenLoopArrivalSchedule } from './arrivals.ts'
+import {
+  type LoadClock,
+  type LoadRunner,
+  type LoadRunnerOptions,
+  TIMER_RESOLUTION_MS,
+  WRITTEN_BYTES_MAX,
+  whenAnswersStop,
+} from './load-runner.ts'
 import type { LoadSpec, OpenOrClosedLoop } from './load-spec.ts'
 import { RequestTally, type SliceFigures } from './tally.ts'
 import type {
@@ -22,14 +30,8 @@ const ERROR_PAUSE_MS = 10
 const CATCH_UP_MS = 100
 /** An open loop checks this often whether a full window has room again. */
 const FULL_WINDOW_POLL_MS = 0.1
-/** The wait for the last answers ends when none has come for this long, plus the lead-in. */
-const DRAIN_TIMEOUT_MS = 2000
 /** A closed loop extends its lead-in by at most this time, even if some first requests have no answer. */
 const LEAD_IN_EXTENSION_MS_MAX = 10_000
-/** A real timer cannot wait for less than this. */
-const TIMER_RESOLUTION_MS = 1
-/** The limit for the values that one client of an open loop has in flight. A client accepts 48 MiB. */
-const WRITTEN_BYTES_MAX = 32e6
 
 /** The phases of a slice, in their order. A slice may skip the two extended ones. */
 type Phase =
@@ -43,22 +45,6 @@ type Phase =
   /** The measurement has ended, and the runner waits for the last answers. */
   | 'draining'
   | 'drained'
-
-export interface LoadClock {
-  now(): number
-  after(ms: number, callback: () => void): void
-}
-
-export interface LoadRunnerOptions {
-  /** The source of the operations. Default: a new one from the load's workload and seed. */
-  readonly generator?: WorkloadOperationGenerator
-  /** Called when the lead-in ends. */
-  readonly onBegin?: () => void
-  /** Called when the measurement ends. Some requests are still in flight then. */
-  readonly onEnd?: () => void
-  /** Called when `isDrained` becomes true. */
-  readonly onDrained?: () => void
-}
 
 /**
  * The reads, or the writes, of one client in an open loop. Each has its own window, so that blocked writes do
@@ -89,7 +75,7 @@ interface RequestState {
   isFirst: boolean
 }
 
-export class SliceLoadRunner {
+export class SliceLoadRunner implements LoadRunner {
   readonly #load: LoadSpec
   readonly #targets: readonly LoadTarget[]
   readonly #clock: LoadClock
@@ -104,11 +90,10 @@ export class SliceLoadRunner {
   #firstInFlight = 0
   #endedWrites = 0
   #lastAnswerMs = 0
-  /** The number of requests that have succeeded, also before and after the measurement. */
   succeeded = 0
   firstError: string | null = null
 
-  /** @param targets - one for each client. They get equal shares of the load. */
+  /** @param targets - one for each client. */
   constructor(
     load: LoadSpec,
     targets: readonly LoadTarget[],
@@ -143,10 +128,6 @@ export class SliceLoadRunner {
     })
   }
 
-  /**
-   * The time at which the next request of an open loop is due, or infinity if none is left. The caller must
-   * call `issueDue` at that time.
-   */
   get nextDueMs(): number {
     let dueMs = Number.POSITIVE_INFINITY
     for (const { arrivals, free } of this.#windows) {
@@ -157,23 +138,19 @@ export class SliceLoadRunner {
     return dueMs
   }
 
-  /** Sends the requests of an open loop that are due, as far as their windows have room. */
   issueDue(): void {
     const nowMs = this.#clock.now()
     for (const window of this.#windows) this.#issueDueIn(window, nowMs)
   }
 
-  /** Whether the measurement is over, and all requests have ended or have been given up. */
   get isDrained(): boolean {
     return this.#phase === 'drained'
   }
 
-  /** The number of requests that have no answer yet. */
   get inFlight(): number {
     return this.#inFlight
   }
 
-  /** Ends the load, if it has not ended by itself, and returns its figures. */
   finish(): SliceFigures {
     this.#becomeDrained()
     return this.#tally.figures()
@@ -194,17 +171,18 @@ export class SliceLoadRunner {
   }
 
   #addWindows(loop: OpenOrClosedLoop & { type: 'open' }): void {
-    const { workload, seed } = this.#load
-    const clientCount = this.#targets.length
+    const { workload, seed, clientShares } = this.#load
     const rng = new Rng(seed).fork('arrivals')
     const startMs = this.#clock.now()
     for (const isWrite of [false, true]) {
       const share = isWrite ? 1 - workloadReadFraction(workload) : workloadReadFraction(workload)
       if (share <= 0) continue
       const sizeMax = isWrite ? WRITTEN_BYTES_MAX / workload.valueBytes : loop.outstandingMax
-      const size = Math.ceil(Math.min(loop.outstandingMax / clientCount, sizeMax))
-      const perSecond = (loop.perSecond * share) / clientCount
       for (const [client, target] of this.#targets.entries()) {
+        const part = clientShares?.[isWrite ? 'writes' : 'reads'][client] ?? 1 / this.#targets.length
+        if (part === 0) continue
+        const size = Math.ceil(Math.min(loop.outstandingMax * part, sizeMax))
+        const perSecond = loop.perSecond * share * part
         const arrivals = new OpenLoopArrivalSchedule({
           startMs,
           perSecond,
@@ -332,14 +310,11 @@ export class SliceLoadRunner {
       this.#countUnsent()
       this.#becomeDrainedIfAllAnswered()
     })
-    this.#watchDrainTimeout()
+    whenAnswersStop(this.#load, this.#clock, {
+      lastAnswerMs: () => this.#lastAnswerMs,
+      giveUp: () => this.#becomeDrained(),
+    })
     this.#becomeDrainedIfAllAnswered()
-  }
-
-  #watchDrainTimeout(): void {
-    const leftMs = this.#lastAnswerMs + DRAIN_TIMEOUT_MS + this.#load.leadInMs - this.#clock.now()
-    if (leftMs < TIMER_RESOLUTION_MS) this.#becomeDrained()
-    else if (this.#phase === 'draining') this.#clock.after(leftMs, () => this.#watchDrainTimeout())
   }
 
   #becomeDrainedIfAllAnswered(): void {

@@ -1,11 +1,11 @@
 import type { RequestStatistics, TimeSliceResult } from '../results.ts'
-import { createPreciseHistogram, summarizeLatencies } from './latencies.ts'
+import { createPreciseHistogram, listPercentilesUs, summarizeLatencies } from './latencies.ts'
 import type { LoadSpec } from './load-spec.ts'
 
 /** The figures of a slice that the load generator finds out by itself. */
 export type SliceFigures = Pick<
   TimeSliceResult,
-  'perSecond' | 'errors' | 'all' | 'reads' | 'writes' | 'sites' | 'timeline' | 'isCapped'
+  'perSecond' | 'errors' | 'all' | 'reads' | 'writes' | 'percentilesUs' | 'sites' | 'timeline' | 'isCapped'
 >
 
 export interface RequestTimingSample {
@@ -56,6 +56,8 @@ export class RequestTally {
   #lengthMs: number
   readonly #enough: LoadSpec['enough']
   readonly #isOpenLoop: boolean
+  /** A request that ends this long after the measurement still adds to the throughput. */
+  readonly #graceMs: number
   readonly #intervalMs: number
   readonly #total = new Outcomes()
   readonly #timeline: readonly Outcomes[] | null
@@ -67,11 +69,13 @@ export class RequestTally {
   /** The successful requests that began in the measurement. */
   readonly #successes = { reads: 0, writes: 0 }
 
-  constructor({ measureMs, enough, loop, sites = [], hasTimeline }: LoadSpec) {
+  constructor({ measureMs, enough, loop, sites = [], hasTimeline, replay, leadInMs }: LoadSpec) {
     const intervals = Math.min(INTERVALS_MAX, Math.max(1, Math.round(measureMs / INTERVAL_MS)))
     this.#lengthMs = enough?.msMax ?? measureMs
     this.#enough = enough
     this.#isOpenLoop = loop.type === 'open'
+    // A replay has no lead-in, whose last requests would make up for those that end after the measurement.
+    this.#graceMs = replay === undefined ? 0 : leadInMs
     this.#intervalMs = measureMs / intervals
     this.#timeline = hasTimeline ? Array.from({ length: intervals }, () => new Outcomes()) : null
     this.#sitesOfClients = sites
@@ -121,6 +125,10 @@ export class RequestTally {
     return {
       perSecond: Math.round(perMs * (1000 * 100)) / 100, // with two decimal places
       ...this.#total.summary(),
+      percentilesUs: {
+        reads: listPercentilesUs(this.#total.reads),
+        writes: listPercentilesUs(this.#total.writes),
+      },
       ...(sites.length > 0 && { sites: Object.fromEntries(sites) }),
       ...(!this.hasEnough && { isCapped: true }),
       timeline: this.#timeline?.map((interval, i) => ({ atMs: atMs(i), ...interval.summary() })) ?? null,
@@ -134,7 +142,8 @@ export class RequestTally {
    */
   #shareInMeasurement(startedMs: number, endedMs: number): number {
     const { endMs } = this
-    if (this.#isOpenLoop || endedMs === startedMs) return endedMs >= this.#beginMs && endedMs < endMs ? 1 : 0
+    if (this.#isOpenLoop || endedMs === startedMs)
+      return endedMs >= this.#beginMs && endedMs < endMs + this.#graceMs ? 1 : 0
     const insideMs = Math.min(endedMs, endMs) - Math.max(startedMs, this.#beginMs)
     return insideMs > 0 ? insideMs / (endedMs - startedMs) : 0
   }

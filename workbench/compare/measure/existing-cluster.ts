@@ -113,6 +113,7 @@ function checkNeedsNoOwnProcesses(description: ExperimentDescription): void {
     throw new ExperimentError(`${what}: with --servers the cluster runs already, so ${why}`)
   }
   if (description.simulate) refuse('simulate', 'it cannot be simulated')
+  if (description.latencies !== undefined) refuse('latencies', 'its links cannot be changed; leave this out')
   for (const settings of [description, ...(description.cases ?? [])]) {
     const name = SETTINGS_NEEDING_OWN_PROCESSES.find((one) => settings[one] !== undefined)
     if (name !== undefined) refuse(name, 'its machines and links cannot be changed; leave this out')

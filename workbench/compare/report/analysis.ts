@@ -10,6 +10,7 @@ import type { Contender } from '../description/contenders.ts'
 import { buildExperiment, type Experiment, type ExperimentCase } from '../description/experiment.ts'
 import { isCpuBound, type MeasurementPoint } from '../description/measurement-point.ts'
 import type { MetricName } from '../description/metrics.ts'
+import { requestsPerSecond } from '../description/trace.ts'
 import type { ExperimentResults, TimeSliceResult } from '../results.ts'
 import { isClimbing, type MedianAndRange, medianAndRange, medianOrZero } from '../statistics.ts'
 import { METRIC_DEFINITIONS } from './metrics.ts'
@@ -81,7 +82,7 @@ export class ResultsAnalysis {
   /** @throws {ExperimentError} the description in the results is invalid. */
   constructor(results: ExperimentResults) {
     this.results = results
-    this.experiment = buildExperiment(results.description, results.contenders)
+    this.experiment = buildExperiment(results.description, results.inputs, results.contenders)
     const measured = new Set(results.slices.map(({ contender }) => contender))
     this.contenders = this.experiment.contenders.filter(({ name }) => measured.has(name))
   }
@@ -265,9 +266,12 @@ export class ResultsAnalysis {
 
   /** Whether a contender falls behind a fixed rate. Its latencies then grow with the length of a slice. */
   isOverloaded(point: MeasurementPoint, contender: Contender): boolean {
-    const { loop, faults } = point
+    const { loop, faults, trace } = point
+    if (loop.type === 'closed' || faults.length > 0) return false
+    const window = trace?.summary.window
+    const offered = trace && window ? trace.speed * requestsPerSecond(window) : loop.perSecond
     const answered = this.figure(point, contender, 'throughput')?.median ?? Number.POSITIVE_INFINITY
-    return loop.type === 'open' && faults.length === 0 && answered < ANSWERED_SHARE_MIN * loop.perSecond
+    return answered < ANSWERED_SHARE_MIN * offered
   }
 
   #controlRatios(point: MeasurementPoint, metric: MetricName): number[] {
@@ -281,7 +285,7 @@ export class ResultsAnalysis {
   }
 }
 
-const isLatency = (metric: MetricName) => /(mean|median|p99)$/.test(metric)
+const isLatency = (metric: MetricName) => /(mean|median|p99|p99\.9)$/.test(metric)
 /** Multiplied by this sign, the better of two figures is the lower one. */
 const signOf = (metric: MetricName) => (METRIC_DEFINITIONS[metric].better === 'higher' ? -1 : 1)
 

@@ -79,12 +79,7 @@ export function describeSharedConditions({
   }
   const hasSameKeys = points.every((other) => other.workload.recordCount === workload.recordCount)
   const keyCount = hasSameKeys ? `${formatCount(workload.recordCount)} ` : ''
-  return [
-    settings.workload === caseName ? '' : (settings.workload ?? ''),
-    settings.regions === undefined
-      ? phrase('replicas', point.replicas)
-      : `a replica and a client in each of ${listOf(settings.regions)}`,
-    phraseIfGiven('chains'),
+  const generatedLoad = [
     settings.ycsb === undefined
       ? phrase('reads', Number((100 * workloadReadFraction(workload)).toPrecision(10)))
       : workload.name,
@@ -93,6 +88,21 @@ export function describeSharedConditions({
     phraseIfGiven('writeSkew'),
     phrase('values', workload.valueBytes),
     loop.type === 'open' ? phrase('rate', loop.perSecond) : phrase('outstanding', loop.outstanding),
+    ...(settings.shares ?? []).map((text) => `share ${text}`),
+  ]
+  const hasRecordedSizes = point.trace?.keepsSizes && point.trace.summary.valueBytes !== null
+  const replayedLoad = [
+    'the trace',
+    phraseIfGiven('speed'),
+    `${phrase('values', workload.valueBytes)}${hasRecordedSizes ? ' on average' : ''}`,
+  ]
+  return [
+    settings.workload === caseName ? '' : (settings.workload ?? ''),
+    settings.regions === undefined
+      ? phrase('replicas', point.replicas)
+      : `a replica and a client in each of ${listOf(settings.regions)}`,
+    phraseIfGiven('chains'),
+    ...(point.trace === null ? generatedLoad : replayedLoad),
     phraseIfGiven('clients'),
     routeText(point),
     phraseIfGiven('delay'),
@@ -173,3 +183,7 @@ export function describeControlRunAgreement(analysis: ResultsAnalysis): string {
 
 export const formatRatio = (ratio: number): string => ratio.toFixed(2)
 export const formatCount = (count: number): string => count.toLocaleString('en')
+
+/** Formats a share from 0 to 1. It has a decimal place near both ends, where that makes a difference. */
+export const formatPercent = (share: number): string =>
+  `${Number((100 * share).toFixed(share < 0.1 || share > 0.9 ? 1 : 0))} %`

@@ -4,10 +4,10 @@ import { listOf } from '../../../runtime/list-text.ts'
 import type { Contender } from '../description/contenders.ts'
 import type { ExperimentCase } from '../description/experiment.ts'
 import type { MeasurementPoint } from '../description/measurement-point.ts'
-import type { MetricName } from '../description/metrics.ts'
-import { predictMetricByFormula } from '../formulas/formulas.ts'
 import { axisOf, contenderInSentence } from './captions.ts'
+import { rankByEstimate, withEstimates } from './estimate-ranking.ts'
 import { METRIC_DEFINITIONS } from './metrics.ts'
+import { describeTippingPoints } from './tipping-points.ts'
 import {
   canHaveWinner,
   describeChoices,
@@ -17,16 +17,13 @@ import {
   ONLY_CRAQ_FOR_PRODUCTION,
 } from './verdicts.ts'
 
-/** Estimates that differ by less than this factor tie. */
-export const TIE_FACTOR = 1.1
-
 /** The checks of docs/comparing/MAP.md. A test computes these figures from their results. */
 export const KNOWN_ERROR_OF_ESTIMATE =
   'We have checked the mean of all requests across three regions. It differed from its estimate by -1 to +23 % in the simulator (12 workloads), and by +2 to +41 % on real processes (3 workloads). The errors were largest for CRAQ and quorum leases.'
 
 /**
  * Names the best contenders by the case's first metric that can have a winner, and chooses between CRAQ and
- * plain Raft. If a parameter varies, the figures are those of its highest value.
+ * plain Raft. It says where the choice would change. If a parameter varies, the figures are those of its highest value.
  *
  * @returns no sentences if fewer than two contenders have an estimate.
  */
@@ -35,13 +32,12 @@ export function adviseOnEstimate(all: readonly Contender[], experimentCase: Expe
   const metric = show.find(canHaveWinner)
   const last = points.at(-1)
   if (metric === undefined || last === undefined) return []
-  const contenders = all.filter((one) =>
-    points.every((at) => predictMetricByFormula(one, at, metric) !== null),
-  )
+  const contenders = withEstimates(all, points, metric)
   if (contenders.length < 2) return []
 
   const { title } = METRIC_DEFINITIONS[metric]
-  const ranked = (among: readonly Contender[], point: MeasurementPoint) => rank(among, point, metric)
+  const ranked = (among: readonly Contender[], point: MeasurementPoint) =>
+    rankByEstimate(among, point, metric)
   const leaders = (among: readonly Contender[], point: MeasurementPoint) =>
     ranked(among, point).flatMap(({ contender, isLeader }) => (isLeader ? contender : []))
   const choices = (among: readonly Contender[]) =>
@@ -69,22 +65,7 @@ export function adviseOnEstimate(all: readonly Contender[], experimentCase: Expe
     `By the estimated ${title}, choose ${choices(contenders)}. Estimates within 10 % count as a tie.`,
     margin(contenders),
     hasOthers ? [`Between CRAQ and plain Raft, choose ${choices(pair)}.`, margin(pair)].flat() : [],
+    describeTippingPoints(contenders, experimentCase),
     choosesNonProductionProtocol ? ONLY_CRAQ_FOR_PRODUCTION : [],
   ].flat()
-}
-
-/** Returns the contenders with their estimates, the best first. A lower `cost` is better. */
-function rank(contenders: readonly Contender[], point: MeasurementPoint, metric: MetricName) {
-  const estimates = contenders.map((contender) => {
-    const figure = predictMetricByFormula(contender, point, metric) ?? Number.NaN
-    if (METRIC_DEFINITIONS[metric].better === 'higher') return { contender, figure, cost: 1 / figure }
-    // The formulas have no queues, so their latency means nothing if the links cannot carry the rate.
-    const limit = predictMetricByFormula(contender, point, 'throughput') ?? Infinity
-    const isOverloaded = point.loop.type === 'open' && limit < point.loop.perSecond
-    return { contender, figure, cost: isOverloaded ? Infinity : figure }
-  })
-  const lowest = Math.min(...estimates.map(({ cost }) => cost))
-  return estimates
-    .map((one) => ({ ...one, isLeader: one.cost < Infinity && one.cost <= TIE_FACTOR * lowest }))
-    .sort((a, b) => a.cost - b.cost)
 }

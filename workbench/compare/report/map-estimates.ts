@@ -15,7 +15,7 @@ import { predictMetricByFormula } from '../formulas/formulas.ts'
 import { createRecentWriteShare } from '../formulas/recent-writes.ts'
 import { workloadReadFraction } from '../workload/workloads.ts'
 import { contenderInSentence } from './captions.ts'
-import { TIE_FACTOR } from './estimate-advice.ts'
+import { TIE_FACTOR } from './estimate-ranking.ts'
 
 /** The kinds of Raft that CRAQ can be compared with. */
 export const MAP_RIVALS = ['raft-lease', 'raft-quorum-leases'] as const
@@ -85,12 +85,16 @@ export const MAP_WINNERS: readonly { readonly winner: MapWinner; readonly text: 
  */
 export function* estimateMapCells(subject: MapSubject, { columns, rows }: MapGrid): Generator<MapCell> {
   for (let row = 0; row < rows; row++) {
-    const writesPerSecond = writeRateAt(subject, 1 - (row + 0.5) / rows)
-    for (let column = 0; column < columns; column++) {
-      const point = pointWith(subject, { readShare: (column + 0.5) / columns, writesPerSecond })
-      yield { column, row, band: bandAt(subject, point) }
-    }
+    const bandAtX = estimateMapRow(subject, (row + 0.5) / rows)
+    for (let column = 0; column < columns; column++)
+      yield { column, row, band: bandAtX((column + 0.5) / columns) }
   }
+}
+
+/** Returns a function that gives the band at each `x` of one height of the map. */
+export function estimateMapRow(subject: MapSubject, y: number): (x: number) => number {
+  const writesPerSecond = writeRateAt(subject, 1 - y)
+  return (readShare) => bandAt(subject, pointWith(subject, { readShare, writesPerSecond }))
 }
 
 /** Joins the neighbours in a row that have the same band, so that a drawing needs few rectangles. */

@@ -8,7 +8,8 @@ import {
 import type { MeasurementPoint } from '../description/measurement-point.ts'
 import type { MetricName } from '../description/metrics.ts'
 import { valuesPerSecondOfReplica } from '../description/network.ts'
-import type { LatencySummary, RequestStatistics, TimeSliceResult } from '../results.ts'
+import type { RequestKind } from '../description/shares.ts'
+import { type LatencySummary, PERCENTILES, type RequestStatistics, type TimeSliceResult } from '../results.ts'
 import { workloadReadFraction } from '../workload/workloads.ts'
 
 interface MetricDefinition {
@@ -27,6 +28,14 @@ const latency = (title: string, kind: 'reads' | 'writes', field: keyof LatencySu
   const of = (part: RequestStatistics) => part[kind]?.[field] ?? null
   return { title, unit: 'microseconds', better: 'lower', of, ofPart: of, text: formatLatencyUs }
 }
+
+const tailLatency = (kind: RequestKind): MetricDefinition => ({
+  title: `p99.9 of ${kind}`,
+  unit: 'microseconds',
+  better: 'lower',
+  of: ({ percentilesUs }) => percentilesUs?.[kind][PERCENTILES.indexOf(99.9)] ?? null,
+  text: formatLatencyUs,
+})
 
 export const METRIC_DEFINITIONS: Readonly<Record<MetricName, MetricDefinition>> = {
   throughput: {
@@ -51,7 +60,8 @@ export const METRIC_DEFINITIONS: Readonly<Record<MetricName, MetricDefinition>> 
     unit: 'microseconds',
     better: 'lower',
     // Weight the two means by the workload's shares, because the share of writes in a slice varies by chance.
-    of({ reads, writes }, { workload }) {
+    of({ all, reads, writes }, { workload, trace }) {
+      if (trace !== null) return all?.meanUs ?? null // a replay always has the same requests
       const readShare = workloadReadFraction(workload)
       const readUs = readShare === 0 ? 0 : reads?.meanUs
       const writeUs = readShare === 1 ? 0 : writes?.meanUs
@@ -64,9 +74,11 @@ export const METRIC_DEFINITIONS: Readonly<Record<MetricName, MetricDefinition>> 
   'read-mean': latency('mean of reads', 'reads', 'meanUs'),
   'read-median': latency('median of reads', 'reads', 'p50Us'),
   'read-p99': latency('p99 of reads', 'reads', 'p99Us'),
+  'read-p99.9': tailLatency('reads'),
   'write-mean': latency('mean of writes', 'writes', 'meanUs'),
   'write-median': latency('median of writes', 'writes', 'p50Us'),
   'write-p99': latency('p99 of writes', 'writes', 'p99Us'),
+  'write-p99.9': tailLatency('writes'),
   'dirty-reads': {
     title: 'reads that had to wait',
     unit: 'ratio',

@@ -4,6 +4,7 @@ import { ResultsAnalysis } from './analysis.ts'
 import { describeControlRunAgreement, describeResultsProvenance, describeSampleSizes } from './captions.ts'
 import { renderSvgCharts } from './chart.ts'
 import { formatResultsCsv } from './csv.ts'
+import { renderMeasuredDistributions } from './distribution-chart.ts'
 import {
   escapeMarkdown,
   escapeMarkdownParagraph,
@@ -17,9 +18,13 @@ import {
   type ReportTable,
   TABLE_LEGEND,
 } from './tables.ts'
+import { describeTippingPoints } from './tipping-points.ts'
+import { describeTrace } from './trace-description.ts'
 import { adviseOnCase } from './verdicts.ts'
 
 export interface ComparisonReport {
+  /** Sentences that say what the trace is. There are none for a generated workload. */
+  readonly introduction: readonly string[]
   readonly tables: readonly ReportTable[]
   /** Sentences that belong under the tables. */
   readonly remarks: readonly string[]
@@ -42,7 +47,10 @@ export function buildComparisonReport(results: ExperimentResults, name: string):
     ...buildResultTables(analysis),
   ]
   const advice = analysis.experiment.cases
-    .map((one) => ({ caseName: one.name, sentences: adviseOnCase(analysis, one) }))
+    .map((one) => ({
+      caseName: one.name,
+      sentences: [...adviseOnCase(analysis, one), ...describeTippingPoints(analysis.contenders, one)],
+    }))
     .filter(({ sentences }) => sentences.length > 0)
   const remarks = [
     TABLE_LEGEND,
@@ -52,11 +60,15 @@ export function buildComparisonReport(results: ExperimentResults, name: string):
     ...(note === undefined ? [] : [note]),
     ...results.problems.map(({ contender, what }) => `Not measured: ${contender}: ${what}`),
   ]
-  const chartFile = (index: number) => (index === 0 ? `${name}.svg` : `${name}-${index + 1}.svg`)
-  const charts = renderSvgCharts(analysis).map((svg, i) => [chartFile(i), svg] as const)
+  const introduction = describeTrace(analysis.experiment)
+  const charts = [
+    ...nameChartFiles(renderSvgCharts(analysis), name),
+    ...nameChartFiles(renderMeasuredDistributions(analysis), `${name}-latencies`),
+  ]
   const markdown = [
     `# ${escapeMarkdown(title)}`,
     formatMarkdownCode(results.command),
+    ...introduction.map(escapeMarkdownParagraph),
     ...advice.map(formatAdvice),
     ...remarks.map(escapeMarkdownParagraph),
     ...charts.map(([file]) => `![${escapeMarkdown(title)}](${toLinkTarget(file)})`),
@@ -74,8 +86,12 @@ export function buildComparisonReport(results: ExperimentResults, name: string):
     [`${name}.csv`]: formatResultsCsv(analysis),
     [`${name}.md`]: `${markdown.join('\n\n')}\n`,
   }
-  return { tables, remarks, advice, files }
+  return { introduction, tables, remarks, advice, files }
 }
+
+/** Names the charts `NAME.svg`, `NAME-2.svg` and so on. */
+export const nameChartFiles = (charts: readonly string[], name: string): [file: string, svg: string][] =>
+  charts.map((svg, i) => [i === 0 ? `${name}.svg` : `${name}-${i + 1}.svg`, svg])
 
 function formatAdvice({ caseName, sentences }: ComparisonReport['advice'][number]): string {
   const text = escapeMarkdownParagraph(sentences.join(' '))

@@ -9,7 +9,7 @@ import type { Contender } from '../description/contenders.ts'
 import type { Experiment, ExperimentCase } from '../description/experiment.ts'
 import type { MeasurementPoint } from '../description/measurement-point.ts'
 import type { MetricName } from '../description/metrics.ts'
-import { sitesOfClients } from '../description/network.ts'
+import { hasJitter, sitesOfClients } from '../description/network.ts'
 import { predictMetricByFormula } from '../formulas/formulas.ts'
 import { describePlacement } from '../formulas/placement.ts'
 import { writesWaitForFaultyReplica } from '../formulas/protocols.ts'
@@ -52,6 +52,7 @@ const BUSY_SHARE = 0.9
 const RELAY_BUSY_SHARE = BUSY_SHARE / 2
 /** Further contenders go into another table, so that each table fits a terminal. */
 const CONTENDERS_PER_TABLE = 4
+const IGNORED_JITTER = 'The formulas ignore the jitter. The simulator and real processes have it.'
 
 /** Returns what the formulas expect, for each case in which they predict at least one figure. */
 export function buildEstimateTables({ cases, contenders }: Experiment): ReportTable[] {
@@ -67,7 +68,10 @@ export function buildEstimateTables({ cases, contenders }: Experiment): ReportTa
       },
     }))
     const title = `ESTIMATED by the formulas. ${titleOf(experimentCase)}`
-    const notes = placementNotes(experimentCase, contenders)
+    const notes = [
+      ...placementNotes(experimentCase, contenders),
+      ...notesByPoint(experimentCase, ({ network }) => (hasJitter(network) ? IGNORED_JITTER : null)),
+    ]
     return rows.length === 0 ? [] : tablesOf(experimentCase, { title, rows, columns, notes })
   })
 }

@@ -111,11 +111,6 @@ export class SimulatedMachines implements TransmissionCostModel {
     return this.#paths.get(from)?.get(to)?.limitedLink?.passedBytes() ?? 0
   }
 
-  /** Returns the delay of the link between two processes. */
-  delayUs(from: string, to: string): number {
-    return this.#paths.get(from)?.get(to)?.delayUs ?? 0
-  }
-
   /** Charges a replica for values that it has put into its store. */
   onStored(host: SimulatedHost, count: number): void {
     if (count > 0) this.#chargeCpu(host, count * this.#costs.storeUs, null)

@@ -179,6 +179,7 @@ function groupPoints(
       // These fields may differ within a group, so they are blanked out.
       x: 0,
       loop: 0,
+      trace: 0,
       sliceMs: 0,
       workload: [recordCount, valueBytes],
     })

@@ -4,11 +4,12 @@ import type { ReplicaStatus } from '../../../protocol/status.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
 import type { MeasurementPoint } from '../description/measurement-point.ts'
 import { type CatenaryLoadClient, createCatenaryOperationSender } from '../load/catenary-operations.ts'
+import { createLoadRunner } from '../load/create-load-runner.ts'
 import { dirtyShareBetween } from '../load/dirty-share.ts'
+import type { LoadClock } from '../load/load-runner.ts'
 import type { LoadSpec } from '../load/load-spec.ts'
 import { loadSpecForPoint } from '../load/load-spec-for-point.ts'
 import { describeMemberChange } from '../load/member-change.ts'
-import { type LoadClock, SliceLoadRunner } from '../load/slice-load.ts'
 import type { LoadTarget, SingleRequestLoadOperation } from '../load/target.ts'
 import type { TimeSliceResult } from '../results.ts'
 import { WorkloadOperationGenerator } from '../workload/operation-generator.ts'
@@ -65,7 +66,7 @@ export class SimulatedBenchmarkRun {
 
   /**
    * Measures one slice. It may be shorter than `point.sliceMs`, unless `hasGivenLength` is set or the point
-   * has faults.
+   * has faults or a trace.
    *
    * @throws {Error} the cluster has failed, or does not answer even a few requests.
    */
@@ -79,7 +80,8 @@ export class SimulatedBenchmarkRun {
       ...loadSpecForPoint(point, seed),
       leadInMs: LEAD_IN_MS + latencyMs,
     }
-    return this.#runSlice(load.hasTimeline ? load : withSimulatedLength(load, point, { hasGivenLength }))
+    const hasFixedLength = load.hasTimeline || load.replay !== undefined
+    return this.#runSlice(hasFixedLength ? load : withSimulatedLength(load, point, { hasGivenLength }))
   }
 
   async #loadRecords(): Promise<void> {
@@ -138,7 +140,7 @@ export class SimulatedBenchmarkRun {
     // No key is dirty when the lead-in begins, so only the reads of the measurement count.
     const statuses = { atBegin: this.#statuses(), atEnd: this.#statuses() }
     let beganMs = testbed.nowMs + load.leadInMs
-    const runner = new SliceLoadRunner(load, this.#targets(), this.#clock, {
+    const runner = createLoadRunner(load, this.#targets(), this.#clock, {
       generator: this.#generatorFor(load),
       onBegin: () => {
         beganMs = testbed.nowMs

@@ -16,7 +16,7 @@ import type { SimDataServer } from '../../sim/server/sim-data-server.ts'
 import type { CatenaryContender } from '../description/contenders.ts'
 import type { SimulatedHardwareCosts } from '../description/costs.ts'
 import type { MeasurementPoint } from '../description/measurement-point.ts'
-import { clientNameAtIndex, replicaNameAtIndex } from '../description/network.ts'
+import { clientNameAtIndex, findLinkConditions, replicaNameAtIndex } from '../description/network.ts'
 import { routeOfClient } from '../description/route.ts'
 import { LOAD_CLIENT_IN_FLIGHT_LIMITS } from '../load/catenary-operations.ts'
 import { describeUnevenLeaders } from '../load/member-change.ts'
@@ -148,10 +148,16 @@ export class SimulatedTestbed {
     machines.watcher = watcher
     this.#machines = machines
     network.costModel = machines
-    const names = hosts.map(({ process }) => process.name)
     for (const [i, { server }] of this.replicas.entries())
       server.disk.extraUs = 1000 * (this.#options.point.syncDelaysMs[i] ?? 0)
-    for (const from of names) for (const to of names) network.delay(from, to, machines.delayUs(from, to))
+    for (const from of hosts)
+      for (const to of hosts) {
+        const { delayMs, jitterMs = 0 } = findLinkConditions(this.#options.point.network, {
+          from: from.name,
+          to: to.name,
+        })
+        network.delay(from.process.name, to.process.name, 1000 * delayMs, { jitterUs: 1000 * jitterMs })
+      }
   }
 
   /** Schedules the faults of the point. `afterMs` is added to the time of each. */

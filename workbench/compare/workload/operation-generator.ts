@@ -168,7 +168,7 @@ export class WorkloadOperationGenerator {
   }
 }
 
-function randomValue(bytes: number, rng: UniformRng): Uint8Array {
+export function randomValue(bytes: number, rng: UniformRng): Uint8Array {
   const value = new Uint8Array(bytes)
   for (let i = 0; i < bytes; i++) value[i] = Math.floor(rng.fraction() * 256)
   return value
