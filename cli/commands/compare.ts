@@ -35,6 +35,15 @@ const CONDITION_OPTIONS = {
       'Share of a core for each replica, such as 10%. Real processes need control groups for it',
     ),
   }),
+  ...inHelpGroup('Recorded traffic, instead of a workload and a load:', {
+    trace: stringOption(
+      'A file to replay: the output of redis-cli MONITOR, CSV with time, operation and key, or a cache trace of Twitter',
+    ),
+    speed: stringOption('How many times as fast the trace is replayed. Default: 1'),
+    window: stringOption(
+      'The seconds of the trace that count, such as 60..90. Default: all for the estimate, and a typical part for a replay',
+    ),
+  }),
   ...inHelpGroup('Workload:', {
     workload: stringOption(
       'A published workload, such as twitter-52; --list names them. Other flags override its figures',
@@ -55,6 +64,9 @@ const CONDITION_OPTIONS = {
       'Offered requests per second (an open loop), instead of --outstanding. Default with --regions: 1000',
     ),
     clients: stringOption('Number of clients, which share the load. Default: 1'),
+    shares: stringOption(
+      'Each site’s percentage of the requests, such as east=80,west=20, or east=80/50 for reads/writes. Default: equal',
+    ),
     route: stringOption(
       `Which replica a client asks: ${REQUEST_ROUTING_POLICIES.join(', ')}. Default: spread; nearest if --link delays`,
     ),
@@ -65,11 +77,16 @@ const CONDITION_OPTIONS = {
     regions: stringOption(
       'Cloud regions with a replica and a client each, such as us-east-1,eu-west-1,ap-northeast-1',
     ),
+    latencies: stringOption(
+      'A CSV file of round trips in ms between your own sites, as a matrix or as rows of pairs. --regions chooses among them',
+    ),
     placement: stringOption(
       `Which replica is the head or leader: ${PLACEMENTS.join(' or ')} (n1). Default: best, if every replica has a site or region`,
     ),
     site: repeatableOption('A group of hosts, such as east=n1,n2,client1'),
-    link: repeatableOption('A delayed or narrow link, such as n5=20ms, n1-n2=5ms,10Mbit or east-west=40ms'),
+    link: repeatableOption(
+      'A delayed or narrow link, such as n5=20ms, n1-n2=5ms,10Mbit, or east-west=40ms+-5ms with jitter',
+    ),
     disk: repeatableOption('A replica whose syncs take longer, such as n1=20ms'),
     slow: repeatableOption('A replica that turns slow, such as last=10x@2s'),
     kill: repeatableOption('A replica that is killed, such as n1@2s'),
@@ -117,7 +134,9 @@ const options = {
       'Folder for the charts, the tables and the raw results',
     ),
     data: stringOption('Folder for the data of all systems, on the disk to measure. Default: that of --out'),
-    estimate: flagOption('Print only the estimate of the formulas, with its advice; measure nothing'),
+    estimate: flagOption(
+      'Give only the estimate of the formulas, with its advice and its chart; measure nothing',
+    ),
     list: flagOption('List the protocols, experiments, workloads and regions that come with Catenary'),
     redraw: flagOption('Make charts and tables again from .results.json files; measure nothing'),
   }),
@@ -140,6 +159,8 @@ export const compareCommand = defineCommand({
     '$0 compare': 'chain or quorum?',
     '$0 compare --simulate --rate 5000 --reads 95 --skew 1.2 --regions us-east-1,eu-west-1,ap-northeast-1':
       'chain or quorum for your workload?',
+    '$0 compare --estimate --trace monitor.log --regions us-east-1,eu-central-1,ap-northeast-1 --shares eu-central-1=80':
+      'the same for the traffic of your Redis',
     '$0 compare --protocols craq,raft-lease,abd --reads 90 --keys zipfian --values 1000 --replicas 5 --link n5=20ms --rate 1000..50000':
       'your own experiment',
     '$0 compare shards --replicas 7 --simulate': 'a published figure, changed and simulated',
@@ -148,13 +169,11 @@ export const compareCommand = defineCommand({
   epilogue:
     'A number can be a list (3,5,7) or a range (1k..50k), which becomes the horizontal axis. A flag overrides the field of the same name in a file. docs/comparing/EXPERIMENTS.md has more.\nExit status 0: everything was measured. 1: something was not, and the report says why. 130: interrupted; what was measured is kept.',
   handler: async (args) => {
-    const { printKnownNames, regenerateReports, runComparisonExperiments } = await import(
-      '../compare/run-compare.ts'
-    )
+    const { regenerateReports, runComparisonExperiments } = await import('../compare/run-compare.ts')
     const { experiments = [], out } = args
     if (args.list) {
       refuseOptionsExcept(['list'], 'has no effect with --list')
-      return printKnownNames()
+      return (await import('../compare/known-names.ts')).printKnownNames()
     }
     if (args.redraw) {
       refuseOptionsExcept(['redraw', 'out'], 'has no effect with --redraw')
@@ -162,7 +181,7 @@ export const compareCommand = defineCommand({
     }
     if (args.estimate)
       refuseOptionsExcept(
-        ['estimate', 'protocols', 'vary', 'show', ...Object.keys(CONDITION_OPTIONS)],
+        ['estimate', 'protocols', 'vary', 'show', 'out', ...Object.keys(CONDITION_OPTIONS)],
         'has no effect with --estimate',
       )
     // CATENARY_URL and the profile are meant for other commands, and must not put a cluster under load.
@@ -204,6 +223,7 @@ function descriptionFieldsFromFlags(args: InferredOptionTypes<typeof options>): 
     warmUp,
     writeSkew,
     regions: args.regions === undefined ? undefined : splitCommaList(args.regions),
+    shares: args.shares === undefined ? undefined : splitCommaList(args.shares),
     protocols: args.protocols === undefined ? undefined : splitCommaList(args.protocols),
     show: args.show === undefined ? undefined : splitCommaList(args.show),
     ycsb: args.ycsb?.toUpperCase(),

@@ -1,6 +1,6 @@
 /** Finds and reads the files of experiments: the user's own, and those that come with Catenary. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { basename, join, sep } from 'node:path'
+import { basename, dirname, join, resolve, sep } from 'node:path'
 import { decodeUserText } from '../../protocol/user-text.ts'
 import { resolvePackageFilePath } from '../../runtime/package-file.ts'
 import {
@@ -27,7 +27,7 @@ export const experimentOutputFilePrefix = (nameOrPath: string): string =>
   basename(nameOrPath).replace(/(\.results)?\.json$/, '')
 
 /**
- * Reads a built-in experiment by its name, or a file by its path.
+ * Reads a built-in experiment by its name, or a file by its path. The paths in a file start at its folder.
  *
  * @throws {ExperimentError} there is no such experiment, or its file is invalid.
  */
@@ -45,5 +45,11 @@ export function readExperiment(nameOrPath: string): ExperimentDescription {
   } catch (error) {
     throw new ExperimentError(`it cannot be read as JSON: ${(error as Error).message}`)
   }
-  return parseExperimentDescription(data)
+  const description = parseExperimentDescription(data)
+  const { trace, latencies } = description
+  return {
+    ...description,
+    ...(trace !== undefined && { trace: resolve(dirname(path), trace) }),
+    ...(latencies !== undefined && { latencies: resolve(dirname(path), latencies) }),
+  }
 }

@@ -6,7 +6,6 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { cpus } from 'node:os'
 import { join, resolve } from 'node:path'
 import { decodeUserText } from '../../protocol/user-text.ts'
-import { CONTENDERS } from '../../workbench/compare/description/contenders.ts'
 import {
   type ExperimentDescription,
   overrideExperimentWithFlags,
@@ -14,11 +13,6 @@ import {
 } from '../../workbench/compare/description/description.ts'
 import { buildExperiment, type Experiment } from '../../workbench/compare/description/experiment.ts'
 import { ExperimentError } from '../../workbench/compare/description/experiment-error.ts'
-import {
-  findPublishedWorkload,
-  PUBLISHED_WORKLOAD_NAMES,
-} from '../../workbench/compare/description/published-workloads.ts'
-import { REGION_LOCATIONS, REGION_NAMES } from '../../workbench/compare/description/regions.ts'
 import {
   checkExperimentFitsHosts,
   inspectHost,
@@ -36,9 +30,7 @@ import {
 } from '../../workbench/compare/measure/existing-cluster.ts'
 import { measureExperiment } from '../../workbench/compare/measure/measure.ts'
 import { warningsOfBusyMachine, warningsOfSharedCores } from '../../workbench/compare/measure/warnings.ts'
-import { adviseOnEstimate, KNOWN_ERROR_OF_ESTIMATE } from '../../workbench/compare/report/estimate-advice.ts'
 import { buildComparisonReport } from '../../workbench/compare/report/report.ts'
-import { buildEstimateTables } from '../../workbench/compare/report/tables.ts'
 import {
   type ContenderProblem,
   type ExperimentResults,
@@ -58,21 +50,18 @@ import {
   printToStderr,
   printToStdout,
 } from '../output/print.ts'
-import {
-  experimentOutputFilePrefix,
-  listBuiltInExperiments,
-  PACKAGE_FOLDER,
-  readExperiment,
-} from './experiment-files.ts'
+import { experimentOutputFilePrefix, PACKAGE_FOLDER, readExperiment } from './experiment-files.ts'
+import { readExperimentInputs } from './experiment-inputs.ts'
+import { printEstimates, reportEstimates } from './print-estimates.ts'
 import { ComparisonProgressBar } from './progress.ts'
-import { formatAdvice, formatCompactTable, formatParagraphs, formatReportTable } from './terminal-report.ts'
+import { formatAdvice, formatParagraphs, formatReportTable } from './terminal-report.ts'
 
 interface CompareOptions {
   /** The names or paths of experiments. If there is none, the flags alone describe one. */
   readonly files: readonly string[]
   /** The fields of a description that the command line sets. */
   readonly flags: Readonly<Record<string, unknown>>
-  /** Whether to print only the estimates and their advice, and run nothing. */
+  /** Whether to report only the estimates and their advice, and run nothing. */
   readonly isEstimateOnly: boolean
   /** A running cluster to measure, or null if the experiments start their own processes. */
   readonly cluster: ExistingClusterOptions | null
@@ -103,7 +92,9 @@ export async function runComparisonExperiments(options: CompareOptions): Promise
   const hosts = await withUsageError(null, () => parseRemoteHosts(options.hosts))
   const planned = await planExperiments(options, flags, hosts)
   if (options.isEstimateOnly)
-    return [...planned.values()].map(printEstimatesWithAdvice).includes(false) ? 1 : 0
+    return [...planned].map(([name, one]) => reportEstimates(one, { name, out: options.out })).includes(false)
+      ? 1
+      : 0
   if (options.cluster === null) for (const experiment of planned.values()) printEstimates(experiment)
 
   const remote = hosts.length === 0 ? null : { list: hosts, folder: resolve(options.data) }
@@ -135,7 +126,7 @@ async function planExperiments(
   for (const file of options.files.length > 0 ? options.files : [null]) {
     const name = file === null ? 'experiment' : experimentOutputFilePrefix(file)
     if (planned.has(name)) throw new UsageError(`two experiments would write the files ${name}.*`)
-    const experiment = await withUsageError(file, () => experimentFrom(file, flags, options.cluster))
+    const experiment = await withUsageError(file, () => experimentFrom(file, flags, options))
     if (hosts.length > 0) await withUsageError(file, () => checkExperimentFitsHosts(experiment, hosts))
     planned.set(name, experiment)
   }
@@ -161,12 +152,12 @@ const runsOnRealProcesses = ({ costs }: Experiment): boolean => costs === null
 async function experimentFrom(
   file: string | null,
   flags: ExperimentDescription,
-  cluster: ExistingClusterOptions | null,
+  { cluster, isEstimateOnly }: CompareOptions,
 ) {
   const description = file === null ? flags : overrideExperimentWithFlags(readExperiment(file), flags)
-  return buildExperiment(
-    cluster === null ? description : await adaptExperimentToExistingCluster(cluster, description),
-  )
+  const adapted =
+    cluster === null ? description : await adaptExperimentToExistingCluster(cluster, description)
+  return buildExperiment(adapted, await readExperimentInputs(adapted, { isEstimateOnly }))
 }
 
 /**
@@ -240,6 +231,7 @@ async function runExperiment(
   return {
     version: RESULTS_FORMAT_VERSION,
     description: experiment.description,
+    inputs: experiment.inputs,
     command,
     began: began.toISOString(),
     seconds: Math.round((Date.now() - began.getTime()) / 1000),
@@ -252,37 +244,13 @@ async function runExperiment(
   }
 }
 
-/**
- * Prints what the formulas expect. That takes no time, and may spare the user the wait for a measurement.
- *
- * @returns whether they have an estimate.
- */
-function printEstimates(experiment: Experiment): boolean {
-  const tables = buildEstimateTables(experiment)
-  for (const table of tables) printToStdout(`${formatReportTable(table)}\n`)
-  const caveat =
-    tables.length === 0
-      ? 'The formulas have no estimate here. They need one of our protocols, delayed or narrow links, and no faults. With delays, they need a single chain.'
-      : `The formulas count only the network, and not the time of CPUs, disks or queues. ${KNOWN_ERROR_OF_ESTIMATE}`
-  printToStdout(formatParagraphs([caveat]))
-  return tables.length > 0
-}
-
-function printEstimatesWithAdvice(experiment: Experiment): boolean {
-  const hasEstimate = printEstimates(experiment)
-  for (const experimentCase of experiment.cases) {
-    const sentences = adviseOnEstimate(experiment.contenders, experimentCase)
-    if (sentences.length > 0) printToStdout(`\n${formatAdvice({ caseName: experimentCase.name, sentences })}`)
-  }
-  return hasEstimate
-}
-
 /** Writes the charts, the CSV and the Markdown. Then it prints the tables, and ends with the advice. */
 function printAndSaveReport(results: ExperimentResults, { name, out }: { name: string; out: string }): void {
-  const { tables, remarks, advice, files } = buildComparisonReport(results, name)
+  const { introduction, tables, remarks, advice, files } = buildComparisonReport(results, name)
   for (const [file, text] of Object.entries(files))
     writeOutputFile(join(out, file), text, { content: 'the report' })
   if (results.description.title !== undefined) printToStdout(`\n${results.description.title}`)
+  if (introduction.length > 0) printToStdout(`\n${formatParagraphs(introduction)}`)
   for (const table of tables) printToStdout(`\n${formatReportTable(table)}`)
   printToStdout(`\n${formatParagraphs(remarks)}`)
   printToStdout(`The report, with its charts: ${join(out, `${name}.md`)}`)
@@ -303,28 +271,6 @@ export async function regenerateReports(paths: readonly string[], out: string): 
         out,
       }),
     )
-}
-
-/** Lists the protocols, experiments, workloads and regions that the flags accept. */
-export function printKnownNames(): void {
-  const contenders = CONTENDERS.map(({ name, title, kind, isLinearizable }) => [
-    name,
-    kind === 'peer' ? `${title} (must be installed)` : title,
-    isLinearizable ? 'yes' : 'no',
-  ])
-  printToStdout(formatCompactTable(['--protocols', 'what it is', 'linearizable reads'], contenders))
-  const experiments = listBuiltInExperiments().map((name) => {
-    const { title = '', simulate: isSimulated } = readExperiment(name)
-    return [name, title, isSimulated ? 'simulated' : 'measured']
-  })
-  printToStdout(formatCompactTable(['experiment', 'title', ''], experiments))
-  const workloads = PUBLISHED_WORKLOAD_NAMES.map((name) => {
-    const { rate, reads, values, skew } = findPublishedWorkload(name)
-    return [name, ...[rate, reads, values, skew].map(String)]
-  })
-  printToStdout(formatCompactTable(['--workload', '--rate', '--reads', '--values', '--skew'], workloads))
-  const regions = REGION_NAMES.map((name) => [name, REGION_LOCATIONS[name] ?? ''])
-  printToStdout(formatCompactTable(['--regions', 'location'], regions))
 }
 
 /** Turns the error of an experiment into a usage error that names its file, if it has one. */
