@@ -18,7 +18,7 @@ const FORMS = 'Give a matrix with the sites in its first row and column, or rows
 const NO_VALUE = /^(|-|–|—|n\/?a|x)$/i
 const MILLISECONDS = /^(\d+(?:[.,]\d+)?(?:e[+-]\d+)?)\s?(?:ms)?$/i
 /** Matches a first line that ends with a number in its third cell, and so is no header. */
-const ROW_WITHOUT_HEADER = /^\s*\S.*([,;\t|]).*\1 *"?[\d.,]+ ?(ms)?"?[,;\t| ]*(\r|\n|$)/i
+const ROW_WITHOUT_HEADER = /^\s*\S.*([,;\t|]).*\1 *"?\d[\d.,]* ?(ms)?"?[,;\t| ]*(\r|\n|$)/i
 /** Among several columns of numbers, such as those of `ping`, this one has the round trip. */
 const MEAN_COLUMN = /^(avg|average|mean|rtt|round.?trip|latency|ms)/i
 const ROUND_TRIP_MS_MAX = 2 * SWEEP_PARAMETERS.delay.max

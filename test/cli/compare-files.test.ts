@@ -193,6 +193,7 @@ describe('round trips', () => {
 
   test.each([
     [['from,a,São Paulo', 'a,-,70.5', 'São Paulo,,']],
+    [['Ping times,,', ',a,São Paulo', 'a,,70.5']],
     [['Ping times', ';a;São Paulo', 'a;;70,5', 'São Paulo']],
     [['from,to,rtt_ms', 'a,São Paulo,70.5']],
     [['from\tto\tmin\tavg\tmax', 'a\tSão Paulo\t60\t70.500\t80']],
