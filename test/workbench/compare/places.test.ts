@@ -155,7 +155,7 @@ describe('the advice', () => {
     )
     expect(adviceOn({ ...mixed, rate: Math.round(1.2 * rate) })).toContain('choose Raft (leader reads).')
     expect(adviceOn({ ...mixed, rate: Math.round(0.8 * rate) })).toContain('or CRAQ.')
-    expect(adviceOn({ ...load, reads: 99 })).toContain('% reads, but at no rate.')
+    expect(adviceOn({ ...load, reads: 99 })).toContain('% reads. No other rate would make it win.')
   })
 })
 

@@ -18,7 +18,7 @@ interface Axis {
   readonly now: number
   /** The values that are tried first, in ascending order. */
   readonly steps: readonly number[]
-  readonly nowhere: string
+  readonly name: string
   change(point: MeasurementPoint, value: number): MeasurementPoint
   text(value: number): string
 }
@@ -54,9 +54,15 @@ export function describeTippingPoints(all: readonly Contender[], experimentCase:
     if (wins((unchanged) => unchanged)) return []
     const found = axes.map((axis) => findBounds(axis, (value) => wins((at) => axis.change(at, value))))
     const somewhere = listOf(found.flat(), 'or')
-    const nowhere = listOf(axes.flatMap((axis, i) => (found[i]?.length === 0 ? axis.nowhere : [])))
+    const fixed = listOf(
+      axes.flatMap((axis, i) => (found[i]?.length === 0 ? axis.name : [])),
+      'or',
+    )
     const [challenger, holder] = pair.map(contenderInSentence)
-    return `By the formulas${where}, ${challenger} would beat ${holder} ${[somewhere, nowhere].filter((text) => text !== '').join(', but ')}.`
+    if (somewhere === '')
+      return `By the formulas${where}, ${challenger} would not beat ${holder} at any ${fixed}.`
+    const otherwise = fixed === '' ? '' : ` No other ${fixed} would make it win.`
+    return `By the formulas${where}, ${challenger} would beat ${holder} ${somewhere}.${otherwise}`
   })
   return [...new Set(sentences)]
 }
@@ -79,7 +85,7 @@ function axesOf({ workload, loop, trace }: MeasurementPoint): Axis[] {
   const reads: Axis = {
     now: 100 * workloadReadFraction(workload),
     steps: READ_PERCENT_STEPS,
-    nowhere: 'at no share of reads',
+    name: 'share of reads',
     change: (point, percent) => ({
       ...point,
       workload: { ...workload, shares: readWriteWorkload(percent, workload).shares },
@@ -97,7 +103,7 @@ function axesOf({ workload, loop, trace }: MeasurementPoint): Axis[] {
   const rate: Axis = {
     now: loop.perSecond,
     steps: RATE_STEPS,
-    nowhere: 'at no rate',
+    name: 'rate',
     // The workload is copied, because the formulas cache by its identity what they compute from the rate.
     change: (point, perSecond) => ({ ...point, workload: { ...workload }, loop: { ...loop, perSecond } }),
     text: (perSecond) => `${formatRatePerSecond(roughly(perSecond))}${speedText(perSecond)}`,
