@@ -6,6 +6,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { formatLatencyUs } from '../../runtime/number-text.ts'
 import type { Contender } from '../../workbench/compare/description/contenders.ts'
 import type { MetricName } from '../../workbench/compare/description/metrics.ts'
 import { ResultsAnalysis } from '../../workbench/compare/report/analysis.ts'
@@ -23,12 +24,14 @@ import {
 } from '../../workbench/compare/report/svg.ts'
 import { type Contest, decideContest } from '../../workbench/compare/report/verdicts.ts'
 import { parseResults } from '../../workbench/compare/results-file.ts'
-import type { MedianAndRange } from '../../workbench/compare/statistics.ts'
+import { type MedianAndRange, medianOrZero } from '../../workbench/compare/statistics.ts'
 
 const ROOT = join(import.meta.dirname, '..', '..')
 const FOLDER = 'docs/comparing'
 /** A comment such as `<!-- figures: shards -->`, and the table below it. */
 const TABLE = /(<!-- (figures|ratios): (\S+) -->\n)(?:\|.*\n)*/g
+/** A comment such as `<!-- run: rates -->`, and the line below it. */
+const RUN = /(<!-- run: (\S+) -->\n).*/g
 /** A link to a CSV file or a chart. It captures the path, and the path without a chart's number. */
 const RESULT_FILE = /\]\(results\/((\S+?)(?:-\d+)?\.(?:svg|csv))\)/g
 
@@ -57,20 +60,26 @@ test.each([
 })
 
 test.each(['MEASUREMENTS.md', 'MAP.md', 'PERFORMANCE.md'])(
-  '%s names the build, the runtime and the machine of its real processes',
+  '%s takes the release, the runtime and the machine of each run on real processes from its results',
   (page) => {
     const text = read(`${FOLDER}/${page}`)
     const names = Array.from(text.matchAll(RESULT_FILE), ([, , name = '']) => name)
     const measured = new Set(names.filter((name) => !name.startsWith('simulated/')))
     expect(measured.size).toBeGreaterThan(0)
-    for (const name of measured) {
-      const { commit, machine } = resultsOf(name)
-      expect(text, name).toContain(
-        `commit ${commit.slice(0, 8)}, Node.js ${machine.node.slice(1)}, ${machine.cores} cores of ${machine.cpu}`,
-      )
-    }
+    expect(new Set(Array.from(text.matchAll(RUN), ([, , name]) => name))).toEqual(measured)
+    expectFile(
+      `${FOLDER}/${page}`,
+      text.replace(RUN, (_, comment, name) => `${comment}${describeRun(name)}`),
+    )
   },
 )
+
+function describeRun(name: string): string {
+  const { commit, machine, systems, slices } = resultsOf(name)
+  const { version } = systems.find(({ kind }) => kind === 'catenary')
+  const loopUs = medianOrZero(slices.map((slice) => slice.loopUs))
+  return `*Measured with version ${version} at commit ${commit.slice(0, 8)}, on Node.js ${machine.node.slice(1)} and ${machine.cores} cores of ${machine.cpu}. The fixed loop took ${formatLatencyUs(loopUs)}.*`
+}
 
 /** A table has a column for each figure that the experiment shows. */
 function tableOf(name: string, kind: 'figures' | 'ratios'): string {

@@ -19,7 +19,7 @@ import {
 
 /** The checks of docs/comparing/MAP.md. A test computes these figures from their results. */
 export const KNOWN_ERROR_OF_ESTIMATE =
-  'We have checked the mean of all requests across three regions. It differed from its estimate by -1 to +23 % in the simulator (12 workloads), and by +2 to +41 % on real processes (3 workloads). The errors were largest for CRAQ and quorum leases.'
+  'We have checked the mean of all requests across three regions. It differed from its estimate by -1 to +23 % in the simulator (12 workloads), and by +4 to +28 % on real processes (3 workloads). The errors were largest for CRAQ and quorum leases.'
 
 /**
  * Names the best contenders by the case's first metric that can have a winner, and chooses between CRAQ and
