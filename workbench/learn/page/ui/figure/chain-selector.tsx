@@ -11,7 +11,7 @@ export function ChainSelector(props: {
   if (configs.length < 2) return null
   const shown = chosen ?? configs[0]?.chain
   return (
-    <div class="pills">
+    <div class="pills chain-selector">
       {configs.map(({ chain }) => (
         <button key={chain} type="button" aria-pressed={chain === shown} onClick={() => onChoose(chain)}>
           chain {chain}
