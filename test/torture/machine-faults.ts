@@ -44,6 +44,8 @@ export interface MachineFault {
   readonly harms: 'nothing' | 'processes' | 'files'
   /** Whether the fault hits one machine, sometimes all of them, or no particular one. */
   readonly hits: 'one' | 'one-or-all' | 'none'
+  /** Set if the fault already takes all that the cluster survives without a reset. No second one joins it. */
+  readonly isAlone?: true
   /** The capability that the testbed must have. */
   readonly needs?: 'network' | 'disks'
   run(context: FaultContext): Promise<void>
@@ -63,6 +65,8 @@ const FAULTS = {
   partition: { harms: 'nothing', hits: 'one', needs: 'network', run: partition },
   'slow-link': { harms: 'nothing', hits: 'one', needs: 'network', run: slowLink },
   'replaced-machine': { harms: 'files', hits: 'one', run: replace },
+  // It chooses its two machines itself, because both must be members.
+  'disk-lost-in-absence': { harms: 'files', hits: 'none', isAlone: true, run: loseDiskInAbsence },
   // It changes the number of members, so it must not meet `scale`.
   'long-absence': { harms: 'files', hits: 'one', run: stayAway },
   // This may leave one copy, so no other fault may harm files meanwhile.
@@ -257,6 +261,27 @@ async function replace(context: FaultContext): Promise<void> {
       async () => victim.pid === null || !(await victim.whyUnsynced()),
     )
     if (victim.pid === null) throw new Error(`the new node of ${victim.label} has not joined`)
+  })
+}
+
+/** One member is out. Then another loses its machine for good, and only after that the first returns. */
+async function loseDiskInAbsence(context: FaultContext): Promise<void> {
+  const { cluster, steady, rng, last } = context
+  const [absent, lost] = await cluster.repeat(async () => {
+    const names = rng.pick(await cluster.chains()).members.map(({ server }) => server)
+    const members = cluster.nodes.filter((machine) => machine !== steady && names.includes(machine.name))
+    if (members.length < 2) throw new Error('the chain has too few members')
+    return rng.shuffled(members)
+  })
+  await absent.kill()
+  await last()
+  await replace({
+    ...context,
+    victims: [lost],
+    bystander: absent,
+    last: () => last().then(() => absent.start()),
+    // The two may have had most of the coordinators, so the operator must wait for the one that returns.
+    operate: (action) => cluster.repeat(action),
   })
 }
 

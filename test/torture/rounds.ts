@@ -122,7 +122,10 @@ export class Rounds {
     if (rng.chance(TWO_FAULTS_SHARE)) {
       // The files of at most one machine are damaged or lost at a time.
       const mayJoin = (kind: MachineFaultKind) =>
-        kinds.every((first) => kind !== first && !(harmsFiles(kind) && harmsFiles(first)))
+        kinds.every(
+          (first) =>
+            kind !== first && !isAlone(kind) && !isAlone(first) && !(harmsFiles(kind) && harmsFiles(first)),
+        )
       const seconds = this.#kinds.filter(mayJoin)
       if (seconds.length > 0) kinds.push(rng.pick(seconds))
     }
@@ -193,3 +196,4 @@ export class Rounds {
 
 const hitsMachine = (kind: MachineFaultKind) => MACHINE_FAULTS[kind].hits !== 'none'
 const harmsFiles = (kind: MachineFaultKind) => MACHINE_FAULTS[kind].harms === 'files'
+const isAlone = (kind: MachineFaultKind) => MACHINE_FAULTS[kind].isAlone === true
