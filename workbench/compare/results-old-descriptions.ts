@@ -18,19 +18,8 @@ export function convertOldDescription(
 ): Pick<ExperimentResults, 'description' | 'inputs'> {
   // Nothing was taken for grouped thousands: `12,500` was a list, and `12.000` was 12.
   const withLists = <Settings extends ExperimentCaseSettings>(settings: Settings): Settings => {
-    const lists = SWEEP_PARAMETER_NAMES.flatMap((name) => {
-      const given = settings[name]
-      return given === undefined
-        ? []
-        : [
-            [
-              name,
-              String(given)
-                .replace(/\.000(?!\d)/g, '')
-                .split(','),
-            ],
-          ]
-    })
+    const given = SWEEP_PARAMETER_NAMES.filter((name) => settings[name] !== undefined)
+    const lists = given.map((name) => [name, `${settings[name]}`.replace(/\.000(?!\d)/g, '').split(',')])
     return { ...settings, ...Object.fromEntries(lists) }
   }
   // A published workload could have no reads at all.

@@ -64,13 +64,15 @@ export async function readTrace(file: DataFile, { window, replay }: TraceOptions
   clock.flush()
   checkProblems()
   if (summarizer.count > 0) return summarizer.finish(nowMs >= toMs ? toMs : null)
-  if (window !== null && nowMs > 0)
+  if (nowMs > 0)
     throw new ExperimentError(
-      `no request is in the window${nowMs < fromMs ? `, because it ends after ${Math.ceil(nowMs / 1000)} s` : ''}`,
+      nowMs < fromMs
+        ? `it ends after ${Math.ceil(nowMs / 1000)} s, before the window`
+        : 'no request is in the window',
     )
-  throw (
-    problems.first ??
-    new ExperimentError(`it has no read and no write of a key. ${describeLeftOut(summarizer.leftOut)}`.trim())
+  if (problems.first !== null) throw problems.first
+  throw new ExperimentError(
+    `it has no read and no write of a key. ${describeLeftOut(summarizer.leftOut)}`.trim(),
   )
 }
 

@@ -103,7 +103,7 @@ describe('shares', () => {
   const sharesOf = (shares, regions = REGIONS) => pointOf({ regions, shares }).clientShares
 
   test('leave the rest to the other sites, and may differ for writes', () => {
-    expect(sharesOf(['eu-central-1=80 %'])).toEqual({ reads: [0.1, 0.8, 0.1], writes: [0.1, 0.8, 0.1] })
+    expect(sharesOf([' eu-central-1=80 %'])).toEqual({ reads: [0.1, 0.8, 0.1], writes: [0.1, 0.8, 0.1] })
     expect(sharesOf(['us-east-1=50/100'])).toEqual({ reads: [0.5, 0.25, 0.25], writes: [1, 0, 0] })
     expect(sharesOf(['us-east-1=50'], ['us-east-1', 'eu-west-1', 'us-east-1']).reads).toEqual([
       0.25, 0.5, 0.25,
@@ -146,6 +146,13 @@ describe('the advice', () => {
     )
     expect(adviceOn({ ...load, reads: percent - 1 })).toContain('choose Raft (leader reads).')
     expect(adviceOn({ ...load, reads: percent + 1 })).toContain('choose Raft (leader reads) or CRAQ.')
+  })
+
+  test.each([
+    [100, 'Raft (leader reads) would beat CRAQ below'],
+    [0, 'CRAQ would beat Raft (leader reads) above'],
+  ])('of a load with %i %% reads judges other mixes by all requests', (reads, sentence) => {
+    expect(adviceOn({ ...load, reads })).toContain(sentence)
   })
 
   test('names the rate at which it wins, or says that there is none', () => {

@@ -24,7 +24,7 @@ const ROUNDING_PERCENT = 0.5
 export function parseSiteShares(texts: readonly string[]): SiteShares {
   const shares = new Map<string, ByRequestKind<number>>()
   for (const text of texts) {
-    const [, site, reads, writes = reads] = SITE_SHARE.exec(text) ?? []
+    const [, site, reads, writes = reads] = SITE_SHARE.exec(text.trim()) ?? []
     if (site === undefined)
       throw new ExperimentError(`shares: write "${text}" like east=80, or east=80/50 for reads and writes`)
     if (shares.has(site)) throw new ExperimentError(`shares: ${site} is named twice`)

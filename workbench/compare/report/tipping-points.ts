@@ -36,9 +36,14 @@ const PLACED_ANEW_REPLICAS_MAX = 5
  */
 export function describeTippingPoints(all: readonly Contender[], experimentCase: ExperimentCase): string[] {
   const { points, show, varies } = experimentCase
-  const metric = show.find(canHaveWinner)
+  const shown = show.find(canHaveWinner)
   const point = points.at(-1)
-  if (metric === undefined || point === undefined) return []
+  if (shown === undefined || point === undefined) return []
+  // A load of only one kind is judged by the mean of that kind. With another mix, all requests count.
+  const readFraction = workloadReadFraction(point.workload)
+  const isMeanOfAll =
+    (shown === 'read-mean' && readFraction === 1) || (shown === 'write-mean' && readFraction === 0)
+  const metric = isMeanOfAll ? 'mean' : shown
   const axes = axesOf(point)
   const ranked = rankByEstimate(withEstimates(all, [point], metric), point, metric).map(
     ({ contender }) => contender,
