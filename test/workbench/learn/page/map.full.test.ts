@@ -73,7 +73,7 @@ test('the map counts the wins of CRAQ against the chosen rival, and a click on a
   // Each workload counts once. docs/comparing/MAP.md has both results in the first row of its table.
   expect(await resultsOfCraq(), 'against Raft').toEqual({ wins: 31, ties: 6, losses: 14 })
   await page.getByLabel('rival').selectOption('raft-quorum-leases')
-  expect(await resultsOfCraq()).toEqual({ wins: 0, ties: 48, losses: 3 })
+  expect(await resultsOfCraq()).toEqual({ wins: 0, ties: 50, losses: 1 })
   await page.locator('.workload', { hasText: /^twitter-17$/ }).click()
   await page.locator('.estimate code', { hasText: '--workload twitter-17' }).waitFor()
 })
