@@ -52,6 +52,8 @@ export function beginReset(cluster: SimCluster, tools: ResetTools, fault: ResetF
       return tools.after(downMs + AFTERMATH_MS, () => tools.onEnd())
     }
     keepOthersDown(POLL_MS + 1)
+    // The survivor may have served and crashed since the last poll. This order then resets the chain again.
+    cluster.observer.onResetOrdered(chain)
     if (oldFiles === null) cluster.operator.reset(config, name)
     tools.after(POLL_MS, () => poll(left - 1))
   }
