@@ -142,6 +142,7 @@ function overwriteIfLost({ server, chain }: Damage, store: SimStore, config: Cha
     return
   }
   const replica = server.replicas?.get(chain)
-  if (!replica?.serving || findMember(config, server.id) === null) return
+  // A member that waits for a second one takes no write, so the operator first resets the chain to it.
+  if (!(replica?.serving || replica?.standsBy) || findMember(config, server.id) === null) return
   if (!isSessionRow(row) && isRowLost(replica, row)) store.damagedValues.delete(row)
 }

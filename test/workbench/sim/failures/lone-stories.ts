@@ -4,7 +4,7 @@
  * write is absent, or a version is used twice.
  */
 import assert from 'node:assert/strict'
-import { asChainId } from '../../../../protocol/ids.ts'
+import { asChainId, asKey } from '../../../../protocol/ids.ts'
 import { begin } from './restore-stories.ts'
 
 const C0 = asChainId('c0')
@@ -79,6 +79,30 @@ export const LONE_STORIES = {
     cluster.operator.reset(config, middle.name)
     await story.waitUntilServing(middle)
     assert.equal(middle.hosted(C0)?.keyCount, story.acknowledged)
+  },
+
+  async 'a lone member that returns with a damaged value goes on after a reset and a put of that key'() {
+    const { story, cluster, head, middle } = await leaveHeadAlone({ partners: 1 })
+    await cluster.runForSeconds(6) // the store writes its rows
+    await story.outage()
+    head.stores.get(C0)?.damageRow('item', asKey('key 1 0'))
+    middle.wipe()
+    head.boot()
+    middle.boot()
+    head.hosted(C0)?.retain?.(0) // so that the partner needs a copy of the store
+    await story.waitUntil('the copy reaches the damaged row', () => head.hosted(C0)?.status.lostRows === 1)
+    await cluster.runForSeconds(10)
+    assert.equal(head.hosted(C0)?.status.serving, false)
+    const config = cluster.config(C0)
+    assert.ok(config !== null)
+    cluster.observer.onResetOrdered(C0)
+    cluster.operator.reset(config, head.name)
+    await story.waitUntil('the head serves', () => head.hosted(C0)?.status.serving === true)
+    const { acknowledged } = story
+    await story.put(1, { prefix: 'key 1', waitsSeconds: 2 })
+    assert.equal(story.acknowledged, acknowledged + 1)
+    await story.waitUntilServing(head, middle)
+    assert.equal(middle.hosted(C0)?.keyCount, acknowledged + 3)
   },
 
   async 'no slots move to a lone member'() {

@@ -59,7 +59,10 @@ class Story {
   }
 
   /** Sends puts from a new client, which dies after `waitsSeconds` so that it repeats none. */
-  async put(count: number, { waitsSeconds = 0.2 } = {}): Promise<void> {
+  async put(
+    count: number,
+    { waitsSeconds = 0.2, prefix = `key ${this.#clientCount + 1}` } = {},
+  ): Promise<void> {
     const { cluster } = this
     const client = new SimClient({
       network: cluster.network,
@@ -73,8 +76,7 @@ class Story {
     })
     client.boot()
     client.process.run(() => {
-      for (let i = 0; i < count; i++)
-        submitPut(client, `key ${this.#clientCount} ${i}`, () => this.acknowledged++)
+      for (let i = 0; i < count; i++) submitPut(client, `${prefix} ${i}`, () => this.acknowledged++)
     })
     await cluster.runForSeconds(waitsSeconds)
     client.process.crash('stop')
