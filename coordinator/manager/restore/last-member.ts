@@ -29,6 +29,7 @@ import { hasHungDisk, reportsUnreachable } from '../assess/reports.ts'
 import { type ChainConfigChange, hasLasted, reportedReplicaState } from '../chain-context.ts'
 import { compareTuples } from '../ranking.ts'
 import {
+  currentReplicaReport,
   formatServerIds,
   isInManagerElectionGracePeriod,
   isMemberAlive,
@@ -147,8 +148,11 @@ function goOnAloneIfDue(chain: AssessedChain): ChainConfigChange | null {
       endsWait: true,
       reason: `${member.server} goes on alone in ${config.chain}: no second member has begun to serve`,
     }
+  const obstacle = currentReplicaReport(chain.reports, config, member)?.hasLostRow
+    ? ', but a damaged key stops a copy, and can be replaced only when the chain serves'
+    : ''
   chain.waiting.push(
-    `${config.chain} is down: it waits until a second member has copied the log of ${member.server}; ${describeGoingAlone(chain, member.server)}`,
+    `${config.chain} is down: it waits until a second member has copied the log of ${member.server}${obstacle}; ${describeGoingAlone(chain, member.server)}`,
   )
   return null
 }

@@ -204,6 +204,19 @@ describe('a member goes on alone', () => {
       expect(planOnce({ ...sketch, nowMs }, state)).toMatch(/goes on alone only by/)
   })
 
+  test('only by a reset if a damaged key stops the copy, and the reason names both', () => {
+    const sketch = { servers: [restarted('n1')], chain: restored() }
+    const lost = {
+      ...report('n1', sketch.chain.epoch, 'member'),
+      incarnation: asIncarnation(2),
+      hasLostRow: true,
+    } as const
+    expect(planOnce({ ...sketch, reports: [lost] })).toMatch(
+      /a damaged key stops a copy.*chain reset c0 --to n1/,
+    )
+    expect(planOnce(sketch)).toMatch(/has copied the log of n1; /)
+  })
+
   test('if an operator resets the chain to it while it waits for a second member', () => {
     const reset = { server: asServerId('n1'), incarnation: null }
     expect(proposedConfig({ servers: [restarted('n1')], chain: restored(), reset })?.lastMembers).toEqual([
