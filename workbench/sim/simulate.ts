@@ -13,7 +13,7 @@ import { SimCluster, SMALL_COPIES_S } from './cluster.ts'
 import { createClusterFaults } from './cluster-faults.ts'
 import { hasCachesOrMirrors, type SimClusterShape, SMALL_CLUSTER_SHAPE } from './cluster-shape.ts'
 import { checkExpiredKeysDeleted, startExpiryWorkload } from './expiry.ts'
-import { hasSlowLinksInSites } from './faults/bad-environments.ts'
+import { hasHangingDisks, hasSlowLinksInSites } from './faults/bad-environments.ts'
 import { generateElectionStormPlan } from './faults/election-storm.ts'
 import { GuaranteeSuspended } from './faults/fault-atlas.ts'
 import { generateFaultPlan } from './faults/generate-plan.ts'
@@ -88,6 +88,8 @@ const BEGIN_WITHIN_S = 120
 const RECOVER_WITHIN_S = 120
 /** The extra time to recover, for each fault that moves slots. */
 const MOVE_WITHIN_S = 20
+/** Disks that hang now and then go on doing so after the faults, and each hang may replace a member. */
+const HANGING_DISKS_RECOVERY_FACTOR = 3
 
 /**
  * Runs a cluster under faults, heals it, and checks the results (as FoundationDB does: Zhou et al. 2021, §4).
@@ -496,8 +498,9 @@ async function awaitRecovery(cluster: SimCluster, plan: FaultPlan, nemesis: Neme
   const moves = plan.actions.filter(
     ({ fault }) => fault.type === 'move-slots' || fault.type === 'scale-chains',
   )
+  const factor = hasHangingDisks(cluster.diskModel) ? HANGING_DISKS_RECOVERY_FACTOR : 1
   // `waitWithSmallCopies` uses the first part of the time limit.
-  const withinS = RECOVER_WITHIN_S - SMALL_COPIES_S + moves.length * MOVE_WITHIN_S
+  const withinS = factor * (RECOVER_WITHIN_S + moves.length * MOVE_WITHIN_S) - SMALL_COPIES_S
   await cluster.waitWithSmallCopies(isRecovered)
   if (plan.kinds.includes('wall-jump')) {
     await advanceTimeUntilOrFail(cluster, 'the chains are whole again', withinS, isRecovered)
