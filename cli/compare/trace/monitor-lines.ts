@@ -1,10 +1,11 @@
 /** Reads the output of `redis-cli MONITOR`, with lines like `1700000000.123456 [0 10.0.0.1:5000] "GET" "a"`. */
+import { fnv1a } from '../../../protocol/fnv1a.ts'
 import { extractCommandKeys, hasValidArity, isWriteCommand } from '../../../server/redis/command.ts'
 import { REDIS_COMMANDS_BY_NAME } from '../../../server/redis/registry.ts'
 import { ReplyError } from '../../../server/redis/resp/reply-error.ts'
 import { RespRequestArguments } from '../../../server/redis/resp/request-reader.ts'
 import { readText } from '../../files/csv-rows.ts'
-import { accessesKeys, leaveOut, type TraceEntry, toNumber } from './trace-entry.ts'
+import { accessesKeys, leaveOut, type TraceEntry } from './trace-entry.ts'
 
 /** Captures the time, the database and the client. A raw connection shows a `+` first. */
 const LINE_START = /^\+?(\d+\.\d+) \[(\d+) ([^"]*)\] "/
@@ -44,7 +45,7 @@ class MonitorParser {
       this.#line++
       const [start, time, database, client = ''] = LINE_START.exec(text) ?? []
       if (start !== undefined && this.#readArguments(text, start.length - 1)) {
-        if (client !== 'lua') this.#sender = toNumber(client)
+        if (client !== 'lua') this.#sender = fnv1a(client)
         this.#addRequests(entries, { recordedMs: 1000 * Number(time), database: Number(database) })
       } else if (!/^\s*(\+?OK)?\s*$/.test(text))
         entries.push({ type: 'unreadable', line: this.#line, problem: PROBLEM })
@@ -101,7 +102,7 @@ class MonitorParser {
         recordedMs,
         isWholeSecond: false,
         isWrite,
-        key: toNumber(key, database),
+        key: fnv1a(key) ^ database,
         sender: this.#sender,
         site: null,
         bytes,

@@ -20,7 +20,7 @@ export interface TraceOptions {
 
 /** A recording that was interrupted has a broken line or two. With more than this share, the file is refused. */
 const BAD_SHARE_MAX = 0.1
-/** The share of bad lines is not judged before this many lines, unless the file ends. */
+/** The share of bad lines is not checked before this many lines, unless the file ends. */
 const LINES_BEFORE_REFUSAL = 10_000
 
 /**

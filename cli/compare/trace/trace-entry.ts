@@ -9,6 +9,7 @@ export interface RecordedTime {
   readonly isWholeSecond: boolean
 }
 
+/** Its key and its sender are hashes. Two of them may be equal, but too seldom to matter. */
 export interface RequestEntry extends RecordedTime, Omit<RecordedRequest, 'atMs'> {
   readonly type: 'request'
   readonly line: number
@@ -20,18 +21,6 @@ export type TraceEntry =
   /** An operation that is unknown, or that reads and writes no key. */
   | { readonly type: 'left-out'; readonly name: string }
   | { readonly type: 'unreadable'; readonly line: number; readonly problem: string }
-
-const FNV = { offset: 0x811c9dc5, prime: 0x01000193 }
-
-/**
- * Turns a key or a client into a number, by the hash FNV-1a. Two of them may get the same number, but too seldom
- * to matter. For such short texts, a call of Node's own hashes costs more than this loop.
- */
-export function toNumber(text: string, seed = 0): number {
-  let hash = Math.imul(FNV.offset ^ seed, FNV.prime)
-  for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), FNV.prime)
-  return hash
-}
 
 /** Whether a command reads or writes keys itself. MONITOR shows the commands of a script as lines of their own. */
 export const accessesKeys = (command: Pick<RedisCommand, 'group' | 'keys' | 'keysOf' | 'flags'>): boolean =>

@@ -1,4 +1,5 @@
 /** Reads the two formats of traces that are tables: CSV with a header, and Twitter's cache traces. */
+import { fnv1a } from '../../../protocol/fnv1a.ts'
 import { isWriteCommand } from '../../../server/redis/command.ts'
 import { REDIS_COMMANDS_BY_NAME } from '../../../server/redis/registry.ts'
 import { isSiteName, SITE_NAME_RULE } from '../../../workbench/compare/description/link-rules.ts'
@@ -6,7 +7,7 @@ import { CsvParser, type CsvRow, readText } from '../../files/csv-rows.ts'
 import { LineError } from '../../files/numbered-lines.ts'
 import { openTable } from '../../files/table.ts'
 import { parseRecordedTime, TIME_RULE } from './recorded-time.ts'
-import { accessesKeys, leaveOut, type TraceEntry, toNumber } from './trace-entry.ts'
+import { accessesKeys, leaveOut, type TraceEntry } from './trace-entry.ts'
 
 /** The position of each column, or -1 if the table lacks it. */
 type Columns = Readonly<Record<keyof typeof COLUMN_NAMES, number>> & {
@@ -127,7 +128,7 @@ function parseRow({ cells, line, problem }: CsvRow, columns: Columns): TraceEntr
   if (site !== null && !isSiteName(site)) return unreadable(`its site is empty or invalid: ${SITE_NAME_RULE}`)
   const client = cellAt(columns.client)
   // Two sites may each have a client with the same name.
-  const sender = client === '' ? null : toNumber(site === null ? client : `${site}=${client}`)
+  const sender = client === '' ? null : fnv1a(site === null ? client : `${site}=${client}`)
   const { recordedMs, isWholeSecond } = time
   return {
     type: 'request',
@@ -135,7 +136,7 @@ function parseRow({ cells, line, problem }: CsvRow, columns: Columns): TraceEntr
     recordedMs,
     isWholeSecond,
     isWrite,
-    key: toNumber(key),
+    key: fnv1a(key),
     sender,
     site,
     bytes,

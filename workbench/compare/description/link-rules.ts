@@ -1,6 +1,7 @@
 /** Parses the `site` and `link` settings, which name groups of hosts and describe the links between them. */
 import { ExperimentError } from './experiment-error.ts'
 import { parseSweepParameterValue } from './parameters.ts'
+import { sumOf } from './shares.ts'
 
 /** The hosts that each name in a `site` or `link` setting stands for. */
 export type HostGroups = ReadonlyMap<string, readonly string[]>
@@ -103,7 +104,7 @@ export function mergeRepeatedPairs(rules: readonly LinkRule[]): LinkRule[] {
 
 export function meanOfGiven(values: readonly (number | null)[]): number | null {
   const given = values.filter((value) => value !== null)
-  return given.length === 0 ? null : given.reduce((sum, value) => sum + value, 0) / given.length
+  return given.length === 0 ? null : sumOf(given) / given.length
 }
 
 export function lowestLimit(limits: readonly (number | null)[]): number | null {
