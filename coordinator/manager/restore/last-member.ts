@@ -224,18 +224,18 @@ const lastMembersAway = ({ config, view }: AssessedChain): ServerId[] =>
   lastMembersOf(config).filter((server) => !view.servers.has(server))
 
 /**
- * Handles a new chain whose first members lost their sessions before they had stored anything. The chain was
- * never used, so it can start again without data.
+ * Handles a new chain whose first members lost their sessions, and of which none has usable data. The chain was
+ * never used, so it can start again from a member without data. A disk that has seen a newer epoch casts doubt
+ * on that, because the configuration is old then.
  */
-function restorerOfUnusedChain(
-  { config, view }: AssessedChain,
-  back: readonly ServerRegistration[],
-): Restorer | null {
-  const [registration] = back
+function restorerOfUnusedChain(chain: AssessedChain, back: readonly ServerRegistration[]): Restorer | null {
+  const { config, view } = chain
+  const registration = back.find(({ holds }) => holds[config.chain] === undefined)
   const beginsAnew =
     wasNeverUsed(view, config) &&
     back.length === lastMembersOf(config).length &&
-    back.every(({ holds }) => holds[config.chain] === undefined)
+    back.every((one) => whyNotChosen(chain, one) !== null) &&
+    back.every(({ holds }) => (holds[config.chain]?.epoch ?? NO_EPOCH) <= config.epoch)
   return beginsAnew && registration !== undefined ? { registration, basis: 'trusted' } : null
 }
 

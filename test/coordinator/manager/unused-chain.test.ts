@@ -25,6 +25,16 @@ test('a member that has the data of an unused chain is preferred', () => {
   expect(proposedMembers(ADDED, [N1, n2WithData])).toEqual(['n2@2'])
 })
 
+test.each([{ damage: 'a corrupt log', mayLackWrites: true }, { unreadable: 1 }])(
+  'an unused chain starts again from its empty member, if the other one has %j',
+  (flaw) => {
+    const damaged = (epoch) => server('n1', { incarnation: 2, holds: { c0: { epoch, last: 1, ...flaw } } })
+    expect(proposedMembers(ADDED, [damaged(1), N2])).toEqual(['n2@2'])
+    expect(proposedMembers({ ...ADDED, slots: [[0, 0]] }, [damaged(1), N2]), 'it has a slot').toEqual([])
+    expect(proposedMembers(ADDED, [damaged(5), N2]), 'the configuration is old').toEqual([])
+  },
+)
+
 test('a chain that has or had slots does not start again without its data', () => {
   expect(proposedMembers({ ...ADDED, slots: [[0, 0]] })).toEqual([])
   // `moved` records any finished move, even a cancelled one. Only `givenUpTo`, the version of the entry that
