@@ -1,7 +1,7 @@
 /**
- * Compares the codecs with the bytes that those of release 0.6.0 have made. A round trip would not notice that
- * encoder and decoder have changed together. Never record a published version again: other bytes need a new
- * protocol version.
+ * Compares the codecs with the bytes that those of releases 0.6.0 and 0.7.0 have made. A round trip would not
+ * notice that encoder and decoder have changed together. Never record a published version again: other bytes
+ * need a new protocol version.
  */
 import { readFileSync } from 'node:fs'
 import * as fc from 'fast-check'

@@ -36,6 +36,10 @@ const FROM_CLIENT = {
     { type: 'scan', prefix: 'k', after: key, limit: 12, lastMove: 13 },
     { consistency: { type: 'bounded-versions', maxVersions: 14 }, atLeast: seq },
   ),
+  'scan of keys': read(
+    { type: 'scan', prefix: 'k', after: key, limit: 12, lastMove: 0, keysOnly: true },
+    strong,
+  ),
   'read-only call': read(program, strong, { delegate: true }),
   'plain-put': write(put, { author: 'ada' }),
   put: write(
