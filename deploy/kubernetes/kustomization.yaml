@@ -6,7 +6,7 @@ resources: [services.yaml, statefulset.yaml, backup-cronjob.yaml]
 labels:
   - pairs: { app.kubernetes.io/name: catenary }
 images:
-  - { name: catenary, newName: registry.example/catenary, newTag: 0.6.0 }
+  - { name: catenary, newName: registry.example/catenary, newTag: 0.7.0 }
 # Keep this at the number that you scale to, or the next `kubectl apply` undoes that.
 replicas:
   - { name: catenary, count: 3 }
