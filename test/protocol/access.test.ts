@@ -55,6 +55,11 @@ describe('grants', () => {
     expect(whyAccessDenied(ann, put('z'))).toBe('user ann may not write "z"')
   })
 
+  test('a refusal quotes a key as the text that its user wrote', () => {
+    const key = Buffer.from('größe').toString('latin1')
+    expect(whyAccessDenied(annWith('read:'), put(key))).toBe('user ann may not write "größe"')
+  })
+
   test('a user without a grant is denied', () => {
     expect(whyAccessDenied(annWith(), get('a'))).toMatch(/may not read/)
   })
