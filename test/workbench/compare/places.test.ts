@@ -142,23 +142,31 @@ describe('the advice', () => {
 
   test('names the share of reads at which the other protocol wins', () => {
     const percent = Number(
-      /Raft \(leader reads\) would beat CRAQ below (\d+) % reads/.exec(adviceOn(load))?.[1],
+      /Raft \(leader reads\) would clearly beat CRAQ below (\d+) % reads/.exec(adviceOn(load))?.[1],
     )
     expect(adviceOn({ ...load, reads: percent - 1 })).toContain('choose Raft (leader reads).')
     expect(adviceOn({ ...load, reads: percent + 1 })).toContain('choose Raft (leader reads) or CRAQ.')
   })
 
   test.each([
-    [100, 'Raft (leader reads) would beat CRAQ below'],
-    [0, 'CRAQ would beat Raft (leader reads) above'],
+    [100, 'Raft (leader reads) would clearly beat CRAQ below'],
+    [0, 'CRAQ would clearly beat Raft (leader reads) above'],
   ])('of a load with %i %% reads judges other mixes by all requests', (reads, sentence) => {
     expect(adviceOn({ ...load, reads })).toContain(sentence)
+  })
+
+  test('gives a margin once if CRAQ and plain Raft are the two best', () => {
+    const advice = adviceOn({ ...load, reads: 40, protocols: ['craq', 'raft-lease', 'abd'] })
+    expect(advice).toContain('Between CRAQ and plain Raft')
+    expect(advice.match(/, and CRAQ takes/g)).toHaveLength(1)
   })
 
   test('names the rate at which it wins, or says that there is none', () => {
     const mixed = { ...load, reads: 60 }
     const rate = Number(
-      /would beat CRAQ below \d+ % reads or above ([\d,]+)\/s/.exec(adviceOn(mixed))?.[1].replace(',', ''),
+      /would clearly beat CRAQ below \d+ % reads or above ([\d,]+)\/s/
+        .exec(adviceOn(mixed))?.[1]
+        .replace(',', ''),
     )
     expect(adviceOn({ ...mixed, rate: Math.round(1.2 * rate) })).toContain('choose Raft (leader reads).')
     expect(adviceOn({ ...mixed, rate: Math.round(0.8 * rate) })).toContain('or CRAQ.')

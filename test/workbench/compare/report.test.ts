@@ -243,8 +243,9 @@ describe('the advice of the estimate', () => {
   test('chooses between CRAQ and plain Raft at each value of a parameter', () => {
     const advice = estimatedAdvice({ regions: ['us-east-1', 'eu-west-1', 'ap-northeast-1'], reads: '20,95' })
     expect(advice).toContain('choose Raft (leader reads) at 20 %; CRAQ or Raft (quorum leases) at 95 %.')
+    expect(advice).toContain('Between CRAQ and plain Raft, choose Raft (leader reads) at 20 %; CRAQ at 95 %.')
     expect(advice).toContain(
-      'Between CRAQ and plain Raft, choose Raft (leader reads) at 20 %; CRAQ at 95 %. At 95 %, CRAQ takes 11.0 ms, and Raft (leader reads) takes 77.9 ms, or 7.06 times as long.',
+      'At 95 %, CRAQ takes 11.0 ms, and Raft (leader reads) takes 77.9 ms, or 7.06 times as long.',
     )
   })
 

@@ -109,7 +109,7 @@ test.each([[['--estimate']], [['--simulate', '--starts', '1']], [['--starts', '1
     const { status, stdout, stderr } = await catenary(['compare', ...flags, ...words, '--out', out])
     expect(status, stderr).toBe(0)
     expect(stdout).toMatch(/^The trace has 600 requests/)
-    expect(stdout).toMatch(/By the formulas, .* would (not )?beat/)
+    expect(stdout).toMatch(/By the formulas, .* would (not )?clearly beat/)
     const files = Object.fromEntries(
       readdirSync(out).map((name) => [name, readFileSync(join(out, name), 'utf8')]),
     )

@@ -61,11 +61,12 @@ export function adviseOnEstimate(all: readonly Contender[], experimentCase: Expe
   const choosesNonProductionProtocol = points.some((at) =>
     leaders(contenders, at).some(isNonProductionProtocol),
   )
-  return [
+  const sentences = [
     `By the estimated ${title}, choose ${choices(contenders)}. Estimates within 10 % count as a tie.`,
     margin(contenders),
     hasOthers ? [`Between CRAQ and plain Raft, choose ${choices(pair)}.`, margin(pair)].flat() : [],
     describeTippingPoints(contenders, experimentCase),
     choosesNonProductionProtocol ? ONLY_CRAQ_FOR_PRODUCTION : [],
   ].flat()
+  return [...new Set(sentences)] // the winner's margin may be that between CRAQ and plain Raft
 }

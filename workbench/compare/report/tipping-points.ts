@@ -65,9 +65,9 @@ export function describeTippingPoints(all: readonly Contender[], experimentCase:
     )
     const [challenger, holder] = pair.map(contenderInSentence)
     if (somewhere === '')
-      return `By the formulas${where}, ${challenger} would not beat ${holder} at any ${fixed}.`
+      return `By the formulas${where}, ${challenger} would not clearly beat ${holder} at any ${fixed}.`
     const otherwise = fixed === '' ? '' : ` No other ${fixed} would make it win.`
-    return `By the formulas${where}, ${challenger} would beat ${holder} ${somewhere}.${otherwise}`
+    return `By the formulas${where}, ${challenger} would clearly beat ${holder} ${somewhere}.${otherwise}`
   })
   return [...new Set(sentences)]
 }
@@ -78,9 +78,10 @@ function createWinTest(pair: readonly Contender[], point: MeasurementPoint, metr
     point.replicas <= PLACED_ANEW_REPLICAS_MAX
       ? point
       : { ...placeReplicas(contender, point), placement: 'given' }
+  const bases = pair.map((contender) => ({ contender, base: baseOf(contender) }))
   return (change: (point: MeasurementPoint) => MeasurementPoint): boolean => {
-    const [challenger = 0, holder = 0] = pair.map(
-      (one) => estimateCost(one, change(baseOf(one)), metric).cost,
+    const [challenger = 0, holder = 0] = bases.map(
+      ({ contender, base }) => estimateCost(contender, change(base), metric).cost,
     )
     return TIE_FACTOR * challenger < holder
   }
