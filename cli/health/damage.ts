@@ -43,9 +43,12 @@ export function describeRepairsAndScrubs({ chains, servers }: ReportedCluster): 
   })
   const running = chains.flatMap((reportedChain) => {
     const scrub = scrubsOfMembers(reportedChain)[0]
-    return scrub?.isRunning
-      ? `${reportedChain.chain} is being scrubbed: ${Math.floor(100 * scrub.share)} %`
-      : []
+    if (!scrub?.isRunning) return []
+    const progress =
+      scrub.share < 1
+        ? `${Math.floor(100 * scrub.share)} %`
+        : 'all keys have been read once. Other rows follow, and any ranges that a member has missed'
+    return `${reportedChain.chain} is being scrubbed: ${progress}`
   })
   return [...repairs, ...running, ...describeLastScrub(chains)]
 }

@@ -57,6 +57,14 @@ describe('health', () => {
     ])
   })
 
+  test.each([
+    [0.5, '50 %'],
+    [1, 'all keys have been read once. Other rows follow, and any ranges that a member has missed'],
+  ])('says what a running scrub with a share of %d does', (share, text) => {
+    const servers = serversWith({ scrub: { isRunning: true, share } })
+    expect(describeRepairsAndScrubs(clusterOf(servers))).toContain(`c0 is being scrubbed: ${text}`)
+  })
+
   const divergedStore = { path: '/data/aside/x', cause: 'diverged', chain: 'c0', bytes: 1 }
   const damagedLog = { path: '/data/aside/y', cause: 'log', chain: null, bytes: 1 }
   test.each([
