@@ -7,7 +7,7 @@ import type { ClientToServerMessage } from './client-messages.ts'
 import { keysOfCommand } from './command-keys.ts'
 import type { ChangefeedCommand, ReadCommand, WriteCommand } from './commands.ts'
 import { asKey, type Key } from './ids.ts'
-import type { AnyKey } from './key-bytes.ts'
+import { type AnyKey, keyToText } from './key-bytes.ts'
 
 /**
  * Each role includes the ones before it. `admin` also covers the server itself: backups, settings, and other
@@ -143,7 +143,7 @@ function whyChangesDenied(
     return `user ${principal.name} may not read the history; only an admin may`
   if (mirror === undefined || mayCachePrefix(principal, prefix))
     return whyRoleMissing(principal, 'read', [prefix])
-  const grant = `read+cache:${textOf(prefix.slice(0, QUOTED_KEY_BYTES_MAX))}`
+  const grant = `read+cache:${keyToText(prefix.slice(0, QUOTED_KEY_BYTES_MAX))}`
   return `user ${principal.name} may not mirror these keys; that needs the grant ${JSON.stringify(grant)}, or the right to write them`
 }
 
@@ -174,7 +174,7 @@ export function whyRoleMissing(principal: Principal, role: Role, prefixes: reado
   if (hasRoleOnPrefix(principal, role, asKey(''))) return null
   const denied = prefixes.find((prefix) => !hasRoleOnPrefix(principal, role, prefix))
   if (denied === undefined) return null
-  const keys = denied === '' ? 'all keys' : JSON.stringify(textOf(denied.slice(0, QUOTED_KEY_BYTES_MAX)))
+  const keys = denied === '' ? 'all keys' : JSON.stringify(keyToText(denied.slice(0, QUOTED_KEY_BYTES_MAX)))
   return `user ${principal.name} may not ${role} ${keys}`
 }
 
@@ -200,9 +200,5 @@ export function grantFromText(text: string): AccessGrant | null {
 
 /** Writes a grant so that `grantFromText` can read it. */
 export function grantToText({ role, prefix, mayCache }: AccessGrant): string {
-  return `${role}${mayCache ? '+cache' : ''}:${textOf(prefix)}`
+  return `${role}${mayCache ? '+cache' : ''}:${keyToText(prefix)}`
 }
-
-/** Decodes a key, which has one character for each byte, as UTF-8. */
-const textOf = (key: string): string =>
-  new TextDecoder().decode(Uint8Array.from(key, (char) => char.charCodeAt(0)))

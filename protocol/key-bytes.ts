@@ -102,3 +102,7 @@ export function keyAsBytes(key: AnyKey): KeyBytes {
   for (let i = 0; i < length; i++) bytes[i] = key.charCodeAt(i)
   return scratch.select(0, length)
 }
+
+/** Decodes a key, which has one character for each byte, as UTF-8. */
+export const keyToText = (key: string): string =>
+  new TextDecoder().decode(Uint8Array.from(key, (char) => char.charCodeAt(0)))

@@ -10,6 +10,7 @@ import { desiredChainLength } from '../../../protocol/cluster.ts'
 import { decodeCollectionPartKey } from '../../../protocol/collections.ts'
 import type { Entry } from '../../../protocol/entry.ts'
 import { type ChainId, isSessionRow, type Key, type RowId } from '../../../protocol/ids.ts'
+import { keyToText } from '../../../protocol/key-bytes.ts'
 import { ALL_SLOTS, mergeRanges, rangesContainRanges } from '../../../protocol/slots.ts'
 import type { DamageStatus, FilesSetAside } from '../../../protocol/status.ts'
 import { OWN_MARK_SUFFIX, type SetAsideCause } from '../../../storage/damage-files.ts'
@@ -323,5 +324,5 @@ export class DamageTracker {
  */
 function quotedKey(storedKey: Key): string {
   const key = decodeCollectionPartKey(storedKey)?.key ?? storedKey
-  return JSON.stringify(new TextDecoder().decode(Uint8Array.from(key, (byte) => byte.charCodeAt(0))))
+  return JSON.stringify(keyToText(key))
 }
