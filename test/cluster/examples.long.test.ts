@@ -175,7 +175,22 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
     },
   },
   '### The site with the majority is lost': {
-    before: (reader) => crash(reader, '10.0.0.1', '10.0.0.2'),
+    async before(reader) {
+      // Either node of site b may be the member. The next example is for n3.
+      await reader.stop('catenary', '10.0.0.4')
+      await reader.type("until catenary chain list | grep 'n3 .* 3 of 3'; do sleep 1; done")
+      await reader.type('systemctl start catenary', '10.0.0.4')
+      await reader.untilHealthy()
+      await crash(reader, '10.0.0.1', '10.0.0.2')
+    },
+    isUnfinished: true,
+  },
+  'Reset only such a chain': {
+    async before(reader) {
+      const list = 'catenary chain list --coordinator 10.0.0.3:2181 --secret-file data/cluster.secret'
+      await reader.type(`until grep 'n3 goes on alone only by' <(${list}); do sleep 1; done`, '10.0.0.3')
+      reader.answer = 'c0' // the example asks for the chain's name as a confirmation
+    },
     isUnfinished: true,
   },
   '## A chain is down': {
