@@ -36,7 +36,7 @@ import {
   longestSessionTimeoutMs,
   wasNeverUsed,
 } from '../view.ts'
-import { registeredLastMembers, whyLastMembersMayBeOld } from './set-back.ts'
+import { lastMembersBack, whyLastMembersMayBeOld } from './set-back.ts'
 
 /** The last member that is to restore a chain. */
 export interface Restorer {
@@ -91,7 +91,7 @@ const isUnfitToContinue = (chain: AssessedChain, member: AssessedServer): boolea
 /** Lets the best of the last members restore a chain that is down. The others join behind it. */
 function restoreDownChain(chain: AssessedChain): ChainConfigChange | null {
   const { config } = chain
-  const back = registeredLastMembers(chain.view, config)
+  const back = lastMembersBack(chain.view, config)
   const restorer = restorerOfUnusedChain(chain, back) ?? chooseRestorer(chain, back)
   if (restorer === null) return null
   if (isInManagerElectionGracePeriod(chain.view, chain.state) && lastMembersOf(config).length > 1) {
@@ -120,7 +120,7 @@ function replaceHungMembers(chain: AssessedChain): ChainConfigChange | null {
     live.some((one) => !hung.includes(one) && one.grade !== 'damaged')
   )
     return null
-  const back = registeredLastMembers(view, config).filter((registration) => !hasHungDisk(view, registration))
+  const back = lastMembersBack(view, config).filter((registration) => !hasHungDisk(view, registration))
   const restorer = back.length === 0 ? null : chooseRestorer(chain, back)
   if (restorer === null) return null
   // If a hung member cannot reach the restorer, the restorer may have died again. It counts as alive once its

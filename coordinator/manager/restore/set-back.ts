@@ -15,13 +15,29 @@ import {
   lastMembersOf,
 } from '../../../protocol/chain-config.ts'
 import type { ServerRegistration, StoredChainData } from '../../../protocol/cluster.ts'
-import { asChainId } from '../../../protocol/ids.ts'
+import { asChainId, NO_EPOCH } from '../../../protocol/ids.ts'
 import { rebuildsDamagedMembers } from '../../../protocol/replication.ts'
 import { isMemberAlive, type ManagerClusterView, reportedDamage } from '../view.ts'
 
 /** Returns the last members that have registered at the coordinators, in the order of the chain. */
-export const registeredLastMembers = (view: ManagerClusterView, config: ChainConfig): ServerRegistration[] =>
+const registeredLastMembers = (view: ManagerClusterView, config: ChainConfig): ServerRegistration[] =>
   lastMembersOf(config).flatMap((server) => view.servers.get(server) ?? [])
+
+/** Returns the last members that count as back, in the order of the chain. */
+export const lastMembersBack = (view: ManagerClusterView, config: ChainConfig): ServerRegistration[] =>
+  registeredLastMembers(view, config).filter((registration) => !mayHaveLongerLog(config, registration))
+
+/**
+ * Whether a former member may have more entries than its registration says. A registration lags behind the log,
+ * and outlives a crashed server until its session ends. It is complete once it shows that the server has seen a
+ * configuration without itself.
+ */
+// Mutant: dropped-partner-counts-as-back
+function mayHaveLongerLog(config: ChainConfig, { server, seen }: ServerRegistration): boolean {
+  if (seen === undefined || findMember(config, server) !== null) return false
+  const leftByEpoch = config.lone?.since ?? (awaitsSecondMember(config) ? config.epoch : NO_EPOCH)
+  return (seen[config.chain] ?? NO_EPOCH) < leftByEpoch
+}
 
 /**
  * Returns why the registered last members may all lack writes that an absent one has, or null. All chains
@@ -29,7 +45,7 @@ export const registeredLastMembers = (view: ManagerClusterView, config: ChainCon
  */
 // Mutant: set-back-node-restores
 export function whyLastMembersMayBeOld(view: ManagerClusterView, config: ChainConfig): string | null {
-  const registered = registeredLastMembers(view, config)
+  const registered = lastMembersBack(view, config)
   if (registered.length === lastMembersOf(config).length) return null
   if (!rebuildsDamagedMembers(view.options.replication)) return null
   for (const chain of new Set([config.chain, ...registered.flatMap(({ holds }) => Object.keys(holds))])) {

@@ -93,6 +93,18 @@ describe('a chain whose lone member has restarted', () => {
     expect(planUntilStep({ servers: [intactLone, partner('n1')], chain })).toMatch(/waits for n2 to return/)
   })
 
+  test.each([
+    ['the lone member', chain],
+    ['a partner', { ...marked('n1'), lastMembers: ['n3', 'n1', 'n2'] }],
+  ])('counts a partner only after it has seen its drop, if %s was the last to run', (_, chain) => {
+    const having = (epoch) => ({
+      chain,
+      servers: [partner('n3'), { ...partner('n2'), seen: { c0: epoch } }],
+    })
+    expect(planUntilStep(having(5))).toMatch(/waits for (n1 or )?n2 to return/)
+    expect(next(having(6))).toMatchObject({ members: [{ server: 'n3' }] })
+  })
+
   test('waits for the lone member, even if two partners are back', () => {
     const sketch = { servers: [partner('n1'), partner('n2')], chain: loneChain(['n1', 'n2']) }
     expect(planUntilStep(sketch)).toMatch(/waits for n3 to return/)

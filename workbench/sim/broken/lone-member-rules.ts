@@ -22,6 +22,10 @@ export const BREAKABLE_LONE_MEMBER_RULES = {
     rule: 'a chain that was down waits for its lone member',
     mutant: { change: () => false, noticed: { story: 'two partners wait for the lone member' } },
   },
+  'dropped-partner-counts-as-back': {
+    rule: 'a dropped partner counts as back only when its registration describes its whole log',
+    mutant: { change: () => false, noticed: { story: 'a crashed partner does not count as back' } },
+  },
   'partner-reuses-versions': {
     rule: 'the floor of versions rises if the entries of a lone member may be lost',
     mutant: { change: () => false, noticed: { story: 'a lone member that returns with old files' } },

@@ -56,6 +56,24 @@ export const LONE_STORIES = {
     assert.ok(cluster.config(C0)?.versionFloor !== undefined)
   },
 
+  async 'a crashed partner does not count as back while its session lasts'() {
+    const { story, cluster, head, middle, tail } = await begin('craq')
+    const putBack = head.copyFiles()
+    await story.put(5)
+    for (const other of [middle, tail]) other.crash()
+    await story.put(1, { waitsSeconds: 0.5 })
+    assert.deepEqual(cluster.members(), [head])
+    head.crash()
+    putBack.machine()
+    cluster.atlas.onFilesLost(head)
+    head.boot()
+    await cluster.runForSeconds(10)
+    assert.equal(cluster.config(C0)?.lastMembers, undefined, 'no member has been chosen')
+    for (const other of [middle, tail]) other.boot()
+    await story.waitUntilServing(head, middle, tail)
+    assert.equal(head.hosted(C0)?.keyCount, story.acknowledged)
+  },
+
   async 'two partners wait for the lone member, whose restart loses nothing'() {
     const { story, cluster, head, middle, tail } = await leaveHeadAlone({ partners: 2 })
     await story.outage()
