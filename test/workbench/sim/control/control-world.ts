@@ -87,6 +87,7 @@ export class PretendServer implements DataServerForMembership {
   membership: SimMembershipAgent | null = null
   incarnation: Incarnation = asIncarnation(0)
   holds: DataServerForMembership['holds'] = {}
+  seen: DataServerForMembership['seen'] = {}
   /** End of the lease on the server's clock. */
   leaseUntilMs = 0
   renewalCount = 0
@@ -189,6 +190,7 @@ export class PretendServer implements DataServerForMembership {
   learnConfig(config: ChainConfig): Promise<void> {
     if (this.isStuck) return new Promise((taken) => this.#waiting.push(() => taken(this.learnConfig(config))))
     this.onConfig(config)
+    this.seen = { ...this.seen, [config.chain]: config.epoch }
     const isMe = (one: { server: string; incarnation: number } | null) =>
       one?.server === this.id && one.incarnation === this.incarnation
     const member = config.members.find(isMe)
