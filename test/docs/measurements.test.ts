@@ -163,6 +163,9 @@ test('README quotes the medians and the ratios of the results', () => {
     `it reads ${million.ratio(shared, 'throughput', 'redis-waitaof-tls', 'catenary')} times as fast`,
   )
   expect(readme).toContain(
+    `it reads ${stores.ratio('Reads', 'throughput', 'redis-waitaof', 'catenary')} times and`,
+  )
+  expect(readme).toContain(
     `writes [${stores.ratio('Synced writes', 'throughput', 'redis-waitaof', 'catenary')} times as fast]`,
   )
   expect(readme).toContain(
