@@ -43,7 +43,8 @@ export const slowMemberWaitMs = (chain: ChainContext): number =>
 /**
  * Returns how much longer than usual a member's disk may hang before the member is replaced. If all disks
  * hang now and then, only a longer hang than theirs shows a failure. So the wait is the streak's longest
- * hang. There is no wait if the member shows any other sign of a failure.
+ * hang. There is no wait if the member shows any other sign of a failure. Nor is there one for the only member:
+ * it cannot be replaced, and the wait would keep a second copy from joining.
  */
 export function hungMemberWaitMs(chain: ChainContext, who: ServerInRole): number {
   const { view, state, config } = chain
@@ -53,7 +54,7 @@ export function hungMemberWaitMs(chain: ChainContext, who: ServerInRole): number
     registeredMembersNotLeaving(view, config).some(({ server }) =>
       reportsUnreachable(view, server, who.server),
     )
-  if (hasFailed || countFutileReplacements(record) === 0) return 0
+  if (hasFailed || config.members.length === 1 || countFutileReplacements(record) === 0) return 0
   return Math.min(state.limits.transientHangMs, record?.longestHangMs ?? 0)
 }
 

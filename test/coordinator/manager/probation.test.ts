@@ -130,6 +130,18 @@ describe('probation', () => {
     expect(planUntilStep({ ...withoutN3, health: hung }, afterSlowness())).toBe('500 ms, join: n1 n2 +n3')
   })
 
+  test('after replacements that gained nothing, does not delay the second copy beside a hung disk', () => {
+    const streak = { isOver: true, streak: 2, longestHangMs: 3000 }
+    const probations = LONGEST_PROBATION.map((record) => ({ ...record, ...streak }))
+    const hung = (id: string) => health(id, {}, { isDiskHung: true, syncMs: 2_000 })
+    const servers = THREE_SERVERS.filter(({ server }) => server !== 'n2')
+    expect(planUntilStep({ servers, chain: config(7, 'n1'), health: [hung('n1')], probations })).toBe(
+      '500 ms, join: n1 +n3',
+    )
+    // A member that can be replaced gets the time of the longest hang.
+    expect(planUntilStep({ ...fullChain, health: [hung('n1')], probations })).toMatch(/^3500 ms, /)
+  })
+
   test('for slowness does not apply while one member serves alone, or if demotions are turned off', () => {
     const servers = THREE_SERVERS.filter(({ server }) => server !== 'n2')
     expect(planOnce({ servers, chain: config(7, 'n1'), health: N3_SLOW }, afterSlowness())).toBe(
