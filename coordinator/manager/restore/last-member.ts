@@ -362,7 +362,10 @@ function describeWait(
   const damaged = back.find(({ holds }) => holds[config.chain]?.damage !== undefined)
   return [
     `${config.chain} is down: it waits for ${awaited} to return with its data`,
-    ...back.flatMap((one) => (one === best ? [] : `${one.server} is back, but ${whyNotChosen(chain, one)}`)),
+    ...back.flatMap((one) => {
+      const why = one === best ? null : whyNotChosen(chain, one)
+      return why === null ? [] : `${one.server} is back, but ${why}`
+    }),
     ...(best === undefined ? [] : [describeGoingAlone(chain, best.server)]),
     ...(best === undefined && damaged
       ? [`${resetCommand(chain, damaged.server)} goes on with what is left`]

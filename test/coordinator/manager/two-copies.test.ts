@@ -108,6 +108,7 @@ describe('a chain whose lone member has restarted', () => {
   test('waits for the lone member, even if two partners are back', () => {
     const sketch = { servers: [partner('n1'), partner('n2')], chain: loneChain(['n1', 'n2']) }
     expect(planUntilStep(sketch)).toMatch(/waits for n3 to return/)
+    expect(planUntilStep(sketch)).not.toMatch(/is back, but/)
   })
 
   test('needs only one of two partners, and keeps its floor if the lone member’s log is whole', () => {
