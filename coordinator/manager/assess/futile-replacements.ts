@@ -43,8 +43,8 @@ export const slowMemberWaitMs = (chain: ChainContext): number =>
 /**
  * Returns how much longer than usual a member's disk may hang before the member is replaced. If all disks
  * hang now and then, only a longer hang than theirs shows a failure. So the wait is the streak's longest
- * hang. There is no wait if the member shows any other sign of a failure. Nor is there one for the only member:
- * it cannot be replaced, and the wait would keep a second copy from joining.
+ * hang. There is no wait if the member shows any other sign of a failure. Nor is there one in a chain
+ * with one member, for that member or for a joiner: the wait would delay the second copy.
  */
 export function hungMemberWaitMs(chain: ChainContext, who: ServerInRole): number {
   const { view, state, config } = chain

@@ -138,6 +138,8 @@ describe('probation', () => {
     expect(planUntilStep({ servers, chain: config(7, 'n1'), health: [hung('n1')], probations })).toBe(
       '500 ms, join: n1 +n3',
     )
+    const withJoiner = { servers: FOUR_SERVERS, chain: config(7, 'n1', 'n2'), health: [hung('n2')] }
+    expect(planUntilStep({ ...withJoiner, probations })).toBe('500 ms, cancel-join: n1')
     // A member that can be replaced gets the time of the longest hang.
     expect(planUntilStep({ ...fullChain, health: [hung('n1')], probations })).toMatch(/^3500 ms, /)
   })
