@@ -13,7 +13,7 @@ import { SimCluster, SMALL_COPIES_S } from './cluster.ts'
 import { createClusterFaults } from './cluster-faults.ts'
 import { hasCachesOrMirrors, type SimClusterShape, SMALL_CLUSTER_SHAPE } from './cluster-shape.ts'
 import { checkExpiredKeysDeleted, startExpiryWorkload } from './expiry.ts'
-import { hasHangingDisks, hasSlowLinksInSites } from './faults/bad-environments.ts'
+import { hasHangingDisks, hasSlowLinksInSites, losesSessions } from './faults/bad-environments.ts'
 import { generateElectionStormPlan } from './faults/election-storm.ts'
 import { GuaranteeSuspended } from './faults/fault-atlas.ts'
 import { generateFaultPlan } from './faults/generate-plan.ts'
@@ -493,6 +493,9 @@ async function runPhases(
 
 /** Fails the run with `stuck` unless the cluster recovers fully after the faults have ended. */
 async function awaitRecovery(cluster: SimCluster, plan: FaultPlan, nemesis: Nemesis): Promise<void> {
+  const { network, shape } = cluster
+  // No chain stays whole while healthy servers lose their sessions. So these slow messages end like a fault.
+  if (losesSessions(network.model, shape.sessionTimeoutMs)) network.model = { ...network.model, slowShare: 0 }
   const isRecovered = () => nemesis.isHealed && cluster.isWhole && cluster.areSlotMovesDone
   // The manager carries out slot moves one at a time. So allow extra recovery time for each of them.
   const moves = plan.actions.filter(

@@ -27,7 +27,7 @@ export const SLOW_MESSAGE_FACTOR_MAX = 10
  * from `b` to `a` arrive.
  */
 export class Network {
-  readonly model: NetworkTimingModel
+  model: NetworkTimingModel
   readonly #scheduler: VirtualTimeScheduler
   readonly #rng: Rng
   readonly #listeners = new Map<string, SimListener>()
